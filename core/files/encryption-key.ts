@@ -1,4 +1,13 @@
-import { createCipheriv, createDecipheriv, createSecretKey, hkdfSync, type KeyObject, randomBytes } from 'node:crypto';
+import {
+  createCipheriv,
+  createDecipheriv,
+  createHmac,
+  createSecretKey,
+  type Hmac,
+  hkdfSync,
+  type KeyObject,
+  randomBytes,
+} from 'node:crypto';
 import { LatticeError } from '../errors/index.ts';
 
 /*
@@ -38,6 +47,14 @@ export class EncryptionKey {
     this.#secret = secret;
     this.file = file;
     this.id = Buffer.from(hkdfSync('sha256', secret, '', 'lattice/v1/at-rest/id', KEY_ID_BYTES));
+  }
+
+  /** For names that follow from contents without revealing them. */
+  createHmac(): Hmac {
+    return createHmac(
+      'sha256',
+      Buffer.from(hkdfSync('sha256', this.#secret, '', 'lattice/v1/at-rest/name', KEY_BYTES)),
+    );
   }
 
   /** `context` is authenticated but not stored: decryption needs the same bytes. */

@@ -20,6 +20,8 @@ import { type Change, encodeChange, encodeWrite } from './journal/record.ts';
 import type { JobResult } from './maintenance/index.ts';
 import { planMove } from './move.ts';
 import { type IsRedundant, Roller, redundantIn } from './rollups/index.ts';
+import type { Sealer } from './sealer.ts';
+import { snapshotSource } from './snapshot/source.ts';
 import type { Space } from './space.ts';
 import type { StoreState } from './state.ts';
 import type {
@@ -58,9 +60,11 @@ export class ColumnarEngine implements Engine {
   readonly damage: Damage;
   readonly space: Space;
   readonly days: DaySummaries;
+  readonly snapshot: Engine['snapshot'];
   readonly #state: StoreState;
   readonly #log: SegmentedLog;
   readonly #compactor: Compactor;
+  readonly #sealer: Sealer;
   readonly #clock: Clock;
   readonly #expiry: ExpiryClock;
   readonly #catalogueFile: string;
@@ -82,6 +86,8 @@ export class ColumnarEngine implements Engine {
     this.#state = state;
     this.#log = log;
     this.#compactor = compactor;
+    this.#sealer = compactor.sealer;
+    this.snapshot = snapshotSource(state.points, compactor, catalogueFile);
     this.#clock = clock;
     this.#expiry = expiry;
     this.#catalogueFile = catalogueFile;
@@ -154,7 +160,7 @@ export class ColumnarEngine implements Engine {
 
   async erase(request: EraseRequest): Promise<number | undefined> {
     await this.space.prepareDeletion();
-    while (this.#compactor.isFull) await this.#compactor.room();
+    while (this.#sealer.isFull) await this.#sealer.room();
     const database = this.database(request.database);
     const { change, nextMs } = database === undefined ? {} : planErasure(database, request);
     if (change !== undefined) await this.#change(change);
@@ -164,11 +170,11 @@ export class ColumnarEngine implements Engine {
   async move(request: MoveStepRequest): Promise<MoveStep> {
     const { points, catalogue } = this.#state;
     // An earlier step that failed is in memory only, and would pass for done.
-    if (points.frozen.some(({ unloggedRewrites }) => unloggedRewrites > 0)) await this.#compactor.seal();
-    while (this.#compactor.isFull) await this.#compactor.room();
+    if (points.frozen.some(({ unloggedRewrites }) => unloggedRewrites > 0)) await this.#sealer.seal();
+    while (this.#sealer.isFull) await this.#sealer.room();
     const database = catalogue.databases.get(request.database);
     const [step, change] = database === undefined ? [{ isMoved: false }] : planMove(points, database, request);
-    if (change !== undefined) await Promise.all([this.#change(change), this.#compactor.seal()]);
+    if (change !== undefined) await Promise.all([this.#change(change), this.#sealer.seal()]);
     return step;
   }
 
@@ -186,7 +192,7 @@ export class ColumnarEngine implements Engine {
       let outcome: WriteOutcome | undefined;
       for (;;) {
         // Loops, since another waiting writer may have filled the in-memory buffer again.
-        while (this.#compactor.isFull) await this.#compactor.room();
+        while (this.#sealer.isFull) await this.#sealer.room();
         this.#assertOpen();
         const turn = await this.#commit({ ...request, body, rows }, nowMs, this.#redundancyOf(request));
         outcome = outcome === undefined ? turn.outcome : joined(outcome, turn.outcome);
@@ -231,11 +237,11 @@ export class ColumnarEngine implements Engine {
         space: this.space,
         pause: async () => {
           await new Promise((resolve) => setImmediate(resolve));
-          while (this.#compactor.isFull) await this.#compactor.room();
+          while (this.#sealer.isFull) await this.#sealer.room();
           this.#assertOpen();
         },
         commit: async (write) => (await this.#commit(write, this.#clock.wallMs())).outcome,
-        seal: () => this.#compactor.seal(),
+        seal: () => this.#sealer.seal(),
         save: async (backlog) => {
           // Saves the backlog only if the database has not been dropped or recreated meanwhile.
           if (this.#state.catalogue.databases.get(database) === record)
@@ -332,7 +338,7 @@ export class ColumnarEngine implements Engine {
       }
     } finally {
       // Runs even after a log-full error, since flushing to chunk files frees log space.
-      this.#compactor.sealIfDue();
+      this.#sealer.sealIfDue();
     }
     return { outcome, taken };
   }
@@ -352,9 +358,9 @@ export class ColumnarEngine implements Engine {
     } catch {
       if (isDeletion) await this.space.prepareDeletion();
       // The log append failed, so persist the change by a flush instead: it is already applied, and later writes depend on it.
-      await this.#compactor.seal();
+      await this.#sealer.seal();
     }
-    this.#compactor.sealIfDue();
+    this.#sealer.sealIfDue();
   }
 
   /** Call in the same tick as the state change, so that the log has the same order. */

@@ -1,5 +1,5 @@
 import { escapeName, quoteString } from '../../core/store-client/index.ts';
-import type { Database, Field, FieldValue, RetentionPolicy, ScanRow } from './types.ts';
+import type { Database, Engine, Field, FieldValue, RetentionPolicy, ScanRow } from './types.ts';
 
 const PAGE_ROWS = 4_096;
 const NS_PER_HOUR = 3_600_000_000_000n;
@@ -22,6 +22,20 @@ export async function* exportDatabase(database: Database): AsyncGenerator<string
     yield `# CONTEXT-RETENTION-POLICY: ${policy.name}\n`;
     yield* exportPolicy(policy);
   }
+}
+
+/** Estimates the lines in an export of all databases, from the index. */
+export function exportedLines(engine: Engine): number {
+  let lines = 0;
+  for (const database of engine.databases()) {
+    for (const { name, stored, indexedRows } of database.policies.flatMap((policy) => policy.measurements())) {
+      const rowsIn = (policy?: RetentionPolicy): number => policy?.measurement(name)?.indexedRows?.() ?? 0;
+      // An export also has the minutes that are computed from the readings.
+      const minutes = stored ? Math.min(rowsIn(database.defaultPolicy), 60 * rowsIn(database.policy('1h'))) : 0;
+      lines += Math.max(minutes, indexedRows?.() ?? 0);
+    }
+  }
+  return lines;
 }
 
 /** Yields one page at a time, so that other requests can run in between. */

@@ -182,9 +182,9 @@ async function replay(
       position = record.position + 1;
       state.points.active.nextPosition = position;
     }
-    compactor.sealIfDue();
+    compactor.sealer.sealIfDue();
     // Ignores a failed flush on a full disk, so that queries still work: these points fitted in memory before.
-    if (compactor.isFull) await compactor.room().catch(() => {});
+    if (compactor.sealer.isFull) await compactor.sealer.room().catch(() => {});
   }
   logLoss.add(log.durablePosition - position, previousMs, 0);
   state.points.active.nextPosition = Math.max(position, log.durablePosition);

@@ -82,7 +82,7 @@ export class Space implements StoreSpace {
     this.#flushedLogBytes = Math.min(this.#flushedLogBytes, log.bytes);
     if (log.bytes < this.#flushedLogBytes + LOG_GROWTH_BYTES || !(await reserve.isDiskLow())) return;
     // The compactor retries a failed flush.
-    await compactor.seal().catch(() => {});
+    await compactor.sealer.seal().catch(() => {});
     this.#flushedLogBytes = log.bytes;
   }
 }

@@ -11,6 +11,7 @@ import type {
 import type { Span } from '../../core/time/index.ts';
 import type { BodyRows } from './body-rows.ts';
 import type { Run } from './columns.ts';
+import type { SnapshotSource } from './snapshot/format.ts';
 
 /** The storage interface used by the query language and the HTTP layer. */
 export type { FieldType, FieldValue };
@@ -276,6 +277,7 @@ export interface Engine {
   check(): Promise<Maintenance>;
   /** Copies the store into a new folder that a store can start from. Rejects if the folder exists, or `keepBytes` would not stay free on the store's disk. */
   backup(directory: string, keepBytes?: number): Promise<Maintenance>;
+  readonly snapshot: SnapshotSource;
   stats(): EngineStats;
   close(): Promise<void>;
 }

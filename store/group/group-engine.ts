@@ -106,6 +106,10 @@ export class GroupEngine implements Engine {
     return this.#own.days;
   }
 
+  get snapshot(): Engine['snapshot'] {
+    return this.#own.snapshot;
+  }
+
   get space(): Engine['space'] {
     return this.#own.space;
   }

@@ -6,7 +6,7 @@ import { type Clock, delay } from '../../core/time/index.ts';
 import type { Engine, Loss, WriteOutcome, WriteRequest } from '../engine/index.ts';
 import { executeStatement, type QueryContext, type Statement, type StatementResult } from '../influxql/index.ts';
 import { scan, scanTargetOf } from '../scan/index.ts';
-import { sourcesByPart } from './completeness.ts';
+import { COMPLETENESS, sourcesByPart } from './completeness.ts';
 import { GroupEngine } from './group-engine.ts';
 import { heal } from './heal.ts';
 import { HintedHandoff } from './hinted-handoff.ts';
@@ -30,6 +30,16 @@ export interface StoreGroupOptions {
   log: Pick<Logger, 'info' | 'warn'>;
   /** Limit on the points that one statement may fetch from members. */
   gatherBytesMax: number;
+}
+
+export interface GroupSources {
+  placedBy: string;
+  /** For each partition, the reachable members in the order in which a query trusts them. */
+  order: string[][];
+  /** The mean number of reachable replicas. */
+  copies: number;
+  /** Describes the points that may be only on unreachable members. */
+  lacks?: string | undefined;
 }
 
 const PROBE_INTERVAL_MS = 500;
@@ -110,6 +120,25 @@ export class StoreGroup {
     const fault = this.#faultOf(schemas);
     if (fault !== undefined) throw new LatticeError('STORE_PARTS_AWAY', fault);
     return this.#open(() => true, schemas);
+  }
+
+  /** Throws STORE_PARTS_AWAY. */
+  async sources(): Promise<GroupSources> {
+    const [{ members, placement, placedBy }, schemas] = [this.#options, await this.#schemas(false)];
+    const fault = this.#faultOf(schemas);
+    if (fault !== undefined) throw new LatticeError('STORE_PARTS_AWAY', fault);
+    const isBehind = (at: number) => [...schemas.values()].some(({ behind }) => behind.includes(this.#member(at).name));
+    const whole = [...schemas].flatMap(([at, one]) =>
+      isBehind(at) || one.completeness === COMPLETENESS.new ? [] : at,
+    );
+    const down = members.filter((_, at) => !schemas.has(at)).map(({ name }) => name);
+    const isLacking = down.length > 0 && placement.partsWithout(new Set(whole)).length > 0;
+    return {
+      placedBy,
+      order: sourcesByPart(placement, schemas, isBehind).map(({ order }) => order.map((at) => this.#member(at).name)),
+      copies: (placement.copies * schemas.size) / members.length,
+      lacks: isLacking ? `any readings that are only on ${down.join(', ')}, which did not respond` : undefined,
+    };
   }
 
   /** Resolves once every point is on at least one owner. The other owners get it now, or before they are next queried. */

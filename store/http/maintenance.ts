@@ -4,11 +4,12 @@ import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import { keepBytesFor } from '../../core/files/index.ts';
 import { MEASUREMENTS } from '../../core/protocol/index.ts';
 import { DAYS_PATH } from '../../core/store-client/index.ts';
-import { exportDatabase, type Maintenance } from '../engine/index.ts';
+import { exportDatabase, exportedLines, type Maintenance } from '../engine/index.ts';
 import { authenticate, mayDo } from './auth.ts';
 import type { StoreAppDeps } from './deps.ts';
 import { sendError } from './errors.ts';
 import { parametersOf } from './parameters.ts';
+import { listForSnapshot } from './snapshot.ts';
 
 /**
  * Operator-only routes for `lattice store`: POST /store/compact, /store/check, /store/damage/accept and /store/backup?dir= (a
@@ -41,7 +42,8 @@ export function maintenanceRoutes(app: FastifyInstance, deps: StoreAppDeps): voi
       const readings = engine.database(parameters.get('db') ?? '')?.defaultPolicy?.measurement(MEASUREMENTS.reading);
       // Each store of a group reports its share, so that the sum has every row once.
       const rows = (readings?.indexedRows?.() ?? 0) / (shared?.group.copies ?? 1);
-      return { rows, scannedMax: deps.limits.queryPointsMax };
+      const exportLines = exportedLines(engine) / (shared?.group.copies ?? 1);
+      return { rows, exportLines, scannedMax: deps.limits.queryPointsMax };
     }),
   );
   app.get(DAYS_PATH, async (request, reply) => {
@@ -95,6 +97,17 @@ export function maintenanceRoutes(app: FastifyInstance, deps: StoreAppDeps): voi
       const directory = parameters.get('dir') ?? '';
       if (!isAbsolute(directory)) return sendError(reply, 400, 'dir must be an absolute path');
       return engine.backup(directory, Number(parameters.get('keepBytes')) || keepBytesFor());
+    }),
+  );
+  app.post(
+    '/store/snapshot',
+    asOperator(() => listForSnapshot(deps)),
+  );
+  app.get(
+    '/store/snapshot',
+    asOperator(async (parameters, reply) => {
+      const piece = await engine.snapshot.read(Number(parameters.get('file')), parameters.get('version') ?? '');
+      return reply.code(piece ? 200 : 204).send(piece);
     }),
   );
   app.get(

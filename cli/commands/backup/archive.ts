@@ -18,7 +18,7 @@ import { snapshotRecordSchema } from '../../../gateway/admin/index.ts';
 /* A backup is gzipped NDJSON: a format line, the records, and a line with the SHA-256 of all lines before it. It may be encrypted as a whole. */
 const FORMAT = { format: 'lattice-backup', version: 1 } as const;
 
-const recordSchema = z.discriminatedUnion('type', [
+export const recordSchema = z.discriminatedUnion('type', [
   z.object({
     type: z.literal('site'),
     site: z.string(),

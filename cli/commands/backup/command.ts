@@ -1,10 +1,18 @@
 import { Option } from 'commander';
 import { meshOptions, whole } from '../../../core/command/options.ts';
+import { LatticeError } from '../../../core/errors/index.ts';
 import type { Command } from '../../arguments/lattice-command.ts';
+
+const progressOption = () => new Option('--progress', 'write the progress to standard error as lines of JSON');
 
 export function addBackupCommands(program: Command): void {
   meshOptions(program.command('backup <file>'))
-    .description('back up a running site into one file')
+    .description('back up a running site into one file, or as a snapshot')
+    .option('--snapshot', 'add a snapshot to the folder <file>, copying only what is new')
+    .option('--keep <n>', 'how many of the newest snapshots to keep (default: 7)', whole(1, 1_000))
+    .option('--no-history', 'keep no further snapshots (default: those of 7 days, 4 weeks and 12 months)')
+    .option('--reread-all', 'check all files of earlier snapshots, rather than a share')
+    .addOption(progressOption())
     .option('--force', 'replace the file if it exists', false)
     .option(
       '--encryption-key-file <file>',
@@ -16,16 +24,22 @@ export function addBackupCommands(program: Command): void {
       ),
     )
     .details(`
-Covers readings, keys, accounts, the KV store, shadows, retained messages, artifacts and settings. The file holds the
-site key. From a login context, it is encrypted only with --encryption-key-file. Exit code 1 if the file was written
+Covers readings, keys, accounts, the KV store, shadows, retained messages, artifacts and settings. A backup holds the
+site key. From a login context, it is encrypted only with --encryption-key-file. Exit code 1 if it was written
 but lacks something; a warning says what.
 
 Examples:
+  $ lattice backup --snapshot /mnt/usb/lattice
   $ lattice backup site.backup
   $ lattice backup site.backup --encryption-key-file backup.key
 
 To back up on a schedule, see \`lattice backups --help\`.`)
-    .run(async (options, file) => (await import('./backup.ts')).backup(file, options));
+    .run(async (options, file) => {
+      if (options.snapshot) return (await import('./snapshots/take.ts')).snapshotToFolder(file, options);
+      if (options.keep || !options.history || options.rereadAll)
+        throw new LatticeError('USAGE', '--keep, --no-history and --reread-all need --snapshot.');
+      return (await import('./backup.ts')).backup(file, options);
+    });
   meshOptions(program.command('backups'))
     .description('show or change scheduled backups')
     .option(
@@ -45,7 +59,11 @@ Examples:
   $ lattice backups --schedule off`)
     .run(async (options) => (await import('./schedule.ts')).backups(options));
   meshOptions(program.command('restore <file>'))
-    .description('restore a backup into an empty data folder')
+    .description('restore a backup file or a snapshot into an empty data folder')
+    .option('--list', 'only list the snapshots in the folder <file>')
+    .option('--snapshot <n>', 'the number of the snapshot (default: the newest)', whole(1, 1_000_000_000))
+    .option('--allow-damaged', 'restore a snapshot without the readings in its damaged files')
+    .addOption(progressOption())
     .option('--dry-run', 'only verify the backup and list its contents', false)
     .option('--single-node', 'restore a larger `lattice up` mesh as one broker, gateway and store', false)
     .option('--encryption-key-file <file>', 'key of an encrypted backup; the restored folder is encrypted with it too')
@@ -56,6 +74,7 @@ Examples:
 A damaged backup changes nothing. A site of several nodes is restored as one node, which the others join again.
 
 Examples:
+  $ lattice restore /mnt/usb/lattice
   $ lattice restore site.backup --dry-run
   $ lattice restore hub.backup --revoke-site shop
   $ lattice restore site.backup --data /var/lib/lattice`)

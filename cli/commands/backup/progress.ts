@@ -17,10 +17,10 @@ export function progressOf(activity: string, options: { progress?: boolean }, cl
   return (done, total) => {
     const atMs = clock.monotonicMs();
     if (first === undefined || done < first.done) first = { atMs, done };
-    if (atMs - shownMs < INTERVAL_MS) return;
+    if (total === 0 || atMs - shownMs < INTERVAL_MS) return;
     shownMs = atMs;
     // A total may be an estimate.
-    const percent = Math.min(99, Math.floor((100 * done) / (total || 1)));
+    const percent = Math.min(99, Math.floor((100 * done) / total));
     const isKnown = done > first.done && done < total;
     const leftMs = isKnown ? Math.ceil(((atMs - first.atMs) * (total - done)) / (done - first.done)) : undefined;
     if (options.progress) io().stderr.write(`${JSON.stringify({ progress: { activity, percent, leftMs } })}\n`);

@@ -23,7 +23,6 @@ import type { KeyValue } from '../../../gateway/cluster/coordination/index.ts';
 import { type HubChoices, withHubChoices } from '../../../gateway/hub/restore.ts';
 import { DEPS } from '../../clients/site.ts';
 import type { BackupRecord } from './archive.ts';
-import { restoreStore } from './restore-store.ts';
 
 const ONE_NODE = { brokers: 1, gateways: 1, stores: 1 };
 /** Files that stay unencrypted even in an encrypted data folder. */
@@ -32,7 +31,7 @@ const COMMITS_IN_FLIGHT = 200;
 const decoded = (data: string): Buffer => Buffer.from(data, 'base64');
 
 /**
- * Builds a data folder from a backup's records. The first store gets the points, and the first gateway the shared state and the
+ * Builds a data folder, except for its store, from a backup's records. The first gateway gets the shared state and the
  * artifacts; further ones replicate them after the start.
  */
 export async function rebuildFolder(
@@ -48,7 +47,7 @@ export async function rebuildFolder(
   const state: Buffer[] = [];
   const keys: KeyValue[] = [];
   let revision = 0;
-  for await (const record of restoreStore(join(dataDir, 'store'), records)) {
+  for await (const record of records) {
     if (record.type === 'file') await write(record.name, decoded(record.data));
     if (record.type === 'chunk' && record.data !== undefined)
       await write(`gateway-1/artifacts/${record.hash}`, decoded(record.data));

@@ -1,7 +1,9 @@
 import { existsSync, readdirSync, statSync } from 'node:fs';
 import { mkdir, rename, rm, rmdir } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
-import { printResult } from '../../../core/command/output.ts';
+import { io } from '../../../core/command/io.ts';
+import { count, printResult } from '../../../core/command/output.ts';
+import { replaceLine } from '../../../core/command/terminal.ts';
 import { useEncryption } from '../../../core/encryption/index.ts';
 import { LatticeError, messageOf } from '../../../core/errors/index.ts';
 import {
@@ -15,10 +17,19 @@ import { guardSpace, RESTORE_FOLDER, readCounts } from '../../../core/local-mesh
 import type { HubChoices } from '../../../gateway/hub/restore.ts';
 import { keyToRead } from '../encryption/encryption.ts';
 import { readArchive, whileRoom } from './archive.ts';
+import { progressOf } from './progress.ts';
 import { rebuildFolder } from './rebuild.ts';
+import { restoreStore } from './restore-store.ts';
+import { chooseSnapshot, listSnapshots, openRepository } from './snapshots/choose.ts';
+import { bytesOf, refsOf } from './snapshots/manifest.ts';
+import { type ReadOptions, SnapshotReader } from './snapshots/reader.ts';
+import { keysIn, prefixOf } from './snapshots/repository.ts';
+import { folderTarget, type Target } from './snapshots/target.ts';
 import { Summary } from './summary.ts';
 
-interface RestoreOptions extends HubChoices {
+export interface RestoreOptions extends HubChoices, ReadOptions {
+  list?: boolean;
+  snapshot?: number;
   keepSites?: boolean;
   data: string;
   dryRun: boolean;
@@ -27,27 +38,91 @@ interface RestoreOptions extends HubChoices {
   encryptionKeyFile?: string;
 }
 
-/** Verifies the whole backup before it writes anything. Throws BACKUP_DAMAGED, REFUSED_FOR_SAFETY, BACKUP_FAILED. */
+/** Restores a file or a folder of snapshots; a damaged one changes nothing. Throws BACKUP_DAMAGED, REFUSED_FOR_SAFETY, BACKUP_FAILED. */
 export async function restore(path: string, options: RestoreOptions): Promise<number> {
-  const [file, dataDir] = [resolve(path), resolve(options.data)];
+  const file = resolve(path);
   // The restored folder uses the given key, or else the key that decrypted the backup.
-  let key = options.encryptionKeyFile === undefined ? undefined : readKeyFile(options.encryptionKeyFile);
+  let key = givenKey(options);
   const keyOf = (): EncryptionKey | undefined => (key ??= keyToRead(file));
-  const summary = new Summary();
-  for await (const _record of summary.track('Verifying', readArchive(file, keyOf)));
+  if (existsSync(file) && statSync(file).isDirectory()) {
+    const target = folderTarget(file);
+    const keys = keysIn((await target.list().catch(failed(options))).keys());
+    const isPlain = keys.has(prefixOf(undefined)) && (keys.size === 1 || !keys.has(prefixOf(keyOf())));
+    const readKey = isPlain ? undefined : keyOf();
+    return restoreSnapshot(target, readKey, { ...options, ...(key && { encryptionKeyFile: key.file }) });
+  }
+  if (options.list || options.snapshot !== undefined || options.allowDamaged)
+    throw new LatticeError('USAGE', `${file} is not a folder of snapshots.`);
+  const [summary, progress] = [new Summary(), progressOf('Restoring', options)];
+  let total = 0;
+  const onVerified = (lines: number): void => {
+    total = lines;
+    replaceLine(io().stderr, `Verifying: ${count(summary.readings)} readings`);
+  };
+  for await (const _record of summary.track(readArchive(file, keyOf), onVerified));
+  return restoreSite(summary, key, options, async (staging) => {
+    const records = whileRoom(readArchive(file, keyOf), await guardSpace(staging, staging));
+    const tracked = new Summary().track(records, (lines) => progress(lines, total));
+    await rebuildFolder(staging, restoreStore(join(staging, 'store'), tracked), options);
+  });
+}
+
+/** `key` only opens the snapshot; the restored folder is encrypted with `encryptionKeyFile`, if given. */
+export async function restoreSnapshot(
+  target: Target,
+  key: EncryptionKey | undefined,
+  options: RestoreOptions,
+): Promise<number> {
+  const repository = await openRepository(target, key).catch(failed(options));
+  if (options.list) return listSnapshots(repository, options.json);
+  const manifest = chooseSnapshot(repository, options.snapshot);
+  const [reader, summary] = [new SnapshotReader(repository, manifest, options), new Summary()];
+  try {
+    for await (const _record of summary.track(reader.records()));
+    summary.addSnapshot(manifest);
+    summary.missing = reader.missing;
+    if (options.dryRun) await reader.verifyStores();
+    return await restoreSite(summary, givenKey(options), options, async (staging) => {
+      await guardSpace(staging, staging, bytesOf(refsOf(manifest)));
+      await reader.restoreStore(join(staging, 'store'));
+      await rebuildFolder(staging, reader.records(), options);
+    });
+  } catch (error) {
+    replaceLine(io().stderr);
+    return failed(options)(error);
+  }
+}
+
+const givenKey = ({ encryptionKeyFile: file }: RestoreOptions) => (file === undefined ? undefined : readKeyFile(file));
+
+const failed =
+  ({ data }: RestoreOptions) =>
+  (cause: unknown): never => {
+    if (cause instanceof LatticeError) throw cause;
+    throw new LatticeError('BACKUP_FAILED', `${resolve(data)} was not restored: ${messageOf(cause)}.`, { cause });
+  };
+
+async function restoreSite(
+  summary: Summary,
+  key: EncryptionKey | undefined,
+  options: RestoreOptions,
+  fill: (staging: string) => Promise<void>,
+): Promise<number> {
+  const dataDir = resolve(options.data);
+  const print = (result: object, text: string): number => {
+    replaceLine(io().stderr);
+    for (const what of summary.missing ?? []) io().stderr.write(`Warning: the backup lacks ${what}.\n`);
+    return printResult(options.json, result, text);
+  };
   const contents = `the site ${summary.site} as of ${summary.createdAt}, with ${summary}${summary.externalStore ? `; its readings are in ${summary.externalStore}, not in the backup` : ''}`;
   if (options.dryRun) {
-    return printResult(options.json, summary, `The backup is intact. It holds ${contents}.`);
+    return print(summary, `The backup is ${summary.missing?.length ? 'incomplete' : 'intact'}. It holds ${contents}.`);
   }
   assertSitesChosen(summary, options);
   await fillFolder(dataDir, async (staging) => {
     if (key !== undefined) await useEncryption({ dataDir: staging, encryptionKeyFile: key.file });
-    const records = whileRoom(readArchive(file, keyOf), await guardSpace(staging, staging));
-    await rebuildFolder(staging, new Summary().track('Restoring', records), options);
-  }).catch((cause: unknown) => {
-    if (cause instanceof LatticeError) throw cause;
-    throw new LatticeError('BACKUP_FAILED', `${dataDir} was not restored: ${messageOf(cause)}.`, { cause });
-  });
+    await fill(staging);
+  }).catch(failed(options));
   const command = (readCounts(dataDir)?.stores ?? 1) > 1 ? 'up --no-demo' : 'serve';
   const expiry = summary.retentionDays
     ? `Once started, it deletes readings older than ${summary.retentionDays} days. To keep them, first set a higher gateway.retention.readingsDays in its settings.yaml.\n`
@@ -57,7 +132,7 @@ export async function restore(path: string, options: RestoreOptions): Promise<nu
       ? 'Once started, it sends its readings and deletions to its hub, unless the original still runs. For a trial copy, restore with --disconnect-hub instead.\n'
       : '';
   const text = `Restored ${contents}.\n${expiry}${hub}Automations added since the backup are gone; check that their switches are off.\nStart it with: lattice ${command} --data ${dataDir}`;
-  return printResult(options.json, { ...summary, dataDir }, text);
+  return print({ ...summary, dataDir }, text);
 }
 
 /** A backup cannot know which sites were revoked after it. */

@@ -7,6 +7,7 @@ import { alertRuleKey } from '../../../gateway/alerts/index.ts';
 import { memberIn } from '../../../gateway/hub/restore.ts';
 import { SETTING_KEYS } from '../../../gateway/settings/index.ts';
 import type { BackupRecord } from './archive.ts';
+import type { Manifest } from './snapshots/manifest.ts';
 
 export class Summary {
   site = '';
@@ -15,6 +16,10 @@ export class Summary {
   hasNodes = false;
   /** Where the readings are, if not in the backup. */
   externalStore: string | undefined;
+  /** A snapshot's number. Its `readings` are an estimate. */
+  snapshot: number | undefined;
+  /** Describes the parts that a snapshot lacks. */
+  missing: string[] | undefined;
   readings = 0;
   /** Undefined if readings do not expire. */
   retentionDays: number | undefined;
@@ -27,21 +32,30 @@ export class Summary {
   readonly files: string[] = [];
   #defaultPolicy: { name: string; durationS: number } | undefined;
 
-  async *track(activity: string, records: AsyncIterable<BackupRecord>): AsyncGenerator<BackupRecord> {
-    const show = (text: string): void => replaceLine(io().stderr, text);
+  /** `onPoints` gets the number of lines of points so far. */
+  async *track(records: AsyncIterable<BackupRecord>, onPoints?: (lines: number) => void): AsyncGenerator<BackupRecord> {
+    let lines = 0;
     try {
       for await (const record of records) {
         this.#add(record);
-        if (record.type === 'points') show(`${activity}: ${count(this.readings)} readings`);
+        if (record.type === 'points') {
+          lines += record.text.split('\n').length;
+          onPoints?.(lines);
+        }
         yield record;
       }
     } finally {
-      show('');
+      replaceLine(io().stderr);
     }
   }
 
+  addSnapshot({ number, readings, retentionDays = this.retentionDays }: Manifest): void {
+    Object.assign(this, { snapshot: number, readings, retentionDays });
+  }
+
   toString(): string {
-    const readings = this.externalStore === undefined ? `${count(this.readings)} readings, ` : '';
+    const about = this.snapshot && this.readings ? 'about ' : '';
+    const readings = this.externalStore === undefined ? `${about}${count(this.readings)} readings, ` : '';
     const rules =
       this.alertRules === 0 ? '' : `, ${count(this.alertRules)} alert ${this.alertRules === 1 ? 'rule' : 'rules'}`;
     return `${readings}${count(this.keys)} KV keys${rules} and ${count(this.retained)} retained messages`;

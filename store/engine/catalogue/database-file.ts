@@ -92,6 +92,7 @@ const CHANGES = {
   addDeletion: 'INSERT OR REPLACE INTO deletion VALUES (?, ?, ?, ?, ?, ?)',
   dropDeletion: 'DELETE FROM deletion WHERE id = ?',
   putFence: 'INSERT OR REPLACE INTO fence VALUES (?, ?)',
+  dropFences: 'DELETE FROM fence',
   putRollup: 'INSERT OR REPLACE INTO rollup VALUES (?, ?, ?)',
   dropRollup: 'DELETE FROM rollup WHERE measurement_id = ?',
   putState: 'INSERT OR REPLACE INTO state VALUES (?, ?)',

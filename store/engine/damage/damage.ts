@@ -14,7 +14,7 @@ import type { Scrub } from './scrub.ts';
 
 export interface DamageParts {
   state: StoreState;
-  compactor: Pick<Compactor, 'rewrite' | 'seal'>;
+  compactor: Pick<Compactor, 'rewrite' | 'sealer'>;
   logLoss: LogLoss;
   scrub: Scrub;
   nowNs(policy: PolicyRecord): bigint;
@@ -112,14 +112,14 @@ export class Damage implements StoreDamage {
   /** A loss may include readings, or the figures that were computed from them. */
   #invalidateWatches(): Promise<void> {
     for (const { watches } of this.#parts.state.catalogue.databases.values()) watches.invalidate();
-    return this.#parts.compactor.seal();
+    return this.#parts.compactor.sealer.seal();
   }
 
   /** Queries trust verified rollups, so mark the lost spans as unverified and queue them for recomputation. */
   #invalidate(policy: PolicyRecord, spans: readonly Span[]): Promise<void> {
     for (const { rollup } of policy.measurements.values()) for (const span of spans) rollup?.invalidate(span);
     policy.database.backlog.add(spans);
-    return this.#parts.compactor.seal();
+    return this.#parts.compactor.sealer.seal();
   }
 
   /** Returns a function that rewrites the file without the chunks known to be damaged now, but not any found later. */

@@ -115,6 +115,8 @@ const STORE: Api = {
       rollupRequestSchema,
     ),
     'POST /store/scan': internal("Read a page of a device's numbers as binary columns.", scanRequestSchema),
+    'POST /store/snapshot': internal('Flush, and list the files for a snapshot.'),
+    'GET /store/snapshot': internal('Read a piece of a listed file.'),
     'GET /store/days': internal("Counts and hashes of this store's past days."),
     'GET /store/size': internal("This store's share of the rows of readings, from its index."),
     'POST /store/watch': internal("Read or clear the record of a meter's changes.", watchRequestSchema),

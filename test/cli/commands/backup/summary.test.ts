@@ -8,7 +8,7 @@ it('reports the saved retention of an external store', async () => {
     { type: 'key', key: 'lattice/site/values/retentionDays', value: '30' },
   ];
   const summary = new Summary();
-  await Readable.from(summary.track('', Readable.from(records))).toArray();
+  await Readable.from(summary.track(Readable.from(records))).toArray();
   expect(summary.retentionDays).toBe(30);
 });
 
@@ -22,6 +22,6 @@ it.each([
   ];
   const records = [...database(3_600, 'note n=1'), ...database(durationS, 'reading,device=a t=1')];
   const summary = new Summary();
-  await Readable.from(summary.track('', Readable.from(records))).toArray();
+  await Readable.from(summary.track(Readable.from(records))).toArray();
   expect(summary).toMatchObject({ readings: 1, retentionDays });
 });

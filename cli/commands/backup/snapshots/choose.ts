@@ -1,0 +1,44 @@
+import { io } from '../../../../core/command/io.ts';
+import { bytes, printResult, table } from '../../../../core/command/output.ts';
+import { LatticeError } from '../../../../core/errors/index.ts';
+import { type EncryptionKey, missingKey, wrongKey } from '../../../../core/files/index.ts';
+import { bytesOf, type Manifest, refsOf } from './manifest.ts';
+import { keysIn, prefixOf, Repository } from './repository.ts';
+import type { Target } from './target.ts';
+
+/** Opens a repository for reading. Rejects with USAGE if there is none, and for a wrong or missing key. */
+export async function openRepository(target: Target, key: EncryptionKey | undefined): Promise<Repository> {
+  const keys = keysIn((await target.list()).keys());
+  if (keys.size === 0) throw new LatticeError('USAGE', `${target.title} holds no snapshots.`);
+  if (!keys.has(prefixOf(key))) throw key ? wrongKey(key, target.title) : missingKey(target.title);
+  if (keys.size > 1)
+    io().stderr.write(`Warning: ${target.title} also holds snapshots of another key, which may be newer.\n`);
+  return new Repository(target, key).load();
+}
+
+export function listSnapshots(repository: Repository, json: boolean): number {
+  const snapshots = repository.snapshots.map((one) => ({
+    snapshot: one.number,
+    site: one.site,
+    host: one.host,
+    createdAt: new Date(one.createdMs).toISOString(),
+    bytes: bytesOf(refsOf(one)),
+    state: repository.stateOf(one),
+  }));
+  const rows = snapshots.map((one) => Object.values({ ...one, bytes: bytes(one.bytes) }).map(String));
+  return printResult(json, { snapshots }, table(['SNAPSHOT', 'SITE', 'HOST', 'TAKEN', 'SIZE', 'STATE'], rows));
+}
+
+/** Without a number, the newest snapshot, unless that could be the wrong one. */
+export function chooseSnapshot({ snapshots, unreadable, target }: Repository, number: number | undefined): Manifest {
+  const remedy = 'See the snapshots with --list, and choose one with --snapshot.';
+  if (snapshots.length === 0 || (number === undefined && unreadable.length > 0))
+    throw new LatticeError('BACKUP_DAMAGED', `A snapshot in ${target.title} is unreadable, and may be the newest.`, {
+      remedy,
+    });
+  if (number === undefined && new Set(snapshots.map(({ siteId }) => siteId)).size > 1)
+    throw new LatticeError('USAGE', `${target.title} holds snapshots of several sites.`, { remedy });
+  const chosen = snapshots.find((one) => one.number === (number ?? one.number));
+  if (chosen === undefined) throw new LatticeError('USAGE', `${target.title} has no snapshot ${number}.`, { remedy });
+  return chosen;
+}

@@ -1,0 +1,75 @@
+import { hash, randomBytes } from 'node:crypto';
+import { existsSync, readFileSync } from 'node:fs';
+import { hostname } from 'node:os';
+import { LatticeError } from '../../../../core/errors/index.ts';
+import { machineBoot, startOf } from '../../../../core/files/index.ts';
+import type { Clock } from '../../../../core/time/index.ts';
+import type { Target } from './target.ts';
+
+/*
+ * A target has no atomic operation, so a run writes an empty file and then looks for others, as `lockDirectory` does. A lock of this
+ * machine ends with its process, and that of another when it is not renewed. Since a wrong clock can break a live lock, its holder
+ * looks for it before each removal and each manifest.
+ */
+const NAME = /^lock-([0-9a-f]{8})-([0-9a-f]+)-(\d+)-(\d+)-(\d+)-[0-9a-f]{8}(\..*(?:tmp|partial))?$/;
+const RENEW_MS = 5 * 60_000;
+const STALE_MS = 30 * 60_000;
+const held = new Set<string>();
+
+/** Empty in a container, whose host name changes with each upgrade. */
+export function machineId(): string {
+  const id = existsSync('/etc/machine-id') ? readFileSync('/etc/machine-id', 'latin1').trim() : '';
+  return id && `${id}/${hostname()}`;
+}
+
+/** Runs `work` as the target's only writer. Rejects with DATA_LOCKED. */
+export async function withLock<T>(target: Target, clock: Clock, work: (locked: Target) => Promise<T>): Promise<T> {
+  const [machine, boot] = [hash('sha256', machineId() || hostname()).slice(0, 8), (await machineBoot()) || '0'];
+  const holder = `lock-${machine}-${boot}-${process.pid}-${(await startOf(process.pid)) ?? 0}`;
+  const remedy = `Try again when it has ended. The lock of a dead machine ends after ${STALE_MS / 60_000} minutes.`;
+  const busy = () => new LatticeError('DATA_LOCKED', `Another backup is writing to ${target.title}.`, { remedy });
+  const names: string[] = [];
+  let renewedMs = 0;
+  const add = async (): Promise<void> => {
+    const name = `${holder}-${Math.round(clock.wallMs())}-${randomBytes(4).toString('hex')}`;
+    renewedMs = clock.monotonicMs();
+    held.add(name);
+    names.push(name);
+    await target.write(name, Buffer.alloc(0));
+  };
+  const release = async (name: string): Promise<void> => {
+    held.delete(name);
+    await target.remove(name).catch(() => {});
+  };
+  const check = async (isNeeded: boolean): Promise<void> => {
+    const isDue = clock.monotonicMs() - renewedMs > RENEW_MS;
+    if (isDue) await add();
+    if ((isDue || isNeeded) && !(await target.read(names[0] as string))) {
+      // A drive that has dropped out fails here, with the true cause.
+      await target.list();
+      throw busy();
+    }
+    if (isDue) await release(names.shift() as string);
+  };
+  try {
+    await add();
+    for (const name of (await target.list()).keys()) {
+      const [, itsMachine, itsBoot, pid, start, atMs] = NAME.exec(name) ?? [];
+      if (itsMachine === undefined || names.includes(name)) continue;
+      let isLive = Math.abs(clock.wallMs() - Number(atMs)) < STALE_MS;
+      if (itsMachine === machine) isLive = itsBoot === boot && (await startOf(Number(pid))) === Number(start);
+      if (name.startsWith(`${holder}-`) ? held.has(name.split('.')[0] as string) : isLive) throw busy();
+      await target.remove(name);
+    }
+    return await work({
+      title: target.title,
+      list: () => target.list(),
+      read: (name) => check(false).then(() => target.read(name)),
+      write: (name, bytes) => check(!name.endsWith('.data')).then(() => target.write(name, bytes)),
+      remove: (name) => check(true).then(() => target.remove(name)),
+      close: async () => {},
+    });
+  } finally {
+    for (const name of names) await release(name);
+  }
+}

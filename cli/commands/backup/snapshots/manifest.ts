@@ -1,0 +1,52 @@
+import { z } from 'zod';
+
+export const MANIFEST_VERSION = 1;
+
+/** No text in a manifest becomes a path, except for these hexadecimal digits. */
+const ref = z.object({ hash: z.string().regex(/^[0-9a-f]{32}$/), bytes: z.int().min(0) });
+export type Ref = z.infer<typeof ref>;
+
+const file = z.object({
+  id: z.int().min(0),
+  mtimeMs: z.number(),
+  isComplete: z.boolean(),
+  fields: z.string().optional(),
+  /** A piece with unreadable chunks has no `version`, so that the next run reads it again. */
+  pieces: z.array(ref.extend({ version: z.string().optional() })),
+});
+
+export const manifestSchema = z.object({
+  version: z.literal(MANIFEST_VERSION),
+  /** Orders the snapshots, since a clock can be wrong. */
+  number: z.int().min(1),
+  createdMs: z.number(),
+  site: z.string(),
+  host: z.string(),
+  /** Distinguishes sites of the same name. */
+  siteId: z.string(),
+  /** Also distinguishes a site from its copies. A run thins out only the snapshots of its own origin. */
+  origin: z.string(),
+  /** Gzipped NDJSON: a backup file's records, except for the points. */
+  state: z.array(ref),
+  stores: z.array(z.object({ name: z.string(), catalogue: ref, days: ref.optional(), files: z.array(file) })),
+  group: z.object({ placedBy: z.string(), order: z.array(z.array(z.string())) }).optional(),
+  readings: z.number(),
+  retentionDays: z.number().optional(),
+  missing: z.array(z.string()),
+  /** The hash after which the next run goes on rereading. */
+  rereadTo: z.string(),
+  /** The damaged objects of earlier snapshots that this run could not replace. */
+  damaged: z.array(z.string()),
+});
+export type Manifest = z.infer<typeof manifestSchema>;
+
+export function refsOf({ state, stores }: Pick<Manifest, 'state' | 'stores'>): Ref[] {
+  const ofStores = stores.flatMap(({ catalogue, days, files }) => [
+    catalogue,
+    days ?? [],
+    ...files.map(({ pieces }) => pieces),
+  ]);
+  return [...state, ...ofStores.flat()];
+}
+
+export const bytesOf = (all: readonly { bytes: number }[]): number => all.reduce((sum, { bytes }) => sum + bytes, 0);

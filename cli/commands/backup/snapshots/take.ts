@@ -1,0 +1,109 @@
+import { existsSync, statSync } from 'node:fs';
+import { dirname, resolve } from 'node:path';
+import { io } from '../../../../core/command/io.ts';
+import { bytes, count, printResult } from '../../../../core/command/output.ts';
+import { replaceLine } from '../../../../core/command/terminal.ts';
+import { EXIT, LatticeError, messageOf } from '../../../../core/errors/index.ts';
+import { type EncryptionKey, makePrivateDirectory } from '../../../../core/files/index.ts';
+import { guardSpace, loadEndpoints } from '../../../../core/local-mesh/index.ts';
+import { systemClock } from '../../../../core/time/index.ts';
+import type { StoreListing } from '../../../../store/http/snapshot.ts';
+import { type StoreRemote, withStores } from '../../store/remote.ts';
+import {
+  adviceFor,
+  awaitReadings,
+  externalStoreOf,
+  type KeyOptions,
+  keyToWrite,
+  siteRecords,
+} from '../site-records.ts';
+import { Summary } from '../summary.ts';
+import type { SourceStore } from './copy.ts';
+import { machineId } from './lock.ts';
+import { bytesOf, refsOf } from './manifest.ts';
+import { type RunOptions, runSnapshot } from './run.ts';
+import { folderTarget, type Target } from './target.ts';
+
+export interface SnapshotOptions extends RunOptions {
+  data: string;
+  json: boolean;
+}
+
+export async function snapshotToFolder(path: string, options: SnapshotOptions & KeyOptions): Promise<number> {
+  const folder = resolve(path);
+  if (!existsSync(dirname(folder)) || statSync(folder, { throwIfNoEntry: false })?.isDirectory() === false)
+    throw new LatticeError(
+      'USAGE',
+      `Cannot write snapshots to ${path}: name a folder, or a new one in an existing folder.`,
+    );
+  loadEndpoints(resolve(options.data));
+  const key = keyToWrite(options);
+  await makePrivateDirectory(folder).catch(failed(folder));
+  // Checked only at a write, so that a run on a full disk can still remove snapshots.
+  const guard = async (size: number) => void (await guardSpace(options.data, folder, size));
+  return takeSnapshot(folderTarget(folder, guard), key, options);
+}
+
+/** Prints the result. Exit code 1 when the snapshot is usable but incomplete. */
+export async function takeSnapshot(
+  target: Target,
+  key: EncryptionKey | undefined,
+  options: SnapshotOptions,
+): Promise<number> {
+  const dataDir = resolve(options.data);
+  const endpoints = loadEndpoints(dataDir);
+  const [summary, missing] = [new Summary(), await awaitReadings(endpoints)];
+  const records = summary.track(siteRecords(endpoints, missing));
+  const source = { site: endpoints.site, place: `${machineId()}:${dataDir}`, records, missing, clock: systemClock };
+  const run = (stores: readonly StoreRemote[]) =>
+    runSnapshot(
+      target,
+      key,
+      { ...source, stores: stores.filter(({ isOffline }) => !isOffline).map(sourceOf) },
+      options,
+    );
+  const { manifest, ...outcome } = await (externalStoreOf(endpoints) ? run([]) : withStores(dataDir, 'backup', run))
+    .catch(failed(target.title))
+    .finally(() => replaceLine(io().stderr));
+  summary.addSnapshot(manifest);
+  for (const warning of [...manifest.missing.map((what) => `the backup lacks ${what}`), ...outcome.warnings])
+    io().stderr.write(`Warning: ${warning}.\n`);
+  const size = bytesOf(refsOf(manifest));
+  const { addedBytes, rereadBytes, replaced, removed } = outcome;
+  const lines = [
+    `Backed up the site ${summary.site} to ${target.title} as snapshot ${manifest.number} (${bytes(size)}, ${bytes(addedBytes)} written): ${summary}.`,
+    rereadBytes > 0 &&
+      `Checked ${bytes(rereadBytes)} of earlier files${replaced ? `, and replaced ${count(replaced)} damaged` : ''}.`,
+    removed > 0 && `Removed ${count(removed)} old ${removed === 1 ? 'snapshot' : 'snapshots'}.`,
+    adviceFor('snapshot', endpoints, key),
+  ];
+  const result = { target: target.title, bytes: size, ...outcome, encrypted: key !== undefined, ...summary };
+  printResult(options.json, { ...result, missing: manifest.missing }, lines.filter(Boolean).join('\n'));
+  return manifest.missing.length === 0 ? EXIT.ok : EXIT.failed;
+}
+
+const failed =
+  (title: string) =>
+  (cause: unknown): never => {
+    if (cause instanceof LatticeError) throw cause;
+    throw new LatticeError('BACKUP_FAILED', `No snapshot was written to ${title}: ${messageOf(cause)}.`, { cause });
+  };
+
+function sourceOf(store: StoreRemote): SourceStore {
+  return {
+    name: store.id,
+    list: () =>
+      store.ask('POST', '/store/snapshot').catch((error: unknown) => {
+        if (!messageOf(error).includes('HTTP 404')) throw error;
+        throw new LatticeError(
+          'BACKUP_FAILED',
+          `${store.id} runs a release without snapshots. Upgrade it, or back up to a file.`,
+        );
+      }) as Promise<StoreListing>,
+    async read(id, version) {
+      const response = await store.open('GET', '/store/snapshot', { file: String(id), version });
+      const piece = Buffer.concat(await response.toArray());
+      return piece.length > 0 ? piece : undefined;
+    },
+  };
+}

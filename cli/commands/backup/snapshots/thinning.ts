@@ -1,0 +1,33 @@
+const DAY_MS = 86_400_000;
+const PERIODS = [
+  { count: 7, ms: DAY_MS },
+  { count: 4, ms: 7 * DAY_MS },
+  { count: 12, ms: 30.4375 * DAY_MS },
+];
+/** A longer pause between two snapshots may be a jump of the clock. */
+const PAUSE_MS_MAX = 40 * DAY_MS;
+
+export interface Retention {
+  /** The number of newest snapshots to keep. */
+  keep?: number | undefined;
+  /** False keeps none by day, week or month. */
+  history?: boolean | undefined;
+}
+
+/**
+ * The snapshots to keep, of those given newest first. A period keeps its first snapshot, which a clock that is set back cannot
+ * displace. It ends only when it is old by the clock and enough later periods have snapshots, and never right after a jump.
+ */
+export function keptOf<T extends { createdMs: number }>(
+  all: readonly T[],
+  { keep = 7, history = true }: Retention,
+): T[] {
+  const [nowMs = 0, previousMs = 0] = all.map(({ createdMs }) => createdMs);
+  const hasJumped = nowMs < previousMs || nowMs - previousMs > PAUSE_MS_MAX;
+  const older = (history ? PERIODS : []).flatMap(({ count, ms }) => {
+    const firsts = new Set(new Map(all.map((one) => [Math.floor(one.createdMs / ms), one])).values());
+    const isRecent = ({ createdMs }: T): boolean => Math.abs(nowMs - createdMs) < count * ms;
+    return all.filter((one) => firsts.has(one)).filter((one, at) => hasJumped || at < count || isRecent(one));
+  });
+  return [...all.slice(0, keep), ...older];
+}

@@ -1,0 +1,71 @@
+import { hash } from 'node:crypto';
+import { statSync } from 'node:fs';
+import { setImmediate } from 'node:timers/promises';
+import { promisify } from 'node:util';
+import { gzip } from 'node:zlib';
+import { LatticeError, messageOf } from '../../../core/errors/index.ts';
+import { keyFor, readProtectedFile } from '../../../core/files/index.ts';
+import { readCopy } from '../catalogue/copy.ts';
+import { readImage } from '../catalogue/encrypted-image.ts';
+import { HEADER_BYTES } from '../chunks/frame.ts';
+import type { ChunkFile } from '../chunks/index.ts';
+import { besideOf, tryRead } from '../chunks/index-copy.ts';
+import type { Compactor } from '../compactor.ts';
+import { daysPath } from '../days/index.ts';
+import type { Points } from '../points.ts';
+import { encodeFrame, type ListedFile, type Listing, type SnapshotSource } from './format.ts';
+
+const PIECE_BYTES = 4 * 1024 * 1024;
+/** Merges wait this long after each request, so that the listed files stay. A killed client needs no cleanup. */
+const HOLD_MS = 120_000;
+
+/** Serves a running store's files. It yields between chunks, and leaves nothing on the disk. */
+export function snapshotSource(points: Points, compactor: Compactor, cataloguePath: string): SnapshotSource {
+  return {
+    async list(): Promise<Listing> {
+      // The files of a full or failing disk are still worth saving.
+      const unflushed = await compactor.sealer.seal().then(() => undefined, messageOf);
+      const [image, files] = await compactor.holdFiles(HOLD_MS, async () => {
+        const key = keyFor(cataloguePath);
+        const found = key ? readImage(cataloguePath, key) : readCopy(cataloguePath);
+        if (found === undefined) throw new LatticeError('DISK_FAILED', `${cataloguePath} has no intact copy.`);
+        // The image may list the files of a flush that has not reported back. A store removes unlisted files at its start.
+        await compactor.sealer.flushed();
+        const listed: ListedFile[] = [];
+        for (const { file } of points.files) listed.push(await setImmediate(describe(file)));
+        return [found, listed] as const;
+      });
+      const days = await readProtectedFile(daysPath(cataloguePath)).catch(() => undefined);
+      const catalogue = await promisify(gzip)(image.bytes);
+      return { catalogue: catalogue.toString('base64'), days: days?.toString('base64'), files, unflushed };
+    },
+    async read(id, version) {
+      compactor.renewHold(HOLD_MS);
+      const find = () => points.files.find(({ file }) => file.id === id)?.file;
+      const file = find();
+      const piece = file && describe(file).pieces.find((one) => one.version === version);
+      if (file === undefined || piece === undefined) return undefined;
+      const parts: Uint8Array[] = [];
+      for (let at = piece.from; at < piece.to; at++) {
+        if (find() !== file) return undefined;
+        parts.push(...encodeFrame(file.entries.header(at), file.packed(at)));
+        await setImmediate();
+      }
+      return Buffer.concat(parts);
+    },
+  };
+}
+
+function describe({ id, path, entries, isComplete }: ChunkFile): ListedFile {
+  // An id repeats in other stores and after a restore, and a split shortens a file in place.
+  const { ino, mtimeMs = 0 } = statSync(path, { throwIfNoEntry: false }) ?? {};
+  const identity = [id, ino, mtimeMs, hash('sha256', entries.bytes)];
+  const pieces: ListedFile['pieces'] = [];
+  for (let to = 0; to < entries.count; ) {
+    const from = to;
+    let bytes = 0;
+    while (to < entries.count && bytes < PIECE_BYTES) bytes += HEADER_BYTES + entries.payloadBytes(to++);
+    pieces.push({ version: hash('sha256', [identity, from, to].join()).slice(0, 32), from, to, bytes });
+  }
+  return { id, mtimeMs, isComplete, fields: tryRead(besideOf(path, 'fields'))?.toString(), pieces };
+}
