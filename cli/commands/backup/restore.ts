@@ -16,6 +16,8 @@ import {
 import { guardSpace, RESTORE_FOLDER, readCounts } from '../../../core/local-mesh/index.ts';
 import type { HubChoices } from '../../../gateway/hub/restore.ts';
 import { keyToRead } from '../encryption/encryption.ts';
+import { belongsToSite } from '../serve/set-aside.ts';
+import { replacingEmptySite } from '../service/replace-site.ts';
 import { readArchive, whileRoom } from './archive.ts';
 import { progressOf } from './progress.ts';
 import { rebuildFolder } from './rebuild.ts';
@@ -148,8 +150,11 @@ function assertSitesChosen({ hubSites = [], createdAt }: Summary, { keepSites, r
   );
 }
 
+const fillFolder: typeof fillEmptyFolder = (dataDir, fill) =>
+  replacingEmptySite(dataDir, () => fillEmptyFolder(dataDir, fill));
+
 /** Builds the data in a temporary subfolder, since `dataDir` may be a mount point. No mesh starts while that subfolder exists. */
-async function fillFolder(dataDir: string, fill: (staging: string) => Promise<void>): Promise<void> {
+async function fillEmptyFolder(dataDir: string, fill: (staging: string) => Promise<void>): Promise<void> {
   assertEmpty(dataDir);
   await makePrivateDirectory(dataDir);
   const unlock = await lockDirectory(dataDir);
@@ -171,9 +176,7 @@ async function fillFolder(dataDir: string, fill: (staging: string) => Promise<vo
 }
 
 function assertEmpty(dataDir: string): void {
-  const isIgnored = (name: string): boolean =>
-    name === RESTORE_FOLDER || name === 'lost+found' || /^lock-\d/.test(name);
-  if (!existsSync(dataDir) || (statSync(dataDir).isDirectory() && readdirSync(dataDir).every(isIgnored))) return;
+  if (!existsSync(dataDir) || (statSync(dataDir).isDirectory() && !readdirSync(dataDir).some(belongsToSite))) return;
   throw new LatticeError(
     'REFUSED_FOR_SAFETY',
     `${dataDir} is not an empty folder. Move it aside, or choose another with --data.`,

@@ -1,37 +1,42 @@
 import { execFileSync, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, statSync } from 'node:fs';
+import { statSync } from 'node:fs';
 import { printResult } from '../../../core/command/output.ts';
 import { EXIT, LatticeError } from '../../../core/errors/index.ts';
 import { makePrivateDirectory } from '../../../core/files/index.ts';
 import { loadEndpoints } from '../../../core/local-mesh/index.ts';
 import { delay, systemClock } from '../../../core/time/index.ts';
 import { banner } from '../up/banner.ts';
+import { replacingEmptySite } from './replace-site.ts';
+import { hasSystemd, systemctl } from './systemctl.ts';
 import { BANNER_FILE } from './unit.ts';
 
 const SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
 const POLL_MS = 250;
 const START_MS_MAX = 120_000;
 
-const systemctl = (...args: string[]): string =>
-  spawnSync('systemctl', [...args, 'lattice'], { encoding: 'utf8', stdio: ['ignore', 'pipe', 2] }).stdout.trim();
-
 /**
  * `sudo lattice serve` with the Debian package: applies any options, starts the service, prints the banner and returns.
  * The data folder remembers options, so one run outside the service applies them, and shows its questions and errors.
  */
-export async function serveAsService(dataDir: string, json: boolean): Promise<number> {
+export async function serveAsService(
+  dataDir: string,
+  { json, join }: { json: boolean; join?: string | undefined },
+): Promise<number> {
   const args = process.argv.slice(2);
   await makePrivateDirectory(dataDir);
   // Its result is ignored, since a running node may remove a file meanwhile.
   spawnSync('chown', ['-R', 'lattice:', `${dataDir}/`]);
-  if (!existsSync('/run/systemd/system')) return runNode([...args, '--data', dataDir], 'inherit');
+  if (!hasSystemd()) return runNode([...args, '--data', dataDir], 'inherit');
   if (args.some((word) => /^--(?!json$|data\b)/.test(word))) {
     const wasActive = systemctl('is-active') !== 'inactive';
     // Neither Ctrl-C nor a lost terminal may leave the service stopped.
     for (const signal of SIGNALS) process.on(signal, () => {});
-    systemctl('stop');
-    const code = await runNode([...args, '--data', dataDir, '--json'], 'pipe');
+    const apply = (): Promise<number> => {
+      systemctl('stop');
+      return runNode([...args, '--data', dataDir, '--json'], 'pipe');
+    };
+    const code = await (join === undefined ? apply() : replacingEmptySite(dataDir, apply));
     if (wasActive) systemctl('start');
     for (const signal of SIGNALS) process.removeAllListeners(signal);
     if (code !== EXIT.ok) return code;

@@ -1,0 +1,37 @@
+import { mkdtemp, readdir, rename, rmdir } from 'node:fs/promises';
+import { join } from 'node:path';
+import { lockDirectory, syncDirectory } from '../../../core/files/index.ts';
+import { RESTORE_FOLDER } from '../../../core/local-mesh/index.ts';
+
+/** False for the entries that a data folder without a site may have. */
+export const belongsToSite = (name: string): boolean =>
+  name !== RESTORE_FOLDER && !/^(lost\+found$|lock-\d|set-aside-)/.test(name);
+
+/**
+ * Moves a stopped site, except the entries in `keep`, into a new subfolder, since the service can write nowhere else. `putBack`
+ * undoes that, and sets aside anything that was written since. Both take the folder's lock, and reject with DATA_LOCKED.
+ */
+export async function setAside(dataDir: string, keep: readonly string[] = []) {
+  const moveAll = async (from: string, to: string): Promise<void> => {
+    for (const name of await readdir(from))
+      if (belongsToSite(name) && !keep.includes(name)) await rename(join(from, name), join(to, name));
+    await Promise.all([to, from].map((path) => syncDirectory(path)));
+  };
+  const swap = async (replacement?: string): Promise<string> => {
+    const unlock = await lockDirectory(dataDir);
+    try {
+      const folder = await mkdtemp(join(dataDir, 'set-aside-'));
+      await moveAll(dataDir, folder);
+      if (replacement !== undefined) await moveAll(replacement, dataDir);
+      return folder;
+    } finally {
+      await unlock();
+    }
+  };
+  const folder = await swap();
+  const putBack = async (): Promise<void> => {
+    // rmdir removes only an empty folder.
+    for (const path of [await swap(folder), folder]) await rmdir(path).catch(() => {});
+  };
+  return { folder, putBack };
+}
