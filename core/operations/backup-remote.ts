@@ -3,7 +3,7 @@ import { LatticeError } from '../errors/index.ts';
 
 const HOST = /[a-z\d][\w.-]{0,252}|\[[\da-f:]{2,39}\]/.source;
 const matching = (pattern: RegExp, message: string) => z.string().max(400).regex(pattern, message);
-const line = matching(/^\P{Cc}+$/u, 'must be one line, and not empty');
+const line = matching(/^[^\p{Cc}\p{Cs}]+$/u, 'must be one line, and not empty');
 const path = matching(/^(?!(.*\/)?\.\.?(\/|$))[\p{L}\d _./@+-]*$/u, 'must be a plain folder name').default('');
 const url = (rest: string, example: string) =>
   matching(new RegExp(`^https?://(${HOST})(:\\d{1,5})?${rest}$`, 'i'), `must be an address such as ${example}`);
@@ -62,11 +62,12 @@ export function parseAddress(address: string): Remote {
     const [, type, plain, name = '', server = '', rest = '', region] =
       /^(s3|sftp|webdav)(\+http)?:\/\/([^:/]+)@([^/?]+)\/?([^?]*)(?:\?region=(.*))?$/.exec(address.trim()) ?? [];
     const [origin, common] = [`${plain ? 'http' : 'https'}://${server}`, { type, user: decodeURIComponent(name) }];
-    const [bucket, ...below] = decodeURI(rest).split('/');
+    const folder = type === 'webdav' ? rest : decodeURI(rest);
+    const [bucket, ...below] = folder.split('/');
     const [host, port = 22] = server.split(/:(?=\d+$)/);
     const fields = {
       s3: { endpoint: origin, bucket, path: below.join('/') },
-      sftp: { host, port: Number(port), path: decodeURI(rest) },
+      sftp: { host, port: Number(port), path: folder },
       webdav: { url: `${origin}/${rest}` },
     }[type as Remote['type']];
     return remoteSchema.parse({ ...common, ...fields, ...(region && { region }) });

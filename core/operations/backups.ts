@@ -49,6 +49,7 @@ export const backupsSchema = settingSchema.required().extend({
       file: z.string(),
       bytes: z.number(),
       isOffDisk: z.boolean().optional(),
+      warnings: z.array(z.string()).optional(),
     })
     .optional(),
 });
@@ -93,7 +94,6 @@ export const sheetSchema = z.object({
 });
 export type RecoverySheet = z.output<typeof sheetSchema>;
 
-/** These only schedule backups. No route returns their files, which hold the site key. */
 export const BACKUPS = {
   get: operation('GET /backups', 'The backup schedule and its last run.', { console: true, response: viewSchema }),
   set: operation('POST /backups', 'Change the schedule, folder or number of backups.', {
@@ -112,9 +112,13 @@ export const BACKUPS = {
   }),
   sheet: operation('POST /backups/sheet', 'The recovery sheet. It opens the remote backups, which hold the site key.', {
     access: 'admin',
+    console: true,
     audit: 'backups.sheet',
     isSelfAudited: true,
     isIdempotent: true,
+    body: z.strictObject({
+      password: z.string().max(1_024).optional().describe("From the console: the operator's password."),
+    }),
     response: sheetSchema,
   }),
 };

@@ -1,10 +1,13 @@
 import { LatticeError } from '../../core/errors/index.ts';
+import { addressOf } from '../../core/operations/backup-remote.ts';
 import { BACKUPS } from '../../core/operations/backups.ts';
 import type { ScheduledBackups } from '../jobs/backups/index.ts';
-import { type AuditParts, auditedRequest } from './audit.ts';
+import type { AdminApi } from './admin.ts';
+import { auditedRequest } from './audit.ts';
+import { confirmedRequest } from './confirm-operator.ts';
 import type { Route } from './router.ts';
 
-export function backupRoutes(route: Route, api: AuditParts & { backups?: ScheduledBackups | undefined }): void {
+export function backupRoutes(route: Route, api: AdminApi & { backups?: ScheduledBackups | undefined }): void {
   const backups = (): ScheduledBackups => {
     if (api.backups !== undefined) return api.backups;
     throw new LatticeError(
@@ -13,7 +16,13 @@ export function backupRoutes(route: Route, api: AuditParts & { backups?: Schedul
     );
   };
   route(BACKUPS.get, () => backups().view());
-  route(BACKUPS.set, ({ body }, request) =>
-    auditedRequest(api, request, JSON.parse(JSON.stringify(body)), () => backups().change(body)),
-  );
+  route(BACKUPS.set, ({ body }, request) => {
+    const shown = { ...body, remote: body.remote && addressOf(body.remote) };
+    return auditedRequest(api, request, JSON.parse(JSON.stringify(shown)), () => backups().change(body));
+  });
+  route(BACKUPS.drives, async () => ({ drives: await backups().drives() }));
+  route(BACKUPS.sheet, ({ body }, request, reply) => {
+    reply.header('cache-control', 'no-store');
+    return confirmedRequest(api, request, body.password, () => backups().sheet());
+  });
 }

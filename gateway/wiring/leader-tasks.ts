@@ -7,7 +7,7 @@ import { type AuditAuthor, enrolInBackground, siteRootKey } from '../cluster/aud
 import type { Consensus } from '../cluster/bootstrap/index.ts';
 import type { GatewayConfig } from '../config.ts';
 import type { EditLog } from '../edits/index.ts';
-import { backupCommand, ScheduledBackups } from '../jobs/backups/index.ts';
+import { backupCommand, monthOfReadings, ScheduledBackups } from '../jobs/backups/index.ts';
 import { StoreMaintenance, type TouchedMinutes, TouchReporter } from '../jobs/rollups/index.ts';
 import {
   auditVerifyJob,
@@ -108,7 +108,20 @@ export class LeaderTasks {
     if (meshDir !== undefined) {
       const [{ site }, timeZone] = [config, () => options.settings.current.timeZone];
       const node = { site, timeZone, gateway: config.id, host: hostname(), meshDir, write: backupCommand(meshDir) };
-      this.backups = new ScheduledBackups({ ...node, group: coordinator, clock, random: random.fork('backups'), log });
+      const storeNodes = Object.entries(config.machines ?? {}).flatMap(([part, on]) =>
+        part.startsWith('store') ? [on] : [],
+      );
+      const isReplicated = new Set(storeNodes).size > 1 && config.store.group?.copies !== 1;
+      const needsCopy = isEmbedded && !isReplicated ? monthOfReadings(options.store, meshClock) : undefined;
+      this.backups = new ScheduledBackups({
+        ...node,
+        keys: config,
+        needsCopy,
+        group: coordinator,
+        clock,
+        random: random.fork('backups'),
+        log,
+      });
     }
     this.#shards = new MapReconciler({
       ...shared,

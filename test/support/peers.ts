@@ -40,6 +40,8 @@ const PEERS = {
   xz: 'xz-utils',
   python3: 'python3',
   mbpoll: 'mbpoll',
+  rclone: 'rclone',
+  'ssh-keyscan': 'openssh-client',
   socat: 'socat',
   '/usr/lib/python3/dist-packages/pymodbus': 'python3-pymodbus',
   '/usr/lib/python3/dist-packages/serial_asyncio': 'python3-serial-asyncio',
@@ -67,7 +69,7 @@ export const ARE_PEERS_REQUIRED = process.env['LATTICE_TEST_REQUIRE_PEERS'] === 
 export const PEER_PATH = `${process.env['PATH']}:/usr/sbin:/sbin`;
 
 /** The programs that Debian lacks, and their conda-forge packages. */
-export const CONDA_PEERS = { duckdb: 'duckdb-cli', ntfy: 'ntfy' } as const;
+export const CONDA_PEERS = { duckdb: 'duckdb-cli', ntfy: 'ntfy', weed: 'seaweedfs' } as const;
 export type CondaPeer = keyof typeof CONDA_PEERS;
 
 export function condaPrefix(peer: CondaPeer): string {

@@ -13,7 +13,7 @@ export function addBackupCommands(program: Command): void {
     .option('--no-history', 'keep no further snapshots (default: those of 7 days, 4 weeks and 12 months)')
     .option('--reread-all', 'check all files of earlier snapshots, rather than a share')
     .addOption(progressOption())
-    .option('--force', 'replace the file if it exists', false)
+    .option('--force', 'replace the file if it exists; for a snapshot, accept a mount point without its drive', false)
     .option(
       '--encryption-key-file <file>',
       'encrypt the backup with this key (default: the key of an encrypted data folder)',
@@ -35,7 +35,7 @@ Examples:
 
 To back up on a schedule, see \`lattice backups --help\`.`)
     .run(async (options, file) => {
-      if (options.snapshot) return (await import('./snapshots/take.ts')).snapshotToFolder(file, options);
+      if (options.snapshot) return (await import('./snapshots/take.ts')).snapshotTo(file, options);
       if (options.keep || !options.history || options.rereadAll)
         throw new LatticeError('USAGE', '--keep, --no-history and --reread-all need --snapshot.');
       return (await import('./backup.ts')).backup(file, options);
@@ -47,14 +47,30 @@ To back up on a schedule, see \`lattice backups --help\`.`)
       "hourly, daily (03:00), weekly, HH:MM, a cron expression or off, in the site's time zone",
     )
     .option('--folder <dir>', 'where to write them (default: backups in the data folder)')
-    .option('--keep <n>', 'how many to keep (default: 7)', whole(1, 1_000))
+    .option('--remote <address>', 'send them, encrypted, to an S3, SFTP or WebDAV server; asks for its password')
+    .addOption(new Option('--kind <kind>', 'what to write (default: snapshots)').choices(['snapshots', 'files']))
+    .option('--keep <n>', 'how many to keep, besides daily, weekly and monthly snapshots (default: 7)', whole(1, 1_000))
     .option('--node <name>', 'the node that has the folder (default: this one, or the first that responds)')
+    .option('--resume', 'continue the backups after a restore')
+    .option('--new-key', "replace a remote's recovery key, and start its snapshots again")
+    .addOption(
+      new Option('--sheet', "print a remote's recovery sheet").conflicts([
+        'schedule',
+        'folder',
+        'remote',
+        'kind',
+        'keep',
+        'resume',
+        'newKey',
+      ]),
+    )
     .details(`
 Omitted options keep their value. The first backup in a folder starts at once, and a missed one is made up. Without
 options, the exit code is 1 if backups are failing or overdue, as it is for \`lattice status\`.
 
 Examples:
   $ lattice backups --schedule daily --folder /mnt/usb/lattice --keep 14
+  $ lattice backups --remote sftp://ada@nas.example.com/backups
   $ lattice backups
   $ lattice backups --schedule off`)
     .run(async (options) => (await import('./schedule.ts')).backups(options));
@@ -72,9 +88,11 @@ Examples:
     .option('--disconnect-hub', 'for a connected site: do not send to its hub, as for a trial copy')
     .details(`
 A damaged backup changes nothing. A site of several nodes is restored as one node, which the others join again.
+For a remote, it asks for the password and the key on the recovery sheet, or reads them as two lines of input.
 
 Examples:
   $ lattice restore /mnt/usb/lattice
+  $ lattice restore sftp://ada@nas.example.com/backups
   $ lattice restore site.backup --dry-run
   $ lattice restore hub.backup --revoke-site shop
   $ lattice restore site.backup --data /var/lib/lattice`)

@@ -21,6 +21,7 @@ import { withoutAcks } from '../../../gateway/alerts/index.ts';
 import { writeSeed } from '../../../gateway/cluster/bootstrap/index.ts';
 import type { KeyValue } from '../../../gateway/cluster/coordination/index.ts';
 import { type HubChoices, withHubChoices } from '../../../gateway/hub/restore.ts';
+import { withBackupsPaused } from '../../../gateway/jobs/backups/index.ts';
 import { DEPS } from '../../clients/site.ts';
 import type { BackupRecord } from './archive.ts';
 
@@ -57,6 +58,7 @@ export async function rebuildFolder(
       keys.push(
         ...withoutLogins({ ...record, leaseId: '' })
           .map(withoutAcks)
+          .map(withBackupsPaused)
           .flatMap((entry) => withHubChoices(entry, options)),
       );
     if (record.type === 'revision') revision = record.revision;

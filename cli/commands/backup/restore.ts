@@ -14,7 +14,9 @@ import {
   syncDirectory,
 } from '../../../core/files/index.ts';
 import { guardSpace, RESTORE_FOLDER, readCounts } from '../../../core/local-mesh/index.ts';
+import { isRemoteAddress } from '../../../core/operations/backup-remote.ts';
 import type { HubChoices } from '../../../gateway/hub/restore.ts';
+import { DRIVE_FOLDER } from '../../../gateway/jobs/backups/index.ts';
 import { keyToRead } from '../encryption/encryption.ts';
 import { belongsToSite } from '../serve/set-aside.ts';
 import { replacingEmptySite } from '../service/replace-site.ts';
@@ -25,6 +27,7 @@ import { restoreStore } from './restore-store.ts';
 import { chooseSnapshot, listSnapshots, openRepository } from './snapshots/choose.ts';
 import { bytesOf, refsOf } from './snapshots/manifest.ts';
 import { type ReadOptions, SnapshotReader } from './snapshots/reader.ts';
+import { withRemote } from './snapshots/remote.ts';
 import { keysIn, prefixOf } from './snapshots/repository.ts';
 import { folderTarget, type Target } from './snapshots/target.ts';
 import { Summary } from './summary.ts';
@@ -42,6 +45,7 @@ export interface RestoreOptions extends HubChoices, ReadOptions {
 
 /** Restores a file or a folder of snapshots; a damaged one changes nothing. Throws BACKUP_DAMAGED, REFUSED_FOR_SAFETY, BACKUP_FAILED. */
 export async function restore(path: string, options: RestoreOptions): Promise<number> {
+  if (isRemoteAddress(path)) return withRemote(path, (target, key) => restoreSnapshot(target, key, options));
   const file = resolve(path);
   // The restored folder uses the given key, or else the key that decrypted the backup.
   let key = givenKey(options);
@@ -49,6 +53,11 @@ export async function restore(path: string, options: RestoreOptions): Promise<nu
   if (existsSync(file) && statSync(file).isDirectory()) {
     const target = folderTarget(file);
     const keys = keysIn((await target.list().catch(failed(options))).keys());
+    const below = join(file, DRIVE_FOLDER);
+    if (statSync(below, { throwIfNoEntry: false })?.isDirectory()) {
+      if (keys.size === 0) return restore(below, options);
+      io().stderr.write(`Warning: ${below} may hold newer snapshots.\n`);
+    }
     const isPlain = keys.has(prefixOf(undefined)) && (keys.size === 1 || !keys.has(prefixOf(keyOf())));
     const readKey = isPlain ? undefined : keyOf();
     return restoreSnapshot(target, readKey, { ...options, ...(key && { encryptionKeyFile: key.file }) });
@@ -133,7 +142,10 @@ async function restoreSite(
     summary.hasHub && !options.disconnectHub
       ? 'Once started, it sends its readings and deletions to its hub, unless the original still runs. For a trial copy, restore with --disconnect-hub instead.\n'
       : '';
-  const text = `Restored ${contents}.\n${expiry}${hub}Automations added since the backup are gone; check that their switches are off.\nStart it with: lattice ${command} --data ${dataDir}`;
+  const paused = summary.hasSchedule
+    ? 'Unless this is a trial copy, continue its scheduled snapshots once it runs: lattice backups --resume\n'
+    : '';
+  const text = `Restored ${contents}.\n${expiry}${hub}${paused}Automations added since the backup are gone; check that their switches are off.\nStart it with: lattice ${command} --data ${dataDir}`;
   return print({ ...summary, dataDir }, text);
 }
 

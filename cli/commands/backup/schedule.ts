@@ -1,51 +1,89 @@
 import { resolve } from 'node:path';
-import { bytes, oneLine, printResult } from '../../../core/command/output.ts';
+import { bytes, duration, oneLine, printResult } from '../../../core/command/output.ts';
+import { readPassword } from '../../../core/command/prompter.ts';
 import { EXIT, LatticeError } from '../../../core/errors/index.ts';
 import { makePrivateDirectory, serviceOwnerOf } from '../../../core/files/index.ts';
 import { callGateways } from '../../../core/gateway-client/index.ts';
 import { loadEndpoints } from '../../../core/local-mesh/index.ts';
-import { BACKUPS, type BackupsChange, type BackupsView } from '../../../core/operations/backups.ts';
+import { isRemoteAddress, parseAddress } from '../../../core/operations/backup-remote.ts';
+import { BACKUPS, type BackupsChange, type BackupsView, type RecoverySheet } from '../../../core/operations/backups.ts';
+import { lacksDrive } from '../../../gateway/jobs/backups/index.ts';
 import { isContext } from '../../clients/contexts.ts';
 
 /** Shows the backup schedule, after any change. Without a change, exits with 1 if backups are failing or overdue. */
 export async function backups(
-  options: BackupsChange & { data: string; json: boolean; node?: string },
+  options: Omit<BackupsChange, 'remote'> & {
+    data: string;
+    json: boolean;
+    node?: string;
+    remote?: string;
+    sheet?: boolean;
+  },
 ): Promise<number> {
-  const { schedule, keep, node } = options;
+  const { schedule, keep, kind, resume, newKey, node } = options;
   const endpoints = loadEndpoints(resolve(options.data));
+  if (options.sheet)
+    return printResult(options.json, await callGateways(endpoints, BACKUPS.sheet, { body: {} }), sheetText);
   const isLocal = !isContext(options.data) && node === undefined;
   const at = endpoints.gateways.find(({ id, pid }) =>
     isLocal ? pid !== 0 : id === node?.replace(/^node-/, 'gateway-'),
   );
   let { folder } = options;
-  if (node !== undefined && (at === undefined || folder === undefined))
+  if (node !== undefined && (at === undefined || (folder ?? options.remote ?? resume) === undefined))
     throw new LatticeError(
       'USAGE',
-      `--node needs --folder, and one of ${endpoints.gateways.map(({ id }) => id).join(', ')}.`,
+      `--node needs --folder, --remote or --resume, and one of ${endpoints.gateways.map(({ id }) => id).join(', ')}.`,
     );
+  if (isRemoteAddress(folder ?? '')) throw new LatticeError('USAGE', "Give a server's address with --remote.");
   if (folder !== undefined && isLocal && at !== undefined) {
     folder = resolve(folder);
-    // The gateway reports what is wrong with a folder that cannot be created.
-    await makePrivateDirectory(folder, serviceOwnerOf(options.data)).catch(() => {});
+    // The gateway reports what is wrong with a folder that is not created.
+    if (!lacksDrive(folder)) await makePrivateDirectory(folder, serviceOwnerOf(options.data)).catch(() => {});
   }
-  const isChange = (schedule ?? folder ?? keep) !== undefined;
+  const remote =
+    options.remote === undefined ? undefined : { ...parseAddress(options.remote), password: await readPassword() };
+  const body = { schedule, folder, keep, kind, remote, resume, newKey };
+  const isChange = Object.values(body).some((value) => value !== undefined);
   const view = isChange
-    ? await callGateways(endpoints, BACKUPS.set, { body: { schedule, folder, keep }, ...(at && { at }) })
+    ? await callGateways(endpoints, BACKUPS.set, { body, ...(at && { at }) })
     : await callGateways(endpoints, BACKUPS.get);
   printResult(options.json, view, textOf);
   return view.problem === undefined || isChange ? EXIT.ok : EXIT.failed;
 }
 
-function textOf({ backups, problem }: BackupsView): string {
+function sheetText({ site, address, password, recoveryKey, steps }: RecoverySheet): string {
+  return `Recovery sheet of the Lattice site ${site}
+
+Address       ${address}
+Password      ${password}
+Recovery key  ${recoveryKey}
+
+${steps.map((step, at) => `${at + 1}. ${step}`).join('\n')}
+
+Print this, and keep it safe in another building. It gives full access to the site, and no restore works without it.`;
+}
+
+function textOf({ backups, problem, progress, ...view }: BackupsView): string {
   if (backups === undefined)
     return 'No backups are scheduled. Start with: lattice backups --schedule daily --folder DIR';
   const { schedule, timeZone, folder, gateway, host, keep, last, dueMs } = backups;
   const time = (ms: number): string => new Date(ms).toLocaleString('sv', { timeZone });
   return [
     `Schedule  ${schedule} (${timeZone}), keeping ${keep}`,
-    `Folder    ${folder} on ${gateway} (${host})`,
+    `Kind      ${view.kind ?? 'files'}`,
+    `${view.remote ? 'Remote' : 'Folder'}    ${folder} ${view.remote ? 'from' : 'on'} ${gateway} (${host})`,
     `Last      ${last === undefined ? 'none yet' : `${time(last.atMs)}  ${last.file} (${bytes(last.bytes)})`}`,
-    ...(schedule === 'off' ? [] : [`Next      ${dueMs <= Date.now() ? 'now' : time(dueMs)}`]),
+    ...(schedule === 'off' || view.isPaused ? [] : [`Next      ${dueMs <= Date.now() ? 'now' : time(dueMs)}`]),
     ...(problem === undefined ? [] : [`Problem   ${oneLine(problem, 600)}`]),
-  ].join('\n');
+    progress &&
+      `Running   ${Math.round(100 * (progress.share ?? 0))}%${progress.leftMs ? `, about ${duration(progress.leftMs)} left` : ''}`,
+    ...(last?.warnings ?? []).map((warning) => `Warning   ${oneLine(warning, 600)}`),
+    last?.isOffDisk === false &&
+      'The last backup is on the same disk as the site, or in memory, and would be lost with it.',
+    view.needsSheet && 'Print the recovery sheet now, since no restore works without it: lattice backups --sheet',
+    view.lacksCopy && 'The site has no recent copy off its disk.',
+    view.suggestsSnapshots && 'Snapshots would be faster and smaller. To change: lattice backups --kind snapshots',
+  ]
+    .filter(Boolean)
+    .join('\n');
 }

@@ -5,6 +5,7 @@ import { HUB_KEYS } from '../../../core/operations/hub.ts';
 import { MEASUREMENTS } from '../../../core/protocol/index.ts';
 import { alertRuleKey } from '../../../gateway/alerts/index.ts';
 import { memberIn } from '../../../gateway/hub/restore.ts';
+import { schedulesSnapshots } from '../../../gateway/jobs/backups/index.ts';
 import { SETTING_KEYS } from '../../../gateway/settings/index.ts';
 import type { BackupRecord } from './archive.ts';
 import type { Manifest } from './snapshots/manifest.ts';
@@ -29,6 +30,8 @@ export class Summary {
   /** The sites that may send to this hub. Undefined if there are none. */
   hubSites: string[] | undefined;
   hasHub: true | undefined;
+  /** The site has scheduled snapshots, which a restore pauses. */
+  hasSchedule: true | undefined;
   readonly files: string[] = [];
   #defaultPolicy: { name: string; durationS: number } | undefined;
 
@@ -72,6 +75,7 @@ export class Summary {
     if (record.type === 'key' && record.key === SETTING_KEYS.value('retentionDays') && this.externalStore)
       this.retentionDays = Number(record.value) || undefined;
     if (record.type === 'key' && record.key === HUB_KEYS.uplink) this.hasHub = true;
+    if (record.type === 'key' && schedulesSnapshots(record)) this.hasSchedule = true;
     const member = record.type === 'key' ? memberIn(record) : undefined;
     if (member?.state === 'connected') this.hubSites = [...(this.hubSites ?? []), member.name];
     if (record.type === 'retained') this.retained++;

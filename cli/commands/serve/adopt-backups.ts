@@ -1,23 +1,19 @@
 import { existsSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
-import { LatticeError } from '../../../core/errors/index.ts';
 import { configFile } from '../../../core/local-mesh/index.ts';
 import { BACKUPS } from '../../../core/operations/backups.ts';
-import { checkFolder } from '../../../gateway/jobs/backups/index.ts';
 import { eventually } from '../../clients/eventually.ts';
 import { callSite } from '../../clients/gateway-api.ts';
 import { POLL_MS, STALL_MS } from './drained.ts';
 
 /** Gives the backup schedule of a `lattice up` folder to the node that took it over. */
 export async function adoptBackups(data: string): Promise<void> {
-  const { backups } = await eventually(() => callSite({ data }, BACKUPS.get), STALL_MS, POLL_MS);
-  if (backups === undefined) return;
+  const { backups, isPaused } = await eventually(() => callSite({ data }, BACKUPS.get), STALL_MS, POLL_MS);
+  if (backups === undefined || isPaused) return;
   // A copy of a data folder must not rotate the backups within the original.
   const isDefault =
     basename(backups.folder) === 'backups' && existsSync(configFile(dirname(backups.folder), 'gateway-1'));
   const folder = isDefault ? join(data, 'backups') : backups.folder;
   if (backups.gateway === 'gateway-1' && folder === backups.folder) return;
-  if (!isDefault && backups.isMounted && !(await checkFolder(folder, data)).isMounted)
-    throw new LatticeError('BACKUP_FAILED', `The disk of ${folder} is not mounted.`);
   await callSite({ data }, BACKUPS.set, { body: { folder } });
 }

@@ -29,7 +29,7 @@ export async function separateKeys(kv: OfflineKv, keys: SiteKeyRing): Promise<vo
 }
 
 function isKept({ key, leaseId }: KeyValue): boolean {
-  if (leaseId !== '' || [HUB_KEYS.uplink, HEARTBEAT_KEY, BACKUPS_KEY].includes(key)) return false;
+  if (leaseId !== '' || [HUB_KEYS.uplink, HEARTBEAT_KEY].includes(key) || key.startsWith(BACKUPS_KEY)) return false;
   // The store stays, and so does the progress of its rollups.
   return !CLUSTER_KEYS.test(key) || key.startsWith('lattice/rollups/');
 }

@@ -1,2 +1,8 @@
-export { backupCommand, checkFolder } from './files.ts';
+export { backupCommand } from './command.ts';
+export { isUnmounted, lacksDrive, whyUnwritable } from './drives.ts';
+export { DRIVE_FOLDER } from './files.ts';
+export { monthOfReadings } from './needs-copy.ts';
+export { openRemote } from './rclone.ts';
+export { readRecoveryKey } from './recovery.ts';
 export { ScheduledBackups } from './scheduled-backups.ts';
+export { schedulesSnapshots, withBackupsPaused } from './setting.ts';

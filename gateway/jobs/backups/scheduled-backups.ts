@@ -1,15 +1,20 @@
-import { join, normalize } from 'node:path';
+import { join } from 'node:path';
 import type { Logger } from 'pino';
-import { tryParseJson } from '../../../core/bytes/index.ts';
+import type { SiteKeyRing } from '../../../core/auth/index.ts';
 import { type ErrorCode, LatticeError, messageOf } from '../../../core/errors/index.ts';
-import { type Backups, type BackupsChange, type BackupsView, backupsSchema } from '../../../core/operations/backups.ts';
+import { addressOf, isRemoteAddress, parseAddress } from '../../../core/operations/backup-remote.ts';
+import type { Backups, BackupsChange, BackupsView, Drive, RecoverySheet } from '../../../core/operations/backups.ts';
 import { type Random, randomDigits } from '../../../core/random/index.ts';
 import type { Clock, Timer } from '../../../core/time/index.ts';
 import { type Coordinator, type Followed, follow } from '../../cluster/coordination/index.ts';
 import { cronSchedule, isCronExpression, type Schedule } from '../scheduler/index.ts';
-import { checkFolder, type WriteBackup, writeAndRotate } from './files.ts';
+import type { Run, WriteBackup } from './command.ts';
+import { changeDestination } from './destination.ts';
+import { isOffDisk, listDrives } from './drives.ts';
+import { writeAndRotate, writeSnapshot } from './files.ts';
+import { sheetOf } from './recovery.ts';
+import { KEY, kindOf, type Setting, SNAPSHOTS_KEY, secretsOf, settingIn } from './setting.ts';
 
-const KEY = 'lattice/backups';
 const PRESETS = new Map([
   ['hourly', '0 * * * *'],
   ['daily', '0 3 * * *'],
@@ -18,6 +23,9 @@ const PRESETS = new Map([
 /** The wait after a start, for the node's other services; it doubles with each failure. */
 const RETRY_MS = { min: 10_000, max: 3_600_000 };
 const OVERDUE_MS = 15 * 60_000;
+/** Allows for a monthly schedule. */
+const COPY_AGE_MS_MAX = 32 * 86_400_000;
+const LARGE_FILE_BYTES = 50_000_000;
 
 export interface ScheduledBackupsOptions {
   site: string;
@@ -26,7 +34,10 @@ export interface ScheduledBackupsOptions {
   timeZone: () => string;
   meshDir: string;
   group: Pick<Coordinator, 'get' | 'range' | 'watch' | 'transaction'>;
+  keys: SiteKeyRing;
   write: WriteBackup;
+  /** Whether a month of readings would be lost with one disk, but for the backups. */
+  needsCopy?: (() => Promise<boolean>) | undefined;
   clock: Clock;
   random: Random;
   log: Logger;
@@ -41,7 +52,8 @@ export interface ScheduledBackupsOptions {
 export class ScheduledBackups {
   readonly #options: ScheduledBackupsOptions;
   readonly #stopped = new AbortController();
-  #backups: Backups | undefined;
+  #backups: Setting | undefined;
+  #progress: { shown: BackupsView['progress']; atMs: number } | undefined;
   #schedule: Schedule | undefined;
   #retry: Timer | undefined;
   #running: Promise<void> | undefined;
@@ -53,7 +65,7 @@ export class ScheduledBackups {
   /** Follows the setting until `stop`. Never rejects. */
   start(): Promise<void> {
     const apply = ({ records, changed, isReload }: Followed): void => {
-      if (changed.length > 0) this.#follow(backupsIn(records.get(KEY)?.value), isReload ? RETRY_MS.min : 0);
+      if (changed.length > 0) this.#follow(settingIn([...records.values()]), isReload ? RETRY_MS.min : 0);
     };
     // Without a quorum, the last known setting stays in force.
     return follow(this.#options, { prefix: KEY }, this.#stopped.signal, {
@@ -77,21 +89,60 @@ export class ScheduledBackups {
   }
 
   async view(): Promise<BackupsView> {
-    const backups = backupsIn((await this.#options.group.get(KEY))?.value);
-    return { backups, problem: backups && this.#problemOf(backups, true) };
+    const { clock, needsCopy } = this.#options;
+    const setting = await this.#read();
+    const last = setting?.last;
+    const hasCopy = last && (last.isOffDisk ?? setting.isMounted) && clock.wallMs() - last.atMs < COPY_AGE_MS_MAX;
+    const lacksCopy = (!hasCopy && (await needsCopy?.())) || undefined;
+    if (setting === undefined) return { lacksCopy };
+    const [{ snapshots, ...backups }, kind] = [setting, kindOf(setting)];
+    return {
+      backups,
+      problem: this.#problemOf(setting, true),
+      kind,
+      ...(isRemoteAddress(backups.folder) && {
+        remote: parseAddress(backups.folder),
+        needsSheet: snapshots.needsSheet,
+      }),
+      progress: this.#progress?.shown,
+      isPaused: this.#isPaused(setting) || undefined,
+      lacksCopy,
+      suggestsSnapshots: (kind === 'files' && (last?.bytes ?? 0) >= LARGE_FILE_BYTES) || undefined,
+    };
   }
 
-  /** Choosing a folder moves the backups to this gateway. The first one there starts at once. Throws USAGE. */
+  drives(): Promise<Drive[]> {
+    return listDrives(this.#options.meshDir);
+  }
+
+  /** Throws USAGE without a remote. */
+  async sheet(): Promise<RecoverySheet> {
+    const setting = await this.#update((old) => {
+      if (old && isRemoteAddress(old.folder)) return { ...old, snapshots: { ...old.snapshots, needsSheet: undefined } };
+      throw new LatticeError('USAGE', 'Only backups to a remote have a recovery sheet.');
+    });
+    const { login, recoveryKey } = this.#secretsOf(setting);
+    return sheetOf(this.#options.site, login, recoveryKey);
+  }
+
+  /** Choosing a destination moves the backups to this gateway. The first one there starts at once. Throws USAGE. */
   async change(change: BackupsChange): Promise<BackupsView> {
-    const { gateway, host, timeZone, meshDir, clock, random } = this.#options;
+    const { gateway, host, timeZone, clock, random } = this.#options;
     await this.#update(async (old) => {
       const { schedule = old?.schedule ?? 'daily', keep = old?.keep ?? 7 } = change;
-      const folder =
-        change.folder === undefined && old ? undefined : normalize(change.folder ?? join(meshDir, 'backups'));
-      const place = folder && { folder, gateway, host, timeZone: timeZone(), ...(await checkFolder(folder, meshDir)) };
-      const next = { id: randomDigits(random, 1, 36), ...old, ...place, schedule, keep, failures: 0 } as Backups;
+      const { place, snapshots } = await changeDestination(old, change, this.#options);
+      const here = place && { ...place, gateway, host, timeZone: timeZone() };
+      const next = {
+        id: randomDigits(random, 1, 36),
+        ...old,
+        ...here,
+        snapshots,
+        schedule,
+        keep,
+        failures: 0,
+      } as Setting;
       const laterMs = schedule === 'off' ? 0 : this.#nextMs(next);
-      const isCovered = !place && old?.last && !old.error && old.dueMs > clock.wallMs();
+      const isCovered = !place && old?.last && isSameTarget(old, next) && !old.error && old.dueMs > clock.wallMs();
       return { ...next, dueMs: isCovered ? laterMs : Math.floor(clock.wallMs()) };
     });
     return this.view();
@@ -99,7 +150,7 @@ export class ScheduledBackups {
 
   /** Moves the schedule to the site's new time zone. A backup that is due stays due. */
   async setTimeZone(timeZone: string): Promise<void> {
-    const { backups } = await this.view();
+    const backups = await this.#read();
     if (backups === undefined || backups.timeZone === timeZone) return;
     await this.#update((old = backups) => {
       const isWaiting = old.schedule !== 'off' && old.dueMs > this.#options.clock.wallMs();
@@ -107,22 +158,33 @@ export class ScheduledBackups {
     });
   }
 
-  #problemOf({ schedule, error, dueMs, last, gateway, host }: Backups, withError: boolean): string | undefined {
+  /** The data folder's own backups are shared with no other site. */
+  #isPaused(setting: Setting): boolean {
+    const isOwn = setting.folder === join(this.#options.meshDir, 'backups');
+    return setting.snapshots.isRestored === true && kindOf(setting) === 'snapshots' && !isOwn;
+  }
+
+  #problemOf(setting: Setting, withError: boolean): string | undefined {
+    const { schedule, error, dueMs, last, gateway, host } = setting;
     if (schedule === 'off') return undefined;
+    if (this.#isPaused(setting))
+      return 'Backups are paused since the restore. Unless this is a trial copy, resume them in the console or with `lattice backups --resume`.';
     if (error !== undefined && withError) return `The scheduled backup failed, and is retried: ${error}`;
+    // A first upload can take hours.
+    if (this.#progress && this.#options.clock.monotonicMs() - this.#progress.atMs < OVERDUE_MS) return undefined;
     const lateMs = this.#options.clock.wallMs() - dueMs;
     if (lateMs <= OVERDUE_MS + 2 * (last?.durationMs ?? 0)) return undefined;
     return `The backup on ${gateway} (${host}) is ${Math.floor(lateMs / 60_000)} minutes overdue; see \`lattice backups\`.`;
   }
 
-  #follow(backups: Backups | undefined, waitMs = 0): void {
+  #follow(backups: Setting | undefined, waitMs = 0): void {
     const { gateway, clock } = this.#options;
     this.#backups = backups;
     this.#schedule?.stop();
     this.#retry?.cancel();
     this.#schedule = undefined;
     if (backups?.gateway !== gateway || backups.schedule === 'off' || this.#stopped.signal.aborted) return;
-    if (this.#running !== undefined) return;
+    if (this.#running !== undefined || this.#isPaused(backups)) return;
     const run = (): void => {
       this.#running ??= this.#run(backups).finally(() => {
         this.#running = undefined;
@@ -137,34 +199,71 @@ export class ScheduledBackups {
   }
 
   /** Never rejects. */
-  async #run(backups: Backups): Promise<void> {
-    const { site, meshDir, write, clock, log } = this.#options;
+  async #run(backups: Setting): Promise<void> {
+    const { clock, log } = this.#options;
     const { signal } = this.#stopped;
     const [atMs, beganMs] = [Math.floor(clock.wallMs()), clock.monotonicMs()];
-    const outcome = await writeAndRotate(backups, { site, meshDir, atMs, write, signal }).then(
+    const onProgress: Run['onProgress'] = (shown) => {
+      this.#progress = { shown, atMs: clock.monotonicMs() };
+    };
+    const outcome = await this.#write(backups, { atMs, signal, onProgress }).then(
       (file) => ({ last: { atMs, durationMs: Math.round(clock.monotonicMs() - beganMs), ...file }, error: undefined }),
       (error: unknown) => ({ error: messageOf(error).slice(0, 500) }),
     );
+    this.#progress = undefined;
     if (signal.aborted) return;
     if (outcome.error !== undefined) log.error({ code: 'BACKUP_FAILED', reason: outcome.error }, 'backup failed');
     // The setting may have changed during the run.
-    const ended = (now = backups): Backups => {
-      if (now.gateway !== backups.gateway || now.folder !== backups.folder) return now;
+    const ended = (now = backups): Setting => {
+      if (!isSameTarget(now, backups)) return now;
       if (outcome.error !== undefined) return { ...now, ...outcome, failures: now.failures + 1 };
-      return { ...now, ...outcome, failures: 0, dueMs: now.schedule === 'off' ? 0 : this.#nextMs(now) };
+      const snapshots = { ...now.snapshots, isRestored: undefined };
+      return { ...now, ...outcome, snapshots, failures: 0, dueMs: now.schedule === 'off' ? 0 : this.#nextMs(now) };
     };
     // Also kept in memory, so that `status` shows a failure that the KV store could not record.
     this.#backups = await this.#update(ended).catch(() => ended(this.#backups));
   }
 
-  async #update(change: (old: Backups | undefined) => Backups | Promise<Backups>): Promise<Backups> {
+  async #write(setting: Setting, run: Run & { atMs: number }) {
+    const { site, meshDir, write } = this.#options;
+    if (isRemoteAddress(setting.folder)) {
+      const { login, recoveryKey, hostKeys = '' } = this.#secretsOf(setting);
+      const [file, input] = [addressOf(login), [login.password, recoveryKey, hostKeys].join('\n')];
+      const { bytes, warnings } = await write(['--snapshot', file, '--keep', String(setting.keep)], run, input);
+      return { file, bytes, warnings, isOffDisk: true };
+    }
+    const written = await (kindOf(setting) === 'files' ? writeAndRotate : writeSnapshot)(setting, {
+      ...run,
+      site,
+      meshDir,
+      write,
+    });
+    return { ...written, isOffDisk: await isOffDisk(setting.folder, meshDir).catch(() => false) };
+  }
+
+  #secretsOf(setting: Setting) {
+    const secrets = secretsOf(setting, this.#options.keys);
+    if (secrets?.login) return { ...secrets, login: secrets.login };
+    throw new LatticeError('BACKUP_FAILED', "The remote's saved password cannot be read. Set the remote again.");
+  }
+
+  async #read(): Promise<Setting | undefined> {
+    return settingIn((await this.#options.group.range({ prefix: KEY })).keyValues);
+  }
+
+  async #update(change: (old: Setting | undefined) => Setting | Promise<Setting>): Promise<Setting> {
     const { group } = this.#options;
     const { signal } = this.#stopped;
     for (;;) {
-      const before = await group.get(KEY, { signal });
-      const after = await change(backupsIn(before?.value));
+      const { keyValues } = await group.range({ prefix: KEY }, { signal });
+      const before = keyValues.find(({ key }) => key === KEY);
+      const after = await change(settingIn(keyValues));
+      const { snapshots, ...backups } = after;
       const compare = [{ key: KEY, target: 'version', op: '=', value: before?.version ?? 0 } as const];
-      const success = [{ op: 'put', key: KEY, value: JSON.stringify(after) } as const];
+      const success = [
+        { op: 'put', key: KEY, value: JSON.stringify(backups) } as const,
+        { op: 'put', key: SNAPSHOTS_KEY, value: JSON.stringify(snapshots) } as const,
+      ];
       if ((await group.transaction({ compare, success, failure: [] }, { signal })).succeeded) return after;
     }
   }
@@ -186,6 +285,11 @@ export class ScheduledBackups {
   }
 }
 
-function backupsIn(value = ''): Backups | undefined {
-  return tryParseJson(value, backupsSchema.strip());
+function isSameTarget(a: Setting, b: Setting): boolean {
+  return (
+    a.gateway === b.gateway &&
+    a.folder === b.folder &&
+    kindOf(a) === kindOf(b) &&
+    a.snapshots.secret === b.snapshots.secret
+  );
 }

@@ -165,7 +165,7 @@ POST /prices/remove admin console price.remove
 GET /backups reader console
 POST /backups admin console backups.set
 GET /backups/drives admin console
-POST /backups/sheet admin backups.sheet
+POST /backups/sheet admin console backups.sheet
 GET /v1/admin/site reader console
 GET /v1/coordination/status reader console
 GET /v1/coordination/range reader console

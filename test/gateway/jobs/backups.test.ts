@@ -1,5 +1,5 @@
 import { spawnSync } from 'node:child_process';
-import { mkdirSync, readdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readdirSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { pino } from 'pino';
 import { expect, it, onTestFinished, vi } from 'vitest';
@@ -18,7 +18,7 @@ async function bench() {
   const clock = new VirtualClock(Date.UTC(2026, 0, 1));
   const group = new MemoryCoordinator(new MemoryStore(new VirtualClock()));
   const [meshDir, folder] = [await scratchFolder(), await scratchFolder()];
-  const disk = { isFull: false, writers: [] as string[], expressions: [] as string[] };
+  const disk = { isFull: false, args: [] as string[], writers: [] as string[], expressions: [] as string[] };
   const start = (gateway: string): ScheduledBackups => {
     const backups = new ScheduledBackups({
       site: 'home',
@@ -30,10 +30,14 @@ async function bench() {
       clock,
       random: seededRandom(1),
       log: pino({ level: 'silent' }),
-      async write(file) {
+      keys: { siteKey: 'k'.repeat(32) },
+      needsCopy: async () => true,
+      async write(args) {
+        disk.args = args;
         disk.writers.push(gateway);
-        writeFileSync(file, 'backup');
+        if (args[0] !== '--snapshot') writeFileSync(args[0]!, 'backup');
         if (disk.isFull) throw new Error('no space left');
+        return { bytes: 6 };
       },
       schedule(expression) {
         disk.expressions.push(expression);
@@ -62,7 +66,7 @@ async function bench() {
     readdirSync(folder)
       .map((name) => name.replace(/^lattice-home-\w+-/, ''))
       .sort();
-  return { clock, meshDir, folder, disk, start, run, files };
+  return { clock, group, meshDir, folder, disk, start, run, files };
 }
 
 it("follows the site's time zone, without putting off a backup that is due", async () => {
@@ -78,7 +82,7 @@ it('backs up on the chosen gateway, and rotates only its own files after a succe
   const [own, other] = [start('g1'), start('g2')];
   writeFileSync(join(folder, 'lattice-home-other-20200101T000000Z.backup'), '');
   writeFileSync(join(folder, 'notes.backup'), '');
-  await own.change({ schedule: '3:30', folder });
+  await own.change({ schedule: '3:30', folder, kind: 'files' });
   expect(disk.expressions[0]).toBe('30 3 * * *');
   await run(own, 0);
   expect((await other.change({ keep: 2 })).backups).toMatchObject({ gateway: 'g1', folder, schedule: '3:30' });
@@ -101,7 +105,7 @@ it('backs up on the chosen gateway, and rotates only its own files after a succe
 it('deletes only the surplus backups when a new one does not fit', async () => {
   const { folder, start, run, files } = await bench();
   const own = start('g1');
-  await own.change({ folder });
+  await own.change({ folder, kind: 'files' });
   await run(own, 0);
   await run(own, HOUR_MS);
   await own.change({ keep: 1 });
@@ -115,7 +119,7 @@ it('deletes only the surplus backups when a new one does not fit', async () => {
 it('reports an overdue backup elsewhere, and makes it up after a restart', async () => {
   const { clock, folder, start, run, files } = await bench();
   const [own, other] = [start('g1'), start('g2')];
-  await own.change({ folder });
+  await own.change({ folder, kind: 'files' });
   await run(own, 0);
   await own.stop();
   clock.advance(2 * HOUR_MS);
@@ -144,7 +148,7 @@ it('refuses a bad schedule or folder, and changes nothing', async () => {
     await expect(backups.change({ schedule, folder }), schedule).rejects.toThrow(/schedule must be/);
   for (const bad of ['relative', join(folder, 'new'), meshDir, join(folder, 'link')])
     await expect(backups.change({ folder: bad })).rejects.toThrow(/Cannot use the folder/);
-  expect(await backups.view()).toEqual({});
+  expect(await backups.view()).toEqual({ lacksCopy: true });
 });
 
 it('names the systemd setting for a read-only folder', async ({ skip }) => {
@@ -155,6 +159,40 @@ it('names the systemd setting for a read-only folder', async ({ skip }) => {
   );
   onTestFinished(() => void spawnSync('umount', [folder]));
   await expect(start('g1').change({ folder })).rejects.toThrow(`ReadWritePaths=-${folder} `);
+});
+
+it("keeps the files of release 0.4.0's schedule until it is changed, and stays readable for that release", async () => {
+  const { group, folder, disk, start, run } = await bench();
+  const last = { atMs: 0, durationMs: 1, file: 'old.backup', bytes: 700e6 };
+  const place = { folder, gateway: 'g1', host: 'pi', timeZone: 'UTC', isMounted: false };
+  const old = { ...place, id: 'a', schedule: 'off', keep: 14, dueMs: 0, failures: 0, last };
+  await group.put('lattice/backups', JSON.stringify(old));
+  const own = start('g1');
+  expect(await own.change({ folder, schedule: 'daily' })).toMatchObject({ kind: 'files', suggestsSnapshots: true });
+  await run(own, 0);
+  await own.change({ kind: 'snapshots' });
+  await run(own, 0);
+  expect(disk.args).toEqual(['--snapshot', folder, '--keep', '14', '--force']);
+  const view = JSON.parse(JSON.stringify(await own.view()));
+  expect(view).toMatchObject({ lacksCopy: true, backups: { last: { file: folder, isOffDisk: false } } });
+  expect(Object.keys(view.backups).sort()).toEqual(Object.keys(old).sort());
+  await group.put('lattice/backups', JSON.stringify({ ...old, keep: 3 }));
+  expect((await own.view()).kind).toBe('snapshots');
+});
+
+it('does not take the mount point of a drive that dropped out for a folder', async ({ skip }) => {
+  const { folder, disk, start, run } = await bench();
+  skip(statSync(folder).dev !== statSync('/').dev, "needs a temporary folder on the system's disk");
+  skip(spawnSync('mount', ['-t', 'tmpfs', 'tmpfs', folder]).status !== 0, 'needs root, to mount a tmpfs');
+  onTestFinished(() => void spawnSync('umount', [folder]));
+  const own = start('g1');
+  await own.change({ folder });
+  await run(own, 0);
+  expect(disk.args.slice(0, 2)).toEqual(['--snapshot', join(folder, 'lattice')]);
+  spawnSync('umount', [folder]);
+  await run(own, HOUR_MS);
+  expect((await own.view()).problem).toContain('its disk is not mounted');
+  for (const change of [{ folder }, { resume: true }]) await expect(own.change(change)).rejects.toThrow('not mounted');
 });
 
 it("schedules in the site's time zone", () => {

@@ -1,4 +1,4 @@
-import { existsSync, statSync } from 'node:fs';
+import { existsSync, readdirSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
 import { io } from '../../../../core/command/io.ts';
 import { bytes, count, printResult } from '../../../../core/command/output.ts';
@@ -6,7 +6,9 @@ import { replaceLine } from '../../../../core/command/terminal.ts';
 import { EXIT, LatticeError, messageOf } from '../../../../core/errors/index.ts';
 import { type EncryptionKey, makePrivateDirectory } from '../../../../core/files/index.ts';
 import { guardSpace, loadEndpoints } from '../../../../core/local-mesh/index.ts';
+import { isRemoteAddress } from '../../../../core/operations/backup-remote.ts';
 import { systemClock } from '../../../../core/time/index.ts';
+import { isUnmounted, lacksDrive, whyUnwritable } from '../../../../gateway/jobs/backups/index.ts';
 import type { StoreListing } from '../../../../store/http/snapshot.ts';
 import { type StoreRemote, withStores } from '../../store/remote.ts';
 import {
@@ -21,21 +23,38 @@ import { Summary } from '../summary.ts';
 import type { SourceStore } from './copy.ts';
 import { machineId } from './lock.ts';
 import { bytesOf, refsOf } from './manifest.ts';
+import { withRemote } from './remote.ts';
 import { type RunOptions, runSnapshot } from './run.ts';
 import { folderTarget, type Target } from './target.ts';
 
 export interface SnapshotOptions extends RunOptions {
   data: string;
   json: boolean;
+  force?: boolean;
 }
 
-export async function snapshotToFolder(path: string, options: SnapshotOptions & KeyOptions): Promise<number> {
+/** Providers charge for downloads. */
+const REMOTE_REREAD_BYTES_MIN = 16 * 1024 * 1024;
+
+export function snapshotTo(path: string, options: SnapshotOptions & KeyOptions): Promise<number> {
+  if (!isRemoteAddress(path)) return snapshotToFolder(path, options);
+  if (options.unencrypted || options.encryptionKeyFile)
+    throw new LatticeError('USAGE', "A remote's snapshots are always encrypted with the recovery key.");
+  return withRemote(path, (target, key) =>
+    takeSnapshot(target, key, { ...options, rereadBytesMin: REMOTE_REREAD_BYTES_MIN }),
+  );
+}
+
+async function snapshotToFolder(path: string, options: SnapshotOptions & KeyOptions): Promise<number> {
   const folder = resolve(path);
-  if (!existsSync(dirname(folder)) || statSync(folder, { throwIfNoEntry: false })?.isDirectory() === false)
-    throw new LatticeError(
-      'USAGE',
-      `Cannot write snapshots to ${path}: name a folder, or a new one in an existing folder.`,
-    );
+  const refuse = (reason: string): never => {
+    throw new LatticeError('USAGE', `Cannot write snapshots to ${path}: ${reason}.`);
+  };
+  const isNew = !existsSync(folder);
+  const reason = await whyUnwritable(isNew ? dirname(folder) : folder);
+  if (reason !== undefined) refuse(reason);
+  if (!options.force && (isNew || readdirSync(folder).length === 0 ? lacksDrive : isUnmounted)(folder))
+    refuse('its drive is not mounted; to use the disk below, add --force');
   loadEndpoints(resolve(options.data));
   const key = keyToWrite(options);
   await makePrivateDirectory(folder).catch(failed(folder));

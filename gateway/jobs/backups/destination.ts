@@ -1,0 +1,45 @@
+import { join, normalize } from 'node:path';
+import { encryptSecret, type SiteKeyRing } from '../../../core/auth/index.ts';
+import { LatticeError } from '../../../core/errors/index.ts';
+import { addressOf, isRemoteAddress, parseAddress } from '../../../core/operations/backup-remote.ts';
+import type { BackupsChange } from '../../../core/operations/backups.ts';
+import { checkFolder } from './files.ts';
+import { testRemote } from './rclone.ts';
+import { newRecoveryKey, readRecoveryKey } from './recovery.ts';
+import { kindOf, type Setting, secretsOf } from './setting.ts';
+
+/** Tests the destination that a change chooses. `place` is undefined if the backups stay on their gateway. Throws USAGE. */
+export async function changeDestination(
+  old: Setting | undefined,
+  change: BackupsChange,
+  { meshDir, keys }: { meshDir: string; keys: SiteKeyRing },
+): Promise<{ place?: Pick<Setting, 'folder' | 'isMounted'> | undefined; snapshots: Setting['snapshots'] }> {
+  const { remote, resume, newKey } = change;
+  // Release 0.4.0's console sends a remote's address back as the folder.
+  const given = change.folder === old?.folder ? change.folder : change.folder && normalize(change.folder);
+  const folder = remote ? addressOf(remote) : (given ?? old?.folder ?? join(meshDir, 'backups'));
+  const isRemote = isRemoteAddress(folder);
+  const kind = change.kind ?? (old && !isRemote ? kindOf(old) : 'snapshots');
+  // The address is saved, so it must be readable again.
+  if (remote && folder.length > 1_024) throw new LatticeError('USAGE', 'The address is too long.');
+  if (remote) parseAddress(folder);
+  if (remote && given) throw new LatticeError('USAGE', 'Give a folder or a remote, not both.');
+  if (isRemote && kind === 'files') throw new LatticeError('USAGE', 'A remote holds only snapshots.');
+  if (!isRemote && newKey) throw new LatticeError('USAGE', 'Only backups to a remote have a recovery key.');
+  if (resume && !old) throw new LatticeError('USAGE', 'No backups are scheduled.');
+
+  const snapshots = { ...old?.snapshots, folder: kind === 'snapshots' ? folder : undefined };
+  const saved = secretsOf(old, keys);
+  if (remote || newKey) {
+    const recoveryKey = (!newKey && saved?.recoveryKey) || newRecoveryKey();
+    const tested = remote && { login: remote, hostKeys: await testRemote(remote, readRecoveryKey(recoveryKey)) };
+    snapshots.secret = encryptSecret('backups', { ...saved, ...tested, recoveryKey }, keys);
+    snapshots.needsSheet = true;
+  } else if (saved?.login && !isRemote)
+    snapshots.secret = encryptSecret('backups', { recoveryKey: saved.recoveryKey }, keys);
+  if (old && !(remote || given || resume)) return { snapshots };
+  const { isMounted } = isRemote
+    ? { isMounted: false }
+    : await checkFolder(folder, meshDir, old?.folder === folder && old.isMounted);
+  return { place: { folder, isMounted }, snapshots: { ...snapshots, isRestored: undefined } };
+}

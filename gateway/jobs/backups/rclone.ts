@@ -1,0 +1,153 @@
+import { spawn } from 'node:child_process';
+import { randomBytes } from 'node:crypto';
+import { once } from 'node:events';
+import { mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { Duplex } from 'node:stream';
+import { buffer } from 'node:stream/consumers';
+import { LatticeError, messageOf } from '../../../core/errors/index.ts';
+import type { EncryptionKey } from '../../../core/files/index.ts';
+import { addressOf, type RemoteLogin } from '../../../core/operations/backup-remote.ts';
+import { delay, systemClock } from '../../../core/time/index.ts';
+import { assertBucket, failureOf, rcloneConfig, scanHostKeys } from './rclone-config.ts';
+
+/*
+ * One `rclone serve restic --stdio` carries all files, as HTTP/2 on its pipes, so no port is opened. Its responses give no causes:
+ * those are in its log. https://restic.readthedocs.io/en/stable/100_references.html#rest-backend
+ */
+const ACCEPT = 'application/vnd.x.restic.rest.v2';
+const UPLOAD_BYTES_PER_MS_MIN = 5;
+const LOG_DELAY_MS = 100;
+
+interface Options {
+  /** As known_hosts lines. Without them, any SFTP server is accepted. */
+  hostKeys?: string | undefined;
+  /** How long a request may be silent. */
+  timeoutMs?: number;
+  attempts?: number;
+}
+
+async function startRclone(
+  login: RemoteLogin,
+  knownHostsFile: string | undefined,
+  { timeoutMs = 180_000, attempts = 3 }: Options,
+) {
+  const { env, root } = await rcloneConfig(login, knownHostsFile);
+  const { connect } = await import('node:http2');
+  // With ListR, the log lacks the cause of a failed listing.
+  const flags = ['--stdio', '--disable=ListR', `--low-level-retries=${attempts}`];
+  const child = spawn('rclone', ['serve', 'restic', ...flags, root], { env });
+  await once(child, 'spawn');
+  const closed = once(child, 'close');
+  let [log, isClosed] = ['', false];
+  child.stderr.on('data', (text) => {
+    log = `${log}${text}`.slice(-16_000);
+  });
+  // Ignores a failed write, which would keep the session from closing. HTTP/2's flow control limits the buffers.
+  const pipes = new Duplex({ read() {}, write: (bytes, _, done) => child.stdin.write(bytes, () => done()) });
+  child.stdin.on('error', () => {});
+  child.stdout.on('data', (bytes) => pipes.push(bytes));
+  const session = connect('http://rclone', { createConnection: () => pipes }).on('error', () => {});
+  child.on('close', () => session.destroy());
+  const close = async (): Promise<void> => {
+    isClosed = true;
+    session.destroy();
+    child.kill('SIGKILL');
+    await closed;
+  };
+  /** Undefined if it fails. */
+  async function request(method: string, path: string, body?: Buffer): Promise<Buffer | undefined> {
+    if (session.destroyed || session.closed) return undefined;
+    const length = body?.length ?? 0;
+    const stream = session.request({ ':method': method, ':path': path, accept: ACCEPT, 'content-length': length });
+    let isOk = false;
+    let expectedBytes = 0;
+    stream.on('response', (headers) => {
+      [isOk, expectedBytes] = [headers[':status'] === 200, Number(headers['content-length'] ?? 0)];
+    });
+    stream.setTimeout(timeoutMs + Math.ceil(length / UPLOAD_BYTES_PER_MS_MIN), () => {
+      log += ' timeout';
+      void close();
+    });
+    const bytes = await buffer(stream.end(body)).catch(() => undefined);
+    return isOk && bytes !== undefined && bytes.length >= expectedBytes ? bytes : undefined;
+  }
+  async function fail(): Promise<never> {
+    await delay(systemClock, LOG_DELAY_MS);
+    throw failureOf(login, log);
+  }
+  // rclone has read its configuration once it responds.
+  await request('OPTIONS', '/');
+  const isBroken = (): boolean => session.destroyed || session.closed;
+  const hasStarted = !isBroken();
+  return { request, fail, close, needsRestart: () => hasStarted && !isClosed && isBroken() };
+}
+
+async function startPinned(login: RemoteLogin, options: Options) {
+  const scratch = options.hostKeys === undefined ? undefined : await mkdtemp(join(tmpdir(), 'lattice-hosts-'));
+  const knownHostsFile = scratch && join(scratch, 'known_hosts');
+  try {
+    if (knownHostsFile) await writeFile(knownHostsFile, `${options.hostKeys}\n`);
+    return await startRclone(login, knownHostsFile, options).catch((error) =>
+      Promise.reject(failureOf(login, messageOf(error))),
+    );
+  } finally {
+    if (scratch) await rm(scratch, { recursive: true });
+  }
+}
+
+/** Each key has its own folder, so that sites can share a remote. Rejects with BACKUP_FAILED or DISK_FULL, as do its methods. */
+export async function openRemote(login: RemoteLogin, key: EncryptionKey, options: Options = {}) {
+  const folder = `/lattice-${key.id.toString('hex')}/`;
+  let rclone = Promise.resolve(await startPinned(login, options));
+  const fail = async (): Promise<never> => (await rclone).fail();
+  async function request(method: string, path: string, body?: Buffer): Promise<Buffer | undefined> {
+    // A failed download contradicts its Content-Length, which ends the whole HTTP/2 session.
+    rclone = rclone.then((old) => (old.needsRestart() ? old.close().then(() => startPinned(login, options)) : old));
+    return (await rclone).request(method, path, body);
+  }
+  async function list(): Promise<Map<string, number>> {
+    const files: { name: string; size: number }[] = JSON.parse(
+      String((await request('GET', folder)) ?? (await fail())),
+    );
+    return new Map(files.map(({ name, size }) => [name, size]));
+  }
+  // rclone 1.60 responds with 404 to any error, so only a listing shows that a file is missing.
+  const unlessMissing = async (method: string, name: string): Promise<Buffer | undefined> =>
+    (await request(method, folder + name)) ??
+    ((await list()).has(name) ? ((await request(method, folder + name)) ?? fail()) : undefined);
+  return {
+    title: addressOf(login),
+    list,
+    read: (name: string) => unlessMissing('GET', name),
+    remove: async (name: string) => void (await unlessMissing('DELETE', name)),
+    async write(name: string, bytes: Buffer): Promise<void> {
+      // rclone cannot repeat an upload that it streams.
+      for (let left = options.attempts ?? 3; left > 0; left--) if (await request('POST', folder + name, bytes)) return;
+      await fail();
+    },
+    close: async () => (await rclone.catch(() => undefined))?.close(),
+  };
+}
+
+/** Does all that a backup will, with one small file. Returns the host keys to pin. Throws USAGE. */
+export async function testRemote(login: RemoteLogin, key: EncryptionKey): Promise<string | undefined> {
+  let remote: Awaited<ReturnType<typeof openRemote>> | undefined;
+  try {
+    await assertBucket(login);
+    const hostKeys = await scanHostKeys(login);
+    remote = await openRemote(login, key, { hostKeys, timeoutMs: 15_000, attempts: 1 });
+    const bytes = randomBytes(16_384);
+    await remote.list();
+    await remote.write('test', bytes);
+    const isKept = (await remote.list()).has('test') && (await remote.read('test'))?.equals(bytes);
+    await remote.remove('test');
+    if (isKept) return hostKeys;
+    throw new LatticeError('USAGE', `Cannot use ${remote.title}: it does not keep a file; it may be full.`);
+  } catch (error) {
+    throw new LatticeError('USAGE', messageOf(error));
+  } finally {
+    await remote?.close();
+  }
+}

@@ -1,0 +1,35 @@
+import { createHash, randomBytes } from 'node:crypto';
+import { LatticeError } from '../../../core/errors/index.ts';
+import { EncryptionKey } from '../../../core/files/index.ts';
+import { addressOf, type RemoteLogin } from '../../../core/operations/backup-remote.ts';
+import type { RecoverySheet } from '../../../core/operations/backups.ts';
+
+/** Crockford's Base32, which has no letters that look alike. A key is 140 random bits and 20 check bits. */
+const ALPHABET = '0123456789ABCDEFGHJKMNPQRSTVWXYZ';
+const DIGITS = { random: 28, check: 4 };
+
+const digitsOf = (bytes: Buffer): string => Array.from(bytes, (byte) => ALPHABET[byte % 32]).join('');
+const hashOf = (use: string, digits: string): Buffer =>
+  createHash('sha256').update(`lattice/v1/recovery/${use}/${digits}`).digest();
+const withCheck = (digits: string): string => digits + digitsOf(hashOf('check', digits)).slice(0, DIGITS.check);
+
+export const newRecoveryKey = (): string => withCheck(digitsOf(randomBytes(DIGITS.random))).replace(/.{4}\B/g, '$&-');
+
+/** Accepts any case and spacing. Throws USAGE for a typing error. */
+export function readRecoveryKey(typed: string): EncryptionKey {
+  const digits = typed.toUpperCase().replace(/[\s-]/g, '').replaceAll('O', '0').replace(/[IL]/g, '1');
+  if (digits !== withCheck(digits.slice(0, DIGITS.random)))
+    throw new LatticeError('USAGE', 'The recovery key has a typing error. It is 8 groups of 4 letters and digits.');
+  return new EncryptionKey(hashOf('key', digits), 'the recovery sheet');
+}
+
+export function sheetOf(site: string, login: RemoteLogin, recoveryKey: string): RecoverySheet {
+  const address = addressOf(login);
+  const steps = [
+    "Install Lattice and rclone on the new machine. Give it the old one's network address, so that devices reconnect.",
+    `Open its console, choose to restore a backup, and enter the address, the password and the recovery key. Or stop Lattice and run: lattice restore '${address}'`,
+    'Log in with your old password.',
+    'Unless this is a trial, resume the backups in the console, or run `lattice backups --resume`. This sheet stays valid.',
+  ];
+  return { site, address, password: login.password, recoveryKey, steps };
+}

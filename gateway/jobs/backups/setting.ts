@@ -1,0 +1,48 @@
+import { z } from 'zod';
+import { decryptSecret, type SiteKeyRing } from '../../../core/auth/index.ts';
+import { tryParseJson } from '../../../core/bytes/index.ts';
+import { isRemoteAddress, type RemoteLogin } from '../../../core/operations/backup-remote.ts';
+import { type Backups, backupsSchema } from '../../../core/operations/backups.ts';
+import type { KeyValue } from '../../cluster/coordination/index.ts';
+
+export const KEY = 'lattice/backups';
+/** A key of its own, because release 0.4.0 drops unknown fields when it rewrites the first. */
+export const SNAPSHOTS_KEY = `${KEY}/snapshots`;
+
+const snapshotsSchema = z.looseObject({
+  /** The schedule makes snapshots while this is its folder. */
+  folder: z.string().optional(),
+  /** `Secrets`, encrypted. */
+  secret: z.string().optional(),
+  needsSheet: z.boolean().optional(),
+  isRestored: z.boolean().optional(),
+});
+export type Setting = Backups & { snapshots: z.output<typeof snapshotsSchema> };
+
+/** The password is kept with its host, so that it cannot be sent to another. The key outlives a change of destination. */
+export interface Secrets {
+  recoveryKey: string;
+  login?: RemoteLogin | undefined;
+  hostKeys?: string | undefined;
+}
+
+export function settingIn(records: readonly Pick<KeyValue, 'key' | 'value'>[]): Setting | undefined {
+  const textOf = (name: string): string => records.find(({ key }) => key === name)?.value ?? '';
+  const backups = tryParseJson(textOf(KEY), backupsSchema.strip());
+  return backups && { ...backups, snapshots: tryParseJson(textOf(SNAPSHOTS_KEY), snapshotsSchema) ?? {} };
+}
+
+export const kindOf = ({ folder, snapshots }: Setting): 'snapshots' | 'files' =>
+  snapshots.folder === folder || isRemoteAddress(folder) ? 'snapshots' : 'files';
+
+export const secretsOf = (setting: Setting | undefined, keys: SiteKeyRing) =>
+  decryptSecret('backups', setting?.snapshots.secret ?? '', keys) as Secrets | undefined;
+
+export const schedulesSnapshots = ({ key, value }: Pick<KeyValue, 'key' | 'value'>): boolean =>
+  key === SNAPSHOTS_KEY && tryParseJson(value, snapshotsSchema)?.folder !== undefined;
+
+/** For a restore. The result may be a trial copy, which must not add to the original's snapshots or thin them out. */
+export function withBackupsPaused(entry: KeyValue): KeyValue {
+  if (!schedulesSnapshots(entry)) return entry;
+  return { ...entry, value: JSON.stringify({ ...tryParseJson(entry.value, snapshotsSchema), isRestored: true }) };
+}
