@@ -38,7 +38,7 @@ export async function backups(
   if (folder !== undefined && isLocal && at !== undefined) {
     folder = resolve(folder);
     // The gateway reports what is wrong with a folder that is not created.
-    if (!lacksDrive(folder)) await makePrivateDirectory(folder, serviceOwnerOf(options.data)).catch(() => {});
+    if (!(await lacksDrive(folder))) await makePrivateDirectory(folder, serviceOwnerOf(options.data)).catch(() => {});
   }
   const remote =
     options.remote === undefined ? undefined : { ...parseAddress(options.remote), password: await readPassword() };

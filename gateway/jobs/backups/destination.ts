@@ -3,6 +3,7 @@ import { encryptSecret, type SiteKeyRing } from '../../../core/auth/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { addressOf, isRemoteAddress, parseAddress } from '../../../core/operations/backup-remote.ts';
 import type { BackupsChange } from '../../../core/operations/backups.ts';
+import { lacksDrive } from './drives.ts';
 import { checkFolder } from './files.ts';
 import { testRemote } from './rclone.ts';
 import { newRecoveryKey, readRecoveryKey } from './recovery.ts';
@@ -41,5 +42,8 @@ export async function changeDestination(
   const { isMounted } = isRemote
     ? { isMounted: false }
     : await checkFolder(folder, meshDir, old?.folder === folder && old.isMounted);
+  // A desktop can leave a mount point behind. Below /mnt, a plain folder may be meant.
+  if (folder !== old?.folder && /^(\/run)?\/media\//.test(folder) && (await lacksDrive(folder)))
+    throw new LatticeError('USAGE', `Cannot use the folder ${folder}: its disk is not mounted.`);
   return { place: { folder, isMounted }, snapshots: { ...snapshots, isRestored: undefined } };
 }

@@ -101,21 +101,21 @@ export async function whyUnwritable(folder: string): Promise<string | undefined>
   return `${cause}; docs/backup.md says how to mount a drive for that user`;
 }
 
-/** Follows the links in the part of the path that exists. */
-function resolved(path: string): string {
-  return existsSync(path) ? realpathSync(path) : join(resolved(dirname(path)), basename(path));
+/** Follows the links in the part of the path that exists. Never synchronous: a network drive may hang. */
+function resolved(path: string): Promise<string> {
+  return realpath(path).catch(async () => join(await resolved(dirname(path)), basename(path)));
 }
 
 /** Whether /etc/fstab has a drive for the path, and it is not mounted. */
-export function isUnmounted(path: string, fstab = '/etc/fstab'): boolean {
-  const real = resolved(path);
+export async function isUnmounted(path: string, fstab = '/etc/fstab'): Promise<boolean> {
+  const real = await resolved(path);
   const mounted = mountOf(real)?.path ?? real;
   return tableOf(fstab).some(([, point = '']) => isWithin(real, point) && !isWithin(mounted, point));
 }
 
 /** Whether the path is where a drive belongs, by /etc/fstab or by convention, and none is mounted there. */
-export function lacksDrive(path: string): boolean {
-  const real = resolved(path);
+export async function lacksDrive(path: string): Promise<boolean> {
+  const real = await resolved(path);
   const [mount, parent] = [mountOf(real), /^\/(mnt|(run\/)?media)(?=\/)/.exec(real)?.[0]];
-  return isUnmounted(path) || Boolean(mount && parent && isWithin(parent, mount.path) && !isApart(mount, '/'));
+  return (await isUnmounted(path)) || Boolean(mount && parent && isWithin(parent, mount.path) && !isApart(mount, '/'));
 }

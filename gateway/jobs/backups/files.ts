@@ -23,7 +23,7 @@ export async function checkFolder(
   };
   if (!isAbsolute(folder) || /\p{Cc}/u.test(folder)) refuse('give an absolute path');
   if (folder === join(meshDir, 'backups')) await makePrivateDirectory(folder);
-  if (isUnmounted(folder)) refuse('its disk is not mounted');
+  if (await isUnmounted(folder)) refuse('its disk is not mounted');
   const reason = await whyUnwritable(folder);
   if (reason !== undefined) refuse(reason);
   const real = await realpath(folder);

@@ -27,7 +27,7 @@ export function sheetOf(site: string, login: RemoteLogin, recoveryKey: string): 
   const address = addressOf(login);
   const steps = [
     "Install Lattice and rclone on the new machine. Give it the old one's network address, so that devices reconnect.",
-    `Open its console, choose to restore a backup, and enter the address, the password and the recovery key. Or stop Lattice and run: lattice restore '${address}'`,
+    `Open its console, choose to restore a backup, and enter the address, the password and the recovery key. Or run, with sudo if it is the Debian package: lattice restore '${address}'`,
     'Log in with your old password.',
     'Unless this is a trial, resume the backups in the console, or run `lattice backups --resume`. This sheet stays valid.',
   ];

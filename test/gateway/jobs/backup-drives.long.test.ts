@@ -30,12 +30,10 @@ it.runIf(process.platform === 'linux')('knows where a drive belongs', async () =
     fstab,
     `UUID=1 / ext4\n/swap none swap\n#UUID=2 ${folder}/old ext4\nUUID=3 ${folder}/my\\040usb/ vfat nofail\n`,
   );
-  expect(['my usb/lattice', 'my usb2', 'old'].map((name) => isUnmounted(join(folder, name), fstab))).toEqual([
-    true,
-    false,
-    false,
-  ]);
-  expect(['/media/nobody/GONE/lattice', join(folder, 'new')].map(lacksDrive)).toEqual([true, false]);
+  expect(
+    await Promise.all(['my usb/lattice', 'my usb2', 'old'].map((name) => isUnmounted(join(folder, name), fstab))),
+  ).toEqual([true, false, false]);
+  expect(await Promise.all(['/media/nobody/GONE/lattice', join(folder, 'new')].map(lacksDrive))).toEqual([true, false]);
 });
 
 it.runIf(process.getuid?.() === 0)('names the folder that the service may not enter', async () => {

@@ -53,7 +53,7 @@ async function snapshotToFolder(path: string, options: SnapshotOptions & KeyOpti
   const isNew = !existsSync(folder);
   const reason = await whyUnwritable(isNew ? dirname(folder) : folder);
   if (reason !== undefined) refuse(reason);
-  if (!options.force && (isNew || readdirSync(folder).length === 0 ? lacksDrive : isUnmounted)(folder))
+  if (!options.force && (await (isNew || readdirSync(folder).length === 0 ? lacksDrive : isUnmounted)(folder)))
     refuse('its drive is not mounted; to use the disk below, add --force');
   loadEndpoints(resolve(options.data));
   const key = keyToWrite(options);
