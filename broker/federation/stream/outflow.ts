@@ -104,7 +104,8 @@ export class Outflow {
     if (acceptedUntil > Math.max(this.#sentBeforeStart(destination), this.#forgottenUntil, furthest)) {
       // The peer is ahead of this journal, which must have been rolled back. Ignore its position, which would skip new records,
       // and skip only the records of the earlier copy, which it already has.
-      this.dropRolledBack(node);
+      destination.dropBelow(this.#copyEnd);
+      this.dropRolledBack();
       this.#options.onRollback(node);
       return;
     }
@@ -128,7 +129,9 @@ export class Outflow {
     if (destination === undefined || this.#checked.has(destination)) return;
     this.#checked.add(destination);
     if (acceptedUntil > this.#sentBeforeStart(destination) + CUT_RECORDS_MAX) {
-      this.dropRolledBack(node);
+      // This peer has the records, so they do not count as lost.
+      destination.dropBelow(this.#copyEnd);
+      this.dropRolledBack();
       this.#options.port.former?.onRollback(node);
     }
     this.#ask(destination);
@@ -144,11 +147,13 @@ export class Outflow {
     return acked > this.#copyEnd ? this.#foundUntil : this.#copyEnd;
   }
 
-  /** Drops the earlier copy's backlog. Peers cannot detect duplicates from a new incarnation, and would repeat old commands. */
+  /**
+   * Drops and counts the earlier copy's backlog. Peers cannot detect duplicates from a new incarnation, and would repeat old commands.
+   * `witness` proved the rollback by time, which does not show that it has the records.
+   */
   dropRolledBack(witness = '', copyEnd = this.#copyEnd): void {
-    // The peer that proved the rollback already has these records, so they do not count as lost.
-    this.#destinations.get(witness)?.dropBelow(copyEnd);
-    for (const each of this.#destinations.values()) if (!each.isLive) this.#drop(each, 'age', each.dropBelow(copyEnd));
+    for (const each of this.#destinations.values())
+      if (!each.isLive || each.node === witness) this.#drop(each, 'age', each.dropBelow(copyEnd));
   }
 
   #sendAgain(destination: Destination, isNews: boolean, nowMs: number): void {

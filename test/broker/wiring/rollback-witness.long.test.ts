@@ -129,6 +129,28 @@ it.each([
   expect(site.at('a').codes()).not.toContain('JOURNAL_OLDER');
 });
 
+it('counts the dropped backlog of the peer that proves a rollback by time', async () => {
+  const listen = () => connect(site.at('b').port, { clientId: 'gaps', clean: false });
+  const { mqtt } = await listen();
+  await mqtt.subscribeAsync('mesh/v1/+/a/linkgap', { qos: 1 });
+  await mqtt.endAsync();
+  await site.at('b').stop();
+  for (const payload of ['1', '2', '3']) await publish(payload);
+  const rollBack = image({ isRunning: true });
+  await site.boot('b');
+  await site.linked();
+  await expectQueued(['1', '2', '3']);
+  await pass(140);
+  await rollBack();
+  await site.revive();
+  await pass(2);
+  const gaps = await listen();
+  await eventually(() => expect(gaps.payloads()).toHaveLength(1));
+  const gap = JSON.parse(gaps.payloads()[0] as string);
+  expect(gap).toMatchObject({ node: 'a', to: 'b' });
+  expect(gap.count).toBeGreaterThanOrEqual(3);
+});
+
 it('keeps the queues of a wiped broker that restarts before it links', async () => {
   await pass(160);
   for (const id of ['a', 'b']) await site.at(id).stop();
