@@ -19,7 +19,7 @@ import { type Clock, delay, minus, type Span } from '../../../core/time/index.ts
 import { Archive, PAGE_VALUES } from '../../archive/archive.ts';
 import type { TimeSeriesStore } from '../../outputs/index.ts';
 import type { Ownership } from '../lineage/lineage.ts';
-import { type Marks, marksOf, readMarks } from '../lineage/merge-marks.ts';
+import { type Marks, marksOf, ownSpansOf, readMarks } from '../lineage/merge-marks.ts';
 import { mixedSpanOf } from '../lineage/moves.ts';
 import type { Guard } from '../readings/guard.ts';
 import { ALWAYS, type Editor, type HubEdit, type Rewrite, STAGED } from './editor.ts';
@@ -87,7 +87,7 @@ export class HistoryTasks {
       );
       const [moves, marks] = [caller.ownership?.moves, await this.#marks(caller, task.span, isNumeric)];
       const keys = stale.flatMap(([key, hash]) =>
-        hash === 0 && moves ? [key, ...moves.mergedKeysOf(key, marks)] : key,
+        hash === 0 && moves ? [key, ...moves.mergedKeysOf(key, marks, held)] : key,
       );
       await this.#remove(
         caller,
@@ -132,8 +132,8 @@ export class HistoryTasks {
       else {
         const mixed =
           edit.kind === 'merge' && moves && !known ? await mixedSpanOf(this.#archive, caller.site, edit) : undefined;
-        if (mixed && !isDone)
-          for await (const marks of marksOf(this.#archive, caller.site, id, edit))
+        if (edit.kind === 'merge' && moves && !isDone)
+          for await (const marks of marksOf(this.#archive, caller.site, id, edit, known !== undefined && !known.lostMs))
             await this.#store.write(marks, signal);
         const move = { ...edit, token, mixed, ...known };
         await moves?.save(move);
@@ -153,7 +153,8 @@ export class HistoryTasks {
       const atMs = Math.round(this.#clock.wallMs()) + READING_LIMITS.futureMsMax;
       for (const move of moves.missingFrom(tokens)) {
         const { kind, from: to, to: from, token, mixed } = move;
-        await this.#apply(caller, `lost ${token}`, { kind, from, to, atMs }, signal, mixed);
+        const skipped = mixed && (await ownSpansOf(this.#archive, caller.site, move, mixed));
+        await this.#apply(caller, `lost ${token}`, { kind, from, to, atMs }, signal, skipped);
         await moves.save({ ...move, lostMs: atMs });
       }
     });
@@ -163,7 +164,7 @@ export class HistoryTasks {
    * A deletion skips the times at which another branch has readings. There, the site lists its own readings instead. A move skips only
    * those of other installations, since a meter that is split between two names would be counted twice.
    */
-  async #apply(caller: Caller, id: string, given: PointEdit, signal: AbortSignal, skipped?: Span): Promise<void> {
+  async #apply(caller: Caller, id: string, given: PointEdit, signal: AbortSignal, skipped?: Span[]): Promise<void> {
     const { site, ownership } = caller;
     const known = await this.#archive.devices(site);
     // A site's patterns do not select the devices that it has from bridges.
@@ -175,7 +176,7 @@ export class HistoryTasks {
     const spans =
       given.kind === 'delete'
         ? minus([[given.fromMs, given.toMs]], ownership?.shared ?? [])
-        : minus([[ALL_TIME.fromMs, given.atMs + 1]], [...(ownership?.foreign ?? []), ...(skipped ? [skipped] : [])]);
+        : minus([[ALL_TIME.fromMs, given.atMs + 1]], [...(ownership?.foreign ?? []), ...(skipped ?? [])]);
     if (devices.length === 0) return;
     const days = await this.#archive.days({ tags: { site: [site], device: devices } }, ALWAYS);
     for (const count of days.values()) caller.charge(count);
@@ -251,7 +252,9 @@ export class HistoryTasks {
   }
 
   async #marks({ site, ownership }: Caller, span: Span, isNumeric: boolean): Promise<Marks> {
-    return ownership?.moves.hasLostMerge ? readMarks(this.#archive, site, span, isNumeric) : new Map();
+    return ownership?.moves.hasLostMerge
+      ? readMarks(this.#archive, site, span, isNumeric)
+      : { both: new Set(), moved: new Set() };
   }
 
   #hasToken({ site }: Caller, field: string, token: number): Promise<boolean> {

@@ -4,7 +4,7 @@ import type { Point } from '../../../core/protocol/index.ts';
 import { inBuckets, type Span } from '../../../core/time/index.ts';
 import type { Archive } from '../../archive/archive.ts';
 import type { JsonDoc } from '../../cluster/crdt/index.ts';
-import type { Marks } from './merge-marks.ts';
+import { type Marks, wasMoved } from './merge-marks.ts';
 
 const MOVES = '=moves';
 /** This many fit in a CRDT value. */
@@ -20,7 +20,7 @@ export interface AppliedMove {
   to: string;
   atMs: number;
   installation: string;
-  /** For a merge: outside this range, the readings of `to` are those of `from`. */
+  /** For a merge: outside this range, the readings that `to` has right after it are those of `from`. */
   mixed?: Span | undefined;
   /** When the hub found that the site no longer has this edit. */
   lostMs?: number | undefined;
@@ -62,19 +62,17 @@ export class Moves {
     return this.#lost.length > 0;
   }
 
-  /** The further keys under which a lost merge may have left a reading. */
-  mergedKeysOf(key: string, marks: Marks): string[] {
+  /** The further keys under which a lost merge has left a reading. `held` has the stored readings by key. */
+  mergedKeysOf(key: string, marks: Marks, held: ReadonlyMap<string, Point[]>): string[] {
     const [device = '', time = ''] = key.split(' ');
     if (!/^\d+$/.test(time)) return [];
-    const isNs = time.length > MS_DIGITS;
-    const timeMs = Number(BigInt(time) / (isNs ? 1_000_000n : 1n));
-    const times = this.#lost.flatMap(({ token, from, to, atMs }) => {
-      if (timeMs > atMs || !(this.#isSame(device, from) || this.#isSame(device, to))) return [];
-      if (!marks.has(`${token} ${time}`)) return time;
+    return this.#lost.flatMap(({ token, from }) => {
+      const isTaken = marks.both.has(`${token} ${time}`);
+      if (!this.#isSame(device, from) || (isTaken && time.length <= MS_DIGITS)) return [];
       // A reading whose timestamp was taken went a nanosecond later.
-      return isNs && this.#isSame(device, from) ? String(BigInt(time) + 1n) : [];
+      const keys = this.#related.get(device)?.map((name) => `${name} ${BigInt(time) + BigInt(isTaken)}`) ?? [];
+      return keys.filter((each) => held.get(each)?.every((point) => wasMoved(marks, token, time, point)));
     });
-    return times.flatMap((each) => this.#related.get(device)?.map((name) => `${name} ${each}`) ?? []);
   }
 
   /** This installation's moves that are in force at the hub but not among the tokens, newest first. */
@@ -114,7 +112,7 @@ export class Moves {
   #isTargetsOwn(key: string, device: string, marks: Marks): boolean {
     const [name = '', time] = key.split(' ');
     const merges = this.#lost.filter(({ from, to }) => this.#isSame(device, from) && this.#isSame(name, to));
-    return merges.length > 0 && merges.every(({ token }) => marks.get(`${token} ${time}`));
+    return merges.length > 0 && merges.every(({ token }) => marks.both.has(`${token} ${time}`));
   }
 
   #isSame(name: string, other: string): boolean {

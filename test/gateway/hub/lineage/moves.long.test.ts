@@ -55,6 +55,34 @@ it("deletes a reading from a lost merge, but not the other device's at the same 
   }
 });
 
+it.each([
+  { name: 'among its own readings', ms: 5 },
+  { name: 'over a moved reading', ms: 1 },
+  { name: 'before its own readings', ms: -HOUR_MS },
+])("keeps a backdated reading that reached a lost merge's target $name", async ({ ms }) => {
+  const [kept, backdated] = [[at('a', -2 * HOUR_MS, 1), at('b', 0, 7)], at('b', ms, 9)];
+  const hub = await hubWith([...kept, at('a', 1, 2)]);
+  await hub.run(MERGE);
+  await hub.write([backdated]);
+  await hub.run({ type: 'align', moves: [] });
+  await hub.run({
+    type: 'prune',
+    span: [START_MS - HOUR_MS, span[1]],
+    suspects: [1, ms].map((each) => [keyOf(at('a', each, 0), false), 0, false]),
+  });
+  await hub.holds([...kept, backdated]);
+});
+
+it("keeps a lost merge's source when the target's reading of the same time is deleted", async () => {
+  const kept = [at('a', -HOUR_MS, 1), at('b', 0, 7)];
+  const hub = await hubWith(kept);
+  await hub.run(MERGE);
+  await hub.run({ type: 'align', moves: [] });
+  const key = keyOf(at('b', -HOUR_MS, 0), false);
+  await hub.run({ type: 'prune', span: [START_MS - HOUR_MS, START_MS], suspects: [[key, 0, false]] });
+  await hub.holds(kept);
+});
+
 it('parts a lost merge of devices that had the same value at the same time', async () => {
   const [resent, own] = [[at('a', 0, 4), at('a', 1, 4)], at('b', 0, 4)];
   const hub = await hubWith([...resent, own]);
