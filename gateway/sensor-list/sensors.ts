@@ -27,6 +27,8 @@ export interface Sensor {
   isState: boolean;
   /** False if it has only history, as after an import. */
   isLive: boolean;
+  /** Dashboards omit the readings before this Unix time, which have another unit. The picker shows `text` as the unit. */
+  start?: { seconds: number; text: string };
 }
 
 /** `stored` names the metrics that the device has in the store, and `analog` those known to have values besides 0 and 1. */

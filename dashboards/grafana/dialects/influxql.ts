@@ -65,6 +65,7 @@ const whereIn = (range: string, scope: Scope, ...more: string[]): string =>
 const where = (scope: Scope, ...more: string[]): string => whereIn('$timeFilter', scope, ...more);
 const fromSensors = (...more: string[]): string =>
   `FROM ${SENSORS} ${whereIn('time >= 0${version}s AND time < 0${version}s + 1s', ['site'], ...more)}`;
+const picked = (...names: string[]): string[] => names.map((each) => `${listField(each)} =~ /^\${${each}:regex}$/`);
 
 function groupBy({ by }: Pick<Selection, 'by'>, fill?: 'none' | 'null' | '0'): string {
   const tags = by === undefined ? [] : [`"${by}"`];
@@ -89,6 +90,22 @@ interface SourceOptions {
   end?: string;
 }
 
+/**
+ * The conditions that omit a field's readings in an earlier unit. A time condition applies to a whole subquery, so the devices that
+ * have such readings need their own.
+ */
+function inPresentUnit({ field, scope }: Pick<Selection, 'field' | 'scope'>): string[] {
+  const prefix = field === PICKED ? '' : `${field}_`;
+  const [start, changed] = [`0\${${prefix}start}`, `/^(\${${prefix}changed:raw})$/`];
+  if (scope.includes('device')) return [`time >= ${start}s`];
+  return [`"device" !~ ${changed}`, `${start} > 0 AND "device" =~ ${changed} AND time >= ${start}s`];
+}
+
+function presentSubqueries(raw: string, rollup: string, selection: Selection, options: SourceOptions): string {
+  const ranges = inPresentUnit(selection).map((each) => `${options.range ?? '$timeFilter'} AND ${each}`);
+  return ranges.map((range) => subqueries(raw, rollup, selection.scope, { ...options, range })).join(', ');
+}
+
 /** Subqueries over raw readings and rollups. They skip a rollup that reaches beyond the range. */
 function subqueries(raw: string, rollup: string, scope: Scope, options: SourceOptions): string {
   const { grouping, rollupGrouping = grouping, levels = LEVELS, range = '$timeFilter', end = '${__to}' } = options;
@@ -103,10 +120,13 @@ function subqueries(raw: string, rollup: string, scope: Scope, options: SourceOp
 }
 
 /** `subqueries` with a column named after each aggregate. */
-function sources(aggregates: Aggregate[], { field, scope }: Selection, options: SourceOptions): string {
+function sources(aggregates: Aggregate[], selection: Selection, options: SourceOptions): string {
+  const { field, scope } = selection;
   const raw = aggregates.map((aggregate) => `${aggregate}(${quoted(field)}) AS "${aggregate}"`);
   const rollup = aggregates.map((aggregate) => `${ofRollups(aggregate, field)} AS "${aggregate}"`);
-  return subqueries(raw.join(', '), rollup.join(', '), scope, options);
+  // A count has no unit.
+  if (aggregates.includes('count')) return subqueries(raw.join(', '), rollup.join(', '), scope, options);
+  return presentSubqueries(raw.join(', '), rollup.join(', '), selection, options);
 }
 
 /** Merges the raw and rollup subqueries. Counts use max, since the larger count is the complete one. */
@@ -188,7 +208,9 @@ export const influxql: Dialect = {
   quantity(name) {
     const selection = { measurement: MEASUREMENTS.reading, field: name, scope: ['site'], by: 'device' } as const;
     const columns = (kind: string): string => `mean(${NO_FIELD}) AS "none"\${${name}_${kind}:raw}`;
-    const from = subqueries(columns('raw'), columns('rollup'), ['site'], { grouping: groupBy(selection, 'none') });
+    const from = presentSubqueries(columns('raw'), columns('rollup'), selection, {
+      grouping: groupBy(selection, 'none'),
+    });
     // The other fields have a query of their own, so that most devices do not get an empty column for each of them.
     const others = `SELECT mean(*) FROM ${from} WHERE $timeFilter${groupBy(selection, 'null')}`;
     return {
@@ -238,13 +260,13 @@ export const influxql: Dialect = {
       targets: [total('min', selection), mean, total('max', selection)].map(tableTarget),
       transformations: [organize(['Time']), MERGE, rangeColumns('min', 'mean', 'max')],
       description:
-        'Over the selected time range. Each interval has the same weight in the mean, whereas `lattice data export` weighs by time. The means of the first and last intervals are approximate.',
+        'Over the selected time range, or since a change of unit. Each interval has the same weight in the mean, whereas `lattice data export` weighs by time. The means of the first and last intervals are approximate.',
     };
   },
   latestReadings: (scope) => ({
     targets: [
       tableTarget(
-        `SELECT ${quoted(PICKED)}, "seq", "boot", "tq" FROM ${READING} ${where(scope)} ORDER BY time DESC LIMIT 50`,
+        `SELECT ${quoted(PICKED)}, "seq", "boot", "tq" FROM ${READING} ${where(scope, ...inPresentUnit({ field: PICKED, scope }))} ORDER BY time DESC LIMIT 50`,
       ),
     ],
     transformations: [],
@@ -258,7 +280,7 @@ export const influxql: Dialect = {
     return { query: `SHOW TAG VALUES FROM "${measurement}" WITH KEY = "${tag}" ${conditions}` };
   },
   listed(column, filters, pattern = '(?<value>.*)') {
-    const query = `SELECT distinct(${listField(column)}) ${fromSensors(...filters.map((each) => `${listField(each)} =~ /^\${${each}:regex}$/`))}`;
+    const query = `SELECT distinct(${listField(column)}) ${fromSensors(...picked(...filters))}`;
     if (column === 'held') return { query };
     // A site without a list, such as one that was only imported, gets the names in the store.
     const [names, guard] =
@@ -280,8 +302,16 @@ export const influxql: Dialect = {
     after: [
       { name: 'raw', query: `SELECT count(${quoted(PICKED)}) FROM ${READING} ${where(scope)}` },
       { name: 'total', query: `SELECT ${ofRollups('count', PICKED)} FROM ${HOURS.from} ${where(scope, SPLITS_HOURS)}` },
+      {
+        name: 'start',
+        query: `SELECT max(${listField('start')}) ${fromSensors(...picked('metric', ...scope.filter((tag) => tag === 'device')))}`,
+      },
+      { name: 'changed', query: `SELECT ${listField('changed')} ${fromSensors(...picked('metric'))}` },
       // gateway/sensor-list/clauses.ts describes these.
-      ...['latest', ...CHARTED.flatMap((name) => [`${name}_raw`, `${name}_rollup`, `${name}_not`])].map((name) => ({
+      ...[
+        'latest',
+        ...CHARTED.flatMap((name) => ['raw', 'rollup', 'not', 'start', 'changed'].map((kind) => `${name}_${kind}`)),
+      ].map((name) => ({
         name,
         query: `SELECT ${listField(name)} ${fromSensors()}`,
       })),

@@ -51,8 +51,22 @@ const FUNCTIONS = {
 function aggregated(aggregate: keyof typeof FUNCTIONS, selection: Selection, window: string): string {
   const [overTime, across] = FUNCTIONS[aggregate];
   const by = selection.by === undefined ? '' : ` by (${selection.by})`;
-  return `${across}(${overTime}(${selector(selection)}${window}))${by}`;
+  const over = (window: string): string => `${across}(${overTime}(${selector(selection)}${window}))${by}`;
+  if (selection.field !== PICKED || aggregate === 'count') return over(window);
+  // Omits a window that has a reading in an earlier unit. A whole range is shortened instead.
+  const start = startOf(selection.scope) + by;
+  const present = `${over(window)} unless (${start} > min(${timeOf(overTime)}(${selector(selection)}${window}))${by})`;
+  return window === RANGE
+    ? `((${present}) or ((${start} <= time()) * 0 + ${over(`[0\${elapsed}s1ms]`)}))`
+    : `(${present})`;
 }
+
+/** The function for the time of the oldest sample that another uses. */
+const timeOf = (overTime: string): string => (overTime.includes('last') ? 'tlast_over_time' : 'tfirst_over_time');
+
+/** When the picked metric last changed its unit. It is usually empty, and an operator then skips its right side. */
+const startOf = (scope: Scope): string =>
+  `max(${sensors('start', `metric="${PICKED}"`, ...(scope.includes('device') ? ['device="$device"'] : []))})`;
 
 const readings = (field: string, scope: Scope): Selection => ({ measurement: MEASUREMENTS.reading, field, scope });
 
@@ -74,9 +88,11 @@ function labelled(expr: string, isByMetric = false): string {
 /** Applies a function over time to each sensor of a quantity. The variable with the quantity's name lists its fields. */
 function ofQuantity(name: string, overTime: string, window: string): string {
   const fields = `{${[`__name__=~"${MEASUREMENTS.reading}_$${name}"`, ...labels(['site'])].join(', ')}}`;
-  const named = `label_replace(${overTime}(${fields}${window}) keep_metric_names, "metric", "$1", "__name__", "${MEASUREMENTS.reading}_(.+)")`;
+  const bySensor = (overTime: string): string =>
+    `max(label_replace(${overTime}(${fields}${window}) keep_metric_names, "metric", "$1", "__name__", "${MEASUREMENTS.reading}_(.+)")) by (device, metric)`;
   const join = (field: string): string => `on(device, metric) group_right() ${sensors(field, `quantity="${name}"`)}`;
-  const values = `max(${named}) by (device, metric)`;
+  const start = `max(${sensors('start', `quantity="${name}"`)}) by (device, metric)`;
+  const values = `(${bySensor(overTime)} unless (${start} > ${bySensor(timeOf(overTime))}))`;
   return overTime === 'tlast_over_time'
     ? `${values} * ${join('since')} ^ 0`
     : `${values} * ${join('scale')} + ${join('shift')}`;
@@ -119,11 +135,10 @@ export const metricsql: Dialect = {
   }),
   last(selection) {
     const window = `[${HELD_DAYS}d1ms$__range]`;
-    const time = target(`max(tlast_over_time(${selector(selection)}${window})) * 1000`, 'instant', {
-      name: 'measured',
-    });
+    const value = aggregated('last', selection, window);
+    const time = `max(tlast_over_time(${selector(selection)}${window})) * 1000 and ${value}`;
     return {
-      targets: [target(aggregated('last', selection, window), 'instant', selection), time],
+      targets: [target(value, 'instant', selection), target(time, 'instant', { name: 'measured' })],
       timeField: 'measured',
     };
   },
@@ -161,7 +176,7 @@ export const metricsql: Dialect = {
     })),
     transformations: [MERGE, rangeColumns('Value #A', 'Value #B', 'Value #C')],
     description:
-      'Over the selected time range. Each reading has the same weight in the mean, whereas `lattice data export` weighs by time.',
+      'Over the selected time range, or since a change of unit. Each reading has the same weight in the mean, whereas `lattice data export` weighs by time.',
   }),
   latestReadings(scope) {
     const expr = aggregated('last', readings(PICKED, scope), INTERVAL);
@@ -183,9 +198,17 @@ export const metricsql: Dialect = {
       filters.map((each) => `${each}="$${each}"`),
       pattern,
     ),
-  readingVariables: () => ({
+  readingVariables: (scope) => ({
     before: [],
-    after: CURRENT.map((name) => ({ name, ...listed('metric', [`quantity="${name}"`]), usual: '$__all' })),
+    after: [
+      ...CURRENT.map((name) => ({ name, ...listed('metric', [`quantity="${name}"`]), usual: '$__all' })),
+      // The seconds from the change of unit to the range's end.
+      {
+        name: 'elapsed',
+        query: `query_result(floor(clamp(\${__to} / 1000 - ${startOf(scope)}, 0, (\${__to} - \${__from}) / 1000)))`,
+        regex: '/ (?<value>\\d+) /',
+      },
+    ],
   }),
   alerts(state, scope) {
     const transitions = selector({ measurement: ALERT_MEASUREMENT, field: 'active', scope }, `state="${state}"`);

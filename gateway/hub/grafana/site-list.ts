@@ -1,5 +1,4 @@
 import { hash } from 'node:crypto';
-import type { Point } from '../../../core/protocol/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
 import { type SensorListOptions, sensorPoints } from '../../sensor-list/index.ts';
 import { Budget } from './budget.ts';
@@ -32,7 +31,7 @@ export class SiteList implements SiteTask {
     const [last, atMs, { store, descriptor }] = [this.#last, this.#clock.wallMs(), this.#output];
     const isRecent = atMs >= last.atMs && atMs < last.atMs + REWRITE_MS;
     if (isRecent && revision === last.revision) return;
-    const sensors = siteSensors(this.#site, descriptions(), atMs).slice(0, seriesMax);
+    const sensors = siteSensors(this.#site, descriptions()).slice(0, seriesMax);
     const rows = sensors.map((sensor) => hash('sha1', JSON.stringify(sensor), 'buffer').readUIntBE(0, 6));
     const known = new Set(last.rows);
     const changed = rows.filter((row) => !known.has(row)).length;
@@ -42,28 +41,11 @@ export class SiteList implements SiteTask {
     }
     if (this.#written.isSpent || (changed > 0 && this.#changed.isSpent))
       throw new Error('Its labels change more often than its quota allows.');
-    const points = this.#pointsOf(sensors, Math.floor(atMs / 1_000));
+    const points = sensorPoints(this.#site, sensors, Math.floor(atMs / 1_000), descriptor);
     const [rejected] = (await store.write(points, signal)).rejected;
     this.#written.charge(points.length / (ROWS_MAX.writtenPerDay * seriesMax));
     if (descriptor.language === 'metricsql') this.#changed.charge(changed / (ROWS_MAX.changedPerMonth * seriesMax));
     this.#last = { revision, atMs, rows };
     if (rejected) throw new Error(rejected.reason);
-  }
-
-  /** InfluxQL has separate clauses for the charts and the current values. On VictoriaMetrics, an uncharted sensor is in neither. */
-  #pointsOf(sensors: ReturnType<typeof siteSensors>, since: number): Point[] {
-    const { descriptor } = this.#output;
-    const listOf = (isForCharts: boolean): Point[] => {
-      const rows = sensors.map(({ isUncharted, ...row }) =>
-        isUncharted && isForCharts ? { ...row, quantity: '-' } : row,
-      );
-      return sensorPoints(this.#site, rows, since, descriptor);
-    };
-    const charted = listOf(true);
-    if (descriptor.language === 'metricsql' || !sensors.some(({ isUncharted }) => isUncharted)) return charted;
-    const points = listOf(false);
-    const { list_latest: _latest, ...clauses } = (charted.at(-1) as Point).fields;
-    Object.assign((points.at(-1) as Point).fields, clauses);
-    return points;
   }
 }
