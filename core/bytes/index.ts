@@ -5,6 +5,6 @@ export { ByteWriter } from './byte-writer.ts';
 export { correctBit } from './correct-bit.ts';
 export { FrameCutter } from './frame-cutter.ts';
 export { decodeJson, tryParseJson } from './json.ts';
-export { splitLines } from './lines.ts';
+export { lineBatches, splitLines } from './lines.ts';
 export { release } from './release.ts';
 export { decodeLine, decodeText, escapeHtml, utf16Of } from './text.ts';

@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto';
 import { createReadStream } from 'node:fs';
 import { pipeline } from 'node:stream';
+import { setFlagsFromString } from 'node:v8';
 import { createGunzip, createGzip } from 'node:zlib';
 import { z } from 'zod';
 import { splitLines, tryParseJson } from '../../../core/bytes/index.ts';
@@ -17,6 +18,8 @@ import { snapshotRecordSchema } from '../../../gateway/admin/index.ts';
 
 /* A backup is gzipped NDJSON: a format line, the records, and a line with the SHA-256 of all lines before it. It may be encrypted as a whole. */
 const FORMAT = { format: 'lattice-backup', version: 1 } as const;
+/** Each chunk is a round trip to zlib's thread. */
+const CHUNKS = { chunkSize: 256 * 1024 };
 
 export const recordSchema = z.discriminatedUnion('type', [
   z.object({
@@ -62,7 +65,7 @@ export function writeArchive(file: string, records: AsyncIterable<BackupRecord>,
     yield `${JSON.stringify({ sha256: hash.digest('hex') })}\n`;
   }
   // The callback can ignore errors, because pipeline() also passes them to whoever reads `compressed`.
-  const compressed = pipeline(lines, createGzip(), () => {});
+  const compressed = pipeline(lines, createGzip(CHUNKS), () => {});
   return writeFileAtomic(file, key === undefined ? compressed : encryptStream(key, compressed));
 }
 
@@ -71,6 +74,8 @@ export async function* readArchive(
   file: string,
   keyOf: () => EncryptionKey | undefined = () => undefined,
 ): AsyncGenerator<BackupRecord> {
+  // With the launcher's small heap, every few records would cost a full collection.
+  setFlagsFromString('--heap-growing-percent=200');
   const hash = createHash('sha256');
   let version: number | undefined;
   let isComplete = false;
@@ -95,7 +100,7 @@ export async function* readArchive(
 
 async function* linesOf(file: string, keyOf: () => EncryptionKey | undefined): AsyncGenerator<string> {
   try {
-    yield* splitLines(pipeline(decryptStream(createReadStream(file), keyOf, file), createGunzip(), () => {}));
+    yield* splitLines(pipeline(decryptStream(createReadStream(file), keyOf, file), createGunzip(CHUNKS), () => {}));
   } catch (cause) {
     if (isRefusedData(cause)) throw cause;
     if (codeOf(cause) === 'DATA_DAMAGED')

@@ -1,4 +1,4 @@
-import { splitLines } from '../../../core/bytes/index.ts';
+import { lineBatches } from '../../../core/bytes/index.ts';
 import { io } from '../../../core/command/io.ts';
 import { count } from '../../../core/command/output.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
@@ -74,7 +74,8 @@ export async function* exportStore(endpoints: Endpoints, store: StoreRemote): As
       isDefault: row.at(-1) === true,
     }));
     yield { type: 'database', name: database, policies };
-    for await (const piece of bodiesOf(splitLines(await store.open('GET', '/store/export', { db: database })))) {
+    const lines = lineBatches(await store.open('GET', '/store/export', { db: database }), '\n');
+    for await (const piece of bodiesOf(lines)) {
       if (piece.type === 'lines') yield { type: 'points', database, policy: piece.policy, text: piece.text };
     }
   }
