@@ -7,7 +7,8 @@ lattice serve &
 eventually lattice status
 store_reading
 says freezer lattice data export --device freezer --from 2000-01-01
-says 'Backed up' install_deb
+install_deb
+says intact lattice restore --dry-run /var/backups/lattice/upgrades/*.snapshot
 kill $!
 wait $!
 not says . find $data ! -user lattice

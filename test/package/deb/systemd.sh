@@ -6,6 +6,7 @@ listens_on_lan() { awk '$4 == "0A" { print $2 }' /proc/net/tcp* | grep -v ^01000
 history() { lattice data export --device freezer --from 2000-01-01; }
 has_history() { history | cmp - /tmp/history; }
 move_aside() { systemctl stop lattice && mv $data "$data.$1"; }
+upgrades=/var/backups/lattice/upgrades
 useradd -m owner
 chmod 700 /home/owner
 cd /home/owner
@@ -34,11 +35,24 @@ ok 'shows the password and the login link to root, and logs neither'
 
 lattice backup site.backup
 [ -s /home/owner/site.backup ]
+mkdir /mnt/usb
+mount -t tmpfs tmpfs /mnt/usb
 lattice backups --schedule daily --folder /mnt/usb/lattice
-eventually compgen -G '/mnt/usb/lattice/*.backup'
+eventually lattice restore --dry-run /mnt/usb/lattice
 lattice key rotate
 not says . find $data ! -user lattice
-ok "sudo commands take relative paths, and leave the service's files readable"
+ok "sudo commands take relative paths, and leave the service's files readable; it sees a drive mounted later"
+
+says 'Recommends: rclone' dpkg -s lattice
+mkdir /tmp/dav /run/systemd/system/lattice.service.d
+rclone serve webdav /tmp/dav --addr 127.0.0.1:4200 &
+eventually curl -fs http://127.0.0.1:4200
+printf '[Service]\nExecReload=rclone touch :webdav:probe --webdav-url http://localhost:4200\n' >/run/systemd/system/lattice.service.d/probe.conf
+systemctl daemon-reload
+systemctl reload lattice
+[ -e /tmp/dav/probe ]
+kill $!
+ok "rclone runs in the service's sandbox"
 
 says 'is invalid' not lattice serve --listen 'no address'
 systemctl is-active lattice
@@ -67,7 +81,7 @@ mkdir $data
 tar -xmf /check/serve.tar.gz -C $data
 install_deb
 not systemctl is-active lattice
-tar -df /var/backups/lattice/*-0.3.0.tar -C $data ./secrets.json ./store
+tar -df $upgrades/*-0.3.0.tar -C $data ./secrets.json ./store
 lattice serve
 eventually lattice status
 history >/tmp/history
@@ -90,11 +104,29 @@ says 'Lattice is running' install_deb
 [ "$(pid)" != "$before" ]
 not systemctl is-enabled lattice
 eventually has_reading
+before=$(pid)
+says 'is kept' not lattice restore $upgrades/*.snapshot
+[ "$(pid)" = "$before" ]
 move_aside upgraded
-lattice restore /var/backups/lattice/*.backup
+lattice serve
+cp $data/secrets.json /tmp/secrets.json
+head -c 2000 site.backup >damaged.backup
+says damaged not lattice restore damaged.backup
+systemctl is-active lattice
+says 'Moved the empty site' lattice restore $upgrades/*.snapshot
+cmp $data/set-aside-*/secrets.json /tmp/secrets.json
 lattice serve
 eventually has_history
-ok 'an upgrade backs up and restarts a running node, without enabling it; the backup restores'
+ok 'an upgrade backs up and restarts a running node, without enabling it; its snapshot replaces only an empty site'
+
+touch /var/backups/lattice/20200101T000000Z-0.3.0.backup $upgrades/{20200101T000000Z-0.5.0.tar,notes}
+# Stands in for a release without snapshots.
+sed -i '2i [ "$1" != backup ] || exit 2' /usr/bin/lattice
+says Copied install_deb
+systemctl is-active lattice
+[ "$(ls -d $upgrades/2* | wc -l)" = 3 ]
+ls /var/backups/lattice/2020* $upgrades/{notes,*.snapshot}
+ok 'copies the folder of an older release, and deletes only its own old backups'
 
 apt-get remove --yes lattice
 not systemctl is-active lattice
@@ -111,8 +143,13 @@ ok 'remove and purge keep the data, and a new install finds it'
 move_aside restored
 not lattice serve --join nonsense
 not systemctl is-active lattice
+lattice serve
+cp $data/secrets.json /tmp/secrets.json
+says TOKEN_INVALID not lattice serve --join nonsense
+systemctl is-active lattice
+cmp $data/secrets.json /tmp/secrets.json
 lattice serve --data /tmp/other --port-base 4100 &
 eventually lattice status --data /tmp/other
 says 'running as node-2' lattice serve --join "$(lattice token create --data /tmp/other --json | grep -oP '"token": ?"\K[^"]+')"
 eventually lattice status
-ok 'joins a site'
+ok 'joins a site in place of an empty one, which a bad token leaves running'
