@@ -24,6 +24,7 @@ import { type HubChoices, withHubChoices } from '../../../gateway/hub/restore.ts
 import { withBackupsPaused } from '../../../gateway/jobs/backups/index.ts';
 import { DEPS } from '../../clients/site.ts';
 import type { BackupRecord } from './archive.ts';
+import { restoreSequences } from './restore-sequences.ts';
 
 const ONE_NODE = { brokers: 1, gateways: 1, stores: 1 };
 /** Files that stay unencrypted even in an encrypted data folder. */
@@ -76,6 +77,7 @@ export async function rebuildFolder(
     // Automations do not trust a restored `online` until the device is heard after this time.
     await writeFileAtomic(join(dataDir, id, 'restored'), String(Math.round(DEPS.clock.wallMs())));
   }
+  await restoreSequences(dataDir, gateways);
   // Restores the retained messages to every broker, so that each knows the revoked passwords before it accepts a client.
   for (const { id } of brokers) await restoreRetained(dataDir, id, retained);
 }

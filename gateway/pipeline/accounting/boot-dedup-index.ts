@@ -80,7 +80,7 @@ export class BootDedupIndex {
   #bufferedBelow = 0;
   /** How many numbers below the floor were skipped by a jump larger than GAP_MAX, or were in `#plain`. */
   #skipped = 0;
-  /** Numbers that arrived after the device was renamed. The feed cursors count their readings, so here they are only not missing. */
+  /** Numbers that are only not missing: restored ones, and those since a rename, whose readings the feed cursors count. */
   #plain: IntervalSet | undefined;
 
   /**
@@ -92,6 +92,12 @@ export class BootDedupIndex {
     this.run.noteSeen(seq);
     if (droppedUpTo === undefined) this.#addPlain(seq, seq);
     else this.declareDropped(seq, droppedUpTo);
+  }
+
+  /** Notes the ascending ranges that a backup holds, and the numbers before them. */
+  noteRestored(ranges: IntervalSet['ranges']): void {
+    for (const [from, to] of ranges.slice(-RANGES_MAX))
+      this.#addPlain(this.#max() === 0 || this.#isJump(from) ? 1 : from, to);
   }
 
   #addPlain(from: number, to: number): void {

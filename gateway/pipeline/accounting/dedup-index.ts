@@ -111,6 +111,18 @@ export class DedupIndex {
     this.touch(key);
   }
 
+  /** A restore knows a renamed device only by its present name. Moves its restored numbers to the name in its topics. */
+  adoptRestored(key: ReadingKey, presentName: string): void {
+    if (this.#find(key) !== undefined) return;
+    const boots = this.#get(deviceKey(key.site, presentName))?.boots;
+    const restored = boots?.get(key.boot);
+    if (restored === undefined || restored.count().taken > 0) return;
+    boots?.delete(key.boot);
+    this.bootOf(key)?.merge(restored.fates(key.boot));
+    // Keeps `noteRenamed` from taking the numbers since the backup as received.
+    this.bootOf(key)?.run.noteSeen(key.seq);
+  }
+
   /** Declares every missing or lost reading dropped, once an operator has accepted the loss. */
   writeOff(): void {
     for (const device of this.#devices.values()) {

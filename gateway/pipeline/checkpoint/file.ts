@@ -2,7 +2,7 @@ import { z } from 'zod';
 import { codeOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
 import { loadMirrored, type MirrorOptions, writeMirrored } from '../../../core/files/index.ts';
 import { spansSchema } from '../../jobs/rollups/index.ts';
-import { dedupSnapshotSchema, deliverySnapshotSchema } from '../accounting/index.ts';
+import { type DedupIndex, dedupSnapshotSchema, deliverySnapshotSchema } from '../accounting/index.ts';
 import { progressBelow, replicationProgressSchema } from '../replication/index.ts';
 
 export const PROGRESS_VERSIONS = [1, 2, 3];
@@ -61,6 +61,14 @@ export async function saveProgress(
   const text = `${head},"devices":[${devices.join()}]}}`;
   await writeMirrored(path, text);
   return text.length;
+}
+
+/** Writes the checkpoint of a gateway that has not run yet. */
+export async function seedProgress(path: string, index: DedupIndex): Promise<void> {
+  const written = { stored: 0, rejected: 0 };
+  const unnumbered = { ...written, taken: 0, buffered: 0, dropped: 0 };
+  const start = { takenPosition: 0, replication: progressBelow(0), touched: [] };
+  await saveProgress(path, { version: 3, ...start, ledger: index.snapshot(), written, unnumbered });
 }
 
 /** Undefined on the first start. Throws PROGRESS_DAMAGED if both the file and its mirror are damaged. */

@@ -80,7 +80,10 @@ export class BatchBuilder {
     if (isRenamed && isTracked(batch, index)) {
       const [site, device] = [row.site, this.#options.names!.ownName(row.device)];
       const key = { site, device, boot: batch.strings[batch.boot[index]!]!, seq: batch.seq[index]! };
-      if (batch.shard[index] === shardOf(site, device)) this.#options.dedupIndex.noteRenamed(key);
+      if (batch.shard[index] === shardOf(site, device)) {
+        this.#options.dedupIndex.adoptRestored(key, row.device);
+        this.#options.dedupIndex.noteRenamed(key);
+      }
     }
     if (batch.shard[index] !== row.shard || isRenamed) markPlain(batch, index);
     const isRetry = isRenamed && this.#classifier.isRecentRetry(batch, index);
