@@ -47,7 +47,7 @@ says 'Recommends: rclone' dpkg -s lattice
 mkdir /tmp/dav /run/systemd/system/lattice.service.d
 rclone serve webdav /tmp/dav --addr 127.0.0.1:4200 &
 eventually curl -fs http://127.0.0.1:4200
-printf '[Service]\nExecReload=rclone touch :webdav:probe --webdav-url http://localhost:4200\n' >/run/systemd/system/lattice.service.d/probe.conf
+printf '[Service]\nExecReload=rclone touch :webdav:probe --webdav-url http://127.0.0.1:4200\n' >/run/systemd/system/lattice.service.d/probe.conf
 systemctl daemon-reload
 systemctl reload lattice
 [ -e /tmp/dav/probe ]
