@@ -45,7 +45,9 @@ it("counts as missing only a shim's readings between the backup and the restore"
   const send = async (readings: number, stored: number, missing: number): Promise<void> => {
     const shim = await startShim(config, { log: pino({ level: 'silent' }) });
     // The shim takes one reading itself as it starts.
-    connect(socketPath).end('{"temperature":4}\n'.repeat(readings - 1)).resume();
+    connect(socketPath)
+      .end('{"temperature":4}\n'.repeat(readings - 1))
+      .resume();
     await reports(stored, missing).finally(() => shim.stop());
   };
   await send(5, 5, 0);
