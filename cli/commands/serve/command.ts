@@ -69,7 +69,7 @@ Examples:
   $ lattice serve --data /var/lib/lattice --port-base 21000 --json`)
     .run(async (options) =>
       resolve(options.data) === serviceFolder()
-        ? (await import('../service/packaged.ts')).serveAsService(resolve(options.data), options)
+        ? (await import('./packaged.ts')).serveAsService(resolve(options.data), options)
         : (await import('./serve.ts')).serve(options),
     );
 }

@@ -8,8 +8,8 @@ import { type Endpoints, loadEndpoints, readSecrets } from '../../../core/local-
 import { MEASUREMENTS, meshDelivery } from '../../../core/protocol/index.ts';
 import { snapshotRecordSchema } from '../../../gateway/admin/index.ts';
 import { ADMIN } from '../../../gateway/admin/operations.ts';
+import { gatewayStatus } from '../../clients/gateway-api.ts';
 import { queryStore } from '../../clients/store-query.ts';
-import { statusesOf } from '../backup/readings.ts';
 
 /* These list what an unused site may hold, so that the records of any later feature count as contents. */
 const FIRST_RUN_KEY = /^lattice\/(alerts\/v1\/problems\/|jobs\/|ledger\/|users\/|site\/(?!prices)|retention$)/;
@@ -33,7 +33,7 @@ export async function whyNotEmpty(dataDir: string): Promise<string | undefined> 
 }
 
 async function findReadings(endpoints: Endpoints): Promise<string | undefined> {
-  const statuses = await statusesOf(endpoints);
+  const statuses = await Promise.all(endpoints.gateways.map((gateway) => gatewayStatus(endpoints, gateway)));
   const delivery = meshDelivery(statuses);
   if (!delivery?.origins.length || delivery.origins.some(({ state }) => state !== 'up'))
     return 'its queued readings are unknown';

@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { io } from '../../../core/command/io.ts';
 import { serviceFolder } from '../../../core/files/service-folder.ts';
-import { setAside } from '../serve/set-aside.ts';
+import { setAside } from './set-aside.ts';
 import { hasSystemd, systemctl } from './systemctl.ts';
 
 const tell = (text: string): void => void io().stderr.write(`${text}\n`);
@@ -14,7 +14,7 @@ const tell = (text: string): void => void io().stderr.write(`${text}\n`);
 export async function replacingEmptySite<T>(dataDir: string, fill: () => Promise<T>): Promise<T> {
   const hasSite = (): boolean => existsSync(join(dataDir, 'secrets.json'));
   if (dataDir !== serviceFolder() || !hasSystemd() || !hasSite()) return fill();
-  const obstacle = await (await import('../serve/empty-site.ts')).whyNotEmpty(dataDir);
+  const obstacle = await (await import('./empty-site.ts')).whyNotEmpty(dataDir);
   if (obstacle !== undefined) {
     tell(`The site in ${dataDir} is kept, since ${obstacle}. Only a running, empty site is replaced.`);
     return fill();
