@@ -1,5 +1,6 @@
 import { homedir, tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { backupFile, backups } from './aged/backups.ts';
 import { againstInfluxd, againstRelease, withTenfoldHistory } from './aged/commands.ts';
 import { pages } from './aged/pages.ts';
 import { live, writing } from './aged/resources.ts';
@@ -20,6 +21,8 @@ Times are medians, without a command's start-up. Run \`npm run build\` first. Ex
                   tenfold   queries of one range on ten years of a meter and a sensor that report each minute, against one year
                   pages     Home and a meter's page in Chromium, against Home on an empty site
                   live      CPU, memory and disk writes of these sites while the 40 devices report
+                  backups   snapshots and their restore, against \`influxd backup -portable\`; needs GNU time
+                  file      a backup file and the memory of its restore; needs GNU time
   --days N      of history (default: 365)
   --minutes N   of the live case (default: 15)
   --cache DIR   keeps the histories, about 1 GB (default: ~/.cache/lattice-bench); delete it after changing the store
@@ -41,6 +44,8 @@ const CASES = {
   tenfold: withTenfoldHistory,
   pages,
   live,
+  backups,
+  file: backupFile,
 };
 checkCases(options.case, Object.keys(CASES));
 

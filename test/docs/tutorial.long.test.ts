@@ -4,7 +4,8 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { readArchive } from '../../cli/commands/backup/archive.ts';
+import { exportDatabase } from '../../store/engine/index.ts';
+import { openHere } from '../store/engine/engine-support.ts';
 import { eventually } from '../support/eventually.ts';
 import { freePortBase } from '../support/free-port.ts';
 import { ENTRY, ROOT, run } from '../support/mesh.ts';
@@ -81,8 +82,10 @@ it('leads from an empty folder to a sensor, an alert, a fan and a backup', { tim
   await follow(/Balanced/);
   expect(steps).toEqual([]);
 
+  await run(process.execPath, [ENTRY, 'restore', join(home, 'site/greenhouse-backups'), '--data', join(home, 'copy')]);
+  const engine = await openHere(join(home, 'copy/store'));
   let points = '';
-  for await (const record of readArchive(join(home, 'site/greenhouse.backup')))
-    if (record.type === 'points') points += record.text;
+  for (const database of engine.databases()) for await (const text of exportDatabase(database)) points += text;
+  await engine.close();
   expect(points).toMatch(/^reading,device=greenhouse.*temperature=24\.5/m);
 });

@@ -11,6 +11,7 @@ import { startSite, TestNode } from '../support/in-process/index.ts';
 import { Laptop } from '../support/laptop.ts';
 import { ROOT, TestMesh } from '../support/mesh.ts';
 import { patiently } from '../support/patiently.ts';
+import { sweep } from '../support/tier.ts';
 
 const START_S = Date.UTC(2024, 0, 1) / 1_000;
 
@@ -91,9 +92,11 @@ it('restores three nodes as one, from a snapshot that a login context took', asy
   const before = await contentsOf(site.node);
   const folder = join(shell.folder, 'usb');
   expect(await shell.json(`backup --snapshot ${folder}`)).toMatchObject({ missing: [] });
+  await site.nodes[2]?.interrupt();
+  await patiently(async () => expect((await shell.run(`backup --snapshot ${folder}`)).stdout).toContain('snapshot 2'));
   await Promise.all(site.nodes.splice(0).map((node) => node.destroy()));
   site.nodes.push(await TestNode.prepare());
-  expect(await site.node.json(`restore ${folder}`)).toMatchObject({ missing: [] });
+  await site.node.cli(`restore ${folder} --snapshot ${sweep(2, 1)}`);
   await site.node.up();
   expect(await contentsOf(site.node)).toEqual(before);
 });

@@ -87,6 +87,10 @@ export async function restoreSnapshot(
   const repository = await openRepository(target, key).catch(failed(options));
   if (options.list) return listSnapshots(repository, options.json);
   const manifest = chooseSnapshot(repository, options.snapshot);
+  if (manifest.wasEncrypted && !options.encryptionKeyFile && !options.dryRun)
+    io().stderr.write(
+      'Warning: the original data folder was encrypted. To encrypt this one, start it with --encryption-key-file.\n',
+    );
   const [reader, summary] = [new SnapshotReader(repository, manifest, options), new Summary()];
   try {
     for await (const _record of summary.track(reader.records()));

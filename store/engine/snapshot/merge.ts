@@ -21,9 +21,12 @@ export async function mergeStore(
   const total = all.reduce((sum, one) => sum + (one.indexedRows?.() ?? 0), 0);
   let done = 0;
   for (const { name: database, policies } of from.databases()) {
+    // A member with a new disk may still have the initial default policy.
+    const isNew = into.database(database) === undefined;
     await into.createDatabase(database);
     const home = (name: string) => into.database(database)?.policy(name);
-    for (const policy of policies) if (!home(policy.name)) await into.createPolicy(database, policy.name, policy);
+    for (const { name, durationNs, isDefault } of policies)
+      if (isNew || !home(name)) await into.createPolicy(database, name, { durationNs, isDefault: isNew && isDefault });
     for (const policy of policies) {
       // Members expire points at different times; one that awaits its rollup must not be refused.
       const durationNs = home(policy.name)?.durationNs;

@@ -20,7 +20,13 @@ export const thisMinuteS = (): number => Math.floor(Date.now() / 60_000) * 60;
 const energyAt = (timeS: number): string => (((timeS - 1e9) * KWH_PER_DAY) / DAY_S).toFixed(3);
 
 /** Writes the same readings to each database, oldest first. */
-export async function writeHistory(databases: Database[], devices: Devices, fromS: number, toS: number): Promise<void> {
+export async function writeHistory(
+  databases: Database[],
+  devices: Devices,
+  fromS: number,
+  toS: number,
+  shiftS = 0,
+): Promise<void> {
   let seed = 1;
   const noise = (): number => {
     seed = (seed * 48_271) % 2_147_483_647;
@@ -31,7 +37,8 @@ export async function writeHistory(databases: Database[], devices: Devices, from
   let writing: Promise<unknown> | undefined;
   for (let timeS = fromS; timeS < toS; timeS += devices.stepS) {
     const [wave, energy] = [Math.sin((2 * Math.PI * timeS) / DAY_S), energyAt(timeS)];
-    const add = (device: string, fields: string) => lines.push(`reading,device=${device},site=home ${fields} ${timeS}`);
+    const add = (device: string, fields: string) =>
+      lines.push(`reading,device=${device},site=home ${fields} ${timeS + shiftS}`);
     for (let at = 0; at < devices.meters; at++)
       add(`meter${at}`, `energy=${energy},power=${Math.round(near(500, 80))},voltage=${near(230, 4)}`);
     for (let at = 0; timeS % 60 === 0 && at < devices.sensors; at++)

@@ -40,5 +40,10 @@ export function chooseSnapshot({ snapshots, unreadable, target }: Repository, nu
     throw new LatticeError('USAGE', `${target.title} holds snapshots of several sites.`, { remedy });
   const chosen = snapshots.find((one) => one.number === (number ?? one.number));
   if (chosen === undefined) throw new LatticeError('USAGE', `${target.title} has no snapshot ${number}.`, { remedy });
+  const whole = snapshots.find(({ siteId, missing }) => siteId === chosen.siteId && missing.length === 0);
+  if (whole && chosen.missing.length > 0)
+    io().stderr.write(
+      `Warning: snapshot ${chosen.number} is incomplete. The newest complete one is ${whole.number}.\n`,
+    );
   return chosen;
 }

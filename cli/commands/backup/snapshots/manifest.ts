@@ -22,6 +22,8 @@ export const manifestSchema = z.object({
   createdMs: z.number(),
   site: z.string(),
   host: z.string(),
+  /** The data folder was encrypted. */
+  wasEncrypted: z.boolean().optional(),
   /** Distinguishes sites of the same name. */
   siteId: z.string(),
   /** Also distinguishes a site from its copies. A run thins out only the snapshots of its own origin. */

@@ -16,6 +16,7 @@ export interface Source {
   site: string;
   /** The machine and the data folder. */
   place: string;
+  isEncrypted?: boolean;
   records: AsyncIterable<BackupRecord>;
   /** Complete once the records are read. */
   missing: Iterable<string>;
@@ -49,6 +50,7 @@ export function runSnapshot(target: Target, key: EncryptionKey | undefined, sour
         createdMs: source.clock.wallMs(),
         site: source.site,
         host: hostname(),
+        wasEncrypted: source.isEncrypted,
         origin,
         ...(await copyState(repository, source.records)),
         ...(await copyStores(repository, source.stores, progressOf('Backing up', options))),

@@ -4,7 +4,7 @@ import { io } from '../../../../core/command/io.ts';
 import { bytes, count, printResult } from '../../../../core/command/output.ts';
 import { replaceLine } from '../../../../core/command/terminal.ts';
 import { EXIT, LatticeError, messageOf } from '../../../../core/errors/index.ts';
-import { type EncryptionKey, makePrivateDirectory } from '../../../../core/files/index.ts';
+import { type EncryptionKey, findKeyNote, makePrivateDirectory } from '../../../../core/files/index.ts';
 import { guardSpace, loadEndpoints } from '../../../../core/local-mesh/index.ts';
 import { isRemoteAddress } from '../../../../core/operations/backup-remote.ts';
 import { systemClock } from '../../../../core/time/index.ts';
@@ -73,7 +73,14 @@ export async function takeSnapshot(
   const endpoints = loadEndpoints(dataDir);
   const [summary, missing] = [new Summary(), await awaitReadings(endpoints)];
   const records = summary.track(siteRecords(endpoints, missing));
-  const source = { site: endpoints.site, place: `${machineId()}:${dataDir}`, records, missing, clock: systemClock };
+  const source = {
+    site: endpoints.site,
+    place: `${machineId()}:${dataDir}`,
+    isEncrypted: findKeyNote(dataDir) !== undefined,
+    records,
+    missing,
+    clock: systemClock,
+  };
   const run = (stores: readonly StoreRemote[]) =>
     runSnapshot(
       target,

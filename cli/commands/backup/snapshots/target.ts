@@ -40,7 +40,7 @@ export function folderTarget(folder: string, guard?: SpaceGuard): Target {
       await writeFileAtomic(join(folder, name), bytes).catch((cause: unknown) => {
         if (!['ENOSPC', 'EDQUOT'].includes(errnoOf(cause) ?? '')) throw cause;
         const remedy = 'Free space on it, keep fewer snapshots, or use a larger disk.';
-        throw new LatticeError('DISK_FULL', `The disk of ${folder} is full.`, { cause, remedy });
+        throw new LatticeError('DISK_FULL', `The disk of ${folder} is full.`, { remedy });
       });
     },
     remove: (name) => removeIfThere(join(folder, name)),
