@@ -8,7 +8,6 @@ import { memberIn } from '../../../gateway/hub/restore.ts';
 import { schedulesSnapshots } from '../../../gateway/jobs/backups/index.ts';
 import { SETTING_KEYS } from '../../../gateway/settings/index.ts';
 import type { BackupRecord } from './archive.ts';
-import type { Manifest } from './snapshots/manifest.ts';
 
 export class Summary {
   site = '';
@@ -52,7 +51,15 @@ export class Summary {
     }
   }
 
-  addSnapshot({ number, readings, retentionDays = this.retentionDays }: Manifest): void {
+  addSnapshot({
+    number,
+    readings,
+    retentionDays = this.retentionDays,
+  }: {
+    number: number;
+    readings: number;
+    retentionDays?: number | undefined;
+  }): void {
     Object.assign(this, { snapshot: number, readings, retentionDays });
   }
 
