@@ -8,6 +8,7 @@ import { LatticeError, messageOf } from '../core/errors/index.ts';
 import { merged } from '../core/local-mesh/index.ts';
 import { hostPort, isWildcard } from '../core/net/index.ts';
 import { type AcceptInProcess, openBrokerChannel, routeInProcess } from '../core/net/mqtt/index.ts';
+import type { Restorer } from '../core/operations/recovery.ts';
 import type { ChildMessage } from '../core/process/index.ts';
 import { systemRandom } from '../core/random/index.ts';
 import { LocalStore } from '../core/store-client/index.ts';
@@ -54,6 +55,7 @@ export class Parts {
   pingStore = (): boolean => true;
   /** Asks the other nodes whether one accepts devices. */
   isPeerHealthy = async (): Promise<boolean> => false;
+  restorer: Restorer | undefined;
 
   constructor(log: Logger, onFatal: (error: unknown) => void) {
     this.#log = log;
@@ -179,7 +181,7 @@ export class Parts {
         return store;
       }
       case 'gateway':
-        return startNodeGateway(config, roster, log);
+        return startNodeGateway(config, roster, log, this.restorer);
       case 'broker': {
         const { brokerConfigSchema, startBroker } = await import('../broker/index.ts');
         return startBroker(brokerConfigSchema.parse(config), log, allStarted, sitePeers);
@@ -204,7 +206,7 @@ async function allFinished(work: Promise<void>[]): Promise<void> {
   await Promise.all(work);
 }
 
-async function startNodeGateway(raw: unknown, roster: Roster, log: Logger): Promise<Part> {
+async function startNodeGateway(raw: unknown, roster: Roster, log: Logger, restorer?: Restorer): Promise<Part> {
   // Import the modules directly, because gateway/index.ts would also load the store's code.
   const { gatewayConfigSchema } = await import('../gateway/config.ts');
   const { startGateway } = await import('../gateway/gateway.ts');
@@ -221,7 +223,7 @@ async function startNodeGateway(raw: unknown, roster: Roster, log: Logger): Prom
       (error: unknown) => log.error({ reason: messageOf(error) }, 'failed to drop removed nodes from the Raft log'),
     );
   }
-  return startGateway(config, { clock, random: systemRandom(), log });
+  return startGateway(config, { clock, random: systemRandom(), log, restorer });
 }
 
 async function startStoreThread(

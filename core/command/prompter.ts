@@ -58,8 +58,8 @@ export class TerminalPrompter implements Prompter {
 }
 
 /** Prompts on a terminal, and otherwise reads standard input. */
-export async function readPassword(): Promise<string> {
+export async function readPassword(name = 'Password'): Promise<string> {
   if (!io().stdin.isTTY) return (await text(io().stdin)).replace(/\r?\n$/, '');
   const prompter = new TerminalPrompter();
-  return prompter.secret('Password: ').finally(() => prompter.close());
+  return prompter.secret(`${name}: `).finally(() => prompter.close());
 }

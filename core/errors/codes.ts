@@ -92,7 +92,7 @@ export const ERROR_CODES = {
   ENCRYPTION_KEY_MISSING: {
     what: 'The encryption key was not given, or its file cannot be read.',
     remedy:
-      'Nothing was changed. Name the key file with --encryption-key-file, `encryptionKeyFile` or LATTICE_ENCRYPTION_KEY_FILE, as a user who may read it; see docs/encryption.md.',
+      'Nothing was changed. Name the key file with --encryption-key-file, `encryptionKeyFile` or LATTICE_ENCRYPTION_KEY_FILE, as a user who may read it; see docs/encryption.md. Restore a download from the console with --recovery-key.',
   },
   ENCRYPTION_KEY_WRONG: {
     what: 'The file is not a key, or not the key that the data was encrypted with.',

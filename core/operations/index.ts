@@ -16,6 +16,7 @@ import { INPUTS } from './inputs.ts';
 import { METRIC_SETTINGS } from './metrics.ts';
 import { NOTES } from './notes.ts';
 import { PRICES } from './prices.ts';
+import { RECOVERY } from './recovery.ts';
 import { REPORTS } from './reports.ts';
 import { SETTINGS } from './settings.ts';
 import { SITE } from './site.ts';
@@ -45,6 +46,7 @@ const AREAS = [
   ARTIFACTS,
   ROLLOUTS,
   BACKUPS,
+  RECOVERY,
   EDITS,
   SETTINGS,
   PRICES,

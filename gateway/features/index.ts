@@ -20,6 +20,7 @@ import { polling } from './polling.ts';
 import { prices } from './prices.ts';
 import { problems } from './problems.ts';
 import { prometheus } from './prometheus.ts';
+import { recovery } from './recovery.ts';
 import { report } from './report.ts';
 import { reportMails } from './report-mails.ts';
 import { reserve } from './reserve.ts';
@@ -49,6 +50,7 @@ export const FEATURES: readonly Feature[] = [
   notes,
   sso,
   users,
+  recovery,
   prometheus,
   scopeFacts,
   prices,

@@ -1,4 +1,5 @@
 import type { Logger } from 'pino';
+import type { Restorer } from '../../core/operations/recovery.ts';
 import type { Random } from '../../core/random/index.ts';
 import type { Clock } from '../../core/time/index.ts';
 
@@ -6,4 +7,5 @@ export interface GatewayDeps {
   clock: Clock;
   random: Random;
   log: Logger;
+  restorer?: Restorer | undefined;
 }

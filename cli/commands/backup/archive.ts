@@ -53,6 +53,11 @@ export async function* whileRoom(
 
 /** The file appears only when it is complete and durable. */
 export function writeArchive(file: string, records: AsyncIterable<BackupRecord>, key?: EncryptionKey): Promise<void> {
+  const compressed = archiveOf(records);
+  return writeFileAtomic(file, key === undefined ? compressed : encryptStream(key, compressed));
+}
+
+export function archiveOf(records: AsyncIterable<BackupRecord>): AsyncIterable<Buffer> {
   async function* lines(): AsyncGenerator<string> {
     const hash = createHash('sha256');
     const line = (value: object): string => {
@@ -64,9 +69,8 @@ export function writeArchive(file: string, records: AsyncIterable<BackupRecord>,
     for await (const record of records) yield line(record);
     yield `${JSON.stringify({ sha256: hash.digest('hex') })}\n`;
   }
-  // The callback can ignore errors, because pipeline() also passes them to whoever reads `compressed`.
-  const compressed = pipeline(lines, createGzip(CHUNKS), () => {});
-  return writeFileAtomic(file, key === undefined ? compressed : encryptStream(key, compressed));
+  // The callback can ignore errors, because pipeline() also passes them to whoever reads the result.
+  return pipeline(lines, createGzip(CHUNKS), () => {});
 }
 
 /** The records are verified only once the iteration ends. Throws BACKUP_DAMAGED, FORMAT_UNSUPPORTED, USAGE for an unreadable file, and for a wrong or missing key. */

@@ -1,11 +1,12 @@
 import { existsSync, statSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
+import { pipeline } from 'node:stream/promises';
 import { io } from '../../../core/command/io.ts';
 import { bytes } from '../../../core/command/output.ts';
 import { EXIT, LatticeError, messageOf } from '../../../core/errors/index.ts';
-import { guardSpace, loadEndpoints } from '../../../core/local-mesh/index.ts';
+import { type Endpoints, guardSpace, loadEndpoints } from '../../../core/local-mesh/index.ts';
 import { type StoreRemote, withStores } from '../store/remote.ts';
-import { type BackupRecord, whileRoom, writeArchive } from './archive.ts';
+import { archiveOf, type BackupRecord, whileRoom, writeArchive } from './archive.ts';
 import { progressOf } from './progress.ts';
 import { exportStore } from './readings.ts';
 import { adviceFor, awaitReadings, externalStoreOf, type KeyOptions, keyToWrite, siteRecords } from './site-records.ts';
@@ -32,6 +33,33 @@ export async function backup(path: string, options: BackupOptions): Promise<numb
   const key = keyToWrite(options);
   const endpoints = loadEndpoints(resolve(options.data));
   const guard = await guardSpace(options.data, dirname(file));
+  const { summary, missing } = await exportSite(endpoints, options, (records) =>
+    writeArchive(file, whileRoom(records, guard), key).catch((cause: unknown) => {
+      if (cause instanceof LatticeError) throw cause;
+      throw new LatticeError('BACKUP_FAILED', `${file} was not written: ${messageOf(cause)}.`, { cause });
+    }),
+  );
+  const { size } = statSync(file);
+  const text = `Backed up the site ${summary.site} to ${file} (${bytes(size)}): ${summary}.\n${adviceFor('file', endpoints, key)}`;
+  io().stdout.write(
+    `${options.json ? JSON.stringify({ file, bytes: size, encrypted: key !== undefined, ...summary, missing: [...missing] }) : text}\n`,
+  );
+  return missing.size === 0 ? EXIT.ok : EXIT.failed;
+}
+
+/** For the console's download, which the gateway encrypts. An incomplete backup gives only a warning. */
+export async function backupToStdout(options: BackupOptions): Promise<number> {
+  await exportSite(loadEndpoints(resolve(options.data)), options, (records) =>
+    pipeline(archiveOf(records), io().stdout, { end: false }),
+  );
+  return EXIT.ok;
+}
+
+async function exportSite(
+  endpoints: Endpoints,
+  options: BackupOptions,
+  save: (records: AsyncIterable<BackupRecord>) => Promise<void>,
+) {
   const missing = await awaitReadings(endpoints);
   const summary = new Summary();
   const write = async (stores: readonly StoreRemote[]): Promise<void> => {
@@ -42,20 +70,11 @@ export async function backup(path: string, options: BackupOptions): Promise<numb
       yield* siteRecords(endpoints, missing);
       if (store !== undefined) yield* exportStore(endpoints, store);
     }
-    const tracked = summary.track(whileRoom(records(), guard), (lines) => progress(lines, total));
-    await writeArchive(file, tracked, key).catch((cause: unknown) => {
-      if (cause instanceof LatticeError) throw cause;
-      throw new LatticeError('BACKUP_FAILED', `${file} was not written: ${messageOf(cause)}.`, { cause });
-    });
+    await save(summary.track(records(), (lines) => progress(lines, total)));
   };
   await (externalStoreOf(endpoints) ? write([]) : withStores(resolve(options.data), 'backup', write));
-  const { size } = statSync(file);
   for (const what of missing) io().stderr.write(`Warning: the backup lacks ${what}.\n`);
-  const text = `Backed up the site ${summary.site} to ${file} (${bytes(size)}): ${summary}.\n${adviceFor('file', endpoints, key)}`;
-  io().stdout.write(
-    `${options.json ? JSON.stringify({ file, bytes: size, encrypted: key !== undefined, ...summary, missing: [...missing] }) : text}\n`,
-  );
-  return missing.size === 0 ? EXIT.ok : EXIT.failed;
+  return { summary, missing };
 }
 
 /** An estimate, to which a store of an earlier release adds nothing. */

@@ -13,6 +13,7 @@ export function addBackupCommands(program: Command): void {
     .option('--no-history', 'keep no further snapshots (default: those of 7 days, 4 weeks and 12 months)')
     .option('--reread-all', 'check all files of earlier snapshots, rather than a share')
     .addOption(progressOption())
+    .addOption(new Option('--stdout', 'write it unencrypted to standard output, for the console').hideHelp())
     .option('--force', 'replace the file if it exists; for a snapshot, accept a mount point without its drive', false)
     .option(
       '--encryption-key-file <file>',
@@ -35,6 +36,7 @@ Examples:
 
 To back up on a schedule, see \`lattice backups --help\`.`)
     .run(async (options, file) => {
+      if (options.stdout) return (await import('./backup.ts')).backupToStdout(options);
       if (options.snapshot) return (await import('./snapshots/take.ts')).snapshotTo(file, options);
       if (options.keep || !options.history || options.rereadAll)
         throw new LatticeError('USAGE', '--keep, --no-history and --reread-all need --snapshot.');
@@ -83,6 +85,12 @@ Examples:
     .option('--dry-run', 'only verify the backup and list its contents', false)
     .option('--single-node', 'restore a larger `lattice up` mesh as one broker, gateway and store', false)
     .option('--encryption-key-file <file>', 'key of an encrypted backup; the restored folder is encrypted with it too')
+    .option('--recovery-key', 'ask for the recovery key of a file that was downloaded from the console')
+    .addOption(
+      new Option('--unverified', 'with --dry-run: skip the readings, for the console')
+        .implies({ dryRun: true })
+        .hideHelp(),
+    )
     .option('--revoke-site <name...>', 'for a hub: the sites that were revoked or replaced since the backup')
     .option('--keep-sites', 'for a hub: confirm that all sites in the backup may still send')
     .option('--disconnect-hub', 'for a connected site: do not send to its hub, as for a trial copy')

@@ -3,6 +3,7 @@ import { mkdir, rename, rm, rmdir } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { io } from '../../../core/command/io.ts';
 import { count, printResult } from '../../../core/command/output.ts';
+import { readPassword } from '../../../core/command/prompter.ts';
 import { replaceLine } from '../../../core/command/terminal.ts';
 import { useEncryption } from '../../../core/encryption/index.ts';
 import { LatticeError, messageOf } from '../../../core/errors/index.ts';
@@ -16,10 +17,10 @@ import {
 import { guardSpace, RESTORE_FOLDER, readCounts } from '../../../core/local-mesh/index.ts';
 import { isRemoteAddress } from '../../../core/operations/backup-remote.ts';
 import type { HubChoices } from '../../../gateway/hub/restore.ts';
-import { DRIVE_FOLDER } from '../../../gateway/jobs/backups/index.ts';
+import { DRIVE_FOLDER, readRecoveryKey } from '../../../gateway/jobs/backups/index.ts';
 import { keyToRead } from '../encryption/encryption.ts';
 import { replacingEmptySite } from '../serve/replace-site.ts';
-import { belongsToSite } from '../serve/set-aside.ts';
+import { belongsToSite } from '../up/staged-site.ts';
 import { readArchive, whileRoom } from './archive.ts';
 import { progressOf } from './progress.ts';
 import { rebuildFolder } from './rebuild.ts';
@@ -34,6 +35,8 @@ import { Summary } from './summary.ts';
 
 export interface RestoreOptions extends HubChoices, ReadOptions {
   list?: boolean;
+  recoveryKey?: boolean;
+  unverified?: boolean;
   snapshot?: number;
   keepSites?: boolean;
   data: string;
@@ -49,7 +52,11 @@ export async function restore(path: string, options: RestoreOptions): Promise<nu
   const file = resolve(path);
   // The restored folder uses the given key, or else the key that decrypted the backup.
   let key = givenKey(options);
-  const keyOf = (): EncryptionKey | undefined => (key ??= keyToRead(file));
+  const typed =
+    options.recoveryKey && statSync(file, { throwIfNoEntry: false })?.isFile()
+      ? readRecoveryKey(await readPassword('Recovery key'))
+      : undefined;
+  const keyOf = typed ? () => typed : (): EncryptionKey | undefined => (key ??= keyToRead(file));
   if (existsSync(file) && statSync(file).isDirectory()) {
     const target = folderTarget(file);
     const keys = keysIn((await target.list().catch(failed(options))).keys());
@@ -70,7 +77,8 @@ export async function restore(path: string, options: RestoreOptions): Promise<nu
     total = lines;
     replaceLine(io().stderr, `Verifying: ${count(summary.readings)} readings`);
   };
-  for await (const _record of summary.track(readArchive(file, keyOf), onVerified));
+  for await (const _record of summary.track(readArchive(file, keyOf), onVerified))
+    if (options.unverified && summary.readings > 0) break;
   return restoreSite(summary, key, options, async (staging) => {
     const records = whileRoom(readArchive(file, keyOf), await guardSpace(staging, staging));
     const tracked = new Summary().track(records, (lines) => progress(lines, total));
@@ -96,7 +104,7 @@ export async function restoreSnapshot(
     for await (const _record of summary.track(reader.records()));
     summary.addSnapshot(manifest);
     summary.missing = reader.missing;
-    if (options.dryRun) await reader.verifyStores();
+    if (options.dryRun && !options.unverified) await reader.verifyStores();
     return await restoreSite(summary, givenKey(options), options, async (staging) => {
       await guardSpace(staging, staging, bytesOf(refsOf(manifest)));
       await reader.restoreStore(join(staging, 'store'));

@@ -17,6 +17,7 @@ import { SiteNode } from '../../../server/site-node.ts';
 import { startWatchdog, type Watchdog } from '../../../server/watchdog.ts';
 import { banner } from '../up/banner.ts';
 import { inDataFolder, waitForShutdown } from '../up/lifecycle.ts';
+import { ConsoleRestore } from './console-restore.ts';
 
 interface ServeOptions extends NodeChoice {
   data: string;
@@ -41,24 +42,38 @@ export async function serve(options: ServeOptions): Promise<number> {
   io().stdout.on('error', (error) => codeOf(error) === 'DISK_FULL' || process.exit());
   io().stderr.on('error', () => {});
   const watchdog = startWatchdog(tell);
+  const restorer = new ConsoleRestore(dataDir);
+  let shutdown: Promise<void> | undefined;
+  const runs = { watchdog, restorer, awaitShutdown: () => (shutdown ??= waitForShutdown()) };
   try {
     const fault = existsSync(nodeFile(dataDir, 'node.json')) ? await diskFailureOf(dataDir) : undefined;
     if (fault !== undefined) {
       const { awaitDisk } = await import('../../../server/disk-wait.ts');
       if (!(await awaitDisk({ ...options, dataDir, fault, tell, shutdown: waitForShutdown() }))) return EXIT.ok;
     }
-    await inDataFolder(dataDir, () => runNode(dataDir, options, watchdog), options.encryptionKeyFile);
+    while (await inDataFolder(dataDir, () => runNode(dataDir, options, runs), options.encryptionKeyFile))
+      tell(restorer.state.problem ?? 'Restored a backup from the console. Starting its site …');
     return EXIT.ok;
   } catch (error) {
     // Removes the folder that this run created; rmdir succeeds only if it is empty.
     if (!existed) await rmdir(dataDir).catch(() => {});
     throw error;
   } finally {
+    restorer.stop();
     watchdog.stop();
   }
 }
 
-async function runNode(dataDir: string, options: ServeOptions, watchdog: Watchdog): Promise<void> {
+/** Resolves with whether to run again, after a restore. */
+async function runNode(
+  dataDir: string,
+  options: ServeOptions,
+  {
+    watchdog,
+    restorer,
+    awaitShutdown,
+  }: { watchdog: Watchdog; restorer: ConsoleRestore; awaitShutdown(): Promise<void> },
+): Promise<boolean> {
   const isJoining = options.join !== undefined && !existsSync(nodeFile(dataDir, 'node.json'));
   let replaced: string | undefined;
   const chooseReplaced: NodeChoice['chooseReplaced'] = async (offline) => {
@@ -74,8 +89,10 @@ async function runNode(dataDir: string, options: ServeOptions, watchdog: Watchdo
   };
   const setup = await prepareNode(dataDir, { ...options, chooseReplaced, drainFolder }, tell);
   const ended = Promise.withResolvers<unknown>();
-  void waitForShutdown().then(ended.resolve);
+  void awaitShutdown().then(ended.resolve);
   const node = new SiteNode(setup, createNodeLog({ level: LOG_LEVEL, base: null }), ended.resolve);
+  node.parts.restorer = restorer;
+  restorer.onStaged = () => ended.resolve(undefined);
   const api = await startNodeApi(node);
   const stopped = new AbortController();
   try {
@@ -114,6 +131,7 @@ async function runNode(dataDir: string, options: ServeOptions, watchdog: Watchdo
     await Promise.all([api.stop(), node.stop()]);
     deadline.cancel();
   }
+  return restorer.adopt(setup, options);
 }
 
 /** Waits until a new node can take over for the others, or warns that it cannot yet. */

@@ -1,11 +1,7 @@
 import { mkdtemp, readdir, rename, rmdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { lockDirectory, syncDirectory } from '../../../core/files/index.ts';
-import { RESTORE_FOLDER } from '../../../core/local-mesh/index.ts';
-
-/** False for the entries that a data folder without a site may have. */
-export const belongsToSite = (name: string): boolean =>
-  name !== RESTORE_FOLDER && !/^(lost\+found$|lock-\d|set-aside-)/.test(name);
+import { belongsToSite } from '../up/staged-site.ts';
 
 /**
  * Moves a stopped site, except the entries in `keep`, into a new subfolder, since the service can write nowhere else. `putBack`

@@ -5,6 +5,7 @@ import { EXIT, LatticeError, messageOf } from '../../../core/errors/index.ts';
 import { checkJsonVersion, lockDirectory, MIRROR_SUFFIX, makePrivateDirectory } from '../../../core/files/index.ts';
 import { repairMeshFiles, versionsOf } from '../../../core/local-mesh/index.ts';
 import { encryptMeshFolder } from '../encryption/mesh-folder.ts';
+import { settleStagedSite } from './staged-site.ts';
 
 /** Exists in a data folder while `lattice site separate` changes it. */
 export const SEPARATION_MARK = 'separation.unfinished';
@@ -23,6 +24,7 @@ export async function inDataFolder<T>(
         'REFUSED_FOR_SAFETY',
         `\`lattice site separate\` did not finish in ${dataDir}; repeat it.`,
       );
+    await settleStagedSite(dataDir);
     await encryptMeshFolder(dataDir, encryptionKeyFile);
     for (const name of ['layout.json', 'network.json', 'secrets.json'])
       await checkJsonVersion(join(dataDir, name), versionsOf(name));

@@ -7,6 +7,7 @@ import { errorSchema, WARNING_HEADER } from '../../../core/gateway-client/index.
 import { quotasOf } from '../../../core/net/http/index.ts';
 import { IMPORT } from '../../../core/operations/adding.ts';
 import { isForConsole } from '../../../core/operations/index.ts';
+import { RECOVERY } from '../../../core/operations/recovery.ts';
 import type { GatewayClient } from '../feed/gateways.ts';
 import type { ApiFault } from '../model/types.ts';
 import { delegationOf } from './login.ts';
@@ -60,7 +61,8 @@ export function forwardRoutes(gateways: Pick<GatewayClient, 'send'>): FastifyPlu
       },
     };
     scope.route(route);
-    scope.route({ ...route, method: 'POST', url: PREFIX + IMPORT.file.path, bodyLimit: IMPORT.file.bodyLimit });
+    for (const { path, bodyLimit } of [IMPORT.file, RECOVERY.uploadPart])
+      scope.route({ ...route, method: 'POST', url: PREFIX + path, bodyLimit });
   };
 }
 

@@ -39,6 +39,9 @@ interface RequestOptions {
 /** A password change or logout replaces the cookie. Until the page has loaded again, a 401 is for the old one. */
 export const renewal = { isPending: false };
 
+/** Lets a minor request wait for those of the page. */
+export const requests = { inFlight: 0 };
+
 let session: Promise<Session> | undefined;
 
 export function fetchSession(): Promise<Session> {
@@ -51,7 +54,8 @@ export function fetchSession(): Promise<Session> {
 
 /** Calls the console's API and parses the JSON response. Rejects with ApiError. */
 export async function api<Result = unknown>(path: string, options: RequestOptions = {}): Promise<Result> {
-  const text = await (await request(path, options)).text();
+  requests.inFlight++;
+  const text = await (await request(path, options).finally(() => requests.inFlight--)).text();
   return (text === '' ? undefined : JSON.parse(text)) as Result;
 }
 

@@ -18,24 +18,29 @@ export interface Run {
 /** Makes a complete backup with these arguments of `lattice backup`, or rejects. Secrets go in `input`. */
 export type WriteBackup = (args: string[], run: Run, input?: string) => Promise<{ bytes: number; warnings?: string[] }>;
 
-/** Runs `lattice backup` in a process of its own, which keeps its memory and CPU time away from ingestion. */
 export function backupCommand(meshDir: string): WriteBackup {
-  return async (args, { signal, onProgress }, input) => {
-    const all = [process.argv[1] as string, 'backup', ...args, '--json', '--progress', '--data', meshDir];
-    const child = spawn(process.execPath, all, { signal, timeout: TIMEOUT_MS });
-    const closed = once(child, 'close');
-    child.stdin.on('error', () => {}).end(input);
-    let errors = '';
-    createInterface(child.stderr).on('line', (line) => {
-      const progress = tryParseJson(line, progressSchema)?.progress;
-      if (progress) onProgress({ share: progress.percent / 100, leftMs: progress.leftMs });
-      else errors = `${errors} ${line}`.slice(0, 2_000);
-    });
-    const [output, [code, killedBy]] = await Promise.all([text(child.stdout), closed]);
-    if (code === 0) return JSON.parse(output);
-    throw new LatticeError(
-      'BACKUP_FAILED',
-      errors.trim() || `The backup ended with ${killedBy ?? `exit code ${code}`}.`,
-    );
-  };
+  return (args, run, input) => commandResult(['backup', ...args, '--data', meshDir], run, input);
+}
+
+export async function commandResult(args: string[], run: Run, input?: string) {
+  const { output, ended } = spawnCommand(args, run, input);
+  return JSON.parse((await Promise.all([text(output), ended]))[0]);
+}
+
+/** A process of its own keeps a command's memory and CPU time away from ingestion. `ended` resolves with its warnings. */
+export function spawnCommand(args: string[], { signal, onProgress }: Run, input?: string) {
+  const all = [process.argv[1] as string, ...args, '--json', '--progress'];
+  const child = spawn(process.execPath, all, { signal, timeout: TIMEOUT_MS });
+  child.stdin.on('error', () => {}).end(input);
+  let errors = '';
+  createInterface(child.stderr).on('line', (line) => {
+    const progress = tryParseJson(line, progressSchema)?.progress;
+    if (!progress) errors = `${errors} ${line}`.slice(0, 2_000).trim();
+    else if (!signal.aborted) onProgress({ share: progress.percent / 100, leftMs: progress.leftMs });
+  });
+  const ended = once(child, 'close').then(([code, killedBy]) => {
+    if (code === 0) return errors;
+    throw new LatticeError('BACKUP_FAILED', errors || `The ${args[0]} ended with ${killedBy ?? `exit code ${code}`}.`);
+  });
+  return { output: child.stdout, ended };
 }

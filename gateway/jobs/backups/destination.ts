@@ -6,7 +6,7 @@ import type { BackupsChange } from '../../../core/operations/backups.ts';
 import { lacksDrive } from './drives.ts';
 import { checkFolder } from './files.ts';
 import { testRemote } from './rclone.ts';
-import { newRecoveryKey, readRecoveryKey } from './recovery.ts';
+import { firstRecoveryKey, newRecoveryKey, readRecoveryKey } from './recovery.ts';
 import { kindOf, type Setting, secretsOf } from './setting.ts';
 
 /** Tests the destination that a change chooses. `place` is undefined if the backups stay on their gateway. Throws USAGE. */
@@ -32,7 +32,7 @@ export async function changeDestination(
   const snapshots = { ...old?.snapshots, folder: kind === 'snapshots' ? folder : undefined };
   const saved = secretsOf(old, keys);
   if (remote || newKey) {
-    const recoveryKey = (!newKey && saved?.recoveryKey) || newRecoveryKey();
+    const recoveryKey = newKey ? newRecoveryKey() : (saved?.recoveryKey ?? firstRecoveryKey(keys.siteKey));
     const tested = remote && { login: remote, hostKeys: await testRemote(remote, readRecoveryKey(recoveryKey)) };
     snapshots.secret = encryptSecret('backups', { ...saved, ...tested, recoveryKey }, keys);
     snapshots.needsSheet = true;

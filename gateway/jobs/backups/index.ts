@@ -1,4 +1,4 @@
-export { backupCommand } from './command.ts';
+export { backupCommand, commandResult, type Run, spawnCommand } from './command.ts';
 export { isUnmounted, lacksDrive, whyUnwritable } from './drives.ts';
 export { DRIVE_FOLDER } from './files.ts';
 export { monthOfReadings } from './needs-copy.ts';

@@ -13,7 +13,11 @@ const hashOf = (use: string, digits: string): Buffer =>
   createHash('sha256').update(`lattice/v1/recovery/${use}/${digits}`).digest();
 const withCheck = (digits: string): string => digits + digitsOf(hashOf('check', digits)).slice(0, DIGITS.check);
 
-export const newRecoveryKey = (): string => withCheck(digitsOf(randomBytes(DIGITS.random))).replace(/.{4}\B/g, '$&-');
+export const newRecoveryKey = (bytes: Buffer = randomBytes(DIGITS.random)): string =>
+  withCheck(digitsOf(bytes).slice(0, DIGITS.random)).replace(/.{4}\B/g, '$&-');
+
+/** Derived, so that a download from before the first remote opens with that remote's sheet. */
+export const firstRecoveryKey = (siteKey: string): string => newRecoveryKey(hashOf('first', siteKey));
 
 /** Accepts any case and spacing. Throws USAGE for a typing error. */
 export function readRecoveryKey(typed: string): EncryptionKey {

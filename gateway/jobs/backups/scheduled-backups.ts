@@ -12,7 +12,7 @@ import type { Run, WriteBackup } from './command.ts';
 import { changeDestination } from './destination.ts';
 import { isOffDisk, listDrives } from './drives.ts';
 import { writeAndRotate, writeSnapshot } from './files.ts';
-import { sheetOf } from './recovery.ts';
+import { firstRecoveryKey, sheetOf } from './recovery.ts';
 import { KEY, kindOf, type Setting, SNAPSHOTS_KEY, secretsOf, settingIn } from './setting.ts';
 
 const PRESETS = new Map([
@@ -113,6 +113,11 @@ export class ScheduledBackups {
 
   drives(): Promise<Drive[]> {
     return listDrives(this.#options.meshDir);
+  }
+
+  async recoveryKey(): Promise<string> {
+    const { keys } = this.#options;
+    return secretsOf(await this.#read(), keys)?.recoveryKey ?? firstRecoveryKey(keys.siteKey);
   }
 
   /** Throws USAGE without a remote. */

@@ -166,6 +166,13 @@ GET /backups reader console
 POST /backups admin console backups.set
 GET /backups/drives admin console
 POST /backups/sheet admin console backups.sheet
+POST /backups/download admin console backups.download
+GET /backups/download admin console
+GET /backups/download/state admin console
+POST /restore/upload admin console restore.upload
+POST /restore/upload/part admin console
+POST /restore admin console restore.start
+GET /restore admin console
 GET /v1/admin/site reader console
 GET /v1/coordination/status reader console
 GET /v1/coordination/range reader console

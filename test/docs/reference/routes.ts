@@ -158,6 +158,7 @@ const CONSOLE: Api = {
     'GET /api/gateway/*': { summary: 'A gateway route, as the logged-in user.', query: forwardQuery },
     'POST /api/gateway/*': { summary: 'The same for a change. Routes with secrets get 403.', query: forwardQuery },
     'POST /api/gateway/data/import': { summary: 'The same for an import, which takes a larger body.' },
+    'POST /api/gateway/restore/upload/part': { summary: 'The same for a part of a backup file.' },
     'DELETE /api/gateway/*': { summary: 'The same for a removal.', query: forwardQuery },
     'GET /api/topics': {
       summary: "Topics within the user's ACL. Starts a subscription, which ends 10 s after the last request.",

@@ -8,12 +8,22 @@ not is_healthy
 start
 eventually is_healthy
 store_reading
+lattice backup --snapshot /data/snapshots
 kill $!
 wait $!
 not is_healthy
 ok 'stores a reading, and is healthy only while it runs'
 
 mv .lattice first
+start
+eventually is_healthy
+eventually restore_in_console .lattice /data/snapshots
+eventually has_reading
+kill $!
+wait $!
+ok 'runs a site that the console restored, in the same process'
+
+mv .lattice restored
 mkdir .lattice
 tar -xmf /check/data.tar.gz -C .lattice
 start

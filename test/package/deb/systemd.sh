@@ -153,3 +153,11 @@ eventually lattice status --data /tmp/other
 says 'running as node-2' lattice serve --join "$(lattice token create --data /tmp/other --json | grep -oP '"token": ?"\K[^"]+')"
 eventually lattice status
 ok 'joins a site in place of an empty one, which a bad token leaves running'
+
+move_aside joined
+lattice serve
+before=$(pid)
+eventually restore_in_console $data /mnt/usb/lattice
+eventually has_reading
+[ "$(pid)" = "$before" ]
+ok 'restores from the console within its sandbox, and runs the restored site'

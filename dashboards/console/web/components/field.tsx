@@ -51,7 +51,9 @@ export function Field(props: FieldProps & { children: (control: ControlProps) =>
 interface TextFieldProps extends FieldProps {
   value: string;
   onInput: (value: string) => void;
-  type?: 'date' | 'time';
+  type?: 'date' | 'time' | 'password';
+  /** `new-password` keeps the browser from filling in the console's own password. */
+  autocomplete?: 'new-password';
   placeholder?: string;
   required?: boolean;
   maxLength?: number;
@@ -61,8 +63,8 @@ interface TextFieldProps extends FieldProps {
 
 export function TextField({ label, name, hint, error, onInput, rows, ...rest }: TextFieldProps) {
   const shared = {
-    ...rest,
     autocomplete: 'off',
+    ...rest,
     autocapitalize: 'none',
     spellcheck: false,
     onInput: (event: { currentTarget: { value: string } }) => onInput(event.currentTarget.value),

@@ -2,7 +2,8 @@ import { readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { whyNotEmpty } from '../../../../cli/commands/serve/empty-site.ts';
-import { belongsToSite, setAside } from '../../../../cli/commands/serve/set-aside.ts';
+import { setAside } from '../../../../cli/commands/serve/set-aside.ts';
+import { belongsToSite } from '../../../../cli/commands/up/staged-site.ts';
 import { startSite } from '../../../support/in-process/index.ts';
 
 it('takes a site with one operator and its settings for empty, and puts it back whole', async () => {

@@ -7,6 +7,7 @@ import { count } from '../../format.ts';
 import { useIsOperator, useIsScoped } from '../../session.ts';
 import { useSite } from '../../site.ts';
 import { ProblemText } from '../automations/words.ts';
+import { useBackupNotice } from '../backups/notice.ts';
 import { useHasSites } from '../chosen-site/chooser.tsx';
 import { ADD_DEVICE_URL } from '../devices/urls.ts';
 import { Accounting } from './accounting.tsx';
@@ -51,6 +52,7 @@ export function FirstDevice() {
             <a class="primary" href={ADD_DEVICE_URL}>
               Add your first device
             </a>
+            <a href="/cluster/backups?restore">Restore a backup</a>
           </>
         ) : (
           <p>{isScoped ? 'An operator chooses which devices you see.' : 'An operator can add the first one.'}</p>
@@ -65,7 +67,8 @@ export function Attention({ overview }: { overview: Overview }) {
   const firing = firingOf(alerts.data);
   const { problems } = overview;
   const isScoped = useIsScoped();
-  if (firing.length === 0 && problems.length === 0 && alerts.error === undefined) return null;
+  const backup = useBackupNotice();
+  if (firing.length === 0 && problems.length === 0 && !backup && alerts.error === undefined) return null;
   return (
     <Card title="Needs attention" id="attention">
       <ul class="attention">
@@ -98,6 +101,12 @@ export function Attention({ overview }: { overview: Overview }) {
             )}
           </li>
         ))}
+        {backup && (
+          <li>
+            <Badge tone="warn">Backup</Badge>
+            <a href="/cluster/backups">{backup}</a>
+          </li>
+        )}
         {alerts.error && (
           <li>
             <Badge tone="warn">Warning</Badge>

@@ -8,7 +8,7 @@ import { useGateway, useResource } from '../../hooks.ts';
 import { useOverview } from '../../live.ts';
 import { useIsOperator, useIsScoped } from '../../session.ts';
 import { Users } from '../account/users.tsx';
-import { Backups } from '../cluster/backups.tsx';
+import { Backups } from '../backups/index.tsx';
 import { eachGateway } from '../cluster/each-gateway.ts';
 import { ReportMails } from '../records/report-mails.tsx';
 import { UplinkCard } from '../sites/uplink.tsx';

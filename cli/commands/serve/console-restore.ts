@@ -1,0 +1,136 @@
+import { randomUUID } from 'node:crypto';
+import { mkdtemp, open, rm, writeFile } from 'node:fs/promises';
+import { isIP } from 'node:net';
+import { join } from 'node:path';
+import { equalSecrets } from '../../../core/auth/index.ts';
+import { messageOf } from '../../../core/errors/index.ts';
+import { makePrivateDirectory } from '../../../core/files/index.ts';
+import { guardSpace, loadSettings, settleNetwork } from '../../../core/local-mesh/index.ts';
+import { isLoopback } from '../../../core/net/index.ts';
+import type { RestoreRequest, Restorer, RestoreState } from '../../../core/operations/recovery.ts';
+import { systemClock as clock, type Timer } from '../../../core/time/index.ts';
+import { ownRecord } from '../../../server/folder.ts';
+import type { NodeSetup } from '../../../server/plan.ts';
+import { type NodeChoice, prepareNode } from '../../../server/prepare.ts';
+import { refuse } from '../../../server/refuse.ts';
+import { commitStagedSite, STAGING_FOLDER } from '../up/staged-site.ts';
+
+const UPLOAD_KEPT_MS = 86_400_000;
+
+/** Restores a backup beside the running, empty site, and then has `serve` restart with it. */
+export class ConsoleRestore implements Restorer {
+  state: RestoreState = {};
+  /** Must stop the node, and then call `adopt`. */
+  onStaged = (): void => {};
+  readonly #dataDir: string;
+  readonly #staging: string;
+  readonly #file: string;
+  readonly #stopped = new AbortController();
+  #upload: { ticket: string; bytes: number; expiry: Timer } | undefined;
+  #staged: string | undefined;
+
+  constructor(dataDir: string) {
+    this.#dataDir = dataDir;
+    this.#staging = join(dataDir, STAGING_FOLDER);
+    this.#file = join(this.#staging, 'upload');
+  }
+
+  async beginUpload(bytes: number): Promise<{ ticket: string }> {
+    await this.#assertEmpty();
+    this.#begin({});
+    await makePrivateDirectory(this.#staging);
+    await writeFile(this.#file, '', { mode: 0o600 });
+    await guardSpace(this.#dataDir, this.#staging, bytes);
+    this.#upload?.expiry.cancel();
+    const expiry = clock.setTimer(UPLOAD_KEPT_MS, () => void rm(this.#file).catch(() => {}));
+    this.#upload = { ticket: randomUUID(), bytes, expiry };
+    return { ticket: this.#upload.ticket };
+  }
+
+  async upload({ ticket, offset, data }: Parameters<Restorer['upload']>[0]): Promise<void> {
+    const [upload, bytes] = [this.#upload, Buffer.from(data, 'base64')];
+    if (!upload || !equalSecrets(ticket, upload.ticket) || offset + bytes.length > upload.bytes)
+      refuse('This upload has ended. Start it again.');
+    const file = await open(this.#file, 'r+');
+    await file.write(bytes, 0, bytes.length, offset).finally(() => file.close());
+  }
+
+  async start(request: RestoreRequest): Promise<RestoreState> {
+    await this.#assertEmpty();
+    this.#begin({ progress: {}, isConfirmed: request.confirm !== undefined });
+    this.#run(request).catch((error: unknown) => this.#fail(error));
+    return this.state;
+  }
+
+  /**
+   * Gives the staged site this node's address and ports, and commits it if its settings work on this machine. Resolves with whether
+   * the node stopped for a restore, and so must start again.
+   */
+  async adopt({ network, state }: NodeSetup, choice: NodeChoice): Promise<boolean> {
+    const staged = this.#staged;
+    if (staged === undefined) return false;
+    [this.#staged, this.state] = [undefined, {}];
+    try {
+      // A missing file would stop the node, and an uploaded backup must not reach this machine's files.
+      const path = /"(\w+(?:File|Dir))":/.exec(JSON.stringify(loadSettings(staged).sections))?.[1];
+      if (path) refuse(`its settings.yaml has ${path}, which names a path. Restore it from the command line.`);
+      // Devices check the certificate against the site's host name.
+      const saved = (await settleNetwork(staged, {}).catch(() => undefined))?.advertise;
+      const name = saved && !isIP(saved) && !isLoopback(network.bindAddress) ? saved : undefined;
+      const [{ listen, advertise = name }, { portBase, roles }] = [network, ownRecord(state)];
+      await prepareNode(staged, { ...choice, listen, advertise, portBase, roles });
+      await commitStagedSite(this.#dataDir, staged);
+    } catch (error) {
+      this.state.isConfirmed = true;
+      this.#fail(`The site was not restored: ${messageOf(error).replaceAll(staged, 'the backup')}`);
+    }
+    return true;
+  }
+
+  stop(): void {
+    this.#stopped.abort();
+    this.#upload?.expiry.cancel();
+  }
+
+  async #run(request: RestoreRequest): Promise<void> {
+    const { findBackups, runRestore } = await import('./restore-source.ts');
+    const { state } = this;
+    const { confirm, source = this.#file } = request;
+    const onProgress = (progress: RestoreState['progress']) => Object.assign(state, { progress });
+    const job = { ...request, source, signal: this.#stopped.signal, onProgress };
+    if (confirm === undefined) {
+      state.found = await findBackups(job);
+      state.backup = await runRestore({ ...job, ...state.found[0] }, '--dry-run', '--unverified');
+      state.progress = undefined;
+      return;
+    }
+    await makePrivateDirectory(this.#staging);
+    const staged = await mkdtemp(join(this.#staging, 'site-'));
+    const choices = confirm.revokeSites.map((name) => `--revoke-site=${name}`);
+    if (confirm.disconnectHub) choices.push('--disconnect-hub');
+    try {
+      await runRestore(job, '--data', staged, '--single-node', '--keep-sites', ...choices);
+      // The site was in use meanwhile.
+      await this.#assertEmpty();
+    } catch (error) {
+      await rm(staged, { recursive: true, force: true });
+      throw error;
+    }
+    this.#staged = staged;
+    this.onStaged();
+  }
+
+  #begin(state: RestoreState): void {
+    if (this.state.progress) refuse('Another backup is being read. Try again when that has ended.');
+    this.state = state;
+  }
+
+  #fail(error: unknown): void {
+    Object.assign(this.state, { progress: undefined, problem: messageOf(error).replaceAll(this.#file, 'The file') });
+  }
+
+  async #assertEmpty(): Promise<void> {
+    const reason = await (await import('./empty-site.ts')).whyNotEmpty(this.#dataDir);
+    if (reason !== undefined) refuse(`This site is kept, since ${reason}. Only a new installation can be restored.`);
+  }
+}

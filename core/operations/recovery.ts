@@ -1,0 +1,97 @@
+import { z } from 'zod';
+import { objectOf, operation } from '../gateway-client/index.ts';
+import type { BackupsView } from './backups.ts';
+
+const line = z
+  .string()
+  .max(1_024)
+  .regex(/^\P{Cc}*$/u, 'must be one line');
+const confirmation = z.strictObject({
+  password: line.optional().describe("From the console: the operator's password."),
+});
+const ticket = z.string().max(64);
+
+const restoreSchema = confirmation.extend({
+  source: line.optional().describe("A path on the node, or a remote's address. Default: the uploaded file."),
+  snapshot: z.int().min(1).optional(),
+  remotePassword: line.default(''),
+  recoveryKey: line.default(''),
+  confirm: z
+    .strictObject({ revokeSites: z.array(line), disconnectHub: z.boolean() })
+    .optional()
+    .describe('Without it, the backup is only described.'),
+});
+export type RestoreRequest = z.output<typeof restoreSchema>;
+
+export interface Work {
+  /** Set while the work runs. */
+  progress?: BackupsView['progress'];
+  problem?: string | undefined;
+}
+
+export type FoundBackup = { source: string; snapshot?: number; atMs: number };
+
+export interface RestoreState extends Work {
+  isConfirmed?: boolean;
+  /** The backups in the source, newest first. */
+  found?: FoundBackup[];
+  /** The contents of the first. */
+  backup?: {
+    site: string;
+    createdAt: string;
+    hubSites?: string[];
+    hasHub?: true;
+    retentionDays?: number;
+    externalStore?: string;
+    missing?: string[];
+  };
+}
+
+/** Replaces an empty site with a backup. `lattice serve` supplies it, since it outlives the gateway. */
+export interface Restorer {
+  readonly state: RestoreState;
+  beginUpload(bytes: number): Promise<{ ticket: string }>;
+  upload(part: z.output<typeof RECOVERY.uploadPart.body>): Promise<void>;
+  start(request: RestoreRequest): Promise<RestoreState>;
+}
+
+const admin = { access: 'admin', console: true } as const;
+const confirmed = { ...admin, isSelfAudited: true } as const;
+
+export const RECOVERY = {
+  allowDownload: operation('POST /backups/download', 'The recovery key, and a ticket for downloads in the next hour.', {
+    ...confirmed,
+    audit: 'backups.download',
+    body: confirmation,
+    response: z.object({ ticket, gateway: z.string(), site: z.string(), recoveryKey: z.string() }),
+  }),
+  download: operation('GET /backups/download', 'A new backup file, encrypted with the recovery key.', {
+    ...admin,
+    query: z.object({ ticket }),
+    responseType: 'application/octet-stream',
+    timeoutMs: 12 * 3_600_000,
+  }),
+  downloadState: operation('GET /backups/download/state', "The last download's progress.", {
+    ...admin,
+    response: objectOf<Work>(),
+  }),
+  beginUpload: operation('POST /restore/upload', 'A ticket to upload a backup file to an empty site.', {
+    ...confirmed,
+    audit: 'restore.upload',
+    body: confirmation.extend({ bytes: z.int().min(0) }),
+    response: z.object({ ticket }),
+  }),
+  uploadPart: operation('POST /restore/upload/part', 'Write a part of that file, in Base64.', {
+    ...admin,
+    isIdempotent: true,
+    bodyLimit: 1024 * 1024,
+    body: z.strictObject({ ticket, offset: z.int().min(0), data: z.string() }),
+  }),
+  restore: operation('POST /restore', 'Start to describe a backup, or to replace an empty site with it.', {
+    ...confirmed,
+    audit: 'restore.start',
+    body: restoreSchema,
+    response: objectOf<RestoreState>(),
+  }),
+  restoreState: operation('GET /restore', "The restore's progress.", { ...admin, response: objectOf<RestoreState>() }),
+};

@@ -1,0 +1,161 @@
+import { useEffect, useRef, useState } from 'preact/hooks';
+import { type FoundBackup, RECOVERY, type RestoreState } from '../../../../../core/operations/recovery.ts';
+import { gateway } from '../../api.ts';
+import { Dialog, ErrorMessage, Field, Form, SelectField, TextField } from '../../components/index.ts';
+import { dateAndTime } from '../../format.ts';
+import { useAction } from '../../hooks.ts';
+import { Checklist } from '../alerts/pickers.tsx';
+import { DriveFields, errorOf, OperatorPassword, Progress, useFields } from './parts.tsx';
+import { patiently, pause, upload } from './upload.ts';
+
+const SOURCES = [
+  ['remote', 'A server, with the recovery sheet'],
+  ['drive', 'A drive on this machine'],
+  ['file', 'A backup file'],
+] as const;
+const HUB_CHOICES = [
+  ['', 'Send to it again'],
+  ['trial', 'Stay disconnected: this is a trial copy'],
+] as const;
+
+export function RestoreDialog({ onClose }: { onClose: () => void }) {
+  const { values, bind } = useFields({
+    kind: 'remote',
+    address: '',
+    folder: '',
+    remotePassword: '',
+    recoveryKey: '',
+    password: '',
+    hub: '',
+    at: '0',
+  });
+  const { kind, password, remotePassword, recoveryKey } = values;
+  const [[state, setState], [found, setFound]] = [useState<RestoreState>({}), useState<FoundBackup[]>([])];
+  const [[revokeSites, setRevokeSites], [closed]] = [useState<string[]>([]), useState(() => new AbortController())];
+  const [unsent, action, { signal }] = [useRef<File>(undefined), useAction(), closed];
+  const { backup, isConfirmed } = state;
+
+  const follow = async (first: RestoreState): Promise<RestoreState> => {
+    let now = first;
+    for (setState(now); now.progress; setState(now)) {
+      await pause(signal);
+      now = await patiently(signal, () => gateway(RECOVERY.restoreState));
+    }
+    // The restored site does not know this session, and asks for a login instead of responding.
+    if (first.isConfirmed && !now.problem)
+      setState({ problem: 'Lattice has restarted. If this site is still empty, try again.' });
+    return now;
+  };
+  const send = async ({ source, snapshot }: { source?: string | undefined; snapshot?: number } = {}, more = {}) =>
+    follow(
+      await gateway(RECOVERY.restore, { body: { source, snapshot, password, remotePassword, recoveryKey, ...more } }),
+    );
+  const submit = async () => {
+    const confirm = {
+      revokeSites: revokeSites.filter((name) => backup?.hubSites?.includes(name)),
+      disconnectHub: values.hub === 'trial',
+    };
+    if (found.length > 0) return send(found[Number(values.at)], backup && { confirm });
+    if (kind === 'file' && unsent.current) await upload(unsent.current, password, signal, setState);
+    unsent.current = undefined;
+    const { found: all = [], problem } = await send({
+      source: { remote: values.address, drive: values.folder }[kind]?.trim(),
+    });
+    return setFound(problem && all.length < 2 ? [] : all);
+  };
+  // A restore goes on without its page.
+  useEffect(() => {
+    void gateway(RECOVERY.restoreState).then(
+      (now) => now.isConfirmed && action.run(() => follow(now)),
+      () => {},
+    );
+    return () => closed.abort();
+  }, []);
+
+  const select = (label: string, key: keyof typeof values, options: readonly (readonly [string, string])[]) => (
+    <SelectField label={label} value={values[key]} options={options} onChange={bind(key).onInput} />
+  );
+  const pick = ({ currentTarget }: { currentTarget: HTMLInputElement }): void => {
+    unsent.current = currentTarget.files?.[0];
+  };
+  const sourceFields = (
+    <>
+      {select('Restore from', 'kind', SOURCES)}
+      {kind === 'remote' && <TextField label="Address" required {...bind('address')} />}
+      {kind === 'remote' && <TextField label="Server password" required {...bind('remotePassword')} />}
+      {kind === 'drive' && <DriveFields hint="Lattice looks for backups there." {...bind('folder')} />}
+      {kind === 'file' && (
+        <Field label="File">{(control) => <input {...control} type="file" required onChange={pick} />}</Field>
+      )}
+      <TextField
+        label="Recovery key"
+        required={kind === 'remote'}
+        hint={kind !== 'remote' && 'Only for a file that was downloaded from the console.'}
+        {...bind('recoveryKey')}
+      />
+      <OperatorPassword {...bind('password')} />
+    </>
+  );
+  const choices = found.map(
+    ({ atMs, source }, at) =>
+      [String(at), dateAndTime(atMs) + (kind === 'drive' ? `, ${source.split('/').at(-1)}` : '')] as const,
+  );
+  const isRestoring = action.isBusy && isConfirmed;
+  return (
+    <Dialog title="Restore a backup" onClose={onClose}>
+      <Form action={action} onSubmit={submit}>
+        <fieldset class="form restore-fields" disabled={action.isBusy} hidden={isRestoring}>
+          {found.length === 0 && sourceFields}
+          {found.length > 1 && <div onChange={() => setState({})}>{select('Backup', 'at', choices)}</div>}
+          {backup && <Contents {...backup} />}
+          {backup?.hasHub && select('Its hub', 'hub', HUB_CHOICES)}
+          <Checklist
+            label="Connected sites that were revoked or replaced since"
+            all={backup?.hubSites ?? []}
+            checked={revokeSites}
+            onChange={setRevokeSites}
+          />
+        </fieldset>
+        {action.isBusy && (
+          <Progress
+            label={isConfirmed || backup ? 'Restoring' : 'Reading the backup'}
+            progress={state.progress ?? {}}
+          />
+        )}
+        {isRestoring && (
+          <p>Lattice then restarts. Log in with your old password; if no login appears, reload this page.</p>
+        )}
+        {!action.isBusy && <ErrorMessage error={action.error ?? errorOf(state.problem)} />}
+        <div class="actions">
+          <button type="button" class="quiet" onClick={onClose}>
+            {isRestoring ? 'Close' : 'Cancel'}
+          </button>
+          <button type="submit" class="primary" disabled={action.isBusy}>
+            {backup || isRestoring ? 'Restore' : 'Continue'}
+          </button>
+        </div>
+      </Form>
+    </Dialog>
+  );
+}
+
+function Contents({
+  site,
+  createdAt,
+  retentionDays,
+  externalStore,
+  missing = [],
+}: NonNullable<RestoreState['backup']>) {
+  return (
+    <>
+      <b>{`The site ${site}, as of ${dateAndTime(Date.parse(createdAt))}`}</b>
+      <p>
+        Its passwords and automations apply again, even those that you removed since. Later automations are gone, so
+        check that their switches are off.
+      </p>
+      {retentionDays && <p>It deletes readings that are older than {retentionDays} days.</p>}
+      {externalStore && <p>Its readings are in {externalStore}, not in the backup.</p>}
+      {missing.length > 0 && <p class="fault">The backup lacks {missing.join(', and ')}.</p>}
+    </>
+  );
+}

@@ -1,0 +1,81 @@
+import { useState } from 'preact/hooks';
+import type { RemoteLogin } from '../../../../../core/operations/backup-remote.ts';
+import { BACKUPS, type BackupsView } from '../../../../../core/operations/backups.ts';
+import { gateway } from '../../api.ts';
+import { FormDialog, SelectField, TextField } from '../../components/index.ts';
+import { numberOf, optional } from '../../input.ts';
+import { DriveFields, useFields } from './parts.tsx';
+
+const PLACES = [
+  ['drive', 'A drive on this machine'],
+  ['s3', 'S3 storage'],
+  ['sftp', 'An SFTP server'],
+  ['webdav', 'A WebDAV server, such as Nextcloud'],
+] as const;
+const LOGIN = { user: 'User', password: 'Password' };
+const LABELS = {
+  drive: {},
+  s3: {
+    endpoint: 'Endpoint',
+    bucket: 'Bucket',
+    region: 'Region',
+    path: 'Folder',
+    user: 'Access key ID',
+    password: 'Secret access key',
+  },
+  sftp: { host: 'Host', port: 'Port', path: 'Folder', ...LOGIN },
+  webdav: { url: 'Address', ...LOGIN },
+};
+const EXAMPLES: Record<string, string> = {
+  endpoint: 'https://s3.example.com',
+  url: 'https://example.com/dav/backups',
+  port: '22',
+  region: 'Optional',
+  path: 'Optional',
+};
+
+export function ScheduleDialog({ view, onClose }: { view: BackupsView; onClose: (next?: 'sheet') => void }) {
+  const { schedule = 'daily', keep = 7, folder = '' } = view.backups ?? {};
+  const [type, setType] = useState<keyof typeof LABELS>(view.remote?.type ?? 'drive');
+  const { edits, bind } = useFields({ schedule, keep: String(keep), folder: view.remote ? '' : folder });
+  const fields = Object.entries<string>(LABELS[type]);
+  const server = useFields(Object.fromEntries(fields.map(([key]) => [key, String(Object(view.remote)[key] ?? '')])));
+  // Only edited fields are sent, because sending the destination moves the backups to the gateway that responds.
+  const isNewRemote = type !== 'drive' && (type !== view.remote?.type || Object.keys(server.edits).length > 0);
+  const save = async () => {
+    const given = fields.map(([key]) => {
+      const text = server.values[key];
+      return [
+        key,
+        key === 'port' ? optional(numberOf, 'Port', text) : key === 'password' ? text : text?.trim() || undefined,
+      ];
+    });
+    const body = {
+      schedule: edits.schedule,
+      keep: optional(numberOf, 'Backups to keep', edits.keep),
+      folder: type === 'drive' ? (edits.folder ?? (view.remote && '')) : undefined,
+      remote: isNewRemote ? ({ type, ...Object.fromEntries(given) } as RemoteLogin) : undefined,
+    };
+    onClose((await gateway(BACKUPS.set, { body })).needsSheet ? 'sheet' : undefined);
+    return 'stay open';
+  };
+  return (
+    <FormDialog title="Scheduled backups" submitLabel="Save" onSubmit={save} onClose={() => onClose()}>
+      <SelectField label="Back up to" value={type} options={PLACES} onChange={setType} />
+      {type === 'drive' && <DriveFields hint="Without one, backups stay on this machine’s disk." {...bind('folder')} />}
+      {fields.map(([key, label]) => (
+        <TextField
+          key={key}
+          label={label}
+          name={key}
+          placeholder={EXAMPLES[key] ?? ''}
+          required={isNewRemote && !['region', 'path', 'port'].includes(key)}
+          {...(key === 'password' && { type: 'password', autocomplete: 'new-password' })}
+          {...server.bind(key)}
+        />
+      ))}
+      <TextField label="Schedule" hint="hourly, daily, weekly, 03:30, cron, or off" {...bind('schedule')} />
+      <TextField label="Backups to keep" name="keep" {...bind('keep')} />
+    </FormDialog>
+  );
+}

@@ -1,0 +1,150 @@
+import { execFileSync } from 'node:child_process';
+import { copyFileSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { open } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
+import { loadEndpoints } from '../../../../core/local-mesh/index.ts';
+import { type ConsoleSession, consoleUrlOf, logIn } from '../../../dashboards/support/session.ts';
+import { ENTRY } from '../../../support/entry.ts';
+import { TestCommand, TestNode } from '../../../support/in-process/index.ts';
+
+const POLL = { timeout: 90_000, interval: 100 };
+const confirm = { revokeSites: [], disconnectHub: false };
+const drive = mkdtempSync(join(tmpdir(), 'lattice-drive-'));
+const { argv } = process;
+let hub: TestNode;
+
+const post = (session: ConsoleSession, path: string, body: object) => session.send('POST', `/api/gateway${path}`, body);
+const refused = (text: string) => ({ status: 403, body: { message: expect.stringContaining(text) } });
+
+async function install(...args: string[]) {
+  const node = await TestNode.start(...args);
+  onTestFinished(() => node.destroy());
+  const session = await logIn(node);
+  const start = async (body: object) =>
+    expect(
+      await post(session, '/restore', { password: node.endpoints.password, source: drive, ...body }),
+    ).toMatchObject({ status: 200 });
+  const outcome = () =>
+    vi.waitFor(async () => {
+      const { status, body } = await session.send('GET', '/api/gateway/restore');
+      if (status === 401 && loadEndpoints(node.dataDir)) return 'restored';
+      expect([status, body.progress]).toEqual([200, undefined]);
+      return body;
+    }, POLL);
+  return { node, start, outcome, restore: (body: object) => start(body).then(outcome) };
+}
+
+beforeAll(async () => {
+  // The node starts its child processes from this.
+  process.argv = argv.with(1, ENTRY);
+  hub = await TestNode.start('--site', 'farm');
+  const shop = await TestNode.start();
+  await shop.cli('hub connect', (await hub.json('hub invite shop')).token);
+  await shop.cli('backup', join(drive, 'shop.backup')).finally(() => shop.destroy());
+  await hub.cli('backup --snapshot', join(drive, 'hub'));
+}, 120_000);
+
+afterAll(async () => {
+  process.argv = argv;
+  await hub?.destroy();
+  rmSync(drive, { recursive: true });
+});
+
+it("needs an operator's password again, and audits and limits the guesses", async () => {
+  const { password } = hub.endpoints;
+  const [link, staff] = [await logIn(hub), await logIn(hub, await hub.json('user add grower --role staff'))];
+  const ada = await hub.json('user add ada --role operator');
+  for (const [path, body] of Object.entries({
+    '/backups/download': {},
+    '/backups/sheet': {},
+    '/restore': {},
+    '/restore/upload': { bytes: 1 },
+  })) {
+    expect(await post(link, path, body)).toMatchObject(refused('password is not'));
+    expect(await post(staff, path, { ...body, password })).toMatchObject({ status: 403 });
+  }
+  const { ticket } = (await post(await logIn(hub, ada), '/backups/download', { password: ada.password })).body;
+  expect(ticket).toBeDefined();
+  expect(await link.send('GET', `/api/gateway/backups/download?ticket=${ticket}`)).toMatchObject(refused('expired'));
+  expect(await post(link, '/restore/upload/part', { ticket, offset: 0, data: '' })).toMatchObject(refused('ended'));
+  let guesses = 0;
+  await expect
+    .poll(async () => (await post(link, '/restore', { password: `guess-${guesses++}` })).status, POLL)
+    .toBe(429);
+  const log = JSON.stringify(await link.send('GET', '/api/gateway/v1/coordination/range?prefix=lattice/ledger/'));
+  expect(log).toContain('restore.start.failed');
+  expect(log).not.toContain('guess-');
+});
+
+it('downloads a file that the command line opens with the recovery key, which stays the same', async () => {
+  const { username, password } = hub.endpoints;
+  const session = await logIn(hub, { username, password });
+  const { recoveryKey } = (await post(session, '/backups/download', { password })).body;
+  const { ticket } = (await post(session, '/backups/download', { password })).body;
+  const response = await fetch(`${consoleUrlOf(hub)}/api/gateway/backups/download?ticket=${ticket}`, {
+    headers: { cookie: session.cookie },
+  });
+  const file = join(drive, 'download');
+  writeFileSync(file, await response.bytes());
+  const verify = (...args: string[]) =>
+    new TestCommand(['restore', file, '--dry-run', ...args], `${recoveryKey}\n`).ended;
+  expect((await verify()).stderr).toContain('--recovery-key');
+  expect((await verify('--recovery-key')).stdout).toContain('intact');
+  expect(await post(session, '/restore', { password, source: file, recoveryKey, confirm })).toMatchObject(
+    refused('This site is kept'),
+  );
+});
+
+it("finds the backups on a drive, and applies a hub's choice", async () => {
+  const { node, restore } = await install();
+  const { found, backup } = await restore({});
+  expect(found.map(({ source }: { source: string }) => source)).toEqual([
+    join(drive, 'hub'),
+    join(drive, 'shop.backup'),
+  ]);
+  expect(backup).toMatchObject({ site: 'farm', hubSites: ['shop'] });
+  expect(await restore({ source: found[0].source, confirm: { ...confirm, revokeSites: ['shop'] } })).toBe('restored');
+  expect((await new TestCommand(['hub', 'sites', '--data', node.dataDir]).ended).stdout).toMatch(/shop.*revoked/);
+});
+
+it('keeps the empty site if a backup is damaged or cannot run here, and then restores a trial copy', async () => {
+  const { node, restore } = await install('--site', 'home');
+  const source = join(drive, 'shop.backup');
+  writeFileSync(join(drive, 'short'), readFileSync(source).subarray(0, -20));
+  expect((await restore({ source: join(drive, 'short'), confirm })).problem).toContain('damaged');
+  expect((await restore({ source: join(drive, 'hub'), confirm })).problem).toContain('holds the site farm');
+  hub.configure({ tls: { certFile: 'own.crt', keyFile: 'own.key' } });
+  await hub.cli('backup', join(drive, 'own-certificate'));
+  expect((await restore({ source: join(drive, 'own-certificate'), confirm })).problem).toContain('names a path');
+  expect(await restore({ source, confirm: { ...confirm, disconnectHub: true } })).toBe('restored');
+  await node.cli('backup', join(drive, 'trial'));
+  expect(await node.json('restore --dry-run', join(drive, 'trial'))).not.toHaveProperty('hasHub');
+});
+
+it('keeps a site that came into use during the restore', async () => {
+  const { node, start, outcome } = await install();
+  // The restore waits on this pipe to verify it, and then reads the file that has taken its place.
+  const [source, backup] = [join(drive, 'pipe'), join(drive, 'copy')];
+  execFileSync('mkfifo', [source]);
+  copyFileSync(join(drive, 'shop.backup'), backup);
+  await start({ source, confirm });
+  await node.cli('device add pump');
+  const pipe = await open(source, 'w');
+  renameSync(backup, source);
+  await pipe.writeFile(readFileSync(source)).finally(() => pipe.close());
+  expect((await outcome()).problem).toContain('This site is kept');
+});
+
+it('respects admin.localOnly', async () => {
+  const node = await TestNode.prepare();
+  onTestFinished(() => node.destroy());
+  node.configure({ gateway: { admin: { localOnly: true } } });
+  await node.up();
+  // With a public URL, no browser counts as local.
+  await node.cli('site set --public-url', consoleUrlOf(node));
+  const [session, { password }] = [await logIn(node), node.endpoints];
+  for (const path of ['/backups/download', '/restore'])
+    await expect.poll(() => post(session, path, { password }), POLL).toMatchObject(refused('localOnly'));
+});
