@@ -7,9 +7,10 @@ export { displacedName } from './ingest/index.ts';
 export { type EngineLimits, type EngineOptions, openEngine } from './open.ts';
 export { between, mergeRuns } from './read/index.ts';
 export { addRun, type Buckets, inStoredOrder, isSameSummary, rolledUpMetrics, runsIn } from './rollups/index.ts';
-export { framesIn, type Listing, type SnapshotSource } from './snapshot/format.ts';
+export { framesIn } from './snapshot/format.ts';
 export { mergeStore } from './snapshot/merge.ts';
 export { restoreFiles } from './snapshot/restore.ts';
+export type { Listing, SnapshotSource } from './snapshot-types.ts';
 export { DEFAULT_POLICY } from './state.ts';
 export type {
   Database,

@@ -11,7 +11,7 @@ import type {
 import type { Span } from '../../core/time/index.ts';
 import type { BodyRows } from './body-rows.ts';
 import type { Run } from './columns.ts';
-import type { SnapshotSource } from './snapshot/format.ts';
+import type { SnapshotSource } from './snapshot-types.ts';
 
 /** The storage interface used by the query language and the HTTP layer. */
 export type { FieldType, FieldValue };

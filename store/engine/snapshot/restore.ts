@@ -7,7 +7,8 @@ import { ChunkFileWriter } from '../chunks/index.ts';
 import { besideOf, markDamaged, tryWrite } from '../chunks/index-copy.ts';
 import { daysPath } from '../days/index.ts';
 import { chunkPath, placesOf } from '../maintenance/index.ts';
-import { type FileFacts, framesIn } from './format.ts';
+import type { FileFacts } from '../snapshot-types.ts';
+import { framesIn } from './format.ts';
 
 /** Writes a snapshot's files to a new store folder, with that folder's key. The store reports an undefined piece as lost. */
 export async function restoreFiles<Piece>(

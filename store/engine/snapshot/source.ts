@@ -13,7 +13,8 @@ import { besideOf, tryRead } from '../chunks/index-copy.ts';
 import type { Compactor } from '../compactor.ts';
 import { daysPath } from '../days/index.ts';
 import type { Points } from '../points.ts';
-import { encodeFrame, type ListedFile, type Listing, type SnapshotSource } from './format.ts';
+import type { ListedFile, Listing, SnapshotSource } from '../snapshot-types.ts';
+import { encodeFrame } from './format.ts';
 
 const PIECE_BYTES = 4 * 1024 * 1024;
 /** Merges wait this long after each request, so that the listed files stay. A killed client needs no cleanup. */
