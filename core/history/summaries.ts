@@ -2,7 +2,8 @@ import { ROLLUP_BUCKET_MS, ROLLUP_LEVELS, type RollupLevel, rollupField } from '
 import { STEP_PARTS } from '../store-client/index.ts';
 import { bucketStart } from '../time/index.ts';
 import type { Summary } from './aggregate.ts';
-import { ALL_TIME, type TimeRange } from './selection.ts';
+import { holesIn } from './holes.ts';
+import { ALL_TIME, clipped, type TimeRange } from './selection.ts';
 import type { FieldRow, Scan, Source, SurveySource } from './source.ts';
 
 export interface FieldRange extends TimeRange {
@@ -12,8 +13,12 @@ export interface FieldRange extends TimeRange {
 type Tier = FieldRange & { level?: RollupLevel | undefined };
 
 const HOUR_MS = ROLLUP_BUCKET_MS['1h'];
+const DAY_MS = 24 * HOUR_MS;
+/** A range without an end is read in growing parts, since its reader may stop early. */
+const FIRST_PART_MS = 32 * DAY_MS;
 
 const levelsOf = (source: Source): RollupLevel[] => (source.hasRollups ? ROLLUP_LEVELS : []);
+const widthOf = ({ level }: Tier): number => (level ? ROLLUP_BUCKET_MS[level] : 0);
 const scanOf = (tier: Tier): Scan => ({
   ...tier,
   fields: tier.level ? STEP_PARTS.map((part) => rollupField(tier.field, part)) : [tier.field],
@@ -31,9 +36,16 @@ export function summariesOf(source: Source, range: FieldRange, stepMs?: number):
 export function summaryReader(source: Source, { device, field }: FieldRange, convert = summariesIn) {
   let known: (TimeRange & { tiers: Tier[] }) | undefined;
   return async function* (range: TimeRange, stepMs?: number): AsyncGenerator<Summary[]> {
-    if (known === undefined || range.fromMs < known.fromMs || range.toMs > known.toMs)
-      known = { ...range, tiers: await tiersOf(source, { ...range, device, field }) };
-    for (const tier of known.tiers) {
+    const series = { ...range, device, field };
+    if (known === undefined || range.fromMs < known.fromMs || range.toMs > known.toMs) {
+      const tiers = await tiersOf(source, series);
+      known = range.toMs < ALL_TIME.toMs ? { ...range, tiers: await filled(source, tiers, range) } : undefined;
+      if (known === undefined) return yield* readTiers(filledInParts(source, tiers, series), range, stepMs);
+    }
+    yield* readTiers(known.tiers, range, stepMs);
+  };
+  async function* readTiers(tiers: Tier[] | AsyncIterable<Tier>, range: TimeRange, stepMs?: number) {
+    for await (const tier of tiers) {
       const fromMs = Math.max(tier.fromMs, bucketStart(range.fromMs, tier.level ? ROLLUP_BUCKET_MS[tier.level] : 1));
       yield* read(
         source,
@@ -42,7 +54,7 @@ export function summaryReader(source: Source, { device, field }: FieldRange, con
         stepMs ? summariesIn : convert,
       );
     }
-  };
+  }
 }
 
 /** A field's history by UTC day. `widthMs` is that of the rollups that are left; a day with several widths has a summary for each. */
@@ -52,12 +64,18 @@ export async function daysOf(
   field: string,
   range: TimeRange = ALL_TIME,
 ): Promise<Summary[]> {
-  const days: Summary[] = [];
-  for (const tier of await tiersOf(source, { device, field, ...range })) {
-    for await (const rows of source.days(scanOf({ ...tier, toMs: Math.min(tier.toMs, range.toMs) })))
-      days.push(...summariesIn(rows, tier.level ? ROLLUP_BUCKET_MS[tier.level] : 0));
-  }
-  return days;
+  const readDays = async (tiers: Tier[]): Promise<Summary[]> => {
+    const days: Summary[] = [];
+    for (const tier of tiers) {
+      for await (const rows of source.days(scanOf({ ...tier, toMs: Math.min(tier.toMs, range.toMs) })))
+        days.push(...summariesIn(rows, widthOf(tier)));
+    }
+    return days;
+  };
+  const tiers = await tiersOf(source, { device, field, ...range });
+  const days = await readDays(tiers);
+  const whole = await filled(source, tiers, range, days);
+  return whole === tiers ? days : readDays(whole);
 }
 
 /** The time of the range's first reading or rollup. */
@@ -78,8 +96,44 @@ export async function hasExpired(source: Source, scan: Scan): Promise<boolean> {
     const range = { fromMs: start(scan.fromMs), toMs: Math.min(scan.toMs, start(rawMs ?? ALL_TIME.toMs)) };
     if ((await source.firstMs({ ...scan, ...range, fields, level })) !== undefined) return true;
   }
+  for (const field of scan.fields) if ((await holesOf(source, { ...scan, field })).length > 0) return true;
   return false;
 }
+
+function holesOf(source: Source, tier: Tier, days?: Summary[]): Promise<TimeRange[]> {
+  const counts = days
+    ?.filter(({ widthMs }) => widthMs === widthOf(tier))
+    .map((day) => [day.timeMs, day.count] as const);
+  return holesIn(source, scanOf(tier), scanOf({ ...tier, level: '1h' }), counts && new Map(counts));
+}
+
+/** Gives each hole in the range to the next coarser level. Returns the same array if there is none. `days` are those of `tiers`. */
+async function filled(source: Source, tiers: Tier[], range: TimeRange, days?: Summary[]): Promise<Tier[]> {
+  for (const [at, level] of levelsOf(source).entries()) {
+    const finer = partsIn(tiers, range).filter((tier) => tier.level === ROLLUP_LEVELS[at - 1]);
+    for (const tier of finer) {
+      for (const hole of await holesOf(source, tier, days)) {
+        const before = partsIn(tiers, { ...ALL_TIME, toMs: hole.fromMs });
+        tiers = [...before, { ...tier, ...hole, level }, ...partsIn(tiers, { ...ALL_TIME, fromMs: hole.toMs })];
+      }
+    }
+  }
+  return tiers;
+}
+
+async function* filledInParts(source: Source, tiers: Tier[], range: FieldRange): AsyncGenerator<Tier> {
+  for (let [fromMs, spanMs] = [bucketStart(range.fromMs, HOUR_MS), FIRST_PART_MS]; ; spanMs *= 4) {
+    const nextMs = source.hasRollups ? await source.firstMs(scanOf({ ...range, fromMs, level: '1h' })) : undefined;
+    if (nextMs === undefined) return yield* partsIn(tiers, { ...range, fromMs });
+    const toMs = bucketStart(nextMs + spanMs, DAY_MS);
+    // Parts overlap, or a hole's last hour could seem to be a single one.
+    yield* partsIn(await filled(source, tiers, { fromMs: fromMs - DAY_MS, toMs }), { fromMs, toMs });
+    fromMs = toMs;
+  }
+}
+
+const partsIn = (tiers: Tier[], range: TimeRange): Tier[] =>
+  tiers.map((tier) => clipped(tier, range)).filter(({ fromMs, toMs }) => fromMs < toMs);
 
 /** Splits the time from the range's first hour on into hour rollups, minute rollups and raw readings, which expire in reverse order. */
 async function tiersOf(source: Source, range: FieldRange): Promise<Tier[]> {

@@ -1,10 +1,13 @@
 import { LatticeError } from '../errors/index.ts';
 import { ROLLUP_BUCKET_MS, ROLLUP_LEVELS } from '../protocol/index.ts';
+import { bucketStart } from '../time/index.ts';
 import { outputOf } from './descriptors.ts';
 import { InfluxQlReader } from './influxql-reader.ts';
 import { MetricsQlReader } from './metricsql-reader.ts';
 import type { Bucket, EngineReader, MetricRange, ReadTarget } from './reader.ts';
 import { type StoreDeps, withoutLogin } from './target.ts';
+
+const HOUR_MS = ROLLUP_BUCKET_MS['1h'];
 
 /** Throws QUERY_UNSUPPORTED for a write-only store. */
 export function createReader(target: ReadTarget, deps: StoreDeps): EngineReader {
@@ -21,8 +24,8 @@ export async function readHistory(...args: Parameters<typeof readBuckets>): Prom
 }
 
 /**
- * The buckets that have data, oldest first. The time before the oldest raw reading is filled from minute rollups, and the time
- * before those from hour rollups, whose buckets may be further apart than `bucketMs`.
+ * The buckets that have data, oldest first. Where raw readings have expired, they come from minute rollups, or else from hour
+ * rollups, whose buckets may be further apart than `bucketMs`.
  */
 export async function readBuckets(
   reader: Pick<EngineReader, 'buckets'>,
@@ -31,25 +34,44 @@ export async function readBuckets(
 ): Promise<Bucket[]> {
   const range = { ...wanted, fromMs: Math.max(0, Math.floor(wanted.fromMs)), toMs: Math.floor(wanted.toMs) };
   let buckets = await reader.buckets(range, bucketMs);
+  const hourStepMs = Math.max(bucketMs, HOUR_MS);
+  // Buckets of over an hour are few, and may hide a gap.
+  const hasGap = buckets.some(({ startMs }, at) => (buckets[at + 1]?.startMs ?? range.toMs) - startMs > HOUR_MS);
+  const hours = hasGap ? await reader.buckets(range, hourStepMs, '1h') : [];
   for (const level of ROLLUP_LEVELS) {
-    const [first] = buckets;
-    if (first !== undefined && first.startMs <= range.fromMs) break;
+    // An imported reading may be older than expired ones, so the complete buckets can begin after the first.
+    const completeMs = Math.max(buckets[0]?.startMs ?? range.toMs, holesEndMs(buckets, hours, hourStepMs, range) - 1);
+    if (buckets.length > 0 && completeMs <= range.fromMs) break;
     const stepMs = Math.max(bucketMs, ROLLUP_BUCKET_MS[level]);
-    const toMs = first === undefined ? range.toMs : Math.min(range.toMs, first.startMs + bucketMs - 1);
-    const older = await reader.buckets({ ...range, toMs }, stepMs, level);
-    const before = older.filter(({ startMs }) => first === undefined || startMs + stepMs <= first.startMs);
-    // Prefer the rollup for the oldest raw bucket if it has more readings, because retention may have trimmed the raw data.
-    const edge = older[before.length];
-    const endMs = (edge?.startMs ?? 0) + stepMs;
-    const covered = buckets.filter(({ startMs }) => startMs < endMs);
-    const isComparable = stepMs === bucketMs || endMs <= range.toMs + 1;
-    if (edge && isComparable && edge.count > covered.reduce((sum, { count }) => sum + count, 0)) {
+    const toMs = Math.min(range.toMs, bucketStart(completeMs, bucketMs) + bucketMs - 1);
+    const later = buckets.splice(buckets.findLastIndex(({ startMs }) => startMs <= toMs + stepMs) + 1);
+    const steps = byStep(buckets, stepMs);
+    for (const rollup of await reader.buckets({ ...range, toMs }, stepMs, level)) {
+      const covered = steps.get(rollup.startMs) ?? [];
+      const isComparable = covered.length === 0 || stepMs === bucketMs || rollup.startMs + stepMs <= range.toMs + 1;
+      if (!isComparable || rollup.count <= countOf(covered)) continue;
       // The newest readings may not have been rolled up yet.
-      const min = Math.min(edge.min, ...covered.map((bucket) => bucket.min));
-      const max = Math.max(edge.max, ...covered.map((bucket) => bucket.max));
-      buckets.splice(0, covered.length, { ...edge, min, max, last: covered.at(-1)?.last ?? edge.last });
+      const min = Math.min(rollup.min, ...covered.map((bucket) => bucket.min));
+      const max = Math.max(rollup.max, ...covered.map((bucket) => bucket.max));
+      const newest = rollup.startMs + stepMs > toMs ? covered.at(-1) : undefined;
+      steps.set(rollup.startMs, [{ ...rollup, min, max, last: (newest ?? rollup).last }]);
     }
-    buckets = [...before, ...buckets];
+    buckets = [...steps.values()]
+      .flat()
+      .sort((a, b) => a.startMs - b.startMs)
+      .concat(later);
   }
   return buckets;
+}
+
+const byStep = (buckets: Bucket[], stepMs: number) =>
+  Map.groupBy(buckets, ({ startMs }) => bucketStart(startMs, stepMs));
+const countOf = (buckets: Bucket[] = []): number => buckets.reduce((sum, { count }) => sum + count, 0);
+
+/** The end of the last two steps in a row that lack readings. A single one may have a rollup that counts a deleted reading. */
+function holesEndMs(buckets: Bucket[], hours: Bucket[], stepMs: number, { toMs }: MetricRange): number {
+  const steps = byStep(hours.length > 0 ? buckets : [], stepMs);
+  const isShort = (hour?: Bucket) => hour !== undefined && hour.count > countOf(steps.get(hour.startMs));
+  const last = hours.findLast((hour, at) => isShort(hour) && isShort(hours[at - 1]));
+  return last ? Math.min(toMs + 1, last.startMs + stepMs) : 0;
 }

@@ -279,7 +279,7 @@ export class Counter {
     });
   }
 
-  /** A value that stands still beside a break may be an error code, as in an outage that has not ended. */
+  /** A constant value beside a break may be an error code, as in an outage that has not ended. */
   #noteOfStandstill(at: number): Note | undefined {
     const { note } = this.#kept[at - 1] as Point;
     if (at === this.#kept.length - 1) return note === 'reset' || note === 'jump' ? note : undefined;

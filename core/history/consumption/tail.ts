@@ -34,7 +34,7 @@ export interface Tail extends Pick<Usage, 'note' | 'verdict'> {
   fallMax: number;
   /** The newest part of the window. */
   recent: Stretch[];
-  /** The meter has stood still for a day since a step that is not final. Standing still is unlikely to change that step. */
+  /** The value has been constant for a day since a step that is not final. More equal readings are unlikely to change that step. */
   isUnproven?: boolean;
 }
 
