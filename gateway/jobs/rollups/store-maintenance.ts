@@ -55,7 +55,8 @@ export class StoreMaintenance {
 
   rollupJob(schedule: string): Job {
     return this.#job('rollups', schedule, async (context) => {
-      const { visits, notes } = await this.#visitAll(context);
+      const { visits, notes, keepMs } = await this.#visitAll(context);
+      await this.#shareRetention(visits, keepMs, context);
       const outcomes = visits.flatMap(({ outcome }) => outcome ?? []);
       const written = { '1m': sum(outcomes, 'minutes'), '1h': sum(outcomes, 'hours') };
       if (outcomes.length < visits.length && !this.#isTimeDoubtful) {
@@ -99,6 +100,18 @@ export class StoreMaintenance {
       const kept = `readings are kept for ${keepMs / DAY_MS} days${isChanged ? ' from now on' : ''}`;
       return [kept, ...notes].join('; ');
     });
+  }
+
+  /** Gives a new member the retention that another already has, without waiting for the hourly job. */
+  async #shareRetention(visits: Visit[], keepMs: number | undefined, context: JobContext): Promise<void> {
+    if (keepMs === undefined || this.#isTimeDoubtful) return;
+    const lacking = visits.filter(({ readings }) => secondsOf(readings?.keepMs ?? 0) !== secondsOf(keepMs));
+    if (lacking.length === visits.length) return;
+    for (const { member, readings, outcome } of lacking) {
+      if (readings === undefined || outcome === undefined || keepMs !== (await this.#keepMs(context))) continue;
+      const policy = { database: this.#options.database, name: readings.name, keepMs };
+      await settlePolicy(member, policy, [readings], context.signal);
+    }
   }
 
   get #isTimeDoubtful(): boolean {

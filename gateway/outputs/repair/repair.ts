@@ -17,6 +17,7 @@ import {
 import { type RepairPolicy, settlePolicies } from './policies.ts';
 import type { ExactSeries, RepairSide } from './side.ts';
 
+const MINUTE_MS = 60_000;
 const HOUR_MS = 3_600_000;
 const DAY_MS = 24 * HOUR_MS;
 /** Limits on the days and on the fields that one digest query covers. */
@@ -70,7 +71,7 @@ export async function repair(from: RepairSide, to: RepairTarget, options: Repair
 }
 
 /** A measurement to repair. `other` is its retention policy's name in the target store. */
-type Place = RepairPlace & Pick<RepairPolicy, 'other' | 'isDefault'>;
+type Place = RepairPlace & Pick<RepairPolicy, 'other' | 'isDefault' | 'keepMs'>;
 
 /** The devices for which the target lacks data, and their number of points. */
 interface Lack {
@@ -84,6 +85,8 @@ class Repair {
   readonly #options: RepairOptions;
   readonly #counts: RepairCounts;
   readonly #days = { done: 0, total: 0 };
+  #isEmbedded = false;
+  #minutesKeepMs = 0;
 
   constructor(from: RepairSide, to: RepairTarget, options: RepairOptions) {
     this.#from = from;
@@ -93,15 +96,16 @@ class Repair {
   }
 
   async run(): Promise<RepairCounts> {
-    const { clock, span } = this.#options;
+    const { clock, span, signal } = this.#options;
     const policies = await settlePolicies(this.#from, 'readExact' in this.#to ? this.#to : undefined, this.#options);
     const due: [Place, Stretch][] = [];
-    const nowMs = clock.wallMs();
-    // Skips data that is about to expire. Starts on a whole hour, so that the target does not roll up a partial hour.
-    const oldestMsOf = (keepMs = 0): number => Math.max(span[0], bucketStart(nowMs - keepMs + DAY_MS, HOUR_MS));
-    const rawFromMs = oldestMsOf(policies.find(({ isDefault }) => isDefault)?.keepMs);
+    this.#isEmbedded = 'startedMs' in this.#to && (await this.#to.startedMs(signal)) !== undefined;
+    this.#minutesKeepMs = policies.find(({ name }) => name === '1m')?.keepMs ?? Number.POSITIVE_INFINITY;
+    // Earlier readings may expire before they are copied.
+    const rawKeepMs = policies.find(({ isDefault }) => isDefault)?.keepMs ?? 0;
+    const rawFromMs = Math.max(span[0], bucketStart(clock.wallMs() - rawKeepMs + DAY_MS, HOUR_MS));
     for (const policy of policies) {
-      const oldestMs = oldestMsOf(policy.keepMs);
+      const oldestMs = Math.max(span[0], this.#oldestMs(policy));
       for (const place of await this.#places(policy)) {
         for (const stretch of this.#inOrder(await this.#inDoubt(place, [oldestMs, span[1]], rawFromMs))) {
           const bounds = await this.#boundsOf(place, stretch);
@@ -112,6 +116,15 @@ class Repair {
     this.#days.total = due.reduce((sum, [, bounds]) => sum + daysIn(bounds), 0);
     for (const [place, bounds] of due) await this.#repairPlace(place, bounds);
     return this.#counts;
+  }
+
+  /** Skips data that is about to expire, so that the target does not roll up a part of an hour. */
+  #oldestMs({ keepMs, isDefault }: Pick<Place, 'keepMs' | 'isDefault'>): number {
+    const expiredMs = this.#options.clock.wallMs() - keepMs;
+    if (!this.#isEmbedded) return bucketStart(expiredMs + DAY_MS, HOUR_MS);
+    // The copied minutes complete the hour.
+    const stepMs = isDefault && this.#minutesKeepMs >= keepMs + DAY_MS ? MINUTE_MS : HOUR_MS;
+    return bucketStart(expiredMs + MINUTE_MS + stepMs, stepMs);
   }
 
   /** The range without the days that have the same hashes in both stores. */
@@ -127,7 +140,7 @@ class Repair {
     return minus([[...stretch]], unwrittenFromMs < rawFromMs ? minus(equal, [[unwrittenFromMs, rawFromMs]]) : equal);
   }
 
-  async #places({ name: policy, other, isDefault }: RepairPolicy): Promise<Place[]> {
+  async #places({ name: policy, other, isDefault, keepMs }: RepairPolicy): Promise<Place[]> {
     const { signal } = this.#options;
     const places: Place[] = [];
     for (const measurement of columnIn(await this.#from.query('SHOW MEASUREMENTS', signal), 'name')) {
@@ -137,7 +150,7 @@ class Repair {
       const fields = answer.flatMap(({ values }) =>
         values.map(([name, type]): RepairField => ({ name: String(name), type: type as RepairField['type'] })),
       );
-      if (fields.length > 0) places.push({ policy, other, isDefault, measurement, fields });
+      if (fields.length > 0) places.push({ policy, other, isDefault, keepMs, measurement, fields });
     }
     return places;
   }
@@ -164,7 +177,8 @@ class Repair {
       const toMs = Math.min(endMs, fromMs + STRETCH_DAYS * DAY_MS);
       const days = await this.#lacking(place, [Math.max(fromMs, firstMs), toMs], DAY_MS);
       for (const dayMs of this.#inOrder([...days.keys()].sort((a, b) => a - b))) {
-        const day: Stretch = [Math.max(dayMs, firstMs), Math.min(dayMs + DAY_MS, toMs)];
+        const day: Stretch = [Math.max(dayMs, firstMs, this.#oldestMs(place)), Math.min(dayMs + DAY_MS, toMs)];
+        if (day[0] >= day[1]) continue;
         for (const { fromMs, toMs, ...found } of joined(await this.#lacking(place, day, HOUR_MS))) {
           await this.#copy(place, [Math.max(fromMs, day[0]), Math.min(toMs, day[1])], found);
         }

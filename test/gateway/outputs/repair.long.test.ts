@@ -102,6 +102,13 @@ function suite(name: string, start: () => Promise<TestServer>): void {
       expect(progress).toEqual({ done: days, total: days });
     });
 
+    it('copies the last day before expiry only to an embedded store', async () => {
+      await ask(from.url, { q: 'ALTER RETENTION POLICY autogen ON lattice DURATION 20d' });
+      // The first two readings of each device have expired.
+      const clock = { ...systemClock, wallMs: () => (START_S + 20 * DAY_S + 1_000) * 1_000 };
+      expect((await run({ clock })).copied).toBe(lines.length - (start === startEmbedded ? 20 : lines.length / 3));
+    });
+
     it('copies the hours that differ and no others', async () => {
       const isGone = (at: number): boolean => at === 17 || (at >= 1_000 && at < 1_003);
       await ask(to.url, { q: 'CREATE DATABASE lattice' });

@@ -1,4 +1,4 @@
-import { afterEach, describe, expect, it, vi } from 'vitest';
+import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { ownLogin } from '../../../../core/auth/index.ts';
 import { jobKey } from '../../../../gateway/jobs/scheduler/record.ts';
 import { readPolicies } from '../../../../gateway/outputs/index.ts';
@@ -63,7 +63,7 @@ describe('the retention of readings', () => {
     expect(await keptDays()).toBe(FOR_EVER);
   });
 
-  it('stands still until it is confirmed, and is lengthened before more expires', async () => {
+  it('is paused until it is confirmed, and is lengthened before more expires', async () => {
     bench = await RollupBench.start();
     await importAt(30 * DAY - 10 * MINUTE);
     await retention({ readingsDays: 30 });
@@ -87,6 +87,19 @@ describe('the retention of readings', () => {
     bench = await RollupBench.start();
     expect(await retention({ readingsDays: 30, timeTrust: { doubt: () => 'behind' } })).toContain('doubtful');
     expect(await keptDays()).toBe(FOR_EVER);
+  });
+
+  it('reaches a new member with the next rollup run', async () => {
+    bench = await RollupBench.start();
+    const joined = await RollupBench.start();
+    onTestFinished(() => joined.stop());
+    const options = { readingsDays: 30, members: [...bench.members, ...joined.members] };
+    await rollups(options);
+    await retention({ readingsDays: 30 });
+    await rollups({ ...options, timeTrust: { doubt: () => 'behind' } });
+    expect(await keptDays(joined.members[0])).toBe(FOR_EVER);
+    await rollups(options);
+    expect(await keptDays(joined.members[0])).toBe(30);
   });
 
   it('applies without rollups when they are off', async () => {
