@@ -30,6 +30,8 @@ export interface StoreDays {
   member: string;
   /** The number of stores in its group, or 1. */
   members: number;
+  /** The members that its queries skip, because they did not respond. */
+  down?: string[] | undefined;
   /** Differs between stores that disagree about the group's members. */
   placement: string;
   fromMs: number | null;
@@ -76,8 +78,9 @@ export function equalSpans(sources: StoreDays[], targets: StoreDays[]): Span[] {
 /** Combines the responses of all of a site's stores into the days on which the replicas agree. */
 export function agreedDays(responses: (StoreDays | undefined)[]): Days {
   const stores = responses.filter((store) => store !== undefined);
-  // A member that gave no summaries may have the only complete replica.
-  if (stores.length !== stores[0]?.members) return { spans: [], summaries: [] };
+  const known = new Set(stores.flatMap(({ member, down = [] }) => [member, ...down]));
+  // A member that gave no summaries may have the only complete replica. If it is down, a scan would not read it either.
+  if (known.size !== stores[0]?.members) return { spans: [], summaries: [] };
   const spans = equalSpans(stores, stores);
   const all = stores.flatMap(({ summaries }) => summaries);
   const distinct = stores.length === 1 ? all : [...new Map(all.map((one) => [keyOf(one), one])).values()];

@@ -50,7 +50,7 @@ export function maintenanceRoutes(app: FastifyInstance, deps: StoreAppDeps): voi
     const parameters = parametersOf(request);
     if ((await authenticate(authenticator, request, reply, parameters)) === undefined) return reply;
     await deps.deferral?.flush();
-    return deps.days?.({
+    const days = await deps.days?.({
       database: parameters.get('db') ?? '',
       policy: parameters.get('rp') ?? undefined,
       measurement: parameters.get('measurement') ?? MEASUREMENTS.reading,
@@ -58,6 +58,7 @@ export function maintenanceRoutes(app: FastifyInstance, deps: StoreAppDeps): voi
       isSummed: parameters.get('sum') === 'true',
       isAbandoned: () => request.socket.destroyed,
     });
+    return days && { ...days, down: shared?.group.down };
   });
   app.route({
     method: ['GET', 'POST'],

@@ -178,6 +178,8 @@ it('a group counts and repairs without reading the days on which its replicas ag
   for (const each of urls) await lose(each, 300);
   await servers[2]?.stop();
   expect(await reader.countReadings()).toMatchObject({ points: 4_990 });
+  expect(await rowsRead(() => reader.countReadings())).toBeLessThan(50);
+  expect(await reader.countReadings()).toMatchObject({ points: 4_990 });
 });
 
 it('a count does not take the summaries of some members for those of the group', async () => {
