@@ -9,8 +9,8 @@ export interface Summary {
   last: number;
   /** The most readings in one of its minutes, if the store has counted them. */
   peakCount?: number;
-  /** Only from `packSteady`: the readings from this one to the next summary's, both included. */
-  steady?: [timeMs: number, value: number][];
+  /** Only from `packSteady`: the `count` readings from this one on. The times end with that of the next summary. */
+  steady?: { timesMs: Float64Array; values: Float64Array };
   /** Set if its readings probably came in bursts. */
   hasBursts?: boolean;
 }

@@ -24,10 +24,12 @@ export function columnSource(plain: PlainSource, read: ReadScan, site: string): 
           ? readFrom(page.nextMs)
           : undefined;
       ahead?.catch(() => {});
-      const [length, pageRows] = [page.columns[0]?.length ?? 0, Math.ceil(pageValues / fields.length)];
-      for (let from = 0; from < length; from += pageRows) {
-        if (from > 0 && from % (Math.ceil(TURN_VALUES / pageValues) * pageRows) === 0) await nextTurn();
-        yield rowsOf(page.columns, from, Math.min(length, from + pageRows));
+      const pageRows = Math.ceil(pageValues / fields.length);
+      const [timesMs, values] = page.columns;
+      let count = 0;
+      for (const rows of (timesMs && values && scan.pack?.(timesMs, values)) ?? pagesOf(page.columns, pageRows)) {
+        if (++count % Math.ceil(TURN_VALUES / pageValues) === 0) await nextTurn();
+        yield rows;
       }
       [fromMs, valuesMax] = [page.nextMs ?? toMs, Math.min(SCAN_VALUES_MAX, 32 * valuesMax)];
     }
@@ -58,6 +60,11 @@ export function columnSource(plain: PlainSource, read: ReadScan, site: string): 
       return page.columns[0]?.[0] ?? plain.firstMs({ ...scan, fromMs: page.nextMs ?? toMs });
     },
   };
+}
+
+function* pagesOf(columns: Float64Array[], pageRows: number): Generator<FieldRow[]> {
+  const length = columns[0]?.length ?? 0;
+  for (let from = 0; from < length; from += pageRows) yield rowsOf(columns, from, Math.min(length, from + pageRows));
 }
 
 function rowsOf(columns: Float64Array[], from: number, to: number): FieldRow[] {

@@ -1,8 +1,10 @@
 import { MEASUREMENTS, type RollupLevel } from '../protocol/index.ts';
+import type { Summary } from './aggregate.ts';
 import type { TimeRange } from './selection.ts';
 
 /** A timestamp in epoch ms, then a value for each field. */
 export type FieldRow = [timeMs: number, ...values: (number | string | boolean | null)[]];
+export type PackedRow = FieldRow & Pick<Summary, 'steady'>;
 
 /** Fields of one device in a time range, from the rollups of `level` or else from raw readings. */
 export interface Scan extends TimeRange {
@@ -11,6 +13,8 @@ export interface Scan extends TimeRange {
   level?: RollupLevel | undefined;
   /** Asks for pages of this many values, where that takes no further requests. */
   pageValues?: number;
+  /** Makes the pages of one field, if the source has it as a column. */
+  pack?(timesMs: Float64Array, values: Float64Array): Iterable<PackedRow[]>;
 }
 
 /** A page has about this many values, which limits an export's memory and how long it blocks the event loop. */

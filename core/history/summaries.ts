@@ -4,7 +4,7 @@ import { bucketStart } from '../time/index.ts';
 import type { Summary } from './aggregate.ts';
 import { holesIn } from './holes.ts';
 import { ALL_TIME, clipped, type TimeRange } from './selection.ts';
-import type { FieldRow, Scan, Source, SurveySource } from './source.ts';
+import type { FieldRow, PackedRow, Scan, Source, SurveySource } from './source.ts';
 
 export interface FieldRange extends TimeRange {
   device: string;
@@ -29,11 +29,8 @@ export function summariesOf(source: Source, range: FieldRange, stepMs?: number):
   return summaryReader(source, range)(range, stepMs);
 }
 
-/**
- * `summariesOf` for many ranges of one field. A part of the range read last shares its tiers, which take several queries to find.
- * `convert` applies where no steps are asked for.
- */
-export function summaryReader(source: Source, { device, field }: FieldRange, convert = summariesIn) {
+/** `summariesOf` for many ranges of one field. A part of the range read last shares its tiers, which take several queries to find. */
+export function summaryReader(source: Source, { device, field }: FieldRange) {
   let known: (TimeRange & { tiers: Tier[] }) | undefined;
   return async function* (range: TimeRange, stepMs?: number): AsyncGenerator<Summary[]> {
     const series = { ...range, device, field };
@@ -47,12 +44,7 @@ export function summaryReader(source: Source, { device, field }: FieldRange, con
   async function* readTiers(tiers: Tier[] | AsyncIterable<Tier>, range: TimeRange, stepMs?: number) {
     for await (const tier of tiers) {
       const fromMs = Math.max(tier.fromMs, bucketStart(range.fromMs, tier.level ? ROLLUP_BUCKET_MS[tier.level] : 1));
-      yield* read(
-        source,
-        { ...tier, fromMs, toMs: Math.min(tier.toMs, range.toMs) },
-        stepMs,
-        stepMs ? summariesIn : convert,
-      );
+      yield* read(source, { ...tier, fromMs, toMs: Math.min(tier.toMs, range.toMs) }, stepMs);
     }
   }
 }
@@ -167,15 +159,17 @@ async function countIn(source: Source, tiers: Tier[], { fromMs, toMs }: TimeRang
   return total;
 }
 
-async function* read(source: Source, tier: Tier, stepMs?: number, convert = summariesIn): AsyncGenerator<Summary[]> {
+async function* read(source: Source, tier: Tier, stepMs?: number): AsyncGenerator<Summary[]> {
   const steps = !tier.level && stepMs !== undefined ? source.steps?.(scanOf(tier), stepMs) : undefined;
   const widthMs = tier.level ? ROLLUP_BUCKET_MS[tier.level] : ((steps && stepMs) ?? 0);
-  for await (const rows of steps ?? source.rows(scanOf(tier))) yield convert(rows, widthMs);
+  for await (const rows of steps ?? source.rows(scanOf(tier))) yield summariesIn(rows, widthMs);
 }
 
-export function summariesIn(rows: FieldRow[], widthMs: number): Summary[] {
+function summariesIn(rows: FieldRow[], widthMs: number): Summary[] {
   return (rows as [number, number, ...number[]][]).map((row) => {
     const { 0: timeMs, 1: min } = row;
+    const { steady } = row as PackedRow;
+    if (steady) return { timeMs, widthMs, min, max: min, sum: min, count: steady.values.length, last: min, steady };
     if (row.length === 2) return { timeMs, widthMs, min, max: min, sum: min, count: 1, last: min };
     const { 2: max = min, 3: sum = min, 4: count = 1, 5: last = max, 6: peakCount = 0 } = row;
     if (peakCount > 0 && widthMs > 0) return { timeMs, widthMs, min, max, sum, count, last, peakCount };

@@ -1,7 +1,7 @@
 import type { Periods } from '../periods.ts';
 import type { Source } from '../source.ts';
 import { type FieldRange, summaryReader } from '../summaries.ts';
-import { packSteady } from './steady.ts';
+import { withPackedReadings } from './steady.ts';
 import { COARSE_STEP_MS, timelineOf } from './timeline.ts';
 import { MINUTE_MS, type PeriodMean, weightedMeans } from './weighted.ts';
 
@@ -15,7 +15,7 @@ export async function* exportMeans(
   periods: Periods,
   nowMs: number,
 ): AsyncGenerator<PeriodMean> {
-  const read = summaryReader(source, series, packSteady);
+  const read = summaryReader(withPackedReadings(source), series);
   const stepMs = (await isLarge(source, series)) ? Math.min(periods.stepMs, COARSE_STEP_MS) : undefined;
   yield* weightedMeans(
     timelineOf(read, series, { stepMs, minutesMax: Number.POSITIVE_INFINITY }),

@@ -1,19 +1,36 @@
-/* Most readings are far from any gap, and simply hold until the next one. They stay rows, since objects for each cost far more than the sums. */
-import type { Summary } from '../aggregate.ts';
-import type { FieldRow } from '../source.ts';
-import { summariesIn } from '../summaries.ts';
+/* Most readings are far from any gap, and simply hold until the next one. They stay columns, since objects for each cost far more than the sums. */
+import { PAGE_VALUES, type PackedRow, type Source } from '../source.ts';
 import { GAP_MS_MIN, type Hold, NEAR_EXTRA, NEAR_MS } from './holds.ts';
 
-/** As `summariesIn`, but one summary stands for the middle of a page of readings without a long pause. Its ends may be near a gap. */
-export function packSteady(rows: FieldRow[], widthMs: number): Summary[] {
-  if (widthMs > 0 || rows.some((row, at) => at > 0 && row[0] - rows[at - 1]![0] > GAP_MS_MIN))
-    return summariesIn(rows, widthMs);
-  const from = rows.findIndex((row) => row[0] > rows[0]![0] + NEAR_MS) + NEAR_EXTRA;
-  const to = rows.findLastIndex((row) => row[0] < rows.at(-1)![0] - NEAR_MS) - NEAR_EXTRA;
-  if (from >= to) return summariesIn(rows, 0);
-  const summaries = summariesIn(rows.toSpliced(from + 1, to - from - 1), 0);
-  summaries[from]!.steady = rows.slice(from, to + 1) as [number, number][];
-  return summaries;
+/** Limits the work and the results of one page. */
+const PAGE_READINGS_MAX = 8 * PAGE_VALUES;
+
+/** Its summaries must be read with `eachHold`. */
+export function withPackedReadings(source: Source): Source {
+  return { ...source, rows: (scan) => source.rows(scan.level ? scan : { ...scan, pack: packSteady }) };
+}
+
+/** Pages in which one row stands for the middle of each run of readings without a long pause. A run's ends may be near a gap. */
+export function* packSteady(timesMs: Float64Array, values: Float64Array): Generator<PackedRow[]> {
+  const rows: PackedRow[] = [];
+  let pageStart = 0;
+  for (let start = 0, end = 1; start < timesMs.length; start = end++) {
+    while (end - start < PAGE_READINGS_MAX && timesMs[end]! - timesMs[end - 1]! <= GAP_MS_MIN) end++;
+    let [from, to] = [start + NEAR_EXTRA, end - 1 - NEAR_EXTRA];
+    while (from < to && timesMs[from - NEAR_EXTRA]! <= timesMs[start]! + NEAR_MS) from++;
+    while (from < to && timesMs[to + NEAR_EXTRA]! >= timesMs[end - 1]! - NEAR_MS) to--;
+    for (let at = start; at < end; at++) {
+      const row: PackedRow = [timesMs[at]!, values[at]!];
+      if (at === from && from < to) {
+        row.steady = { timesMs: timesMs.subarray(from, to + 1), values: values.subarray(from, to) };
+        at = to - 1;
+      }
+      if (rows.push(row) < PAGE_VALUES && at - pageStart < PAGE_READINGS_MAX / 2) continue;
+      yield rows.splice(0);
+      pageStart = at;
+    }
+  }
+  if (rows.length > 0) yield rows;
 }
 
 /** Visits the holds, and those of packed readings. Each of these is valid only until the next but one. */
@@ -24,18 +41,20 @@ export function eachHold(holds: Hold[], visit: (hold: Hold) => void): void {
       visit(hold);
       continue;
     }
-    const pair = summariesIn(steady.slice(0, 2), 0).map((summary) => ({
-      summary,
+    const { timesMs, values } = steady;
+    const { timeMs, min, max, sum, last } = hold.summary;
+    const pair = [0, 1].map(() => ({
+      summary: { timeMs, widthMs: 0, min, max, sum, count: 1, last },
       untilMs: hold.untilMs,
       isAssumed: false,
       isUneven: false,
     }));
-    for (let at = 1; at < steady.length; at++) {
+    for (let at = 0; at < values.length; at++) {
       const own = pair[at % 2] as Hold;
       const { summary } = own;
-      summary.timeMs = steady[at - 1]![0];
-      summary.min = summary.max = summary.sum = summary.last = steady[at - 1]![1];
-      own.untilMs = steady[at]![0];
+      summary.timeMs = timesMs[at]!;
+      summary.min = summary.max = summary.sum = summary.last = values[at]!;
+      own.untilMs = timesMs[at + 1]!;
       visit(own);
     }
   }

@@ -2,7 +2,7 @@ import type { TimeRange } from '../selection.ts';
 import type { Source } from '../source.ts';
 import { type FieldRange, summaryReader } from '../summaries.ts';
 import { type Hold, holdsOf } from './holds.ts';
-import { eachHold, packSteady } from './steady.ts';
+import { eachHold, withPackedReadings } from './steady.ts';
 import { timelineOf } from './timeline.ts';
 
 /** `widthMs` is that of the summary behind it, and 0 for a value that is held. */
@@ -26,7 +26,10 @@ export async function eachStretch(
 }
 
 function holdsIn(source: Source, series: FieldRange, nowMs: number, stepMs?: number): AsyncGenerator<Hold[]> {
-  return holdsOf(timelineOf(summaryReader(source, series, packSteady), series, { stepMs, minutesMax: 0 }), nowMs);
+  return holdsOf(
+    timelineOf(summaryReader(withPackedReadings(source), series), series, { stepMs, minutesMax: 0 }),
+    nowMs,
+  );
 }
 
 function split(holds: Hold[], visit: (stretch: Stretch) => void): void {
