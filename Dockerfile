@@ -5,6 +5,7 @@ COPY . .
 RUN npm ci --ignore-scripts && npm pack && npm install --global --prefix /opt/lattice ./lattice-mesh-*.tgz
 
 FROM node:24-bookworm-slim
+RUN apt-get update && apt-get install -y --no-install-recommends ca-certificates openssh-client rclone && rm -rf /var/lib/apt/lists/*
 COPY --from=build /opt/lattice /opt/lattice
 ENV PATH=/opt/lattice/bin:$PATH
 RUN install -d -o node -g node /data

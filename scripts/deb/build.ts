@@ -78,7 +78,7 @@ Architecture: ${architecture}
 Maintainer: ${MAINTAINER}
 Installed-Size: ${Number.parseInt(run('du', '-sk', root), 10)}
 Depends: adduser, ca-certificates, libc6 (>= 2.28), libstdc++6
-Recommends: rclone
+Recommends: rclone, openssh-client
 Section: net
 Priority: optional
 Description: MQTT broker, time-series store and console for sensors
