@@ -84,6 +84,7 @@ describeWithPeers('backups off the site', ['rclone', 'ssh-keyscan'], () => {
     await node.destroy();
 
     node = await newNode();
+    expect((await run(`restore ${sheet.address}0`, input)).stderr).toContain('host key is not the one');
     expect((await run(`restore ${sheet.address}`, input)).stdout).toContain('lattice backups --resume');
     await node.up();
     expect(await readingsOf(node)).toEqual(before);
@@ -91,5 +92,7 @@ describeWithPeers('backups off the site', ['rclone', 'ssh-keyscan'], () => {
     await json('backups --resume');
     expect(await backedUp(view.backups.last.atMs)).not.toHaveProperty('problem');
     expect(await json('backups --sheet')).toEqual(sheet);
+    expect((await run('key rotate')).stdout).toContain('lattice backups --new-key');
+    await patiently(async () => expect((await json('backups')).problem).toContain('site key was rotated'));
   });
 });

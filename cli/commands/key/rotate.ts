@@ -3,6 +3,7 @@ import { io } from '../../../core/command/io.ts';
 import { EXIT } from '../../../core/errors/index.ts';
 import { callGateways } from '../../../core/gateway-client/index.ts';
 import { loadEndpoints, type MeshKeys, rotatedKeys, updateKeys, withoutGrace } from '../../../core/local-mesh/index.ts';
+import { BACKUPS } from '../../../core/operations/backups.ts';
 import { GATEWAY } from '../../../core/operations/gateway.ts';
 import { systemClock as clock, delay } from '../../../core/time/index.ts';
 import { summarizeKeys } from '../../../gateway/admin/key-status.ts';
@@ -22,6 +23,7 @@ const WAIT_MS = 120_000;
 const POLL_MS = 500;
 const HUB_NOTE =
   'Links between sites and their hub keep working, and still rely on the old key. After a theft, renew each: lattice hub invite NAME --replace';
+const BACKUP_NOTE = 'Backups to the remote are paused. To continue them: lattice backups --new-key';
 
 export function rotateKey(options: Options & { grace: number }): Promise<number> {
   const graceMs = options.grace;
@@ -43,6 +45,8 @@ async function changeKeys(
   const endpoints = loadEndpoints(dataDir);
   const online = (await keyHolders(endpoints)).filter(({ keyState }) => keyState !== undefined);
   const status = await callGateways(endpoints, GATEWAY.status).catch(() => undefined);
+  const backups =
+    status && op === ADMIN.rotateKey ? await callGateways(endpoints, BACKUPS.get).catch(() => undefined) : undefined;
   const summary = await auditedOrDeferred(data, { act: op.audit, details }, async () =>
     isContext(dataDir)
       ? callGateways(endpoints, op, { body: details as { graceMs: number } })
@@ -61,7 +65,8 @@ async function changeKeys(
     const waiting = names.length === 0 ? [] : [`Not applied yet on ${names.join(', ')}; each catches up when it runs.`];
     const next = '`lattice key status` lists the devices that are still on old credentials.';
     const hub = status?.sites || status?.uplink ? [HUB_NOTE] : [];
-    io().stdout.write(`${[...summaryLines(summary), ...waiting, ...hub, next].join('\n')}\n`);
+    const paused = backups?.remote ? [BACKUP_NOTE] : [];
+    io().stdout.write(`${[...summaryLines(summary), ...waiting, ...hub, ...paused, next].join('\n')}\n`);
   }
   return pending.some(isLate) ? EXIT.failed : EXIT.ok;
 }

@@ -26,24 +26,27 @@ export async function changeDestination(
   if (remote) parseAddress(folder);
   if (remote && given) throw new LatticeError('USAGE', 'Give a folder or a remote, not both.');
   if (isRemote && kind === 'files') throw new LatticeError('USAGE', 'A remote holds only snapshots.');
-  if (!isRemote && newKey) throw new LatticeError('USAGE', 'Only backups to a remote have a recovery key.');
-  if (resume && !old) throw new LatticeError('USAGE', 'No backups are scheduled.');
+  if ((resume || (newKey && !remote)) && !old) throw new LatticeError('USAGE', 'No backups are scheduled.');
 
   const snapshots = { ...old?.snapshots, folder: kind === 'snapshots' ? folder : undefined };
   const saved = secretsOf(old, keys);
   if (remote || newKey) {
     const recoveryKey = newKey ? newRecoveryKey() : (saved?.recoveryKey ?? firstRecoveryKey(keys.siteKey));
     const tested = remote && { login: remote, hostKeys: await testRemote(remote, readRecoveryKey(recoveryKey)) };
-    snapshots.secret = encryptSecret('backups', { ...saved, ...tested, recoveryKey }, keys);
+    snapshots.secret = encryptSecret('backups', { ...(isRemote && saved), ...tested, recoveryKey }, keys);
     snapshots.needsSheet = true;
   } else if (saved?.login && !isRemote)
     snapshots.secret = encryptSecret('backups', { recoveryKey: saved.recoveryKey }, keys);
+  else if (saved && resume) snapshots.secret = encryptSecret('backups', saved, keys);
   if (old && !(remote || given || resume)) return { snapshots };
-  const { isMounted } = isRemote
-    ? { isMounted: false }
-    : await checkFolder(folder, meshDir, old?.folder === folder && old.isMounted);
+  const { isMounted, isDrive } = isRemote
+    ? { isMounted: false, isDrive: false }
+    : await checkFolder(folder, meshDir, old);
   // A desktop can leave a mount point behind. Below /mnt, a plain folder may be meant.
   if (folder !== old?.folder && /^(\/run)?\/media\//.test(folder) && (await lacksDrive(folder)))
     throw new LatticeError('USAGE', `Cannot use the folder ${folder}: its disk is not mounted.`);
-  return { place: { folder, isMounted }, snapshots: { ...snapshots, isRestored: undefined } };
+  return {
+    place: { folder, isMounted },
+    snapshots: { ...snapshots, drive: isDrive ? folder : undefined, isRestored: undefined },
+  };
 }

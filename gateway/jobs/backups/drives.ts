@@ -1,7 +1,7 @@
 import { existsSync, readdirSync, readFileSync, realpathSync } from 'node:fs';
-import { access, constants, realpath, statfs } from 'node:fs/promises';
+import { access, constants, realpath, stat, statfs } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
-import { errnoOf } from '../../../core/errors/index.ts';
+import { errnoOf, LatticeError } from '../../../core/errors/index.ts';
 import { isSameDisk } from '../../../core/files/index.ts';
 import type { Drive } from '../../../core/operations/backups.ts';
 
@@ -99,6 +99,19 @@ export async function whyUnwritable(folder: string): Promise<string | undefined>
     if (await errno(path, constants.X_OK)) closed = path;
   const cause = closed ? `Lattice's user may not enter ${closed}` : "it is not writable by Lattice's user";
   return `${cause}; docs/backup.md says how to mount a drive for that user`;
+}
+
+export async function isMountPoint(folder: string): Promise<boolean> {
+  return (await stat(folder)).dev !== (await stat(`${folder}/..`)).dev;
+}
+
+/** Returns a check that rejects once the folder is no longer on its present drive. */
+export async function guardDrive(folder: string): Promise<() => Promise<void>> {
+  const { dev } = await stat(folder);
+  return async () => {
+    if ((await stat(folder).catch(() => undefined))?.dev !== dev)
+      throw new LatticeError('BACKUP_FAILED', `The drive of ${folder} dropped out during the backup.`);
+  };
 }
 
 /** Follows the links in the part of the path that exists. Never synchronous: a network drive may hang. */

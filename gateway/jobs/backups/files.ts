@@ -3,9 +3,9 @@ import { dirname, isAbsolute, join, sep } from 'node:path';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { makePrivateDirectory, removeIfThere, syncDirectory } from '../../../core/files/index.ts';
 import { guardSpace } from '../../../core/local-mesh/index.ts';
-import type { Backups } from '../../../core/operations/backups.ts';
 import type { Run, WriteBackup } from './command.ts';
-import { isUnmounted, whyUnwritable } from './drives.ts';
+import { guardDrive, isMountPoint, isOffDisk, isUnmounted, whyUnwritable } from './drives.ts';
+import { kindOf, type Setting } from './setting.ts';
 
 export const DRIVE_FOLDER = 'lattice';
 const STAMP = /^\d{8}T\d{6}Z\.backup$/;
@@ -13,11 +13,7 @@ const STAMP = /^\d{8}T\d{6}Z\.backup$/;
 type FolderRun = Run & { site: string; meshDir: string; atMs: number; write: WriteBackup };
 
 /** Checks that backups can be written to the folder. Only the default folder is created if it is missing. Throws USAGE. */
-export async function checkFolder(
-  folder: string,
-  meshDir: string,
-  wasMounted = false,
-): Promise<{ isMounted: boolean }> {
+export async function checkFolder(folder: string, meshDir: string, old?: Setting) {
   const refuse = (reason: string): never => {
     throw new LatticeError('USAGE', `Cannot use the folder ${folder}: ${reason}.`);
   };
@@ -31,15 +27,26 @@ export async function checkFolder(
   if (`${real}${sep}`.startsWith(`${data}${sep}`) && real !== join(data, 'backups'))
     refuse(`within the data folder, only ${join(meshDir, 'backups')} may hold backups`);
   // The empty mount point of a missing disk is writable, and would fill the system's disk.
-  if (wasMounted && own.dev === root.dev) refuse('its disk is not mounted');
-  return { isMounted: own.dev !== root.dev };
+  const [isMounted, isDrive] = [own.dev !== root.dev, await isMountPoint(real)];
+  if (old?.folder === folder && ((old.isMounted && !isMounted) || (old.snapshots.drive === folder && !isDrive)))
+    refuse('its disk is not mounted');
+  return { isMounted, isDrive };
+}
+
+export async function writeToFolder(setting: Setting, run: FolderRun) {
+  const { folder } = setting;
+  const { isDrive } = await checkFolder(folder, run.meshDir, setting);
+  const assertDrive = await guardDrive(folder);
+  const written = await (kindOf(setting) === 'files'
+    ? writeAndRotate(setting, run)
+    : writeSnapshot(setting, run, isDrive));
+  await assertDrive();
+  return { ...written, isOffDisk: await isOffDisk(folder, run.meshDir).catch(() => false) };
 }
 
 /** Given a whole drive, it writes to a subfolder, which also vanishes if the drive drops out during the run. */
-export async function writeSnapshot({ folder, keep, isMounted }: Backups, run: FolderRun) {
-  await checkFolder(folder, run.meshDir, isMounted);
-  const [own, parent] = await Promise.all([stat(folder), stat(`${folder}/..`)]);
-  const file = own.dev === parent.dev ? folder : join(folder, DRIVE_FOLDER);
+async function writeSnapshot({ folder, keep }: Setting, run: FolderRun, isDrive: boolean) {
+  const file = isDrive ? join(folder, DRIVE_FOLDER) : folder;
   // An existing folder has passed the checks above.
   const force = file === folder ? ['--force'] : [];
   const { bytes, warnings } = await run.write(['--snapshot', file, '--keep', String(keep), ...force], run);
@@ -47,11 +54,7 @@ export async function writeSnapshot({ folder, keep, isMounted }: Backups, run: F
 }
 
 /** Writes a backup, and only then deletes the oldest. A file gets its dated name once it is complete. */
-export async function writeAndRotate(
-  { folder, id, keep, isMounted }: Pick<Backups, 'folder' | 'id' | 'keep' | 'isMounted'>,
-  run: FolderRun,
-): Promise<{ file: string; bytes: number }> {
-  await checkFolder(folder, run.meshDir, isMounted);
+async function writeAndRotate({ folder, id, keep }: Setting, run: FolderRun) {
   const prefix = `lattice-${run.site}-${id}-`;
   const incomplete = join(folder, `${prefix}incomplete.backup`);
   const others = (await readdir(folder, { withFileTypes: true }))

@@ -1,8 +1,9 @@
 export { backupCommand, commandResult, type Run, spawnCommand } from './command.ts';
-export { isUnmounted, lacksDrive, whyUnwritable } from './drives.ts';
+export { guardDrive, isUnmounted, lacksDrive, whyUnwritable } from './drives.ts';
 export { DRIVE_FOLDER } from './files.ts';
 export { monthOfReadings } from './needs-copy.ts';
 export { openRemote } from './rclone.ts';
-export { readRecoveryKey } from './recovery.ts';
+export { checkedHostKeys } from './rclone-config.ts';
+export { HOST_KEY_MARK, readRecoveryKey } from './recovery.ts';
 export { ScheduledBackups } from './scheduled-backups.ts';
 export { schedulesSnapshots, withBackupsPaused } from './setting.ts';

@@ -3,6 +3,7 @@ import { posix } from 'node:path';
 import { promisify } from 'node:util';
 import { errnoOf, LatticeError } from '../../../core/errors/index.ts';
 import { addressOf, type RemoteLogin } from '../../../core/operations/backup-remote.ts';
+import { fingerprintOf, HOST_KEY_MARK } from './recovery.ts';
 
 const EXIT_NOT_FOUND = 3;
 const CAUSES: [log: RegExp, cause: string][] = [
@@ -54,6 +55,16 @@ export async function scanHostKeys(login: RemoteLogin): Promise<string | undefin
     if (errnoOf(error) === 'ENOENT') throw failureOf(login, error.message);
     return '';
   });
+}
+
+/** The server's keys, if they have the fingerprint on the recovery sheet. If it gives none, rclone will report why. */
+export async function checkedHostKeys(login: RemoteLogin, fingerprint: string): Promise<string | undefined> {
+  const hostKeys = await scanHostKeys(login);
+  if (!hostKeys || fingerprintOf(hostKeys) === fingerprint.trim().toLowerCase()) return hostKeys;
+  throw new LatticeError(
+    'REFUSED_FOR_SAFETY',
+    `The server's host key is not the one in the address. Check for a typing error. If the server was reinstalled, omit ${HOST_KEY_MARK} and what follows.`,
+  );
 }
 
 /** `rclone serve` lists a missing bucket as empty. */

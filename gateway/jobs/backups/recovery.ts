@@ -27,8 +27,16 @@ export function readRecoveryKey(typed: string): EncryptionKey {
   return new EncryptionKey(hashOf('key', digits), 'the recovery sheet');
 }
 
-export function sheetOf(site: string, login: RemoteLogin, recoveryKey: string): RecoverySheet {
-  const address = addressOf(login);
+export const HOST_KEY_MARK = '?hostkey=';
+
+/** Of all keys in the known_hosts lines, since rclone may choose any. It leaves out the host's name, which may change. */
+export function fingerprintOf(hostKeys: string): string {
+  const keys = (hostKeys.match(/^[^#\n].*/gm) ?? []).map((line) => line.split(' ')[2]);
+  return hashOf('host', [...new Set(keys)].sort().join()).toString('hex', 0, 10);
+}
+
+export function sheetOf(site: string, login: RemoteLogin, recoveryKey: string, hostKeys?: string): RecoverySheet {
+  const address = addressOf(login) + (hostKeys ? HOST_KEY_MARK + fingerprintOf(hostKeys) : '');
   const steps = [
     "Install Lattice and rclone on the new machine. Give it the old one's network address, so that devices reconnect.",
     `Open its console, choose to restore a backup, and enter the address, the password and the recovery key. Or run, with sudo if it is the Debian package: lattice restore '${address}'`,

@@ -10,8 +10,8 @@ import { type Coordinator, type Followed, follow } from '../../cluster/coordinat
 import { cronSchedule, isCronExpression, type Schedule } from '../scheduler/index.ts';
 import type { Run, WriteBackup } from './command.ts';
 import { changeDestination } from './destination.ts';
-import { isOffDisk, listDrives } from './drives.ts';
-import { writeAndRotate, writeSnapshot } from './files.ts';
+import { listDrives } from './drives.ts';
+import { writeToFolder } from './files.ts';
 import { firstRecoveryKey, sheetOf } from './recovery.ts';
 import { KEY, kindOf, type Setting, SNAPSHOTS_KEY, secretsOf, settingIn } from './setting.ts';
 
@@ -26,6 +26,8 @@ const OVERDUE_MS = 15 * 60_000;
 /** Allows for a monthly schedule. */
 const COPY_AGE_MS_MAX = 32 * 86_400_000;
 const LARGE_FILE_BYTES = 50_000_000;
+const ROTATED =
+  'Backups are paused since the site key was rotated, because the old recovery key would reveal the new site key. Run `lattice backups --new-key` and print a new sheet. If no key has leaked, `lattice backups --resume` keeps your sheet.';
 
 export interface ScheduledBackupsOptions {
   site: string;
@@ -126,8 +128,8 @@ export class ScheduledBackups {
       if (old && isRemoteAddress(old.folder)) return { ...old, snapshots: { ...old.snapshots, needsSheet: undefined } };
       throw new LatticeError('USAGE', 'Only backups to a remote have a recovery sheet.');
     });
-    const { login, recoveryKey } = this.#secretsOf(setting);
-    return sheetOf(this.#options.site, login, recoveryKey);
+    const { login, recoveryKey, hostKeys } = this.#secretsOf(setting);
+    return sheetOf(this.#options.site, login, recoveryKey, hostKeys);
   }
 
   /** Choosing a destination moves the backups to this gateway. The first one there starts at once. Throws USAGE. */
@@ -169,11 +171,20 @@ export class ScheduledBackups {
     return setting.snapshots.isRestored === true && kindOf(setting) === 'snapshots' && !isOwn;
   }
 
+  /** Whoever has the old site key may have the remote's secrets too, and would find the new site key in the next backup. */
+  #predatesRotation(setting: Setting): boolean {
+    const { keys } = this.#options;
+    return (
+      isRemoteAddress(setting.folder) && !secretsOf(setting, { siteKey: keys.siteKey }) && !!secretsOf(setting, keys)
+    );
+  }
+
   #problemOf(setting: Setting, withError: boolean): string | undefined {
     const { schedule, error, dueMs, last, gateway, host } = setting;
     if (schedule === 'off') return undefined;
     if (this.#isPaused(setting))
       return 'Backups are paused since the restore. Unless this is a trial copy, resume them in the console or with `lattice backups --resume`.';
+    if (withError && this.#predatesRotation(setting)) return ROTATED;
     if (error !== undefined && withError) return `The scheduled backup failed, and is retried: ${error}`;
     // A first upload can take hours.
     if (this.#progress && this.#options.clock.monotonicMs() - this.#progress.atMs < OVERDUE_MS) return undefined;
@@ -189,7 +200,7 @@ export class ScheduledBackups {
     this.#retry?.cancel();
     this.#schedule = undefined;
     if (backups?.gateway !== gateway || backups.schedule === 'off' || this.#stopped.signal.aborted) return;
-    if (this.#running !== undefined || this.#isPaused(backups)) return;
+    if (this.#running !== undefined || this.#isPaused(backups) || this.#predatesRotation(backups)) return;
     const run = (): void => {
       this.#running ??= this.#run(backups).finally(() => {
         this.#running = undefined;
@@ -231,19 +242,11 @@ export class ScheduledBackups {
 
   async #write(setting: Setting, run: Run & { atMs: number }) {
     const { site, meshDir, write } = this.#options;
-    if (isRemoteAddress(setting.folder)) {
-      const { login, recoveryKey, hostKeys = '' } = this.#secretsOf(setting);
-      const [file, input] = [addressOf(login), [login.password, recoveryKey, hostKeys].join('\n')];
-      const { bytes, warnings } = await write(['--snapshot', file, '--keep', String(setting.keep)], run, input);
-      return { file, bytes, warnings, isOffDisk: true };
-    }
-    const written = await (kindOf(setting) === 'files' ? writeAndRotate : writeSnapshot)(setting, {
-      ...run,
-      site,
-      meshDir,
-      write,
-    });
-    return { ...written, isOffDisk: await isOffDisk(setting.folder, meshDir).catch(() => false) };
+    if (!isRemoteAddress(setting.folder)) return writeToFolder(setting, { ...run, site, meshDir, write });
+    const { login, recoveryKey, hostKeys = '' } = this.#secretsOf(setting);
+    const [file, input] = [addressOf(login), [login.password, recoveryKey, hostKeys].join('\n')];
+    const { bytes, warnings } = await write(['--snapshot', file, '--keep', String(setting.keep)], run, input);
+    return { file, bytes, warnings, isOffDisk: true };
   }
 
   #secretsOf(setting: Setting) {

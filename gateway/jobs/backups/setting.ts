@@ -12,6 +12,8 @@ export const SNAPSHOTS_KEY = `${KEY}/snapshots`;
 const snapshotsSchema = z.looseObject({
   /** The schedule makes snapshots while this is its folder. */
   folder: z.string().optional(),
+  /** The folder, if it was a mount point when it was chosen. */
+  drive: z.string().optional(),
   /** `Secrets`, encrypted. */
   secret: z.string().optional(),
   needsSheet: z.boolean().optional(),

@@ -3,6 +3,7 @@ import { mkdirSync, readdirSync, rmSync, statSync, symlinkSync, writeFileSync } 
 import { join } from 'node:path';
 import { pino } from 'pino';
 import { expect, it, onTestFinished, vi } from 'vitest';
+import { encryptSecret, type SiteKeyRing } from '../../../core/auth/index.ts';
 import { seededRandom } from '../../../core/random/index.ts';
 import { repeat, type Timer, VirtualClock } from '../../../core/time/index.ts';
 import { ScheduledBackups } from '../../../gateway/jobs/backups/index.ts';
@@ -12,14 +13,21 @@ import { TestDisk } from '../../support/in-process/disk.ts';
 import { MemoryCoordinator, MemoryStore } from '../../support/memory-coordinator.ts';
 
 const HOUR_MS = 3_600_000;
+const KEYS = { siteKey: 'k'.repeat(32) };
 const until = (check: () => unknown) => vi.waitFor(check, { interval: 2, timeout: 15_000 });
 
 async function bench() {
   const clock = new VirtualClock(Date.UTC(2026, 0, 1));
   const group = new MemoryCoordinator(new MemoryStore(new VirtualClock()));
   const [meshDir, folder] = [await scratchFolder(), await scratchFolder()];
-  const disk = { isFull: false, args: [] as string[], writers: [] as string[], expressions: [] as string[] };
-  const start = (gateway: string): ScheduledBackups => {
+  const disk = {
+    isFull: false,
+    onWrite() {},
+    args: [] as string[],
+    writers: [] as string[],
+    expressions: [] as string[],
+  };
+  const start = (gateway: string, keys: SiteKeyRing = KEYS): ScheduledBackups => {
     const backups = new ScheduledBackups({
       site: 'home',
       gateway,
@@ -30,9 +38,10 @@ async function bench() {
       clock,
       random: seededRandom(1),
       log: pino({ level: 'silent' }),
-      keys: { siteKey: 'k'.repeat(32) },
+      keys,
       needsCopy: async () => true,
       async write(args) {
+        disk.onWrite();
         disk.args = args;
         disk.writers.push(gateway);
         if (args[0] !== '--snapshot') writeFileSync(args[0]!, 'backup');
@@ -193,6 +202,52 @@ it('does not take the mount point of a drive that dropped out for a folder', asy
   await run(own, HOUR_MS);
   expect((await own.view()).problem).toContain('its disk is not mounted');
   for (const change of [{ folder }, { resume: true }]) await expect(own.change(change)).rejects.toThrow('not mounted');
+});
+
+it('notices a drive that drops out during a run, from a mount point on another partition', async ({ skip }) => {
+  const { folder: partition, disk, start, run } = await bench();
+  skip(spawnSync('mount', ['-t', 'tmpfs', 'tmpfs', partition]).status !== 0, 'needs root, to mount a tmpfs');
+  onTestFinished(() => void spawnSync('umount', ['-R', partition]));
+  const folder = join(partition, 'usb');
+  mkdirSync(folder);
+  spawnSync('mount', ['-t', 'tmpfs', 'tmpfs', folder]);
+  const own = start('g1');
+  await own.change({ folder });
+  disk.onWrite = () => void spawnSync('umount', [folder]);
+  await run(own, 0);
+  expect((await own.view()).problem).toContain('dropped out');
+  await run(own, 10_000);
+  expect((await own.view()).problem).toContain('its disk is not mounted');
+  expect(disk.writers).toHaveLength(1);
+});
+
+it.for(['newKey', 'resume'])('sends a rotated site key to a remote only after %s', async (choice) => {
+  const { clock, group, start, run } = await bench();
+  const place = { folder: 'sftp://ada@nas.example/', gateway: 'g1', host: 'pi', timeZone: 'UTC', isMounted: false };
+  const login = { type: 'sftp', host: 'nas.example', port: 22, path: '', user: 'ada', password: 'secret' };
+  const secret = encryptSecret('backups', { login, recoveryKey: 'old' }, KEYS);
+  await group.put(
+    'lattice/backups',
+    JSON.stringify({ ...place, id: 'a', schedule: 'daily', keep: 7, dueMs: 0, failures: 0 }),
+  );
+  await group.put('lattice/backups/snapshots', JSON.stringify({ secret }));
+  const own = start('g1', { siteKey: 'n'.repeat(32), previousSiteKeys: [{ ...KEYS, replacedMs: clock.wallMs() }] });
+  await until(() => expect(own.problems[0]?.reason).toContain('site key was rotated'));
+  expect(clock.nextDueMs()).toBeUndefined();
+  await own.change({ [choice]: true });
+  await run(own, 0);
+  expect((await own.view()).problem).toBeUndefined();
+  const { password, recoveryKey } = await own.sheet();
+  expect([password, recoveryKey === 'old']).toEqual(['secret', choice === 'resume']);
+});
+
+it('replaces the recovery key of downloads without a remote', async () => {
+  const { folder, start } = await bench();
+  const own = start('g1');
+  await own.change({ folder });
+  const old = await own.recoveryKey();
+  await own.change({ newKey: true });
+  expect(await own.recoveryKey()).not.toBe(old);
 });
 
 it("schedules in the site's time zone", () => {

@@ -4,18 +4,21 @@ import { TerminalPrompter } from '../../../../core/command/prompter.ts';
 import { LatticeError } from '../../../../core/errors/index.ts';
 import type { EncryptionKey } from '../../../../core/files/index.ts';
 import { parseAddress } from '../../../../core/operations/backup-remote.ts';
-import { openRemote, readRecoveryKey } from '../../../../gateway/jobs/backups/index.ts';
+import { checkedHostKeys, HOST_KEY_MARK, openRemote, readRecoveryKey } from '../../../../gateway/jobs/backups/index.ts';
 import type { Target } from './target.ts';
 
 /** Standard input has the password, the recovery key, and any known_hosts lines for an SFTP server. */
 export async function withRemote<T>(address: string, work: (target: Target, key: EncryptionKey) => Promise<T>) {
-  const remote = parseAddress(address);
+  const [server = '', fingerprint] = address.split(HOST_KEY_MARK);
+  const remote = parseAddress(server);
   const [password, typed, ...rest] = io().stdin.isTTY ? await ask() : (await text(io().stdin)).split(/\r?\n/);
   // Without a password, rclone would look for other credentials.
   if (!password || !typed)
     throw new LatticeError('USAGE', 'Give the password and the recovery key at the prompts, or as two lines of input.');
   const key = readRecoveryKey(typed);
-  const target = await openRemote({ ...remote, password }, key, { hostKeys: rest.join('\n').trim() || undefined });
+  const login = { ...remote, password };
+  const hostKeys = fingerprint ? await checkedHostKeys(login, fingerprint) : rest.join('\n').trim() || undefined;
+  const target = await openRemote(login, key, { hostKeys });
   return work(target, key).finally(target.close);
 }
 

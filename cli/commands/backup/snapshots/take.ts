@@ -8,7 +8,7 @@ import { type EncryptionKey, findKeyNote, makePrivateDirectory } from '../../../
 import { guardSpace, loadEndpoints } from '../../../../core/local-mesh/index.ts';
 import { isRemoteAddress } from '../../../../core/operations/backup-remote.ts';
 import { systemClock } from '../../../../core/time/index.ts';
-import { isUnmounted, lacksDrive, whyUnwritable } from '../../../../gateway/jobs/backups/index.ts';
+import { guardDrive, isUnmounted, lacksDrive, whyUnwritable } from '../../../../gateway/jobs/backups/index.ts';
 import type { StoreListing } from '../../../../store/http/snapshot.ts';
 import { type StoreRemote, withStores } from '../../store/remote.ts';
 import {
@@ -58,8 +58,12 @@ async function snapshotToFolder(path: string, options: SnapshotOptions & KeyOpti
   loadEndpoints(resolve(options.data));
   const key = keyToWrite(options);
   await makePrivateDirectory(folder).catch(failed(folder));
+  const assertDrive = await guardDrive(folder);
   // Checked only at a write, so that a run on a full disk can still remove snapshots.
-  const guard = async (size: number) => void (await guardSpace(options.data, folder, size));
+  const guard = async (size: number) => {
+    await assertDrive();
+    await guardSpace(options.data, folder, size);
+  };
   return takeSnapshot(folderTarget(folder, guard), key, options);
 }
 
