@@ -132,8 +132,9 @@ export class HistoryTasks {
       else {
         const mixed =
           edit.kind === 'merge' && moves && !known ? await mixedSpanOf(this.#archive, caller.site, edit) : undefined;
-        if (edit.kind === 'merge' && moves && !isDone)
-          for await (const marks of marksOf(this.#archive, caller.site, id, edit, known !== undefined && !known.lostMs))
+        // A move is saved after its marks, so a retry has them.
+        if (edit.kind === 'merge' && moves && !isDone && (!known || known.lostMs))
+          for await (const marks of marksOf(this.#archive, caller.site, id, edit, known !== undefined))
             await this.#store.write(marks, signal);
         const move = { ...edit, token, mixed, ...known };
         await moves?.save(move);

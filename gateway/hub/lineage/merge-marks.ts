@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util';
 import { msOf } from '../../../core/history/index.ts';
 import { fingerprintOf, HOUR_MS, keyOf, tokenOf } from '../../../core/hub/history.ts';
 import type { Point } from '../../../core/protocol/index.ts';
@@ -29,7 +30,7 @@ export async function* marksOf(
   site: string,
   id: string,
   { from, to, atMs }: { from: string; to: string; atMs: number },
-  isResumed: boolean,
+  isRepeated: boolean,
 ): AsyncGenerator<Point[]> {
   const [seriesOf, tags] = [
     (device: string) => ({ tags: { site: [site], device: [device] } }),
@@ -38,10 +39,11 @@ export async function* marksOf(
   for await (const page of archive.pages({ tags: { site: [site], device: [from, to] } }, [0, atMs + 1])) {
     const moved = await archive.read(seriesOf(from), page);
     if (moved.length === 0) continue;
-    // After an interrupted merge, the target has copies.
-    const own = new Set((isResumed ? [] : await archive.read(seriesOf(to), page)).map(({ timeNs }) => timeNs));
+    const held = new Map((await archive.read(seriesOf(to), page)).map(({ timeNs, fields }) => [timeNs, fields]));
     yield moved.map((point) => {
-      const fields = { moved: printOf(point), ...(own.has(point.timeNs) && { both: 1 }) };
+      // After an interrupted merge, the target has copies.
+      const isCopy = isRepeated && isDeepStrictEqual(held.get(point.timeNs), point.fields);
+      const fields = { moved: printOf(point), ...(held.has(point.timeNs) && !isCopy && { both: 1 }) };
       return { measurement, tags, timeNs: point.timeNs, fields };
     });
   }

@@ -2,6 +2,7 @@ import { expect, it, onTestFinished, vi } from 'vitest';
 import { HOUR_MS, keyOf, type Task } from '../../../../core/hub/history.ts';
 import type { Point } from '../../../../core/protocol/index.ts';
 import type { Span } from '../../../../core/time/index.ts';
+import { Archive } from '../../../../gateway/archive/archive.ts';
 import { State } from '../../../../gateway/cluster/crdt/core/index.ts';
 import { JsonDoc } from '../../../../gateway/cluster/crdt/index.ts';
 import { type Caller, HistoryTasks } from '../../../../gateway/hub/history/tasks.ts';
@@ -90,4 +91,31 @@ it('parts a lost merge of devices that had the same value at the same time', asy
   await hub.run({ type: 'align', moves: [] });
   await hub.run({ type: 'write', span, isOrdered: true }, resent);
   await hub.holds([...resent, own]);
+});
+
+it('marks the readings only once for a merge that has to wait', async () => {
+  const beforeEdit = vi.fn().mockRejectedValue(new Error('no room'));
+  const stored = [at('a', -HOUR_MS, 1), at('b', 0, 7)];
+  const hub = await hubWith(stored, { beforeEdit });
+  await expect(hub.run(MERGE)).rejects.toThrow('no room');
+  const read = vi.spyOn(Archive.prototype, 'read');
+  onTestFinished(() => read.mockRestore());
+  await expect(hub.run(MERGE)).rejects.toThrow('no room');
+  expect(read).not.toHaveBeenCalled();
+  beforeEdit.mockResolvedValue(true);
+  await hub.run(MERGE);
+  await hub.run({ type: 'align', moves: [] });
+  await hub.holds(stored);
+});
+
+it('parts a merge that came back, was interrupted and is lost again', async () => {
+  const [resent, own] = [at('a', 1, 4), at('b', 0, 7)];
+  const hub = await hubWith([resent, own]);
+  for (const copies of [[], [at('b', 1, 4)]]) {
+    await hub.write([own, ...copies]);
+    await hub.run(MERGE);
+    await hub.run({ type: 'align', moves: [] });
+    await hub.run({ type: 'write', span, isOrdered: true }, [resent]);
+    await hub.holds([resent, own]);
+  }
 });
