@@ -19,7 +19,10 @@ const settingSchema = z.strictObject({
 const changeSchema = settingSchema.extend({
   kind: z.enum(['snapshots', 'files']).optional().describe('A new schedule makes snapshots.'),
   remote: remoteLoginSchema.optional().describe('Instead of a folder. It is tested first.'),
-  resume: z.boolean().optional().describe('Continue, on this gateway, the backups that a restore has paused.'),
+  resume: z
+    .boolean()
+    .optional()
+    .describe('Continue, on this gateway, the backups that a restore or a key rotation has paused.'),
   newKey: z.boolean().optional().describe('Start again with a new recovery key.'),
 });
 export type BackupsChange = z.output<typeof changeSchema>;
@@ -94,6 +97,12 @@ export const sheetSchema = z.object({
 });
 export type RecoverySheet = z.output<typeof sheetSchema>;
 
+const password = z
+  .string()
+  .max(1_024)
+  .optional()
+  .describe("From the console: the operator's password, for a remote or its key.");
+
 export const BACKUPS = {
   get: operation('GET /backups', 'The backup schedule and its last run.', { console: true, response: viewSchema }),
   set: operation('POST /backups', 'Change the schedule, folder or number of backups.', {
@@ -102,7 +111,7 @@ export const BACKUPS = {
     audit: 'backups.set',
     isSelfAudited: true,
     timeoutMs: 60_000,
-    body: changeSchema,
+    body: changeSchema.extend({ password }),
     response: viewSchema,
   }),
   drives: operation('GET /backups/drives', 'The mounted drives of this node, other than the disk of its data.', {
@@ -116,9 +125,7 @@ export const BACKUPS = {
     audit: 'backups.sheet',
     isSelfAudited: true,
     isIdempotent: true,
-    body: z.strictObject({
-      password: z.string().max(1_024).optional().describe("From the console: the operator's password."),
-    }),
+    body: z.strictObject({ password }),
     response: sheetSchema,
   }),
 };

@@ -16,9 +16,13 @@ export function backupRoutes(route: Route, api: AdminApi & { backups?: Scheduled
     );
   };
   route(BACKUPS.get, () => backups().view());
-  route(BACKUPS.set, ({ body }, request) => {
-    const shown = { ...body, remote: body.remote && addressOf(body.remote) };
-    return auditedRequest(api, request, JSON.parse(JSON.stringify(shown)), () => backups().change(body));
+  route(BACKUPS.set, async ({ body: { password, ...body } }, request) => {
+    const shown = JSON.parse(JSON.stringify({ ...body, remote: body.remote && addressOf(body.remote) }));
+    const change = () => backups().change(body);
+    // These decide who gets the site's keys. Unless it follows a restore, `resume` keeps the recovery key after a rotation.
+    return body.remote || body.newKey || (body.resume && !(await backups().view()).isPaused)
+      ? confirmedRequest(api, request, password, change, shown)
+      : auditedRequest(api, request, shown, change);
   });
   route(BACKUPS.drives, async () => ({ drives: await backups().drives() }));
   route(BACKUPS.sheet, ({ body }, request, reply) => {

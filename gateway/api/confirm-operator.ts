@@ -15,19 +15,20 @@ export async function confirmedRequest<T>(
   request: FastifyRequest,
   password: string | undefined,
   action: () => Promise<T>,
+  details: Parameters<typeof auditedRequest>[2] = {},
 ): Promise<T> {
   requireOperator(request);
   adminAccess(api.config).assertAdmin(request);
   const caller = request.delegation?.username;
   // Any other caller has sent its password with this request.
-  if (caller === undefined) return auditedRequest(api, request, {}, action);
+  if (caller === undefined) return auditedRequest(api, request, details, action);
   const { users, records } = api.authenticator.directory;
   const username = users.has(caller) && records.get(caller)?.['sso'] === undefined ? caller : 'operator';
   // Throttled by caller: the address is the console's, so guesses would lock out the commands on its machine.
   const result = await api.authenticator.login({ address: `console ${caller}`, username, password: password ?? '' });
   if (result.outcome === 'throttled')
     throw new LatticeError('QUOTA_EXCEEDED', 'Too many attempts. Wait half a minute.');
-  return auditedRequest(api, request, { passwordOf: username }, async () => {
+  return auditedRequest(api, request, { ...details, passwordOf: username }, async () => {
     if (result.outcome === 'known' && result.identity.role === 'operator' && !result.identity.scope) return action();
     throw new LatticeError('REFUSED_FOR_SAFETY', `The password is not that of the user ${username}.`);
   });

@@ -53,8 +53,8 @@ To back up on a schedule, see \`lattice backups --help\`.`)
     .addOption(new Option('--kind <kind>', 'what to write (default: snapshots)').choices(['snapshots', 'files']))
     .option('--keep <n>', 'how many to keep, besides daily, weekly and monthly snapshots (default: 7)', whole(1, 1_000))
     .option('--node <name>', 'the node that has the folder (default: this one, or the first that responds)')
-    .option('--resume', 'continue the backups after a restore')
-    .option('--new-key', "replace a remote's recovery key, and start its snapshots again")
+    .option('--resume', 'continue the backups on this node, after a restore or a key rotation')
+    .option('--new-key', "replace the recovery key; a remote's snapshots start again")
     .addOption(
       new Option('--sheet', "print a remote's recovery sheet").conflicts([
         'schedule',

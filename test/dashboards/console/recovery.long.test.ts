@@ -100,8 +100,8 @@ describeWithPeers('an owner with a phone', ['chromium', 'rclone'], () => {
     await field('Back up to').selectOption(login.type);
     // Not due again during the test.
     await fill({ ...form, Schedule: `${(new Date().getHours() + 12) % 24}:00` });
+    await fill({ 'Your password': node.endpoints.password });
     await click('Save');
-    await confirm();
     const sheet = await printed();
     const typed = Object.fromEntries(
       ['Address', 'Server password', 'Recovery key'].map((label) => [label, lineOf(sheet, label)]),

@@ -78,6 +78,13 @@ it("needs an operator's password again, and audits and limits the guesses", asyn
   expect(log).not.toContain('guess-');
 });
 
+it('lets no session send backups to a server, or choose their key, without the password', async () => {
+  const session = await logIn(hub, await hub.json('user add night-shift --role operator'));
+  const remote = { type: 'webdav', url: consoleUrlOf(hub), user: 'backup', password: 'secret' };
+  for (const body of [{ remote }, { newKey: true }, { resume: true }])
+    expect(await post(session, '/backups', body)).toMatchObject(refused('password is not'));
+});
+
 it('downloads a file that the command line opens with the recovery key, which stays the same', async () => {
   const { username, password } = hub.endpoints;
   const session = await logIn(hub, { username, password });

@@ -73,7 +73,7 @@ export function Backups() {
           </div>
         )}
       </div>
-      {dialog === 'schedule' && view && <ScheduleDialog view={view} onClose={show} />}
+      {dialog === 'schedule' && view && <ScheduleDialog view={view} onClose={() => show()} />}
       {dialog === 'sheet' && <SheetDialog onClose={() => show()} />}
       {dialog === 'download' && <DownloadDialog onClose={() => show()} />}
       {dialog === 'restore' && <RestoreDialog onClose={() => show()} />}

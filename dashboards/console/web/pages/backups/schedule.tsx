@@ -1,10 +1,11 @@
 import { useState } from 'preact/hooks';
 import type { RemoteLogin } from '../../../../../core/operations/backup-remote.ts';
-import { BACKUPS, type BackupsView } from '../../../../../core/operations/backups.ts';
+import { BACKUPS, type BackupsView, type RecoverySheet } from '../../../../../core/operations/backups.ts';
 import { gateway } from '../../api.ts';
 import { FormDialog, SelectField, TextField } from '../../components/index.ts';
 import { numberOf, optional } from '../../input.ts';
-import { DriveFields, useFields } from './parts.tsx';
+import { DriveFields, OperatorPassword, useFields } from './parts.tsx';
+import { SheetDialog } from './sheet.tsx';
 
 const PLACES = [
   ['drive', 'A drive on this machine'],
@@ -34,7 +35,7 @@ const EXAMPLES: Record<string, string> = {
   path: 'Optional',
 };
 
-export function ScheduleDialog({ view, onClose }: { view: BackupsView; onClose: (next?: 'sheet') => void }) {
+export function ScheduleDialog({ view, onClose }: { view: BackupsView; onClose: () => void }) {
   const { schedule = 'daily', keep = 7, folder = '' } = view.backups ?? {};
   const [type, setType] = useState<keyof typeof LABELS>(view.remote?.type ?? 'drive');
   const { edits, bind } = useFields({ schedule, keep: String(keep), folder: view.remote ? '' : folder });
@@ -42,6 +43,8 @@ export function ScheduleDialog({ view, onClose }: { view: BackupsView; onClose: 
   const server = useFields(Object.fromEntries(fields.map(([key]) => [key, String(Object(view.remote)[key] ?? '')])));
   // Only edited fields are sent, because sending the destination moves the backups to the gateway that responds.
   const isNewRemote = type !== 'drive' && (type !== view.remote?.type || Object.keys(server.edits).length > 0);
+  const [[password, setPassword], [sheet, setSheet]] = [useState(''), useState<RecoverySheet>()];
+  if (sheet) return <SheetDialog loaded={sheet} onClose={onClose} />;
   const save = async () => {
     const given = fields.map(([key]) => {
       const text = server.values[key];
@@ -55,12 +58,15 @@ export function ScheduleDialog({ view, onClose }: { view: BackupsView; onClose: 
       keep: optional(numberOf, 'Backups to keep', edits.keep),
       folder: type === 'drive' ? (edits.folder ?? (view.remote && '')) : undefined,
       remote: isNewRemote ? ({ type, ...Object.fromEntries(given) } as RemoteLogin) : undefined,
+      password: isNewRemote ? password : undefined,
     };
-    onClose((await gateway(BACKUPS.set, { body })).needsSheet ? 'sheet' : undefined);
+    await gateway(BACKUPS.set, { body });
+    if (isNewRemote) setSheet(await gateway(BACKUPS.sheet, { body: { password } }));
+    else onClose();
     return 'stay open';
   };
   return (
-    <FormDialog title="Scheduled backups" submitLabel="Save" onSubmit={save} onClose={() => onClose()}>
+    <FormDialog title="Scheduled backups" submitLabel="Save" onSubmit={save} onClose={onClose}>
       <SelectField label="Back up to" value={type} options={PLACES} onChange={setType} />
       {type === 'drive' && <DriveFields hint="Without one, backups stay on this machine’s disk." {...bind('folder')} />}
       {fields.map(([key, label]) => (
@@ -76,6 +82,7 @@ export function ScheduleDialog({ view, onClose }: { view: BackupsView; onClose: 
       ))}
       <TextField label="Schedule" hint="hourly, daily, weekly, 03:30, cron, or off" {...bind('schedule')} />
       <TextField label="Backups to keep" name="keep" {...bind('keep')} />
+      {isNewRemote && <OperatorPassword value={password} onInput={setPassword} />}
     </FormDialog>
   );
 }

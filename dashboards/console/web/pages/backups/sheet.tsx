@@ -1,6 +1,6 @@
 import type { ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
-import { BACKUPS } from '../../../../../core/operations/backups.ts';
+import { BACKUPS, type RecoverySheet } from '../../../../../core/operations/backups.ts';
 import { RECOVERY } from '../../../../../core/operations/recovery.ts';
 import { gateway, gatewayUrl, type ResponseOf } from '../../api.ts';
 import { Dialog, ErrorMessage, Facts, FormDialog } from '../../components/index.ts';
@@ -13,12 +13,13 @@ type Closing = { onClose: () => void };
 function SecretDialog<Data>(
   props: Closing & {
     title: string;
+    loaded?: Data;
     load: (password: string) => Promise<Data>;
     children: (data: Data) => ComponentChildren;
   },
 ) {
-  const { load, children, ...dialog } = props;
-  const [[password, setPassword], [data, setData]] = [useState(''), useState<Data>()];
+  const { load, loaded, children, ...dialog } = props;
+  const [[password, setPassword], [data, setData]] = [useState(''), useState(loaded)];
   const submit = async () => {
     setData(await load(password));
     return 'stay open';
@@ -44,7 +45,7 @@ function SecretDialog<Data>(
   );
 }
 
-export function SheetDialog(props: Closing) {
+export function SheetDialog(props: Closing & { loaded?: RecoverySheet }) {
   return (
     <SecretDialog {...props} title="Recovery sheet" load={(password) => gateway(BACKUPS.sheet, { body: { password } })}>
       {({ site, address, password, recoveryKey, steps }) => (
