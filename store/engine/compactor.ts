@@ -149,7 +149,10 @@ export class Compactor {
     while (!existsSync(parent)) parent = dirname(parent);
     const isOwnDisk = await isSameDisk(places.chunks, parent);
     if (isOwnDisk) assertRoom(parent, await freeBytesOf(parent), this.#state.points.fileBytes, keepBytes);
-    return this.#queue(() => compactor.run({ type: 'backup', places, directory, ...(isOwnDisk && { keepBytes }) }));
+    return this.#queue(async () => {
+      await this.sealer.sealForCopy();
+      return compactor.run({ type: 'backup', places, directory, ...(isOwnDisk && { keepBytes }) });
+    });
   }
 
   /** Runs `list` while no job changes files, and pauses `tidy`. One step goes first, so that frequent calls cannot starve it. */

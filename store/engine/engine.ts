@@ -354,7 +354,7 @@ export class ColumnarEngine implements Engine {
     if (isRewrite) batch.unloggedRewrites++;
     try {
       await this.#append(encodeChange(change, nowMs));
-      if (isRewrite) batch.unloggedRewrites--;
+      if (isRewrite && !this.#sealer.isSealingForCopy) batch.unloggedRewrites--;
     } catch {
       if (isDeletion) await this.space.prepareDeletion();
       // The log append failed, so persist the change by a flush instead: it is already applied, and later writes depend on it.

@@ -41,6 +41,8 @@ export class Sealer {
   /** The wait before a failed flush is retried. */
   #backoff: { end: AbortController; ended: Promise<void> } | undefined;
   seals = 0;
+  /** While set, a deletion's surviving values count as unlogged. */
+  isSealingForCopy = false;
 
   constructor(state: StoreState, options: SealerOptions, onIdle: () => void) {
     this.#state = state;
@@ -84,6 +86,14 @@ export class Sealer {
       await this.#turn;
       this.assertWorking();
     }
+  }
+
+  /** Like `seal`, and leaves files that are whole without the log. Call it in the compactor's queue. */
+  sealForCopy(): Promise<void> {
+    this.isSealingForCopy = true;
+    return this.seal().finally(() => {
+      this.isSealingForCopy = false;
+    });
   }
 
   /** Frees idle memory. */

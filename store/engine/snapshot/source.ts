@@ -24,9 +24,9 @@ const HOLD_MS = 120_000;
 export function snapshotSource(points: Points, compactor: Compactor, cataloguePath: string): SnapshotSource {
   return {
     async list(): Promise<Listing> {
-      // The files of a full or failing disk are still worth saving.
-      const unflushed = await compactor.sealer.seal().then(() => undefined, messageOf);
-      const [image, files] = await compactor.holdFiles(HOLD_MS, async () => {
+      const [image, files, unflushed] = await compactor.holdFiles(HOLD_MS, async () => {
+        // Follows the merges, which drop values that a deletion has moved to the log. A failing disk's files are still worth saving.
+        const failure = await compactor.sealer.sealForCopy().then(() => undefined, messageOf);
         const key = keyFor(cataloguePath);
         const found = key ? readImage(cataloguePath, key) : readCopy(cataloguePath);
         if (found === undefined) throw new LatticeError('DISK_FAILED', `${cataloguePath} has no intact copy.`);
@@ -34,7 +34,7 @@ export function snapshotSource(points: Points, compactor: Compactor, cataloguePa
         await compactor.sealer.flushed();
         const listed: ListedFile[] = [];
         for (const { file } of points.files) listed.push(await setImmediate(describe(file)));
-        return [found, listed] as const;
+        return [found, listed, failure] as const;
       });
       const days = await readProtectedFile(daysPath(cataloguePath)).catch(() => undefined);
       const catalogue = await promisify(gzip)(image.bytes);

@@ -1,10 +1,12 @@
 import { cpSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { MEASUREMENTS } from '../../../core/protocol/index.ts';
 import { nodeLogFs } from '../../../core/wal/index.ts';
+import { restoreFiles } from '../../../store/engine/index.ts';
 import { type JobRunner, perform } from '../../../store/engine/maintenance/index.ts';
+import { Sealer } from '../../../store/engine/sealer.ts';
 import { TestDisk } from '../../support/in-process/disk.ts';
 import { contentsOf, openHere } from './engine-support.ts';
 
@@ -17,8 +19,9 @@ async function setUp() {
   const dataDir = join(root, 'store');
   const disk = new TestDisk(dataDir);
   const images: string[] = [];
-  const hooks = { beforeLogWrite: async () => {}, afterJob() {} };
+  const hooks = { beforeLogWrite: async () => {}, beforeJob: async () => {}, afterJob() {} };
   const run: JobRunner['run'] = async (job) => {
+    await hooks.beforeJob();
     const result = await perform(job);
     if (job.type === 'seal') {
       const image = join(root, String(images.length));
@@ -64,7 +67,7 @@ async function setUp() {
       expect(point).toMatchObject({ kept: 2 });
     }
   }
-  return { engine, disk, hooks, write, startErasing, expectKept };
+  return { root, engine, disk, hooks, write, startErasing, expectKept };
 }
 
 test.each([false, true])("a merge waits for a deletion's surviving values (only series: %s)", async (isOnly) => {
@@ -93,4 +96,27 @@ test.each(['ENOSPC', 'EIO'])('a deletion whose log write fails with %s keeps the
   hooks.beforeLogWrite = () => Promise.reject(Object.assign(new Error(code), { code }));
   await engine.erase(ERASE);
   await expectKept();
+});
+
+test('a snapshot has the surviving values of a deletion during its flush', async () => {
+  const { root, engine, hooks, write } = await setUp();
+  const [seal, held] = [vi.spyOn(Sealer.prototype, 'seal'), Promise.withResolvers<void>()];
+  onTestFinished(() => seal.mockRestore());
+  hooks.beforeJob = () => held.promise;
+  const earlierFlush = engine.check();
+  await write(`${SERIES} wrong=1,kept=3 2`);
+  const listed = engine.snapshot.list();
+  await vi.waitUntil(() => seal.mock.calls.length === 2, 30_000);
+  await engine.erase(ERASE);
+  held.resolve();
+  const [listing] = await Promise.all([listed, earlierFlush]);
+  const files = listing.files.map((file) => ({
+    ...file,
+    pieces: file.pieces.map(({ version }) => engine.snapshot.read(file.id, version)),
+  }));
+  const catalogue = Buffer.from(listing.catalogue, 'base64');
+  await restoreFiles(join(root, 'restored'), { catalogue, days: undefined, files }, (piece) => piece);
+  const restored = await openHere(join(root, 'restored'));
+  onTestFinished(() => restored.close());
+  expect(contentsOf(restored).get(SERIES)?.get(2n)).toEqual({ kept: 3 });
 });
