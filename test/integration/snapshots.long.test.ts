@@ -2,6 +2,7 @@ import { spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { mkdirSync, readdirSync, readFileSync, rmSync, watch, writeFileSync } from 'node:fs';
+import { getPriority } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { connectClient } from '../../cli/clients/mqtt.ts';
@@ -61,9 +62,14 @@ it("restores an encrypted site with the snapshots' key alone, after a kill and f
   await writeDay(node, 1);
   const before = await contentsOf(node);
   const killed = spawn(process.execPath, [join(ROOT, 'bin/lattice.js'), ...backup.split(' ')]);
-  const watcher = watch(folder, (_, name) => name?.includes('.data') && killed.kill('SIGKILL'));
+  let priority: number | undefined;
+  const watcher = watch(folder, (_, name) => {
+    priority ??= getPriority(killed.pid);
+    if (name?.includes('.data')) killed.kill('SIGKILL');
+  });
   await once(killed, 'exit');
   watcher.close();
+  expect(priority).toBe(Math.min(19, getPriority() + 5));
   for (const path of first.filter((name) => !name.endsWith('.mirror')).map((name) => join(folder, name)))
     writeFileSync(
       path,

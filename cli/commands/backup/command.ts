@@ -1,9 +1,20 @@
+import { getPriority, setPriority } from 'node:os';
 import { Option } from 'commander';
+import { io } from '../../../core/command/io.ts';
 import { meshOptions, whole } from '../../../core/command/options.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import type { Command } from '../../arguments/lattice-command.ts';
 
 const progressOption = () => new Option('--progress', 'write the progress to standard error as lines of JSON');
+
+/** Takes a quarter of a busy core; a slower backup would pause the store's merges for longer. A shared process is left alone. */
+function lowerPriority(): void {
+  try {
+    if (io().stdout === process.stdout) setPriority(Math.min(19, getPriority() + 5));
+  } catch {
+    // A sandbox may forbid it.
+  }
+}
 
 export function addBackupCommands(program: Command): void {
   meshOptions(program.command('backup <file>'))
@@ -36,6 +47,7 @@ Examples:
 
 To back up on a schedule, see \`lattice backups --help\`.`)
     .run(async (options, file) => {
+      lowerPriority();
       if (options.stdout) return (await import('./backup.ts')).backupToStdout(options);
       if (options.snapshot) return (await import('./snapshots/take.ts')).snapshotTo(file, options);
       if (options.keep || !options.history || options.rereadAll)

@@ -15,7 +15,7 @@ import { BUSINESS, DAY_S, writeHistory } from './history.ts';
 import { command, databaseOf, type Sites, settle, untilIdle } from './sites.ts';
 
 const RESTORE_MB_MAX = 400;
-/** A rule holds back a burst of alerts for a group notification, so the probes take turns. */
+/** After a stall, ten alerts of one rule would form a group, which later ones join unnamed. Taking turns shows the stall's length. */
 const RULES = 50;
 let probes = 0;
 const LATTICE = [process.execPath, join(ROOT, 'bin/lattice.js')];

@@ -63,10 +63,10 @@ export function runSnapshot(target: Target, key: EncryptionKey | undefined, sour
         throw new LatticeError('BACKUP_FAILED', `${target.title} lost files while the snapshot was written.`);
       await repository.commit(manifest);
     } catch (error) {
-      // Frees this run's files, and applies a lowered `keep`. After other failures, the files stay for the next run.
+      // Frees this run's files, and the snapshots that have expired. After other failures, the files stay for the next run.
       const last = repository.snapshots.find((one) => one.origin === origin);
       if (codeOf(error) === 'DISK_FULL')
-        await repository.prune(last ? surplusOf(repository, last, options) : []).catch(() => {});
+        await repository.prune(last ? surplusOf(repository, last, options, source.clock.wallMs()) : []).catch(() => {});
       throw error;
     }
     const warnings = repository.unreadable.map(
@@ -103,9 +103,14 @@ async function reread(repository: Repository, all: Ref[], options: RunOptions) {
 }
 
 /** An incomplete or damaged snapshot never displaces a complete one. */
-function surplusOf(repository: Repository, { origin, siteId }: Manifest, retention: Retention): Manifest[] {
+function surplusOf(
+  repository: Repository,
+  { origin, siteId }: Manifest,
+  retention: Retention,
+  failedMs?: number,
+): Manifest[] {
   const own = repository.snapshots.filter((one) => one.origin === origin && one.siteId === siteId);
   const complete = own.filter((one) => repository.stateOf(one) === 'complete');
-  const kept = [...keptOf(own, retention), ...keptOf(complete, retention)];
+  const kept = [own, complete].flatMap((all) => keptOf(all, retention, failedMs));
   return own.filter((one) => !kept.includes(one));
 }

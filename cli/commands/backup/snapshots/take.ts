@@ -34,7 +34,7 @@ export interface SnapshotOptions extends RunOptions {
 }
 
 /** Providers charge for downloads. */
-const REMOTE_REREAD_BYTES_MIN = 16 * 1024 * 1024;
+const REMOTE_REREAD_BYTES_MIN = 8 * 1024 * 1024;
 
 export function snapshotTo(path: string, options: SnapshotOptions & KeyOptions): Promise<number> {
   if (!isRemoteAddress(path)) return snapshotToFolder(path, options);

@@ -7,6 +7,8 @@ const PERIODS = [
 /** A longer pause between two snapshots may be a jump of the clock. */
 const PAUSE_MS_MAX = 40 * DAY_MS;
 
+type Dated = { createdMs: number };
+
 export interface Retention {
   /** The number of newest snapshots to keep. */
   keep?: number | undefined;
@@ -17,17 +19,18 @@ export interface Retention {
 /**
  * The snapshots to keep, of those given newest first. A period keeps its first snapshot, which a clock that is set back cannot
  * displace. It ends only when it is old by the clock and enough later periods have snapshots, and never right after a jump.
+ * The days up to `failedMs` count as if they had snapshots, so that history also expires on a full target.
  */
-export function keptOf<T extends { createdMs: number }>(
-  all: readonly T[],
-  { keep = 7, history = true }: Retention,
-): T[] {
+export function keptOf(taken: readonly Dated[], { keep = 7, history = true }: Retention, failedMs = 0): Dated[] {
+  const lastMs = taken[0]?.createdMs ?? 0;
+  const length = Math.floor(Math.min(failedMs - lastMs, PAUSE_MS_MAX) / DAY_MS);
+  const all = [...Array.from({ length }, (_, at) => ({ createdMs: lastMs + (length - at) * DAY_MS })), ...taken];
   const [nowMs = 0, previousMs = 0] = all.map(({ createdMs }) => createdMs);
   const hasJumped = nowMs < previousMs || nowMs - previousMs > PAUSE_MS_MAX;
   const older = (history ? PERIODS : []).flatMap(({ count, ms }) => {
     const firsts = new Set(new Map(all.map((one) => [Math.floor(one.createdMs / ms), one])).values());
-    const isRecent = ({ createdMs }: T): boolean => Math.abs(nowMs - createdMs) < count * ms;
+    const isRecent = ({ createdMs }: Dated): boolean => Math.abs(nowMs - createdMs) < count * ms;
     return all.filter((one) => firsts.has(one)).filter((one, at) => hasJumped || at < count || isRecent(one));
   });
-  return [...all.slice(0, keep), ...older];
+  return [...taken.slice(0, keep), ...older];
 }

@@ -81,6 +81,24 @@ it('repairs a manifest from its mirror, and removes nothing while both are damag
   await expect(target.restore()).rejects.toThrow('may be the newest');
 });
 
+it('lets history expire on a full target, but not the newest snapshots', async () => {
+  const [site, target] = [await openSite(), new MemoryTarget()];
+  for (const day of [1, 2, 3, 4]) {
+    site.clock.setWallMs(day * DAY_MS);
+    await site.backUp(target);
+  }
+  const keptOn = async (day: number) => {
+    site.clock.setWallMs(day * DAY_MS);
+    target.fault = { kind: 'full', after: 1 };
+    await expect(site.backUp(target, { keep: 1 })).rejects.toMatchObject({ code: 'DISK_FULL' });
+    return (await target.load()).snapshots.map(({ number }) => number);
+  };
+  expect(await keptOn(0)).toEqual([4, 3, 2, 1]);
+  expect(await keptOn(8)).toEqual([4, 3, 2, 1]);
+  expect(await keptOn(9)).toEqual([4, 3, 1]);
+  expect(await keptOn(9_000)).toEqual([4, 1]);
+});
+
 it('leaves other sites, other keys and foreign files alone', async () => {
   const [{ target }, other] = [await backedUp(), await openSite('other')];
   const names = [...target.files.set('photo.data', Buffer.alloc(1)).keys()];
