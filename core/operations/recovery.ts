@@ -41,6 +41,7 @@ export interface RestoreState extends Work {
     createdAt: string;
     hubSites?: string[];
     hasHub?: true;
+    wasEncrypted?: boolean;
     retentionDays?: number;
     externalStore?: string;
     missing?: string[];

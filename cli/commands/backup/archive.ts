@@ -28,6 +28,9 @@ export const recordSchema = z.discriminatedUnion('type', [
     createdAt: z.string(),
     externalStore: z.string().optional(),
     hasNodes: z.boolean().optional(),
+    /** A snapshot has these two in its manifest instead. */
+    wasEncrypted: z.boolean().optional(),
+    missing: z.array(z.string()).optional(),
   }),
   ...snapshotRecordSchema.options,
   z.object({

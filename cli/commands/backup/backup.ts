@@ -4,6 +4,7 @@ import { pipeline } from 'node:stream/promises';
 import { io } from '../../../core/command/io.ts';
 import { bytes } from '../../../core/command/output.ts';
 import { EXIT, LatticeError, messageOf } from '../../../core/errors/index.ts';
+import { findKeyNote } from '../../../core/files/index.ts';
 import { type Endpoints, guardSpace, loadEndpoints } from '../../../core/local-mesh/index.ts';
 import { type StoreRemote, withStores } from '../store/remote.ts';
 import { archiveOf, type BackupRecord, whileRoom, writeArchive } from './archive.ts';
@@ -62,12 +63,14 @@ async function exportSite(
 ) {
   const missing = await awaitReadings(endpoints);
   const summary = new Summary();
+  const wasEncrypted = findKeyNote(resolve(options.data)) && true;
   const write = async (stores: readonly StoreRemote[]): Promise<void> => {
     const [[store], total, progress] = [stores, await linesIn(stores), progressOf('Backing up', options)];
     if (total >= LARGE_SITE_LINES && !options.json)
       io().stderr.write('On a site this large, `lattice backup --snapshot FOLDER` is much faster and smaller.\n');
     async function* records(): AsyncGenerator<BackupRecord> {
-      yield* siteRecords(endpoints, missing);
+      for await (const record of siteRecords(endpoints, missing))
+        yield record.type === 'site' ? { ...record, wasEncrypted, missing: [...missing] } : record;
       if (store !== undefined) yield* exportStore(endpoints, store);
     }
     await save(summary.track(records(), (lines) => progress(lines, total)));

@@ -95,15 +95,12 @@ export async function restoreSnapshot(
   const repository = await openRepository(target, key).catch(failed(options));
   if (options.list) return listSnapshots(repository, options.json);
   const manifest = chooseSnapshot(repository, options.snapshot);
-  if (manifest.wasEncrypted && !options.encryptionKeyFile && !options.dryRun)
-    io().stderr.write(
-      'Warning: the original data folder was encrypted. To encrypt this one, start it with --encryption-key-file.\n',
-    );
   const [reader, summary] = [new SnapshotReader(repository, manifest, options), new Summary()];
   try {
     for await (const _record of summary.track(reader.records()));
     summary.addSnapshot(manifest);
     summary.missing = reader.missing;
+    summary.wasEncrypted = manifest.wasEncrypted;
     if (options.dryRun && !options.unverified) await reader.verifyStores();
     return await restoreSite(summary, givenKey(options), options, async (staging) => {
       await guardSpace(staging, staging, bytesOf(refsOf(manifest)));
@@ -142,6 +139,10 @@ async function restoreSite(
     return print(summary, `The backup is ${summary.missing?.length ? 'incomplete' : 'intact'}. It holds ${contents}.`);
   }
   assertSitesChosen(summary, options);
+  if (summary.wasEncrypted && key === undefined)
+    io().stderr.write(
+      'Warning: the original data folder was encrypted. To encrypt this one, start it with --encryption-key-file.\n',
+    );
   await fillFolder(dataDir, async (staging) => {
     if (key !== undefined) await useEncryption({ dataDir: staging, encryptionKeyFile: key.file });
     await fill(staging);

@@ -18,8 +18,10 @@ export class Summary {
   externalStore: string | undefined;
   /** A snapshot's number. Its `readings` are an estimate. */
   snapshot: number | undefined;
-  /** Describes the parts that a snapshot lacks. */
+  /** Describes the parts that the backup lacks. */
   missing: string[] | undefined;
+  /** The original data folder was encrypted. */
+  wasEncrypted: boolean | undefined;
   readings = 0;
   /** Undefined if readings do not expire. */
   retentionDays: number | undefined;
@@ -75,6 +77,10 @@ export class Summary {
     if (record.type === 'site')
       Object.assign(this, { site: record.site, createdAt: record.createdAt, hasNodes: record.hasNodes === true });
     if (record.type === 'site') this.externalStore = record.externalStore;
+    if (record.type === 'site') this.wasEncrypted = record.wasEncrypted;
+    if (record.type === 'site' && record.missing?.length) this.missing = record.missing;
+    if (record.type === 'chunk' && record.data === undefined)
+      this.missing = [...new Set(this.missing).add(`parts of the artifact ${record.artifact}`)];
     if (record.type === 'file') this.files.push(record.name);
     if (record.type === 'key' && !record.key.startsWith('lattice/')) this.keys++;
     if (record.type === 'key' && record.key.startsWith(alertRuleKey(''))) this.alertRules++;

@@ -3,9 +3,12 @@ import { copyFileSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileS
 import { open } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { Readable } from 'node:stream';
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
+import { writeArchive } from '../../../../cli/commands/backup/archive.ts';
 import { loadEndpoints } from '../../../../core/local-mesh/index.ts';
 import { type ConsoleSession, consoleUrlOf, logIn } from '../../../dashboards/support/session.ts';
+import { newKeyFile } from '../../../support/encryption.ts';
 import { ENTRY } from '../../../support/entry.ts';
 import { TestCommand, TestNode } from '../../../support/in-process/index.ts';
 
@@ -142,6 +145,25 @@ it('keeps a site that came into use during the restore', async () => {
   renameSync(backup, source);
   await pipe.writeFile(readFileSync(source)).finally(() => pipe.close());
   expect((await outcome()).problem).toContain('This site is kept');
+});
+
+it('warns that a backup of an encrypted site is restored without encryption', async () => {
+  const { node } = await install('--encryption-key-file', newKeyFile());
+  for (const command of ['backup', 'backup --snapshot']) {
+    const folder = mkdtempSync(join(drive, 'plain-'));
+    const source = join(folder, 'source');
+    await node.cli(command, source, '--unencrypted');
+    expect(await node.json('restore --unverified', source)).toMatchObject({ wasEncrypted: true });
+    const { stderr } = await new TestCommand(['restore', source, '--data', join(folder, 'data')]).ended;
+    expect(stderr).toContain('the original data folder was encrypted');
+  }
+});
+
+it('calls a file incomplete that lacks queued readings', async () => {
+  const [file, missing] = [join(drive, 'incomplete'), ['5 queued readings']];
+  await writeArchive(file, Readable.from([{ type: 'site', site: 'farm', createdAt: '', missing }]));
+  expect(await hub.json('restore --unverified', file)).toMatchObject({ missing });
+  expect((await new TestCommand(['restore', file, '--dry-run']).ended).stdout).toContain('is incomplete');
 });
 
 it('respects admin.localOnly', async () => {

@@ -144,6 +144,7 @@ function Contents({
   createdAt,
   retentionDays,
   externalStore,
+  wasEncrypted,
   missing = [],
 }: NonNullable<RestoreState['backup']>) {
   return (
@@ -155,6 +156,12 @@ function Contents({
       </p>
       {retentionDays && <p>It deletes readings that are older than {retentionDays} days.</p>}
       {externalStore && <p>Its readings are in {externalStore}, not in the backup.</p>}
+      {wasEncrypted && (
+        <p class="fault">
+          Its data folder was encrypted, and the restored one will not be. To keep it encrypted, use{' '}
+          <code>lattice restore --encryption-key-file</code> instead.
+        </p>
+      )}
       {missing.length > 0 && <p class="fault">The backup lacks {missing.join(', and ')}.</p>}
     </>
   );
