@@ -6,7 +6,7 @@ const matching = (pattern: RegExp, message: string) => z.string().max(400).regex
 const line = matching(/^[^\p{Cc}\p{Cs}]+$/u, 'must be one line, and not empty');
 const path = matching(/^(?!(.*\/)?\.\.?(\/|$))[\p{L}\d _./@+-]*$/u, 'must be a plain folder name').default('');
 const url = (rest: string, example: string) =>
-  matching(new RegExp(`^https?://(${HOST})(:\\d{1,5})?${rest}$`, 'i'), `must be an address such as ${example}`);
+  matching(new RegExp(`^https?://(${HOST})(:\\d{1,5})?${rest}$`, 'iu'), `must be an address such as ${example}`);
 
 const s3 = z.strictObject({
   type: z.literal('s3'),
@@ -25,7 +25,7 @@ const sftp = z.strictObject({
 });
 const webdav = z.strictObject({
   type: z.literal('webdav'),
-  url: url('(/[\\w.~%@+/-]*)?', 'https://example.com/dav/backups'),
+  url: url('(/[\\p{L}\\w .~%@+/-]*)?(?<! )', 'https://example.com/dav/backups'),
   user: line,
 });
 

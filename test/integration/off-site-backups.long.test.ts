@@ -84,6 +84,8 @@ describeWithPeers('backups off the site', ['rclone', 'ssh-keyscan'], () => {
     await node.destroy();
 
     node = await newNode();
+    for (const copy of [stored, join(folder, 'backups')])
+      expect((await run(`restore ${copy} --dry-run --recovery-key`, sheet.recoveryKey)).stdout).toContain('intact');
     expect((await run(`restore ${sheet.address}0`, input)).stderr).toContain('host key is not the one');
     expect((await run(`restore ${sheet.address}`, input)).stdout).toContain('lattice backups --resume');
     await node.up();
@@ -94,5 +96,8 @@ describeWithPeers('backups off the site', ['rclone', 'ssh-keyscan'], () => {
     expect(await json('backups --sheet')).toEqual(sheet);
     expect((await run('key rotate')).stdout).toContain('lattice backups --new-key');
     await patiently(async () => expect((await json('backups')).problem).toContain('site key was rotated'));
+    const { atMs } = (await json(set, login.password)).backups.last;
+    expect((await json('backups --sheet')).recoveryKey).not.toBe(sheet.recoveryKey);
+    expect((await backedUp(atMs)).backups.last.warnings).toEqual([expect.stringContaining('earlier snapshots')]);
   });
 });

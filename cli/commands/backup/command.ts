@@ -97,7 +97,10 @@ Examples:
     .option('--dry-run', 'only verify the backup and list its contents', false)
     .option('--single-node', 'restore a larger `lattice up` mesh as one broker, gateway and store', false)
     .option('--encryption-key-file <file>', 'key of an encrypted backup; the restored folder is encrypted with it too')
-    .option('--recovery-key', 'ask for the recovery key of a file that was downloaded from the console')
+    .option(
+      '--recovery-key',
+      'ask for the recovery key of a download from the console, or of a copy of a remote folder',
+    )
     .addOption(
       new Option('--unverified', 'with --dry-run: skip the readings, for the console')
         .implies({ dryRun: true })

@@ -1,6 +1,6 @@
 import { existsSync, readdirSync, statSync } from 'node:fs';
 import { mkdir, rename, rm, rmdir } from 'node:fs/promises';
-import { join, resolve } from 'node:path';
+import { basename, join, resolve } from 'node:path';
 import { io } from '../../../core/command/io.ts';
 import { count, printResult } from '../../../core/command/output.ts';
 import { readPassword } from '../../../core/command/prompter.ts';
@@ -17,7 +17,7 @@ import {
 import { guardSpace, RESTORE_FOLDER, readCounts } from '../../../core/local-mesh/index.ts';
 import { isRemoteAddress } from '../../../core/operations/backup-remote.ts';
 import type { HubChoices } from '../../../gateway/hub/restore.ts';
-import { DRIVE_FOLDER, readRecoveryKey } from '../../../gateway/jobs/backups/index.ts';
+import { DRIVE_FOLDER, readRecoveryKey, remoteFolderOf } from '../../../gateway/jobs/backups/index.ts';
 import { keyToRead } from '../encryption/encryption.ts';
 import { replacingEmptySite } from '../serve/replace-site.ts';
 import { belongsToSite } from '../up/staged-site.ts';
@@ -52,25 +52,18 @@ export async function restore(path: string, options: RestoreOptions): Promise<nu
   const file = resolve(path);
   // The restored folder uses the given key, or else the key that decrypted the backup.
   let key = givenKey(options);
-  const typed =
-    options.recoveryKey && statSync(file, { throwIfNoEntry: false })?.isFile()
-      ? readRecoveryKey(await readPassword('Recovery key'))
-      : undefined;
+  const typed = options.recoveryKey ? readRecoveryKey(await readPassword('Recovery key')) : undefined;
   const keyOf = typed ? () => typed : (): EncryptionKey | undefined => (key ??= keyToRead(file));
   if (existsSync(file) && statSync(file).isDirectory()) {
-    const target = folderTarget(file);
-    const keys = keysIn((await target.list().catch(failed(options))).keys());
-    const below = join(file, DRIVE_FOLDER);
-    if (statSync(below, { throwIfNoEntry: false })?.isDirectory()) {
-      if (keys.size === 0) return restore(below, options);
-      io().stderr.write(`Warning: ${below} may hold newer snapshots.\n`);
-    }
+    const { target, keys } = await findSnapshots(file, typed).catch(failed(options));
     const isPlain = keys.has(prefixOf(undefined)) && (keys.size === 1 || !keys.has(prefixOf(keyOf())));
     const readKey = isPlain ? undefined : keyOf();
     return restoreSnapshot(target, readKey, { ...options, ...(key && { encryptionKeyFile: key.file }) });
   }
   if (options.list || options.snapshot !== undefined || options.allowDamaged)
     throw new LatticeError('USAGE', `${file} is not a folder of snapshots.`);
+  if (keysIn([basename(file)]).size > 0)
+    throw new LatticeError('USAGE', `${file} is only a part of a snapshot. Give its folder instead.`);
   const [summary, progress] = [new Summary(), progressOf('Restoring', options)];
   let total = 0;
   const onVerified = (lines: number): void => {
@@ -84,6 +77,19 @@ export async function restore(path: string, options: RestoreOptions): Promise<nu
     const tracked = new Summary().track(records, (lines) => progress(lines, total));
     await rebuildFolder(staging, restoreStore(join(staging, 'store'), tracked), options);
   });
+}
+
+/** Also looks in the subfolder that a schedule makes on a drive, or on a server. */
+async function findSnapshots(folder: string, key?: EncryptionKey): Promise<{ target: Target; keys: Set<string> }> {
+  const target = folderTarget(folder);
+  const keys = keysIn((await target.list()).keys());
+  for (const name of [...(key ? [remoteFolderOf(key)] : []), DRIVE_FOLDER]) {
+    const below = join(folder, name);
+    if (!statSync(below, { throwIfNoEntry: false })?.isDirectory()) continue;
+    if (keys.size === 0) return findSnapshots(below);
+    io().stderr.write(`Warning: ${below} may hold newer snapshots.\n`);
+  }
+  return { target, keys };
 }
 
 /** `key` only opens the snapshot; the restored folder is encrypted with `encryptionKeyFile`, if given. */

@@ -16,7 +16,11 @@ export interface Run {
 }
 
 /** Makes a complete backup with these arguments of `lattice backup`, or rejects. Secrets go in `input`. */
-export type WriteBackup = (args: string[], run: Run, input?: string) => Promise<{ bytes: number; warnings?: string[] }>;
+export type WriteBackup = (
+  args: string[],
+  run: Run,
+  input?: string,
+) => Promise<{ bytes: number; snapshot?: number; warnings?: string[] }>;
 
 export function backupCommand(meshDir: string): WriteBackup {
   return (args, run, input) => commandResult(['backup', ...args, '--data', meshDir], run, input);

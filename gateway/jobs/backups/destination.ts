@@ -31,14 +31,17 @@ export async function changeDestination(
   const snapshots = { ...old?.snapshots, folder: kind === 'snapshots' ? folder : undefined };
   const saved = secretsOf(old, keys);
   if (remote || newKey) {
-    const recoveryKey = newKey ? newRecoveryKey() : (saved?.recoveryKey ?? firstRecoveryKey(keys.siteKey));
+    const predatesRotation = saved && !resume && !secretsOf(old, { siteKey: keys.siteKey });
+    const recoveryKey =
+      newKey || predatesRotation ? newRecoveryKey() : (saved?.recoveryKey ?? firstRecoveryKey(keys.siteKey));
     const tested = remote && { login: remote, hostKeys: await testRemote(remote, readRecoveryKey(recoveryKey)) };
     snapshots.secret = encryptSecret('backups', { ...(isRemote && saved), ...tested, recoveryKey }, keys);
     snapshots.needsSheet = true;
   } else if (saved?.login && !isRemote)
     snapshots.secret = encryptSecret('backups', { recoveryKey: saved.recoveryKey }, keys);
   else if (saved && resume) snapshots.secret = encryptSecret('backups', saved, keys);
-  if (old && !(remote || given || resume)) return { snapshots };
+  // A new key has its own folder on a remote, so even a trial copy may write there.
+  if (old && !(remote || given || resume || (newKey && isRemote))) return { snapshots };
   const { isMounted, isDrive } = isRemote
     ? { isMounted: false, isDrive: false }
     : await checkFolder(folder, meshDir, old);

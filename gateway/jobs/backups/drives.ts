@@ -88,7 +88,12 @@ export async function whyUnwritable(folder: string): Promise<string | undefined>
   const errno = (path: string, mode: number) => access(path, mode).then(() => undefined, errnoOf);
   const code = await errno(`${folder}/`, constants.W_OK | constants.X_OK);
   if (code === undefined) return undefined;
-  if (code === 'ENOENT') return 'it does not exist on this node, or its disk is not mounted';
+  if (code === 'ENOENT') {
+    const drive = mountOf(await resolved(folder))?.path ?? '';
+    return /^\/(mnt|(run\/)?media)\//.test(drive) && !(await lacksDrive(folder))
+      ? `it does not exist on the drive at ${drive}; if that is a new drive, create the folder or choose the drive again`
+      : 'it does not exist on this node, or its disk is not mounted';
+  }
   if (code === 'ENOTDIR') return 'it is not a folder';
   // The unit that `lattice service install` writes makes everything outside the data folder read-only.
   if (code === 'EROFS')

@@ -1,5 +1,6 @@
 import { execFile } from 'node:child_process';
 import { posix } from 'node:path';
+import querystring from 'node:querystring';
 import { promisify } from 'node:util';
 import { errnoOf, LatticeError } from '../../../core/errors/index.ts';
 import { addressOf, type RemoteLogin } from '../../../core/operations/backup-remote.ts';
@@ -99,7 +100,11 @@ async function optionsOf(login: RemoteLogin, knownHostsFile: string) {
       NO_CHECK_BUCKET: true,
     };
   const account = { USER: login.user, PASS: await outputOf('rclone', ['obscure', '-'], login.password) };
-  if (login.type === 'webdav') return { ...account, root: '', URL: login.url, VENDOR: 'other' };
+  if (login.type === 'webdav') {
+    // rclone creates missing folders only below its URL.
+    const { origin, pathname } = new URL(login.url);
+    return { ...account, root: posix.join(querystring.unescape(pathname), '/'), URL: origin, VENDOR: 'other' };
+  }
   const server = {
     root: login.path,
     HOST: login.host.toLowerCase(),

@@ -97,9 +97,12 @@ async function startPinned(login: RemoteLogin, options: Options) {
   }
 }
 
-/** Each key has its own folder, so that sites can share a remote. Rejects with BACKUP_FAILED or DISK_FULL, as do its methods. */
+/** Each key has its own folder, so that sites can share a remote. */
+export const remoteFolderOf = (key: EncryptionKey): string => `lattice-${key.id.toString('hex')}`;
+
+/** Rejects with BACKUP_FAILED or DISK_FULL, as do its methods. */
 export async function openRemote(login: RemoteLogin, key: EncryptionKey, options: Options = {}) {
-  const folder = `/lattice-${key.id.toString('hex')}/`;
+  const folder = `/${remoteFolderOf(key)}/`;
   let rclone = Promise.resolve(await startPinned(login, options));
   const fail = async (): Promise<never> => (await rclone).fail();
   async function request(method: string, path: string, body?: Buffer): Promise<Buffer | undefined> {

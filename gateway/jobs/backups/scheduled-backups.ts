@@ -165,8 +165,9 @@ export class ScheduledBackups {
     });
   }
 
-  /** The data folder's own backups are shared with no other site. */
+  /** The data folder's own backups are shared with no other site. A rotation takes precedence, since it needs a choice of key. */
   #isPaused(setting: Setting): boolean {
+    if (this.#predatesRotation(setting)) return false;
     const isOwn = setting.folder === join(this.#options.meshDir, 'backups');
     return setting.snapshots.isRestored === true && kindOf(setting) === 'snapshots' && !isOwn;
   }
@@ -184,7 +185,7 @@ export class ScheduledBackups {
     if (schedule === 'off') return undefined;
     if (this.#isPaused(setting))
       return 'Backups are paused since the restore. Unless this is a trial copy, resume them in the console or with `lattice backups --resume`.';
-    if (withError && this.#predatesRotation(setting)) return ROTATED;
+    if ((withError || setting.snapshots.isRestored) && this.#predatesRotation(setting)) return ROTATED;
     if (error !== undefined && withError) return `The scheduled backup failed, and is retried: ${error}`;
     // A first upload can take hours.
     if (this.#progress && this.#options.clock.monotonicMs() - this.#progress.atMs < OVERDUE_MS) return undefined;
@@ -241,7 +242,12 @@ export class ScheduledBackups {
   }
 
   async #write(setting: Setting, run: Run & { atMs: number }) {
-    const { site, meshDir, write } = this.#options;
+    const { site, meshDir } = this.#options;
+    const write: WriteBackup = async (args, ...rest) => {
+      const result = await this.#options.write(args, ...rest);
+      if (result.snapshot !== 1 || setting.last?.file !== args[1]) return result;
+      return { ...result, warnings: ['the earlier snapshots are no longer there, or have another key'] };
+    };
     if (!isRemoteAddress(setting.folder)) return writeToFolder(setting, { ...run, site, meshDir, write });
     const { login, recoveryKey, hostKeys = '' } = this.#secretsOf(setting);
     const [file, input] = [addressOf(login), [login.password, recoveryKey, hostKeys].join('\n')];

@@ -7,6 +7,7 @@ it.for([
   's3+http://KEY@nas.example:9000/bucket/my%20farm?region=eu-west-1',
   'sftp://o%27neil@nas.example/',
   'sftp://ada@[::1]:23//srv/backups',
+  'webdav://ada@example.com/Mein Gewächshaus',
   'webdav://ada%40example.com@example.com/dav/ada@example.com/%FF',
 ])('reads and writes the address %s', (address) => {
   expect(addressOf(parseAddress(address))).toBe(address);

@@ -81,4 +81,10 @@ describeWithPeers('a remote', ['rclone', 'ssh-keyscan'], () => {
       /(is|may be) full/,
     );
   });
+
+  it('creates a WebDAV folder and its parents', async () => {
+    const { login, folder, port } = await startRcloneServer('webdav');
+    await testRemote({ ...login, type: 'webdav', url: `http://127.0.0.1:${port}/My%20farm/Gewächs haus` }, key);
+    expect(readdirSync(join(folder, 'My farm'))).toEqual(['Gewächs haus']);
+  });
 });

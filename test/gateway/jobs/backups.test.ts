@@ -221,7 +221,12 @@ it('notices a drive that drops out during a run, from a mount point on another p
   expect(disk.writers).toHaveLength(1);
 });
 
-it.for(['newKey', 'resume'])('sends a rotated site key to a remote only after %s', async (choice) => {
+it.for([
+  ['newKey', false],
+  ['newKey', true],
+  ['resume', false],
+  ['resume', true],
+] as const)('sends a rotated site key to a remote only after %s (restored: %s)', async ([choice, isRestored]) => {
   const { clock, group, start, run } = await bench();
   const place = { folder: 'sftp://ada@nas.example/', gateway: 'g1', host: 'pi', timeZone: 'UTC', isMounted: false };
   const login = { type: 'sftp', host: 'nas.example', port: 22, path: '', user: 'ada', password: 'secret' };
@@ -230,7 +235,7 @@ it.for(['newKey', 'resume'])('sends a rotated site key to a remote only after %s
     'lattice/backups',
     JSON.stringify({ ...place, id: 'a', schedule: 'daily', keep: 7, dueMs: 0, failures: 0 }),
   );
-  await group.put('lattice/backups/snapshots', JSON.stringify({ secret }));
+  await group.put('lattice/backups/snapshots', JSON.stringify({ secret, isRestored, folder: place.folder }));
   const own = start('g1', { siteKey: 'n'.repeat(32), previousSiteKeys: [{ ...KEYS, replacedMs: clock.wallMs() }] });
   await until(() => expect(own.problems[0]?.reason).toContain('site key was rotated'));
   expect(clock.nextDueMs()).toBeUndefined();

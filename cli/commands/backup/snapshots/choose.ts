@@ -2,6 +2,7 @@ import { io } from '../../../../core/command/io.ts';
 import { bytes, printResult, table } from '../../../../core/command/output.ts';
 import { LatticeError } from '../../../../core/errors/index.ts';
 import { type EncryptionKey, missingKey, wrongKey } from '../../../../core/files/index.ts';
+import { isRemoteAddress } from '../../../../core/operations/backup-remote.ts';
 import { bytesOf, type Manifest, refsOf } from './manifest.ts';
 import { keysIn, prefixOf, Repository } from './repository.ts';
 import type { Target } from './target.ts';
@@ -9,7 +10,10 @@ import type { Target } from './target.ts';
 /** Opens a repository for reading. Rejects with USAGE if there is none, and for a wrong or missing key. */
 export async function openRepository(target: Target, key: EncryptionKey | undefined): Promise<Repository> {
   const keys = keysIn((await target.list()).keys());
-  if (keys.size === 0) throw new LatticeError('USAGE', `${target.title} holds no snapshots.`);
+  const hint = isRemoteAddress(target.title)
+    ? ' of this recovery key. Use the address and the key of your newest sheet'
+    : '. If a subfolder has them, give that';
+  if (keys.size === 0) throw new LatticeError('USAGE', `${target.title} holds no snapshots${hint}.`);
   if (!keys.has(prefixOf(key))) throw key ? wrongKey(key, target.title) : missingKey(target.title);
   if (keys.size > 1)
     io().stderr.write(`Warning: ${target.title} also holds snapshots of another key, which may be newer.\n`);
