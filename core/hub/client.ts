@@ -29,7 +29,7 @@ export class HubClient {
   /** The first is in use. */
   readonly #connections: Connection[];
   readonly #closing = new AbortController();
-  #session: (Channel & { ticket: Uint8Array; counter: number }) | undefined;
+  #session: (Channel & { ticket: Uint8Array; counter: number; isLegacy: boolean }) | undefined;
 
   constructor(credential: Credential, { node, clock, pins }: { node: string; clock: Clock; pins?: NoisePins }) {
     this.#credential = credential;
@@ -55,10 +55,10 @@ export class HubClient {
 
   /** Resolves with an acknowledgement or an error for each section. After a rejection, the next call tries the next URL. */
   send(sections: readonly Section[], timeoutMs = 60_000): Promise<(Uint8Array | LatticeError)[]> {
-    const plain = packSections(sections);
     const exchange = async (): Promise<(Uint8Array | LatticeError)[]> => {
       const isNew = this.#session === undefined;
       const session = this.#session ?? (await this.#greet(timeoutMs));
+      const plain = packSections(sections, !session.isLegacy);
       const counter = ++session.counter;
       const header = Buffer.concat([Buffer.of(REQUEST.sections), session.ticket], HEADER_BYTES);
       header.writeUInt32BE(counter, 1 + TICKET_BYTES);
@@ -107,7 +107,8 @@ export class HubClient {
     const key = Buffer.from(hubKey, 'base64url');
     let greeting = greet(this.#own, key, hello);
     let response = await this.#post(greeting.request, timeoutMs);
-    if (response.status === 400) {
+    const isLegacy = response.status === 400;
+    if (isLegacy) {
       if (this.#pins.has(id) || requiresNoise(secret))
         throw new Error('the handshake was refused (HTTP 400); if the hub went back to 0.4.0, invite this site again');
       // Anyone can forge that status, but only a hub of 0.4.0 accepts a legacy hello that has `noise`.
@@ -118,7 +119,7 @@ export class HubClient {
     const [ticket, isUpgraded] = unpackResults(plain);
     if (!(ticket instanceof Uint8Array)) throw ticket;
     if (isUpgraded instanceof Uint8Array && isUpgraded[0] === 1) await this.#pins.add(id);
-    this.#session = { ...channel, ticket, counter: 0 };
+    this.#session = { ...channel, ticket, counter: 0, isLegacy };
     return this.#session;
   }
 

@@ -1,0 +1,24 @@
+import { brotliCompressSync, constants } from 'node:zlib';
+import { expect, it } from 'vitest';
+import { BODY_BYTES_MAX, packSections, unpackSections } from '../../../core/hub/envelope.ts';
+import { seededRandom } from '../../../core/random/index.ts';
+
+it('reads back each form, and uses Brotli only where it may and that is smaller', () => {
+  const random = seededRandom(1);
+  const forms = new Set<number | undefined>();
+  for (let length = 0; length < 3_000; length += 37) {
+    const sections = [{ kind: 3, body: Buffer.from(Array.from({ length }, () => random.below(20))) }];
+    const [old, packed] = [packSections(sections), packSections(sections, true)];
+    expect(old[0]).toBeLessThan(2);
+    expect(packed.length).toBeLessThanOrEqual(old.length);
+    expect([old, packed].map(unpackSections)).toEqual([sections, sections]);
+    forms.add(packed[0]);
+  }
+  expect([...forms].sort()).toEqual([0, 1, 2]);
+});
+
+it('refuses Brotli that expands beyond the limit', () => {
+  const params = { [constants.BROTLI_PARAM_QUALITY]: 1 };
+  const packed = brotliCompressSync(Buffer.alloc(BODY_BYTES_MAX + 1), { params });
+  expect(() => unpackSections(Buffer.concat([Buffer.of(2), packed]))).toThrow(/larger than/);
+});
