@@ -81,12 +81,16 @@ export class DaySummaries {
     this.#known ??= await readProtectedFile(this.#path)
       .then((bytes): Record<number, [number, Entry][]> => JSON.parse(gunzipSync(bytes).toString()))
       .catch(() => ({}));
-    const [known, { isHashed }] = [new Map(this.#known[measurement.id]), request];
+    const [saved, { isHashed }] = [this.#known[measurement.id] ?? [], request];
     const before = this.#versions(measurement, days, request);
     const stale = new Map<number, Entry>();
-    const entries = before.days.map((day): [number, Entry] => {
-      const entry = known.get(day);
-      if (entry && entry.version === before.of(day, entry) && (entry.isHashed || !isHashed)) return [day, entry];
+    // The days are usually those of the last request, in the same order.
+    const byDay = before.days.every((day, at) => saved[at]?.[0] === day)
+      ? undefined
+      : new Map(saved.map((pair) => [pair[0], pair]));
+    const entries = before.days.map((day, at): [number, Entry] => {
+      const pair = byDay ? byDay.get(day) : saved[at];
+      if (pair && pair[1].version === before.of(day, pair[1]) && (pair[1].isHashed || !isHashed)) return pair;
       stale.set(day, { version: -1, isHashed, fields: measurement.fields.size, ids: [], summaries: [] });
       return [day, stale.get(day) as Entry];
     });
@@ -97,9 +101,10 @@ export class DaySummaries {
         if (after.of(day, entry) === before.of(day, entry)) entry.version = after.of(day, entry);
     }
     this.#known[measurement.id] = entries;
-    return entries.flatMap(([, entry]) =>
-      entry.isHashed === isHashed ? entry.summaries : entry.summaries.map((one) => ({ ...one, hash: 0 })),
-    );
+    const summaries: DaySummary[] = [];
+    for (const { 1: entry } of entries)
+      for (const one of entry.summaries) summaries.push(entry.isHashed === isHashed ? one : { ...one, hash: 0 });
+    return summaries;
   }
 
   #versions(measurement: MeasurementRecord, days: Span, { placement, ownersOf }: DaysRequest) {
@@ -109,11 +114,11 @@ export class DaySummaries {
     // Counts outlive a device's rename.
     const places = nameSums(all.map((series) => [series.id, `${series.tags.get('site')}/${ownersOf(series)}`]));
     const names = nameSums([...measurement.fields].map(([name, { id }]) => [id, name]));
-    const of = (day: number, { ids, fields, isHashed }: Entry): number =>
-      ids.reduce(
-        (sum, range) => sum + (isHashed ? keys : places)(...range),
-        (versions.get(day) ?? 0) + names(0, fields) + placed,
-      );
+    const of = (day: number, { ids, fields, isHashed }: Entry): number => {
+      let sum = (versions.get(day) ?? 0) + names(0, fields) + placed;
+      for (const range of ids) sum += (isHashed ? keys : places)(range[0], range[1]);
+      return sum;
+    };
     return { days: [...versions.keys()], of };
   }
 
