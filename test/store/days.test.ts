@@ -1,6 +1,7 @@
 import { cpSync, readdirSync, readFileSync, rmSync, utimesSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, expect, it, onTestFinished, vi } from 'vitest';
+import { basicAuthHeader } from '../../core/auth/index.ts';
 import { seededRandom } from '../../core/random/index.ts';
 import { agreedDays, createReader, HttpClient, readDays, storeTargetSchema } from '../../core/store-client/index.ts';
 import { systemClock as clock, VirtualClock } from '../../core/time/index.ts';
@@ -176,6 +177,9 @@ it('a group counts and repairs without reading the days on which its replicas ag
   expect((await reader.countReadings()).points).toBe(scanned?.values[0]?.[1]);
   expect(await repairAll()).toBeGreaterThan(0);
   for (const each of urls) await lose(each, 300);
+  // A deletion starts a flush, and the days of a new file are read again.
+  const request = { method: 'POST', headers: { authorization: basicAuthHeader(USERNAME, PASSWORD) } };
+  for (const each of urls) expect((await fetch(`${each}/store/compact`, request)).ok).toBe(true);
   await servers[2]?.stop();
   expect(await reader.countReadings()).toMatchObject({ points: 4_990 });
   expect(await rowsRead(() => reader.countReadings())).toBeLessThan(50);
