@@ -28,3 +28,6 @@ export function withIo<T>(given: CommandIo, work: () => T): T {
 export function ownKey(name: string): string {
   return `${io().pid} ${name}`;
 }
+
+/** False for a command that runs inside another program, whose process it must not change. */
+export const ownsProcess = (): boolean => io().stdout === process.stdout;

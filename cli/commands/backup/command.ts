@@ -1,16 +1,16 @@
 import { getPriority, setPriority } from 'node:os';
 import { Option } from 'commander';
-import { io } from '../../../core/command/io.ts';
+import { ownsProcess } from '../../../core/command/io.ts';
 import { meshOptions, whole } from '../../../core/command/options.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import type { Command } from '../../arguments/lattice-command.ts';
 
 const progressOption = () => new Option('--progress', 'write the progress to standard error as lines of JSON');
 
-/** Takes a quarter of a busy core; a slower backup would pause the store's merges for longer. A shared process is left alone. */
+/** Takes a quarter of a busy core; a slower backup would pause the store's merges for longer. */
 function lowerPriority(): void {
   try {
-    if (io().stdout === process.stdout) setPriority(Math.min(19, getPriority() + 5));
+    if (ownsProcess()) setPriority(Math.min(19, getPriority() + 5));
   } catch {
     // A sandbox may forbid it.
   }
