@@ -19,7 +19,7 @@ export async function panelFault(
   const picks = { db: endpoints.store.db, site: endpoints.site, device: PROBE_DEVICE_PREFIX, metric: 'temperature' };
   // Empty policies are the default one, which every store has.
   const replaced = replacer(
-    { ...picks, minutes: '', hours: '', raw: '', held: '', version: '1' },
+    { ...picks, minutes: '', hours: '', raw: '', held: '', start: '', changed: '', elapsed: '', version: '1' },
     { nowMs: Math.round(nowMs) },
   );
   // With MetricsQL, variables are calls of Grafana's own, not queries.
