@@ -194,7 +194,7 @@ export async function startGateway(id: string, account: Partial<ReadingAccount> 
     account: full,
     agreement: undefined,
     time: undefined,
-    routes: {},
+    routes: { 'GET /backups': () => ({}) },
     async stop() {
       server.closeAllConnections();
       await new Promise((resolve) => server.close(resolve));
