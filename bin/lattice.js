@@ -11,7 +11,8 @@ if (process.argv.length === 3 && process.argv[2] === '--version' && hasNode()) {
   // Not worth starting a second Node.js.
   console.log(module.createRequire(import.meta.url)('../package.json').version);
 } else {
-  if (process.argv[2] === 'serve' || process.argv[2] === 'restore') (await import('./launcher/small-memory.js')).execWithSmallMemory();
+  if (process.argv[2] === 'serve' || process.argv[2] === 'restore')
+    (await import('./launcher/small-memory.js')).execWithSmallMemory();
   await ensureNode();
   module.enableCompileCache(join(cacheDirectory(), 'compiled'));
   await import(pathToFileURL(entryOf(join(import.meta.dirname, '..'))).href);
