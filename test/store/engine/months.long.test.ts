@@ -78,7 +78,7 @@ async function open(path = dataDir): Promise<void> {
 }
 
 async function flush(): Promise<void> {
-  await (tidied().contexts.at(-1) as Compactor).seal();
+  await (tidied().contexts.at(-1) as Compactor).sealer.seal();
   await settle();
 }
 
