@@ -154,7 +154,11 @@ it('fails over among URLs, and refuses bad requests and sections one by one', as
     'shop n1 500000',
   ]);
   expect(String(await send(randomBytes(SECTIONS_BYTES_MAX)))).toBe(`shop n1 ${SECTIONS_BYTES_MAX}`);
-  await expect(send(Buffer.alloc(2 * SECTIONS_BYTES_MAX))).rejects.toThrow('HTTP 400');
+  // Those requests have used up the site's burst, so the hub responds with 429 for a moment.
+  await eventually(async () => {
+    await client.enrol();
+    await expect(send(Buffer.alloc(2 * SECTIONS_BYTES_MAX))).rejects.toThrow('HTTP 400');
+  });
   await client.enrol();
   await expect(send(randomBytes(SECTIONS_BYTES_MAX + 2_000))).rejects.toThrow('HTTP 413');
   for (const body of ['', 'x'.repeat(100)])
