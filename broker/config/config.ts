@@ -6,7 +6,7 @@ import { inputsSchema } from '../../core/inputs/index.ts';
 import { keyPinSchema } from '../../core/net/links/index.ts';
 import { DEVICES_MAX } from '../../core/process/index.ts';
 import { BROKER_URLS_MAX, brokerUrlSchema, isMeshName } from '../../core/protocol/index.ts';
-import { HLC_AHEAD_MS_MAX } from '../../core/time/index.ts';
+import { HLC_AHEAD_MS_MAX, HOUR_MS } from '../../core/time/index.ts';
 import { tlsSchema } from '../../core/tls/index.ts';
 import { type LinkAddress, type LinkPeer, linkAddressSchema, linkTlsSchema } from '../federation/index.ts';
 import { aclRuleSchema } from './acl.ts';
@@ -17,7 +17,6 @@ const meshName = z.string().refine(isMeshName, 'must be 1 to 64 letters, digits,
 const port = z.int().min(0).max(65_535);
 const KIB = 1_024;
 const MIB = 1_024 * KIB;
-const HOUR_MS = 3_600_000;
 /** The largest packet that any broker may allow. All journals and links accept this size, or a peer's stream could stall. */
 export const PACKET_BYTES_MAX = 2 * MIB;
 

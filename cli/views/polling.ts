@@ -1,4 +1,4 @@
-import { count, duration, oneLine } from '../../core/command/output.ts';
+import { ago, count, duration, oneLine } from '../../core/command/output.ts';
 import type { GatewayStatus, PollState } from '../../core/protocol/index.ts';
 
 export function pollingText({ node, everyMs, source }: PollState): string {
@@ -8,9 +8,13 @@ export function pollingText({ node, everyMs, source }: PollState): string {
 /** Where a device is polled, and its last error. */
 export function pollingLines(poll: PollState | undefined, nowMs: number): string[] {
   if (poll === undefined) return [];
-  const ago = `${duration(Math.max(0, nowMs - (poll.errorMs ?? nowMs)))} ago`;
   const heading = { ok: 'Last error, from', partial: 'Partly failing since', failed: 'Failing since' }[poll.state];
-  return [pollingText(poll), ...(poll.error === undefined ? [] : [oneLine(`${heading} ${ago}: ${poll.error}`, 400)])];
+  return [
+    pollingText(poll),
+    ...(poll.error === undefined
+      ? []
+      : [oneLine(`${heading} ${ago(poll.errorMs ?? nowMs, nowMs)}: ${poll.error}`, 400)]),
+  ];
 }
 
 export function pollCountLines(gateways: readonly Pick<GatewayStatus, 'id' | 'polling'>[]): string[] {

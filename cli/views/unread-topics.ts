@@ -1,4 +1,4 @@
-import { count, duration, oneLine, table } from '../../core/command/output.ts';
+import { ago, count, oneLine, table } from '../../core/command/output.ts';
 import type { InputsView } from '../../core/operations/inputs.ts';
 import { systemClock } from '../../core/time/index.ts';
 
@@ -10,8 +10,8 @@ const NAMED_MAX = 3;
 export function unreadTable({ unread, omitted }: Unread): string {
   if (unread.length + omitted === 0) return 'No device has lately published on a topic that nothing reads.';
   const rows = unread.map(({ topic, account, count: messages, lastMs, keys, sample = '-' }) => {
-    const ago = `${duration(Math.max(0, systemClock.wallMs() - lastMs))} ago`;
-    return [keys ? `${topic} (in part)` : topic, account, count(messages), ago, oneLine(sample, SAMPLE_CHARS_MAX)];
+    const when = ago(lastMs, systemClock.wallMs());
+    return [keys ? `${topic} (in part)` : topic, account, count(messages), when, oneLine(sample, SAMPLE_CHARS_MAX)];
   });
   const partial = unread.flatMap(({ topic, keys }) =>
     keys ? oneLine(`Unread keys of ${topic}, which discovery does not announce: ${keys.join(', ')}`, 2_000) : [],

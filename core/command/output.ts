@@ -63,3 +63,8 @@ export function printResult<T>(json: boolean | undefined, value: T, text: string
   else io().stdout.write(`${typeof text === 'string' ? text : text(value)}\n`);
   return EXIT.ok;
 }
+
+/** How long before `nowMs` something happened, such as "5 min ago". */
+export function ago(atMs: number, nowMs: number): string {
+  return `${duration(Math.max(0, nowMs - atMs))} ago`;
+}

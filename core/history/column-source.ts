@@ -1,10 +1,10 @@
 import { nextTurn } from '../collections/index.ts';
 import { type ReadScan, SCAN_VALUES_MAX } from '../store-client/index.ts';
+import { DAY_MS } from '../time/units.ts';
 import { ALL_TIME } from './selection.ts';
 import { type FieldRow, PAGE_STEPS, PAGE_VALUES, type Scan, type SurveySource } from './source.ts';
 
 const TURN_VALUES = 4 * PAGE_VALUES;
-const DAY_MS = 86_400_000;
 
 export type PlainSource = SurveySource & Required<Pick<SurveySource, 'steps'>>;
 

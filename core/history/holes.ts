@@ -1,11 +1,8 @@
 /* A late or imported reading can be older than readings that have expired. The time between them is a hole, which only rollups cover. */
-import { ROLLUP_BUCKET_MS } from '../protocol/index.ts';
-import { bucketStart } from '../time/index.ts';
+import { bucketStart, DAY_MS, HOUR_MS } from '../time/index.ts';
 import { ALL_TIME, clipped, type TimeRange } from './selection.ts';
 import type { Scan, Source, SurveySource } from './source.ts';
 
-const HOUR_MS = ROLLUP_BUCKET_MS['1h'];
-const DAY_MS = 24 * HOUR_MS;
 /** How far beyond a day to look for a slow sensor's next rollup. */
 const NEXT_MS = 2 * DAY_MS;
 

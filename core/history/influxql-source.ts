@@ -1,11 +1,10 @@
 import { messageOf } from '../errors/index.ts';
 import { quoteIdentifier, type ReadScan, type Series } from '../store-client/index.ts';
-import { bucketStart } from '../time/index.ts';
+import { bucketStart, DAY_MS } from '../time/index.ts';
 import { columnSource, type PlainSource } from './column-source.ts';
 import { type FieldRow, PAGE_STEPS, PAGE_VALUES, READING, type Scan, type SurveySource } from './source.ts';
 
 const DAYS_MAX = 40;
-const DAY_MS = 86_400_000;
 
 const quoted = (text: string): string => `'${text.replace(/['\\]/g, '\\$&').replace(/\n/g, '\\n')}'`;
 

@@ -1,7 +1,7 @@
 import type { MetricsQlReader } from '../store-client/index.ts';
+import { DAY_MS } from '../time/units.ts';
 import { type FieldRow, PAGE_VALUES, READING, type Scan, type SurveySource } from './source.ts';
 
-const DAY_MS = 86_400_000;
 const WINDOW_MS = { min: 1_000, first: 3_600_000, max: 7 * DAY_MS };
 const PREFIX = `${READING}_`;
 

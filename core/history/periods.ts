@@ -1,14 +1,12 @@
 import { LatticeError } from '../errors/index.ts';
 import { utcOffsetMs, zonedToUtcMs } from '../protocol/payload/timestamps.ts';
-import { bucketStart } from '../time/index.ts';
+import { bucketStart, DAY_MS, HOUR_MS } from '../time/index.ts';
 import { ALL_TIME, type TimeRange } from './selection.ts';
 
 // biome-ignore lint/style/noRestrictedGlobals: calendar arithmetic, which reads no clock
 const Calendar = Date;
 /** Clocks change only on a quarter hour. */
 export const QUARTER_MS = 900_000;
-const HOUR_MS = 3_600_000;
-const DAY_MS = 86_400_000;
 /** Weeks start on Monday; 1970 started on a Thursday. */
 const MONDAY_MS = 4 * DAY_MS;
 const UNIT_MS = { s: 1_000, m: 60_000, min: 60_000, h: HOUR_MS, d: DAY_MS, w: 7 * DAY_MS };

@@ -1,5 +1,6 @@
 import { LatticeError } from '../errors/index.ts';
 import { parseTimestamp } from '../protocol/index.ts';
+import { DAY_MS } from '../time/units.ts';
 
 export { matchesPattern } from '../protocol/index.ts';
 
@@ -21,7 +22,6 @@ export interface TimeRange {
 /** The range of a store's nanosecond timestamps, rounded inward. */
 export const ALL_TIME: TimeRange = { fromMs: -9e12, toMs: 9e12 };
 
-const DAY_MS = 86_400_000;
 const UNIT_MS = { s: 1_000, m: 60_000, h: 3_600_000, d: DAY_MS, w: 7 * DAY_MS };
 
 /** Resolves `from` and `to`; a time without an offset is in `timeZone`. Throws USAGE. */

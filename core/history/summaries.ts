@@ -1,6 +1,6 @@
 import { ROLLUP_BUCKET_MS, ROLLUP_LEVELS, type RollupLevel, rollupField } from '../protocol/index.ts';
 import { STEP_PARTS } from '../store-client/index.ts';
-import { bucketStart } from '../time/index.ts';
+import { bucketStart, DAY_MS, HOUR_MS } from '../time/index.ts';
 import type { Summary } from './aggregate.ts';
 import { holesIn } from './holes.ts';
 import { ALL_TIME, clipped, type TimeRange } from './selection.ts';
@@ -12,8 +12,6 @@ export interface FieldRange extends TimeRange {
 }
 type Tier = FieldRange & { level?: RollupLevel | undefined };
 
-const HOUR_MS = ROLLUP_BUCKET_MS['1h'];
-const DAY_MS = 24 * HOUR_MS;
 /** A range without an end is read in growing parts, since its reader may stop early. */
 const FIRST_PART_MS = 32 * DAY_MS;
 

@@ -2,11 +2,10 @@ import { hash } from 'node:crypto';
 import { z } from 'zod';
 import { erasureSchema, msOf } from '../history/index.ts';
 import { isMeshName, type Point } from '../protocol/index.ts';
+import { HOUR_MS } from '../time/units.ts';
 
 /* The requests by which a site keeps the hub's copy of its history equal to its own. See docs/design/hub.md. */
 
-export const HOUR_MS = 3_600_000;
-export const DAY_MS = 24 * HOUR_MS;
 export const SUSPECTS_MAX = 5_000;
 /** Starts the problem that a site reports, and that the hub repeats in exports and records. */
 export const DIFFERS = 'The site and its hub have different readings';

@@ -1,7 +1,7 @@
 import { parseTimestamp, READING_LIMITS } from '../protocol/index.ts';
+import { HOUR_MS } from '../time/units.ts';
 
 const ZONELESS = /^\d{4}-\d\d-\d\d[T ]\d\d:\d\d:\d\d(?:\.\d+)?$/;
-const HOUR_MS = 3_600_000;
 /** The UTC offsets of the time zones that are not whole hours. */
 const ODD_OFFSETS_H = [-9.5, -3.5, -2.5, 3.5, 4.5, 5.5, 5.75, 6.5, 8.75, 9.5, 10.5, 12.75, 13.75];
 const LATENCY_MS_MAX = 10_000;

@@ -1,7 +1,6 @@
 import { z } from 'zod';
 import { operation } from '../gateway-client/index.ts';
-
-const DAY_MS = 86_400_000;
+import { DAY_MS } from '../time/units.ts';
 
 export const HUB_KEYS = {
   /** Exists once a hub has invited a site. */

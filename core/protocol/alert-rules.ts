@@ -1,10 +1,10 @@
 import { z } from 'zod';
+import { DAY_MS } from '../time/units.ts';
 import { serviceOf, WEBHOOK_FORMATS } from '../webhooks/index.ts';
 import { ALERT_SEVERITIES, WEEKDAYS } from './alert-selection.ts';
 import { deviceLabelSchema } from './device-labels.ts';
 import { heartbeatSchema } from './heartbeat.ts';
 
-const DAY_MS = 86_400_000;
 export const ALERT_RULES_MAX = 2_000;
 export const ALERT_HISTORY_MAX = 1_000;
 /** Notifications are published to `lattice/alerts/{site}/{rule}`, outside the topics of devices. */

@@ -1,10 +1,10 @@
 import { z } from 'zod';
+import { DAY_MS } from '../time/units.ts';
 import { alertNameSchema } from './alert-rules.ts';
 
 export const AUTOMATIONS_MAX = 100;
 export const STALE_MS_DEFAULT = 900_000;
 
-const DAY_MS = 86_400_000;
 const span = (minMs: number, days: number): z.ZodInt =>
   z
     .int()

@@ -2,11 +2,11 @@ import { escapeHtml } from '../bytes/index.ts';
 import type { TimeRange } from '../history/index.ts';
 import { metricOf } from '../protocol/index.ts';
 import { utcOffsetMs } from '../protocol/payload/timestamps.ts';
+import { HOUR_MS } from '../time/units.ts';
 import { minuteAt, monthName } from './calendar.ts';
 import { chartOf } from './chart.ts';
 import type { CheckedLimit, Log, Report, Section } from './types.ts';
 
-const HOUR_MS = 3_600_000;
 const SIDES: Record<string, string> = { '>': 'Above', '>=': 'At or above', '<': 'Below', '<=': 'At or below' };
 const METHOD =
   'Means are weighted by time; ≈ marks an estimate. An excursion lasts from the first reading beyond a limit to the first one ' +

@@ -9,12 +9,11 @@ import {
   summariesOf,
   type TimeRange,
 } from '../history/index.ts';
+import { HOUR_MS, MINUTE_MS } from '../time/units.ts';
 import type { Conversion } from '../units/index.ts';
 import { minuteAt } from './calendar.ts';
 import type { Band, CheckedLimit, Day, Excursion, Limit, Section } from './types.ts';
 
-const MINUTE_MS = 60_000;
-const HOUR_MS = 3_600_000;
 /** A month of readings every 10 s. More are checked by the minute. */
 const EXACT_READINGS_MAX = 270_000;
 const EXCURSIONS_MAX = 2_000;

@@ -1,9 +1,8 @@
 import { tryParseJson } from '../bytes/index.ts';
-import { minus, type Span } from '../time/index.ts';
+import { DAY_MS, minus, type Span } from '../time/index.ts';
 import type { HttpClient } from './http-client.ts';
 
 export const DAYS_PATH = '/store/days';
-const DAY_MS = 86_400_000;
 
 /**
  * The points of a UTC day that share a site and their owners in a store group (none outside one). `points` have the field `tq`, and

@@ -1,13 +1,11 @@
 import { LatticeError } from '../errors/index.ts';
 import { ROLLUP_BUCKET_MS, ROLLUP_LEVELS } from '../protocol/index.ts';
-import { bucketStart } from '../time/index.ts';
+import { bucketStart, HOUR_MS } from '../time/index.ts';
 import { outputOf } from './descriptors.ts';
 import { InfluxQlReader } from './influxql-reader.ts';
 import { MetricsQlReader } from './metricsql-reader.ts';
 import type { Bucket, EngineReader, MetricRange, ReadTarget } from './reader.ts';
 import { type StoreDeps, withoutLogin } from './target.ts';
-
-const HOUR_MS = ROLLUP_BUCKET_MS['1h'];
 
 /** Throws QUERY_UNSUPPORTED for a write-only store. */
 export function createReader(target: ReadTarget, deps: StoreDeps): EngineReader {

@@ -3,6 +3,7 @@ import { tryParseJson } from '../bytes/index.ts';
 import { LatticeError } from '../errors/index.ts';
 import { MEASUREMENTS, type RollupLevel, type RollupPart, rollupField } from '../protocol/index.ts';
 import type { Clock, Span } from '../time/index.ts';
+import { DAY_MS, HOUR_MS } from '../time/units.ts';
 import { type Answer, HttpClient, unreachableAt } from './http-client.ts';
 import {
   type Bucket,
@@ -16,8 +17,6 @@ import {
 import { type StoreConfig, type StoreDeps, withoutLogin } from './target.ts';
 import { flagDurationMs } from './victoria-duration.ts';
 
-const HOUR_MS = 3_600_000;
-const DAY_MS = 24 * HOUR_MS;
 /** Up to this many samples are fetched to count them without duplicates, at about 20 bytes each. */
 const EXACT_COUNT_MAX = 1_000_000;
 /** Stays below VictoriaMetrics' -search.maxPointsPerTimeseries, which is 30,000 by default. */

@@ -1,4 +1,5 @@
-const DAY_MS = 86_400_000;
+import { DAY_MS } from '../time/units.ts';
+
 const MONTH_MS = 31 * DAY_MS;
 /** `i` counts query steps, which are zero in a flag. */
 const UNIT_MS = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: DAY_MS, w: 7 * DAY_MS, y: 365 * DAY_MS, i: 0 };

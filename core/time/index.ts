@@ -25,4 +25,5 @@ export {
   type TimeDoubt,
   type TimeTrust,
 } from './trust.ts';
+export { DAY_MS, HOUR_MS, MINUTE_MS } from './units.ts';
 export { VirtualClock } from './virtual.ts';

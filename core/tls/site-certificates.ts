@@ -10,9 +10,9 @@ import {
   readProtectedFileSync,
   writeMirrored,
 } from '../files/index.ts';
+import { DAY_MS } from '../time/units.ts';
 import { generateKeys, issueCertificate } from './certificates.ts';
 
-const DAY_MS = 86_400_000;
 const VALID_MS = 365 * DAY_MS;
 const RENEW_BEFORE_MS = 120 * DAY_MS;
 

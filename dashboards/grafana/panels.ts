@@ -18,6 +18,7 @@ import { PanelBuilder as StatPanel } from '@grafana/grafana-foundation-sdk/stat'
 import { PanelBuilder as StateTimelinePanel } from '@grafana/grafana-foundation-sdk/statetimeline';
 import { PanelBuilder as TablePanel } from '@grafana/grafana-foundation-sdk/table';
 import { PanelBuilder as TimeSeriesPanel } from '@grafana/grafana-foundation-sdk/timeseries';
+import { DAY_MS } from '../../core/time/units.ts';
 import { refIdOf, type TableQuery, type Target } from './dialects/dialect.ts';
 import { metricOverrides } from './units.ts';
 
@@ -111,8 +112,6 @@ export function readingRateChart(spec: Omit<ChartSpec, 'gapMs'>): TimeSeriesPane
   const description = `${spec.description} The first and last intervals are incomplete.`;
   return chart({ ...spec, description, gapMs: GAP_MS.readings, min: 0 }).interval('1m');
 }
-
-const DAY_MS = 86_400_000;
 
 /** The limit of points is high enough for Grafana to keep an interval of one day over ten years. */
 export const DAYS_MAX = 5_000;

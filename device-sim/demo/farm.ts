@@ -1,10 +1,9 @@
+import { HOUR_MS, MINUTE_MS } from '../../core/time/units.ts';
 import { diurnal } from '../generators/shapes.ts';
 import { DEMO_PLUGS, type DemoDevice, type DemoPlug, type DemoReadings } from './devices.ts';
 
 export const THERMOSTAT = { onAboveCel: 5, offBelowCel: 3 } as const;
 const POWER_W: Record<DemoPlug, number> = { 'demo-cooler': 620, 'demo-lamp': 150, 'demo-fan': 180, 'demo-pump': 750 };
-const MINUTE_MS = 60_000;
-const HOUR_MS = 3_600_000;
 const STEP_MINUTES = 3;
 const RECENT_MINUTES = 8 * 24 * 60;
 

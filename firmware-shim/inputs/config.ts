@@ -1,7 +1,6 @@
 import { z } from 'zod';
 import { isMetricName } from '../../core/protocol/index.ts';
-
-const DAY_MS = 86_400_000;
+import { DAY_MS } from '../../core/time/units.ts';
 
 const name = z
   .string()

@@ -1,10 +1,9 @@
 import { LatticeError } from '../../core/errors/index.ts';
 import type { Input } from '../../core/gateway-client/index.ts';
 import { siteDirOf } from '../../core/local-mesh/index.ts';
+import { DAY_MS } from '../../core/time/units.ts';
 import { issueCertificate, readSiteAuthority } from '../../core/tls/index.ts';
 import type { ADMIN } from './operations.ts';
-
-const DAY_MS = 86_400_000;
 
 /** Throws USAGE, CONFIG_UNREADABLE. */
 export async function issueDeviceCertificate(

@@ -1,8 +1,6 @@
 export { changeAccount, listAccounts, listKeyUse, withBrokers } from './accounts.ts';
-export { Boards } from './boards.ts';
 export { type BuiltInChange, shareBuiltInUser } from './built-in-users.ts';
 export { adminConfigSchema } from './config.ts';
-export { storeSessions, withoutLogins } from './console-sessions.ts';
 export { describeSite } from './describe.ts';
 export { issueDeviceCertificate } from './device-certificates.ts';
 export { kindGrants } from './device-kinds.ts';
@@ -10,15 +8,10 @@ export { changeLabel, LABELS_PREFIX, labelIn, moveLabel, readLabels } from './de
 export { deviceSettings } from './device-settings.ts';
 export { callThroughBroker, editDevices } from './devices.ts';
 export { httpSettings } from './http-settings.ts';
-export { SiteInputs } from './inputs.ts';
-export { invitations } from './invitations.ts';
 export { summarizeKeys } from './key-status.ts';
 export { LabelMirror } from './label-mirror.ts';
 export { tagOf, writeLabelPoints } from './label-points.ts';
-export { Notes } from './notes.ts';
-export { SiteFormulas } from './site-formulas.ts';
 export { localSiteKeys, releaseFor } from './site-keys.ts';
-export { SiteMetrics } from './site-metrics.ts';
 export {
   type BackupSource,
   CLUSTER_KEYS,

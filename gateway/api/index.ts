@@ -1,17 +1,9 @@
 export { type AdminApi, adminRoutes } from './admin.ts';
 export { adminAccess } from './admin-access.ts';
-export { alertRoutes } from './alerts.ts';
 export { actorOf, auditedRequest, auditLogOf } from './audit.ts';
-export { automationRoutes } from './automations.ts';
 export type { ShardsApi, TimeService } from './cluster.ts';
 export { confirmedRequest } from './confirm-operator.ts';
-export { deviceRoutes } from './devices.ts';
-export { editRoutes } from './edits.ts';
-export { exportRoutes, factsOf, isStoredNumber, openSource, type SiteView } from './export.ts';
-export { metricRoutes } from './metric-settings.ts';
-export { warnOfNames } from './name-warnings.ts';
 export { type Route, router } from './router.ts';
 export { type ApiOptions, createApi } from './server.ts';
 export { fillFieldMetrics, fillStatisticsMetrics } from './statistics-metrics.ts';
 export { storeRoutes } from './store.ts';
-export { artifactRoutes, rolloutRoutes } from './updates.ts';

@@ -1,7 +1,6 @@
 import { getOrCreate } from '../../core/collections/index.ts';
 import { messageOf } from '../../core/errors/index.ts';
 import { msOf } from '../../core/history/index.ts';
-import { DAY_MS, HOUR_MS } from '../../core/hub/history.ts';
 import { MEASUREMENTS, type Point } from '../../core/protocol/index.ts';
 import {
   createReader,
@@ -11,6 +10,7 @@ import {
   type StoreDeps,
 } from '../../core/store-client/index.ts';
 import type { Span } from '../../core/time/index.ts';
+import { DAY_MS, HOUR_MS } from '../../core/time/units.ts';
 import { literal, sourceOf } from '../edits/index.ts';
 import { EmbeddedStoreClient, pointsOf } from '../outputs/index.ts';
 

@@ -1,14 +1,13 @@
 import { hasCondition, isWholeReading, matchesPattern, selectsField, selectsValue } from '../../core/history/index.ts';
 import type { DeleteMatch } from '../../core/operations/edits.ts';
-import { isRawField, ROLLUP_BUCKET_MS, rollupField, textField } from '../../core/protocol/index.ts';
+import { isRawField, rollupField, textField } from '../../core/protocol/index.ts';
 import { quoteIdentifier } from '../../core/store-client/index.ts';
-import { bucketStart, type Span } from '../../core/time/index.ts';
+import { bucketStart, HOUR_MS, type Span } from '../../core/time/index.ts';
 import type { Deletion } from './log.ts';
 import { devicesIn, endMsOf, fieldsIn, levelsIn, literal, type Reader, sourceOf } from './queries.ts';
 
 const SAMPLES = 3;
 const WINDOWS = 400;
-const HOUR_MS = ROLLUP_BUCKET_MS['1h'];
 const COUNT_SUFFIX = rollupField('', 'count');
 
 /** What a deletion would remove, for each metric or for whole readings, and the names that could have been meant. */

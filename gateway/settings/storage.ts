@@ -1,8 +1,8 @@
 import type { Expiring } from '../../core/operations/settings.ts';
 import { MEASUREMENTS } from '../../core/protocol/index.ts';
+import { DAY_MS } from '../../core/time/units.ts';
 import type { TimeSeriesStore } from '../outputs/index.ts';
 
-const DAY_MS = 86_400_000;
 const HISTORY_DAYS = { min: 3, max: 90 };
 
 type Store = Pick<TimeSeriesStore, 'query'>;

@@ -3,9 +3,10 @@ import { LatticeError } from '../../core/errors/index.ts';
 import { tlsUrl } from '../../core/net/index.ts';
 import { listenError } from '../../core/process/index.ts';
 import { secureApp } from '../../core/tls/index.ts';
-import { type ApiOptions, adminRoutes, createApi, storeRoutes, warnOfNames } from '../api/index.ts';
+import { type ApiOptions, adminRoutes, createApi, storeRoutes } from '../api/index.ts';
 import { withMembership } from '../cluster/membership/index.ts';
 import type { Shadows } from '../devices/shadows/index.ts';
+import { warnOfNames } from '../features/alerts/name-warnings.ts';
 import type { Site } from './site.ts';
 import { faultsOf, wholeStatus } from './status.ts';
 

@@ -1,4 +1,4 @@
-import { bucketStart } from '../../core/time/index.ts';
+import { bucketStart, HOUR_MS } from '../../core/time/index.ts';
 import type { Site } from './site.ts';
 
 /*
@@ -9,7 +9,6 @@ import type { Site } from './site.ts';
 type Note = { fromMs: number; untilMs: number };
 
 const COLLECTION = 'late-writes';
-const HOUR_MS = 3_600_000;
 
 export function noteLateWrite({ config, state: { shared }, clock }: Site, oldestMs: number): void {
   const nowMs = clock.wallMs();

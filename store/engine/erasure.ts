@@ -19,7 +19,7 @@ import {
   textField,
 } from '../../core/protocol/index.ts';
 import { escapeName } from '../../core/store-client/index.ts';
-import { bucketStart } from '../../core/time/index.ts';
+import { bucketStart, HOUR_MS } from '../../core/time/index.ts';
 import { valueAt } from './columns.ts';
 import { linesOf } from './export.ts';
 import type { Change } from './journal/record.ts';
@@ -31,7 +31,6 @@ import type { Database, Field, Measurement, ScanRange, ScanRow, Series } from '.
  * makes one change that deletes those hours and writes back what is left of the readings and their rollups.
  */
 
-const HOUR_MS = ROLLUP_BUCKET_MS['1h'];
 /** A step ends with the hour of this many rows. */
 const STEP_ROWS = 4_000;
 /** The same where nothing is written back. */

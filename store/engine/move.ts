@@ -1,7 +1,7 @@
 import type { MoveStep, MoveStepRequest } from '../../core/history/index.ts';
 import { formatSeriesKey } from '../../core/line-protocol/index.ts';
-import { MEASUREMENTS, ROLLUP_BUCKET_MS } from '../../core/protocol/index.ts';
-import { bucketStart, type Span } from '../../core/time/index.ts';
+import { MEASUREMENTS } from '../../core/protocol/index.ts';
+import { bucketStart, HOUR_MS, type Span } from '../../core/time/index.ts';
 import type { Catalogue, DatabaseRecord, MeasurementRecord, SeriesRecord } from './catalogue/index.ts';
 import { type Run, valueAt } from './columns.ts';
 import { isOfDevice } from './erasure.ts';
@@ -16,7 +16,6 @@ import { bucketOf, type PointRange } from './rollups/index.ts';
  * the series gets the new key, and only the rest is copied.
  */
 
-const HOUR_MS = ROLLUP_BUCKET_MS['1h'];
 /** A shorter stretch is not worth a flush and a tombstone. */
 const STRETCH_MS_MIN = 24 * HOUR_MS;
 /** A step copies at most this many values in memory, or else one hour. */

@@ -1,8 +1,7 @@
 import { ROLLUP_BUCKET_MS, type RollupLevel } from '../../core/protocol/index.ts';
-import { bucketStart, inBuckets, minus, type Span, union, without } from '../../core/time/index.ts';
+import { bucketStart, inBuckets, MINUTE_MS, minus, type Span, union, without } from '../../core/time/index.ts';
 import type { SiteTime } from './site-time.ts';
 
-const MINUTE_MS = ROLLUP_BUCKET_MS['1m'];
 /** Whole hours that enclose every 64-bit timestamp. */
 export const ALL_TIME: Span = [-9_360_000_000_000, 9_360_000_000_000];
 /** Changed minutes are buffered up to this many, then folded into spans. */

@@ -1,8 +1,10 @@
+import { HOUR_MS } from '../../core/time/units.ts';
+
 /*
  * The time by which a site's database expires points. It comes from the site's leader, and follows a jump only once the jump has
  * persisted. Until then it advances by uptime alone, so expired points really are that old.
  */
-const HOUR_MS = 3_600_000;
+
 /** Times before this come from an unset clock, which starts in 1970 and will not run for ten years. */
 export const UNSET_CLOCK_BEFORE_MS = Date.UTC(1980, 0);
 

@@ -1,11 +1,11 @@
 import { LatticeError } from '../../core/errors/index.ts';
 import type { Input, Operation, Output } from '../../core/gateway-client/index.ts';
 import { HUB } from '../../core/operations/hub.ts';
-import { hubWith } from '../../gateway/features/hub.ts';
+import { hubWith } from '../../gateway/features/hub/feature.ts';
+import type { ReceiverFactory } from '../../gateway/features/hub/receiver.ts';
 import { FEATURES } from '../../gateway/features/index.ts';
-import { uplinkWith } from '../../gateway/features/uplink.ts';
-import type { ReceiverFactory } from '../../gateway/hub/receiver.ts';
-import type { SourceFactory } from '../../gateway/uplink/source.ts';
+import { uplinkWith } from '../../gateway/features/uplink/feature.ts';
+import type { SourceFactory } from '../../gateway/features/uplink/source.ts';
 import type { Feature, Site } from '../../gateway/wiring/index.ts';
 import { SITE_KEY, startBroker } from '../broker/support/harness.ts';
 import { gatewayAt, OPERATOR } from '../gateway/lone-gateway.ts';

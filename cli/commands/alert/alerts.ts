@@ -2,7 +2,7 @@ import { oneLine, printResult } from '../../../core/command/output.ts';
 import { EXIT, LatticeError } from '../../../core/errors/index.ts';
 import { ALERTS } from '../../../core/operations/alerts.ts';
 import { type AlertRuleRequest, type AlertSilenceRequest, alertNameSchema } from '../../../core/protocol/index.ts';
-import { settingsOf } from '../../../gateway/alerts/core/index.ts';
+import { settingsOf } from '../../../gateway/features/alerts/core/index.ts';
 import { callSite } from '../../clients/gateway-api.ts';
 import { type DestinationOptions, destinationsOf } from './destinations.ts';
 import { historyText, listText, ruleText, silenceText, testText } from './text.ts';

@@ -5,7 +5,7 @@ import { LatticeError } from '../../../core/errors/index.ts';
 import type { Endpoints } from '../../../core/local-mesh/index.ts';
 import { type GatewayStatus, meshDelivery } from '../../../core/protocol/index.ts';
 import { type Clock, delay } from '../../../core/time/index.ts';
-import { bodiesOf } from '../../../gateway/imports/bodies.ts';
+import { bodiesOf } from '../../../gateway/features/imports/bodies.ts';
 import { gatewayStatus } from '../../clients/gateway-api.ts';
 import { queryStore } from '../../clients/store-query.ts';
 import type { StoreRemote } from '../store/remote.ts';

@@ -16,11 +16,11 @@ import {
   saveEngines,
   withNewNamespace,
 } from '../../../core/local-mesh/index.ts';
-import { withoutLogins } from '../../../gateway/admin/index.ts';
-import { withoutAcks } from '../../../gateway/alerts/index.ts';
 import { writeSeed } from '../../../gateway/cluster/bootstrap/index.ts';
 import type { KeyValue } from '../../../gateway/cluster/coordination/index.ts';
-import { type HubChoices, withHubChoices } from '../../../gateway/hub/restore.ts';
+import { withoutAcks } from '../../../gateway/features/alerts/index.ts';
+import { type HubChoices, withHubChoices } from '../../../gateway/features/hub/restore.ts';
+import { withoutLogins } from '../../../gateway/features/users/console-sessions.ts';
 import { withBackupsPaused } from '../../../gateway/jobs/backups/index.ts';
 import { DEPS } from '../../clients/site.ts';
 import type { BackupRecord } from './archive.ts';

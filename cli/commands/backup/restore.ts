@@ -16,7 +16,7 @@ import {
 } from '../../../core/files/index.ts';
 import { guardSpace, RESTORE_FOLDER, readCounts } from '../../../core/local-mesh/index.ts';
 import { isRemoteAddress } from '../../../core/operations/backup-remote.ts';
-import type { HubChoices } from '../../../gateway/hub/restore.ts';
+import type { HubChoices } from '../../../gateway/features/hub/restore.ts';
 import { DRIVE_FOLDER, readRecoveryKey, remoteFolderOf } from '../../../gateway/jobs/backups/index.ts';
 import { keyToRead } from '../encryption/encryption.ts';
 import { replacingEmptySite } from '../serve/replace-site.ts';

@@ -1,4 +1,5 @@
 import { seededRandom } from '../../../core/random/index.ts';
+import { HOUR_MS } from '../../../core/time/units.ts';
 
 export type Ack = 'local' | 'replicated';
 
@@ -15,7 +16,6 @@ const PAUSE_MS_MAX = 2_500;
 /** Freeze durations range from a stall that goes unnoticed to one that causes a failover. */
 const FREEZE_MS = { min: 1_000, max: 8_000 };
 
-const HOUR_MS = 3_600_000;
 const CLOCK_OFFSETS_MS = [-365 * 24 * HOUR_MS, -3 * HOUR_MS, 3 * HOUR_MS, 365 * 24 * HOUR_MS];
 /** How long a clock stays wrong: longer than a site takes to adopt a clock correction. */
 const WRONG_CLOCK_MS = 8_000;

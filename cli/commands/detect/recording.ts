@@ -11,7 +11,7 @@ import {
   streamSources,
   timeOf,
 } from '../../../core/protocol/index.ts';
-import { csvHistory, type HistoryOptions } from '../../../gateway/imports/csv-history.ts';
+import { csvHistory, type HistoryOptions } from '../../../gateway/features/imports/csv-history.ts';
 import { siteDecoding } from '../../clients/site-decoding.ts';
 
 /** Limits memory use, since a CSV file's readings are sorted in memory. */

@@ -1,5 +1,5 @@
 import { io } from '../../../core/command/io.ts';
-import { duration, oneLine, table } from '../../../core/command/output.ts';
+import { ago, oneLine, table } from '../../../core/command/output.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { isRetired } from '../../../core/operations/devices.ts';
 import {
@@ -114,7 +114,12 @@ function detailsOf(device: Device): [string[], string[][]][] {
     ],
     [
       ['FIELD', 'COUNT', 'LAST', 'ISSUE'],
-      issues.map(({ field, count, lastMs, reason }) => [field, String(count), ago(lastMs), reason]),
+      issues.map(({ field, count, lastMs, reason }) => [
+        field,
+        String(count),
+        ago(lastMs, systemClock.wallMs()),
+        reason,
+      ]),
     ],
   ];
 }
@@ -203,11 +208,8 @@ async function withImported(admin: AccountAdmin, wanted?: string): Promise<Devic
 }
 
 function rowOf({ device, account, availability = '-', lastSeenMs, importedUntilMs, simulated }: Device): string[] {
-  if (importedUntilMs !== undefined) return [device, account, availability, `${ago(importedUntilMs)} (imported)`];
-  const seen = lastSeenMs === undefined ? '-' : ago(lastSeenMs);
+  if (importedUntilMs !== undefined)
+    return [device, account, availability, `${ago(importedUntilMs, systemClock.wallMs())} (imported)`];
+  const seen = lastSeenMs === undefined ? '-' : ago(lastSeenMs, systemClock.wallMs());
   return [device, account, availability, simulated ? `${seen} (simulated)` : seen];
-}
-
-function ago(wallMs: number): string {
-  return `${duration(Math.max(0, systemClock.wallMs() - wallMs))} ago`;
 }

@@ -1,4 +1,4 @@
-import { count, duration, oneLine, printResult, table } from '../../../core/command/output.ts';
+import { ago, count, oneLine, printResult, table } from '../../../core/command/output.ts';
 import { codeOf } from '../../../core/errors/index.ts';
 import { HUB, type UplinkStatus } from '../../../core/operations/hub.ts';
 import { SITES, type SiteDetail, type SiteDevice, type SiteSummary } from '../../../core/operations/sites.ts';
@@ -6,7 +6,7 @@ import { metricOf } from '../../../core/protocol/index.ts';
 import { systemClock } from '../../../core/time/index.ts';
 import { callSite } from '../../clients/gateway-api.ts';
 
-const ago = (atMs?: number): string => (atMs ? `${duration(Math.max(1_000, systemClock.wallMs() - atMs))} ago` : '–');
+const when = (atMs?: number): string => (atMs ? ago(atMs, Math.max(atMs + 1_000, systemClock.wallMs())) : '–');
 const figure = (value?: number): string => (value === undefined ? '–' : count(value));
 const paragraphs = (...all: (string | false | undefined)[]): string => all.filter(Boolean).join('\n\n');
 
@@ -29,7 +29,7 @@ function sitesTable(sites: SiteSummary[]): string {
     sites.map(({ name, health, lastContactMs, devices, firing, backlog, sent, stored, headline, isStale }) => [
       name,
       health,
-      ago(lastContactMs),
+      when(lastContactMs),
       ...[devices, firing, backlog, sent, stored].map(figure),
       headline ? oneLine(`${isStale ? 'Last known: ' : ''}${headline}`, 70) : '',
     ]),
@@ -41,7 +41,7 @@ function uplinkText({ name = '', state, urls = [], lastContactMs, readings, reas
     urls.join(' '),
     name,
     state,
-    ago(lastContactMs),
+    when(lastContactMs),
     ...[readings?.backlog, readings?.sent, readings?.stored].map(figure),
   ];
   return paragraphs(
@@ -72,15 +72,15 @@ function detailText({ site, problems, alerts, nodes, devices }: SiteDetail): str
     ),
     section(
       ['ALERT', 'SINCE', 'WHEN IT FIRED'],
-      alerts.map(({ rule, sinceMs, text }) => [rule, ago(sinceMs), text]),
+      alerts.map(({ rule, sinceMs, text }) => [rule, when(sinceMs), text]),
     ),
     section(
       ['NODE', 'VERSION', 'LAST CONTACT'],
-      nodes.map((each) => [each.node, each.version ?? '–', ago(each.lastContactMs)]),
+      nodes.map((each) => [each.node, each.version ?? '–', when(each.lastContactMs)]),
     ),
     section(
       ['DEVICE', 'LABEL', 'STATE', 'LAST READING', 'VALUES'],
-      devices.map((each) => [each.device, each.label ?? '', each.state, ago(each.lastSeenMs), valuesText(each)]),
+      devices.map((each) => [each.device, each.label ?? '', each.state, when(each.lastSeenMs), valuesText(each)]),
     ),
   );
 }

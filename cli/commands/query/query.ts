@@ -1,4 +1,4 @@
-import { duration, printResult, table } from '../../../core/command/output.ts';
+import { ago, duration, printResult, table } from '../../../core/command/output.ts';
 import { GATEWAY } from '../../../core/operations/gateway.ts';
 import { metricOf } from '../../../core/protocol/index.ts';
 import { type Answer, GROUPS, parseQuery, type Query, type Row } from '../../../gateway/analytics/queries/index.ts';
@@ -21,9 +21,9 @@ export function answerText(answer: Answer, asked: Query): string {
   const error = relativeError === 0 ? [] : [`within ${(100 * relativeError).toFixed(1)} %`];
   if (span.length + error.length > 0) lines.push(`Values ${[...span, ...error].join(', ')}.`);
   const away = sources.filter(({ isAway }) => isAway);
-  const ago = ({ gateway, writtenMs }: Answer['sources'][number]): string =>
-    `${gateway} (last seen ${duration(Math.max(0, atMs - writtenMs))} ago)`;
-  if (away.length > 0) lines.push(`STALE data from offline gateways: ${away.map(ago).join(', ')}.`);
+  const lastSeen = ({ gateway, writtenMs }: Answer['sources'][number]): string =>
+    `${gateway} (last seen ${ago(writtenMs, atMs)})`;
+  if (away.length > 0) lines.push(`STALE data from offline gateways: ${away.map(lastSeen).join(', ')}.`);
   else lines.push(`Fresh from ${sources.length === 1 ? 'the only gateway' : `all ${sources.length} gateways`}.`);
   return lines.join('\n');
 }
@@ -45,7 +45,7 @@ function rowsText({ rows, atMs, relativeError }: Answer, source: Query['source']
     { heading: 'READINGS', cell: ({ count }) => count?.toString() },
     {
       heading: 'LAST SEEN',
-      cell: ({ seenMs }) => (seenMs === undefined ? undefined : `${duration(Math.max(0, atMs - seenMs))} ago`),
+      cell: ({ seenMs }) => (seenMs === undefined ? undefined : ago(seenMs, atMs)),
     },
   ];
   const used = columns.filter(({ cell }) => rows.some((row) => cell(row) !== undefined));

@@ -1,8 +1,7 @@
 import { decryptSecret, encryptSecret, SECRET_PURPOSES, type SiteKeyRing } from '../../../core/auth/index.ts';
 import { HUB_KEYS } from '../../../core/operations/hub.ts';
 import { systemClock as clock } from '../../../core/time/index.ts';
-import { CLUSTER_KEYS, releaseFor, withoutLogins } from '../../../gateway/admin/index.ts';
-import { HEARTBEAT_KEY } from '../../../gateway/alerts/index.ts';
+import { CLUSTER_KEYS, releaseFor } from '../../../gateway/admin/index.ts';
 import {
   auditedTransaction,
   authorKey,
@@ -13,6 +12,8 @@ import {
 } from '../../../gateway/cluster/audit-log/index.ts';
 import type { OfflineKv } from '../../../gateway/cluster/bootstrap/index.ts';
 import type { KeyValue } from '../../../gateway/cluster/coordination/index.ts';
+import { HEARTBEAT_KEY } from '../../../gateway/features/alerts/index.ts';
+import { withoutLogins } from '../../../gateway/features/users/console-sessions.ts';
 
 export const BACKUPS_KEY = 'lattice/backups';
 

@@ -17,8 +17,8 @@ import {
 } from '../../../core/local-mesh/index.ts';
 import { HUB_KEYS } from '../../../core/operations/hub.ts';
 import { systemClock } from '../../../core/time/index.ts';
-import { HEARTBEAT_KEY } from '../../../gateway/alerts/index.ts';
 import { type OfflineKv, openOfflineKv } from '../../../gateway/cluster/bootstrap/index.ts';
+import { HEARTBEAT_KEY } from '../../../gateway/features/alerts/index.ts';
 import { SETTING_KEYS } from '../../../gateway/settings/index.ts';
 import { ownRecord, readState } from '../../../server/folder.ts';
 import { type NodeSetup, STORE_COPIES } from '../../../server/plan.ts';

@@ -11,7 +11,7 @@ import {
   rollupField,
 } from '../../../core/protocol/index.ts';
 import { systemClock as clock, delay } from '../../../core/time/index.ts';
-import { lineEditor, parseEditLog } from '../../../gateway/imports/edited.ts';
+import { lineEditor, parseEditLog } from '../../../gateway/features/imports/edited.ts';
 import { listedEdits } from '../../clients/device-names.ts';
 
 /** Shorter than the gateways wait before they apply a new edit. */

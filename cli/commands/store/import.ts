@@ -9,12 +9,12 @@ import { keepBytesOf, loadEndpoints } from '../../../core/local-mesh/index.ts';
 import { METRIC_SETTINGS } from '../../../core/operations/metrics.ts';
 import { ROLLUP_BUCKET_MS } from '../../../core/protocol/index.ts';
 import { outputOf } from '../../../core/store-client/index.ts';
-import type { ImportPiece } from '../../../gateway/imports/bodies.ts';
-import { hasForeignLines } from '../../../gateway/imports/influx-mapping.ts';
-import type { KindSetting } from '../../../gateway/imports/kinds.ts';
-import { type ReadOptions, readImport } from '../../../gateway/imports/read.ts';
-import { withLiveTypes } from '../../../gateway/imports/sources.ts';
-import { assertImportFits, retentionNote, type StoreRemote } from '../../../gateway/imports/store-remote.ts';
+import type { ImportPiece } from '../../../gateway/features/imports/bodies.ts';
+import { hasForeignLines } from '../../../gateway/features/imports/influx-mapping.ts';
+import type { KindSetting } from '../../../gateway/features/imports/kinds.ts';
+import { type ReadOptions, readImport } from '../../../gateway/features/imports/read.ts';
+import { withLiveTypes } from '../../../gateway/features/imports/sources.ts';
+import { assertImportFits, retentionNote, type StoreRemote } from '../../../gateway/features/imports/store-remote.ts';
 import { callSite } from '../../clients/gateway-api.ts';
 import { siteDecoding } from '../../clients/site-decoding.ts';
 

@@ -6,16 +6,15 @@ import { replaceLine } from '../../../core/command/terminal.ts';
 import { EXIT, LatticeError } from '../../../core/errors/index.ts';
 import { msOf } from '../../../core/history/index.ts';
 import { loadEndpoints, loadSettings, storeTitle } from '../../../core/local-mesh/index.ts';
-import { isDerived, MEASUREMENTS, type Point, ROLLUP_BUCKET_MS } from '../../../core/protocol/index.ts';
+import { isDerived, MEASUREMENTS, type Point } from '../../../core/protocol/index.ts';
 import { outputOf } from '../../../core/store-client/index.ts';
-import { bucketStart, systemClock as clock } from '../../../core/time/index.ts';
+import { bucketStart, systemClock as clock, HOUR_MS } from '../../../core/time/index.ts';
 import { storeLimitsSchema } from '../../../store/config.ts';
 import { type Measurement, openEngine, type RetentionPolicy } from '../../../store/engine/index.ts';
 import { externalTarget } from '../../clients/external-store.ts';
 import { awaitEdits, copyEditor } from './edited.ts';
 import { type Destination, type MigrationTarget, migrationTarget } from './migration-target.ts';
 
-const HOUR_MS = ROLLUP_BUCKET_MS['1h'];
 const PAGE_ROWS = 5_000;
 const EXPIRY_MARGIN_MS = 120_000;
 const REASONS_MAX = 5;

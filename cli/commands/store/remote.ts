@@ -6,7 +6,7 @@ import { codeOf, LatticeError } from '../../../core/errors/index.ts';
 import { loadEndpoints } from '../../../core/local-mesh/index.ts';
 import { outputOf, type StoreTask } from '../../../core/store-client/index.ts';
 import { systemClock } from '../../../core/time/index.ts';
-import { StoreRemote } from '../../../gateway/imports/store-remote.ts';
+import { StoreRemote } from '../../../gateway/features/imports/store-remote.ts';
 import { type StoreService, startStore, storeConfigSchema } from '../../../store/index.ts';
 import { isContext } from '../../clients/contexts.ts';
 import { externalStoreError, externalTarget } from '../../clients/external-store.ts';

@@ -7,7 +7,7 @@ import { EXIT, LatticeError } from '../../../core/errors/index.ts';
 import { loadEndpoints, loadSettings } from '../../../core/local-mesh/index.ts';
 import { MEASUREMENTS, type Point } from '../../../core/protocol/index.ts';
 import { driverAt, outputOf } from '../../../core/store-client/index.ts';
-import { systemClock } from '../../../core/time/index.ts';
+import { DAY_MS, HOUR_MS, systemClock } from '../../../core/time/index.ts';
 import {
   createStore,
   type RepairCounts,
@@ -32,9 +32,6 @@ export interface StoreRepairOptions {
   give: boolean;
   days?: number;
 }
-
-const HOUR_MS = 3_600_000;
-const DAY_MS = 24 * HOUR_MS;
 
 /** Exit code 1 when points were refused. Rejects with USAGE, STORE_UNREACHABLE, STORE_AUTH. */
 export function storeRepair(options: StoreRepairOptions, url: string): Promise<number> {

@@ -1,4 +1,4 @@
-import { duration, oneLine, table } from '../../../core/command/output.ts';
+import { ago, duration, oneLine, table } from '../../../core/command/output.ts';
 import { escapeField } from '../../../core/command/terminal.ts';
 import type { Rejection, TracedMessage, TraceHop, TraceView } from '../../../core/protocol/index.ts';
 import { pollingLines } from '../../views/polling.ts';
@@ -6,7 +6,6 @@ import { pollingLines } from '../../views/polling.ts';
 const LISTED_MAX = 5;
 
 const clockTime = (ms: number): string => `${new Date(ms).toISOString().slice(11, 23)}Z`;
-const ago = (ms: number, nowMs: number): string => `${duration(Math.max(0, nowMs - ms))} ago`;
 const indented = (text: string): string => text.replace(/^/gm, '  ');
 
 export function messageText({ topic, account, receivedMs, hops, outcome }: TracedMessage): string {

@@ -1,3 +1,4 @@
+import { MINUTE_MS } from '../../time/units.ts';
 import type { FileReport } from '../report.ts';
 import { parseDate } from './dates.ts';
 import { DAY_MINUTES, type DayHeader, dayHeaderOf } from './day-header.ts';
@@ -7,7 +8,6 @@ import { parseNumber } from './numbers.ts';
 import { type CsvRecord, cellAt, sampleRecords } from './records.ts';
 import { TimeColumn, type TimeOptions } from './time-column.ts';
 
-const MINUTE_MS = 60_000;
 /** The header must lie within this many lines. */
 const HEAD_LINES = 100;
 /** A column for each minute, and some to spare. */

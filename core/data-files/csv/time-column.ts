@@ -1,6 +1,7 @@
 import { getOrCreate } from '../../collections/index.ts';
 import { isTimeZone, zonedToUtcMs } from '../../protocol/index.ts';
 import { utcOffsetMs } from '../../protocol/payload/timestamps.ts';
+import { DAY_MS, HOUR_MS } from '../../time/units.ts';
 import { type FileOptions, NS_PER_UNIT, type Precision } from '../options.ts';
 import type { FileReport } from '../report.ts';
 import { type DateCell, type DateOrder, parseDate, zoneOffsetMs } from './dates.ts';
@@ -10,8 +11,6 @@ const NUMBER = /^(-?\d{1,20})(?:[.,](\d+))?(e\+?\d\d?)?$/i;
 const SERIAL = { min: 30_000, max: 60_000, unixEpoch: 25_569 };
 /** The smallest number that is read as Unix time (1973); a smaller one is an elapsed time. */
 const EPOCH_S_MIN = 1e8;
-const HOUR_MS = 3_600_000;
-const DAY_MS = 24 * HOUR_MS;
 const FIXED_ZONE = /^(?:UTC|GMT)?[+-](?:0?\d|1[0-4])(?::?[0-5]\d)?$/i;
 
 type Kind = 'date' | 'epoch' | 'serial' | 'elapsed';

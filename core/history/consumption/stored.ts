@@ -1,7 +1,7 @@
 /* Decides which of a meter's stored days still hold after the store's record of changes. The job and its readers share this. */
 import { crc32 } from 'node:zlib';
 import type { WatchResponse } from '../../store-client/index.ts';
-import { bucketStart, inBuckets, type Span, union } from '../../time/index.ts';
+import { bucketStart, DAY_MS, inBuckets, type Span, union } from '../../time/index.ts';
 import type { Summary } from '../aggregate.ts';
 import { periodsOf, QUARTER_MS, widened } from '../periods.ts';
 import { ALL_TIME, clipped, type TimeRange } from '../selection.ts';
@@ -12,7 +12,6 @@ import { type Days, decodeSteps, encodeSteps, joinDays, packDays } from './day-s
 import { type ConsumptionQuery, type MeterEnd, stepsOf } from './index.ts';
 import { WINDOW } from './window.ts';
 
-const DAY_MS = 86_400_000;
 /** Raise this when the rules of consumption or their stored form change, so that existing history is recomputed. */
 export const RULES_VERSION = 1;
 /** How far a changed reading can affect consumption, in days on which the meter moved. It covers a `WINDOW` in both time and readings. */

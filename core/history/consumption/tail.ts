@@ -2,13 +2,14 @@
  * Continues a counter without its window. That is exact while nothing in the window awaits later readings, and each new step is
  * ordinary by a lower bound of the window's pace. Any other reading needs the window again. See docs/design/counters.md.
  */
+
+import { DAY_MS } from '../../time/units.ts';
 import type { CounterOptions, Usage } from './counter.ts';
 import { LEAP, type Outlook } from './glitches.ts';
 import { isAboveDoubt, netFallMax } from './kind-check.ts';
 import { isFinal, STEEP } from './steps.ts';
 import { isInWindow, type Point, type Sample, WINDOW } from './window.ts';
 
-const DAY_MS = 86_400_000;
 const STRETCH_POINTS = WINDOW.readingsMax / 10;
 
 /** Consecutive points, with the sum and the three largest of their ordinary steps. */

@@ -1,5 +1,6 @@
 import { LatticeError } from '../../errors/index.ts';
 import type { MetricSetting } from '../../protocol/index.ts';
+import { DAY_MS } from '../../time/units.ts';
 import type { Summary } from '../aggregate.ts';
 import type { Periods } from '../periods.ts';
 import type { TimeRange } from '../selection.ts';
@@ -7,7 +8,6 @@ import { Counter, type CounterOptions, type Usage } from './counter.ts';
 import { appendTo, type Tail } from './tail.ts';
 import type { Sample } from './window.ts';
 
-const DAY_MS = 86_400_000;
 /** `onShare` gets each period's part of a longer step at one instant, so that two readings years apart do not become millions of points. */
 const SPREAD_MS_MAX = 100 * DAY_MS;
 /** Limits the periods between two readings, which cost work without any data. */

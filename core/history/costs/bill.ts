@@ -1,10 +1,9 @@
 import { parseTimestamp, utcOffsetMs } from '../../protocol/payload/timestamps.ts';
-import { bucketStart } from '../../time/index.ts';
+import { bucketStart, DAY_MS } from '../../time/index.ts';
 import type { Consumption, OnShare } from '../consumption/index.ts';
 import { QUARTER_MS } from '../periods.ts';
 import { type Cost, isDuring, type Price, unitFactor } from './prices.ts';
 
-const DAY_MS = 86_400_000;
 /** Consumption that is spread over a longer time and several rates gives an estimate. */
 const EXACT_MS_MAX = 2 * QUARTER_MS;
 

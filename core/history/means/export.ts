@@ -1,9 +1,10 @@
+import { MINUTE_MS } from '../../time/units.ts';
 import type { Periods } from '../periods.ts';
 import type { Source } from '../source.ts';
 import { type FieldRange, summaryReader } from '../summaries.ts';
 import { withPackedReadings } from './steady.ts';
 import { COARSE_STEP_MS, timelineOf } from './timeline.ts';
-import { MINUTE_MS, type PeriodMean, weightedMeans } from './weighted.ts';
+import { type PeriodMean, weightedMeans } from './weighted.ts';
 
 /** Up to this many readings are weighted one by one. The store summarizes more. */
 const EXACT_READINGS_MAX = 100_000;

@@ -1,11 +1,11 @@
 import { LatticeError } from '../../errors/index.ts';
+import { HOUR_MS } from '../../time/units.ts';
 import type { Periods } from '../periods.ts';
 import { ALL_TIME, type TimeRange } from '../selection.ts';
 import type { Source } from '../source.ts';
 import type { FieldRange } from '../summaries.ts';
 import { type Stretch, stretchesOf } from './stretches.ts';
 
-const HOUR_MS = 3_600_000;
 /** Limits the periods of a gap, which cost work without any data. */
 const GAP_PERIODS_MAX = 1_000_000;
 

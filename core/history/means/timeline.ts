@@ -1,14 +1,13 @@
-import { bucketStart } from '../../time/index.ts';
+import { bucketStart, DAY_MS } from '../../time/index.ts';
+import { MINUTE_MS } from '../../time/units.ts';
 import type { Summary } from '../aggregate.ts';
 import { ALL_TIME, type TimeRange } from '../selection.ts';
 import { isUneven } from './holds.ts';
-import { MINUTE_MS } from './weighted.ts';
 
 /** Pages of one metric's summaries, oldest first. Without `stepMs`, each reading is one. */
 export type ReadSummaries = (range: TimeRange, stepMs: number | undefined) => AsyncIterable<Summary[]>;
 
 export const COARSE_STEP_MS = 5 * MINUTE_MS;
-const DAY_MS = 86_400_000;
 /** How far to look beyond a range. The longer span is for slow sensors, which have too few readings in the shorter. */
 const CONTEXTS = [
   { spanMs: 120 * MINUTE_MS, stepMs: MINUTE_MS },

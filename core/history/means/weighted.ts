@@ -1,10 +1,10 @@
+import { MINUTE_MS } from '../../time/units.ts';
 import type { Summary } from '../aggregate.ts';
 import type { Periods } from '../periods.ts';
 import type { TimeRange } from '../selection.ts';
 import { type Hold, holdsOf } from './holds.ts';
 import { eachHold } from './steady.ts';
 
-export const MINUTE_MS = 60_000;
 const PARTIAL_BELOW = 0.99;
 /** A summary hides how long each reading lasted. That matters once their ranges exceed this share of their means. */
 const SPREAD_SHARE_MAX = 0.25;

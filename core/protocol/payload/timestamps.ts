@@ -1,7 +1,7 @@
+import { DAY_MS, MINUTE_MS } from '../../time/units.ts';
+
 // biome-ignore lint/style/noRestrictedGlobals: calendar arithmetic, which reads no clock
 const { UTC } = Date;
-const MINUTE_MS = 60_000;
-const DAY_MS = 86_400_000;
 /** Offsets are cached per step of this length, because time zone offsets change only on quarter hours. */
 const OFFSET_STEP_MS = 15 * MINUTE_MS;
 const OFFSETS_MAX = 4_096;

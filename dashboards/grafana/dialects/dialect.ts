@@ -39,7 +39,7 @@ export type PanelQuery = Omit<TableQuery, 'description'>;
 /** The quantities that have a chart of their own. */
 export const CHARTED = ['temperature', 'humidity'] as const;
 
-/** The columns of the current values. gateway/sensor-list assigns the sensors to them. */
+/** The columns of the current values. gateway/features/sensor-list assigns the sensors to them. */
 export const CURRENT = [...CHARTED, 'co2', 'moisture', 'power', 'contact', 'door', 'battery'] as const;
 
 /** The queries that dashboards need; each query language implements them. */

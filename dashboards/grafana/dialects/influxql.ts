@@ -307,7 +307,7 @@ export const influxql: Dialect = {
         query: `SELECT max(${listField('start')}) ${fromSensors(...picked('metric', ...scope.filter((tag) => tag === 'device')))}`,
       },
       { name: 'changed', query: `SELECT ${listField('changed')} ${fromSensors(...picked('metric'))}` },
-      // gateway/sensor-list/clauses.ts describes these.
+      // gateway/features/sensor-list/clauses.ts describes these.
       ...[
         'latest',
         ...CHARTED.flatMap((name) => ['raw', 'rollup', 'not', 'start', 'changed'].map((kind) => `${name}_${kind}`)),

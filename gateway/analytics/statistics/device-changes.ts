@@ -1,10 +1,10 @@
 import { DEVICES_MAX } from '../../../core/process/index.ts';
 import { SHARD_COUNT } from '../../../core/protocol/index.ts';
+import { MINUTE_MS } from '../../../core/time/units.ts';
 import { Column, Layout, NONE, Shape } from '../../series/index.ts';
 import { CHANGE_SPANS_MIN, CHANGES_MAX, type Changes, type DeviceChange } from './changes.ts';
 import { seriesKey } from './places.ts';
 
-const MINUTE_MS = 60_000;
 /** Limit on tracked device metrics; further ones are skipped and counted. */
 const FOLLOWED_MAX = 5 * DEVICES_MAX;
 /** Snapshots are kept for each of the last ten minutes, and every fifth minute of the last hour. */

@@ -1,3 +1,4 @@
+import { MINUTE_MS } from '../../../core/time/units.ts';
 import type { SharedState } from '../../cluster/crdt/index.ts';
 import { type SummaryKind, summaryOfCell, windowOfCell } from './cells.ts';
 import { CHANGE_SPANS_MIN, type DeviceChange, decodeChanges } from './changes.ts';
@@ -14,8 +15,6 @@ import {
   windowCells,
 } from './places.ts';
 import { Devices, Numbers, type Summary } from './summaries.ts';
-
-const MINUTE_MS = 60_000;
 
 /** One gateway's summary of one window. */
 export interface Part<T> {

@@ -1,9 +1,10 @@
+import { MINUTE_MS } from '../../../core/time/units.ts';
+
 /*
  * Statistics use one-minute windows for an hour, and ten-minute windows for a day. A reading is counted by its own timestamp, so
  * late readings land in the right window.
  */
 
-const MINUTE_MS = 60_000;
 const FINE_MS = MINUTE_MS;
 export const COARSE_MS = 10 * MINUTE_MS;
 const FINE_KEPT_MS = 60 * MINUTE_MS;

@@ -1,4 +1,5 @@
 import { interned } from '../../../core/collections/index.ts';
+import { MINUTE_MS } from '../../../core/time/units.ts';
 import { staleAfterMs } from '../../series/index.ts';
 import type { LiveDevice } from '../registry/index.ts';
 
@@ -21,7 +22,6 @@ type Arrivals = Pick<LiveDevice, 'lastSeenMs' | 'forEachArrival'>;
 /** The freshness of a device that has none saved, as before its second reading. */
 export const DEFAULT_FRESHNESS: Freshness = [staleAfterMs(0), {}];
 
-const MINUTE_MS = 60_000;
 /** A metric is late once its device has reported without it for this many of its intervals. */
 const LATE_INTERVALS = 1.5;
 

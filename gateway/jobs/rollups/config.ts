@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import { DAY_MS } from '../../../core/time/units.ts';
 import type { LevelName } from './levels.ts';
 
 const days = z.number().min(1).max(36_500);
@@ -17,8 +18,6 @@ export const retentionConfigSchema = z.strictObject({
     .describe("A copy of the store's `retention.durationHours`; set automatically."),
 });
 export type RetentionConfig = z.output<typeof retentionConfigSchema>;
-
-export const DAY_MS = 86_400_000;
 
 /** Each level's retention; Infinity means forever. */
 export function keepMsOf({ minutesDays, hoursDays }: RetentionConfig): Record<LevelName, number> {

@@ -1,6 +1,5 @@
 import { MEASUREMENTS, ROLLUP_BUCKET_MS, type RollupLevel } from '../../../core/protocol/index.ts';
-
-export const MINUTE_MS = ROLLUP_BUCKET_MS['1m'];
+import { MINUTE_MS } from '../../../core/time/units.ts';
 
 /**
  * A rollup resolution: minutes or hours. Each has its own retention policy, so that it can be kept for a different time.

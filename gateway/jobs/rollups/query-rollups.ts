@@ -9,11 +9,12 @@ import {
   union,
   without,
 } from '../../../core/time/index.ts';
+import { MINUTE_MS } from '../../../core/time/units.ts';
 import type { Coordinator } from '../../cluster/coordination/index.ts';
 import { type FencedStore, type Policy, readPolicies } from '../../outputs/index.ts';
 import type { JobContext } from '../scheduler/index.ts';
 import { type Pending, readPending, savePending, takeTouched } from './book.ts';
-import { LEVELS, type Level, type LevelName, MINUTE_MS } from './levels.ts';
+import { LEVELS, type Level, type LevelName } from './levels.ts';
 import {
   bucketsStatement,
   fieldsStatement,

@@ -1,8 +1,8 @@
 import { z } from 'zod';
 import { tryParseJson } from '../../../core/bytes/index.ts';
+import { DAY_MS } from '../../../core/time/units.ts';
 import { type Coordinator, fencedTransaction } from '../../cluster/coordination/index.ts';
 import { type JobContext, readJobRecords } from '../scheduler/index.ts';
-import { DAY_MS } from './config.ts';
 
 /*
  * KV key of the durations, in whole seconds, that Lattice has set on the readings' retention policy. The TSDB does not record

@@ -1,9 +1,10 @@
 import { codeOf, messageOf } from '../../../core/errors/index.ts';
 import type { RollupOutcome } from '../../../core/store-client/index.ts';
 import { delay, type Span, type TimeTrust } from '../../../core/time/index.ts';
+import { DAY_MS } from '../../../core/time/units.ts';
 import { type Policy, type RollupMember, readPolicies, settlePolicy } from '../../outputs/index.ts';
 import type { Job, JobContext } from '../scheduler/index.ts';
-import { DAY_MS, keepMsOf, type RetentionConfig } from './config.ts';
+import { keepMsOf, type RetentionConfig } from './config.ts';
 import { LEVELS } from './levels.ts';
 import { QueryRollups, type QueryRollupsOptions } from './query-rollups.ts';
 import { claimDuration, saveDurations, secondsOf } from './retention-record.ts';

@@ -1,6 +1,7 @@
 import { codeOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
 import type { GatewayStatus } from '../../../core/protocol/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
+import { HOUR_MS } from '../../../core/time/units.ts';
 import { repair, type StorePair } from '../../outputs/index.ts';
 import type { Job, JobContext } from './types.ts';
 
@@ -20,7 +21,6 @@ export interface StoreRepairsOptions {
 
 type RepairStatus = NonNullable<GatewayStatus['repairs']>[number];
 
-const HOUR_MS = 3_600_000;
 const ALL_AGAIN_MS = 24 * HOUR_MS;
 /** Data newer than this is not compared, since it may still be in flight to either TSDB. */
 const SETTLED_MS = 2 * 60_000;

@@ -1,6 +1,6 @@
 import { type FencingToken, isDerived, type Point } from '../../../core/protocol/index.ts';
 import { equalSpans, quoteIdentifier } from '../../../core/store-client/index.ts';
-import { bucketStart, type Clock, delay, minus } from '../../../core/time/index.ts';
+import { bucketStart, type Clock, DAY_MS, delay, HOUR_MS, MINUTE_MS, minus } from '../../../core/time/index.ts';
 import type { QuerySeries, TimeSeriesStore } from '../types.ts';
 import {
   cellOf,
@@ -17,9 +17,6 @@ import {
 import { type RepairPolicy, settlePolicies } from './policies.ts';
 import type { ExactSeries, RepairSide } from './side.ts';
 
-const MINUTE_MS = 60_000;
-const HOUR_MS = 3_600_000;
-const DAY_MS = 24 * HOUR_MS;
 /** Limits on the days and on the fields that one digest query covers. */
 const STRETCH_DAYS = 7;
 const FIELDS_PER_STATEMENT = 20;

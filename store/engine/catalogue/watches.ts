@@ -2,7 +2,7 @@ import { getOrCreate } from '../../../core/collections/index.ts';
 import { parseSeriesKey, type SeriesKey } from '../../../core/line-protocol/index.ts';
 import { MEASUREMENTS, ROLLUP_BUCKET_MS } from '../../../core/protocol/index.ts';
 import type { WatchRequest } from '../../../core/store-client/index.ts';
-import { inBuckets, type Span, union } from '../../../core/time/index.ts';
+import { DAY_MS, inBuckets, type Span, union } from '../../../core/time/index.ts';
 import { ERA_S } from '../era.ts';
 import type { Change } from '../journal/record.ts';
 import { ALL_TIME } from '../rollup-backlog.ts';
@@ -11,7 +11,6 @@ import type { SeriesRecord } from './series-record.ts';
 
 type Tags = WatchRequest['tags'];
 
-const DAY_MS = 86_400_000;
 const NS_PER_MS = 1_000_000;
 /** Written days are buffered up to this many, then folded into spans. */
 const DAYS_MAX = 1_024;

@@ -4,7 +4,7 @@ import { crc32, gunzipSync, gzipSync } from 'node:zlib';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { readProtectedFile, writeProtectedFile } from '../../../core/files/index.ts';
 import type { DaySummary, StoreDays } from '../../../core/store-client/index.ts';
-import { type Span, union } from '../../../core/time/index.ts';
+import { DAY_MS, type Span, union } from '../../../core/time/index.ts';
 import type { MeasurementRecord, PolicyRecord } from '../catalogue/index.ts';
 import { toTimeNs } from '../era.ts';
 import { readingsBehind } from '../horizon.ts';
@@ -14,7 +14,6 @@ import type { DaysRequest } from '../types.ts';
 import { summarize } from './summarize.ts';
 import { DAY_NS, dayOf, dayVersions, nameSums } from './versions.ts';
 
-const DAY_MS = 86_400_000;
 const EARLIEST_NS = -(2n ** 63n);
 const TURN_ROWS = 65_536;
 /** Looking up a series costs about as much as reading this many rows. */

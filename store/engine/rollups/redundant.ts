@@ -1,13 +1,11 @@
 import { getOrCreate } from '../../../core/collections/index.ts';
 import type { ParsedLine } from '../../../core/line-protocol/index.ts';
-import { bucketStart, type Span } from '../../../core/time/index.ts';
+import { bucketStart, HOUR_MS, type Span } from '../../../core/time/index.ts';
 import type { Run } from '../columns.ts';
 import { toEraTime } from '../era.ts';
 import { between } from '../read/index.ts';
 import type { Measurement, Series } from '../types.ts';
 import { runsIn } from './summaries.ts';
-
-const HOUR_MS = 3_600_000;
 
 export type IsRedundant = (series: Series, line: ParsedLine, timeNs: bigint) => boolean;
 

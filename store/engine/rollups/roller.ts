@@ -3,7 +3,16 @@ import { serial } from '../../../core/collections/serial.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { MEASUREMENTS, ROLLUP_BUCKET_MS, ROLLUP_LEVELS } from '../../../core/protocol/index.ts';
 import type { RollupOutcome, RollupRequest } from '../../../core/store-client/index.ts';
-import { bucketStart, type Clock, inBuckets, minus, type Span, union, without } from '../../../core/time/index.ts';
+import {
+  bucketStart,
+  type Clock,
+  DAY_MS,
+  inBuckets,
+  minus,
+  type Span,
+  union,
+  without,
+} from '../../../core/time/index.ts';
 import type { DatabaseRecord, PolicyRecord } from '../catalogue/index.ts';
 import { hasRollups, keepMsOf, noteExpired } from '../horizon.ts';
 import { ALL_TIME, type StoredBacklog } from '../rollup-backlog.ts';
@@ -19,7 +28,6 @@ const REST_MS = 10_000;
 /** Time and output budget between yields to other requests. */
 const TURN_MS = 10;
 const TURN_CHARACTERS = 64 * 1024;
-const DAY_MS = 24 * HOUR_MS;
 /** Unwritten minutes are written in steps of this length, each of which lets its readings expire. */
 const STEP_MS = 4 * DAY_MS;
 const HOLD_MS = HOUR_MS;

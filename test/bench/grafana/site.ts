@@ -1,7 +1,7 @@
 import { MEASUREMENTS, ROLLUP_BUCKET_MS, ROLLUP_LEVELS } from '../../../core/protocol/index.ts';
 import { outputOf } from '../../../core/store-client/index.ts';
-import { sensorPoints } from '../../../gateway/sensor-list/points.ts';
-import { type Sensor, sensorsOf } from '../../../gateway/sensor-list/sensors.ts';
+import { sensorPoints } from '../../../gateway/features/sensor-list/points.ts';
+import { type Sensor, sensorsOf } from '../../../gateway/features/sensor-list/sensors.ts';
 import { lineOf } from '../../dashboards/support/influxd.ts';
 import { SITE } from '../../dashboards/support/mesh.ts';
 import { brokerPoint, gatewayPoint } from '../../dashboards/support/points.ts';

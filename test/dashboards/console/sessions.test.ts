@@ -11,7 +11,7 @@ import { VirtualClock } from '../../../core/time/index.ts';
 import type { GatewayClient } from '../../../dashboards/console/feed/gateways.ts';
 import { SessionLists } from '../../../dashboards/console/feed/session-lists.ts';
 import { Sessions } from '../../../dashboards/console/http/sessions.ts';
-import { withoutLogins } from '../../../gateway/admin/console-sessions.ts';
+import { withoutLogins } from '../../../gateway/features/users/console-sessions.ts';
 
 const DAY_MS = 86_400_000;
 const SECRET = 'a-site-key-for-sessions';

@@ -1,7 +1,8 @@
 import { type AddRequest, METRIC_SETTINGS } from '../../../core/operations/metrics.ts';
 import { VirtualClock } from '../../../core/time/index.ts';
-import { SiteFormulas, SiteMetrics } from '../../../gateway/admin/index.ts';
 import type { SharedState } from '../../../gateway/cluster/crdt/index.ts';
+import { SiteFormulas } from '../../../gateway/features/metrics/site-formulas.ts';
+import { SiteMetrics } from '../../../gateway/features/metrics/site-metrics.ts';
 import { FormulaBook, FormulaStage, FormulaTasks, Samples } from '../../../gateway/metrics/index.ts';
 import { NOW_MS, pipeline, settingsOf } from './site.ts';
 

@@ -6,7 +6,8 @@ import { decodeMessage } from '../../../core/protocol/index.ts';
 import { seededRandom } from '../../../core/random/index.ts';
 import { VirtualClock } from '../../../core/time/index.ts';
 import { beginAuditLog } from '../../../gateway/cluster/audit-log/index.ts';
-import { changePrices, changeSettings, LiveSettings, readPrices } from '../../../gateway/settings/index.ts';
+import { changePrices, readPrices } from '../../../gateway/features/prices/prices.ts';
+import { changeSettings, LiveSettings } from '../../../gateway/settings/index.ts';
 import { KEYS, type SettingsConfig } from '../../../gateway/settings/record.ts';
 import { MemoryCoordinator, MemoryStore } from '../../support/memory-coordinator.ts';
 

@@ -1,4 +1,5 @@
-const DAY_MS = 86_400_000;
+import { DAY_MS } from '../../../../core/time/units.ts';
+
 const PERIODS = [
   { count: 7, ms: DAY_MS },
   { count: 4, ms: 7 * DAY_MS },

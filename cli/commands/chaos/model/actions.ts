@@ -8,6 +8,7 @@ import { AUTOMATIONS } from '../../../../core/operations/automations.ts';
 import { DEVICES } from '../../../../core/operations/devices.ts';
 import { EDITS } from '../../../../core/operations/edits.ts';
 import { METRIC_SETTINGS } from '../../../../core/operations/metrics.ts';
+import { DAY_MS } from '../../../../core/time/units.ts';
 import { type Login, levelOf, move, type Sensor } from './model.ts';
 import { pick, retry, type Scene } from './scene.ts';
 
@@ -18,7 +19,6 @@ const SCALES = [0.125, 0.25, 0.5, 2];
 const LIMITS = [22, 55, 111];
 /** Covers the difference between the nodes' clocks at the end of a deletion's range. */
 const CLOCK_MARGIN_MS = 500;
-const DAY_MS = 86_400_000;
 
 const of = (device: string) => ({ params: { site: SITE, device } });
 

@@ -1,5 +1,6 @@
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { HOUR_MS } from '../../../../core/time/units.ts';
 import { assertCopiesCurrent } from '../checks.ts';
 import type { Action } from './actions.ts';
 import { compare } from './compare.ts';
@@ -7,7 +8,6 @@ import type { ModelFault } from './fault-kinds.ts';
 import type { Node } from './nodes.ts';
 import { pick, retry, type Scene, until } from './scene.ts';
 
-const HOUR_MS = 3_600_000;
 /** With `--ack local`, a lost disk may take the readings that its node acknowledged from this long before the last comparison. */
 const UNCOPIED_MS = 5_000;
 

@@ -1,5 +1,6 @@
 import { costText } from '../../../../core/history/costs/prices.ts';
 import { localTime } from '../../../../core/history/text-formats.ts';
+import { DAY_MS } from '../../../../core/time/units.ts';
 import type { Consumption } from '../../model/history.ts';
 import { api, queryString } from '../api.ts';
 import { nowMs } from '../live.ts';
@@ -8,7 +9,6 @@ import { display } from '../units.ts';
 import { boundsOf, type PlotProps, useChartData } from './history.ts';
 import { Problems } from './warnings.tsx';
 
-const DAY_MS = 86_400_000;
 const REFRESH_MS = 60_000;
 /** The first period that gives at most this many bars is used. */
 const BARS_MAX = 65;

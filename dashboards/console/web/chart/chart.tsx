@@ -1,6 +1,7 @@
 import type { ComponentChildren } from 'preact';
 import { useContext, useLayoutEffect, useRef, useState } from 'preact/hooks';
 import uPlot from 'uplot';
+import { DAY_MS } from '../../../../core/time/units.ts';
 import { dateAndTime } from '../format.ts';
 import { useWidth } from '../hooks.ts';
 import { Store, useStore } from '../store.ts';
@@ -40,7 +41,6 @@ interface ChartProps extends Overlay {
 
 /** uPlot's join mode that extends a null over the adjacent timestamps of other lines. */
 const NULL_EXPAND = 2;
-const DAY_MS = 86_400_000;
 
 const darkQuery = matchMedia('(prefers-color-scheme: dark)');
 const darkScheme = new Store(darkQuery.matches);

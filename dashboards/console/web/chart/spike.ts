@@ -1,3 +1,4 @@
+import { HOUR_MS } from '../../../../core/time/units.ts';
 import type { History } from '../../model/history.ts';
 
 /** A bucket's minimum or maximum, and how far it stands out from the buckets around it; negative for a dip. */
@@ -13,7 +14,6 @@ export type SpikeDeletion = Record<'device' | 'metric' | 'from' | 'to', string> 
 type Buckets = Pick<History, 'points' | 'stats'>;
 
 const NEIGHBOURS = 10;
-const HOUR_MS = 3_600_000;
 
 /** The extreme that stands out most among the buckets that start in a time range. */
 export function findSpike({ points, stats }: Buckets, fromMs = 0, toMs = Number.POSITIVE_INFINITY): Spike | undefined {

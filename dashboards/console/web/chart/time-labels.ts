@@ -1,4 +1,4 @@
-const DAY_MS = 86_400_000;
+import { DAY_MS } from '../../../../core/time/units.ts';
 
 /** 24-hour times, with the date at midnight. An axis without a midnight starts with its date, and another year is named in full. */
 export function timeLabels(times: number[], stepMs: number, now = new Date()): string[] {

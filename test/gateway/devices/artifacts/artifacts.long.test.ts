@@ -9,8 +9,8 @@ import { chunkHash, type Release, releaseSchema, siteArtifactKey } from '../../.
 import { readSecrets } from '../../../../core/local-mesh/index.ts';
 import { systemRandom } from '../../../../core/random/index.ts';
 import { systemClock } from '../../../../core/time/index.ts';
-import { artifactRoutes } from '../../../../gateway/api/index.ts';
 import { Artifacts, artifactsConfigSchema } from '../../../../gateway/devices/artifacts/index.ts';
+import { artifactRoutes } from '../../../../gateway/features/updates/routes.ts';
 import { CliSite } from '../../../cli/support/site.ts';
 import { eventually } from '../../../support/eventually.ts';
 import { useFastClock } from '../../../support/fast-clock.ts';

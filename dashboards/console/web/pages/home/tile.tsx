@@ -2,6 +2,7 @@ import type { ComponentChildren } from 'preact';
 import { useMemo, useState } from 'preact/hooks';
 import { AUTOMATIONS } from '../../../../../core/operations/automations.ts';
 import type { ActiveAlert } from '../../../../../core/protocol/alert-rules.ts';
+import { DAY_MS } from '../../../../../core/time/units.ts';
 import { type OrderedMetric, OUTPUT, orderMetrics } from '../../../model/metric-order.ts';
 import type { DeviceDay, DeviceRow, TileData } from '../../../model/types.ts';
 import { toneOf } from '../../alert-tone.ts';
@@ -17,7 +18,6 @@ import { outputOf, SwitchToggle } from '../automations/switch.tsx';
 import { RowValue, StateBadge, unitOf } from '../devices/row-parts.tsx';
 import { lookOf } from './looks.ts';
 
-const DAY_MS = 86_400_000;
 const OUTPUTS_REFRESH_MS = 30_000;
 /** With fewer stored points, as on a new site, the trend shows the last minutes instead of the last day. */
 const TREND_POINTS_MIN = 4;

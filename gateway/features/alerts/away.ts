@@ -1,0 +1,27 @@
+import type { Operation } from '../../cluster/coordination/index.ts';
+import { type AwayRecord, awayKey, put } from './records.ts';
+
+/** The time that a user has to switch a device off after putting it away. */
+const SWITCH_OFF_MS = 86_400_000;
+const REMOVED_MS = 366 * 86_400_000;
+const PER_COMMIT = 100;
+
+/** A device that was put away is watched again once it reports again, so that nobody has to remember that in spring. */
+export function awayChanges(
+  away: ReadonlyMap<string, AwayRecord>,
+  seen: ReadonlyMap<string, number>,
+  isOff: (device: string) => boolean,
+  nowMs: number,
+): Operation[] {
+  const changes = [...away].flatMap(([device, record]): Operation[] => {
+    const [key, seenMs] = [awayKey(device), seen.get(device)];
+    // A device that is being renamed is briefly absent too.
+    if (seenMs === undefined) return nowMs - record.sinceMs > REMOVED_MS ? [{ op: 'delete', range: { key } }] : [];
+    // A clock step also moves the last-seen time of a device that is off.
+    if (isOff(device)) return record.offMs === seenMs ? [] : [put(key, { ...record, offMs: seenMs })];
+    const isBack = record.offMs ? Math.abs(seenMs - record.offMs) > 1_000 : seenMs - record.sinceMs > SWITCH_OFF_MS;
+    // A record from the future was made under a wrong clock, and would never end.
+    return isBack || record.sinceMs > nowMs + SWITCH_OFF_MS ? [{ op: 'delete', range: { key } }] : [];
+  });
+  return changes.slice(0, PER_COMMIT);
+}

@@ -1,0 +1,58 @@
+import { basicAuthHeader } from '../../../../core/auth/index.ts';
+import { errnoOf } from '../../../../core/errors/index.ts';
+import { retryAfterMsOf } from '../../../../core/store-client/index.ts';
+import { systemClock } from '../../../../core/time/index.ts';
+import { connectionFault, DeliveryError, loginOf, TIMEOUT_MS } from './message.ts';
+
+export interface HttpCall {
+  /** Default: POST. */
+  method?: string;
+  headers?: Record<string, string> | undefined;
+  /** An object is sent as JSON. */
+  body?: string | object | undefined;
+  timeoutMs?: number | undefined;
+  /** What to check after each HTTP status. */
+  hints?: Record<number, string> | undefined;
+  /** Finds a failure's status in the body of a successful response. */
+  statusIn?: ((body: string) => number | undefined) | undefined;
+}
+
+/** The 4xx statuses that are retried. Other 4xx statuses and redirects are permanent failures. */
+const RETRIED_STATUSES = [408, 425, 429];
+
+/** Calls a user's URL, with its login as Basic authentication. Rejects with a DeliveryError. */
+export async function callUrl(target: string | URL, call: HttpCall, signal: AbortSignal): Promise<void> {
+  const { method = 'POST', timeoutMs = TIMEOUT_MS, hints, statusIn } = call;
+  const url = new URL(target);
+  const login = loginOf(url);
+  [url.username, url.password] = ['', ''];
+  const isJson = typeof call.body === 'object';
+  const body = typeof call.body === 'object' ? JSON.stringify(call.body) : (call.body ?? null);
+  const headers = {
+    ...(body !== null && { 'content-type': isJson ? 'application/json' : 'text/plain; charset=utf-8' }),
+    ...(login && { authorization: basicAuthHeader(login.user, login.pass) }),
+    ...call.headers,
+  };
+  const timeout = AbortSignal.timeout(timeoutMs);
+  let status: number;
+  let retryAfterMs: number | undefined;
+  try {
+    const init = { method, headers, body, redirect: 'manual' } as const;
+    const response = await fetch(url, { ...init, signal: AbortSignal.any([signal, timeout]) });
+    retryAfterMs = retryAfterMsOf(Object.fromEntries(response.headers), systemClock.wallMs());
+    const reader = response.body?.getReader();
+    // Reads only the first chunk, since a response may have any size.
+    const start = statusIn && response.ok ? (await reader?.read())?.value : undefined;
+    status = (start && statusIn?.(Buffer.from(start).toString())) ?? response.status;
+    await reader?.cancel().catch(() => {});
+  } catch (error) {
+    if (timeout.aborted) throw new DeliveryError(`no response within ${timeoutMs / 1_000} s`);
+    const code = errnoOf((error as Error).cause) ?? 'no code';
+    const fault = connectionFault(code, 'name its CA in NODE_EXTRA_CA_CERTS on each node') ?? 'connection failed';
+    throw new DeliveryError(`${fault} (${code})`);
+  }
+  if (status < 300) return;
+  const hint = status < 400 ? 'redirects are not followed' : hints?.[status];
+  const isFinal = status < 500 && !RETRIED_STATUSES.includes(status);
+  throw new DeliveryError(`HTTP ${status}${hint === undefined ? '' : `; ${hint}`}`, isFinal, retryAfterMs);
+}

@@ -1,0 +1,53 @@
+import { unescape as decode } from 'node:querystring';
+import type { AlertNotification } from '../../../../core/protocol/index.ts';
+
+export const TIMEOUT_MS = 10_000;
+/** The `when` of a notification to the site's contact. */
+export const SITE_PROBLEM = 'site problem';
+
+/** A failed notification. Read-only users see its message, which must not contain a URL, a host or the server's response. */
+export class DeliveryError extends Error {
+  /** True if the delivery must not be retried. */
+  readonly isFinal: boolean;
+  readonly retryAfterMs: number;
+
+  constructor(reason: string, isFinal = false, retryAfterMs = 0) {
+    super(reason);
+    this.isFinal = isFinal;
+    this.retryAfterMs = retryAfterMs;
+  }
+}
+
+/** `words` is for people, and is not part of the JSON payload. */
+export type Worded = AlertNotification & { words?: Record<'rule' | 'device' | 'when' | 'text' | 'since', string> };
+
+/** One line, with labels that may need encoding in a header. */
+export function titleOf(notification: Worded): string {
+  const { state, severity = 'critical', isPast, escalatedTo, reminder, count, isMissing } = notification;
+  if (notification.when === SITE_PROBLEM)
+    return `Lattice at ${notification.site}${state === 'firing' ? ' needs attention' : ': a problem is over'}`;
+  const { rule, device } = notification.words ?? notification;
+  const subject = count > 1 ? `${count} ${isMissing ? 'devices' : 'alerts'}` : device;
+  if (notification.isUnwatched) return `[NOT WATCHED] ${rule}: ${subject}`;
+  const level = state === 'firing' && severity !== 'critical' ? severity : state;
+  const kind = (isPast && 'past') || (escalatedTo && 'escalated') || (reminder && 'reminder') || level;
+  // A phone shows only the start of a title, and "[RESOLVED] Freezer too warm" would be a false all-clear.
+  const topic = isMissing ? `${state === 'firing' ? 'No data' : 'Data again'} for ${rule}` : rule;
+  return `[${kind.toUpperCase()}] ${topic}${isMissing && subject === 'site' ? '' : `: ${subject}`}`;
+}
+
+/** The user and password of a URL. An invalid `%` escape is kept literally. */
+export function loginOf({ username, password }: URL): { user: string; pass: string } | undefined {
+  return username === '' && password === '' ? undefined : { user: decode(username), pass: decode(password) };
+}
+
+/** Explains a TLS error code from Node.js; undefined for other codes. `howToTrust` is the remedy for an unknown issuer. */
+export function connectionFault(code: string, howToTrust: string): string | undefined {
+  if (/SELF_SIGNED|UNABLE_TO_(?:GET_ISSUER|VERIFY_LEAF)/.test(code))
+    return `the certificate is not trusted; ${howToTrust}`;
+  if (/CERT_(?:HAS_EXPIRED|NOT_YET_VALID)/.test(code)) return "the certificate is not valid at this node's time";
+  if (code === 'ERR_TLS_CERT_ALTNAME_INVALID') return 'the certificate is for another host name';
+  if (/WRONG_VERSION_NUMBER|PACKET_LENGTH_TOO_LONG/.test(code))
+    return "the port does not start with TLS; check the URL's scheme";
+  return undefined;
+}

@@ -1,0 +1,30 @@
+import type { AlertAck } from '../../../../core/protocol/alert-rules.ts';
+import { type Alert, type Alerts, type Transition, transition } from './machine.ts';
+
+/** A rule's further alerts keep only the time, so that 10,000 fit their KV values. The history has the rest. */
+const DETAILED_MAX = 200;
+const EVENTS_MAX = 20;
+
+/** Acknowledges the chosen firing alerts that nobody has; if there are none, takes over the others. */
+export function acknowledge(
+  before: Alerts,
+  isChosen: (key: string, alert: Alert) => boolean,
+  ack: AlertAck,
+): { alerts: Alerts; transitions: Transition[] } {
+  const firing = [...before].filter(([key, alert]) => alert.phase === 'firing' && isChosen(key, alert));
+  const open = firing.filter(([, alert]) => alert.ack === undefined);
+  const members = open.length > 0 ? open : firing;
+  const alerts = new Map(before);
+  let room = DETAILED_MAX - [...before.values()].filter((alert) => alert.ack?.by !== undefined).length;
+  for (const [key, alert] of members)
+    alerts.set(key, { ...alert, ack: room-- > 0 ? ack : { atMs: ack.atMs, untilMs: ack.untilMs } });
+  const isGroup = members.length > EVENTS_MAX;
+  const parts = isGroup ? [members] : members.map((one) => [one]);
+  const transitions = parts.map((part) => ({
+    ...transition('firing', ack.atMs, part),
+    isGroup,
+    isReminder: true,
+    ack,
+  }));
+  return { alerts, transitions };
+}

@@ -1,0 +1,111 @@
+import { convertUnit, type MetricValue, metricOf } from '../../../../core/protocol/index.ts';
+import type { DeviceEntry } from '../../../devices/registry/index.ts';
+import { comparable } from './comparison.ts';
+import { BATTERY_STEPS, isInVolts, own, quantityOf, wordsOf } from './quantity.ts';
+
+/* Puts a battery's percentage, flag, level, word or voltage on one scale, so that `battery low` is an ordinary comparison. */
+
+export const BATTERY_LOW = { metric: 'battery low', limit: 20, hysteresis: 10 };
+
+export interface Gauge {
+  kind: 'flag' | 'level' | 'percent' | 'voltage';
+  /** Comparable with BATTERY_LOW.limit. Undefined for a value that says nothing about the charge. */
+  charge: (value: MetricValue) => number | undefined;
+}
+
+type Notes = Partial<Pick<DeviceEntry, 'metrics' | 'units' | 'roles' | 'settings' | 'labels' | 'input' | 'batteries'>>;
+
+const named = (pattern: string): RegExp =>
+  new RegExp(`(?:^|_)(?:${pattern.replaceAll('BAT', 'bat(?:t|tery)?')})(?:_?\\d+)?$`);
+/** Ambient Weather's leak and lightning sensors send 1 for a low battery, and its other sensors 0. */
+const LOW_FLAG = named('BAT_?(?:low|alert|alarm|warning|critical|empty)|(?:low|replace)_?BAT|batleak|batt_lightning');
+const OK_FLAG = named('BAT_?(?:ok|good)|batt(?:out|in|rain|r|sm|_25|_25in|_co2|_lw|_cellgateway|\\d)');
+const VOLTAGE = named('BAT_?(?:m?v|volts?|voltage(?:_m?v)?)|v_?BAT');
+const PLAIN = named('BAT(?:_?(?:level|percent|percentage|pct))?');
+const STATE = named('BAT_?(?:state|status)');
+const LOW_WORD = /^(?:(?:very|ultra).?)?low|^(?:critical|empty|replace|bad|dead)/;
+const OK_WORD = /^(?:ok|good|normal|middle|medium|high|full)/;
+/** In volts: one 1.5 V cell; two of them, or a lithium primary cell; a 12 V lead-acid battery. */
+const CELLS = [
+  { from: 0, to: 1.9, low: 1.2, good: 1.4 },
+  { from: 1.9, to: 4.5, low: 2.5, good: 2.8 },
+  { from: 10, to: 15, low: 11.8, good: 12.4 },
+];
+const LITHIUM_ION = { low: 3.4, good: 3.6 };
+/** The decoders that store a battery's voltage as `voltage`, with the least value that counts as one. */
+const BARE_VOLTS_MIN = { ttn: 1.9, chirpstack: 1.9, zigbee2mqtt: 1.9, rtl_433: 0.5 };
+const BARE_VOLTS_MAX = 4.5;
+
+export function isLithiumIon(field: string, { batteries, labels }: Notes): boolean {
+  return own(batteries, field) === 'lithium-ion' || /\bli(?:thium)?.?(?:ion|po)/i.test(own(labels, field) ?? '');
+}
+
+const voltsOf = (value: number): number => (value > 500 ? value / 1_000 : value);
+
+function gauge(kind: Gauge['kind'], ofNumber: (value: number, isBoolean: boolean) => number | undefined): Gauge {
+  const charge = (raw: MetricValue): number | undefined => {
+    const value = comparable(raw) ?? '';
+    if (typeof value === 'number') return ofNumber(value, typeof raw === 'boolean');
+    return LOW_WORD.test(value) ? 0 : OK_WORD.test(value) ? 100 : undefined;
+  };
+  return { kind, charge };
+}
+
+function classify(field: string, notes: Notes): Gauge | undefined {
+  const lowFlag = gauge('flag', (value) => (value === 0 ? 100 : 0));
+  const ofVolts = (volts: number): number | undefined => {
+    const cell = isLithiumIon(field, notes) ? LITHIUM_ION : CELLS.find(({ from, to }) => volts >= from && volts < to);
+    return cell && (volts <= cell.low ? 0 : volts < cell.good ? BATTERY_LOW.limit : 100);
+  };
+  const [label = '', unit] = [own(notes.labels, field), own(notes.units, field)];
+  // Discovery gives this label to a binary sensor of the class `battery`, and a user may give it to any field.
+  if (/battery low$/i.test(label)) return lowFlag;
+  const scale = convertUnit('voltage', 1, unit ?? metricOf(field)?.unit ?? '');
+  const voltage = gauge('voltage', (value) => ofVolts(scale === undefined ? voltsOf(value) : value * scale));
+  if (scale !== undefined && /battery(?: voltage)?$/i.test(label)) return voltage;
+  const isZigbee = notes.input === 'tasmota' && own(notes.metrics, 'linkquality') !== undefined;
+  const input = isZigbee ? 'zigbee2mqtt' : (notes.input ?? '');
+  const voltsMin = /^(?:voltage|vdd)$/.test(field) ? own(BARE_VOLTS_MIN, input) : undefined;
+  if (voltsMin !== undefined)
+    return gauge('voltage', (value) => {
+      const volts = field === 'vdd' ? voltsOf(value) : value;
+      return volts > voltsMin && volts < BARE_VOLTS_MAX ? ofVolts(volts) : undefined;
+    });
+  if (!/bat/i.test(field) || field.includes('capacitor')) return undefined;
+  const words = wordsOf(field).replace(/m_v$/, 'mv');
+  if (VOLTAGE.test(words) || (scale !== undefined && PLAIN.test(words))) return voltage;
+  if (LOW_FLAG.test(words)) return lowFlag;
+  // rtl_433's `battery_ok` may be a fraction.
+  if (OK_FLAG.test(words) && unit !== '%') return gauge('flag', (value) => (value <= 1 ? value * 100 : undefined));
+  if (BATTERY_STEPS.test(field)) return gauge('level', (value) => (value <= 1 ? 0 : 100));
+  const isPercent = unit === '%' || quantityOf(field, notes)?.name === 'battery';
+  if (!PLAIN.test(words) && !STATE.test(words) && quantityOf(field, notes)?.name !== 'battery') return undefined;
+  return gauge('percent', (value, isBoolean) => {
+    // Home Assistant's binary sensor is on while the battery is low. `on_battery` is about the mains.
+    if (isBoolean)
+      return !(PLAIN.test(words) || STATE.test(words)) || /(?:^|_)(?:on|has|charge|charging)_/.test(words)
+        ? undefined
+        : 100 - value * 100;
+    if (value > 500) return ofVolts(value / 1_000);
+    if (value === -1 || (!isPercent && STATE.test(words))) return undefined;
+    // A short name such as `bat` may also be a 12 V battery's.
+    const isLikeVolts =
+      value === 3 ? own(notes.batteries, field) !== 'percent' : value < 15 && !Number.isInteger(value);
+    const isVolts = isInVolts(field, value, notes) || (!isPercent && isLikeVolts);
+    return isVolts ? ofVolts(value) : value;
+  });
+}
+
+/** How a field tells a battery's charge. A voltage's limit is a guess, so it counts only if the battery has no other field. */
+export function gaugeOf(field: string, notes: Notes = {}): Gauge | undefined {
+  const found = classify(field, notes);
+  if (found?.kind !== 'voltage') return found;
+  // The voltage of a plug or a meter is the mains'.
+  if (field === 'voltage' && own(notes.metrics, 'power') !== undefined && !own(notes.labels, field)) return undefined;
+  const sensorOf = (name: string): string => name.replace(/[^.\d]*(\d*)$/, '$1');
+  const isBetter = ([name, value]: [string, MetricValue | null]): boolean => {
+    const other = sensorOf(name) === sensorOf(field) ? classify(name, notes) : undefined;
+    return other?.kind !== 'voltage' && typeof value !== 'string' && other?.charge(value ?? '') !== undefined;
+  };
+  return Object.entries(notes.metrics ?? {}).some(isBetter) ? undefined : found;
+}

@@ -1,0 +1,137 @@
+import { LatticeError } from '../../../../core/errors/index.ts';
+import { ALERT_CONDITIONS } from '../../../../core/protocol/index.ts';
+import { type Comparison, comparable, isEquality, OPERATORS } from './comparison.ts';
+import { isBatteryLow, parseThreshold, simpleThreshold, type Threshold } from './threshold.ts';
+
+export type Condition =
+  | Threshold
+  | ({ kind: 'disk' } & Comparison)
+  | { kind: 'anomaly'; metric: string | undefined }
+  | { kind: (typeof PHRASES)[number] };
+
+interface Token {
+  text: string;
+  at: number;
+  end: number;
+  isQuoted: boolean;
+}
+
+const TOKEN = /"([^"]*)"|'([^']*)'|[<>=!]+|[^\s<>=!"']+|\S/g;
+const NUMBER = /^[+-]?(?:\d+\.?\d*|\.\d+)(?:e[+-]?\d+)?$/i;
+const PHRASES = [
+  'silent',
+  'node down',
+  'readings dropped',
+  'store unreachable',
+  'automation fault',
+  'site silent',
+  'site alert',
+] as const;
+const DISK_PERCENT = 90;
+
+const FORMULA_LIKE = /\b(?:and|or|not|any|battery +low)\b|&&|\|\||[()`@]|\s[-+*/^]\s/i;
+const WITH_UNIT = /[<>=] ?-?[\d.]+ ?(?:°|% ?(?:$|\)|and\b|or\b)|[CF]\b)/;
+const WRAPPED = /^"([^"]*)" == "needs (?:a newer Lattice|Lattice 0\.[45])"$/;
+
+/** Parses a rule's condition, written or stored. Throws ALERT_RULE_INVALID, with a caret under the fault. */
+export function parseCondition(given: string): Condition {
+  const text = writtenWhen(given).replace(/\p{Cc}/gu, ' ');
+  try {
+    // The simple syntax comes first, so that `probe-1 > 5` and `mode == eco` keep the meaning that they had in 0.2.0.
+    return parseSimple(text);
+  } catch (simpleError) {
+    try {
+      return parseThreshold(text);
+    } catch (error) {
+      if (WITH_UNIT.test(text) && FORMULA_LIKE.test(text))
+        throw new LatticeError('ALERT_RULE_INVALID', 'Write a number without a unit; a temperature is in °C.');
+      throw FORMULA_LIKE.test(text) ? error : simpleError;
+    }
+  }
+}
+
+/**
+ * A condition as the KV store has it. A 0.2.0 gateway must be able to parse each one, so a formula is disguised as a comparison of
+ * a metric that no device has. A tab, which a written condition cannot contain, stands for a quote. 0.3.0 unwraps
+ * and parses what "needs a newer Lattice", so the conditions that it lacks have another marker.
+ */
+export function storedWhen(when: string): string {
+  const condition = parseCondition(when);
+  if (condition.kind === 'site alert') return '"site alert" == "needs Lattice 0.5"';
+  const isNew = isUnknownTo030(condition);
+  if (!isNew && (condition.kind !== 'threshold' || condition.isSimple)) return when;
+  return `"${writtenWhen(when).replaceAll('"', '\t')}" == "needs ${isNew ? 'Lattice 0.4' : 'a newer Lattice'}"`;
+}
+
+export function isUnknownTo030(condition: Condition): boolean {
+  return condition.kind === 'threshold'
+    ? condition.references.some(isBatteryLow)
+    : condition.kind === 'automation fault' || condition.kind === 'site silent';
+}
+
+/**
+ * The simple syntax reads `abs(t) > 5` and `t@outside > 5` as a metric of that name. Puts such a condition in parentheses, which
+ * makes it a formula, unless a device does report that metric.
+ */
+export function clarifiedWhen(when: string, isReported: (metric: string) => boolean): string {
+  const condition = parseCondition(when);
+  const metric = condition.kind === 'threshold' && condition.isSimple ? condition.inputs[0]?.metric : undefined;
+  if (metric === undefined || !/[(@+*^`!]/.test(metric) || /^\s*["']/.test(when) || isReported(metric)) return when;
+  try {
+    parseThreshold(`(${when})`);
+    return `(${when.trim()})`;
+  } catch {
+    return when;
+  }
+}
+
+export function writtenWhen(stored: string): string {
+  return WRAPPED.exec(stored)?.[1]?.replaceAll('\t', '"') ?? stored;
+}
+
+function parseSimple(text: string): Condition {
+  const tokens = [...text.matchAll(TOKEN)].map((match): Token => {
+    const quoted = match[1] ?? match[2];
+    const [at, end] = [match.index, match.index + match[0].length];
+    return { text: quoted ?? match[0], at, end, isQuoted: quoted !== undefined };
+  });
+  const fail = (token: Token | undefined, problem: string): never => {
+    const { at, end } = token ?? { at: text.trimEnd().length + 1, end: text.trimEnd().length + 2 };
+    throw new LatticeError('ALERT_RULE_INVALID', `${problem}\n  ${text}\n  ${' '.repeat(at)}${'^'.repeat(end - at)}\n`);
+  };
+  const [first, second, third, extra] = tokens;
+  const stray = tokens.find((token) => !token.isQuoted && /^["']$/.test(token.text));
+  if (stray !== undefined) fail(stray, 'This quote is not closed.');
+  const phrase = tokens.map((token) => (token.isQuoted ? '"' : token.text.toLowerCase())).join(' ');
+  const kind = PHRASES.find((each) => each === phrase);
+  if (kind !== undefined) return { kind };
+  if (phrase === 'disk filling') return { kind: 'disk', operator: '>', limit: DISK_PERCENT };
+  if (first === undefined || first.text === '' || isOperatorLike(first)) return fail(first, 'Expected a metric name.');
+  if (second === undefined || !isOperatorLike(second)) {
+    if (/^anomaly\b/.test(phrase) && first.text.length === 'anomaly'.length) {
+      return third === undefined ? { kind: 'anomaly', metric: second?.text } : fail(third, 'Expected one metric.');
+    }
+    if (phrase.startsWith('silent ')) fail(second, "Give the duration separately, as in --when silent --for '10m'.");
+    if (tokens.some(isOperatorLike)) fail(second, 'Expected a comparison. Quote a metric name that has spaces.');
+    return fail(second, `Expected a comparison. Conditions: ${ALERT_CONDITIONS.map(({ when }) => when).join(', ')}.`);
+  }
+  const operator = OPERATORS.find((each) => each === (second.text === '=' ? '==' : second.text));
+  if (operator === undefined) return fail(second, `Expected one of ${OPERATORS.join(' ')}.`);
+  if (third === undefined || isOperatorLike(third)) return fail(third, 'Expected a value.');
+  if (extra !== undefined) fail(extra, 'Expected nothing after the value.');
+  if (phrase.startsWith('disk ') && third.text.endsWith('%')) {
+    const limit = Number(third.text.slice(0, -1));
+    if (!operator.startsWith('>')) fail(second, 'Expected > or >=; the limit is the share of the disk in use.');
+    return limit > 0 && limit < 100 ? { kind: 'disk', operator, limit } : fail(third, 'Expected 1% to 99%.');
+  }
+  const digits = third.text.replace('−', '-');
+  if (!third.isQuoted && NUMBER.test(digits) && Number.isFinite(Number(digits)))
+    return simpleThreshold(first.text, operator, Number(digits));
+  if (!isEquality(operator) || (!third.isQuoted && /^[+-]?[\d.]/.test(digits)))
+    fail(third, 'Expected a number such as -15 or 2.5, without a unit.');
+  return simpleThreshold(first.text, operator, comparable(third.text) ?? third.text.toLowerCase());
+}
+
+function isOperatorLike({ text, isQuoted }: Token): boolean {
+  return !isQuoted && /^[<>=!]/.test(text);
+}

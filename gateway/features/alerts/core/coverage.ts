@@ -1,0 +1,55 @@
+import type { DeviceEntry } from '../../../devices/registry/index.ts';
+import { isClimate, isHeldState, isOptional } from './quantity.ts';
+import type { ValueKind } from './reporting.ts';
+import type { Rule } from './rule.ts';
+import { selects } from './selector.ts';
+import { readsField } from './verdict.ts';
+
+/** Whether the rule's condition names the device, as in `temperature@outside`. */
+export function refersTo({ condition }: Rule, device: string): boolean {
+  return condition.kind === 'threshold' && condition.inputs.some((input) => input.device === device);
+}
+
+/** False if the condition names the device of each of its metrics. */
+export function readsSelected({ condition }: Rule): boolean {
+  return condition.kind !== 'threshold' || condition.inputs.some(({ device }) => device === undefined);
+}
+
+/** The devices that a rule reads and has the exact names of. */
+export function namesIn(rule: Rule): string[] {
+  const { condition, selector } = rule;
+  const selected = selector.devices.filter((name) => !name.includes('*') && !selector.exclude.includes(name));
+  const referred = condition.kind === 'threshold' ? condition.inputs.flatMap(({ device }) => device ?? []) : [];
+  return [...new Set([...(readsSelected(rule) ? selected : []), ...referred])];
+}
+
+/** The fields of a device that a rule reads. `isMonitored` says which ones the anomaly detector covers. */
+export function fieldsRead(
+  { condition, selector }: Rule,
+  entry: DeviceEntry,
+  location: string | undefined,
+  isMonitored: (field: string) => boolean,
+): string[] {
+  const isSelected = selects(selector, entry.device, location);
+  return Object.keys(entry.metrics).filter((field) => {
+    if (condition.kind === 'anomaly') return isSelected && field === (condition.metric ?? field) && isMonitored(field);
+    if (condition.kind !== 'threshold') return isSelected;
+    return condition.inputs.some(
+      (input) => (input.device ? input.device === entry.device : isSelected) && readsField(input, field, entry),
+    );
+  });
+}
+
+/** The most changeable of the values that a rule reads from a device. */
+export function valueKindOf(entry: DeviceEntry, read: readonly string[]): ValueKind {
+  const { metrics, availability } = entry;
+  if (read.some((field) => isClimate(field, entry))) return 'climate';
+  const isLevel = (field: string): boolean => {
+    const value = metrics[field];
+    return typeof value === 'number' && value !== 0 && !isHeldState(field, value, entry) && !/batt/i.test(field);
+  };
+  return read.some(isLevel) ? (availability === 'online' ? 'held' : 'level') : 'state';
+}
+
+export const required = (entry: DeviceEntry, fields: string[]): string[] =>
+  fields.filter((field) => !isOptional(entry, field));

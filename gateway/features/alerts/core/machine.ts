@@ -1,0 +1,480 @@
+import type { AlertAck } from '../../../../core/protocol/alert-rules.ts';
+import { fnv1a } from '../../../../core/protocol/index.ts';
+import type { ClockStep } from '../../../../core/time/index.ts';
+import type { Level } from './comparison.ts';
+import { type Flap, isSteady, swung } from './flapping.ts';
+import { type Rule as AlertRule, CLOCK_STEP_MS, contactsOf } from './rule.ts';
+import { isSilenced, type Silences } from './silences.ts';
+import { subjectOf } from './subject.ts';
+
+/*
+ * The alerts of one rule, as a pure state machine. Each device goes through
+ *
+ *     pending --(held for `forMs`)--> firing --(clear)--> resolved
+ *
+ * Observations only mark alerts; `fire` and `resolve` make the transitions.
+ * Devices that fire together form a group with one notification.
+ */
+
+type Rule = Pick<AlertRule, 'condition' | 'forMs' | 'createdAtMs' | 'flapWindowMs' | 'repeatMs' | 'escalations'> &
+  Silences;
+
+export type NoDataCause =
+  | 'unknown'
+  | 'offline'
+  | 'battery'
+  | 'late'
+  | 'broker'
+  | 'stalled'
+  | 'moved'
+  | 'absent'
+  | 'unmatched';
+
+/** Marks an alert about a whole device, or a whole rule, that has no data. */
+interface NoData {
+  cause: NoDataCause;
+  /** A bit for each of the rule's targets that another rule notifies. */
+  skipped?: number | undefined;
+  /** For `moved`: a hash of the rule's selector, since editing that accepts the move. */
+  selection?: number;
+}
+
+/** A change in whether a device or node breaches a rule's condition. */
+export interface Observation {
+  /** The alert's key; see `subjectOf`. */
+  device: string;
+  /** `gone`: the device was removed, or for the reason in `detail`, the rule no longer applies. */
+  level: Level | 'gone';
+  atMs: number;
+  value?: number | undefined;
+  /** Replaces the default wording in the notification. */
+  detail?: string | undefined;
+  /** Earlier readings were skipped, so it is unknown how long the condition held. */
+  isLate?: boolean | undefined;
+  noData?: NoData;
+  /** Replaces the rule's. */
+  severity?: AlertRule['severity'];
+  /** For `site alert`: changes when the site's alert fires again, even if the hub missed its recovery. */
+  episode?: string;
+  /** With `noData`: the time of the last reading. */
+  sinceMs?: number;
+}
+
+export interface Alert {
+  /** A resolved alert stays as `over` for a while, so that readings replayed after a failover cannot fire it again. */
+  phase: 'pending' | 'firing' | 'over';
+  sinceMs: number;
+  /** The time of the last observation. */
+  lastMs: number;
+  value?: number | undefined;
+  detail?: string | undefined;
+  noData?: NoData | undefined;
+  severity?: AlertRule['severity'];
+  episode?: string;
+  firedAtMs?: number;
+  /** No firing notification was sent, because of a silence. */
+  isMuted?: boolean;
+  /** Identifies the group of alerts that fired together: its firing time, negated if the group was muted. */
+  group?: number | undefined;
+  /** Set when the device has recovered or was removed, until the `resolved` transition reports that. */
+  end?: Pick<Observation, 'atMs' | 'value' | 'detail'> & { isGone: boolean };
+  /** Present after a recent recovery. */
+  flap?: Flap | undefined;
+  /** When a muted alert was notified, or its acknowledgement ended. This and the fields below end with the firing. */
+  unmutedMs?: number;
+  ack?: AlertAck | undefined;
+  reminders?: number | undefined;
+  /** The `afterMs` of the last escalation. */
+  escalatedMs?: number | undefined;
+  /** A hash of the contacts up to there, since their names would not fit the KV values. */
+  escalatedHash?: number | undefined;
+}
+
+export type Alerts = ReadonlyMap<string, Alert>;
+
+export interface Transition {
+  state: 'firing' | 'resolved';
+  atMs: number;
+  members: Member[];
+  isGroup: boolean;
+  /** Members of the group that are still firing. */
+  remaining: number;
+  isSilenced: boolean;
+  /** True if the history already has the firing: its silence has ended, or this is a follow-up or an acknowledgement. */
+  isReminder: boolean;
+  followUp?: FollowUp;
+  ack?: AlertAck;
+  hasAckExpired?: true;
+  /** The alert began to flap at this time, or has breached steadily since then. */
+  flapping?: { isOver: boolean; sinceMs: number };
+}
+
+/** `afterMs` is how long the alert had to be unacknowledged. */
+type FollowUp = { afterMs: number; escalatedTo?: string[]; reminder?: number };
+
+export interface Step {
+  nowMs: number;
+  observations: readonly Observation[];
+  /** False while readings may be waiting that would cancel a pending alert, as during a failover. */
+  isSettled: boolean;
+  /** The last large step of mesh time, which must not count towards a condition's duration. */
+  clockStep?: ClockStep | undefined;
+}
+
+type Member = [device: string, alert: Alert];
+
+export const ALERTS_PER_RULE_MAX = 10_000;
+/**
+ * Limit on `resolved` transitions per state machine step, so that the step fits in one KV transaction. The rest wait for the next
+ * step.
+ */
+const TRANSITIONS_MAX = 25;
+const GROUP_MIN = { silent: 3, other: 10 };
+/** For this long, devices that fire late still join an alert group, and a group waits for further recoveries before it notifies. */
+const GROUP_WINDOW_MS = 60_000;
+const OVER_KEPT_MS = 300_000;
+const FLAP_NOTICES_MAX = 4;
+const FOLLOW_UPS_MAX = 10;
+/** A metric must be missing for at least this long, since sensors fail single readings. */
+const MISSING_MS_MIN = 20_000;
+
+/** Leaves time to edit a rule after its devices' location. */
+const EDIT_MS = 60_000;
+
+/** Advances a rule's alerts. Unchanged alerts stay the same objects. `untracked` has the observations that got no alert, as at ALERTS_PER_RULE_MAX. */
+export function step(
+  rule: Rule,
+  before: Alerts,
+  input: Step,
+): { alerts: Alerts; transitions: Transition[]; untracked: Observation[] } {
+  const alerts = new Map(before);
+  const untracked: Observation[] = [];
+  const evictable = alerts.entries();
+  const hasRoom = (): boolean => {
+    if (alerts.size < ALERTS_PER_RULE_MAX) return true;
+    // Each call continues where the last one stopped.
+    for (const [key, { phase }] of evictable) if (phase === 'over') return alerts.delete(key);
+    return false;
+  };
+  for (const observation of input.observations) {
+    const known = alerts.get(observation.device);
+    const next = observe(rule, known, observation, input);
+    if (known === undefined && (next === undefined || !hasRoom())) untracked.push(observation);
+    else if (next !== undefined) alerts.set(observation.device, next);
+  }
+  for (const [device, alert] of alerts) {
+    const keptMs = Math.max(OVER_KEPT_MS, (alert.flap && rule.flapWindowMs) ?? 0);
+    if (alert.phase === 'over' && Math.abs(input.nowMs - alert.lastMs) > keptMs) alerts.delete(device);
+    else alerts.set(device, withoutFutureTimes(alert, input.nowMs));
+  }
+  const { nowMs } = input;
+  const fired = [
+    ...fire(rule, alerts, input, false),
+    ...fire(rule, alerts, input, true),
+    ...remind(rule, alerts, nowMs),
+    ...expireAcks(rule, alerts, input),
+    ...followUp(rule, alerts, input),
+  ];
+  return {
+    alerts,
+    transitions: [...fired, ...noteFlapping(alerts, nowMs), ...resolve(rule, alerts, nowMs)],
+    untracked,
+  };
+}
+
+const isEdited = ({ cause }: NoData): boolean => ['moved', 'absent', 'unmatched'].includes(cause);
+
+function isMissing(key: string): boolean {
+  return subjectOf(key).isMissing === true;
+}
+
+function forMsOf({ forMs, condition }: Rule, key: string): number {
+  // Its breach is only observed once it has lasted.
+  if (condition.kind === 'site silent') return 0;
+  return isMissing(key) ? Math.max(forMs, MISSING_MS_MIN) : forMs;
+}
+
+/** Clamps an alert's future timestamps, left over from before mesh time was set back, to the present. */
+function withoutFutureTimes(alert: Alert, nowMs: number): Alert {
+  const { phase, sinceMs, firedAtMs, unmutedMs, group, end } = alert;
+  const isFuture = (ms = 0): boolean => Math.abs(ms) > nowMs + CLOCK_STEP_MS;
+  if (phase === 'over' || ![sinceMs, firedAtMs, unmutedMs, group, end?.atMs].some(isFuture)) return alert;
+  return {
+    ...alert,
+    sinceMs: Math.min(sinceMs, nowMs),
+    ...(firedAtMs !== undefined && { firedAtMs: Math.min(firedAtMs, nowMs) }),
+    ...(unmutedMs !== undefined && { unmutedMs: Math.min(unmutedMs, nowMs) }),
+    // Backdates the alert's group beyond GROUP_WINDOW_MS, so that no new alert joins it.
+    ...(group !== undefined && isFuture(group) && { group: Math.sign(group) * (nowMs - GROUP_WINDOW_MS - 1) }),
+    ...(end !== undefined && { end: { ...end, atMs: Math.min(end.atMs, nowMs) } }),
+  };
+}
+
+/**
+ * How long a condition has held, excluding a forward clock step. A `silent` (no data) condition needs no correction, since
+ * devices' last-seen times move with the step.
+ */
+function heldMs({ condition }: Rule, sinceMs: number, atMs: number, step: ClockStep | undefined): number {
+  if (step === undefined || step.byMs < 0 || condition.kind === 'silent') return atMs - sinceMs;
+  const marginMs = CLOCK_STEP_MS / 2;
+  const isAcross = sinceMs < step.toMs - step.byMs + marginMs && atMs > step.toMs - marginMs;
+  return Math.max(0, atMs - sinceMs - (isAcross ? step.byMs : 0));
+}
+
+function observe(rule: Rule, known: Alert | undefined, seen: Observation, input: Step): Alert | undefined {
+  const { nowMs, clockStep } = input;
+  const { level, atMs, value, detail, noData, episode } = seen;
+  if (known !== undefined && atMs <= known.lastMs && known.lastMs < nowMs + CLOCK_STEP_MS) return undefined;
+  if (known === undefined || known.phase === 'over') {
+    if (level !== 'breach') return undefined;
+    const { sinceMs = rule.condition.kind === 'silent' ? atMs : Math.max(atMs, rule.createdAtMs) } = seen;
+    return {
+      phase: 'pending',
+      sinceMs,
+      lastMs: atMs,
+      value,
+      detail,
+      noData,
+      ...(seen.severity && { severity: seen.severity }),
+      ...(episode && { episode }),
+      flap: swung(known?.flap, atMs, rule.flapWindowMs),
+    };
+  }
+  const { end, ...open } = known;
+  if (level === 'breach') {
+    // Muting makes `remind` end the acknowledgement of the last episode, and notify.
+    if (episode && episode !== known.episode)
+      return { ...open, lastMs: atMs, detail, severity: seen.severity, episode, ...(known.ack && { isMuted: true }) };
+    // Muting makes `remind` notify the destinations that another rule no longer does.
+    const hasUntold = noData !== undefined && ((known.noData?.skipped ?? 0) & ~(noData.skipped ?? 0)) !== 0;
+    const again = { ...open, lastMs: atMs, noData, ...(hasUntold && known.phase === 'firing' && { isMuted: true }) };
+    if (end === undefined) return hasUntold ? again : undefined;
+    const flap = swung(known.flap, atMs, rule.flapWindowMs);
+    if (flap === undefined) return { ...unacknowledged(again, nowMs), flap };
+    return { ...again, value, detail, flap: { ...flap, state: flap.state ?? 'due' } };
+  }
+  if (end !== undefined) return undefined;
+  const isGone = level === 'gone';
+  const hasHeld =
+    heldMs(rule, known.sinceMs, atMs, clockStep) >= forMsOf(rule, seen.device) &&
+    !isGone &&
+    !seen.isLate &&
+    !known.noData;
+  if (known.phase === 'pending' && !hasHeld)
+    return { phase: 'over', sinceMs: known.sinceMs, lastMs: atMs, flap: known.flap };
+  if (level === 'band') return undefined;
+  const flap = isGone ? undefined : swung(known.flap, atMs, rule.flapWindowMs);
+  // The recovery from a steady breach is not held back.
+  const damped =
+    flap && flap.state === undefined && isSteady(known.flap, atMs - rule.forMs) ? { ...flap, holdMs: 0 } : flap;
+  return { ...open, lastMs: atMs, end: { atMs, value, isGone, ...(isGone && { detail }) }, flap: damped };
+}
+
+/** Fires either the alerts of missing metrics or the others, since a group has one wording. */
+function fire(rule: Rule, alerts: Map<string, Alert>, input: Step, ofMissing: boolean): Transition[] {
+  const { nowMs, isSettled, clockStep } = input;
+  const isDue = ({ end, sinceMs, lastMs, noData }: Alert, forMs: number): boolean => {
+    if (noData === undefined)
+      return end !== undefined || forMs === 0 || (isSettled && heldMs(rule, sinceMs, nowMs, clockStep) >= forMs);
+    return isSettled && Math.abs(nowMs - lastMs) >= (isEdited(noData) ? EDIT_MS : MISSING_MS_MIN);
+  };
+  const due = [...alerts].filter(
+    ([key, alert]) => alert.phase === 'pending' && isMissing(key) === ofMissing && isDue(alert, forMsOf(rule, key)),
+  );
+  if (due.length === 0) return [];
+  // Devices are moved one by one, but reported together.
+  if (due.some(([, { noData }]) => noData?.cause === 'moved'))
+    for (const [key, alert] of alerts)
+      if (alert.phase === 'pending' && alert.noData?.cause === 'moved' && !isDue(alert, 0)) due.push([key, alert]);
+  const groups = new Set(
+    [...alerts].flatMap(([key, { group, isMuted }]) => (isMuted || isMissing(key) !== ofMissing ? [] : (group ?? []))),
+  );
+  const slackMs = ['silent', 'site silent'].includes(rule.condition.kind) ? 0 : GROUP_WINDOW_MS;
+  const fresh: Member[] = [];
+  for (const [device, alert] of due) {
+    const isMuted = isSilenced(rule, device, nowMs);
+    // A device without data, or a site's alert, never joins a group unnamed, since it may be unrelated.
+    const group =
+      isMuted || alert.noData || rule.condition.kind === 'site alert'
+        ? undefined
+        : [...groups].find((firedAtMs) => alert.sinceMs <= firedAtMs + slackMs);
+    const firedAtMs = Math.min(nowMs, alert.end === undefined ? nowMs : alert.sinceMs + forMsOf(rule, device));
+    const firing: Alert = { ...alert, phase: 'firing', firedAtMs, isMuted, group };
+    // Swings that are not much longer than `forMs` are damped by that already.
+    if (alert.flap && alert.flap.holdMs > 2 * forMsOf(rule, device)) firing.flap = { ...alert.flap, state: 'reported' };
+    alerts.set(device, firing);
+    if (group === undefined) fresh.push([device, firing]);
+  }
+  return [...Map.groupBy(fresh, ([, alert]) => alert.isMuted).values()].flatMap((members) =>
+    announce(rule, alerts, members, nowMs),
+  );
+}
+
+/** Returns notifications for the alerts that are still firing when their silence ends. */
+function remind(rule: Rule, alerts: Map<string, Alert>, nowMs: number): Transition[] {
+  const members: Member[] = [];
+  for (const [device, alert] of alerts) {
+    if (!alert.isMuted || alert.end !== undefined || isSilenced(rule, device, nowMs)) continue;
+    // An acknowledgement during a defrost says nothing about a freezer that stays warm after it.
+    const unmuted = { ...alert, isMuted: false, group: undefined, ack: undefined, unmutedMs: Math.floor(nowMs) };
+    alerts.set(device, unmuted);
+    members.push([device, unmuted]);
+  }
+  return [...Map.groupBy(members, ([key]) => isMissing(key)).values()]
+    .flatMap((alike) => announce(rule, alerts, alike, nowMs))
+    .map((each) => ({ ...each, atMs: nowMs, isReminder: true }));
+}
+
+/** Ends an acknowledgement. Reminders and escalations then start over. */
+function unacknowledged(alert: Alert, nowMs: number): Alert {
+  if (alert.ack === undefined) return alert;
+  return { ...alert, ack: undefined, unmutedMs: Math.floor(nowMs), reminders: undefined, escalatedHash: undefined };
+}
+
+/** Reports the alerts that have outlasted their acknowledgement. One from the future was made under a wrong clock. */
+function expireAcks(rule: Rule, alerts: Map<string, Alert>, { nowMs, isSettled }: Step): Transition[] {
+  const members: Member[] = [];
+  for (const [key, alert] of isSettled ? alerts : []) {
+    const { ack, end } = alert;
+    if (ack?.untilMs === undefined || end !== undefined || isSilenced(rule, key, nowMs)) continue;
+    if (nowMs >= ack.untilMs || ack.atMs > nowMs + CLOCK_STEP_MS) members.push([key, unacknowledged(alert, nowMs)]);
+  }
+  for (const member of members) alerts.set(...member);
+  return [...Map.groupBy(members, ([key]) => isMissing(key)).values()].map((alike) => ({
+    ...transition('firing', nowMs, alike),
+    isGroup: alike.length > 1,
+    isReminder: true,
+    hasAckExpired: true,
+  }));
+}
+
+/** Returns the escalations and reminders of unacknowledged alerts. Reminders that were missed in an outage count as one. */
+function followUp(rule: Rule, alerts: Map<string, Alert>, { nowMs, isSettled, clockStep }: Step): Transition[] {
+  const { repeatMs, escalations = [] } = rule;
+  if (!isSettled || (repeatMs === undefined && escalations.length === 0)) return [];
+  const hashUpTo = (ms: number): number => fnv1a(contactsOf({ escalations }, ms).sort().join());
+  const due = [...alerts].flatMap(([key, alert]): { member: Member; followUp: FollowUp }[] => {
+    const { phase, end, ack, group, unmutedMs, firedAtMs = nowMs, escalatedMs = 0 } = alert;
+    if (phase !== 'firing' || end !== undefined || ack !== undefined || isSilenced(rule, key, nowMs)) return [];
+    const waitedMs = heldMs(rule, unmutedMs ?? group ?? firedAtMs, nowMs, clockStep);
+    // After an edit of the steps that have passed, they are taken again.
+    const doneMs = escalatedMs > 0 && alert.escalatedHash === hashUpTo(escalatedMs) ? escalatedMs : 0;
+    const steps = escalations.filter(({ afterMs }) => doneMs < afterMs && afterMs <= waitedMs);
+    const reminder = repeatMs === undefined ? 0 : Math.floor(waitedMs / repeatMs);
+    const isReminderDue = reminder > 0 && reminder !== alert.reminders;
+    if (steps.length > 0) {
+      const afterMs = Math.max(...steps.map((each) => each.afterMs));
+      const escalatedTo = [...new Set(steps.map(({ contact }) => contact))];
+      const escalated = {
+        ...alert,
+        escalatedMs: afterMs,
+        escalatedHash: hashUpTo(afterMs),
+        ...(isReminderDue && { reminders: reminder }),
+      };
+      return [{ member: [key, escalated], followUp: { afterMs, escalatedTo, ...(isReminderDue && { reminder }) } }];
+    }
+    if (!isReminderDue) return [];
+    const afterMs = reminder * (repeatMs as number);
+    return [{ member: [key, { ...alert, reminders: reminder }], followUp: { afterMs, reminder } }];
+  });
+  return [...Map.groupBy(due, ({ member, followUp }) => JSON.stringify([isMissing(member[0]), followUp])).values()]
+    .flatMap((alike) =>
+      alike.length <
+      groupMin(
+        rule,
+        alike.map(({ member }) => member),
+      )
+        ? alike.map((one) => [one])
+        : [alike],
+    )
+    .slice(0, FOLLOW_UPS_MAX)
+    .map((part) => {
+      const [members, followUp] = [part.map(({ member }) => member), part[0]?.followUp as FollowUp];
+      for (const member of members) alerts.set(...member);
+      return { ...transition('firing', nowMs, members), isGroup: part.length > 1, isReminder: true, followUp };
+    });
+}
+
+/** Reports the alerts that have begun to flap, and those whose flapping has ended in a steady breach. */
+function noteFlapping(alerts: Map<string, Alert>, nowMs: number): Transition[] {
+  const transitions: Transition[] = [];
+  for (const [key, alert] of alerts) {
+    const { phase, flap, end, group } = alert;
+    if (phase !== 'firing' || flap?.state === undefined || transitions.length >= FLAP_NOTICES_MAX) continue;
+    const isOver = flap.state === 'reported';
+    if (isOver && (end !== undefined || !isSteady(flap, nowMs))) continue;
+    // An acknowledgement from before the last recovery does not cover this breach.
+    const settled = isOver && (alert.ack?.atMs ?? 0) < flap.atMs ? unacknowledged(alert, nowMs) : alert;
+    alerts.set(key, { ...settled, flap: { ...flap, state: isOver ? undefined : 'reported' } });
+    // A group's members are only damped, since a notice for each would undo the grouping.
+    if (group === undefined)
+      transitions.push({ ...transition('firing', nowMs, [[key, alert]]), flapping: { isOver, sinceMs: flap.atMs } });
+  }
+  return transitions;
+}
+
+function announce(rule: Rule, alerts: Map<string, Alert>, members: Member[], nowMs: number): Transition[] {
+  if (members.length < groupMin(rule, members))
+    return members.map((one) => {
+      const { firedAtMs = nowMs, flap } = one[1];
+      const flapping = flap?.state === 'reported' && { flapping: { isOver: false, sinceMs: flap.atMs } };
+      return { ...transition('firing', firedAtMs, [one]), ...flapping };
+    });
+  // Negates the id of a muted group, so that muted and notified devices that fire in the same step get separate groups.
+  const group = members[0]?.[1].isMuted ? -nowMs : nowMs;
+  for (const [device, alert] of members) alerts.set(device, { ...alert, group });
+  return [{ ...transition('firing', nowMs, members), isGroup: true }];
+}
+
+function resolve(rule: Rule, alerts: Map<string, Alert>, nowMs: number): Transition[] {
+  const transitions: Transition[] = [];
+  const close = (members: Member[], more: Partial<Transition> = {}): void => {
+    if (transitions.length >= TRANSITIONS_MAX) return;
+    transitions.push({ ...transition('resolved', lastEndMs(members), members), ...more });
+    for (const [device, { sinceMs, lastMs, flap, end }] of members) {
+      const isDamped = rule.flapWindowMs !== undefined && !end?.isGone;
+      const next = isDamped ? { atMs: lastMs, swingMs: flap?.swingMs ?? 0, holdMs: 0 } : undefined;
+      alerts.set(device, { phase: 'over', sinceMs, lastMs, flap: next });
+    }
+  };
+  const firing = [...alerts].filter(([, { phase }]) => phase === 'firing');
+  for (const members of Map.groupBy(firing, ([key, { group }]) => `${group} ${isMissing(key)}`).values()) {
+    const group = members[0]?.[1].group;
+    const ended = members.filter(
+      ([, { end, flap }]) => end !== undefined && (flap?.holdMs === 0 || isSteady(flap, nowMs)),
+    );
+    if (group === undefined) for (const one of ended) close([one]);
+    else if (ended.length > 0) {
+      const remaining = members.length - ended.length;
+      const isQuiet = Math.abs(nowMs - lastEndMs(ended)) >= GROUP_WINDOW_MS;
+      // A device that has left the rule must not be listed as recovered.
+      const kinds = Map.groupBy(remaining === 0 || isQuiet ? ended : [], ([, { end }]) => end?.isGone === true);
+      for (const kind of kinds.values()) close(kind, { isGroup: true, remaining });
+    }
+  }
+  return transitions;
+}
+
+/** Resolves the alerts of a removed or changed rule, for the history. Beyond a limit, the rest share one transition. */
+export function endAll(alerts: Alerts, nowMs: number): Transition[] {
+  const firing = [...alerts].filter(([, { phase }]) => phase === 'firing');
+  const single = firing.filter(([, { group }]) => group === undefined).slice(0, TRANSITIONS_MAX);
+  const rest = firing.filter((member) => !single.includes(member));
+  return [
+    ...single.map((one) => transition('resolved', nowMs, [one])),
+    ...(rest.length === 0 ? [] : [{ ...transition('resolved', nowMs, rest), isGroup: true }]),
+  ];
+}
+
+function groupMin({ condition }: Rule, members: Member[]): number {
+  return condition.kind === 'silent' || members.every(([, { noData }]) => noData) ? GROUP_MIN.silent : GROUP_MIN.other;
+}
+
+function lastEndMs(members: readonly Member[]): number {
+  return members.reduce((last, [, { end, firedAtMs = 0 }]) => Math.max(last, end?.atMs ?? 0, firedAtMs), 0);
+}
+
+export function transition(state: Transition['state'], atMs: number, members: Member[]): Transition {
+  const isMuted = members.every(([, alert]) => alert.isMuted);
+  return { state, atMs, members, isGroup: false, remaining: 0, isSilenced: isMuted, isReminder: false };
+}

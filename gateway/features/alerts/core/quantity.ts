@@ -1,0 +1,189 @@
+import {
+  type Converter,
+  converterOf,
+  METRICS,
+  type MetricName,
+  type MetricValue,
+  rolesOf,
+} from '../../../../core/protocol/index.ts';
+import type { DeviceEntry } from '../../../devices/registry/index.ts';
+import { isBareBattery, nextScale } from '../../../series/index.ts';
+
+/* Decides which of a device's fields measure a quantity, such as temperature, from their names, units and roles. */
+
+type FieldNotes = Pick<DeviceEntry, 'units' | 'roles' | 'settings' | 'input' | 'batteries'>;
+
+interface Quantity {
+  name: MetricName;
+  /** Converts the field's values to the quantity's unit. */
+  convert: Converter;
+}
+
+const CACHE_MAX = 4_096;
+const cache = new Map<string, Quantity | undefined>();
+
+/** Longest first, so that `power_factor` is not taken for a power. */
+const QUANTITIES = (Object.keys(METRICS) as MetricName[]).sort((a, b) => b.length - a.length);
+const SPELLINGS: Partial<Record<MetricName, string>> = {
+  temperature: '[a-z]*temperatures?|temperatur|temp[cfs]?|(?:air|soil|water|room|flow)temp',
+  humidity: 'humidity|humid|hum|rh',
+  co2: 'e?co2|carbon_dioxide',
+  illuminance: 'illuminance|lux',
+  dew_point: 'dew(?:_?point)?',
+  pm25: 'pm2_?5',
+  signal_strength: 'signal_strength|rssi',
+};
+const word = (pattern: string): RegExp => new RegExp(`(?:^|_)(?:${pattern})(?:_|$)`);
+const NAMES = QUANTITIES.map((quantity) => [quantity, word(`(?:${SPELLINGS[quantity] ?? quantity})\\d*`)] as const);
+/** Units that identify a quantity, whatever the field's name. */
+const UNITS: [MetricName, RegExp][] = [
+  ['temperature', /^(?:Cel|[°º][CF]|[℃℉]|\[?deg[CF]\]?|celsius|fahrenheit)$/i],
+  ['humidity', /^%RH$/i],
+  ['illuminance', /^k?lu?x$/i],
+  ['power', /^[mkM]?W$/],
+];
+/** Settings, derived values and the temperatures of chips. */
+const NOT_MEASURED = word(
+  'set|setpoint|target|desired|preset|comfort|eco|away|holiday|protection|threshold|limit|alarm|min|max|minimum|maximum|' +
+    'offset|calibration|correction|hysteresis|sensitivity|precision|delta|diff|difference|trend|raw|age|error|colou?r|' +
+    'absolute|heat_?index|feels|feelslike|wind_?chill|wet_?bulb|apparent(?!_power)|mcu|soc|pcb|(?:cpu|chip|board|color|set|target)temp[a-z]*|' +
+    '(?:id|status|count|time|timestamp|ts|interval|resolution|address|pin|channel|seq|ok|quality)$',
+);
+/** Without a unit, these are a sensor's flags and settings. */
+const FLAG = word(
+  '(?:flag|state|mode|enabled?|detected|valid|fault|failure|alert|warning|aqi|adc)(?:_?\\d+)?$|outage|behaviou?r|' +
+    // Not `temp_unit_2` or an evaporator's `temp_air_off`, which are measurements.
+    `(?:${QUANTITIES.join('|')}|temp|display)_(?:units?|on|off)$`,
+);
+/** The battery of a sensor, as in `co2_batt` and `batt_co2`. */
+const BATTERY = word('batt(?:ery)?(?:_(?:level|low|co2))?[_\\d]*$');
+const NOT_PERCENT =
+  /(?:low|on|replace)_battery|battery\d*_(?:.*_)?(?:low|ok|good|critical|empty|full|present|defect|(?:dis)?charging|m?v|volts?|voltage|current|power|energy|temp(?:erature)?|cycles|type|runtime)\d*(?:_|$)/;
+const VOLTAGE = /_(?:m_?v|volts?|voltage)(?:_?\d+)?$/;
+/** The decoders that pass on whatever a device calls `battery`, without a unit. */
+const UNITLESS_INPUT = /^(?:ttn|chirpstack|esphome)$/;
+/** An event, such as a button's press, never reports its end. */
+const EVENT = word(
+  '(?:actions?|clicks?|events?|button|btn|pressed|(?:long)?push|gesture|scene|trigger|cmd|command|code|(?:rf|ir)_?received)\\d*',
+);
+const TWO_STATES =
+  /(?:^|_)(?:contact|door|window|reed|float|switch|relay|input|open|closed|leak|flood|motion|occupancy|presence|state|mode|full|empty|low)(?:_?\d+)?$/;
+const GAUGED = word('(?:level|depth|distance|volume|lit(?:er|re)s|flow|weight|soil|tank|vwc|ph|ec|tds|orp|oxygen)\\d*');
+/** The decoders of firmware that sends a value only when it changes. */
+const ON_CHANGE_INPUT = /^(?:shelly-gen2|zigbee2mqtt|sparkplug|homie)$/;
+/** Ecowitt's battery levels, from 0 to 5. */
+export const BATTERY_STEPS = /^(?:wh57|co2|pm25|leak)\.battery_level/;
+const FAHRENHEIT = /(?:temp_?f|_f|fahrenheit)\d*$|temp_?f_/;
+
+export function isQuantity(name: string): name is MetricName {
+  return Object.hasOwn(METRICS, name);
+}
+
+/** What a numeric field measures. */
+export function quantityOf(field: string, notes: FieldNotes = {}): Quantity | undefined {
+  const [unit, role] = [own(notes.units, field), own(notes.roles, field)];
+  const isComputed = own(notes.settings, field)?.formula !== undefined;
+  const key = `${isComputed}${role}"${unit}"${field}`;
+  if (cache.size >= CACHE_MAX) cache.clear();
+  if (!cache.has(key)) cache.set(key, classify(field, unit, role, isComputed));
+  const found = cache.get(key);
+  if (found?.name !== 'battery') return found;
+  // A Shelly on USB power reports -1.
+  const isPercent = (value: number): boolean => value !== -1 && !isInVolts(field, value, notes);
+  return { ...found, convert: (value) => (isPercent(value) ? found.convert(value) : undefined) };
+}
+
+/** Whether a battery's value, such as 3.6 without a unit, is a cell's voltage rather than a percentage. */
+export function isInVolts(field: string, value: unknown, { units, input, batteries }: FieldNotes = {}): boolean {
+  if (typeof value !== 'number' || !isBareBattery(field) || own(units, field)) return false;
+  if (input !== undefined && !UNITLESS_INPUT.test(input)) return false;
+  const scale = nextScale(own(batteries, field), field, value);
+  return scale !== undefined && scale !== 'percent';
+}
+
+function classify(
+  field: string,
+  stated: string | undefined,
+  role: string | undefined,
+  isComputed: boolean,
+): Quantity | undefined {
+  const words = wordsOf(field);
+  const namedIn = (text: string): MetricName[] =>
+    NAMES.flatMap(([quantity, pattern]) => (pattern.test(text) ? quantity : []));
+  // The last part of a path comes first: `temperature_sensor.humidity` is a humidity, and `temperature.inside` a temperature.
+  const named = field
+    .split('.')
+    .toReversed()
+    .flatMap((part) => namedIn(wordsOf(part)))
+    .concat(namedIn(words))
+    .filter((each) => fitsName(each, field, stated));
+  const name =
+    named.find((each) => each === 'dew_point') ??
+    // A formula in °C may be a difference, so only its name counts.
+    UNITS.find(
+      ([each, pattern]) => !isComputed && pattern.test(stated ?? '') && !named[0]?.endsWith(`_${each}`),
+    )?.[0] ??
+    named[0];
+  if (name === undefined || NOT_MEASURED.test(words)) return undefined;
+  // `any battery < 20` is about a diagnostic by definition.
+  const isDiagnostic = (each: string): boolean => own(rolesOf({ [each]: 0 }), each) === 'diagnostic';
+  if ((role === 'diagnostic' || isDiagnostic(field)) && !isDiagnostic(name)) return undefined;
+  const unit = stated ?? (name === 'temperature' && FAHRENHEIT.test(words) ? '°F' : METRICS[name].unit);
+  const convert = converterOf(name, unit);
+  return convert && { name, convert };
+}
+
+/** False if a quantity in a field's name only says whose flag, level or voltage the field is, as in `batt_co2`. */
+function fitsName(quantity: MetricName, field: string, stated: string | undefined): boolean {
+  const words = wordsOf(field);
+  // In `temperature.state`, as Home Assistant nests it, the state is the value.
+  if (stated === undefined && FLAG.test(words) && !field.endsWith('.state')) return false;
+  if (quantity === 'battery') return stated === '%' || (!NOT_PERCENT.test(words) && !BATTERY_STEPS.test(field));
+  if (stated !== undefined || quantity.endsWith('voltage')) return true;
+  return !VOLTAGE.test(words) && !BATTERY.test(words);
+}
+
+/** Whether a metric's absence is expected: it is marked optional, or it was deleted, as with its formula. */
+export function isOptional(entry: Pick<DeviceEntry, 'metrics' | 'settings'> | undefined, metric: string): boolean {
+  return (
+    entry !== undefined && (own(entry.settings, metric)?.optional === true || !Object.hasOwn(entry.metrics, metric))
+  );
+}
+
+/**
+ * Whether a field is a state, such as a contact or a mode. A device may report a state only when it changes, so its value holds
+ * while the device is known to be online. A measurement's does not.
+ */
+export function isHeldState(field: string, value: MetricValue | null, notes: FieldNotes = {}): boolean {
+  // A formula's result is as old as the measurements that it was computed from.
+  if (value === null || own(notes.settings, field)?.formula !== undefined) return false;
+  if (EVENT.test(wordsOf(field))) return false;
+  if (typeof value === 'boolean') return true;
+  if (quantityOf(field, notes) !== undefined || own(notes.units, field) !== undefined) return false;
+  if (typeof value === 'string' || own(notes.roles, field) === 'state') return true;
+  return (value === 0 || value === 1) && TWO_STATES.test(wordsOf(field));
+}
+
+export function sendsOnChange(input = ''): boolean {
+  return ON_CHANGE_INPUT.test(input);
+}
+
+export function isClimate(field: string, notes?: FieldNotes): boolean {
+  return /^(?:temperature|humidity|co2)$/.test(quantityOf(field, notes)?.name ?? '');
+}
+
+/** Whether a numeric field is a sensor's measurement that its firmware probably sends at intervals. */
+export function isSampled(field: string, notes: FieldNotes = {}): boolean {
+  const words = wordsOf(field);
+  if (sendsOnChange(notes.input) || own(rolesOf({ [field]: 0 }, notes.roles), field)) return false;
+  if ([NOT_MEASURED, FLAG, EVENT, TWO_STATES].some((pattern) => pattern.test(words))) return false;
+  return quantityOf(field, notes) !== undefined || GAUGED.test(words);
+}
+
+export function wordsOf(name: string): string {
+  return name.replace(/(?<=[a-z])(?=[A-Z])|[^\p{L}\d]+/gu, '_').toLowerCase();
+}
+
+export function own<T>(record: Record<string, T> | undefined, key: string): T | undefined {
+  return record !== undefined && Object.hasOwn(record, key) ? record[key] : undefined;
+}

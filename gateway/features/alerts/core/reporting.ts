@@ -1,0 +1,220 @@
+import type { MetricValue } from '../../../../core/protocol/index.ts';
+import { isClimate, sendsOnChange } from './quantity.ts';
+
+/*
+ * Learns how a device reports, and so how long it may be silent. A periodic device is missed after a few of its longest recent gaps.
+ * One that sends on change gets much longer, and no limit at all if its value can stay the same for ever. An outage must not count as a
+ * normal gap, so one gap at most doubles the estimate, and a periodic device's outage leaves it as it is.
+ */
+
+const [MINUTE_MS, HOUR_MS, DAY_MS] = [60_000, 3_600_000, 86_400_000];
+const GAPS_MISSED = 3.5;
+/** The least silence that counts, by what is known of the device. */
+export const SILENCE_MS = { periodic: 3 * MINUTE_MS, climate: 3 * HOUR_MS, unknown: 26 * HOUR_MS, level: 8 * DAY_MS };
+const LEARNING_MS = 3 * DAY_MS;
+/** Each regular gap adds one, and each irregular gap takes one away. */
+const EVIDENCE = { first: 1, needed: 4, max: 20 };
+/** The longest gap is forgotten over this many periodic readings, or over this time. */
+const MEMORY = { readings: 2_000, ms: 60 * DAY_MS };
+/** Messages this close together are one report. */
+const BURST_MS = { min: 500, max: 3_000 };
+/** Outages that keep recurring, as an inverter's nights do, become normal. One counts twice if the last was half a day before. */
+const PAUSES = { needed: 5, withinMs: 3 * DAY_MS };
+const READINGS_MAX = 10;
+/** More readings that are too old, over a longer time, are not just a backlog. */
+const SKIPPED = { readings: 5, spanMs: MINUTE_MS };
+/** The decoders of radio receivers, which also hear the neighbours' and passing cars' sensors. */
+const RECEIVER = /^(?:rtl_433|openmqttgateway)$/;
+
+/** What is saved in a device's replicated state. */
+export interface Reporting {
+  /** The longest normal gap between readings. */
+  gapMs: number;
+  evidence: number;
+  /** How many readings were seen and over what time, each up to a limit. */
+  readings: number;
+  knownMs: number;
+  /** It has repeated unchanged values at regular intervals, so it is not silent just because nothing changes. */
+  repeats?: boolean;
+  pause?: { count: number; lengthMs: number; endMs: number };
+  /** Since this time its readings have been too old to evaluate. */
+  skippedMs?: number;
+}
+
+export interface Message {
+  atMs: number;
+  /** The first metric, and the sum of all numbers. */
+  metric: string;
+  value: MetricValue;
+  sum: number;
+  isBundled: boolean;
+}
+
+export const isPeriodic = ({ evidence }: Reporting): boolean => evidence >= EVIDENCE.needed;
+export const isOverheard = (input = ''): boolean => RECEIVER.test(input);
+
+/** A device that no rule has watched yet. `intervalMs` is that of a sensor which is known to be periodic. */
+export function firstReporting(intervalMs?: number): Reporting {
+  if (intervalMs === undefined) return { gapMs: 0, evidence: EVIDENCE.first, readings: 0, knownMs: 0 };
+  return { gapMs: intervalMs, evidence: EVIDENCE.needed, readings: 2, knownMs: 0 };
+}
+
+/** Whether a device has been here for long enough not to be a passer-by. */
+export function isEstablished({ readings, knownMs }: Reporting, input: string | undefined): boolean {
+  return isOverheard(input) ? knownMs >= DAY_MS : readings >= READINGS_MAX || (readings >= 3 && knownMs >= HOUR_MS);
+}
+
+/**
+ * `climate` never stays the same for long, a `level` may for days, and a `state`, which includes a power of 0, for ever. `held` is the
+ * level of a device that says that it is online.
+ */
+export type ValueKind = 'climate' | 'level' | 'held' | 'state';
+
+/** How long a device that was last heard at `seenMs` may be silent; possibly infinite. */
+export function silenceLimitMs(reporting: Reporting, kind: ValueKind, seenMs: number): number {
+  const { knownMs, repeats } = reporting;
+  const atLeast = (leastMs: number): number => Math.max(leastMs, learnedLimitMs(reporting, seenMs));
+  if (kind === 'state' && !repeats) return Infinity;
+  if (isPeriodic(reporting)) return atLeast(0);
+  if (kind === 'held' && !repeats) return Infinity;
+  if (kind === 'climate' && knownMs >= LEARNING_MS) return atLeast(SILENCE_MS.climate);
+  return atLeast(kind === 'climate' || repeats ? SILENCE_MS.unknown : SILENCE_MS.level);
+}
+
+/** No limit of `silenceLimitMs` is shorter. */
+export function learnedLimitMs({ gapMs, pause }: Reporting, seenMs: number): number {
+  const limitMs = Math.max(SILENCE_MS.periodic, GAPS_MISSED * gapMs);
+  if (pause === undefined || pause.count < PAUSES.needed) return limitMs;
+  // A long pause is only expected at its time of day.
+  const shiftMs = Math.abs(seenMs - (pause.endMs - pause.lengthMs)) % DAY_MS;
+  const isExpected = Math.min(pause.lengthMs, shiftMs, DAY_MS - shiftMs) < 3 * HOUR_MS;
+  return isExpected ? Math.max(limitMs, 1.5 * pause.lengthMs) : limitMs;
+}
+
+export class ReportingLearner {
+  readonly learned: Reporting;
+  /** The receive time of the last report. */
+  atMs = Number.NaN;
+  readonly #sendsOnChange: boolean;
+  readonly #isOverheard: boolean;
+  #lastGapMs = 0;
+  #skipped = 0;
+  #firstSkippedMs = 0;
+  /** A device's topics may have different periods, so regularity is judged on one kind of message. */
+  #sampled: (Message & { gapMs: number; change: number; streak: number; sameMs: number; others: number }) | undefined;
+  #savedStage = -1;
+  #savedGapMs = 0;
+
+  constructor(saved: Reporting, input: string | undefined) {
+    this.learned = { ...saved };
+    [this.#sendsOnChange, this.#isOverheard] = [sendsOnChange(input), isOverheard(input)];
+  }
+
+  /** Whether enough has changed to be saved again. A steady device causes no writes. */
+  takeChange(): boolean {
+    const { gapMs, readings, knownMs, repeats } = this.learned;
+    const age = Math.floor(knownMs / (6 * HOUR_MS)) + Number(knownMs >= HOUR_MS && readings >= 3);
+    const stage =
+      8 * age + 4 * Number(readings >= READINGS_MAX) + 2 * Number(isPeriodic(this.learned)) + (repeats ? 1 : 0);
+    if (stage === this.#savedStage && Math.abs(gapMs - this.#savedGapMs) < Math.max(gapMs / 5, 20_000)) return false;
+    [this.#savedStage, this.#savedGapMs] = [stage, gapMs];
+    return true;
+  }
+
+  /** `isFresh` is false if the reading was too old to evaluate. */
+  note(message: Message, isFresh: boolean): void {
+    const { learned } = this;
+    const gapMs = message.atMs - this.atMs;
+    const burstMs = Math.min(Math.max(BURST_MS.min, learned.gapMs / 20), BURST_MS.max);
+    const isNewReport = !(Math.abs(gapMs) < burstMs);
+    if (isNewReport) {
+      this.atMs = message.atMs;
+      if (gapMs > 0) this.#noteGap(gapMs);
+      learned.readings = Math.min(READINGS_MAX, learned.readings + 1);
+    }
+    if (!isFresh && this.#skipped === 0) this.#firstSkippedMs = message.atMs;
+    this.#skipped = isFresh ? 0 : this.#skipped + Number(isNewReport);
+    const isBlind = this.#skipped >= SKIPPED.readings && message.atMs - this.#firstSkippedMs > SKIPPED.spanMs;
+    if (learned.skippedMs === undefined ? isBlind : isFresh) {
+      if (isFresh) delete learned.skippedMs;
+      else learned.skippedMs = Math.round(message.atMs);
+      this.#savedStage = -1;
+    }
+    // A backlog arrives at the speed of the link.
+    if (isFresh) this.#noteRegularity(message, burstMs);
+  }
+
+  #noteGap(gapMs: number): void {
+    const { learned, atMs: endMs } = this;
+    const { gapMs: knownGapMs, knownMs } = learned;
+    const isRegular = isPeriodic(learned);
+    if (learned.pause !== undefined && Math.abs(endMs - learned.pause.endMs) > PAUSES.withinMs) {
+      delete learned.pause;
+      this.#savedStage = -1;
+    }
+    const isOutage = gapMs > Math.max(GAPS_MISSED * knownGapMs, SILENCE_MS[isRegular ? 'periodic' : 'climate']);
+    if (isOutage && gapMs < DAY_MS) {
+      const { count = 0, lengthMs = gapMs, endMs: lastMs = endMs } = learned.pause ?? {};
+      learned.pause = {
+        count: count + (endMs - lastMs > DAY_MS / 2 ? 2 : 1),
+        lengthMs: Math.min(Math.max(0.9 * lengthMs, gapMs), 2 * lengthMs),
+        endMs,
+      };
+      this.#savedStage = -1;
+    }
+    const plausibleMs = isRegular ? 0 : knownMs < LEARNING_MS ? SILENCE_MS.unknown : SILENCE_MS.climate / 2;
+    // Two long gaps in a row are a new interval.
+    const acceptedMs = Math.min(
+      gapMs,
+      Math.max(isRegular && isOutage ? 0 : 2 * knownGapMs, plausibleMs, this.#lastGapMs),
+    );
+    learned.gapMs = Math.max(
+      acceptedMs,
+      knownGapMs * (1 - Math.max(isRegular ? 1 / MEMORY.readings : 0, acceptedMs / MEMORY.ms)),
+    );
+    const wasAway = this.#isOverheard && knownMs < DAY_MS && gapMs > HOUR_MS;
+    learned.knownMs = wasAway ? 0 : Math.min(LEARNING_MS, knownMs + acceptedMs);
+    this.#lastGapMs = gapMs;
+  }
+
+  #noteRegularity(message: Message, burstMs: number): void {
+    const [{ learned }, last] = [this, this.#sampled];
+    if (last?.metric !== message.metric) {
+      if (last === undefined || ++last.others > 2 * EVIDENCE.max)
+        this.#sampled = { ...message, gapMs: 0, change: 0, streak: 0, sameMs: 0, others: 0 };
+      return;
+    }
+    const { atMs, value, sum, isBundled } = message;
+    const gapMs = atMs - last.atMs;
+    if (Math.abs(gapMs) < burstMs) return;
+    const change = typeof value === 'number' && typeof last.value === 'number' ? value - last.value : Number.NaN;
+    const isSimilar = Math.abs(gapMs - last.gapMs) < gapMs / 5 + BURST_MS.min / 2;
+    // A hub republishes a device's unchanged values along with a changed one.
+    const isRepeat = value === last.value && (!this.#sendsOnChange || sum === last.sum || gapMs > HOUR_MS / 2);
+    // A steady ramp gives equal gaps with firmware that sends on change, too.
+    const isSampled = this.#sendsOnChange ? gapMs < 5_000 : gapMs < 15_000 || isBundled || change * last.change < 0;
+    if (isSimilar && (isRepeat || (isSampled && !Number.isNaN(change)))) {
+      learned.evidence = Math.min(EVIDENCE.max, learned.evidence + 1);
+      last.sameMs = isRepeat ? last.sameMs + gapMs : 0;
+      if (++last.streak >= 3 && !learned.repeats) learned.repeats = this.#isRepeating(message, gapMs, last.sameMs);
+      // Forgets the pauses of the installation, or of a dying battery.
+      if (last.streak >= EVIDENCE.max && (learned.knownMs < DAY_MS || last.streak * gapMs > 6 * HOUR_MS))
+        learned.gapMs = Math.min(learned.gapMs, 4 * gapMs);
+    } else if (!isSimilar && last.gapMs !== 0)
+      [learned.evidence, last.streak, last.sameMs] = [Math.max(0, learned.evidence - 1), 0, 0];
+    last.others = learned.evidence === 0 && last.gapMs !== 0 && !isSimilar ? Infinity : 0;
+    last.atMs = atMs;
+    last.gapMs = gapMs;
+    last.change = change;
+    last.value = value;
+    last.sum = sum;
+  }
+
+  /** Whether a regular message would also be sent if nothing happened. A plug or a motion sensor repeats itself for a while. */
+  #isRepeating({ metric, value, isBundled }: Message, gapMs: number, sameMs: number): boolean {
+    if (sameMs >= HOUR_MS) return true;
+    if (this.#sendsOnChange || this.#isOverheard) return false;
+    const mayBeEvent = gapMs > 5_000 && (value === true || value === 1 || typeof value === 'string');
+    return !mayBeEvent && (sameMs > 2.5 * gapMs || isBundled || isClimate(metric));
+  }
+}

@@ -1,0 +1,91 @@
+import { getOrCreate } from '../../../../core/collections/index.ts';
+import type { Rule } from './rule.ts';
+import { type Selector, selects } from './selector.ts';
+import type { Input } from './threshold.ts';
+
+/** The rules for one selector that read one input. No value strictly between `low` and `high` can cause a breach of any. */
+export interface InputRules {
+  input: Input;
+  low: number;
+  high: number;
+  rules: Rule[];
+  /** The rules read it for other devices, so only its absence is reported here. */
+  isRemote?: true;
+}
+
+export interface DeviceRules {
+  thresholds: readonly InputRules[];
+  anomalies: readonly Rule[];
+}
+
+interface SelectorRules {
+  selector: Selector;
+  inputs: Map<string, InputRules>;
+  anomalies: Rule[];
+}
+
+/** Rules by device and metric, so that a normal reading costs two comparisons for each metric, however many rules there are. */
+export class RuleIndex {
+  readonly hasAnomalies: boolean;
+  /** The rules that read other devices' metrics. */
+  readonly remote: Rule[] = [];
+  readonly #selectors = new Map<string, SelectorRules>();
+  /** Those that are more than one device's name. */
+  readonly #broad: SelectorRules[];
+  /** The last result, which the next device usually shares. */
+  #last: { entries: SelectorRules[]; rules: DeviceRules } | undefined;
+
+  constructor(rules: Iterable<Rule>) {
+    for (const rule of rules) {
+      const { condition, selector } = rule;
+      if (condition.kind !== 'threshold' && condition.kind !== 'anomaly') continue;
+      const entry = getOrCreate(this.#selectors, rule.device, () => ({ selector, inputs: new Map(), anomalies: [] }));
+      if (condition.kind === 'anomaly') {
+        entry.anomalies.push(rule);
+        continue;
+      }
+      if (condition.inputs.some(({ device }) => device !== undefined)) this.remote.push(rule);
+      for (const { device, ...input } of condition.inputs) {
+        if (device === undefined) continue;
+        const named = getOrCreate(this.#selectors, device, () => ({ selector, inputs: new Map(), anomalies: [] }));
+        const create = (): InputRules => ({ input, low: -Infinity, high: Infinity, rules: [], isRemote: true });
+        getOrCreate(named.inputs, JSON.stringify(input), create).rules.push(rule);
+      }
+      // Any change of an input that only `until` reads may release a breach.
+      const ending = condition.inputs.filter((input) => !condition.references.includes(input));
+      for (const { inputs, operator, limit } of [
+        ...condition.checks,
+        { inputs: ending, operator: '', limit: undefined },
+      ]) {
+        for (const input of inputs.filter(({ device }) => device === undefined)) {
+          const key = `${input.isQuantity ? 'any' : ''}"${input.metric}`;
+          const found = getOrCreate(entry.inputs, key, () => ({ input, low: -Infinity, high: Infinity, rules: [] }));
+          if (found.rules.at(-1) !== rule) found.rules.push(rule);
+          if (typeof limit === 'number' && operator.startsWith('<')) found.low = Math.max(found.low, limit);
+          else if (typeof limit === 'number' && operator.startsWith('>')) found.high = Math.min(found.high, limit);
+          else found.high = -Infinity;
+        }
+      }
+    }
+    this.hasAnomalies = [...this.#selectors.values()].some(({ anomalies }) => anomalies.length > 0);
+    this.#broad = [...this.#selectors].flatMap(([text, entry]) => (/[*,]/.test(text) ? entry : []));
+  }
+
+  get isEmpty(): boolean {
+    return this.#selectors.size === 0;
+  }
+
+  of(device: string, location: string | undefined): DeviceRules {
+    const broad = this.#broad.filter(({ selector }) => selects(selector, device, location));
+    const entries = [this.#selectors.get(device) ?? [], broad].flat();
+    const last = this.#last;
+    if (last?.entries.length === entries.length && entries.every((each, at) => each === last.entries[at]))
+      return last.rules;
+    const rules = {
+      thresholds: entries.flatMap(({ inputs }) => [...inputs.values()]),
+      anomalies: entries.flatMap(({ anomalies }) => anomalies),
+    };
+    this.#last = { entries, rules };
+    return rules;
+  }
+}

@@ -1,0 +1,132 @@
+import { renameDevice } from '../../../../core/expression/index.ts';
+import type { AlertRule, AlertRuleRequest } from '../../../../core/protocol/index.ts';
+import { type Condition, parseCondition, storedWhen, writtenWhen } from './condition.ts';
+import { FLAP_WINDOW_MS } from './flapping.ts';
+import { takesHysteresis } from './hysteresis.ts';
+import { parseSelector, type Selector, selectorText } from './selector.ts';
+import { isAboutSites } from './silent-sites.ts';
+import { isBatteryLow, refuse, withAny } from './threshold.ts';
+import { checkThreshold, withUntil } from './until.ts';
+
+/** A rule in the KV store. `when` is in the form of `storedWhen`, and `device` in that of `selectorText`. */
+export interface RuleRecord extends Omit<AlertRule, 'warnings' | 'isUnconfirmed' | 'timeZone' | keyof Selector> {
+  /** A new id is assigned when the condition or device pattern changes, which ends the rule's current alerts. */
+  id: string;
+  /** The rule's destinations, encrypted because read-only users can read the KV store. */
+  secret: string;
+}
+
+/** Its `when` is as the user wrote it. */
+export interface Rule extends RuleRecord {
+  condition: Condition;
+  selector: Selector;
+  /** An alert that fires again within this time is damped. */
+  flapWindowMs?: number;
+  /** The site's time zone, for recurring silences. */
+  timeZone?: (() => string | undefined) | undefined;
+}
+
+type Settings = Pick<RuleRecord, 'when' | 'until' | 'forMs' | 'hysteresis' | 'hasDefaultHysteresis' | 'device'>;
+
+const FOR_MS: Partial<Record<Condition['kind'], number>> = {
+  silent: 300_000,
+  'site silent': 600_000,
+  'automation fault': 10_000,
+  'node down': 30_000,
+  'store unreachable': 30_000,
+};
+const DISK_HYSTERESIS = 2;
+const SILENT_MS_MIN = 1_000;
+/** A timestamp more than this far in the future is assumed to date from before mesh time was set back. */
+export const CLOCK_STEP_MS = 60_000;
+
+/** Throws ALERT_RULE_INVALID. */
+export function ruleOf(record: RuleRecord): Rule {
+  const condition = conditionOf(record);
+  const rule = { ...record, when: writtenWhen(record.when), condition, selector: parseSelector(record.device) };
+  const isBattery = condition.kind === 'threshold' && condition.inputs.some(isBatteryLow);
+  if (hasLimit(condition) || isBattery) return { ...rule, flapWindowMs: FLAP_WINDOW_MS.threshold };
+  return condition.kind === 'threshold' ? { ...rule, flapWindowMs: FLAP_WINDOW_MS.state } : rule;
+}
+
+function conditionOf({ when, until }: Pick<RuleRecord, 'when' | 'until'>): Condition {
+  const condition = parseCondition(when);
+  return condition.kind === 'threshold' ? withUntil(condition, until) : condition;
+}
+
+/** Fills in defaults, and converts to the stored form. `known` is the rule that is edited. Throws ALERT_RULE_INVALID. */
+export function settingsOf(given: Omit<AlertRuleRequest, 'name'>, known?: Settings): Settings {
+  const [when = '', until] = [given.when, given.until].map((text) => text?.replace(/\p{Cc}/gu, ' ').trim());
+  const condition = conditionOf({ when: given.when, until });
+  const defaults = until === undefined ? defaultHysteresis(condition) : [];
+  const { forMs = FOR_MS[condition.kind] ?? 0, hysteresis = defaults.length === 1 ? (defaults[0] as number) : 0 } =
+    given;
+  const devices = [given.device ?? [], given.devices ?? []].flat();
+  // A condition that names the device of each metric is the same for all devices, so it gets one alert.
+  const named = condition.kind === 'threshold' ? condition.inputs.map(({ device }) => device) : [undefined];
+  if (devices.length === 0 && !named.includes(undefined)) devices.push(named[0] as string);
+  if (named.some((name) => name !== undefined && !/^[\w.-]{1,64}$/.test(name))) refuse('A device name must follow @.');
+  const device = selectorText({ ...given, devices });
+  const isKept = known?.when === storedWhen(when) && known.until === until && hysteresisOf(known) === given.hysteresis;
+  if (condition.kind === 'threshold' && !isKept) checkThreshold(condition, given.hysteresis);
+  if (condition.kind !== 'threshold' && until !== undefined) refuse('--until applies only to a condition on metrics.');
+  if (hysteresis > 0 && !hasLimit(condition)) refuse('Hysteresis applies only to >, >=, < and <=.');
+  if (condition.kind === 'silent' && forMs < SILENT_MS_MIN) refuse('`silent` needs a duration of at least 1 s.');
+  if (condition.kind === 'store unreachable' && device !== '*') refuse('`store unreachable` takes no device pattern.');
+  if (given.locations?.length && isAboutSites(when)) refuse('Sites have no location.');
+  if (given.locations?.length && !isAboutDevices(condition))
+    refuse(`${condition.kind === 'automation fault' ? 'Automations' : 'Brokers and gateways'} have no location.`);
+  const hasDefaultHysteresis = given.hysteresis === undefined && (until !== undefined || hasLimit(condition));
+  return {
+    when: storedWhen(when),
+    ...(until && { until }),
+    forMs,
+    hysteresis,
+    ...(hasDefaultHysteresis && { hasDefaultHysteresis }),
+    device,
+  };
+}
+
+/** The distinct defaults of the condition's comparisons. */
+function defaultHysteresis(condition: Condition): number[] {
+  if (condition.kind === 'disk') return [Math.min(DISK_HYSTERESIS, Number(condition.limit) / 2)];
+  const checks = condition.kind === 'threshold' ? condition.checks : [];
+  return [...new Set(checks.filter(takesHysteresis).map(({ hysteresis }) => hysteresis))];
+}
+
+function hasLimit(condition: Condition): boolean {
+  return defaultHysteresis(condition).length > 0;
+}
+
+/** The argument for `verdictOf`. */
+export function hysteresisOf({ hysteresis, hasDefaultHysteresis }: Settings): number | undefined {
+  return hasDefaultHysteresis ? undefined : hysteresis;
+}
+
+/** The written condition, with `@from` replaced by `@to`. */
+export function movedWhen(when: string, from: string, to: string): string {
+  const condition = parseCondition(when);
+  const isFormula = condition.kind === 'threshold' && !condition.isSimple;
+  return isFormula ? withAny(when, (formula) => renameDevice(formula, from, to)) : when;
+}
+
+export function isAboutDevices({ kind }: Condition): boolean {
+  return kind === 'threshold' || kind === 'anomaly' || kind === 'silent';
+}
+
+export function severityOf({ severity, condition }: Rule): NonNullable<Rule['severity']> {
+  // The lowest default of a site's rules.
+  if (condition.kind === 'site alert') return severity ?? 'warning';
+  return severity ?? (condition.kind === 'threshold' && condition.inputs.every(isBatteryLow) ? 'warning' : 'critical');
+}
+
+export type Audience = Pick<Rule, 'contacts' | 'escalations'>;
+
+/** The contacts that know of an alert once it has escalated this far; by default, all that the rule names. */
+export function contactsOf(
+  { contacts = [], escalations = [] }: Audience,
+  escalatedMs = Number.POSITIVE_INFINITY,
+): string[] {
+  const reached = escalations.flatMap(({ afterMs, contact }) => (afterMs <= escalatedMs ? contact : []));
+  return [...new Set([...contacts, ...reached])];
+}

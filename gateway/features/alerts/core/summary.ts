@@ -1,0 +1,239 @@
+import { duration, oneLine } from '../../../../core/command/output.ts';
+import { ALERT_SEVERITIES } from '../../../../core/protocol/alert-selection.ts';
+import type { AlertNotification, DeviceLabel } from '../../../../core/protocol/index.ts';
+import type { Alert, NoDataCause, Transition } from './machine.ts';
+import { isAboutDevices, type Rule } from './rule.ts';
+import { isAboutSites } from './silent-sites.ts';
+import { subjectOf } from './subject.ts';
+import { type Check, isBatteryLow, type Threshold } from './threshold.ts';
+import { amount, causeText, type FieldTexts, metricLabel, unitOf } from './wording.ts';
+
+const NAMED_MAX = { summary: 5, payload: 20 };
+
+const FLAPPING = {
+  begun: '. The alert is flapping; the next notification comes when it has settled',
+  over: '. The alert has stopped flapping and is still firing',
+};
+
+const CAUSES: Record<NoDataCause, string> = {
+  unknown: '',
+  offline: 'the connection is offline',
+  battery: 'the battery was low',
+  late: 'readings arrive, but too late to be checked',
+  broker: 'Lattice cannot receive readings',
+  stalled: 'Lattice is not processing readings',
+  moved: 'the location has changed. Correct the location or the rule; acknowledging accepts the move',
+  absent: 'no device of that name reports the values that the rule needs',
+  unmatched: '',
+};
+
+interface Field {
+  metric: string;
+  entry: FieldTexts;
+  unit: string;
+  isMissing: boolean | undefined;
+}
+
+type Described = Pick<Rule, 'name' | 'when' | 'condition'>;
+
+export interface Names {
+  labelOf(device: string): DeviceLabel | undefined;
+  entryOf(device: string): FieldTexts;
+}
+
+/** `reason` replaces the recovery wording when the alert ended otherwise, as by removal of the rule, and `values` the values. */
+export function notificationOf(
+  rule: Described,
+  transition: Transition,
+  {
+    id,
+    site,
+    reason,
+    names,
+    values,
+  }: { values?: string; id: string; site: string; reason?: string | undefined; names: Names },
+): AlertNotification {
+  const { condition } = rule;
+  const { state, atMs, members, isGroup, flapping, followUp, ack } = transition;
+  const devices = [...new Set(members.map(([key]) => subjectOf(key).device))].sort();
+  const [key, alert] = members[0] as [string, Alert];
+  const { device, isMissing, metric = isMissing ? undefined : soleMetric(condition) } = subjectOf(key);
+  const value = isGroup ? undefined : state === 'firing' ? alert.value : alert.end?.value;
+  const labelOf = (name: string): DeviceLabel | undefined =>
+    isAboutDevices(condition) ? names.labelOf(name) : undefined;
+  const titleOf = (name: string): string => {
+    const { label = name, location } = labelOf(name) ?? {};
+    return location === undefined ? label : `${label} (${location})`;
+  };
+  const entry = isGroup || metric === undefined ? undefined : names.entryOf(device);
+  const input = condition.kind === 'threshold' && !isMissing ? condition.inputs[0] : undefined;
+  const field = metric === undefined || isGroup ? undefined : { metric, entry, unit: unitOf(input, metric, entry) };
+  const subject = isGroup ? `${devices.length} ${nounOf(condition)}s` : titleOf(device);
+  const text = isGroup
+    ? groupText(rule, transition, devices.map(titleOf), isMissing)
+    : values
+      ? `${subject}: ${values}`
+      : singleText(rule, transition, subject, alert, field && { ...field, isMissing });
+  const note = flapping === undefined ? '' : flapping.isOver ? FLAPPING.over : FLAPPING.begun;
+  const asOf = condition.kind.endsWith('silent') || isGroup || isMissing ? '' : ' (when the alert fired)';
+  const expired = transition.hasAckExpired ? `${asOf}. The acknowledgement has expired` : '';
+  const waiting = followUp === undefined ? expired : `${asOf}. Not acknowledged after ${waitText(followUp.afterMs)}`;
+  const outcome = ack ? `acknowledged by ${ack.by}${ack.comment ? `: ${oneLine(ack.comment, 200)}` : ''}` : reason;
+  const severity = ALERT_SEVERITIES.find((level) => members.some(([, each]) => each.severity === level));
+  return {
+    id,
+    site,
+    rule: rule.name,
+    when: rule.when,
+    state,
+    device: isGroup ? 'site' : device,
+    count: devices.length,
+    devices: devices.slice(0, NAMED_MAX.payload),
+    ...(value !== undefined && { value }),
+    ...(!isGroup && labelOf(device)),
+    ...(field && { metric }),
+    ...(field?.unit && { unit: field.unit }),
+    ...(isMissing && { isMissing }),
+    ...(isUnwatched(condition, transition) && { isUnwatched: true }),
+    ...(transition.hasAckExpired && { hasAckExpired: true }),
+    ...(flapping?.isOver === false && { isFlapping: true }),
+    ...(severity && { severity }),
+    ...(ack && { ack }),
+    ...(followUp?.escalatedTo && { escalatedTo: followUp.escalatedTo }),
+    ...(followUp?.reminder && { reminder: followUp.reminder }),
+    atMs: Math.floor(atMs),
+    sinceMs: Math.floor(members.reduce((first, [, { sinceMs }]) => Math.min(first, sinceMs), atMs)),
+    summary: outcome === undefined ? text + note + waiting : `${subject}: ${outcome}`,
+  };
+}
+
+function isUnwatched(condition: Rule['condition'], { state, members }: Transition): boolean {
+  if (condition.kind === 'site alert') return state === 'resolved' && members.every(([, { end }]) => end?.isGone);
+  const hasLeft = ({ end }: Alert) =>
+    end?.isGone && [undefined, 'was put away', 'is no longer watched'].includes(end.detail);
+  return state === 'resolved' && isAboutDevices(condition) && members.every(([, alert]) => hasLeft(alert));
+}
+
+function nounOf(condition: Rule['condition']): string {
+  if (isAboutSites(condition.kind)) return 'site';
+  return isAboutDevices(condition) ? 'device' : condition.kind === 'automation fault' ? 'automation' : 'component';
+}
+
+function soleMetric(condition: Rule['condition']): string | undefined {
+  return condition.kind === 'threshold' && condition.isSimple ? condition.inputs[0]?.metric : undefined;
+}
+
+function thresholdTexts(
+  { checks, inputs, isSimple }: Threshold,
+  when: string,
+  alert: Alert,
+  field: Field | undefined,
+): [string, string] {
+  const { detail, value, end } = alert;
+  if (field === undefined) return [`${detail ?? value} (${when})`, `no longer ${when}`];
+  const { metric, entry, unit, isMissing } = field;
+  const label = metricLabel(metric, entry);
+  if (isMissing)
+    return [
+      `${label} ${detail === undefined ? 'has stopped arriving' : 'is unavailable or out of range'}, although the device still reports`,
+      `${label} is arriving again`,
+    ];
+  if (inputs.every(isBatteryLow) && detail !== undefined) return [detail, `the battery is no longer low (${label})`];
+  const sample = { metric, value: detail ?? (value as number) };
+  const firing = isSimple || detail === undefined ? causeText(checks[0] as Check, [sample], () => entry) : detail;
+  return [firing, end?.value === undefined ? `no longer ${when}` : `${label} is back at ${amount(end.value, unit)}`];
+}
+
+function singleText(
+  { condition, when }: Described,
+  { state, atMs }: Transition,
+  name: string,
+  alert: Alert,
+  field: Field | undefined,
+): string {
+  const { end, detail, value, sinceMs } = alert;
+  // A machine's `node down` alert begins with the machine's name.
+  const subject = (condition.kind === 'node down' && name !== 'site' && detail?.split(' ')[0]) || name;
+  if (end?.isGone && state === 'resolved' && condition.kind !== 'site alert')
+    return `${subject}${field && end.detail && !alert.noData && end.detail !== 'was put away' ? `: ${metricLabel(field.metric, field.entry)}` : ''} ${end.detail ?? 'was removed'}`;
+  const pick = (firing: string, resolved: string): string => (state === 'firing' ? firing : resolved);
+  if (alert.noData && condition.kind !== 'site alert')
+    return pick(...noDataTexts(alert.noData.cause, name, atMs - sinceMs));
+  switch (condition.kind) {
+    case 'threshold':
+      return `${name}: ${pick(...thresholdTexts(condition, when, alert, field))}`;
+    case 'anomaly':
+      return pick(`${name}: anomaly in ${detail} (${value})`, `${name}: the anomaly in ${detail} is over`);
+    case 'silent':
+      return pick(`${name} has been silent for ${duration(atMs - sinceMs)}`, `${name} is reporting again`);
+    case 'site silent':
+      return `The site ${name} ${pick(`has been silent for ${duration(atMs - sinceMs + Number(detail))}`, 'is reporting again')}`;
+    case 'site alert':
+      if (alert.noData)
+        return `The site ${name} ${end?.detail ?? pick('is not watched: its alerts do not reach the hub', 'is watched again')}`;
+      if (end?.isGone) return `The site ${name} ${end.detail}, so it is unknown whether this has ended: ${detail}`;
+      return `${pick('At', 'No longer firing at')} ${name}: ${detail}`;
+    case 'node down':
+      if (name === 'site' && /^\S+ acknowledges with one copy/.test(detail ?? ''))
+        return pick(`${detail}`, 'Messages are no longer acknowledged with one copy');
+      if (name === 'site')
+        return pick(
+          `${detail}`,
+          detail?.includes('quorum') ? 'The gateways have a quorum again' : 'Changes can be saved again',
+        );
+      return pick(detail ?? `${name} is down`, `${subject} is up again`);
+    case 'automation fault':
+      if (name === 'site') return pick(`${detail}`, 'The automations are confirmed again');
+      return pick(`${detail}`, `The automation ${name} no longer has a fault`);
+    case 'disk':
+      return pick(`${name}: the disk is ${value}% full`, `${name}: the disk is back at ${end?.value}%`);
+    case 'readings dropped':
+      return pick(
+        `${name} dropped readings (${detail}); see lattice gap list`,
+        `${name} has stopped dropping readings`,
+      );
+    case 'store unreachable':
+      return pick(`A store is unreachable from ${detail}`, 'The stores are reachable again');
+  }
+}
+
+function noDataTexts(cause: NoDataCause, name: string, silentMs: number): [firing: string, resolved: string] {
+  if (cause === 'unmatched')
+    return [
+      'The rule watches nothing: no device matches it and reports its values',
+      'The rule has a device to watch again',
+    ];
+  if (cause === 'moved')
+    return [`${name} is no longer watched by this rule: ${CAUSES.moved}`, `${name} is watched again`];
+  const time = silentMs > 0 && cause !== 'absent' ? ` for ${duration(silentMs)}` : '';
+  return [
+    `${name}: no data${time}, so it is not watched${CAUSES[cause] && `; ${CAUSES[cause]}`}`,
+    `${name} is reporting again`,
+  ];
+}
+
+function groupText(rule: Described, transition: Transition, devices: string[], isMissing = false): string {
+  const [{ condition, when }, { state, remaining, members }] = [rule, transition];
+  if (condition.kind === 'site alert') {
+    const named = members.slice(0, NAMED_MAX.summary);
+    const texts = named.map(([key, alert]) => singleText(rule, transition, subjectOf(key).device, alert, undefined));
+    if (members.length > named.length) texts.push(`and ${members.length - named.length} more`);
+    return [...texts, ...(remaining > 0 ? [`${remaining} still firing`] : [])].join('; ');
+  }
+  const more = devices.length - NAMED_MAX.summary;
+  const names = `${devices.slice(0, NAMED_MAX.summary).join(', ')}${more > 0 ? ` and ${more} more` : ''}`;
+  const subject = `${devices.length} ${nounOf(condition)}${devices.length === 1 ? '' : 's'}`;
+  const [over, open] = isMissing ? ['watched again', 'without data'] : ['recovered', 'firing'];
+  if (state === 'resolved')
+    return `${subject} ${isUnwatched(condition, transition) ? 'no longer watched' : over}: ${names}${remaining > 0 ? `; ${remaining} still ${open}` : ''}`;
+  const [cause, ...others] = new Set(members.map(([, { noData }]) => noData && CAUSES[noData.cause]));
+  if (cause !== undefined)
+    return `No data from ${subject}: ${names}${cause && others.length === 0 ? `; ${cause}` : ''}`;
+  if (isMissing) return `A metric of ${when} has stopped arriving from ${subject}: ${names}`;
+  return condition.kind.endsWith('silent') ? `${subject} are silent: ${names}` : `${when} on ${subject}: ${names}`;
+}
+
+/** `duration` would round 90 minutes to 2 h. */
+function waitText(ms: number): string {
+  return ms % 3_600_000 === 0 ? `${ms / 3_600_000} h` : ms % 60_000 === 0 ? `${ms / 60_000} min` : duration(ms);
+}

@@ -1,0 +1,162 @@
+import { evaluate } from '../../../../core/expression/index.ts';
+import type { MetricValue } from '../../../../core/protocol/index.ts';
+import type { DeviceEntry } from '../../../devices/registry/index.ts';
+import { gaugeOf } from './battery.ts';
+import { comparable, type Level, levelOf } from './comparison.ts';
+import { fitsAll, takesHysteresis } from './hysteresis.ts';
+import { own, quantityOf } from './quantity.ts';
+import { type Check, type Input, isBatteryLow, isSameInput, type Test, type Threshold } from './threshold.ts';
+
+/** A field's latest value. That of a quantity is in the quantity's unit. */
+export interface Sample {
+  metric: string;
+  value: MetricValue;
+  /** The value may be outdated: it cannot cause a breach, but unless it is clear, it prevents a recovery. */
+  isStale?: boolean;
+  /** For `battery low`: the field's own value. */
+  reported?: MetricValue;
+}
+
+/** The available values of an input: at most one, unless it is a quantity. */
+export type Latest = (input: Input) => readonly Sample[];
+
+export interface Verdict {
+  /** Undefined if it depends on an unknown value. */
+  level: Level | undefined;
+  /** The comparisons that decided the level, each with a sample for each of its inputs. */
+  causes: { check: Check; samples: Sample[] }[];
+  /** The inputs that have no usable value, even if the others decide the level. */
+  unknown: Input[];
+  /** False if no value of the unknown inputs would make it a breach. */
+  mayBreach: boolean;
+}
+
+type Judge = (check: Check, value: number | string, limit: number | string, isStale: boolean) => Level | undefined;
+
+/** The first of these levels that a part has is the level of the whole. The whole is in its band only if no unknown part could clear it. */
+const PRIORITY = { or: ['breach', 'band', undefined, 'clear'], and: ['clear', undefined, 'band', 'breach'] } as const;
+
+const exactly: Judge = ({ operator }, value, limit, isStale) =>
+  isStale ? undefined : levelOf({ operator, limit }, 0, value);
+/** Only `until` clears a condition that has one. */
+const latching: Judge = (...args) => (exactly(...args) === 'clear' ? 'band' : exactly(...args));
+
+/**
+ * A condition's level. `hysteresis` applies to each comparison; without it, or if they are of unlike quantities, each has its own
+ * default. `ifAbsent` is the level of a comparison for which the device has no value.
+ */
+export function verdictOf(
+  threshold: Threshold,
+  hysteresis: number | undefined,
+  latest: Latest,
+  ifAbsent?: Level,
+): Verdict {
+  const { until, inputs, isPerField } = threshold;
+  if (until === undefined) {
+    const shared = fitsAll(threshold, hysteresis) ? hysteresis : undefined;
+    return walk(threshold, latest, ifAbsent, (check, value, limit, isStale) => {
+      const width = (takesHysteresis(check) ? shared : undefined) ?? check.hysteresis;
+      const level = levelOf({ operator: check.operator, limit }, width, value);
+      return isStale && level !== 'clear' ? undefined : level;
+    });
+  }
+  // A cool probe must not end what a hot one started.
+  const fields = isPerField ? latest(inputs[0] as Input) : [];
+  if (fields.length > 1)
+    return joined(
+      'or',
+      fields.map((sample) => verdictOf(threshold, undefined, () => [sample])),
+    );
+  const end = walk(until, latest, ifAbsent, exactly);
+  const hasEnded = end.level === 'breach';
+  const lasting: Verdict = hasEnded
+    ? { ...end, level: 'clear', mayBreach: false }
+    : { ...end, level: end.level && 'breach', mayBreach: true, causes: [] };
+  return joined('and', [walk(threshold, latest, ifAbsent, latching), lasting]);
+}
+
+/** The verdict for an alert. Doubt turns a switch off, but must neither end an alert nor keep it from firing. */
+export function alertVerdictOf(
+  threshold: Threshold,
+  hysteresis: number | undefined,
+  latest: Latest,
+  ifAbsent?: Level,
+): Verdict {
+  const verdict = verdictOf(threshold, hysteresis, latest, ifAbsent);
+  if (verdict.unknown.length === 0 || verdict.level === 'breach' || verdict.level === 'clear') return verdict;
+  const { until, ...when } = threshold;
+  if (until !== undefined) {
+    const start = alertVerdictOf(when, undefined, latest, ifAbsent);
+    // An alert on a device that lacks the metrics of `until` would never end.
+    if (start.level === 'breach' || until.inputs.every((input) => latest(input).length === 0)) return start;
+  }
+  return { ...verdict, level: verdict.mayBreach ? undefined : 'band' };
+}
+
+function walk({ test, references }: Threshold, latest: Latest, ifAbsent: Level | undefined, judge: Judge): Verdict {
+  const compare = (check: Check, samples: Sample[]): Verdict => {
+    const inputOf = (index: number): number | string | undefined =>
+      comparable((samples[check.inputs.indexOf(references[index] as Input)] as Sample).value);
+    const [value, limit] = [evaluate(check.left, inputOf), evaluate(check.right, inputOf)];
+    const stale = check.inputs.filter((_, at) => samples[at]?.isStale);
+    const level = value === undefined || limit === undefined ? undefined : judge(check, value, limit, stale.length > 0);
+    if (level === undefined)
+      return { level, causes: [], unknown: stale.length > 0 ? stale : check.inputs, mayBreach: true };
+    return { level, causes: [{ check, samples }], unknown: stale, mayBreach: level === 'breach' };
+  };
+  const visit = (node: Test): Verdict => {
+    if ('join' in node) return joined(node.join, node.parts.map(visit));
+    const rows = node.inputs.reduce<Sample[][]>(
+      (before, input) => latest(input).flatMap((sample) => before.map((row) => [...row, sample])),
+      [[]],
+    );
+    if (rows.length > 0)
+      return joined(
+        node.isForAll ? 'and' : 'or',
+        rows.map((samples) => compare(node, samples)),
+      );
+    const level = node.inputs.some(({ device }) => device) ? undefined : ifAbsent;
+    const unknown = node.inputs.filter((input) => latest(input).length === 0);
+    return { level, causes: [], unknown, mayBreach: (level ?? 'breach') === 'breach' };
+  };
+  return visit(test);
+}
+
+function joined(join: 'and' | 'or', parts: Verdict[]): Verdict {
+  if (parts.length === 1) return parts[0] as Verdict;
+  const level = PRIORITY[join].find((each) => parts.some((part) => part.level === each));
+  const unknown = parts.flatMap((part) => part.unknown);
+  return {
+    level,
+    causes: parts.flatMap((part) => (part.level === level ? part.causes : [])),
+    unknown: unknown.filter((input, at) => unknown.findIndex((each) => isSameInput(each, input)) === at),
+    mayBreach: parts[join === 'and' ? 'every' : 'some']((part) => part.mayBreach),
+  };
+}
+
+/** Whether an input stands for a field of a device. */
+export function readsField(input: Input, field: string, notes: Parameters<typeof gaugeOf>[1]): boolean {
+  if (isBatteryLow(input)) return gaugeOf(field, notes) !== undefined;
+  return input.metric === (input.isQuantity ? quantityOf(field, notes)?.name : field);
+}
+
+/** The values of an input in a device's live state. */
+export function samplesIn(
+  entry: Pick<DeviceEntry, 'metrics' | 'units' | 'roles' | 'settings'> | undefined,
+  input: Input,
+): Sample[] {
+  if (!input.isQuantity) {
+    const value = own(entry?.metrics, input.metric) ?? undefined;
+    return value === undefined ? [] : [{ metric: input.metric, value }];
+  }
+  return Object.entries(entry?.metrics ?? {}).flatMap(([metric, raw]): Sample[] => {
+    if (raw !== null && isBatteryLow(input)) {
+      const value = gaugeOf(metric, entry)?.charge(raw);
+      return value === undefined ? [] : [{ metric, value, reported: raw }];
+    }
+    if (typeof raw !== 'number') return [];
+    const quantity = quantityOf(metric, entry);
+    const value = quantity?.name === input.metric ? quantity.convert(raw) : undefined;
+    return value === undefined ? [] : [{ metric, value }];
+  });
+}

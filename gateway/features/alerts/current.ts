@@ -1,0 +1,75 @@
+import type { AlertNotification } from '../../../core/protocol/index.ts';
+import {
+  type Alert,
+  alertVerdictOf,
+  causeText,
+  hysteresisOf,
+  keyOf,
+  notificationOf,
+  type Rule,
+  samplesIn,
+  subjectOf,
+  transition,
+} from './core/index.ts';
+import type { Mirror } from './mirror.ts';
+import type { Naming } from './plain-words.ts';
+
+/* The replicated state has only the value that fired an alert. People get the present one, from the live state. */
+
+type Current = Pick<AlertNotification, 'summary' | 'currentValue'>;
+
+/** What a summary says after the values. */
+const REMARK = /\. (?:Not acknowledged after|The alert (?:is|has stopped) flapping|The acknowledgement has expired).*$/;
+
+/** An open alert as of now. Undefined unless it is about values, and a newer reading has arrived. */
+export function currentOf(rule: Rule, key: string, mirror: Mirror, names: Naming): Current | undefined {
+  const [{ condition }, { device, metric, isMissing }] = [rule, subjectOf(key)];
+  const [alerts, entry] = [mirror.alertsOf(rule), names.entryOf(device)];
+  const alert = alerts.get(key);
+  if (condition.kind !== 'threshold' || isMissing || alert === undefined) return undefined;
+  if ((entry?.lastSeenMs ?? 0) < Math.floor(alert.lastMs)) return undefined;
+  const entryOf = (name?: string): typeof entry => (name === undefined ? entry : names.entryOf(name));
+  const { until: _, ...when } = condition;
+  const { level, causes } = alertVerdictOf(
+    when,
+    hysteresisOf(rule),
+    (input) => samplesIn(entryOf(input.device), input).filter((sample) => sample.metric === (metric ?? sample.metric)),
+    'clear',
+  );
+  const sample = causes[0]?.samples[0];
+  if (sample === undefined) return undefined;
+  // A value within the hysteresis is not past the limit.
+  const texts = causes.map(({ check, samples }) =>
+    causeText(level === 'breach' ? check : { ...check, limit: undefined }, samples, entryOf),
+  );
+  const missing = alerts.get(keyOf({ device, metric: sample.metric, isMissing: true }));
+  const isLast = missing?.phase === 'firing' && missing.end === undefined;
+  const values = `${[...new Set(texts)].join('; ')}${isLast ? ' (its last reading)' : ''}`;
+  const { summary } = notificationOf(rule, transition('firing', 0, [[key, alert]]), {
+    id: '',
+    site: '',
+    names,
+    values,
+  });
+  const value = sample.reported ?? sample.value;
+  return { summary, ...(typeof value === 'number' && !isLast && { currentValue: value }) };
+}
+
+/** The alerts that a firing notification reported, and that are still firing. */
+export function stillFiring(sent: AlertNotification, rule: Rule, mirror: Mirror): string[] {
+  const alerts = mirror.alertsOf(rule);
+  const isFiring = (alert: Alert | undefined): boolean => alert?.phase === 'firing' && alert.sinceMs < sent.atMs + 1;
+  const keys = sent.devices.includes(sent.device)
+    ? [keyOf(sent), keyOf({ ...sent, metric: undefined })]
+    : [...alerts.keys()].filter(
+        (key) => sent.count > sent.devices.length || sent.devices.includes(subjectOf(key).device),
+      );
+  return keys.filter((key) => isFiring(alerts.get(key)));
+}
+
+/** A notification that is sent some time after its alert fired, with the present value. */
+export function refreshed(sent: AlertNotification, rule: Rule, mirror: Mirror, names: Naming): AlertNotification {
+  const [key] = sent.state === 'firing' && sent.devices.includes(sent.device) ? stillFiring(sent, rule, mirror) : [];
+  const current = key === undefined ? undefined : currentOf(rule, key, mirror, names);
+  return current ? { ...sent, ...current, summary: current.summary + (REMARK.exec(sent.summary)?.[0] ?? '') } : sent;
+}

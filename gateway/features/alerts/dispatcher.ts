@@ -1,0 +1,147 @@
+import type { Logger } from 'pino';
+import { messageOf } from '../../../core/errors/index.ts';
+import type { Random } from '../../../core/random/index.ts';
+import { backoffMs, type Clock, delay, type TimeTrust } from '../../../core/time/index.ts';
+import { DeliveryError, PartialDelivery } from './channels/index.ts';
+import type { Change, Committer } from './committer.ts';
+import { isExpired, isStillFiring, RETRY_FOR_MS } from './expiry.ts';
+import type { Mirror } from './mirror.ts';
+import { type EventRecord, type Head, put, type Target } from './records.ts';
+import type { Targets } from './targets.ts';
+
+const BACKOFF = { firstMs: 1_000, lastMs: 60_000 };
+/** A rejected notification is tried again this often while its alert fires, since the cause may be a captive portal or a quota. */
+const REFUSED_RETRY_MS = 900_000;
+const CONCURRENT_MAX = 32;
+const COMMIT_RETRY_MS = 500;
+
+export interface DispatcherOptions {
+  mirror: Mirror;
+  committer: Committer;
+  targets: Pick<Targets, 'send' | 'labelOf' | 'exists'>;
+  /** A clock whose wallMs() returns mesh time. */
+  clock: Clock;
+  trust?: Pick<TimeTrust, 'doubt'> | undefined;
+  random: Random;
+  log: Logger;
+}
+
+/** Sends queued notifications while this gateway is the leader: in order per destination, and destinations independently. */
+export class Dispatcher {
+  readonly #options: DispatcherOptions;
+  /** In-flight deliveries by lane, which is a contact or one destination of a rule. */
+  readonly #sending = new Map<string, Promise<void>>();
+  readonly #failing = new Map<string, { attempts: number; nextMs: number }>();
+  /** By event key and target: deliveries that wait without holding up their lane, until then or until a rule or contact changes. */
+  readonly #setAside = new Map<string, { key: string; untilMs: number; rulesVersion: number }>();
+  #sequence = 0;
+
+  constructor(options: DispatcherOptions) {
+    this.#options = options;
+  }
+
+  poll(signal: AbortSignal): void {
+    const { mirror, clock } = this.#options;
+    const lanes = new Set<string>();
+    for (const [id, { key, untilMs, rulesVersion }] of this.#setAside) {
+      const event = mirror.queue.get(key);
+      const isWaiting = event && clock.monotonicMs() < untilMs && rulesVersion === mirror.rulesVersion;
+      // A firing gets its last attempt ahead of its recovery.
+      if (!isWaiting || (mirror.head.sequence !== this.#sequence && !isStillFiring(event, mirror)))
+        this.#setAside.delete(id);
+    }
+    this.#sequence = mirror.head.sequence;
+    for (const [key, event] of mirror.queue) {
+      for (const target of event.targets) {
+        const lane = target.startsWith('to/') ? `${event.notification.rule}/${target}` : target;
+        if (lanes.has(lane) || this.#setAside.has(key + target)) continue;
+        lanes.add(lane);
+        if (signal.aborted || this.#sending.has(lane) || this.#sending.size >= CONCURRENT_MAX) continue;
+        if (clock.monotonicMs() < (this.#failing.get(lane)?.nextMs ?? 0)) continue;
+        const sent = this.#attempt(lane, key, event, target, signal).finally(() => {
+          this.#sending.delete(lane);
+          this.poll(signal);
+        });
+        this.#sending.set(lane, sent);
+      }
+    }
+    for (const lane of this.#failing.keys()) if (!lanes.has(lane)) this.#failing.delete(lane);
+  }
+
+  async idle(): Promise<void> {
+    await Promise.all(this.#sending.values());
+  }
+
+  async #attempt(lane: string, key: string, event: EventRecord, target: Target, signal: AbortSignal): Promise<void> {
+    const { mirror, targets, clock, random, log } = this.#options;
+    const { rule } = event.notification;
+    try {
+      const isSent = await targets.send(target, event, signal);
+      this.#failing.delete(lane);
+      await this.#record(key, target, isSent && !target.startsWith('store/') ? 'delivered' : undefined, signal);
+    } catch (error) {
+      if (signal.aborted) return;
+      const { attempts = 0 } = this.#failing.get(lane) ?? {};
+      // Does not expire a notification right after a clock step, since NTP often steps the clock just as the network returns.
+      const nowMs = this.#options.trust?.doubt() === 'stepped' ? event.queuedMs : clock.wallMs();
+      const isRefused = error instanceof DeliveryError && error.isFinal;
+      const isWanted =
+        !target.startsWith('store/') && targets.exists(target, rule) && !(error instanceof PartialDelivery);
+      const isFinal = isRefused ? !(isWanted && isStillFiring(event, mirror)) : isExpired(event, target, mirror, nowMs);
+      // A server that has failed on one message for a day may still accept others.
+      const isBlocking =
+        messageOf(error).startsWith('HTTP 500') &&
+        nowMs - event.queuedMs > RETRY_FOR_MS.superseded &&
+        isStillFiring(event, mirror);
+      if (!isFinal && (isRefused || isBlocking)) {
+        const untilMs = clock.monotonicMs() + (isRefused ? REFUSED_RETRY_MS : BACKOFF.lastMs);
+        this.#setAside.set(key + target, { key, untilMs, rulesVersion: mirror.rulesVersion });
+      }
+      const waitMs = Math.max(
+        backoffMs(attempts, random, BACKOFF),
+        error instanceof DeliveryError ? error.retryAfterMs : 0,
+      );
+      if (isFinal || isRefused || isBlocking) this.#failing.delete(lane);
+      else this.#failing.set(lane, { attempts: attempts + 1, nextMs: clock.monotonicMs() + waitMs });
+      const fault = { rule, destination: targets.labelOf(target, rule), reason: messageOf(error) };
+      if (isFinal || attempts === 0) log.warn(fault, `failed to deliver an alert${isFinal ? '' : '; retrying'}`);
+      await this.#record(key, target, isFinal ? 'failed' : isRefused ? 'refused' : 'retried', signal, {
+        ...fault,
+        atMs: Math.round(clock.wallMs()),
+      });
+    }
+  }
+
+  /** Commits a delivery's outcome. The destination stays busy until then, so that a lost quorum does not repeat the delivery. */
+  async #record(
+    key: string,
+    target: Target,
+    outcome: 'delivered' | 'failed' | 'refused' | 'retried' | undefined,
+    signal: AbortSignal,
+    lastError?: Head['lastError'],
+  ): Promise<void> {
+    const { mirror, committer, clock } = this.#options;
+    const isKept = outcome === 'retried' || outcome === 'refused';
+    const change: Change = (head) => {
+      const event = mirror.queue.get(key);
+      if (!event?.targets.includes(target)) return [];
+      const isNewFailure = (outcome === 'refused' || outcome === 'failed') && !event.refused?.includes(target);
+      if (outcome !== undefined) head[isNewFailure ? 'failed' : outcome === 'delivered' ? outcome : 'retried']++;
+      const refused = isNewFailure && isKept && { refused: [...(event.refused ?? []), target] };
+      if (lastError !== undefined) head.lastError = lastError;
+      const targets = event.targets.filter((each) => each !== target || isKept);
+      // Keeps reminders from pushing the firings out of the history.
+      if (targets.length === 0 && event.notification.reminder && !event.notification.escalatedTo)
+        return [{ op: 'delete', range: { key } }];
+      return [put(key, { ...event, targets, ...refused })];
+    };
+    while (!signal.aborted) {
+      try {
+        await committer.commit(change, signal);
+        if (isKept || !mirror.queue.get(key)?.targets.includes(target)) return;
+      } catch {
+        await delay(clock, COMMIT_RETRY_MS, signal);
+      }
+    }
+  }
+}

@@ -1,0 +1,218 @@
+import { createHash } from 'node:crypto';
+import { codeOf } from '../../../core/errors/index.ts';
+import { ALERT_HISTORY_MAX } from '../../../core/protocol/index.ts';
+import type { ClockStep } from '../../../core/time/index.ts';
+import type { Operation } from '../../cluster/coordination/index.ts';
+import type { DeviceNames } from '../../edits/index.ts';
+import type { Committer } from './committer.ts';
+import {
+  type Audience,
+  endAll,
+  isAboutDevices,
+  type Names,
+  notificationOf,
+  type Observation,
+  parseCondition,
+  type Rule,
+  type SiteView,
+  severityOf,
+  siteLevels,
+  step,
+  subjectOf,
+  type Transition,
+  writtenWhen,
+} from './core/index.ts';
+import { isStillFiring } from './expiry.ts';
+import type { Mirror, RuleState } from './mirror.ts';
+import { movedAlerts, past } from './moves.ts';
+import {
+  contactTarget,
+  type EventRecord,
+  eventKey,
+  type Head,
+  put,
+  statePrefix,
+  stateWrites,
+  type Target,
+  targetsOf,
+} from './records.ts';
+
+/** Limit on undelivered events, which are kept even beyond the history's limit. Above it, the oldest is dropped. */
+const QUEUE_MAX = 5_000;
+/** Up to this many of the oldest are kept because their alerts still fire. */
+const SPARED_MAX = 500;
+/**
+ * Observation batches consumed and old events deleted per commit. With at most 16 writes of alert state and 64 alert transitions,
+ * a commit stays within the KV store's limit of 128 operations.
+ */
+const PER_COMMIT = { inbox: 20, trimmed: 100 };
+/** For this long after a rename, rules and locations may still have the old name, which must not end the device's alerts. */
+const MOVE_MS = 30_000;
+
+export type NewEvent = Omit<EventRecord, 'sequence' | 'queuedMs'>;
+
+/** An id that depends only on what happened, so that gateways that report it independently use the same one. */
+export function eventId(ruleId: string, facts: unknown): string {
+  return `${ruleId}-${createHash('sha256').update(JSON.stringify(facts)).digest('hex').slice(0, 16)}`;
+}
+
+export interface EvaluatorOptions {
+  site: string;
+  mirror: Mirror;
+  committer: Committer;
+  directory: Names;
+  names: DeviceNames;
+  /** The number of stores to which alert history is written. */
+  stores: number;
+  nowMs: () => number;
+  onUntracked: (rule: Rule, observation: Observation, nowMs: number) => void;
+  /** Whether this gateway runs an alert's timers. Without a quorum, another reachable gateway may do that. */
+  isMine: (rule: Rule, device: string) => boolean;
+}
+
+/**
+ * Runs on the leader, or on a gateway that is on its own: advances each rule's alerts, and commits the new state together with the
+ * resulting notifications.
+ */
+export class Evaluator {
+  clockStep: ClockStep | undefined;
+  readonly #options: EvaluatorOptions;
+
+  constructor(options: EvaluatorOptions) {
+    this.#options = options;
+  }
+
+  /**
+   * Evaluates the alert rules once; without `site` (gateway reports and devices' last-seen times), only the rules with new
+   * observations. Rejects if a commit fails.
+   */
+  async round(site: SiteView | undefined, isSettled: boolean, signal: AbortSignal): Promise<void> {
+    const { mirror, committer } = this.#options;
+    // Of several rules that miss the same device, the first one notifies.
+    const rank = (rule: Rule): number => ['critical', 'warning', 'info'].indexOf(severityOf(rule));
+    const scanned = site?.noData ? [...mirror.rules.values()].sort((a, b) => rank(a) - rank(b)) : [];
+    const names = new Set([...scanned.map(({ name }) => name), ...mirror.inbox.keys()]);
+    if (site !== undefined) {
+      for (const name of mirror.states.keys()) names.add(name);
+      for (const { name, condition } of mirror.rules.values())
+        if (condition.kind !== 'threshold' && condition.kind !== 'anomaly') names.add(name);
+    }
+    let refusal: unknown;
+    for (const name of names) {
+      await committer
+        .commit((head) => this.#step(name, head, site, isSettled), signal)
+        .catch((error: unknown) => {
+          // Defers the error, so that one rule's rejected write (too large, say) does not hold up the other rules.
+          if (codeOf(error) !== 'COORDINATION_REJECTED') throw error;
+          refusal = error;
+        });
+    }
+    await committer.commit((head) => this.#trim(head), signal);
+    if (refusal !== undefined) throw refusal;
+  }
+
+  #step(name: string, head: Head, site: SiteView | undefined, isSettled: boolean): Operation[] {
+    const { mirror, names, isMine } = this.#options;
+    const rule = mirror.rules.get(name);
+    const state = mirror.states.get(name);
+    if (state !== undefined && state.ruleId !== rule?.id) return this.#retire(name, state, head);
+    const waiting = [...(mirror.inbox.get(name) ?? [])];
+    const entries = waiting.slice(0, PER_COMMIT.inbox);
+    const consumed = entries.map(([key]): Operation => ({ op: 'delete', range: { key } }));
+    if (rule === undefined) return consumed;
+    const nowMs = this.#options.nowMs();
+    const stored = mirror.alertsOf(rule);
+    const [before, ended] = isAboutDevices(rule.condition) ? movedAlerts(stored, names, nowMs) : [stored, []];
+    const reported = entries.flatMap(([, entry]) => (entry.ruleId === rule.id ? entry.observations : []));
+    const derived = site === undefined ? [] : siteLevels(rule, before, site, nowMs, isSettled);
+    const isMoving = (key: string): boolean =>
+      past(names.moveOnto(subjectOf(key).device, nowMs - MOVE_MS), nowMs) !== undefined;
+    const mine = derived.filter(({ device, level }) => isMine(rule, device) && !(level === 'gone' && isMoving(device)));
+    const observations = [...ended, ...reported, ...mine];
+    const observed = new Set(observations.map(({ device }) => device));
+    const parts = Map.groupBy(before, ([device]) => observed.has(device) || isMine(rule, device));
+    // Node conditions do not wait for readings, since a dead node is the usual reason why readings are late.
+    const isCurrent = isAboutDevices(rule.condition)
+      ? isSettled && entries.length === waiting.length
+      : site?.isWarm === true;
+    const input = { nowMs, observations, isSettled: isCurrent, clockStep: this.clockStep };
+    const { alerts, transitions, untracked } = step(rule, new Map(parts.get(true)), input);
+    for (const observation of untracked) if (!observation.noData) this.#options.onUntracked(rule, observation, nowMs);
+    const events = transitions.flatMap((transition) => this.record(rule, transition, head));
+    return [...consumed, ...stateWrites(rule, stored, new Map([...(parts.get(false) ?? []), ...alerts])), ...events];
+  }
+
+  /** Ends the alerts of a removed or changed rule. Only the history and MQTT are notified, not the rule's destinations. */
+  #retire(name: string, { ruleId, when, alerts }: RuleState, head: Head): Operation[] {
+    const { mirror, nowMs } = this.#options;
+    const reason = `the rule was ${mirror.rules.has(name) ? 'changed' : 'removed'}`;
+    const rule = { name, id: ruleId, when: writtenWhen(when), condition: parseCondition(when), destinations: [] };
+    return [
+      { op: 'delete', range: { prefix: statePrefix(name) } },
+      ...endAll(alerts, nowMs()).flatMap((transition) => this.record(rule, transition, head, reason)),
+    ];
+  }
+
+  /** The write that adds a transition to the history and the delivery queue. */
+  record(
+    rule: Pick<Rule, 'name' | 'id' | 'when' | 'condition' | 'destinations'> & Audience,
+    transition: Transition,
+    head: Head,
+    reason?: string,
+  ): Operation[] {
+    const { isSilenced, isReminder, followUp, atMs } = transition;
+    const members = transition.members
+      .map(
+        ([device, { sinceMs, unmutedMs, noData, firedAtMs }]) =>
+          `${device} ${(followUp && unmutedMs) ?? (noData && firedAtMs) ?? sinceMs}`,
+      )
+      .sort();
+    const id = eventId(rule.id, { ...transition, atMs: isReminder && !followUp ? atMs : 0, members, reason });
+    const { site, directory } = this.#options;
+    const notification = notificationOf(rule, transition, { id, site, reason, names: directory });
+    const escalatedMs = transition.members.reduce((most, [, alert]) => Math.max(most, alert.escalatedMs ?? 0), 0);
+    let targets = isSilenced || transition.ack ? [] : targetsOf(rule, escalatedMs);
+    const skipped = transition.members.reduce((bits, [, { noData }]) => bits & (noData?.skipped ?? 0), -1);
+    if (!followUp && !transition.hasAckExpired) targets = targets.filter((_, at) => !(skipped & (1 << at)));
+    if (followUp?.escalatedTo && !followUp.reminder) targets = ['mqtt', ...followUp.escalatedTo.map(contactTarget)];
+    else if (followUp) {
+      // Reminders must not pile up for a destination that is down.
+      const waiting = [...this.#options.mirror.queue.values()].filter(
+        ({ notification: { rule: name, state, device, metric } }) =>
+          name === rule.name && state === 'firing' && device === notification.device && metric === notification.metric,
+      );
+      targets = targets.filter((target) => !waiting.some((event) => event.targets.includes(target)));
+      if (targets.length === 0 && !followUp.escalatedTo) return [];
+    }
+    return this.enqueue({ notification, isSilenced, isReminder, targets }, head);
+  }
+
+  /** The write that adds an event to the history and the delivery queue; none if the history has it already. */
+  enqueue(event: NewEvent, head: Head, stores = this.#options.stores): Operation[] {
+    const { mirror, nowMs } = this.#options;
+    if (mirror.eventWithId(event.notification.id) !== undefined) return [];
+    const sequence = ++head.sequence;
+    const copies = Array.from({ length: event.isReminder ? 0 : stores }, (_, at): Target => `store/${at}`);
+    const record: EventRecord = { ...event, sequence, queuedMs: nowMs(), targets: [...event.targets, ...copies] };
+    return [put(eventKey(sequence), record)];
+  }
+
+  #trim(head: Head): Operation[] {
+    const { events, queue } = this.#options.mirror;
+    const operations: Operation[] = [];
+    let excess = queue.size - QUEUE_MAX;
+    let spared = 0;
+    let old = events.size - ALERT_HISTORY_MAX;
+    for (const [key, event] of events) {
+      const { targets } = event;
+      if (old-- <= 0 || operations.length === PER_COMMIT.trimmed) break;
+      if (targets.length > 0) {
+        if (excess <= 0 || (spared < SPARED_MAX && isStillFiring(event, this.#options.mirror) && ++spared)) continue;
+        excess--;
+      }
+      head.dropped += targets.length;
+      operations.push({ op: 'delete', range: { key } });
+    }
+    return operations;
+  }
+}

@@ -1,0 +1,201 @@
+import { statfs } from 'node:fs/promises';
+import { join } from 'node:path';
+import type { Logger } from 'pino';
+import { codeOf, messageOf } from '../../../core/errors/index.ts';
+import { loadMirrored, writeMirrored } from '../../../core/files/index.ts';
+import { HEALTH_INTERVAL_MS, SHARD_COUNT } from '../../../core/protocol/index.ts';
+import { Alerts } from '../../analytics/anomalies/index.ts';
+import { restartLagMs } from '../../devices/live-state/index.ts';
+import { isCaughtUp } from '../../pipeline/accounting/index.ts';
+import type { Feature, Running, Site } from '../../wiring/index.ts';
+import { automations } from '../automations/feature.ts';
+import { connectedSites } from '../sites/feature.ts';
+import { DowntimeWatch } from './downtime-file.ts';
+import { AlertService, type AlertServiceOptions, clockFindings, fillAlertMetrics } from './index.ts';
+import { alertRoutes } from './routes.ts';
+
+const LOW_WEAR_FACTOR = 10;
+/** Extra lag allowed in devices' last-seen times, for the feed's fetch interval and CRDT replication. */
+const SEEN_SLACK_MS = 2_000;
+const LOSSES_MAX = 32;
+const FULL_PERCENT = 99.9;
+/** Finds the id of a store group's member in its output's name. */
+const EMBEDDED = /^embedded ([^/]+)\//;
+
+/** Anomaly detection, and on a gateway with consensus the users' alert rules. */
+export const alerts: Feature<Running & { service: AlertService | undefined }> = {
+  name: 'alerts',
+  start(site) {
+    const { config, broker, state } = site;
+    const anomalies = new Alerts({ gatewayId: config.id, config: config.anomalies, publish: broker.publish });
+    const service = createService(site, anomalies);
+    const engine = service?.engine;
+    state.settings.onChange(() => engine?.watcher.reindex());
+    engine?.start();
+    return {
+      service,
+      alerting: engine,
+      routes: (app) => alertRoutes(app, service, site.devices.inPath),
+      observe(batch, from, to) {
+        engine?.excursions.note(batch, from, to);
+        if (engine?.watcher.hasAnomalyRules) engine.watcher.noteAnomalies(batch, from, to, anomalies);
+        else anomalies.noteBatch(batch, from, to);
+      },
+      observeUnstored(batch, index) {
+        if (engine?.watcher.hasAnomalyRules) engine.watcher.noteAnomalies(batch, index, index + 1, anomalies);
+      },
+      limits() {
+        const [used, max] = [anomalies.detector?.devices ?? 0, config.anomalies.devicesMax];
+        const advice = 'more are not monitored: raise gateway.anomalies.devicesMax';
+        return [{ name: 'devices in anomaly detection', used, max, advice }];
+      },
+      observeNewest: (batch, index) => engine?.watcher.note(batch, index),
+      hasRules: () => (engine?.mirror.rules.size ?? 0) > 0,
+      onShardsLost(shards) {
+        anomalies.forget(shards);
+        engine?.watcher.forget(shards);
+      },
+      async onDevice(change) {
+        if (change.kind !== 'remove')
+          await service?.moveDevice(change.from, change.to, change.by, change.kind === 'merge');
+        else if (change.site === config.site) engine?.watcher.drop(change.device);
+      },
+      onForgotten(of, device) {
+        if (of === config.site) engine?.watcher.drop(device);
+        anomalies.detector?.move(of, device);
+      },
+      onMoved({ from, to, untilMs }) {
+        engine?.watcher.drop(from);
+        anomalies.detector?.move(config.site, from, untilMs === undefined ? to : undefined);
+      },
+      onDeleted(entry, isDeleted) {
+        engine?.watcher.correct(entry, isDeleted);
+        const open = anomalies.detector?.anomalyOf(config.site, entry.device);
+        if (typeof open === 'object' && isDeleted(open.metric, open.value, entry.lastSeenMs))
+          anomalies.detector?.move(config.site, entry.device);
+      },
+      findings: () =>
+        engine === undefined
+          ? []
+          : [
+              ...engine.findings(),
+              ...clockFindings(site.readings.live.registry.devices(), engine.directory, site.clock.wallMs()),
+            ],
+      status: () => ({ alerts: engine?.status() }),
+      fillMetrics(registry) {
+        anomalies.fillMetrics(registry);
+        fillAlertMetrics(registry, engine?.status());
+      },
+      close: () => engine?.stop(),
+    };
+  },
+};
+
+function createService(site: Site, anomalies: Alerts): AlertService | undefined {
+  const { config, deps, clock, state, readings, owns } = site;
+  const { agreement, author, timeTrust } = site.cluster;
+  if (agreement === undefined || author === undefined) return undefined;
+  const { delivery } = readings.recovered;
+  const downtime = new DowntimeWatch(site);
+  let percent: number | undefined;
+  let diskDueMs = Number.NEGATIVE_INFINITY;
+  const isDiskFull = (): boolean => (percent ?? 0) >= FULL_PERCENT || codeOf(readings.fault) === 'DISK_FULL';
+  const storageFault = (): string | undefined => {
+    if (isDiskFull()) return 'the disk is full';
+    if (readings.diskState !== undefined) return `the disk is ${readings.diskState}`;
+    if (!readings.replicator.isStoreUp) return 'the store is down';
+    if (!delivery.journals.all.some(({ state }) => state === 'up')) return 'no broker is reachable';
+    return readings.refusal;
+  };
+  const lagMs = SEEN_SLACK_MS + config.state.lastValueIntervalMs * (config.buffer.wear === 'low' ? LOW_WEAR_FACTOR : 1);
+  const [startedMs, savedDevices] = [clock.monotonicMs(), [...state.devices.names()].length];
+  return new AlertService({
+    site: config.site,
+    gateway: config.id,
+    timeZone: () => (site.settings.state === 'unloaded' ? config.timeZone : site.settings.current.timeZone),
+    units: () => site.settings.current.units,
+    publicUrl: () => site.settings.current.publicUrl,
+    machines: config.machines,
+    sites: () => connectedSites(site)?.contacts(),
+    keys: config,
+    storage: () => ({ stored: readings.recovered.tally.written.stored, fault: storageFault() }),
+    alongside: (engine) => downtime.run(engine),
+    automationProblems: () => site.features.get(automations)?.findings?.(),
+    agreement,
+    author,
+    publish: site.broker.publish,
+    stores: [site.store, ...site.copies],
+    clock,
+    random: deps.random.fork('alerts'),
+    log: deps.log,
+    isDiskUnwritable: () => readings.isDiskUnwritable,
+    disk: alertFile(join(config.dataDir, 'alerts.json'), deps.log),
+    devices: { entries: site.devices.scan, lastSeen: (name) => state.devices.lastSeen(name) },
+    entryOf: site.devices.entry,
+    labels: site.devices.labels,
+    names: site.fleet.names,
+    freshnessOf: (device) => state.devices.latest(config.site, device, undefined)?.freshness,
+    hasLogin: site.devices.hasLogin,
+    reporting: {
+      get: (device) => state.devices.presence(config.site, device),
+      set: (device, reporting) => state.noteReporting(config.site, device, reporting),
+      freshness: (device) => state.devices.latest(config.site, device, site.devices.live(device))?.freshness,
+    },
+    get seenLagMs() {
+      return lagMs + restartLagMs(savedDevices, clock.monotonicMs() - startedMs);
+    },
+    trust: timeTrust,
+    detector: () => anomalies.detector,
+    report: async () => {
+      const journals = delivery.journals.all.filter(({ state }) => state !== 'lost');
+      const read = journals.filter(({ state }) => state === 'up');
+      const isCurrent = read.length > 0 && read.every((journal) => isCaughtUp(journal, clock.wallMs()));
+      const gaps = delivery.gaps.sort((a, b) => b.toMs - a.toMs).slice(0, LOSSES_MAX);
+      if (isDiskFull() || clock.monotonicMs() >= diskDueMs) {
+        percent = await diskPercent(config.dataDir);
+        diskDueMs = clock.monotonicMs() + HEALTH_INTERVAL_MS;
+      }
+      return {
+        currentShards: isCurrent ? [...Array(SHARD_COUNT).keys()].filter(owns) : [],
+        brokers: journals.map(({ broker, state }) => ({ id: broker, isUp: state === 'up' })),
+        isStoreUp: readings.replicator.status().every(({ isUp }) => isUp),
+        storesDown: readings.replicator
+          .status()
+          .flatMap(({ name, isUp }) => (isUp ? [] : (EMBEDDED.exec(name)?.[1] ?? name))),
+        singleCopy: [...readings.brokerHealth]
+          .filter(([, { replication }]) => replication?.state === 'single')
+          .filter(([, { atMs }]) => Math.abs(clock.wallMs() - atMs) < 3 * HEALTH_INTERVAL_MS)
+          .map(([broker]) => `${broker} acknowledges with one copy`),
+        diskPercent: percent,
+        isDiskFull: isDiskFull(),
+        hasHandedOver: site.shards?.service.hasHandedOver || undefined,
+        ...(await downtime.report()),
+        losses: gaps.map(({ node, cause, toMs }) => ({ node, cause, atMs: toMs })),
+      };
+    },
+  });
+}
+
+/** An unreadable file is ignored, since the KV store has the original. */
+function alertFile(path: string, log: Logger): AlertServiceOptions['disk'] {
+  return {
+    save: (text) => writeMirrored(path, text),
+    load: async () => {
+      try {
+        const saved = await loadMirrored(path, (content) => JSON.parse(content.toString()));
+        return saved?.version === 1 && Array.isArray(saved.records) ? saved : undefined;
+      } catch (error) {
+        log.warn({ path, reason: messageOf(error) }, 'ignoring an unreadable file');
+        return undefined;
+      }
+    },
+  };
+}
+
+/** The disk's usage in percent, computed as `df` does. */
+async function diskPercent(directory: string): Promise<number | undefined> {
+  const disk = await statfs(directory).catch(() => undefined);
+  if (disk === undefined || disk.blocks === 0) return undefined;
+  const used = disk.blocks - disk.bfree;
+  return Math.round((1_000 * used) / (used + disk.bavail)) / 10;
+}

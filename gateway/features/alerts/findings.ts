@@ -1,0 +1,64 @@
+import { duration, oneLine } from '../../../core/command/output.ts';
+import type { GatewayStatus } from '../../../core/protocol/index.ts';
+import { type DeviceRow, deviceClockOf } from '../../series/index.ts';
+import type { Mirror } from './mirror.ts';
+import { deviceLabel, type Naming } from './plain-words.ts';
+import type { Targets } from './targets.ts';
+import { activeAlerts, activeText } from './views.ts';
+
+type Findings = NonNullable<GatewayStatus['problems']>;
+
+const LISTED_MAX = 20;
+/** A notification that has waited this long is not just being retried. */
+const UNDELIVERED_MS = 60_000;
+const CLOCK = { offsetMsMax: 300_000, recentMs: 600_000 };
+
+/** One for each firing, so that a sensor which died months ago does not hide the next from the site's contact. */
+export function noDataFindings(mirror: Mirror, names: Naming, nowMs: number, isSilenced = false): Findings {
+  const missing = activeAlerts(mirror, nowMs).filter(
+    (each) => each.isMissing && each.state === 'firing' && each.isSilenced === isSilenced,
+  );
+  const firings = [...Map.groupBy(missing.reverse(), ({ rule }) => rule).values()]
+    .slice(0, LISTED_MAX)
+    .flatMap((alerts) => [...Map.groupBy(alerts, ({ firedAtMs }) => firedAtMs).values()].slice(0, LISTED_MAX));
+  return firings.map((alerts) => {
+    const { rule, ruleLabel = rule, device } = alerts[0]!;
+    const more = alerts.length > 1 ? ` and ${alerts.length - 1} more` : '';
+    const from = device === 'site' ? '' : ` from ${deviceLabel(device, names)}${more}`;
+    const text = activeText(alerts[0]!, mirror, names, 'metric', nowMs);
+    return { code: 'ALERT_NO_DATA', rule, reason: `The alert rule ${ruleLabel} has no data${from}. ${text}.` };
+  });
+}
+
+/** One for each destination that notifications are waiting for. */
+export function undeliveredFindings(
+  { queue, head }: Mirror,
+  targets: Pick<Targets, 'labelOf'>,
+  nowMs: number,
+): Findings {
+  const labels = new Set<string>();
+  for (const event of queue.values()) {
+    for (const target of Math.abs(nowMs - event.queuedMs) < UNDELIVERED_MS ? [] : event.targets)
+      if (/^(?:to|contact)\//.test(target)) labels.add(targets.labelOf(target, event.notification.rule));
+  }
+  return [...labels].slice(0, LISTED_MAX).map((label) => {
+    const cause = head.lastError?.destination === label ? `: ${head.lastError.reason}` : '';
+    return { code: 'ALERT_UNDELIVERED', reason: oneLine(`Notifications do not reach ${label}${cause}.`, 300) };
+  });
+}
+
+export function clockFindings(
+  devices: Iterable<{ row: DeviceRow; lastSeenMs: number | undefined }>,
+  names: Naming,
+  nowMs: number,
+): Findings {
+  const findings: Findings = [];
+  for (const { row, lastSeenMs = 0 } of devices) {
+    const clock = deviceClockOf(row);
+    if (clock === undefined || clock.offsetMs <= CLOCK.offsetMsMax) continue;
+    if (Math.abs(nowMs - lastSeenMs) > Math.max(CLOCK.recentMs, 10 * clock.spanMs)) continue;
+    const reason = `The clock of ${deviceLabel(row.device, names)} is ${duration(clock.offsetMs)} slow, so its readings are stored at the wrong time.`;
+    if (findings.push({ code: 'DEVICE_CLOCK_WRONG', reason }) >= LISTED_MAX) break;
+  }
+  return findings;
+}

@@ -1,0 +1,45 @@
+import type { DeviceNames, Move } from '../../edits/index.ts';
+import { type Alerts, isAboutSites, type Observation, subjectOf } from './core/index.ts';
+import type { Mirror } from './mirror.ts';
+import type { EventRecord } from './records.ts';
+
+/** Ignores a move that a wrong clock has dated in the future, since it would apply to every new alert until then. */
+export const past = (move: Move | undefined, nowMs: number): Move | undefined =>
+  move && move.atMs <= nowMs + 1_000 ? move : undefined;
+
+/** Puts a rule's alerts under their devices' present names. Also returns the observations that end those of replaced sensors. */
+export function movedAlerts(before: Alerts, names: DeviceNames, nowMs: number): [Alerts, Observation[]] {
+  if (names.revision === 0) return [before, []];
+  const ended: Observation[] = [];
+  const end = (device: string, { atMs }: Move): unknown =>
+    ended.push({ device, level: 'gone', atMs: atMs + 1, detail: 'has a new sensor' });
+  const alerts = new Map(before);
+  for (const [key, alert] of before) {
+    const { device } = subjectOf(key);
+    // After the clock was set back, `lastMs` stays in the future, while the other times become that of the step.
+    const sinceMs = Math.max(alert.lastMs > nowMs + 1_000 ? alert.sinceMs : alert.lastMs, alert.firedAtMs ?? 0);
+    const [move, onto] = [names.moveSince(device, sinceMs), names.moveOnto(device, sinceMs)].map((each) =>
+      past(each, nowMs),
+    );
+    if (move === undefined && onto?.kind === 'merge' && onto.untilMs === undefined) end(key, onto);
+    if (move === undefined || alert.phase === 'over') continue;
+    const movedKey = move.to + key.slice(device.length);
+    if ((alerts.get(movedKey)?.phase ?? 'over') !== 'over') continue;
+    alerts.set(movedKey, { ...alert, lastMs: move.atMs }).delete(key);
+    if (move.untilMs !== undefined) end(movedKey, move);
+  }
+  return [alerts, ended];
+}
+
+/** The alert history with the devices' present names. The stored events stay as they were sent. */
+export function movedEvents({ events }: Mirror, names: DeviceNames): EventRecord[] {
+  // Needs no time, and so also covers a rename under a wrong clock: a device's original name that nobody else has taken.
+  const vacated = (name: string): string | undefined => (names.isRenamed(name) ? undefined : names.nameOf(name));
+  return Array.from(events.values(), ({ notification: sent, ...event }) => {
+    if (isAboutSites(sent.when)) return { ...event, notification: sent };
+    const devices = sent.devices.map((name) => names.moveSince(name, sent.atMs)?.to ?? vacated(name) ?? name);
+    const device = devices[sent.devices.indexOf(sent.device)] ?? sent.device;
+    const summary = sent.summary.replace(/^[\w.-]+/, (word) => (word === sent.device ? device : word));
+    return { ...event, notification: { ...sent, device, devices, summary } };
+  });
+}

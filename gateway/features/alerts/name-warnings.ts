@@ -1,0 +1,47 @@
+import type { FastifyInstance } from 'fastify';
+import { WARNING_HEADER } from '../../../core/gateway-client/index.ts';
+import type { NameUse } from '../../edits/index.ts';
+import { isAboutDevices, parseCondition } from './core/index.ts';
+
+/** The request fields that mention devices, each with the pattern of the names in its text. */
+const FIELDS: [field: RegExp, names: RegExp][] = [
+  [/^(devices?|exclude|first|switch)$/, /^([\w.*/-]{1,129})(?::|$)/g],
+  [/^(when|until|formula|values)$/, /@`?(\w(?:[\w.-]{0,62}\w)?)/g],
+  [/^on(Enter|Leave)$/, /^\s*(?:call|shadow)\s+([\w.-]{1,64})/g],
+  [/^q$/, /\bdevice\s*!?=\s*['"]?([\w./-]{1,129})/g],
+];
+const NAMES_MAX = 200;
+const STORED = /\/(data|device-metrics|metrics|rename|merge)\b/;
+const OWN = /^POST \/(devices\/:site\/:device(\/polling.*)?|inputs\/add)$/;
+/** These routes take logins or probes. The name lookup has its warning in the body. */
+const SILENT = /\/v1\/(admin|store|coordination)|\/name$/;
+
+/** The names and patterns in a part of a request, as `DEVICE` or `SITE/DEVICE`. */
+function namesIn(value: unknown, field = ''): string[] {
+  if (Array.isArray(value)) return value.flatMap((each) => namesIn(each, field));
+  const pattern = FIELDS.find(([each]) => each.test(field))?.[1];
+  if (typeof value === 'string') return Array.from(pattern ? value.matchAll(pattern) : [], ([, name = '']) => name);
+  if (!/^(|changes|item|rule)$/.test(field) || Buffer.isBuffer(value)) return [];
+  const { site, device } = Object(value);
+  if (typeof site === 'string' && typeof device === 'string') return namesIn(`${site}/${device}`, 'device');
+  return Object.entries(Object(value)).flatMap(([key, each]) => namesIn(each, key));
+}
+
+/** Adds a warning header to the response if the request has a name or pattern that no device has. */
+export function warnOfNames(app: FastifyInstance, warningOf: (names: string[], use: NameUse) => string): void {
+  app.addHook('preHandler', async ({ routeOptions, params, query, body, identity }, reply) => {
+    const op = routeOptions.config.operation;
+    // A warning lists other devices, which only users without a scope may see.
+    if (identity?.scope) return;
+    if (op === undefined || op.access === 'public' || op.access === 'device' || SILENT.test(op.name)) return;
+    const names = namesIn([params, op.query && query, op.body && body]).slice(0, NAMES_MAX);
+    const warning = warningOf(names, OWN.test(op.name) ? 'own' : STORED.test(op.name) ? 'stored' : 'live');
+    if (warning !== '') reply.header(WARNING_HEADER, warning);
+  });
+  // Some alerts are about nodes or automations, which only the response shows.
+  app.addHook('preSerialization', (request, reply, payload, done) => {
+    const { when, length } = Object(reply.hasHeader(WARNING_HEADER) && request.url.startsWith('/alerts/') && payload);
+    if (length > 0 || (when && !isAboutDevices(parseCondition(when)))) reply.removeHeader(WARNING_HEADER);
+    done(null, payload);
+  });
+}

@@ -1,0 +1,369 @@
+import type { SiteKeyRing } from '../../../core/auth/index.ts';
+import { getOrCreate, inSlices } from '../../../core/collections/index.ts';
+import { fnv1a, SHARD_COUNT } from '../../../core/protocol/index.ts';
+import type { Detector } from '../../analytics/anomalies/index.ts';
+import type { Operation } from '../../cluster/coordination/index.ts';
+import type { DeviceEntry } from '../../devices/registry/index.ts';
+import { awayChanges } from './away.ts';
+import { fieldsRead, namesIn, readsSelected, refersTo, required, valueKindOf } from './core/coverage.ts';
+import {
+  type Alert,
+  type Alerts,
+  BATTERY_LOW,
+  isAboutDevices,
+  isBatteryLow,
+  keyOf,
+  NO_DEVICE,
+  type NoDataCause,
+  type Observation,
+  type Rule,
+  type SiteView,
+  samplesIn,
+  selects,
+  subjectOf,
+} from './core/index.ts';
+import {
+  isEstablished,
+  isOverheard,
+  isPeriodic,
+  learnedLimitMs,
+  type Reporting,
+  SILENCE_MS,
+  silenceLimitMs,
+} from './core/reporting.ts';
+import type { Directory } from './directory.ts';
+import type { Mirror } from './mirror.ts';
+import { Recipients } from './recipients.ts';
+import { assumedReporting, type ReportingStore } from './reporting-log.ts';
+
+/** After a start, devices get this long to reconnect. */
+const RECONNECT_MS = 120_000;
+/** A device that has been silent for this share of its limit is nearly due, and the others wait for it to form a group. */
+const NEARLY = 0.75;
+/** A new rule gets this long to find its first device. */
+const UNMATCHED_MS = 3_600_000;
+/** A device that fell silent this long before a rule was added is retired, unless the rule names it. */
+const RETIRED_MS = 30 * 86_400_000;
+/** A device that goes offline this soon after a reading may just be sleeping. */
+const SLEEP_MS = 600_000;
+/** Readings that keep arriving too old are reported after this long at the latest. */
+const SKIPPED_MS_MAX = 900_000;
+/** Leaves room for the rule's other alerts, and keeps unclaimed devices from crowding out the owner's. */
+const OPEN_MAX = { unclaimed: 5_000, claimed: 8_000 };
+
+export interface NoDataOptions {
+  mirror: Mirror;
+  directory: Directory;
+  keys: SiteKeyRing;
+  reporting: ReportingStore;
+  hasLogin: (device: string) => boolean;
+  detector: () => Pick<Detector, 'monitors'> | undefined;
+}
+
+/** A device as one scan sees it. */
+interface Device {
+  entry: DeviceEntry;
+  reporting: Reporting;
+  /** When it last sent a reading that could be evaluated, and for how long the site has run since. */
+  seenMs: number;
+  silentMs: number;
+  offlineMs: number | undefined;
+}
+
+interface Silent {
+  device: Device;
+  fields: string[];
+  limitMs: number;
+  isClaimed: boolean;
+}
+
+/** `watching`: the rule has a device that belongs to the site. `guests`: it has only others, of which one is fresh. */
+type Coverage = 'watching' | 'guests' | 'none';
+
+/**
+ * Finds what each rule should watch but does not. It reads only the devices' replicated state, so it also works when the path of the
+ * readings is stuck. The watcher finds the missing metrics of devices that still report.
+ */
+export class NoData {
+  readonly #options: NoDataOptions;
+  /** By rule id, a device that the rule has watched. It is tried first, which usually saves a search. */
+  #witnesses = new Map<string, string>();
+
+  constructor(options: NoDataOptions) {
+    this.#options = options;
+  }
+
+  /** The breaches of the rules that have lost a device to another location, unless a rule of that location takes over. */
+  moved(device: string, from: string | undefined, atMs: number): [Rule, Observation][] {
+    const { mirror, directory } = this.#options;
+    const rules = [...mirror.rules.values()].filter(({ selector }) => selector.locations.length > 0);
+    const entry = rules.length === 0 || mirror.away.has(device) ? undefined : directory.entryOf(device);
+    if (entry?.lastSeenMs === undefined) return [];
+    const changes = rules.map((rule) => ({
+      rule,
+      was: this.#read(rule, entry, from ?? ''),
+      is: this.#read(rule, entry),
+    }));
+    const gains = changes.filter(({ was }) => was.length === 0);
+    return changes.flatMap(({ rule, was: [field], is }): [Rule, Observation][] => {
+      if (field === undefined || is.length > 0) return [];
+      if (gains.some((gain) => gain.rule.condition.kind === rule.condition.kind && gain.is.includes(field))) return [];
+      const noData = { cause: 'moved', selection: fnv1a(rule.device) } as const;
+      return [[rule, { device: missingKey(rule, device, field), level: 'breach', atMs, noData }]];
+    });
+  }
+
+  /** `levels` gives a rule's observations, and `writes` updates the devices that were put away. */
+  async scan(
+    site: SiteView,
+    nowMs: number,
+  ): Promise<{ levels: NonNullable<SiteView['noData']>; writes: () => Operation[] }> {
+    const { mirror, directory, reporting: store } = this.#options;
+    const rules = [...mirror.rules.values()].filter(({ condition }) => isAboutDevices(condition));
+    const oldest = site.reports.toSorted((a, b) => (b.upMs ?? 0) - (a.upMs ?? 0))[0];
+    const { upMs = Infinity, lastRanMs = 0 } = oldest ?? {};
+    const deviceOf = (name: string): Device | undefined => {
+      const [entry, heardMs] = [directory.entryOf(name), site.seenMs.get(name)];
+      if (entry === undefined || heardMs === undefined) return undefined;
+      const { reporting = assumedReporting(store, entry), offlineMs } = store.get(name);
+      const seenMs = reporting.skippedMs ?? heardMs;
+      // The site's own downtime is not the device's silence.
+      const silentMs = Math.min(nowMs - seenMs, upMs + Math.max(0, lastRanMs - seenMs)) - site.seenLagMs;
+      return { entry, reporting, seenMs, silentMs, offlineMs };
+    };
+    const covers = (rule: Rule, name: string): boolean =>
+      selects(rule.selector, name, directory.locationOf(name)) || refersTo(rule, name);
+
+    const silent = new Map<string, Silent[]>();
+    const reading = rules.filter(({ condition }) => condition.kind !== 'silent');
+    const broad = reading.filter(({ selector }) => selector.devices.some(isPattern));
+    const byName = Map.groupBy(
+      reading.flatMap((rule) => namesIn(rule).map((name) => ({ name, rule }))),
+      ({ name }) => name,
+    );
+    for await (const slice of inSlices(reading.length > 0 ? site.seenMs : [])) {
+      for (const [name, seenMs] of slice) {
+        const { reporting, offlineMs } = store.get(name);
+        const leastMs = reporting && offlineMs === undefined ? learnedLimitMs(reporting, seenMs) : SILENCE_MS.periodic;
+        if (reporting?.skippedMs === undefined && nowMs - seenMs < NEARLY * leastMs) continue;
+        const named = byName.get(name)?.map(({ rule }) => rule);
+        const covering = (named ? [...new Set([...broad, ...named])] : broad).filter((rule) => covers(rule, name));
+        const isGuest = (reporting?.readings ?? 0) < 3 && !covering.some((rule) => this.#isClaimed(rule, name));
+        const device = covering.length === 0 || isGuest ? undefined : deviceOf(name);
+        for (const rule of covering) {
+          const found = device && this.#silence(rule, device);
+          if (found && this.#belongs(rule, found)) getOrCreate(silent, rule.id, () => []).push(found);
+        }
+      }
+    }
+
+    const [coverage, witnesses] = [new Map<string, Coverage>(), new Map<string, string>()];
+    const coverageOf = async (rule: Rule): Promise<Coverage> => {
+      const guests: Silent[] = [];
+      const [{ selector }, hasOwnInput] = [rule, readsSelected(rule)];
+      const all = hasOwnInput && selector.devices.some(isPattern) ? site.seenMs.keys() : namesIn(rule);
+      for (const names of [[this.#witnesses.get(rule.id) ?? ''], all]) {
+        guests.length = 0;
+        for await (const slice of inSlices(names)) {
+          for (const name of slice) {
+            const isWanted = hasOwnInput ? selects(selector, name, directory.locationOf(name)) : refersTo(rule, name);
+            const device = isWanted ? deviceOf(name) : undefined;
+            const found = device && this.#silence(rule, device);
+            if (!found) continue;
+            witnesses.set(rule.id, name);
+            if (rule.condition.kind === 'silent' || mirror.away.has(name) || this.#belongs(rule, found))
+              return 'watching';
+            guests.push(found);
+          }
+        }
+      }
+      // A rule's only device is no passer-by.
+      if (guests.length === 1) getOrCreate(silent, rule.id, () => []).push(...guests);
+      const isFresh = guests.some((each) => share(each) < 1);
+      if (guests.length === 1) return isFresh ? 'watching' : 'guests';
+      return isFresh ? 'guests' : 'none';
+    };
+    for (const rule of rules) {
+      const witness = this.#witnesses.get(rule.id);
+      if (witness !== undefined) witnesses.set(rule.id, witness);
+      coverage.set(rule.id, await coverageOf(rule));
+    }
+    this.#witnesses = witnesses;
+
+    const recipients = new Recipients(this.#options, nowMs);
+    const levels = (rule: Rule, alerts: Alerts): Observation[] => {
+      // The rule has changed during the scan, or the locations are not known.
+      if (!rules.includes(rule) || (!site.directory.isLoaded && !site.alone)) return [];
+      const open = [...alerts].filter(([, { phase, end }]) => phase !== 'over' && end === undefined);
+      const observations = open.flatMap(([key, alert]): Observation[] => {
+        const change = this.#review(rule, key, alert, {
+          deviceOf,
+          isOff,
+          nowMs,
+          coverage: coverage.get(rule.id),
+          recipients,
+        });
+        // A breach is dated so that it cannot undo a recovery that is on its way.
+        return change
+          ? [{ device: key, atMs: change.level === 'breach' ? alert.lastMs + 0.001 : nowMs, ...change }]
+          : [];
+      });
+      const openKeys = new Set(open.map(([key]) => key));
+      const reported = new Set(open.flatMap(([key, { noData }]) => (noData ? subjectOf(key).device : [])));
+      const isYoung = Math.abs(nowMs - rule.createdAtMs) < UNMATCHED_MS;
+      for (const device of isYoung || coverage.get(rule.id) === 'none' ? [] : namesIn(rule)) {
+        if (reported.has(device) || mirror.away.has(device) || !this.#isAbsent(rule, device)) continue;
+        observations.push({
+          device: keyOf({ device, isMissing: true }),
+          level: 'breach',
+          atMs: nowMs,
+          noData: { cause: 'absent' },
+        });
+      }
+      const isNew = !witnesses.has(rule.id) && (isYoung || isCatchAll(rule));
+      if (coverage.get(rule.id) === 'none' && reported.size === 0 && !isNew)
+        observations.push({ device: NO_DEVICE, level: 'breach', atMs: nowMs, noData: { cause: 'unmatched' } });
+      const candidates = (silent.get(rule.id) ?? []).flatMap((each) => {
+        const { entry } = each.device;
+        const keys = required(entry, each.fields).map((field) => missingKey(rule, entry.device, field));
+        const key = keys.find((one) => !openKeys.has(one));
+        if (key === undefined || reported.has(entry.device) || mirror.away.has(entry.device)) return [];
+        // The watcher's recovery may be ahead of the last-seen time.
+        const isBack = Math.abs(nowMs - (alerts.get(key)?.lastMs ?? 0)) < NEARLY * SILENCE_MS.periodic;
+        return share(each) < NEARLY || isBack ? [] : { ...each, key };
+      });
+      const due = candidates.filter((each) => share(each) >= 1);
+      const isGathering = due.length < candidates.length && due.every((each) => share(each) < 2 - NEARLY);
+      for (const { key, device, limitMs, isClaimed } of upMs < RECONNECT_MS || isGathering ? [] : due) {
+        if (open.length + observations.length >= OPEN_MAX[isClaimed ? 'claimed' : 'unclaimed']) continue;
+        const cause = causeOf(device, site);
+        const noData = { cause, skipped: recipients.alreadyTold(rule, device.entry.device, cause, limitMs) };
+        observations.push({ device: key, level: 'breach', atMs: nowMs, sinceMs: device.seenMs, noData });
+      }
+      return observations;
+    };
+    const isOff = (name: string): boolean => {
+      const device = deviceOf(name);
+      return device !== undefined && device.silentMs >= silenceLimitMs(device.reporting, 'climate', device.seenMs);
+    };
+    return { levels, writes: () => awayChanges(mirror.away, site.seenMs, isOff, nowMs) };
+  }
+
+  /** What has become of an open alert. */
+  #review(
+    rule: Rule,
+    key: string,
+    { noData, ack, sinceMs, lastMs }: Alert,
+    scan: {
+      deviceOf: (name: string) => Device | undefined;
+      isOff: (name: string) => boolean;
+      nowMs: number;
+      coverage: Coverage | undefined;
+      recipients: Recipients;
+    },
+  ): Pick<Observation, 'level' | 'detail' | 'noData'> | undefined {
+    if (key === NO_DEVICE) return scan.coverage === 'watching' ? { level: 'clear' } : undefined;
+    const { device: name } = subjectOf(key);
+    const away = this.#options.mirror.away.get(name);
+    // A fresh alert may be from the reading with which the device returns.
+    const isOver = (): boolean => scan.isOff(name) && Math.abs(scan.nowMs - lastMs) > SILENCE_MS.periodic;
+    if (away !== undefined && (noData || rule.condition.kind === 'silent' || isOver()))
+      return { level: 'gone', detail: 'was put away' };
+    const device = noData && scan.deviceOf(name);
+    const dropped = { level: 'gone', detail: 'is no longer watched' } as const;
+    if (noData?.cause === 'absent') {
+      if (!isNamed(rule, name)) return dropped;
+      return this.#isAbsent(rule, name) ? undefined : { level: 'clear' };
+    }
+    if (noData === undefined || device === undefined) return undefined;
+    const found = this.#silence(rule, device);
+    if (noData.cause === 'moved') {
+      if (found !== undefined) return { level: 'clear' };
+      return noData.selection !== fnv1a(rule.device) || (ack && scan.coverage !== 'none') ? dropped : undefined;
+    }
+    if (found === undefined || required(device.entry, found.fields).length === 0) return dropped;
+    const isHeard = Math.abs(device.seenMs - sinceMs) > 1_000 && device.reporting.skippedMs === undefined;
+    const isOnline = noData.cause === 'offline' && device.offlineMs === undefined && !isPeriodic(device.reporting);
+    if (share(found) < NEARLY && (isHeard || isOnline)) return { level: 'clear' };
+    const skipped =
+      noData.skipped && noData.skipped & scan.recipients.alreadyTold(rule, name, noData.cause, found.limitMs);
+    return skipped === noData.skipped ? undefined : { level: 'breach', noData: { ...noData, skipped } };
+  }
+
+  /** Whether a device that the rule names has none of its values, wherever it is. */
+  #isAbsent(rule: Rule, name: string): boolean {
+    const entry = this.#options.directory.entryOf(name);
+    return entry === undefined || this.#read(rule, entry, rule.selector.locations[0]).length === 0;
+  }
+
+  #read(rule: Rule, entry: DeviceEntry, location = this.#options.directory.locationOf(entry.device)): string[] {
+    return fieldsRead(rule, entry, location, (field) => this.#options.detector()?.monitors(field) === true);
+  }
+
+  /** Undefined if the rule reads nothing from the device. */
+  #silence(rule: Rule, device: Device): Silent | undefined {
+    const { entry, reporting, seenMs, offlineMs = Number.NaN } = device;
+    const fields = this.#read(rule, entry);
+    if (fields.length === 0) return undefined;
+    const kind = valueKindOf(entry, fields);
+    let limitMs = silenceLimitMs(reporting, kind, seenMs);
+    if (reporting.skippedMs !== undefined) limitMs = Math.min(limitMs, SKIPPED_MS_MAX);
+    else if (offlineMs >= seenMs - 1_000) {
+      const maySleep = entry.input !== 'zigbee2mqtt' && (kind !== 'state' || chargesOf(entry).length > 0);
+      const offlineLimitMs =
+        maySleep && offlineMs - seenMs < SLEEP_MS
+          ? Math.max(SILENCE_MS.unknown, learnedLimitMs(reporting, seenMs))
+          : Math.max(
+              offlineMs - seenMs + SILENCE_MS.periodic,
+              isPeriodic(reporting) ? learnedLimitMs(reporting, seenMs) : 0,
+            );
+      limitMs = Math.min(limitMs, offlineLimitMs);
+    }
+    return { device, fields, limitMs, isClaimed: this.#isClaimed(rule, entry.device, entry) };
+  }
+
+  /** Whether a user has shown that the device is theirs. Without `entry`, the answer may be a false yes. */
+  #isClaimed(rule: Rule, name: string, entry?: DeviceEntry): boolean {
+    const { directory, hasLogin } = this.#options;
+    if (isNamed(rule, name) || directory.labelOf(name) !== undefined || hasLogin(name)) return true;
+    return !rule.selector.devices.includes('*') && !isOverheard(entry?.input);
+  }
+
+  #belongs(rule: Rule, { device: { entry, reporting, seenMs }, isClaimed }: Silent): boolean {
+    const isRetired = reporting.knownMs === 0 && seenMs < rule.createdAtMs - RETIRED_MS;
+    return isRetired ? isNamed(rule, entry.device) : isClaimed || isEstablished(reporting, entry.input);
+  }
+}
+
+/** How much of its limit a device's silence has used. */
+const share = ({ device, limitMs }: Silent): number => device.silentMs / limitMs;
+
+const isNamed = (rule: Rule, device: string): boolean =>
+  rule.selector.devices.includes(device) || refersTo(rule, device);
+
+const isPattern = (name: string): boolean => name.includes('*');
+
+/** A rule for whatever may come, so that it is no fault if nothing has. */
+function isCatchAll({ device, condition }: Rule): boolean {
+  return (
+    device === '*' &&
+    (condition.kind === 'threshold' ? condition.inputs.every(isBatteryLow) : condition.kind === 'silent')
+  );
+}
+
+/** The key of a failed probe, so that the watcher ends the alert with the field's next value. */
+function missingKey({ condition }: Rule, device: string, field: string): string {
+  return keyOf({ device, metric: condition.kind === 'threshold' ? field : undefined, isMissing: true });
+}
+
+function chargesOf(entry: DeviceEntry): number[] {
+  return samplesIn(entry, { metric: BATTERY_LOW.metric, isQuantity: true }).map(({ value }) => Number(value));
+}
+
+function causeOf({ entry, reporting, offlineMs }: Device, { reports }: SiteView): NoDataCause {
+  if (reporting.skippedMs !== undefined) return 'late';
+  if (!reports.some(({ brokers }) => brokers.some(({ isUp }) => isUp))) return 'broker';
+  if (new Set(reports.flatMap(({ currentShards }) => currentShards)).size < SHARD_COUNT) return 'stalled';
+  if (offlineMs !== undefined) return 'offline';
+  return chargesOf(entry).some((charge) => charge < BATTERY_LOW.limit) ? 'battery' : 'unknown';
+}

@@ -1,0 +1,67 @@
+import type { SiteKeyRing } from '../../../core/auth/index.ts';
+import { getOrCreate } from '../../../core/collections/index.ts';
+import { decryptDestinations } from './channels/index.ts';
+import { contactsOf, isAboutSites, isSilenced, keyOf, type NoDataCause, type Rule, selects } from './core/index.ts';
+import type { Directory } from './directory.ts';
+import type { Mirror } from './mirror.ts';
+
+/** A slower `silent` rule would report a dead sensor too late to stand in for "no data". */
+const SILENT_FOR_MS_MAX = 3_600_000;
+
+interface Sources {
+  mirror: Mirror;
+  directory: Directory;
+  keys: SiteKeyRing;
+}
+
+/** Keeps a destination from hearing of one dead device through several rules. Use an instance for one round. */
+export class Recipients {
+  readonly #sources: Sources;
+  readonly #nowMs: number;
+  readonly #addresses = new Map<Rule, string[]>();
+
+  constructor(sources: Sources, nowMs: number) {
+    [this.#sources, this.#nowMs] = [sources, nowMs];
+  }
+
+  /** A bit for each of `targetsOf(rule, 0)` to which another rule reports the device, or the site. */
+  alreadyTold(rule: Rule, device: string, cause: NoDataCause, limitMs: number): number {
+    const { mirror, directory } = this.#sources;
+    const metrics = [undefined, ...Object.keys(directory.entryOf(device)?.metrics ?? {})];
+    const told = [...mirror.rules.values()].flatMap((other) => {
+      if (other === rule || isAboutSites(other.when) !== isAboutSites(rule.when)) return [];
+      const alerts = mirror.alertsOf(other);
+      const isSilent = ['silent', 'site silent'].includes(other.condition.kind);
+      if (isSilent ? cause === 'late' : alerts.size === 0) return [];
+      const alert = isSilent
+        ? alerts.get(device)
+        : metrics
+            .map((metric) => alerts.get(keyOf({ device, metric, isMissing: true })))
+            .find((each) => each?.noData && each.noData.cause !== 'moved');
+      const willFire = isSilent
+        ? other.forMs <= Math.max(SILENT_FOR_MS_MAX, limitMs) &&
+          selects(other.selector, device, directory.locationOf(device))
+        : alert !== undefined;
+      const tells = alert?.phase === 'firing' ? !alert.isMuted : willFire && !isSilenced(other, device, this.#nowMs);
+      return tells ? this.#addressesOf(other).filter((_, at) => !((alert?.noData?.skipped ?? 0) & (1 << at))) : [];
+    });
+    return this.#addressesOf(rule).reduce((bits, address, at) => bits | (Number(told.includes(address)) << at), 0);
+  }
+
+  #addressesOf(rule: Rule): string[] {
+    const { mirror, keys } = this.#sources;
+    return getOrCreate(this.#addresses, rule, () => {
+      const secrets = [rule.secret, ...contactsOf(rule, 0).map((name) => mirror.contacts.get(name)?.secret ?? '')];
+      try {
+        // Each rule has an MQTT topic of its own.
+        return [
+          rule.name,
+          ...secrets.flatMap((each) => decryptDestinations(each, keys)).map((each) => JSON.stringify(each)),
+        ];
+      } catch {
+        // Destinations that cannot be compared are all notified.
+        return [];
+      }
+    });
+  }
+}

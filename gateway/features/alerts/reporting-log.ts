@@ -1,0 +1,73 @@
+import type { Freshness } from '../../devices/live-state/index.ts';
+import type { DeviceEntry } from '../../devices/registry/index.ts';
+import { FLAGS, type ReadingBatch, type Shape, staleAfterMs } from '../../series/index.ts';
+import {
+  firstReporting,
+  isClimate,
+  isPeriodic,
+  type Reporting,
+  ReportingLearner,
+  sendsOnChange,
+} from './core/index.ts';
+import type { Watched } from './watched.ts';
+
+/** After a gap this long, another gateway may have heard the device meanwhile. */
+const LOOKUP_MS = 75_000;
+
+/** The devices' replicated state. */
+export interface ReportingStore {
+  /** `seenMs` does not include the reading that is being ingested. */
+  get(device: string): { reporting: Reporting | undefined; seenMs: number | undefined; offlineMs: number | undefined };
+  set(device: string, reporting: Reporting): void;
+  /** Includes the unsaved readings. */
+  freshness(device: string): Freshness | undefined;
+}
+
+/** Until a rule has watched a device, the live state's interval stands in for that of a climate sensor. */
+export function assumedReporting(store: ReportingStore, entry: DeviceEntry | undefined): Reporting {
+  const isSampled = entry && !sendsOnChange(entry.input) && Object.keys(entry.metrics).some((name) => isClimate(name));
+  const [staleMs = staleAfterMs(0)] = (isSampled && store.freshness(entry.device)) || [];
+  return firstReporting(staleMs < staleAfterMs(0) ? staleMs / 3 : undefined);
+}
+
+/** Learns from the readings of watched devices how they report, and saves that for the leader and the next start. */
+export class ReportingLog {
+  readonly #store: ReportingStore;
+  readonly #entryOf: (device: string) => DeviceEntry | undefined;
+
+  constructor(store: ReportingStore, entryOf: (device: string) => DeviceEntry | undefined) {
+    [this.#store, this.#entryOf] = [store, entryOf];
+  }
+
+  note(watched: Watched, batch: ReadingBatch, index: number, isFresh: boolean): void {
+    if (watched.fields.length + watched.rules.anomalies.length === 0 || batch.has(index, FLAGS.unheard)) return;
+    const { series, metricCount } = batch.shapes[index] as Shape;
+    if (metricCount === 0) return;
+    watched.learner ??= this.#learnerOf(watched.device);
+    const { device, learner } = watched;
+    const atMs = batch.receivedMs[index] as number;
+    let isSecondary = false;
+    if (!(atMs - learner.atMs < LOOKUP_MS)) {
+      const { seenMs = atMs, reporting } = this.#store.get(device);
+      if (reporting?.skippedMs !== undefined) learner.learned.skippedMs = reporting.skippedMs;
+      // A periodic device's gap across a restart is the site's downtime.
+      const isLater = Number.isNaN(learner.atMs) ? !isPeriodic(learner.learned) : seenMs > learner.atMs + 5_000;
+      if (isLater && seenMs < atMs - 1) {
+        learner.atMs = seenMs;
+        // Another gateway gets the device's periodic topic.
+        isSecondary = reporting !== undefined && isPeriodic(reporting) && reporting.skippedMs === undefined;
+      }
+    }
+    const [metric, value] = [series[0]?.name as string, batch.value(index, 0)];
+    learner.note({ atMs, metric, value, sum: batch.sum(index), isBundled: metricCount > 1 }, isFresh);
+    if (!isSecondary && learner.takeChange()) this.#store.set(device, { ...learner.learned });
+  }
+
+  #learnerOf(device: string): ReportingLearner {
+    const entry = this.#entryOf(device);
+    return new ReportingLearner(
+      this.#store.get(device).reporting ?? assumedReporting(this.#store, entry),
+      entry?.input,
+    );
+  }
+}

@@ -1,0 +1,43 @@
+import type { FastifyInstance } from 'fastify';
+import type { z } from 'zod';
+import { LatticeError } from '../../../core/errors/index.ts';
+import { ALERTS } from '../../../core/operations/alerts.ts';
+import { router } from '../../api/router.ts';
+import type { AlertService } from './index.ts';
+
+export function alertRoutes(
+  app: FastifyInstance,
+  alerts: AlertService | undefined,
+  inPath: (params: { site: string; device: string }) => string,
+): void {
+  const route = router(app, { invalid });
+  const service = (): AlertService => {
+    if (alerts !== undefined) return alerts;
+    throw new LatticeError('CONFIG_INVALID', 'Alerts need `agreement` in the gateway configuration.');
+  };
+  route(ALERTS.view, ({ sees, query }) => service().view(sees, query.units));
+  route(ALERTS.rules, ({ sees }) => service().rules(sees));
+  route(ALERTS.history, ({ query, sees }) => service().history(query, sees));
+  route(ALERTS.ofMetric, ({ query, sees }) => service().ofMetric(query, sees));
+  route(ALERTS.add, ({ body, user }) => service().add(body, user));
+  route(ALERTS.edit, ({ params, body, user }) => service().edit(params.name, body, user));
+  route(ALERTS.remove, ({ params, user }) => service().remove(params.name, user));
+  route(ALERTS.silence, ({ params, body, user, sees }) => service().silence(params.name, body, user, sees));
+  route(ALERTS.unsilence, ({ params, query, user, sees }) => service().unsilence(params.name, user, query, sees));
+  route(ALERTS.ack, ({ params, body, user, sees }) => service().acknowledge(params.name, body, user, sees));
+  route(ALERTS.away, ({ params, body, user }) => service().setAway(inPath(params), body.isAway, user));
+  route(ALERTS.addContact, ({ body, user }) => service().contacts.add(body, user));
+  route(ALERTS.removeContact, ({ params, user }) => service().contacts.remove(params.name, user));
+  route(ALERTS.heartbeat, () => service().heartbeat());
+  route(ALERTS.setHeartbeat, ({ body, user }) => service().setHeartbeat(body, user));
+  route(ALERTS.removeHeartbeat, ({ user }) => service().removeHeartbeat(user));
+  route(ALERTS.testHeartbeat, ({ user }) => service().testHeartbeat(user));
+  route(ALERTS.test, ({ params, user }) => service().test(params.name, user));
+}
+
+function invalid({ issues }: z.ZodError): LatticeError {
+  const faults = issues.map(
+    ({ path, message }) => `${path.findLast((key) => typeof key === 'string') ?? 'request'}: ${message}`,
+  );
+  return new LatticeError('ALERT_RULE_INVALID', `${faults.join('; ')}.`);
+}

@@ -1,0 +1,105 @@
+import type { Sees } from '../../../core/auth/index.ts';
+import type { AlertRule } from '../../../core/protocol/index.ts';
+import {
+  type Condition,
+  isAboutSites,
+  matches,
+  parseCondition,
+  type Rule,
+  readsField,
+  type SiteContacts,
+  selects,
+} from './core/index.ts';
+import type { Directory } from './directory.ts';
+import type { Mirror } from './mirror.ts';
+import type { EventRecord } from './records.ts';
+
+/** `site` decides about a hub's sites, which are hidden without it. */
+type SeesSites = Sees & { site?: (name: string) => boolean };
+
+/** The alerts as a user with a scope sees them: none about nodes, and none whose condition reads a hidden value. */
+export class Scoped {
+  readonly #sees: SeesSites;
+  readonly #sites: (() => SiteContacts) | undefined;
+  readonly #devices: string[] = [];
+  readonly #site: { mirror: Mirror; directory: Directory };
+
+  constructor(
+    sees: SeesSites,
+    devices: Iterable<readonly [name: string, unknown]>,
+    site: { mirror: Mirror; directory: Directory },
+    sites?: () => SiteContacts,
+  ) {
+    [this.#sees, this.#site, this.#sites] = [sees, site, sites];
+    for (const [name] of devices) if (sees(name)) this.#devices.push(name);
+  }
+
+  /** The user's devices that a rule covers. Without any, the rule is hidden. */
+  devicesOf(name: string): string[] {
+    const rule = this.#site.mirror.rules.get(name);
+    if (rule && isAboutSites(rule.when))
+      return [...(this.#sites?.()?.keys() ?? [])].filter(
+        (site) => this.#sees.site?.(site) && selects(rule.selector, site),
+      );
+    const covers = ({ selector, condition }: Rule, device: string): boolean =>
+      selects(selector, device, this.#site.directory.locationOf(device)) && this.#reads(condition, device);
+    return rule === undefined ? [] : this.#devices.filter((device) => covers(rule, device));
+  }
+
+  shows(
+    { rule, device, metric }: { rule: string; device: string; metric?: string | undefined },
+    when?: string,
+  ): boolean {
+    const known = this.#site.mirror.rules.get(rule);
+    if (isAboutSites(when ?? known?.when)) return this.#sees.site?.(device) === true;
+    if (!this.#sees(device, metric) || (device === 'site' && !this.#devices.includes(device))) return false;
+    if (known !== undefined && !this.#reads(known.condition, device)) return false;
+    return when === undefined || when === known?.when ? known !== undefined : this.#reads(parseCondition(when), device);
+  }
+
+  /** Replaces the rule's patterns, which may name hidden devices, by the user's devices. */
+  rule(view: AlertRule): AlertRule[] {
+    const devices = this.devicesOf(view.name).sort();
+    if (devices.length === 0) return [];
+    const own = <T extends { device: string }>(silence: T): T[] =>
+      silence.device === '*'
+        ? [silence]
+        : devices.filter((name) => matches(silence.device, name)).map((device) => ({ ...silence, device }));
+    const silences = { silences: view.silences.flatMap(own), recurringSilences: view.recurringSilences?.flatMap(own) };
+    const hidden = { exclude: [], locations: [], warnings: [], destinations: [] };
+    return [{ ...view, ...silences, ...hidden, device: devices.join(), devices }];
+  }
+
+  /** Rewords an event about several devices. */
+  event(event: EventRecord): EventRecord[] {
+    const { notification: sent } = event;
+    const devices = sent.devices.filter((device) => this.shows({ ...sent, device }, sent.when));
+    if (devices.length === 0) return [];
+    if (sent.count === 1 && sent.device === devices[0]) return [event];
+    const summary = `${devices.join(', ')}: ${sent.ack ? `acknowledged by ${sent.ack.by}` : sent.when}`;
+    return [
+      {
+        ...event,
+        notification: { ...sent, device: 'site', devices, count: devices.length, value: undefined, summary },
+      },
+    ];
+  }
+
+  /** Whether the user sees every value that the condition reads for a device. An alert on one field is checked by that field. */
+  #reads(condition: Condition, subject: string): boolean {
+    const { entryOf } = this.#site.directory;
+    const hiddenOf = (device: string): string[] =>
+      Object.keys(entryOf(device)?.metrics ?? {}).filter((field) => !this.#sees(device, field));
+    if (condition.kind === 'anomaly') return hiddenOf(subject).every((field) => field !== (condition.metric ?? field));
+    if (condition.kind !== 'threshold') return condition.kind === 'silent';
+    return condition.inputs.every((input) => {
+      const { device = subject, metric, isQuantity } = input;
+      if (!this.#sees(device, isQuantity ? undefined : metric)) return false;
+      return (
+        !isQuantity ||
+        condition.isPerField ||
+        !hiddenOf(device).some((field) => readsField(input, field, entryOf(device)))
+      );
+    });
+  }
+}

@@ -1,0 +1,425 @@
+import type { Sees } from '../../../core/auth/index.ts';
+import { inSlices } from '../../../core/collections/index.ts';
+import { LatticeError, messageOf } from '../../../core/errors/index.ts';
+import type { TimeRange } from '../../../core/history/index.ts';
+import { type AckResult, ALERTS, type MetricAlerts } from '../../../core/operations/alerts.ts';
+import type { AlertAckRequest, AlertUnsilence } from '../../../core/protocol/alert-rules.ts';
+import type { HeartbeatRequest, HeartbeatView } from '../../../core/protocol/heartbeat.ts';
+import {
+  type AlertEvent,
+  type AlertNotification,
+  type AlertRule,
+  type AlertSilenceRequest,
+  type AlertsView,
+  type AlertTestResult,
+  isProbe,
+} from '../../../core/protocol/index.ts';
+import { randomDigits } from '../../../core/random/index.ts';
+import type { Limit } from '../../../core/report/index.ts';
+import type { UnitSystem } from '../../../core/units/index.ts';
+import type { AuditAuthor } from '../../cluster/audit-log/index.ts';
+import type { DeviceEntry } from '../../devices/registry/index.ts';
+import { Contacts } from './contacts.ts';
+import {
+  type Alert,
+  acknowledge,
+  clarifiedWhen,
+  keyOf,
+  matches,
+  type Rule,
+  type RuleRecord,
+  ruleOf,
+  selects,
+  subjectOf,
+  withParts,
+  writtenWhen,
+} from './core/index.ts';
+import { currentOf } from './current.ts';
+import { completeSinceMs, deviceLog } from './device-log.ts';
+import { Engine, type EngineOptions } from './engine.ts';
+import { firesOnAnyCheck, metricAlerts } from './metric-alerts.ts';
+import { movedEvents } from './moves.ts';
+import { plainWords } from './plain-words.ts';
+import {
+  type AwayRecord,
+  awayKey,
+  type EventRecord,
+  HEAD_KEY,
+  HEARTBEAT_KEY,
+  put,
+  stateWrites,
+  targetsOf,
+} from './records.ts';
+import { existing, plain, RuleBook, type RuleChange, type RuleRequest } from './rule-book.ts';
+import { Scoped } from './scoped.ts';
+import { activeAlerts, activeText, deliveriesOf, type HistoryQuery, historyOf, ruleView } from './views.ts';
+import { ALIKE_MAX, type WarningSources, warningsOf } from './warnings.ts';
+
+/** Every open page polls the active alerts, so only the first ones get a text. */
+const WORDED_MAX = 200;
+
+/** Warnings read every device, and an open console polls them, so those of a large fleet are cached. */
+const CACHED_MS_PER_DEVICE = 3;
+const ALONE = 'This gateway notifies on its own, and shows only the alerts that it knows.';
+const UNCONFIRMED = ' The rule is unconfirmed: it may have been changed or removed on another node.';
+
+type Sources = WarningSources & { count: number };
+
+export interface AlertServiceOptions extends EngineOptions {
+  author: AuditAuthor;
+}
+
+/** The alert operations of the API. In each method, `by` is the user to record in the audit log, and `sees` that user's scope. */
+export class AlertService {
+  readonly engine: Engine;
+  readonly contacts: Contacts;
+  readonly #options: AlertServiceOptions;
+  readonly #book: RuleBook;
+  #checked: { version: number; untilMs: number; warnings: Promise<Map<string, string[]>> } | undefined;
+
+  constructor(options: AlertServiceOptions) {
+    this.#options = options;
+    this.engine = new Engine(options);
+    const { mirror } = this.engine;
+    this.#book = new RuleBook({ ...options, group: options.agreement.coordinator, mirror, newId: () => this.#newId() });
+    this.contacts = new Contacts(this.#book, mirror, options.keys, options.agreement.coordinator);
+  }
+
+  /** Throws COORDINATION_UNAVAILABLE just after a start without a quorum, as do `rules` and `history`. */
+  async view(sees?: Sees, units?: UnitSystem): Promise<AlertsView> {
+    const { mirror, directory } = this.engine;
+    const [rules, scoped] = [await this.rules(sees), this.#scoped(sees)];
+    const nowMs = this.#options.clock.wallMs();
+    const active = activeAlerts(mirror, nowMs)
+      .filter((alert) => scoped?.shows(alert) !== false)
+      .map((alert, at) => ({
+        ...alert,
+        label: alert.isSite ? undefined : directory.labelOf(alert.device)?.label,
+        currentValue:
+          at < WORDED_MAX
+            ? currentOf(mirror.rules.get(alert.rule)!, keyOf(alert), mirror, directory)?.currentValue
+            : undefined,
+        ...(units && at < WORDED_MAX && { text: activeText(alert, mirror, directory, units, nowMs) }),
+      }));
+    const deliveries = { ...deliveriesOf(mirror), ...(scoped && { lastError: undefined }) };
+    const away = [...mirror.away.keys()].filter((device) => sees?.(device) !== false && directory.entryOf(device));
+    return {
+      rules,
+      active,
+      deliveries,
+      ...(away.length > 0 && { away }),
+      ...(!scoped && { contacts: this.contacts.list() }),
+    };
+  }
+
+  async rules(sees?: Sees): Promise<AlertRule[]> {
+    await this.#loaded();
+    const rules = [...this.engine.mirror.rules.values()].sort((a, b) => (a.name < b.name ? -1 : 1));
+    const scoped = this.#scoped(sees);
+    if (scoped) return rules.flatMap((rule) => scoped.rule(this.#viewOf(rule, [])));
+    const warnings = rules.length === 0 ? undefined : await this.#warnings(rules);
+    return rules.map((rule) => this.#viewOf(rule, warnings?.get(rule.name) ?? []));
+  }
+
+  async history(query: HistoryQuery, sees?: Sees): Promise<AlertEvent[]> {
+    const { mirror, directory } = this.engine;
+    return historyOf(await this.#events(this.#scoped(sees)), query, (sent) => ({
+      ruleLabel: mirror.rules.get(sent.rule)?.label,
+      text: query.units && plainWords(sent, directory, query.units).text,
+    }));
+  }
+
+  async ofMetric(query: { device: string; metric: string }, sees?: Sees): Promise<MetricAlerts> {
+    if (sees?.(query.device, query.metric) === false) return { thresholds: [], firings: [] };
+    const scoped = this.#scoped(sees);
+    const all = metricAlerts(this.engine, query, await this.#events(scoped), this.#options.clock.wallMs());
+    const isShown = ({ rule }: { rule: string }): boolean => scoped?.devicesOf(rule).includes(query.device) !== false;
+    return { thresholds: all.thresholds.filter(isShown), firings: all.firings.filter(isShown) };
+  }
+
+  /** The distinct limits that make a rule fire by themselves, each with the rule's label. */
+  async limitsOf(query: { device: string; metric: string }, sees?: Sees): Promise<Limit[]> {
+    const limits = new Map<string, Limit>();
+    for (const { rule, operator, value } of (await this.ofMetric(query, sees)).thresholds) {
+      const { when = '', label = rule } = this.engine.mirror.rules.get(rule) ?? {};
+      if (firesOnAnyCheck(when)) limits.set(operator + value, { operator, value, rule: label });
+    }
+    return [...limits.values()];
+  }
+
+  async ofDevice(query: TimeRange & { device: string }, sees?: Sees) {
+    const entries = deviceLog(this.engine.mirror, await this.#events(this.#scoped(sees)), query);
+    return { entries, sinceMs: completeSinceMs(this.engine.mirror) };
+  }
+
+  async add(request: RuleRequest, by: string): Promise<AlertRule> {
+    await this.#book.checkContacts(request);
+    const until = request.until && this.#clarified(request.until);
+    return this.#started(await this.#book.add({ ...request, when: this.#clarified(request.when), until }, by));
+  }
+
+  async edit(name: string, change: RuleChange, by: string): Promise<AlertRule> {
+    await this.#book.checkContacts(change);
+    const clarified = { ...change };
+    for (const key of ['when', 'until'] as const) {
+      const text = change[key];
+      if (text && text !== this.engine.mirror.rules.get(name)?.[key]) clarified[key] = this.#clarified(text);
+    }
+    return this.#started(await this.#book.edit(name, clarified, by));
+  }
+
+  /** Call when a device of this site is renamed or merged into another. */
+  moveDevice(from: string, to: string, by: string, isMerge = false): Promise<void> {
+    return this.#book.moveDevice(from, to, by, isMerge);
+  }
+
+  /** Throws DEVICE_UNKNOWN. */
+  async setAway(device: string, isAway: boolean, by: string): Promise<{ device: string; isAway: boolean }> {
+    if (isAway && !this.#hasReported(this.#options.entryOf(device)))
+      throw new LatticeError('DEVICE_UNKNOWN', `No device named ${device} has reported.`);
+    const record: AwayRecord = { sinceMs: Math.floor(this.#options.clock.wallMs()) };
+    const act = { act: ALERTS.away.audit, details: { device, isAway, by } };
+    await this.#book.update(awayKey(device), act, () => (isAway ? record : undefined));
+    return { device, isAway };
+  }
+
+  remove(name: string, by: string): Promise<void> {
+    return this.#book.remove(name, by);
+  }
+
+  async silence(name: string, request: AlertSilenceRequest, by: string, sees?: Sees): Promise<AlertRule> {
+    const devices = await this.#ownDevices(name, request.device, sees);
+    return this.#shown(await this.#book.silence(name, request, by, devices), sees);
+  }
+
+  async unsilence(name: string, by: string, which: AlertUnsilence = {}, sees?: Sees): Promise<AlertRule> {
+    const devices = await this.#ownDevices(name, which.device, sees);
+    return this.#shown(await this.#book.unsilence(name, which, by, devices), sees);
+  }
+
+  /** Throws ALERT_RULE_UNKNOWN, ALERT_NOT_FIRING, and without a quorum the KV store's error. */
+  async acknowledge(name: string, request: AlertAckRequest, by: string, sees?: Sees): Promise<AckResult> {
+    const { mirror, evaluator } = this.engine;
+    const { device: pattern = '*', metric, firedAtMs, comment } = request;
+    await this.#ownDevices(name, pattern, sees);
+    const [scoped, patterns] = [this.#scoped(sees), withParts(pattern, this.#options.machines)];
+    const isChosen = (key: string, alert: Alert): boolean => {
+      const subject = { rule: name, ...subjectOf(key) };
+      if (metric !== undefined && metric !== subject.metric) return false;
+      if (firedAtMs !== undefined && firedAtMs !== Math.floor(alert.firedAtMs ?? 0)) return false;
+      return patterns.some((each) => matches(each, subject.device)) && scoped?.shows(subject) !== false;
+    };
+    const ack = { atMs: Math.floor(this.#options.clock.wallMs()), by, ...(comment && { comment }) };
+    let result: AckResult = { when: '', devices: [] };
+    // Swaps the head as the leader does, so that an acknowledgement and an escalation cannot overwrite each other.
+    const act = { act: ALERTS.ack.audit, details: plain({ name, ...request, by }) };
+    await this.#book.update(HEAD_KEY, act, async (_, writes, revision) => {
+      await mirror.reach(revision);
+      if (this.engine.isAlone || mirror.revision < revision)
+        throw new LatticeError('COORDINATION_UNAVAILABLE', 'The acknowledgement cannot be saved yet.');
+      const [rule, head] = [existing(name, mirror.rules.get(name)), { ...mirror.head }];
+      const { forMs = rule.ackForMs } = request;
+      const expiring = { ...ack, ...(forMs && { untilMs: ack.atMs + forMs }) };
+      const { alerts, transitions } = acknowledge(mirror.alertsOf(rule), isChosen, expiring);
+      if (transitions.length === 0)
+        throw new LatticeError('ALERT_NOT_FIRING', `${name} has no ${pattern === '*' ? '' : 'such '}firing alert.`);
+      const devices = transitions.flatMap(({ members }) => members.map(([key]) => subjectOf(key).device));
+      result = { when: rule.when, devices: [...new Set(devices)] };
+      writes.push(...stateWrites(rule, mirror.alertsOf(rule), alerts));
+      writes.push(...transitions.flatMap((transition) => evaluator.record(rule, transition, head)));
+      return head;
+    });
+    return result;
+  }
+
+  /** Sends a test notification from this gateway to each of the rule's destinations, without retries. */
+  async test(name: string, by: string): Promise<AlertTestResult> {
+    const { site, clock } = this.#options;
+    const { targets, signal } = this.engine;
+    const rule = await this.#book.noteTest(name, by);
+    const when = writtenWhen(rule.when);
+    const atMs = Math.floor(clock.wallMs());
+    const notification: AlertNotification = {
+      id: `test-${this.#newId()}`,
+      site,
+      rule: name,
+      when,
+      state: 'test',
+      atMs,
+      sinceMs: atMs,
+      device: 'site',
+      devices: [],
+      count: 0,
+      summary: `This is a test of the rule ${rule.label ?? name} (${when})`,
+    };
+    const results = targetsOf(rule).map((target) => {
+      const destination = targets.labelOf(target, name);
+      return targets.send(target, { notification, sequence: 0 }, signal).then(
+        (ok) => ({ destination, ok }),
+        (error: unknown) => ({ destination, ok: false, reason: messageOf(error) }),
+      );
+    });
+    return { results: await Promise.all(results) };
+  }
+
+  async heartbeat(): Promise<{ heartbeat: HeartbeatView | undefined }> {
+    await this.#loaded();
+    return { heartbeat: this.engine.heartbeat.view() };
+  }
+
+  async setHeartbeat(request: HeartbeatRequest, by: string): ReturnType<AlertService['heartbeat']> {
+    const setting = this.engine.heartbeat.settingOf(request);
+    const { secret: _secret, ...shown } = setting;
+    await this.#book.commit({ act: ALERTS.setHeartbeat.audit, details: { ...shown, by } }, [
+      put(HEARTBEAT_KEY, setting),
+    ]);
+    return this.heartbeat();
+  }
+
+  /** Throws ALERT_RULE_UNKNOWN if there is no heartbeat, as does `testHeartbeat`. */
+  async removeHeartbeat(by: string): Promise<void> {
+    const details = { host: await this.#heartbeatHost(), by };
+    await this.#book.commit({ act: ALERTS.removeHeartbeat.audit, details }, [
+      { op: 'delete', range: { key: HEARTBEAT_KEY } },
+    ]);
+  }
+
+  async testHeartbeat(by: string): Promise<AlertTestResult> {
+    const destination = await this.#heartbeatHost();
+    await this.#book.commit({ act: ALERTS.testHeartbeat.audit, details: { host: destination, by } }, []);
+    const reason = await this.engine.heartbeat.call(this.engine.signal).then(() => undefined, messageOf);
+    return { results: [{ destination, ok: reason === undefined, reason }] };
+  }
+
+  #scoped(sees: Sees | undefined): Scoped | undefined {
+    return (
+      sees && new Scoped(sees, this.#options.devices.lastSeen(this.#options.site), this.engine, this.#options.sites)
+    );
+  }
+
+  /** The devices of a rule that a scoped user means by a pattern. Hidden rules and devices are treated like absent ones. */
+  async #ownDevices(name: string, pattern = '*', sees?: Sees): Promise<string[] | undefined> {
+    if (sees === undefined) return undefined;
+    await this.#loaded();
+    const devices = this.#scoped(sees)
+      ?.devicesOf(name)
+      .filter((device) => matches(pattern, device));
+    if (devices?.length) return devices;
+    throw new LatticeError('ALERT_RULE_UNKNOWN', 'No rule of this name watches such a device of yours.');
+  }
+
+  async #shown(record: RuleRecord, sees: Sees | undefined): Promise<AlertRule> {
+    const view = this.#checkedView(record, await this.#sources());
+    return sees === undefined ? view : existing(view.name, this.#scoped(sees)?.rule(view)[0]);
+  }
+
+  async #events(scoped: Scoped | undefined): Promise<EventRecord[]> {
+    await this.#loaded();
+    return movedEvents(this.engine.mirror, this.#options.names).flatMap((event) => scoped?.event(event) ?? event);
+  }
+
+  async #heartbeatHost(): Promise<string> {
+    const { heartbeat } = await this.heartbeat();
+    if (heartbeat === undefined) throw new LatticeError('ALERT_RULE_UNKNOWN', 'No heartbeat URL is set.');
+    return heartbeat.host;
+  }
+
+  /** Checks a new or changed rule against the devices' latest values. */
+  async #started(record: RuleRecord): Promise<AlertRule> {
+    const { engine } = this;
+    await Promise.all([engine.refreshReport(), this.#options.labels.load()]);
+    const rule = engine.mirror.rules.get(record.name);
+    return this.#checkedView(record, await this.#sources(rule));
+  }
+
+  #clarified(when: string): string {
+    return clarifiedWhen(when, (metric) =>
+      [...this.#options.devices.entries()].some(
+        (entry) => this.#hasReported(entry) && Object.hasOwn(entry.metrics, metric),
+      ),
+    );
+  }
+
+  async #loaded(): Promise<void> {
+    const { mirror } = this.engine;
+    await mirror.reach(1);
+    if (mirror.revision === 0)
+      throw new LatticeError('COORDINATION_UNAVAILABLE', 'The alert rules cannot be read yet.');
+  }
+
+  #warnings(rules: Rule[]): Promise<Map<string, string[]>> {
+    const [{ clock }, version] = [this.#options, this.engine.mirror.rulesVersion];
+    if (this.#checked?.version === version && clock.monotonicMs() < this.#checked.untilMs)
+      return this.#checked.warnings;
+    const check = (sources: Sources): Map<string, string[]> => {
+      checked.untilMs = clock.monotonicMs() + Math.max(0, sources.count - ALIKE_MAX) * CACHED_MS_PER_DEVICE;
+      return new Map(rules.map((rule) => [rule.name, warningsOf(rule, sources)]));
+    };
+    const checked = { version, untilMs: Number.POSITIVE_INFINITY, warnings: this.#sources().then(check) };
+    this.#checked = checked;
+    return checked.warnings;
+  }
+
+  #checkedView(record: RuleRecord, sources: WarningSources): AlertRule {
+    return this.#viewOf(record, warningsOf(ruleOf(record), sources));
+  }
+
+  #viewOf(record: RuleRecord, found: string[]): AlertRule {
+    const rule = { ...ruleOf(record), timeZone: this.#options.timeZone };
+    const isUnconfirmed = this.engine.isAlone && this.engine.gateways.length > 1;
+    const warnings = [
+      ...(this.engine.isAlone ? [`${this.engine.cause()}. ${ALONE}${isUnconfirmed ? UNCONFIRMED : ''}`] : []),
+      ...found,
+    ];
+    return { ...ruleView(rule, warnings, this.#options.clock.wallMs()), ...(isUnconfirmed && { isUnconfirmed }) };
+  }
+
+  #hasReported(entry: DeviceEntry | undefined): entry is DeviceEntry {
+    return entry?.site === this.#options.site && entry.lastSeenMs !== undefined && !isProbe(entry.device);
+  }
+
+  /** Also checks the rule `started` against each device's latest values. */
+  async #sources(started?: Rule): Promise<Sources> {
+    const { detector, devices, entryOf } = this.#options;
+    const {
+      directory: { locationOf },
+      mirror,
+      watcher,
+    } = this.engine;
+    const patterns = [...mirror.rules.values()].filter(({ device }) => device !== '*' && device.includes('*'));
+    const [kept, alike] = [new Map<string, DeviceEntry>(), new Map<string, number>()];
+    let count = 0;
+    for await (const slice of inSlices(devices.entries())) {
+      for (const entry of slice.filter((each) => this.#hasReported(each))) {
+        const { device, metrics, units, batteries } = entry;
+        const covered = patterns.map(({ selector }) => selects(selector, device, locationOf(device)));
+        const kind = JSON.stringify([
+          covered,
+          Object.keys(metrics).map((name) => name + typeof metrics[name]),
+          units,
+          batteries,
+        ]);
+        const before = alike.get(kind) ?? 0;
+        alike.set(kind, before + 1);
+        if (before < ALIKE_MAX) kept.set(device, entry);
+        if (started !== undefined) watcher.seed(started, entry);
+        count++;
+      }
+    }
+    const get = (device: string): DeviceEntry | undefined =>
+      kept.get(device) ?? [entryOf(device)].find((each) => this.#hasReported(each));
+    return {
+      count,
+      devices: { keys: () => [...kept.keys()].sort(), get },
+      locationOf,
+      detector: detector(),
+      sites: this.#options.sites,
+      gateways: this.engine.gateways,
+      reports: this.engine.reports.fresh(),
+    };
+  }
+
+  #newId(): string {
+    return randomDigits(this.#options.random, 2, 16);
+  }
+}

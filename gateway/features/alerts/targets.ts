@@ -1,0 +1,136 @@
+import type { SiteKeyRing } from '../../../core/auth/index.ts';
+import { codeOf } from '../../../core/errors/index.ts';
+import { ALERT_TOPIC_PREFIX, type AlertNotification, MEASUREMENTS, type Point } from '../../../core/protocol/index.ts';
+import type { Clock } from '../../../core/time/index.ts';
+import type { UnitSystem } from '../../../core/units/index.ts';
+import { DeliveryError, decryptDestinations, sendTo } from './channels/index.ts';
+import { isAboutSites, severityOf } from './core/index.ts';
+import { refreshed } from './current.ts';
+import { type HistoryStore, HistoryWriter } from './history-writer.ts';
+import type { Mirror } from './mirror.ts';
+import { deviceLabel, type Naming, plainWords } from './plain-words.ts';
+import type { EventRecord, Target } from './records.ts';
+import { activeAlerts, activeText } from './views.ts';
+
+type Event = Pick<EventRecord, 'notification' | 'sequence'> & Partial<Pick<EventRecord, 'queuedMs' | 'isReminder'>>;
+
+/** A notification that has waited longer gets the present value. */
+const PROMPT_MS = 10_000;
+/** One that has waited longer also gives its time, since a phone shows only when it arrived. */
+const DELAYED_MS = 300_000;
+
+export interface TargetsOptions {
+  mirror: Mirror;
+  publicUrl: () => string | undefined;
+  /** The site's units, since a destination belongs to no user. */
+  units?: () => UnitSystem | undefined;
+  timeZone: () => string | undefined;
+  directory: Naming;
+  keys: SiteKeyRing;
+  /** QoS 1; rejects while the broker is unreachable. */
+  publish: (topic: string, payload: string) => Promise<void>;
+  stores: readonly HistoryStore[];
+  clock: Clock;
+}
+
+/** Sends an event to one target. Destinations are looked up on each attempt, so queued events go to a corrected URL. */
+export class Targets {
+  readonly #options: TargetsOptions;
+  readonly #writers: HistoryWriter[];
+
+  constructor(options: TargetsOptions, stopped: AbortSignal) {
+    this.#options = options;
+    this.#writers = options.stores.map((store) => new HistoryWriter(store, options.clock, stopped));
+  }
+
+  /** Resolves with false if the target no longer exists. Rejects with a DeliveryError. */
+  async send(target: Target, event: Event, signal: AbortSignal): Promise<boolean> {
+    const { mirror, keys, publish, publicUrl, directory, clock } = this.#options;
+    const { notification: stored, sequence, isReminder, queuedMs = clock.wallMs() } = event;
+    const [rule, base] = [mirror.rules.get(stored.rule), publicUrl()];
+    const waitedMs = Math.abs(clock.wallMs() - queuedMs);
+    const isLate = isReminder || waitedMs > PROMPT_MS;
+    const queued = rule && isLate ? refreshed(stored, rule, mirror, directory) : stored;
+    // A notice about the whole site only borrows a rule's destinations.
+    const isOwn = rule !== undefined && (queued.devices.length > 0 || queued.state === 'test');
+    const notification = {
+      ...queued,
+      ...(isOwn && { severity: queued.severity ?? severityOf(rule) }),
+      ...(base !== undefined && { url: `${base}/alerts${isOwn ? `/${rule.name}` : ''}` }),
+    };
+    if (target === 'mqtt') {
+      await publish(
+        `${ALERT_TOPIC_PREFIX}${notification.site}/${notification.rule}`,
+        JSON.stringify(notification),
+      ).catch(() => {
+        throw new DeliveryError('the broker is unreachable');
+      });
+      return true;
+    }
+    if (target.startsWith('store/')) {
+      const written = await this.#writers[indexOf(target)]
+        ?.write(pointOf(notification, sequence), signal)
+        .catch((error: unknown) => {
+          throw new DeliveryError(codeOf(error));
+        });
+      if (written?.rejected.length) throw new DeliveryError('the store rejected the point', true);
+      return written !== undefined;
+    }
+    const isContact = target.startsWith('contact/');
+    const owner = isContact ? mirror.contacts.get(nameOf(target)) : rule;
+    if (isContact && owner === undefined) throw new DeliveryError('the contact does not exist', true);
+    const destination = owner && decryptDestinations(owner.secret, keys)[isContact ? 0 : indexOf(target)];
+    if (destination === undefined) return false;
+    await sendTo(destination, { ...notification, ...this.#worded(queued, waitedMs > DELAYED_MS, rule?.label) }, signal);
+    return true;
+  }
+
+  #worded(sent: AlertNotification, isDelayed: boolean, rule = sent.rule) {
+    const { mirror, directory, clock, timeZone } = this.#options;
+    const [units, nowMs] = [this.#options.units?.() ?? 'metric', clock.wallMs()];
+    try {
+      const format = { dateStyle: 'medium', timeStyle: 'long', timeZone: timeZone() } as const;
+      const time = (ms: number): string => new Date(ms).toLocaleString('en-GB', format);
+      const device = isAboutSites(sent.when) ? sent.device : deviceLabel(sent.device, directory);
+      const { text, when } = plainWords(sent, directory, units);
+      const lines = [text];
+      const open = (sent.isMissing && sent.state === 'resolved' ? activeAlerts(mirror, nowMs) : []).find(
+        (each) =>
+          each.rule === sent.rule && each.state === 'firing' && !each.isMissing && sent.devices.includes(each.device),
+      );
+      if (open) lines.push(`Still firing: ${activeText(open, mirror, directory, units, nowMs)}`);
+      if (isDelayed)
+        lines.push(
+          `Delayed since ${time(sent.atMs)}${sent.currentValue === undefined ? '' : '; the value is the latest'}.`,
+        );
+      return { words: { text: lines.join('\n'), when, rule, device, since: time(sent.sinceMs) } };
+    } catch {
+      // Wording must never keep an alert quiet, as with a time zone that this node does not know.
+      return undefined;
+    }
+  }
+
+  exists(target: Target, rule: string): boolean {
+    const { rules, contacts } = this.#options.mirror;
+    return target.startsWith('contact/') ? contacts.has(nameOf(target)) : rules.has(rule);
+  }
+
+  labelOf(target: Target, rule: string): string {
+    if (target.startsWith('contact/')) return nameOf(target);
+    if (!target.startsWith('to/')) return target === 'mqtt' ? 'MQTT' : 'store';
+    return this.#options.mirror.rules.get(rule)?.destinations[indexOf(target)]?.label ?? 'removed destination';
+  }
+}
+
+const nameOf = (target: Target): string => target.slice(target.indexOf('/') + 1);
+const indexOf = (target: Target): number => Number(nameOf(target));
+
+/** The sequence number in the nanoseconds keeps events distinct and makes a repeated write idempotent. */
+function pointOf({ site, rule, device, state, value, atMs }: AlertNotification, sequence: number): Point {
+  return {
+    measurement: MEASUREMENTS.alert,
+    tags: { device, rule, site, state },
+    fields: { active: Number(state === 'firing'), ...(value !== undefined && { value }) },
+    timeNs: BigInt(atMs) * 1_000_000n + BigInt(sequence % 1_000_000),
+  };
+}

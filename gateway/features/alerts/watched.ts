@@ -1,0 +1,292 @@
+import { ageLimitOf, type Freshness } from '../../devices/live-state/index.ts';
+import { type DeviceEntry, liveValue } from '../../devices/registry/index.ts';
+import {
+  type BatteryScale,
+  Column,
+  mayBeBattery,
+  nextScale,
+  type ReadingBatch,
+  Shape,
+  staleAfterMs,
+} from '../../series/index.ts';
+import {
+  Cadence,
+  comparable,
+  type DeviceRules,
+  type Gauge,
+  gaugeOf,
+  type Input,
+  isBatteryLow,
+  isClimate,
+  isSampled,
+  keyOf,
+  own,
+  quantityOf,
+  type ReportingLearner,
+  type RuleIndex,
+  readsField,
+  type Sample,
+  sendsOnChange,
+} from './core/index.ts';
+
+/** A user may change a field's unit, and a declared role reaches the live state late, so quantities are looked up again. */
+const RECHECK_MS = 10_000;
+const ABSENT = -1;
+const UNAVAILABLE = -2;
+
+interface Plan {
+  fields: readonly Field[];
+  /** For each of `fields`, its index in the shape, or ABSENT or UNAVAILABLE. */
+  slots: number[];
+  /** The message is of the kind that has all of a device's climate metrics. */
+  hasClimate: boolean;
+}
+
+export interface WatchedOptions {
+  entryOf: (device: string) => DeviceEntry | undefined;
+  freshnessOf: (device: string) => Freshness | undefined;
+  isPeriodic: (device: string) => boolean;
+  /** How long to wait after a lookup found no change, if longer than RECHECK_MS. */
+  recheckMs: () => number;
+  /** Called when a device that `battery low` covers sends a new set of fields. */
+  onNewFields: (device: string) => void;
+}
+
+const PLANS = new Column<Shape, Plan>(Shape);
+
+/** A device's field that rules read. */
+export class Field extends Cadence {
+  readonly name: string;
+  /** The keys of its own alerts. */
+  readonly key: string;
+  readonly missingKey: string;
+  quantity: ReturnType<typeof quantityOf>;
+  gauge: Gauge | undefined;
+  groups: DeviceRules['thresholds'] = [];
+  /** No value strictly between these can cause a breach. */
+  low = -Infinity;
+  high = Infinity;
+  /** Text is often an event, such as a button's `action`, and is then null or absent most of the time. */
+  isExpected = false;
+  /** Only `battery low` reads it. A battery is reported too rarely to be missed. */
+  isOnlyGauge = false;
+  /** Set for a battery: its device's scales, which `quantity` and `gauge` read. */
+  scales: Record<string, BatteryScale> | undefined;
+  /** It last came in a message of its own. */
+  isSentAlone = false;
+  /** Its value in the live state, if it was found there before any reading here had it. */
+  stored: number | undefined;
+
+  constructor(device: string, name: string) {
+    super();
+    this.name = name;
+    this.isClimate = isClimate(name);
+    this.key = keyOf({ device, metric: name });
+    this.missingKey = keyOf({ device, metric: name, isMissing: true });
+  }
+
+  /** The latest value, if there is one. It is stale while the field is missing. */
+  samples(input: Input): Sample[] {
+    const { value: lastValue, quantity } = this;
+    if (isBatteryLow(input)) {
+      const value = this.gauge?.charge(lastValue ?? '');
+      return value === undefined ? [] : [{ metric: this.name, value, reported: lastValue ?? '' }];
+    }
+    const value = !input.isQuantity
+      ? lastValue
+      : typeof lastValue === 'number'
+        ? quantity?.convert(lastValue)
+        : undefined;
+    return value === undefined ? [] : [{ metric: this.name, value, isStale: this.isUnavailable || this.isOverdue }];
+  }
+
+  /** The live state learns the same, but only when it is next written. */
+  learnScale(scales: Record<string, BatteryScale>): void {
+    const scale = nextScale(own(scales, this.name), this.name, this.value);
+    if (scale !== undefined) scales[this.name] = scale;
+  }
+
+  isReadBy(input: Input): boolean {
+    return isBatteryLow(input)
+      ? this.gauge !== undefined
+      : input.metric === (input.isQuantity ? this.quantity?.name : this.name);
+  }
+
+  isNormal({ input, low, high }: DeviceRules['thresholds'][number]): boolean {
+    const value = this.samples(input)[0]?.value;
+    return typeof value === 'number' && value > low && value < high;
+  }
+
+  get needsNumber(): boolean {
+    return this.gauge === undefined && this.groups.every(({ high, isRemote }) => high > -Infinity && !isRemote);
+  }
+
+  get isMissing(): boolean {
+    return this.isExpected && !this.isOnlyGauge && (this.isUnavailable || this.isOverdue);
+  }
+}
+
+/** The rules that cover one device, and the latest values of the fields that they read. */
+export class Watched {
+  readonly device: string;
+  rules: DeviceRules = { thresholds: [], anomalies: [] };
+  /** The index that `rules` is from. */
+  index: RuleIndex | undefined;
+  /** Replaced whenever a field or its rules change, which invalidates the plans. */
+  fields: readonly Field[] = [];
+  /** The timestamp of the device's newest reading. */
+  newestMs = 0;
+  /** The time of the last breach or recovery reported for this device; strictly increasing. */
+  observedMs = 0;
+  /** The shard and receive time of the first reading; -1 and 0 before it. */
+  shard = -1;
+  firstMs = 0;
+  /** Its readings have arrived on more than one shard. */
+  hasSeveralShards = false;
+  /** It is known to use Lattice's own topics, which all belong to one shard. */
+  isNative = false;
+  /** The receive time of its newest reading, at any gateway. */
+  heardMs = 0;
+  learner: ReportingLearner | undefined;
+  #elsewhereMs = 0;
+  readonly #options: WatchedOptions;
+  #shape: Shape | undefined;
+  #recheckMs = Infinity;
+  #notes = '';
+
+  constructor(device: string, options: WatchedOptions) {
+    this.device = device;
+    this.#options = options;
+  }
+
+  setRules(index: RuleIndex, rules: DeviceRules): void {
+    [this.index, this.rules] = [index, rules];
+    this.assign([]);
+    // Expects the metrics from before a restart, a failover or a new rule.
+    const entry = rules.thresholds.length === 0 ? undefined : this.#options.entryOf(this.device);
+    const { metrics = {} } = entry ?? {};
+    const saved = entry && this.#options.isPeriodic(this.device) ? this.#options.freshnessOf(this.device) : undefined;
+    const wasPeriodic = (name: string): boolean =>
+      saved !== undefined &&
+      saved[0] !== staleAfterMs(0) &&
+      !Object.hasOwn(saved[1], name) &&
+      !sendsOnChange(entry?.input);
+    const names = Object.keys(metrics).filter(
+      (name) =>
+        typeof metrics[name] === 'number' &&
+        (isClimate(name) || wasPeriodic(name) || (metrics[name] !== 0 && isSampled(name, entry))),
+    );
+    if (names.length === 0) return;
+    this.assign(names);
+    const unheard = this.fields.filter(({ name, value }) => value === undefined && names.includes(name));
+    const freshness = unheard.length === 0 ? undefined : this.#options.freshnessOf(this.device);
+    for (const field of unheard) {
+      const [limitMs] = ageLimitOf(freshness, field.name);
+      field.stored ??= own(metrics, field.name) as number;
+      field.isExpected = true;
+      field.wasPeriodic = metrics[field.name] !== 0 && wasPeriodic(field.name);
+      field.savedLimitMs = limitMs === staleAfterMs(0) ? 0 : limitMs;
+    }
+  }
+
+  /** Notes a reading that another gateway received. */
+  trackElsewhere(seenMs: number): void {
+    for (const field of this.fields) if (field.value !== undefined) field.skip(seenMs - this.heardMs, false);
+    this.heardMs = this.#elsewhereMs = seenMs;
+  }
+
+  /** Applies a reading. Returns true if it cannot cause a breach, so that most readings skip the evaluation. */
+  track(batch: ReadingBatch, index: number, takenMs: number): boolean {
+    const shape = batch.shapes[index] as Shape;
+    const isBundled = shape === this.#shape && shape.metricCount > 1;
+    const afterMs = Math.max(0, takenMs - Math.max(this.newestMs, this.#elsewhereMs));
+    this.#shape = shape;
+    this.newestMs = takenMs;
+    this.#elsewhereMs = 0;
+    if (this.rules.thresholds.length === 0) return true;
+    if (takenMs > this.#recheckMs) this.recheck();
+    const known = PLANS.get(shape);
+    const { fields, slots, hasClimate } = known?.fields === this.fields ? known : this.#plan(shape);
+    let isQuiet = true;
+    for (let at = 0; at < fields.length; at++) {
+      const [field, slot] = [fields[at] as Field, slots[at] as number];
+      if (slot < 0) {
+        if (slot === UNAVAILABLE) field.isUnavailable = true;
+        else field.skip(afterMs, hasClimate && !field.isSentAlone);
+        isQuiet &&= !field.isMissing;
+        continue;
+      }
+      const value = shape.kinds[slot] === 'boolean' ? liveValue(batch, index, slot) : batch.value(index, slot);
+      // A probe that sends an error text in place of its number has failed.
+      if (typeof value === 'string' && field.isExpected && field.needsNumber && typeof comparable(value) !== 'number') {
+        [field.isUnavailable, isQuiet] = [true, false];
+        continue;
+      }
+      field.arrive(value, takenMs, isBundled);
+      if (field.scales !== undefined) field.learnScale(field.scales);
+      field.isSentAlone = shape.metricCount === 1;
+      field.isExpected = shape.kinds[slot] !== 'string';
+      const level = field.isOnlyGauge ? (field.gauge?.charge(value) ?? Number.MAX_VALUE) : value;
+      isQuiet &&= typeof level === 'number' && level > field.low && level < field.high;
+    }
+    return isQuiet;
+  }
+
+  /** Assigns the rules again if the device's fields or their descriptions have changed. */
+  recheck(): void {
+    const { units, roles, labels, input, metrics = {} } = this.#options.entryOf(this.device) ?? {};
+    const notes = JSON.stringify([units, roles, labels, input, Object.keys(metrics).length]);
+    this.#recheckMs = this.newestMs + Math.max(RECHECK_MS, this.#options.recheckMs());
+    if (notes !== this.#notes) this.assign([]);
+    this.#notes = notes;
+  }
+
+  /** Finds the rules of the known fields and of `names`. */
+  assign(names: readonly string[]): void {
+    const { thresholds } = this.rules;
+    const hasQuantities = thresholds.some(({ input }) => input.isQuantity);
+    const entry = thresholds.length > 0 ? this.#options.entryOf(this.device) : undefined;
+    const batteries = { ...this.fields.find(({ scales }) => scales)?.scales, ...entry?.batteries };
+    const notes = { ...entry, batteries, units: { ...this.#shape?.units, ...entry?.units } };
+    const known = new Map(this.fields.map((field) => [field.name, field]));
+    this.#recheckMs = hasQuantities ? this.newestMs + RECHECK_MS : Infinity;
+    const fields = [...new Set([...known.keys(), ...names])].flatMap((name) => {
+      const quantity = hasQuantities ? quantityOf(name, notes) : undefined;
+      const groups = thresholds.filter(({ input }) => readsField(input, name, notes));
+      if (groups.length === 0 && !known.has(name)) return [];
+      const field = known.get(name) ?? new Field(this.device, name);
+      field.gauge = groups.some(({ input }) => isBatteryLow(input)) ? gaugeOf(name, notes) : undefined;
+      field.scales = (field.gauge || quantity?.name === 'battery') && mayBeBattery(name) ? batteries : undefined;
+      field.isSampled = isSampled(name, notes);
+      field.isOnlyGauge = field.gauge !== undefined && groups.every(({ input }) => isBatteryLow(input));
+      // The limits of a quantity are in its unit, so they say nothing about a field that needs conversion.
+      const isConverted = field.gauge ? !field.isOnlyGauge : quantity !== undefined && quantity.convert(50) !== 50;
+      [field.quantity, field.groups] = [quantity, groups.length === thresholds.length ? thresholds : groups];
+      field.low = groups.reduce((low, group) => Math.max(low, group.low), -Infinity);
+      field.high = groups.reduce((high, group) => Math.min(high, group.high), isConverted ? -Infinity : Infinity);
+      // A metric that is first seen as unavailable had a value earlier if the live state lists it.
+      const isListed = entry !== undefined && Object.hasOwn(entry.metrics, name);
+      field.isExpected ||= isListed && groups.some(({ high }) => high > -Infinity);
+      return field;
+    });
+    // A copy has no spare capacity.
+    this.fields = fields.slice();
+  }
+
+  #plan(shape: Shape): Plan {
+    const names = shape.series.slice(0, shape.metricCount).map(({ name }) => name);
+    const { fields } = this;
+    this.assign([...names, ...(shape.unavailable ?? [])]);
+    if (this.rules.thresholds.some(({ input }) => isBatteryLow(input))) this.#options.onNewFields(this.device);
+    // Keeps the other shapes' plans unless a field was added.
+    if (this.fields.length === fields.length) this.fields = fields;
+    const slots = this.fields.map(({ name }) =>
+      shape.unavailable?.includes(name) ? UNAVAILABLE : names.includes(name) ? names.indexOf(name) : ABSENT,
+    );
+    // Firmware with a topic for each metric has them on different shards, which other gateways may own.
+    const hasClimate =
+      names.some((name) => isClimate(name)) &&
+      (names.length > 1 || this.#options.entryOf(this.device)?.input === undefined);
+    return PLANS.set(shape, { fields: this.fields, slots, hasClimate });
+  }
+}

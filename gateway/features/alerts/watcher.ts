@@ -1,0 +1,537 @@
+import { getOrCreate } from '../../../core/collections/index.ts';
+import { oneLine } from '../../../core/command/output.ts';
+import { DEVICES_MAX } from '../../../core/process/index.ts';
+import { isProbe, type MetricValue } from '../../../core/protocol/index.ts';
+import type { Detector } from '../../analytics/anomalies/index.ts';
+import { ageLimitOf } from '../../devices/live-state/index.ts';
+import { type DeviceEntry, liveValue } from '../../devices/registry/index.ts';
+import type { IsDeleted } from '../../edits/index.ts';
+import { correctedMsOf, type DeviceRow, FLAGS, type ReadingBatch, type Shape, takenMsOf } from '../../series/index.ts';
+import { refersTo } from './core/coverage.ts';
+import {
+  alertVerdictOf,
+  causeText,
+  hysteresisOf,
+  type Input,
+  isBatteryLow,
+  isOptional,
+  isPeriodic,
+  keyOf,
+  type Latest,
+  type Observation,
+  own,
+  type Rule,
+  RuleIndex,
+  readsField,
+  type Sample,
+  samplesIn,
+  selects,
+  type Threshold,
+} from './core/index.ts';
+import type { Directory } from './directory.ts';
+import type { InboxWriter } from './inbox-writer.ts';
+import type { Mirror } from './mirror.ts';
+import type { Overflow } from './overflow.ts';
+import { ReportingLog, type ReportingStore } from './reporting-log.ts';
+import { type Field, Watched, type WatchedOptions } from './watched.ts';
+
+/** An older backfill is not evaluated, and an older live reading only if no other follows it. A slow clock does not count. */
+const AGE_MS_MAX = { live: 300_000, backfill: 60_000 };
+/** A reading older than `afterMs` is held back until no newer one follows, so that only the device's newest is evaluated. */
+const LATE = { afterMs: 60_000, holdMs: 2_000, holdMsMax: 60_000 };
+/** Beyond this many devices, their cache is cleared, and late readings are evaluated without being held back. */
+const WATCHED_MAX = Math.max(100_000, 2 * DEVICES_MAX);
+const RELEASED_PER_TICK = 2_000;
+const RECHECK_MS_PER_DEVICE = 2;
+const LAGGING_MAX = 20;
+const DETAIL_LENGTH_MAX = { value: 40, causes: 200 };
+/** For this long after taking over a device, a stored value of a probe that has not reported yet can keep an alert firing. */
+const STORED_MS_MAX = 3_600_000;
+/** A new rule is checked against a device's latest values only if the device was last seen within this time. */
+const LATEST_AGE_MS_MAX = 300_000;
+const SWEEP_MS = 20_000;
+/** A field's label and unit are in the live state this long after its first reading. */
+const DESCRIBED_MS = 15_000;
+/** A metric that arrived at another gateway is left to that one for this long, since it knows the period. */
+const ELSEWHERE_MS = 86_400_000;
+
+type Metrics = Record<string, MetricValue>;
+
+type Moment = Pick<Observation, 'atMs' | 'isLate'>;
+
+interface Held {
+  metrics: Metrics;
+  atMs: number;
+  heldMs: number;
+  /** How old the reading was on arrival, as of `heldMs`. */
+  lagMs: number;
+  shard: number;
+}
+
+export interface WatcherOptions {
+  site: string;
+  mirror: Mirror;
+  writer: InboxWriter;
+  directory: Pick<Directory, 'entryOf' | 'locationOf'>;
+  /** Whether a 0.2.0 gateway is up. As the leader, it would take a field's alert for that of a removed device. */
+  hasOldPeer: () => boolean;
+  hasPeers: () => boolean;
+  overflow: Overflow;
+  freshnessOf: WatchedOptions['freshnessOf'];
+  reporting: ReportingStore;
+  detector: () => Pick<Detector, 'anomalyOf'> | undefined;
+}
+
+/** Evaluates the readings that this gateway ingests, and reports each breach or recovery that the site's alert state lacks. */
+export class Watcher {
+  /** Devices whose latest live reading was too old to be evaluated. */
+  readonly lagging = new Set<string>();
+  readonly #options: WatcherOptions;
+  readonly #devices = new Map<string, Watched>();
+  readonly #held = new Map<string, Held>();
+  readonly #watchedOptions: WatchedOptions;
+  /** When each device sent new fields, which their labels may yet show to be batteries. At most one entry for each of `#devices`. */
+  readonly #undescribed = new Map<string, number>();
+  /** Live state, cached until the next tick. */
+  readonly #entries = new Map<string, DeviceEntry | undefined>();
+  /** The other devices' values with which each rule was last evaluated. */
+  readonly #remoteValues = new WeakMap<Rule, string>();
+  readonly #reporting: ReportingLog;
+  #index = new RuleIndex([]);
+  #rulesVersion = 0;
+  /** The time at the last tick, cached to avoid a clock call for each reading. */
+  #nowMs = 0;
+  #sweptMs = 0;
+
+  constructor(options: WatcherOptions) {
+    this.#options = options;
+    this.#reporting = new ReportingLog(options.reporting, options.directory.entryOf);
+    this.#watchedOptions = {
+      isPeriodic: (device) => [options.reporting.get(device).reporting].some((saved) => saved && isPeriodic(saved)),
+      entryOf: options.directory.entryOf,
+      freshnessOf: options.freshnessOf,
+      recheckMs: () => this.#devices.size * RECHECK_MS_PER_DEVICE,
+      onNewFields: (device) => this.#undescribed.set(device, this.#nowMs),
+    };
+  }
+
+  get hasAnomalyRules(): boolean {
+    return this.#index.hasAnomalies;
+  }
+
+  get isHolding(): boolean {
+    return this.#held.size > 0;
+  }
+
+  /** Call with each reading that is its device's newest. */
+  note(batch: ReadingBatch, index: number): void {
+    const { site, mirror } = this.#options;
+    const isLoaded = mirror.revision > 0;
+    if (isLoaded && this.#currentIndex().isEmpty) return;
+    const row = (batch.shapes[index] as Shape).device;
+    if (row.site !== site) return;
+    const { device } = row;
+    const tsMs = takenMsOf(batch, index);
+    // Ignores the receive time of backfilled readings and replayed dead letters.
+    const isReceived = !batch.has(index, FLAGS.history) && batch.has(index, FLAGS.live | FLAGS.fed);
+    const receivedMs = isReceived ? batch.receivedMs[index] : undefined;
+    const ageMs = (receivedMs ?? this.#nowMs) - tsMs;
+    const isOld = ageMs > (receivedMs === undefined ? AGE_MS_MAX.backfill : AGE_MS_MAX.live);
+    if (isOld && receivedMs !== undefined && this.lagging.size < LAGGING_MAX) this.lagging.add(device);
+    if (!isOld && this.lagging.size > 0) this.lagging.delete(device);
+    const watched = this.#watched(device);
+    const atMs = receivedMs ?? Math.min(tsMs, this.#nowMs);
+    const takenMs = Math.min(tsMs, atMs);
+    const isOutdated = takenMs < watched.newestMs && watched.newestMs < this.#nowMs + LATE.afterMs;
+    if (isOutdated || (isOld && receivedMs === undefined)) {
+      // A hub republishes a device's last reading at each of its starts.
+      if (receivedMs !== undefined || takenMs > watched.newestMs) this.#reporting.note(watched, batch, index, false);
+      watched.newestMs = Math.max(watched.newestMs, takenMs);
+      return;
+    }
+    if (watched.shard < 0) watched.firstMs = this.#nowMs;
+    else if (watched.shard !== batch.shard[index]) watched.hasSeveralShards = true;
+    watched.shard = batch.shard[index] as number;
+    watched.heardMs = atMs;
+    const isNormal = watched.track(batch, index, takenMs);
+    this.#reporting.note(watched, batch, index, !isOld);
+    const held = this.#held.size === 0 ? undefined : this.#held.get(device);
+    const lagMs = atMs - takenMs;
+    const isLate = this.#nowMs - takenMs > LATE.afterMs || (held !== undefined && lagMs > LATE.holdMs);
+    const mustWait = !isLoaded || receivedMs === undefined || isLate;
+    if (!mustWait && held === undefined && isNormal && !this.#hasAlert(watched)) return;
+    const merged = { ...held?.metrics, ...metricsOf(batch, index) };
+    if (mustWait && (held !== undefined || this.#held.size < WATCHED_MAX)) {
+      // Restarts the wait while the lag shrinks (the device is sending its backlog), but not for a constant lag (a slow clock).
+      const wait = held !== undefined && held.lagMs - lagMs < LATE.holdMs ? held : { heldMs: this.#nowMs, lagMs };
+      this.#held.set(device, { ...wait, metrics: merged, atMs, shard: batch.shard[index] as number });
+      return;
+    }
+    if (held !== undefined) this.#held.delete(device);
+    this.#evaluate(watched, merged, { atMs, ...((mustWait || held !== undefined) && { isLate: true }) });
+  }
+
+  /** Checks a rule that has just come to cover a device against its latest values, since its next reading may be far off. */
+  seed(rule: Rule, entry: DeviceEntry, isMoved = false): void {
+    const { mirror, directory, hasOldPeer } = this.#options;
+    const { condition, selector } = rule;
+    const { device, lastSeenMs = 0 } = entry;
+    if (condition.kind !== 'threshold' || this.#nowMs - lastSeenMs >= LATEST_AGE_MS_MAX || this.lagging.has(device))
+      return;
+    if (!selects(selector, device, directory.locationOf(device))) return;
+    const check = (key: string, latest: Latest): void => {
+      const known = mirror.alertsOf(rule).get(key);
+      // A device that moves back has an alert that ended after its last reading.
+      if (known !== undefined && !(isMoved && known.phase === 'over')) return;
+      const atMs = Math.max(lastSeenMs, (known?.lastMs ?? 0) + 0.001);
+      this.#check(rule, device, key, latest, { atMs });
+    };
+    const stored: Latest = (input) =>
+      samplesIn(input.device === undefined ? entry : directory.entryOf(input.device), input);
+    if (!condition.isPerField || hasOldPeer()) check(device, stored);
+    else
+      for (const sample of stored(condition.inputs[0] as Input))
+        check(keyOf({ device, metric: sample.metric }), () => [sample]);
+  }
+
+  /** Call when a device's location has changed. */
+  moved(device: string): void {
+    const { mirror, directory } = this.#options;
+    const watched = this.#devices.get(device);
+    if (watched !== undefined) watched.index = undefined;
+    const rules = [...mirror.rules.values()].filter(({ selector }) => selector.locations.length > 0);
+    const entry = rules.length === 0 ? undefined : directory.entryOf(device);
+    if (entry !== undefined) for (const rule of rules) this.seed(rule, entry, true);
+  }
+
+  /** Forgets the values that were seen under a name, after its device was renamed or removed. */
+  drop(device: string): void {
+    for (const each of [this.#devices, this.#held, this.lagging]) each.delete(device);
+  }
+
+  /** Forgets a device's deleted values, and ends the alerts that rest on them. `entry` has the values that are left. */
+  correct(entry: DeviceEntry, isDeleted: IsDeleted): void {
+    const { device, metrics, lastSeenMs = 0 } = entry;
+    const watched = this.#devices.get(device) ?? new Watched(device, this.#watchedOptions);
+    for (const field of watched.fields) {
+      const left = own(metrics, field.name) ?? undefined;
+      if (field.value === undefined || field.value === left || !isDeleted(field.name, field.value)) continue;
+      field.value = left;
+      delete this.#held.get(device)?.metrics[field.name];
+    }
+    const end = (key: string, left: DeviceEntry): void => {
+      const latest: Latest = (input) => samplesIn(input.device ? this.#entryOf(input.device) : left, input);
+      for (const rule of this.#openRules(key)) {
+        const [{ condition }, alert] = [rule, this.#options.mirror.alertsOf(rule).get(key)];
+        if (alert === undefined) continue;
+        const wasCause = (name: string): boolean => isDeleted(name, alert.value ?? alert.detail ?? null, alert.sinceMs);
+        let isOver = condition.kind === 'anomaly' && wasCause(alert.detail ?? '');
+        // Skips an entry that is older than the breach, as one that was replicated from another gateway may be.
+        if (condition.kind === 'threshold' && alert.lastMs <= Math.max(lastSeenMs, watched.observedMs) + 1) {
+          const isRead = (name: string): boolean => condition.inputs.some((input) => readsField(input, name, entry));
+          const { level } = alertVerdictOf(condition, hysteresisOf(rule), latest);
+          // Hysteresis does not hold an alert whose first breach was deleted.
+          isOver = Object.keys(left.metrics).filter(isRead).some(wasCause) ? level !== 'breach' : level === 'clear';
+        }
+        const [atMs, detail] = [Math.max(this.#nowMs, alert.lastMs + 1), 'had a reading that was deleted'];
+        if (isOver) this.#report(rule, watched, { device: key, level: 'gone', atMs, detail });
+      }
+    };
+    end(device, entry);
+    for (const [metric, value] of Object.entries(metrics))
+      end(keyOf({ device, metric }), { ...entry, metrics: { [metric]: value } });
+  }
+
+  /** Call when a user has changed a metric's unit. */
+  reindex(): void {
+    this.#rulesVersion = -1;
+  }
+
+  /** Passes the readings to the anomaly detector one at a time, so that the rules see an anomaly that ends within the batch. */
+  noteAnomalies(batch: ReadingBatch, from: number, to: number, detector: Pick<Detector, 'noteBatch'>): void {
+    for (let index = from; index < to; index++) {
+      if (batch.has(index, FLAGS.known)) continue;
+      detector.noteBatch(batch, index, index + 1);
+      this.#noteDetected((batch.shapes[index] as Shape).device, correctedMsOf(batch, index));
+    }
+  }
+
+  #noteDetected({ site, device }: DeviceRow, tsMs: number): void {
+    if (site !== this.#options.site || this.#nowMs - tsMs > LATE.afterMs) return;
+    const watched = this.#watched(device);
+    for (const rule of watched.rules.anomalies) {
+      const metric = 'metric' in rule.condition ? rule.condition.metric : undefined;
+      const found = this.#options.detector()?.anomalyOf(site, device, metric);
+      if (found === undefined) continue;
+      const seen =
+        found === 'normal' ? {} : { value: found.value, detail: oneLine(found.metric, DETAIL_LENGTH_MAX.value) };
+      this.#report(rule, watched, {
+        device,
+        level: found === 'normal' ? 'clear' : 'breach',
+        atMs: this.#nowMs,
+        ...seen,
+      });
+    }
+  }
+
+  /** `isCaughtUp`: no backlog waits at the brokers. */
+  tick(nowMs: number, isCaughtUp: boolean): void {
+    this.#nowMs = nowMs;
+    this.#entries.clear();
+    if (this.#options.mirror.revision === 0) return;
+    let released = 0;
+    for (const [device, { metrics, atMs, heldMs, lagMs }] of this.#held) {
+      if (Math.abs(nowMs - heldMs) < (isCaughtUp && lagMs <= AGE_MS_MAX.live ? LATE.holdMs : LATE.holdMsMax)) continue;
+      if (++released > RELEASED_PER_TICK) break;
+      this.#held.delete(device);
+      const watched = this.#watched(device);
+      // The reading may have arrived before the rules were loaded.
+      watched.assign(Object.keys(metrics));
+      for (const field of watched.fields) field.value ??= own(metrics, field.name);
+      this.#evaluate(watched, metrics, { atMs, isLate: true });
+    }
+    if (isCaughtUp) for (const rule of this.#currentIndex().remote) this.#followRemote(rule);
+    if (isCaughtUp && Math.abs(nowMs - this.#sweptMs) >= SWEEP_MS && this.#options.hasPeers()) this.#sweep();
+    if (isCaughtUp) this.#checkNewBatteries();
+  }
+
+  /** Checks the batteries that only a label identifies. A flag that is sent on change may never be repeated. */
+  #checkNewBatteries(): void {
+    for (const [device, sinceMs] of this.#undescribed) {
+      if (Math.abs(this.#nowMs - sinceMs) < DESCRIBED_MS) continue;
+      this.#undescribed.delete(device);
+      const entry = this.#entryOf(device);
+      if (entry?.labels === undefined) continue;
+      for (const { input, rules } of this.#devices.get(device)?.rules.thresholds ?? [])
+        if (isBatteryLow(input)) for (const rule of rules) this.seed(rule, entry);
+    }
+  }
+
+  /** Finds the metrics that have stopped arriving here while their device's other topics reach another gateway. */
+  #sweep(): void {
+    this.#sweptMs = this.#nowMs;
+    for (const watched of this.#devices.values()) {
+      const { device, heardMs, fields } = watched;
+      if (watched.isNative || heardMs === 0 || fields.length === 0 || this.#nowMs - heardMs < SWEEP_MS) continue;
+      const { lastSeenMs: seenMs = 0, input } = this.#entryOf(device) ?? {};
+      watched.isNative = input === undefined;
+      if (watched.isNative || seenMs < heardMs + LATE.holdMs || this.lagging.has(device)) continue;
+      watched.trackElsewhere(seenMs);
+      this.#evaluate(watched, {}, { atMs: seenMs });
+    }
+  }
+
+  /** Drops the held readings of shards that moved to other gateways, which may have newer readings. */
+  forget(shards: ReadonlySet<number>): void {
+    for (const [device, { shard }] of this.#held) if (shards.has(shard)) this.#held.delete(device);
+    for (const [device, { shard, hasSeveralShards }] of this.#devices)
+      if (shards.has(shard) || (hasSeveralShards && shards.size > 0)) this.#devices.delete(device);
+    this.lagging.clear();
+  }
+
+  /** Whether the rule no longer covers a device, or the device has sent a reading since `sinceMs` that was not checked here. */
+  isOver({ selector, condition }: Rule, device: string, sinceMs: number): boolean {
+    const { directory } = this.#options;
+    if (!selects(selector, device, directory.locationOf(device))) return true;
+    if (condition.kind !== 'silent' && (this.#devices.get(device)?.shard ?? -1) >= 0) return false;
+    return (directory.entryOf(device)?.lastSeenMs ?? Number.POSITIVE_INFINITY) > sinceMs + 1;
+  }
+
+  #hasAlert({ device, fields }: Watched): boolean {
+    const { mirror, writer, overflow } = this.#options;
+    if (mirror.open.size + writer.inFlight.size + overflow.rules.size === 0) return false;
+    return this.#isOpen(device) || fields.some(({ key, missingKey }) => this.#isOpen(key) || this.#isOpen(missingKey));
+  }
+
+  #isOpen(key: string): boolean {
+    const { mirror, writer, overflow } = this.#options;
+    return (
+      mirror.open.has(key) || writer.inFlight.has(key) || (overflow.rules.size > 0 && overflow.rulesOf(key).length > 0)
+    );
+  }
+
+  /** The rules that have an alert with this key. */
+  #openRules(key: string): Rule[] {
+    const { mirror, writer } = this.#options;
+    const names = [...(mirror.open.get(key) ?? []), ...(writer.inFlight.get(key)?.keys() ?? [])];
+    return names.concat(this.#options.overflow.rulesOf(key)).flatMap((name) => mirror.rules.get(name) ?? []);
+  }
+
+  /** `metrics` has the values that have just arrived. */
+  #evaluate(watched: Watched, metrics: Metrics, moment: Moment): void {
+    const { device } = watched;
+    const ofDevice = new Set<Rule>();
+    for (const field of watched.fields) {
+      const isFresh = Object.hasOwn(metrics, field.name) && !field.isUnavailable;
+      const reads = (rule: Rule): boolean =>
+        field.groups.some(({ rules, isRemote }) => !isRemote && rules.includes(rule));
+      if (field.isMissing && !this.#options.hasOldPeer() && this.#isAwaited(device, field)) {
+        const missing = {
+          device: field.missingKey,
+          level: 'breach',
+          detail: field.isUnavailable ? 'unavailable' : undefined,
+          ...moment,
+        } as const;
+        for (const { rules } of field.groups) for (const rule of rules) this.#report(rule, watched, missing);
+      }
+      if (!isFresh) continue;
+      if (watched.learner?.learned.skippedMs === undefined) this.#endMissing(watched, field, moment);
+      // A value in the normal range is checked only against the rules that have an alert, since it can only resolve those.
+      const [openOnDevice, openOnField] = [this.#openRules(device).filter(reads), this.#openRules(field.key)];
+      const breached = field.groups.flatMap((group) => (group.isRemote || field.isNormal(group) ? [] : group.rules));
+      for (const rule of new Set([...breached, ...openOnDevice, ...openOnField])) {
+        const isPerField =
+          (rule.condition as Threshold).isPerField && !openOnDevice.includes(rule) && !this.#options.hasOldPeer();
+        if (isPerField || openOnField.includes(rule)) this.#checkField(rule, watched, field, moment);
+        else ofDevice.add(rule);
+      }
+    }
+    for (const rule of ofDevice) this.#check(rule, device, device, (input) => this.#latest(watched, input), moment);
+  }
+
+  #endMissing(watched: Watched, { missingKey }: Field, moment: Moment): void {
+    const location = this.#options.directory.locationOf(watched.device);
+    for (const rule of this.#openRules(missingKey))
+      if (selects(rule.selector, watched.device, location) || refersTo(rule, watched.device))
+        this.#report(rule, watched, { device: missingKey, level: 'clear', ...moment });
+  }
+
+  #isAwaited(device: string, { name, value, stored, isUnavailable }: Field): boolean {
+    const entry = this.#entryOf(device);
+    if (isOptional(entry, name)) return false;
+    if (value !== undefined || isUnavailable) return true;
+    // No reading here has had the metric. Its topic may belong to another gateway, which then keeps it fresh in the live state.
+    const hasChanged = own(entry?.metrics, name) !== stored;
+    if (entry?.input === undefined || !this.#options.hasPeers()) return !hasChanged;
+    const { lastSeenMs = 0 } = entry;
+    const [limitMs, seenMs = lastSeenMs] = ageLimitOf(this.#options.freshnessOf(device), name);
+    return lastSeenMs - seenMs > (hasChanged ? ELSEWHERE_MS : limitMs);
+  }
+
+  #checkField(rule: Rule, watched: Watched, field: Field, moment: Moment): void {
+    const [input] = (rule.condition as Threshold).inputs as [Input];
+    if (field.isReadBy(input)) this.#check(rule, watched.device, field.key, () => field.samples(input), moment);
+    else if (watched.rules.thresholds.some(({ rules }) => rules.includes(rule)))
+      this.#report(rule, watched, { device: field.key, level: 'gone', detail: 'is no longer watched', ...moment });
+  }
+
+  /** Evaluates a rule again if the other devices' values that it reads have changed. */
+  #followRemote(rule: Rule): void {
+    const inputs = (rule.condition as Threshold).inputs.filter(({ device }) => device !== undefined);
+    const values = JSON.stringify(inputs.map((input) => samplesIn(this.#entryOf(input.device as string), input)));
+    if (values === this.#remoteValues.get(rule)) return;
+    this.#remoteValues.set(rule, values);
+    for (const watched of this.#devices.values()) {
+      const { device, shard } = watched;
+      if (shard < 0 || isProbe(device) || this.#held.has(device)) continue;
+      if (selects(rule.selector, device, this.#options.directory.locationOf(device)))
+        this.#check(rule, device, device, (input) => this.#latest(watched, input), { atMs: this.#nowMs });
+    }
+  }
+
+  /** Completes what this gateway has seen with the live state, which survives a restart or a failover. */
+  #latest(watched: Watched, input: Input): Sample[] {
+    if (input.device !== undefined) return samplesIn(this.#entryOf(input.device), input);
+    const fields = watched.fields.filter(
+      (field) => (field.value !== undefined || field.isUnavailable) && field.isReadBy(input),
+    );
+    const seen = fields.flatMap((field) => field.samples(input));
+    const isUsable = ({ metric, isStale }: Sample): boolean =>
+      !isStale || !isOptional(this.#entryOf(watched.device), metric);
+    if (fields.length > 0 && (!input.isQuantity || this.#nowMs - watched.firstMs > STORED_MS_MAX))
+      return seen.filter(isUsable);
+    const stored = samplesIn(this.#entryOf(watched.device), input).filter(
+      (sample) => !fields.some(({ name }) => name === sample.metric),
+    );
+    return [...seen, ...stored.map((sample) => ({ ...sample, isStale: fields.length > 0 }))].filter(isUsable);
+  }
+
+  #entryOf(device: string): DeviceEntry | undefined {
+    return getOrCreate(this.#entries, device, () => this.#options.directory.entryOf(device));
+  }
+
+  #check(rule: Rule, subject: string, key: string, latest: Latest, moment: Moment): void {
+    const condition = rule.condition as Threshold;
+    // A metric that the device lacks must not keep `a or b` from recovering.
+    const { level, causes } = alertVerdictOf(
+      condition,
+      hysteresisOf(rule),
+      latest,
+      condition.isSimple ? undefined : 'clear',
+    );
+    if (level === undefined) return;
+    if (level !== 'breach') this.#options.overflow.note(rule, { device: key, level, ...moment }, this.#nowMs);
+    if (!this.#isNews(rule, key, level)) return;
+    // The cause of a recovery may be another metric, which `until` reads.
+    const sample = condition.isSimple ? latest(condition.inputs[0] as Input)[0] : causes[0]?.samples[0];
+    const value = sample?.reported ?? sample?.value;
+    const entryOf = (device = subject): DeviceEntry | undefined => this.#entryOf(device);
+    // The leader can word one comparison from its value, which keeps the replicated state small.
+    const isPlain =
+      condition.isSimple ||
+      (key !== subject &&
+        sample?.reported === undefined &&
+        condition.checks.length === 1 &&
+        causes[0]?.check.limit !== undefined);
+    const texts =
+      isPlain || level !== 'breach' ? [] : causes.map(({ check, samples }) => causeText(check, samples, entryOf));
+    const detail = isPlain
+      ? oneLine(String(value), DETAIL_LENGTH_MAX.value)
+      : oneLine([...new Set(texts)].join('; '), DETAIL_LENGTH_MAX.causes);
+    const seen = typeof value === 'number' ? { value, ...(texts.length > 0 && { detail }) } : { detail };
+    this.#report(rule, this.#watched(subject), { device: key, level, ...seen, ...moment });
+  }
+
+  #isNews(rule: Rule, device: string, level: Observation['level']): boolean {
+    const { mirror, writer } = this.#options;
+    const sent = writer.levelInFlight(rule, device);
+    if (sent !== undefined) return level !== sent && !(sent === 'clear' && level === 'band');
+    if (!mirror.open.get(device)?.has(rule.name)) return level === 'breach';
+    const phase = mirror.alertsOf(rule).get(device)?.phase;
+    if (phase === undefined) return level === 'breach';
+    return level === 'band' ? phase === 'pending' : level !== 'breach';
+  }
+
+  #report(rule: Rule, watched: Watched, observation: Observation): void {
+    const { mirror, writer, overflow } = this.#options;
+    const { device, level, atMs } = observation;
+    if (level !== 'breach') overflow.note(rule, observation, this.#nowMs);
+    if (!this.#isNews(rule, device, level)) return;
+    const hasRoom = level !== 'breach' || !mirror.isFull(rule) || mirror.alertsOf(rule).has(device);
+    // Breaks ties by adding 1 µs: the leader orders observations by time, and several readings may arrive in one millisecond.
+    const isTied = atMs <= watched.observedMs && watched.observedMs - atMs < 1;
+    watched.observedMs = isTied ? watched.observedMs + 0.001 : atMs;
+    const isQueued = hasRoom && writer.add(rule, { ...observation, atMs: watched.observedMs });
+    if (!isQueued && level === 'breach') overflow.note(rule, observation, this.#nowMs);
+  }
+
+  #currentIndex(): RuleIndex {
+    const { rules, rulesVersion } = this.#options.mirror;
+    if (rulesVersion !== this.#rulesVersion)
+      [this.#index, this.#rulesVersion] = [new RuleIndex(rules.values()), rulesVersion];
+    return this.#index;
+  }
+
+  #watched(device: string): Watched {
+    const index = this.#currentIndex();
+    const known = this.#devices.get(device);
+    if (known?.index === index) return known;
+    if (known === undefined && this.#devices.size >= WATCHED_MAX) this.#devices.clear();
+    const { directory } = this.#options;
+    const watched = known ?? new Watched(device, this.#watchedOptions);
+    watched.setRules(
+      index,
+      isProbe(device) ? { thresholds: [], anomalies: [] } : index.of(device, directory.locationOf(device)),
+    );
+    this.#devices.set(device, watched);
+    return watched;
+  }
+}
+
+function metricsOf(batch: ReadingBatch, index: number): Metrics {
+  const { series, metricCount } = batch.shapes[index] as Shape;
+  const metrics: Metrics = {};
+  for (let field = 0; field < metricCount; field++)
+    metrics[series[field]?.name as string] = liveValue(batch, index, field);
+  return metrics;
+}

@@ -1,0 +1,65 @@
+import { z } from 'zod';
+import type { SiteKeyRing } from '../../../core/auth/index.ts';
+import { tryParseJson } from '../../../core/bytes/index.ts';
+import { LatticeError } from '../../../core/errors/index.ts';
+import { isMeshName, parseShadowRequest } from '../../../core/protocol/index.ts';
+import { describeDestinations, encryptDestinations } from '../alerts/channels/index.ts';
+import type { Action } from './core/rule.ts';
+
+/** The broker's and the site's own topics, Home Assistant's discovery, and the management of a Zigbee network. */
+const CONTROL_TOPIC = /^(\$|(lattice|mesh|homeassistant)(\/|$))|\/bridge\/(request|config)(\/|$)/;
+const FORMS = 'publish TOPIC PAYLOAD, call DEVICE METHOD [JSON], shadow DEVICE JSON or webhook URL';
+const WORDS = /^(\S+)\s+(?:"([^"]+)"|(\S+))\s*(.*)$/s;
+
+export function refuse(problem: string): never {
+  throw new LatticeError('AUTOMATION_INVALID', problem);
+}
+
+export function checkTopic(topic: string): void {
+  if (/[+#\p{Cc}]/u.test(topic) || !topic.isWellFormed()) refuse(`${JSON.stringify(topic)} is not a valid topic.`);
+  if (CONTROL_TOPIC.test(topic)) refuse(`${topic} is a control topic, on which automations do not publish.`);
+}
+
+/** Throws AUTOMATION_INVALID or SHADOW_INVALID. */
+export function parseAction(text: string, keys: SiteKeyRing): Action {
+  const [, kind, quoted, subject = quoted ?? '', rest = ''] = WORDS.exec(text.trim()) ?? [];
+  const objectIn = (json: string): Record<string, unknown> =>
+    tryParseJson(json, z.record(z.string(), z.unknown())) ??
+    refuse(`Expected a JSON object after "${kind} ${subject}".`);
+  if (kind === 'publish') {
+    checkTopic(subject);
+    return { kind, topic: subject, payload: rest };
+  }
+  if (kind === 'webhook') {
+    if (rest !== '' || !/^https?:$/.test(URL.parse(subject)?.protocol ?? ''))
+      refuse('A webhook needs one HTTP or HTTPS URL.');
+    const destinations = [{ channel: 'webhook', url: subject } as const];
+    return {
+      kind,
+      label: describeDestinations(destinations)[0]?.label ?? '',
+      secret: encryptDestinations(destinations, keys),
+    };
+  }
+  if ((kind !== 'call' && kind !== 'shadow') || !isMeshName(subject) || rest === '')
+    return refuse(`An action is ${FORMS}.`);
+  if (kind === 'shadow') {
+    parseShadowRequest({ state: { desired: objectIn(rest) } });
+    return { kind, device: subject, settings: objectIn(rest) };
+  }
+  const [, method = '', params] = /^([\w.-]{1,64})(?:\s+(.*))?$/s.exec(rest) ?? refuse(`An action is ${FORMS}.`);
+  return { kind, device: subject, method, params: objectIn(params ?? '{}') };
+}
+
+/** Safe to show to read-only users. */
+export function actionText(action: Action): string {
+  switch (action.kind) {
+    case 'publish':
+      return `publish ${action.topic} ${action.payload}`;
+    case 'call':
+      return `call ${action.device} ${action.method} ${JSON.stringify(action.params)}`;
+    case 'shadow':
+      return `shadow ${action.device} ${JSON.stringify(action.settings)}`;
+    case 'webhook':
+      return `webhook ${action.label}`;
+  }
+}

@@ -1,0 +1,94 @@
+import { LatticeError } from '../../../core/errors/index.ts';
+import { checkThreshold, readsField } from '../alerts/core/index.ts';
+import { refuse } from './actions.ts';
+import { type Directory, inputName, inputsFrom, thresholdOf } from './core/condition.ts';
+import { keyOf, type Rule, switchName } from './core/rule.ts';
+import { Schedule } from './core/schedule.ts';
+
+/** What a plug measures of its own load, and so changes when it switches. */
+const LOAD_METRIC = /^(apparent_|reactive_)?(power|current)$/;
+
+/** Throws AUTOMATION_INVALID or ALERT_RULE_INVALID if a rule's settings make no sense together. */
+export function checkRule(rule: Rule, timeZone: string): void {
+  const { when, cron, between, target, devices, hysteresis, forMs, durationMs } = rule;
+  const threshold = thresholdOf(rule);
+  new Schedule(rule, timeZone);
+  const hasOwnInputs = threshold?.inputs.some(({ device }) => device === undefined) ?? false;
+  if (when === undefined && cron === undefined && between.length === 0) refuse('Give --when, --between or --cron.');
+  if (target === undefined && rule.onEnter.length + rule.onLeave.length === 0)
+    refuse('Give --switch, --on-enter or --on-leave.');
+  if (hasOwnInputs && devices.length === 0) refuse('Name the sensor with --device.');
+  if (when === undefined && (devices.length > 0 || hysteresis !== undefined || rule.until !== undefined || forMs > 0))
+    refuse('--device, --for, --until and --hysteresis need --when.');
+  if (hysteresis && threshold?.checks.every(({ operator }) => operator === '==' || operator === '!='))
+    refuse('Hysteresis applies only to >, >=, < and <=.');
+  if (threshold !== undefined) checkThreshold(threshold, hysteresis);
+  const inputs = threshold?.inputs.map(inputName) ?? [];
+  for (const name of Object.keys(rule.staleMsByInput ?? {}))
+    if (!inputs.includes(name))
+      refuse(`--stale names ${name}, but the condition uses ${inputs.join(', ') || 'nothing'}.`);
+  if (rule.deviceTimerMs !== undefined) {
+    if (rule.safe === 'on') refuse("A device's timer switches it off, so it cannot be used with the safe state on.");
+    if (target === undefined) refuse('--device-timer needs --switch.');
+    if (target.timer === undefined)
+      refuse(
+        `${target.device} has no timer that Lattice can set. Tasmota from 13.4, Shelly from Gen 2 and some Zigbee plugs have one, but not those made by Tuya.`,
+      );
+  }
+  if ((cron === undefined) !== (durationMs === undefined))
+    refuse('--cron and --duration go together, as in --duration 10m.');
+  if (rule.minOnMs > (rule.maxRunMs ?? rule.minOnMs)) refuse('The minimum on time exceeds the maximum run time.');
+}
+
+/** Throws METRIC_UNKNOWN if the rule names a sensor or a metric that has never reported. */
+export function checkSensors(rule: Rule, directory: Directory & { names(): string[] }): void {
+  const absent = rule.devices.find((device) => !device.includes('*') && directory.entry(device) === undefined);
+  if (absent !== undefined) throw new LatticeError('METRIC_UNKNOWN', `There is no sensor named ${absent}.`);
+  for (const input of thresholdOf(rule)?.inputs ?? []) {
+    const isReported = directory.names().some((device) => {
+      const entry = inputsFrom(rule, device, directory).includes(input) && directory.entry(device);
+      return entry && Object.keys(entry.metrics).some((field) => readsField(input, field, entry));
+    });
+    if (!isReported) throw new LatticeError('METRIC_UNKNOWN', `No chosen sensor reports ${inputName(input)}.`);
+  }
+}
+
+/** Why the rule cannot run beside the others: it shares a switch with one, or closes a loop. */
+export function conflictOf(rule: Rule, others: readonly Rule[], directory: Directory): string | undefined {
+  for (const other of others) {
+    const [owner, user] = rule.target !== undefined && commands(other, rule) ? [rule, other] : [other, rule];
+    if (owner.target !== undefined && commands(user, owner))
+      return `The automation ${other.label ?? other.name} already switches ${switchName(owner.target)}. Combine the conditions with "or".`;
+  }
+  const triggers = ({ target }: Rule, next: Rule): boolean =>
+    target !== undefined &&
+    inputsFrom(next, target.device, directory).some(
+      ({ metric }) => metric === target.output || LOAD_METRIC.test(metric),
+    );
+  // A breadth-first search: the iterator also visits the paths that are added meanwhile.
+  const paths = new Map([[rule, [rule.name]]]);
+  for (const [last, path] of paths) {
+    if (triggers(last, rule))
+      return `This would form a loop, each switch triggering the next: ${[...path, rule.name].join(' → ')}.`;
+    for (const next of others) if (!paths.has(next) && triggers(last, next)) paths.set(next, [...path, next.name]);
+  }
+  return undefined;
+}
+
+/** Whether a rule commands another's switch, itself or by an action. */
+function commands(rule: Rule, owner: Rule): boolean {
+  const { target } = owner;
+  if (keyOf(rule) === keyOf(owner)) return true;
+  return [...rule.onEnter, ...rule.onLeave].some((action) => {
+    if (action.kind === 'call')
+      return action.method === 'gpio' && action.device === target?.device && action.params['output'] === target.output;
+    if (action.kind !== 'publish' || target?.commands === undefined) return false;
+    const { on, off } = target.commands;
+    // Tasmota ignores case, and POWER is POWER1. A JSON payload may address another output on the same topic.
+    const folded = (topic: string): string => topic.toLowerCase().replace(/\/power1$/, '/power');
+    return (
+      folded(action.topic) === folded(on.topic) &&
+      (!on.payload.startsWith('{') || [on.payload, off.payload].includes(action.payload))
+    );
+  });
+}

@@ -1,0 +1,189 @@
+import { isDeepStrictEqual } from 'node:util';
+import { oneLine } from '../../../../core/command/output.ts';
+import type { AutomationEvent } from '../../../../core/protocol/automations.ts';
+import { NEW_CONTROL, type Situation, step } from './controller.ts';
+import { Relay, type Report } from './relay.ts';
+import {
+  type Action,
+  isProtected,
+  type Message,
+  type Now,
+  onOff,
+  type Rule,
+  type Sample,
+  switchName,
+  type Target,
+} from './rule.ts';
+import { Schedule } from './schedule.ts';
+import type { Output, Table } from './table.ts';
+
+const HISTORY_MAX = 100;
+/** Reasons that come and go with every reading, and would fill the history. */
+const PASSING = /^(the condition|minimum)/;
+const REPEAT_MS = 60_000;
+/** More changes than an output can have had on other gateways while this one was cut off. */
+const VERSION_LEAD = 1_000_000;
+
+export interface Command {
+  target: Target;
+  isOn: boolean;
+  /** Replaces the plain command, to arm or cancel the device's timer. */
+  messages?: Message[] | undefined;
+}
+
+export interface Context {
+  /** A rule is so new that the other gateways may not have sent its inputs yet. */
+  isAwaitingInputs: boolean;
+  /** The rules may have changed without this gateway's knowledge. */
+  isCutOff: boolean;
+  /** Why this gateway is about to lose control. */
+  suspension: string | undefined;
+}
+
+export interface Round {
+  changed: [key: string, output: Output][];
+  commands: Command[];
+  actions: { key: string; output: Output; action: Action }[];
+}
+
+/** The work of the acting gateway: steps every output, and says what to send. A new one sends each switch its state again. */
+export class Actor {
+  readonly #table: Table;
+  #timeZone: string;
+  readonly #relays = new Map<string, { relay: Relay; command: string }>();
+  /** The outputs whose version was raised since this gateway was cut off. */
+  readonly #claimed = new Set<string>();
+  #schedules = new WeakMap<Rule, Schedule>();
+
+  constructor(table: Table, timeZone: string) {
+    this.#table = table;
+    this.#timeZone = timeZone;
+  }
+
+  setTimeZone(timeZone: string): void {
+    if (timeZone !== this.#timeZone) [this.#timeZone, this.#schedules] = [timeZone, new WeakMap()];
+  }
+
+  /** The switches that have not taken their last command. */
+  get unsettled(): Target[] {
+    return [...this.#relays].flatMap(
+      ([key, { relay }]) => (!relay.isSettled && this.#table.outputs.get(key)?.target) || [],
+    );
+  }
+
+  round(rules: ReadonlyMap<string, Rule>, now: Now, { isCutOff, isAwaitingInputs, suspension }: Context): Round {
+    const { outputs, overrides, inputs } = this.#table;
+    const { nowMs, wallMs } = now;
+    const round: Round = { changed: [], commands: [], actions: [] };
+    if (!isCutOff) this.#claimed.clear();
+    // A rule that moves to another switch must leave the old one first, or its leave actions would undo its enter actions.
+    const unruled = [...outputs.keys(), ...overrides.keys()].filter((key) => !rules.has(key));
+    for (const key of new Set([...unruled, ...rules.keys()])) {
+      const before = outputs.get(key) ?? { ...NEW_CONTROL, version: 0, history: [] };
+      const [rule, override] = [rules.get(key), overrides.get(key)];
+      if (!rule && before.mode === 'idle' && (override?.serial ?? 0) <= before.serial) continue;
+      const target = inputs.named(rule?.target ?? override?.target ?? before.target);
+      const report = target && inputs.reportOf(target, nowMs);
+      const { fresh = [], levels = new Map(), unknown = [] } = (rule && inputs.evaluate(rule, now)) ?? {};
+      if (rule && rule.id !== before.rule?.id && unknown.length > 0 && isAwaitingInputs && !suspension) continue;
+      const { control, actions } = step(before, {
+        rule,
+        override,
+        nowMs,
+        levels,
+        unknown,
+        time: rule && this.timeOf(rule, now),
+        reported: report?.isOn,
+        isSettled: this.#relays.get(key)?.relay.isSettled ?? false,
+        suspension: rule && mayRunUnattended(rule, before) ? undefined : suspension,
+      });
+      let output: Output = { ...before, ...control, target };
+      const { isOn, reason, mode } = output;
+      if (isOn !== undefined && (isOn !== before.isOn || (reason !== before.reason && !PASSING.test(reason)))) {
+        const values = PASSING.test(reason) ? ` (${oneLine(fresh.map(sampleText).join(', '))})` : '';
+        output = logged(output, onOff(isOn), reason + values, wallMs);
+      }
+      // A fault is about one command.
+      if (mode === 'idle' || isOn !== before.isOn) output.fault &&= undefined;
+      output = this.#drive(key, output, report, now, round.commands);
+      // The peers may have removed this rule. Its state must win the merge with theirs, or nobody would undo the command.
+      if (isCutOff && mode === 'rule' && onOff(isOn === true) !== rule?.safe && !this.#claimed.has(key)) {
+        output.version = Math.max(output.version + VERSION_LEAD, Math.floor(wallMs));
+        this.#claimed.add(key);
+      }
+      if (isDeepStrictEqual(defined(output), defined(before))) continue;
+      output.version++;
+      outputs.set(key, output);
+      round.changed.push([key, output]);
+      round.actions.push(...actions.map((action) => ({ key, output, action })));
+    }
+    this.#table.trim();
+    return round;
+  }
+
+  timeOf(rule: Rule, { wallMs, isTimeKnown }: Now): Situation['time'] {
+    if (!isTimeKnown || (rule.cron === undefined && rule.between.length === 0)) return undefined;
+    const schedule = this.#schedules.get(rule) ?? new Schedule(rule, this.#timeZone);
+    this.#schedules.set(rule, schedule);
+    return schedule.at(wallMs);
+  }
+
+  /** Adds the output's command if it is due, and returns the output with its fault and timer updated. */
+  #drive(key: string, given: Output, report: Report | undefined, { nowMs, wallMs }: Now, commands: Command[]): Output {
+    const { target, isOn, mode, serial, release } = given;
+    if (target === undefined || isOn === undefined || mode === 'idle') {
+      this.#relays.delete(key);
+      return given;
+    }
+    const timer = isOn && mode !== 'leaving' ? target.timer : undefined;
+    const [known, command] = [this.#relays.get(key), `${isOn} ${serial} ${timer?.ms}`];
+    // Two repetitions in a row can be lost before the timer ends. Repeated writes could wear out a Modbus unit's memory.
+    const repeatMs = timer ? Math.min(REPEAT_MS, timer.ms / 4) : isOn || target.commands ? REPEAT_MS : Number.MAX_VALUE;
+    const relay = known?.command === command ? known.relay : new Relay(isOn, nowMs, repeatMs);
+    this.#relays.set(key, { relay, command });
+    if (relay.poll(report, nowMs)) {
+      const plain = target.commands?.[onOff(isOn)];
+      const released = release && plain && (isOn ? [...release, plain] : [plain, ...release]);
+      commands.push({ target, isOn, messages: timer?.on ?? released });
+    }
+    const output = { ...given, release: timer?.release ?? (relay.isSettled ? undefined : release) };
+    const state = report?.isOn === undefined ? 'reports no state' : `reports ${onOff(report.isOn)}`;
+    const fault = `${switchName(target)} does not obey: it was switched ${onOff(isOn)}, but ${report?.isOffline ? 'is offline' : state}`;
+    if (relay.isFaulty && !output.fault) return logged({ ...output, fault }, 'fault', fault, wallMs);
+    if (relay.isFaulty === false && output.fault)
+      return logged({ ...output, fault: undefined }, 'recovered', 'the switch obeys again', wallMs);
+    return output;
+  }
+}
+
+/** Whether a rule needs no safe state: it has nothing to undo, or the device's timer ends its run without breaking a limit. */
+export function mayRunUnattended(
+  { target, onLeave, maxRunMs, minOffMs, cron, between }: Rule,
+  { mode, fault }: Output,
+): boolean {
+  const hasLimits = maxRunMs !== undefined || minOffMs > 0 || cron !== undefined || between.length > 0;
+  return (
+    onLeave.length === 0 && (target === undefined || (isProtected(target) && mode === 'rule' && !fault && !hasLimits))
+  );
+}
+
+export function logged(output: Output, event: AutomationEvent['event'], reason: string, wallMs: number): Output {
+  const { rule, target, history } = output;
+  const entry = {
+    atMs: Math.floor(wallMs),
+    automation: rule?.name,
+    switch: target && switchName(target),
+    event,
+    reason,
+  };
+  return { ...output, history: [...history.slice(1 - HISTORY_MAX), entry] };
+}
+
+export function sampleText({ device, metric, value }: Sample): string {
+  return `${metric}@${device} is ${value}`;
+}
+
+/** JSON drops undefined fields, and their absence is no change. */
+function defined(output: Output): object {
+  return Object.fromEntries(Object.entries(output).filter(([, value]) => value !== undefined));
+}

@@ -1,0 +1,111 @@
+import { LatticeError } from '../../../../core/errors/index.ts';
+import type { DeviceEntry } from '../../../devices/registry/index.ts';
+import {
+  defaultHysteresis,
+  type Input,
+  type Level,
+  parseCondition,
+  readsField,
+  samplesIn,
+  selects,
+  type Threshold,
+  verdictOf,
+  withUntil,
+} from '../../alerts/core/index.ts';
+import type { Rule, Sample } from './rule.ts';
+
+/* Evaluates an automation's condition with the evaluator of alerts. */
+
+type Described = Pick<Rule, 'when' | 'until' | 'devices' | 'exclude' | 'locations'>;
+
+export interface Directory {
+  entry(device: string): DeviceEntry | undefined;
+  locationOf(device: string): string | undefined;
+  /** The present name of the device that has this name in its topics. */
+  nameOf(ownName: string): string;
+}
+
+/** The last samples of the fields that a rule reads. Unavailable ones count as stale. */
+export interface Samples {
+  fresh: Sample[];
+  stale: Sample[];
+}
+
+export interface Evaluation {
+  /** The condition's level for each device that the fresh samples decide it for. */
+  levels: ReadonlyMap<string, Level>;
+  /** The inputs without a usable value, as METRIC@DEVICE. */
+  unknown: string[];
+}
+
+const THRESHOLDS = new WeakMap<Described, Threshold>();
+const NAMED_MAX = 3;
+
+/** Throws ALERT_RULE_INVALID or AUTOMATION_INVALID. */
+export function thresholdOf(rule: Described): Threshold | undefined {
+  if (rule.when === undefined) return undefined;
+  const known = THRESHOLDS.get(rule);
+  if (known !== undefined) return known;
+  const condition = parseCondition(rule.when);
+  if (condition.kind !== 'threshold')
+    throw new LatticeError('AUTOMATION_INVALID', "An automation's condition compares metrics, as in temperature > 30.");
+  // A lone `air.temperature > 30` has no hysteresis as an alert, for compatibility. A relay would chatter.
+  for (const check of condition.isSimple ? condition.checks : [])
+    check.hysteresis = defaultHysteresis(check.inputs[0]?.metric ?? '', check.operator);
+  const threshold = withUntil(condition, rule.until);
+  THRESHOLDS.set(rule, threshold);
+  return threshold;
+}
+
+/** The inputs of a rule's condition that come from a device. */
+export function inputsFrom(rule: Described, device: string, directory: Directory): Input[] {
+  const isSelected = selects(rule, device, rule.locations.length > 0 ? directory.locationOf(device) : undefined);
+  return thresholdOf(rule)?.inputs.filter((input) => (input.device ?? (isSelected && device)) === device) ?? [];
+}
+
+/** An input as the condition names it, without `any`. */
+export function inputName({ metric, device }: Input): string {
+  return device === undefined ? metric : `${metric}@${device}`;
+}
+
+export function unknownText(names: readonly string[]): string {
+  const more = names.length > NAMED_MAX ? ` and ${names.length - NAMED_MAX} more` : '';
+  return `no fresh reading of ${names.slice(0, NAMED_MAX).join(', ')}${more}`;
+}
+
+/** Of two fresh samples of one metric, the last counts. */
+export function evaluate(rule: Rule, { fresh, stale }: Samples, directory: Directory): Evaluation {
+  const levels = new Map<string, Level>();
+  const threshold = thresholdOf(rule);
+  if (threshold === undefined) return { levels, unknown: [] };
+  const byDevice = Map.groupBy(fresh, ({ device }) => device);
+  const reads = (input: Input, { device, metric }: Sample): boolean =>
+    inputsFrom(rule, device, directory).includes(input) &&
+    readsField(input, metric, (input.isQuantity && directory.entry(device)) || {});
+  const isOwn = (device: string): boolean => inputsFrom(rule, device, directory).some((each) => !each.device);
+  const subjects = [...byDevice.keys()].filter(isOwn);
+  const nameOf = ({ metric, device }: Input): string => `${metric}@${device ?? rule.devices.join(',')}`;
+  const unusable: string[] = [];
+  // Without a selected device, the inputs that name their device may still decide.
+  for (const subject of subjects.length > 0 ? subjects : ['']) {
+    const verdict = verdictOf(threshold, rule.hysteresis, (input) => {
+      const device = input.device ?? subject;
+      const notes = (input.isQuantity && directory.entry(device)) || {};
+      const isDead = (sample: Sample): boolean => sample.device === device && readsField(input, sample.metric, notes);
+      if (needsEveryField(threshold, input) && stale.some(isDead)) return [];
+      const metrics = Object.fromEntries((byDevice.get(device) ?? []).map(({ metric, value }) => [metric, value]));
+      return samplesIn({ ...notes, metrics }, input);
+    });
+    if (verdict.level !== undefined) levels.set(subject, verdict.level);
+    else unusable.push(...verdict.unknown.map(nameOf));
+  }
+  const unseen = threshold.inputs.filter((input) => ![...fresh, ...stale].some((sample) => reads(input, sample)));
+  const missing = [...stale.map(inputName), ...unseen.map(nameOf)];
+  return { levels, unknown: [...new Set(missing.length === 0 && levels.size === 0 ? unusable : missing)].sort() };
+}
+
+/** Whether one field of a quantity could switch the rule off, as in `not any temperature > 60`. A dead probe is then not ignored. */
+function needsEveryField({ checks, until, isPerField }: Threshold, input: Input): boolean {
+  const ending = isPerField ? [] : (until?.checks.filter(({ isForAll }) => !isForAll) ?? []);
+  return [...checks.filter(({ isForAll }) => isForAll), ...ending].some(({ inputs }) => inputs.includes(input));
+}

@@ -1,0 +1,152 @@
+import { getOrCreate } from '../../../../core/collections/index.ts';
+import { STALE_MS_DEFAULT } from '../../../../core/protocol/automations.ts';
+import type { DeviceEntry } from '../../../devices/registry/index.ts';
+import { isHeldState, levelOf, own, readsField } from '../../alerts/core/index.ts';
+import {
+  type Directory,
+  type Evaluation,
+  evaluate,
+  inputName,
+  inputsFrom,
+  type Samples,
+  thresholdOf,
+} from './condition.ts';
+import type { Report } from './relay.ts';
+import type { Now, Rule, Sample, Target } from './rule.ts';
+
+export const INPUT_DEVICES_MAX = 1_000;
+/** An eviction evaluates every rule, so it waits for this many further devices. */
+const EVICTED_AT_ONCE = 250;
+const RANKS = { breach: 0, band: 1, clear: 2, unknown: 3 };
+/** Longer than the stored state takes to reach every gateway. */
+const RECENT_MS = 30_000;
+
+interface Owner {
+  rules: ReadonlyMap<string, Rule>;
+  now(): Now;
+}
+
+/** The latest live values of the metrics that automations use. Every gateway has all of them. */
+export class Inputs {
+  /** Counts the devices that were forgotten at INPUT_DEVICES_MAX. */
+  evicted = 0;
+  #devices = new Map<string, Map<string, Sample>>();
+  readonly #directory: Directory;
+  readonly #owner: Owner;
+  /** Shared by the rules that are evaluated together. */
+  readonly #entries = new WeakMap<Now, Map<string, DeviceEntry | undefined>>();
+
+  constructor(directory: Directory, owner: Owner) {
+    this.#owner = owner;
+    this.#directory = directory;
+  }
+
+  /** Ignores a sample that is not newer, by `marginMs`, than the known one. */
+  note(sample: Sample, marginMs = 0): void {
+    if (this.#devices.size >= INPUT_DEVICES_MAX + EVICTED_AT_ONCE && !this.#devices.has(sample.device)) this.#evict();
+    const metrics = getOrCreate(this.#devices, sample.device, () => new Map<string, Sample>());
+    if (sample.atMs < (metrics.get(sample.metric)?.atMs ?? Number.NEGATIVE_INFINITY) + marginMs) return;
+    metrics.set(sample.metric, sample);
+  }
+
+  /**
+   * Keeps the devices that rules name. The rules then choose in turn, so that a broad one cannot displace a narrow one's inputs.
+   * Each prefers the devices that meet its condition, and among equals those that it kept before, whose `forMs` is running.
+   */
+  #evict(): void {
+    const [now, turns] = [this.#owner.now(), new Map<string | undefined, number>()];
+    for (const rule of this.#owner.rules.values()) {
+      const { fresh, stale, levels } = this.evaluate(rule, now);
+      const rankOf = (device: string): number => RANKS[levels.get(device) ?? 'unknown'];
+      const read = [...new Set([...fresh, ...stale].map(({ device }) => device))].sort((a, b) => rankOf(a) - rankOf(b));
+      for (const [turn, device] of read.entries()) turns.set(device, Math.min(turn, turns.get(device) ?? turn));
+      const others = thresholdOf(rule)?.inputs.map(({ device }) => device) ?? [];
+      for (const device of [...rule.devices, ...others, this.named(rule.target)?.device]) turns.set(device, -1);
+    }
+    const turnOf = (device: string): number => turns.get(device) ?? this.#devices.size;
+    const kept = [...this.#devices].sort(([a], [b]) => turnOf(a) - turnOf(b));
+    this.evicted += kept.splice(INPUT_DEVICES_MAX).filter(([device]) => turns.has(device)).length;
+    this.#devices = new Map(kept);
+  }
+
+  get(device: string, metric: string): Sample | undefined {
+    return this.#devices.get(device)?.get(metric);
+  }
+
+  all(): Sample[] {
+    return [...this.#devices.values()].flatMap((metrics) => [...metrics.values()]);
+  }
+
+  samplesFor(rule: Rule, now: Now): Samples {
+    const samples: Samples = { fresh: [], stale: [] };
+    const entries = this.#entries.get(now) ?? new Map<string, DeviceEntry | undefined>();
+    this.#entries.set(now, entries);
+    const holdsStates = rule.holdsStates ?? rule.staleMs === STALE_MS_DEFAULT;
+    for (const [device, metrics] of this.#devices) {
+      const inputs = inputsFrom(rule, device, this.#directory);
+      if (inputs.length === 0) continue;
+      const entry = (): DeviceEntry | undefined => getOrCreate(entries, device, () => this.#directory.entry(device));
+      if (rule.formerNames?.includes(device) && entry() === undefined) continue;
+      for (const sample of metrics.values()) {
+        const limits = inputs
+          .filter((input) => readsField(input, sample.metric, (input.isQuantity && entry()) || {}))
+          .map((input) => own(rule.staleMsByInput, inputName(input)));
+        if (limits.length === 0) continue;
+        const staleMs = Math.min(...limits.map((ms) => ms ?? rule.staleMs));
+        // Spares the usual case the cost of building the entry.
+        const isFreshNumber = typeof sample.value === 'number' && sample.value > 1 && now.nowMs - sample.atMs < staleMs;
+        const mayHold = holdsStates && !isFreshNumber && limits.every((ms) => ms === undefined);
+        const value = presentValue(sample, staleMs, mayHold ? entry() : undefined, now);
+        if (value !== null) samples.fresh.push({ ...sample, value });
+        // A device or a metric that was deleted is not missed.
+        else if (own(entry()?.metrics, sample.metric) !== undefined) samples.stale.push(sample);
+      }
+    }
+    return samples;
+  }
+
+  evaluate(rule: Rule, now: Now): Samples & Evaluation {
+    const samples = this.samplesFor(rule, now);
+    return { ...samples, ...evaluate(rule, samples, this.#directory) };
+  }
+
+  /** The inputs without a usable value, except those that the user has marked optional. */
+  missing(rule: Rule, now: Now): string[] {
+    const { stale, unknown } = this.evaluate(rule, now);
+    const optional = stale.filter(
+      ({ device, metric }) => own(this.#directory.entry(device)?.settings, metric)?.optional,
+    );
+    return unknown.filter((name) => !optional.some((sample) => inputName(sample) === name));
+  }
+
+  /** A switch under its present name. One that was replaced has lost its name, and its reports, to its successor. */
+  named(target: Target | undefined): Target | undefined {
+    return target && { ...target, device: this.#directory.nameOf(target.ownName) };
+  }
+
+  /** Without a recent sample it uses the device's stored state, since a switch is not watched all the time. */
+  reportOf({ device, output, commands }: Target, nowMs: number): Report {
+    const { value, atMs = Number.NEGATIVE_INFINITY } = this.get(device, output) ?? {};
+    const entry = nowMs - atMs > RECENT_MS ? this.#directory.entry(device) : undefined;
+    if (entry?.availability === 'offline') return { isOn: undefined, atMs, isOffline: true };
+    const known = ((commands ?? entry?.meta?.poll) && entry?.metrics[output]) ?? value ?? undefined;
+    const level = known === undefined ? undefined : levelOf({ operator: '>', limit: 0 }, 0, known);
+    return { isOn: level && level === 'breach', atMs };
+  }
+}
+
+/** Null if the sample is stale. A state, such as a contact's, holds while its device is online or sends other readings. */
+function presentValue(
+  { metric, value, atMs }: Sample,
+  staleMs: number,
+  entry: DeviceEntry | undefined,
+  { nowMs, wallMs }: Now,
+): Sample['value'] {
+  const ageMs = nowMs - atMs;
+  // The stored state also has the changes that arrived late, or while no rule read the device.
+  const state = ageMs < RECENT_MS ? value : (own(entry?.metrics, metric) ?? null);
+  if (entry === undefined || !isHeldState(metric, state ?? value, entry)) return ageMs < staleMs ? value : null;
+  const silentMs = wallMs - (entry.lastSeenMs ?? Number.NEGATIVE_INFINITY);
+  const isOnline = entry.availability ? entry.availability === 'online' : silentMs > -RECENT_MS && silentMs < staleMs;
+  return isOnline || (ageMs < staleMs && state === value) ? state : null;
+}

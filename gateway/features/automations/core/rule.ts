@@ -1,0 +1,84 @@
+import type { z } from 'zod';
+import type { automationRequestSchema } from '../../../../core/protocol/automations.ts';
+import type { MetricValue } from '../../../../core/protocol/index.ts';
+
+export type Request = z.output<typeof automationRequestSchema>;
+
+export interface Message {
+  topic: string;
+  payload: string;
+}
+
+/** A switch, resolved when its rule is added. Without `commands` it is a GPIO output of the shim, or a polled point. */
+export interface Target {
+  device: string;
+  /** The name in its topics, which a rename does not change. */
+  ownName: string;
+  /** The metric that reports its state. */
+  output: string;
+  commands?: { on: Message; off: Message } | undefined;
+  /** The device's own countdown, which switches it off `ms` after the last `on`. `release` cancels it. */
+  timer?: { ms: number; on: Message[]; release: Message[]; caveat?: string; isUncertain?: boolean } | undefined;
+}
+
+/** Whether the switch is known to go off without Lattice. If arming takes a second command, it may have ignored that one. */
+export function isProtected(target: Target | undefined): boolean {
+  return target?.timer?.on.length === 1;
+}
+
+export type Action =
+  | ({ kind: 'publish' } & Message)
+  | { kind: 'call'; device: string; method: string; params: Record<string, unknown> }
+  | { kind: 'shadow'; device: string; settings: Record<string, unknown> }
+  /** The URL is encrypted, because read-only users can read the KV store. */
+  | { kind: 'webhook'; label: string; secret: string };
+
+/** An automation in the KV store. */
+export interface Rule
+  extends Omit<Request, 'replace' | 'revision' | 'requireSensors' | 'switch' | 'onEnter' | 'onLeave'> {
+  /** Changes with every edit, pause and resume. */
+  id: string;
+  target?: Target | undefined;
+  onEnter: Action[];
+  onLeave: Action[];
+  isPaused: boolean;
+  createdBy: string;
+  /** The last rename or merge of one of its devices. */
+  moved?: { from: string; to: string };
+  /** The names that its devices had before their latest renames. */
+  formerNames?: string[];
+  /** Absent in a rule of 0.3.0, whose author may have chosen `staleMs` in order to end a state. */
+  holdsStates?: true | undefined;
+}
+
+/** A metric's latest live value; null while its sensor is unavailable. `atMs` is monotonic. */
+export interface Sample {
+  device: string;
+  metric: string;
+  value: MetricValue | null;
+  atMs: number;
+}
+
+export interface Now {
+  nowMs: number;
+  wallMs: number;
+  isTimeKnown: boolean;
+}
+
+/** Identifies a switch by its command, which is the same under every name of the device or its output. */
+export function switchKey({ ownName, output, commands }: Target): string {
+  return commands === undefined ? `gpio ${ownName}:${output}` : `publish ${commands.on.topic} ${commands.on.payload}`;
+}
+
+/** The state of a rule belongs to its switch, so that replacing or renaming the rule does not reset the timers. */
+export function keyOf({ name, target }: Rule): string {
+  return target === undefined ? `rule ${name}` : switchKey(target);
+}
+
+export function switchName({ device, output }: Target): string {
+  return `${device}:${output}`;
+}
+
+export function onOff(isOn: boolean): 'on' | 'off' {
+  return isOn ? 'on' : 'off';
+}

@@ -1,0 +1,85 @@
+import type { AutomationTest } from '../../../core/protocol/automations.ts';
+import { parseValue } from '../../../core/protocol/index.ts';
+import { readsField } from '../alerts/core/index.ts';
+import { actionText, refuse } from './actions.ts';
+import { Actor, sampleText } from './core/actor.ts';
+import { type Directory, evaluate, inputName, inputsFrom, type Samples, thresholdOf } from './core/condition.ts';
+import { NEW_CONTROL, step } from './core/controller.ts';
+import { type Action, keyOf, onOff, type Rule, type Sample, type Target } from './core/rule.ts';
+import type { Engine } from './engine.ts';
+
+/** What a rule would do next, apart from its timers, if its inputs had the given values. Throws AUTOMATION_INVALID. */
+export function dryRun(
+  given: Rule,
+  values: [reference: string, value: string][],
+  { engine, directory, timeZone }: { engine: Engine; directory: Directory; timeZone: string },
+): Omit<AutomationTest, 'results'> {
+  const rule = { ...given, isPaused: false, forMs: 0 };
+  const now = engine.now();
+  let samples = engine.table.inputs.samplesFor(rule, now);
+  for (const [reference, text] of values) samples = assume(rule, samples, reference, parseValue(text), directory);
+  const evaluation = evaluate(rule, samples, directory);
+  // Within the hysteresis, the result depends on whether the condition holds at present.
+  const { breaches = [] } = engine.table.outputs.get(keyOf(rule)) ?? {};
+  const { isOn = false, reason } = step(
+    { ...NEW_CONTROL, rule, breaches },
+    {
+      ...evaluation,
+      rule,
+      nowMs: now.nowMs,
+      time: new Actor(engine.table, timeZone).timeOf(rule, now),
+      override: undefined,
+      reported: undefined,
+      isSettled: false,
+    },
+  ).control;
+  const levels = [...evaluation.levels.values()];
+  const isInBand = reason.startsWith('the condition') && levels.includes('band') && !levels.includes('breach');
+  return {
+    state: onOff(isOn),
+    reason: isInBand ? 'between its on and off points, where it stays as it is' : reason,
+    inputs: samples.fresh.map(sampleText),
+    commands: [...commandsOf(rule.target, isOn), ...(isOn ? rule.onEnter : rule.onLeave)].map(actionText),
+  };
+}
+
+/** Without `@DEVICE`, a value stands for all selected sensors. A value for a quantity stands for all of its fields. */
+function assume(
+  rule: Rule,
+  { fresh, stale }: Samples,
+  reference: string,
+  value: Sample['value'],
+  directory: Directory,
+): Samples {
+  const all = thresholdOf(rule)?.inputs ?? [];
+  const [metric = '', named] = all.some((each) => each.metric === reference) ? [reference] : reference.split('@');
+  const known = [...fresh, ...stale];
+  const notes = directory.entry(named ?? known.find((each) => each.metric === metric)?.device ?? '') ?? {};
+  const inputs = (named === undefined ? all : inputsFrom(rule, named, directory)).filter((input) =>
+    readsField(input, metric, notes),
+  );
+  const input = inputs.find(({ device }) => device === undefined) ?? inputs[0];
+  if (input === undefined)
+    return refuse(`The condition does not use ${reference}, but ${all.map(inputName).join(', ')}.`);
+  if (named === undefined && inputs.some(({ device }) => device !== (input.device ?? device)))
+    refuse(`Name one of ${inputs.map(inputName).join(', ')}.`);
+  const isReplaced = (sample: Sample): boolean =>
+    sample.device === (named ?? sample.device) &&
+    inputsFrom(rule, sample.device, directory).includes(input) &&
+    (sample.metric === metric ||
+      (input.metric === metric && readsField(input, sample.metric, directory.entry(sample.device) ?? {})));
+  const devices = new Set(known.filter(isReplaced).map(({ device }) => device));
+  const selected = known.find(({ device }) => inputsFrom(rule, device, directory).includes(input))?.device;
+  if (devices.size === 0) devices.add(named ?? input.device ?? selected ?? rule.devices[0]?.replaceAll('*', 'x') ?? '');
+  const isKept = (sample: Sample): boolean => !isReplaced(sample);
+  const assumed = [...devices].map((device) => ({ device, metric, value, atMs: 0 }));
+  return { fresh: [...fresh.filter(isKept), ...assumed], stale: stale.filter(isKept) };
+}
+
+function commandsOf(target: Target | undefined, isOn: boolean): Action[] {
+  if (target === undefined) return [];
+  const { device, output, commands, timer } = target;
+  if (commands === undefined)
+    return [{ kind: 'call', device, method: 'gpio', params: { output, value: Number(isOn) } }];
+  return ((isOn && timer?.on) || [commands[onOff(isOn)]]).map((message) => ({ kind: 'publish', ...message }));
+}

@@ -1,0 +1,196 @@
+import { randomUUID } from 'node:crypto';
+import type { MqttClient } from 'mqtt';
+import type { SiteKeyRing } from '../../../core/auth/index.ts';
+import { tryParseJson } from '../../../core/bytes/index.ts';
+import { LatticeError } from '../../../core/errors/index.ts';
+import type { BrokerConnector } from '../../../core/net/mqtt/index.ts';
+import { deviceReplySchema, meshTopic, parseShadowRequest } from '../../../core/protocol/index.ts';
+import { type ListedSwitch, SWITCHES_TOPIC } from '../../../core/protocol/switch-list.ts';
+import { type Clock, waitAtMost } from '../../../core/time/index.ts';
+import { adminAccount } from '../../admin/accounts.ts';
+import type { Shadows } from '../../devices/shadows/index.ts';
+import { decryptDestinations, sendTo } from '../alerts/channels/index.ts';
+import { mayRunUnattended } from './core/actor.ts';
+import { type Action, type Message, onOff, type Target } from './core/rule.ts';
+import type { Output } from './core/table.ts';
+import type { Effects } from './engine.ts';
+import { Outages } from './outages.ts';
+
+const EXPIRY_S = 5;
+const REDIAL_MS = 2_000;
+/** A broker keeps the last list of switches that it got, which may be from a gateway that had not caught up. */
+const RELIST_MS = 10_000;
+
+export interface MeshEffectsOptions {
+  site: string;
+  keys: SiteKeyRing;
+  connector: BrokerConnector;
+  /** A clock whose wallMs() returns mesh time. */
+  clock: Clock;
+  shadows: Pick<Shadows, 'desire'> | undefined;
+  ownName: (device: string) => string;
+  outputs: () => Iterable<Output>;
+  canIngest: () => boolean;
+  /** Gets the messages of switches that a broker or a gateway cannot store. */
+  onReport: (topic: string, payload: Buffer) => void;
+}
+
+/**
+ * Sends commands on a connection of its own, since the gateway's account may not publish on devices' topics. They use QoS 0, which
+ * neither an offline device's session nor a link's journal keeps, and expire in a slow subscriber's queue.
+ * It connects to every broker and lists the switches there, so that a broker that turns devices away keeps them.
+ */
+export class MeshEffects implements Effects {
+  readonly outages = new Outages();
+  readonly #options: MeshEffectsOptions;
+  /** By URL. `listed` is the list of switches that the broker has. */
+  readonly #links = new Map<string, { client: MqttClient; listed?: string }>();
+  /** A device runs each call id once, so the ids of the listed calls change after every command. */
+  #listId = randomUUID();
+  #dialledMs = 0;
+
+  constructor(options: MeshEffectsOptions) {
+    this.#options = options;
+  }
+
+  get isConnected(): boolean {
+    return this.#clients().length > 0;
+  }
+
+  use(isNeeded: boolean): boolean {
+    const { connector, clock } = this.#options;
+    if (!this.#options.canIngest()) this.outages.noteRefusal(clock.wallMs());
+    const list = this.#switchList();
+    const userProperties = { switch: list, ...(!this.#options.canIngest() && { reports: '1' }) };
+    const listed = JSON.stringify([userProperties, Math.floor(clock.monotonicMs() / RELIST_MS)]);
+    for (const link of this.#links.values()) {
+      if (!link.client.connected || link.listed === listed) continue;
+      link.listed = listed;
+      const properties = list.length > 0 ? { userProperties } : {};
+      // Without `resubscribe`, mqtt.js skips a filter that it has subscribed to.
+      const filters = Object.assign({ [SWITCHES_TOPIC]: { qos: 0 as const } }, { resubscribe: true } as object);
+      link.client.subscribe(filters, { properties }, () => {});
+    }
+    if (!isNeeded) {
+      for (const { client } of this.#links.values()) client.end(!client.connected);
+      this.#links.clear();
+    } else if (!this.isConnected || clock.monotonicMs() - this.#dialledMs >= REDIAL_MS) {
+      this.#dialledMs = clock.monotonicMs();
+      for (const url of connector.urls) if (!this.#links.has(url)) this.#links.set(url, { client: this.#connect(url) });
+    }
+    return this.isConnected;
+  }
+
+  async switch({ ownName, output, commands }: Target, isOn: boolean): Promise<boolean | null | undefined> {
+    if (commands !== undefined) return void (await this.#publish(commands[onOff(isOn)]));
+    this.#listId = randomUUID();
+    return this.#call(ownName, 'gpio', { output, value: Number(isOn) }).then(
+      () => isOn,
+      () => null,
+    );
+  }
+
+  async run(action: Action, { rule, isEntered, reason }: Pick<Output, 'rule' | 'isEntered' | 'reason'>): Promise<void> {
+    const { site, keys, clock, shadows, ownName } = this.#options;
+    const { name = '', when = '' } = rule ?? {};
+    if (action.kind === 'publish') await this.#publish(action);
+    else if (action.kind === 'call') await this.#call(ownName(action.device), action.method, action.params);
+    else if (action.kind === 'shadow') {
+      const request = parseShadowRequest({ state: { desired: action.settings } });
+      await shadows?.desire(site, ownName(action.device), request, `automation ${name}`);
+    } else {
+      const atMs = Math.floor(clock.wallMs());
+      const state = isEntered ? 'firing' : 'resolved';
+      const summary = `${name} is ${onOff(isEntered)}: ${reason}`;
+      const event = { id: randomUUID(), site, rule: name, when, state, summary, atMs, sinceMs: atMs } as const;
+      for (const destination of decryptDestinations(action.secret, keys))
+        await sendTo(destination, { ...event, device: 'site', devices: [], count: 0 }, new AbortController().signal);
+    }
+  }
+
+  #switchList(): string[] {
+    const { site, outputs } = this.#options;
+    return [...outputs()].flatMap((each, index) => {
+      const { target, mode, rule } = each;
+      if (target === undefined) return [];
+      const { ownName, output, commands } = target;
+      const call = { id: `${this.#listId}-${index}`, method: 'gpio', params: { output, value: 0 } };
+      const { topic, payload } = commands?.off ?? {
+        topic: meshTopic(site, ownName, 'cmd'),
+        payload: JSON.stringify(call),
+      };
+      // A safe `on` depends on the schedule and the timers, which a broker does not know.
+      const needsOff = mode !== 'idle' && rule?.safe !== 'on' && !(rule && mayRunUnattended(rule, each));
+      return JSON.stringify({
+        topic,
+        ...(needsOff && { safe: payload }),
+      } satisfies ListedSwitch);
+    });
+  }
+
+  #connect(url: string): MqttClient {
+    const { keys, clock, onReport } = this.#options;
+    const client = this.#options.connector.connect(url, {
+      ...adminAccount(keys.siteKey),
+      clientId: `automations-${randomUUID()}`,
+      protocolVersion: 5,
+      keepalive: EXPIRY_S,
+      connectTimeout: 3_000,
+      queueQoSZero: false,
+    });
+    client.setMaxListeners(0);
+    client.on('message', (topic, payload) =>
+      topic === SWITCHES_TOPIC ? this.outages.noteRefusal(clock.wallMs()) : onReport(topic, payload),
+    );
+    client.on('connect', () => this.outages.noteBroker(url, true, clock.wallMs())).on('error', () => client.end(true));
+    return client.on('close', () => {
+      if (this.#links.get(url)?.client !== client) return;
+      this.#links.delete(url);
+      this.outages.noteBroker(url, false, clock.wallMs());
+    });
+  }
+
+  /** The connected ones, the preferred one first. */
+  #clients(): MqttClient[] {
+    return this.#options.connector.urls
+      .flatMap((url) => this.#links.get(url)?.client ?? [])
+      .filter(({ connected }) => connected);
+  }
+
+  #connected(): MqttClient {
+    const [client] = this.#clients();
+    if (client !== undefined) return client;
+    throw new LatticeError('UNREACHABLE', 'The broker is unreachable.');
+  }
+
+  async #publish({ topic, payload }: Message): Promise<void> {
+    await this.#connected().publishAsync(topic, payload, { qos: 0, properties: { messageExpiryInterval: EXPIRY_S } });
+  }
+
+  /** Unlike `lattice device call`, it sends the call once: a repeated `on` could overtake a later `off`. */
+  async #call(device: string, method: string, params: object): Promise<void> {
+    const { site, clock } = this.#options;
+    const [client, id] = [this.#connected(), randomUUID()];
+    const replyTopic = meshTopic(site, device, 'reply');
+    const replied = Promise.withResolvers<void>();
+    let fault: string | undefined = `${device} did not reply within ${EXPIRY_S} s`;
+    const hear = (topic: string, payload: Buffer): void => {
+      const reply = topic === replyTopic ? tryParseJson(payload, deviceReplySchema) : undefined;
+      if (reply?.id !== id) return;
+      fault = 'code' in reply ? reply.reason : undefined;
+      replied.resolve();
+    };
+    const payload = JSON.stringify({ id, method, params, notAfter: Math.round(clock.wallMs() + EXPIRY_S * 1_000) });
+    const clients = this.#clients();
+    for (const each of clients) each.on('message', hear);
+    try {
+      // The broker handles the call after the subscription.
+      client.subscribe(replyTopic, () => {});
+      await this.#publish({ topic: meshTopic(site, device, 'cmd'), payload });
+      await waitAtMost(clock, EXPIRY_S * 1_000, replied.promise);
+    } finally {
+      for (const each of clients) each.off('message', hear);
+    }
+    if (fault !== undefined) throw new LatticeError('DEVICE_CALL_FAILED', fault.slice(0, 200));
+  }
+}

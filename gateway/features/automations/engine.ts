@@ -1,0 +1,424 @@
+import { isDeepStrictEqual } from 'node:util';
+import type { Logger } from 'pino';
+import { messageOf } from '../../../core/errors/index.ts';
+import { type Clock, type ClockStep, delay, type Span, type Timer } from '../../../core/time/index.ts';
+import type { Transport } from '../../cluster/transport/index.ts';
+import { Actor, logged, type Round } from './core/actor.ts';
+import type { Directory } from './core/condition.ts';
+import type { Override } from './core/controller.ts';
+import { type Beat, Election, READY_MS, SILENCE_MS } from './core/election.ts';
+import { Inputs } from './core/inputs.ts';
+import { type Action, keyOf, type Now, type Rule, type Sample, type Target } from './core/rule.ts';
+import { type Output, type Snapshot, Table } from './core/table.ts';
+import type { Outages } from './outages.ts';
+import { fromStored } from './rule-book.ts';
+
+const CHANNEL = 'automations';
+const STOPPED = 'Lattice was stopped';
+const TICK_MS = { regular: 500, soon: 20 };
+/** Inputs and running timers are saved at least this often. */
+const SAVE_MS_MAX = 60_000;
+/** An action that had to wait longer than this for the disk is dropped. */
+const ACTION_MS_MAX = 10_000;
+/** How long a new rule waits for the latest values that other gateways have. */
+const INPUTS_MS_MAX = 1_500;
+/** How long the switches get to confirm their safe state. It allows for one retry. */
+const SAFE_MS_MAX = 3_000;
+/** How long saved rules wait for the KV store after a start, without and with a reachable peer. */
+const START_WAIT_MS = { alone: 5_000, connected: 15_000 };
+/** Rules that were last read this long ago may be outdated. */
+const CUT_OFF_MS = 8_000;
+/** Outdated rules, and the lack of an acting gateway, are reported after this long, so that an election raises no alarm. */
+const REPORT_MS = 60_000;
+
+export interface Saved extends Snapshot {
+  wallMs: number;
+  /** Absent up to 0.4.0. */
+  timeZone?: string;
+  rules: Rule[];
+  refusals?: Span[];
+}
+
+interface Frame extends Snapshot, Beat {
+  /** The sender ticks, and expects beats. */
+  isAwake: boolean;
+  digest: number;
+  refusals?: Span[];
+  wallMs: number;
+}
+
+/** Sends commands once, or not at all: nothing may be queued. */
+export interface Effects {
+  outages: Outages;
+  /** Connects or disconnects, and returns whether commands can be sent. */
+  use(isNeeded: boolean): boolean;
+  /** Resolves with the state that a GPIO output replied (null without a reply), and with undefined for other switches. */
+  switch(target: Target, isOn: boolean): Promise<boolean | null | undefined>;
+  run(action: Action, output: Pick<Output, 'rule' | 'isEntered' | 'reason'>): Promise<void>;
+}
+
+export interface EngineOptions {
+  gateway: string;
+  timeZone: string;
+  transport: Pick<Transport, 'send' | 'onFrame' | 'peers'>;
+  /** A clock whose wallMs() returns mesh time. */
+  clock: Clock;
+  isTimeKnown: () => boolean;
+  directory: Directory;
+  effects: Effects;
+  save: (saved: Saved) => Promise<void>;
+  /** Called when the devices to watch may have changed. */
+  onChange?: () => void;
+  /** Called with the rules that are new or edited, whose inputs have not been collected. */
+  onNewRules?: (rules: Rule[]) => void;
+  log: Logger;
+}
+
+/** Runs automations in one gateway. All gateways share inputs and state and save them; one of them acts. Idle, it has no timer. */
+export class Engine {
+  /** By `keyOf`. */
+  rules = new Map<string, Rule>();
+  /** Whether the rules have been read, from the KV store or the disk. */
+  isLoaded = false;
+  readonly table: Table;
+  readonly election: Election;
+  readonly #options: EngineOptions;
+  #actor: Actor | undefined;
+  #timer: (Timer & { dueMs: number }) | undefined;
+  /** Undefined while idle. */
+  #tickedMs: number | undefined;
+  /** The time that the machine has slept, which its monotonic clock omits. */
+  #sleptMs = 0;
+  readonly #startedMs: number;
+  /** When the rules were last read from the KV store. */
+  #confirmedMs: number | undefined;
+  #suspension: string | undefined;
+  #addedMs = Number.NEGATIVE_INFINITY;
+  /** When any gateway was last seen acting. */
+  #attendedMs = Number.NEGATIVE_INFINITY;
+  #isStopping = false;
+  #actionsInFlight = 0;
+  #savedMs = 0;
+  #saving: Promise<void> = Promise.resolve();
+  #isSaveQueued = false;
+  #unlisten: (() => void) | undefined;
+
+  constructor(options: EngineOptions) {
+    this.#options = options;
+    this.table = new Table(new Inputs(options.directory, this));
+    this.#startedMs = this.nowMs();
+    this.election = new Election(options.gateway, this.#startedMs);
+  }
+
+  nowMs(): number {
+    return this.#options.clock.monotonicMs() + this.#sleptMs;
+  }
+
+  now(): Now {
+    return { nowMs: this.nowMs(), wallMs: this.#options.clock.wallMs(), isTimeKnown: this.#options.isTimeKnown() };
+  }
+
+  get isInUse(): boolean {
+    const { outputs, overrides } = this.table;
+    const isNew = ([key, { serial }]: [string, Override]): boolean => serial > (outputs.get(key)?.serial ?? 0);
+    return (
+      this.rules.size > 0 || [...outputs.values()].some(({ mode }) => mode !== 'idle') || [...overrides].some(isNew)
+    );
+  }
+
+  /** Whether this gateway has rules that may have been changed or removed without its knowledge. */
+  get isUnconfirmed(): boolean {
+    // Rules change only through a gateway, so the only one cannot have missed a change.
+    if (this.#confirmedMs !== undefined && this.#peers().length === 0) return false;
+    const { alone, connected } = START_WAIT_MS;
+    const start = this.election.isActing || !this.#peers().some(({ isUp }) => isUp) ? alone : connected;
+    return this.nowMs() >= (this.#confirmedMs === undefined ? this.#startedMs + start : this.#confirmedMs + REPORT_MS);
+  }
+
+  /** Why no automation can follow its condition, if so. */
+  get obstacle(): string | undefined {
+    const isUnattended = this.nowMs() - Math.max(this.#attendedMs, this.election.wokenMs) >= REPORT_MS;
+    if (isUnattended) return 'no gateway can send commands';
+    return this.election.isActing && !this.#isStopping ? this.#suspension : undefined;
+  }
+
+  get offlinePeers(): string[] {
+    return this.#peers().flatMap(({ id, isUp }) => (isUp ? [] : id));
+  }
+
+  start(saved: Saved | undefined): void {
+    const { transport, clock, log } = this.#options;
+    this.#unlisten = transport.onFrame(CHANNEL, (peer, bytes) => {
+      try {
+        this.#hear(peer, JSON.parse(bytes.toString()) as Frame);
+      } catch (error) {
+        log.warn({ peer, reason: messageOf(error) }, 'skipping an unreadable automation frame');
+      }
+    });
+    if (saved === undefined) return;
+    this.#options.effects.outages.merge(saved.refusals ?? [], clock.wallMs());
+    // Only the wall clock can measure the downtime. If it went back, the age of the inputs is unknown.
+    const downMs = clock.wallMs() - saved.wallMs;
+    const isKnown = downMs > -SILENCE_MS;
+    this.table.merge(
+      isKnown ? saved : { ...saved, samples: [] },
+      this.nowMs() - (isKnown ? Math.max(0, downMs) : SAVE_MS_MAX),
+    );
+    this.#applyRules(saved.rules.map(fromStored));
+  }
+
+  /**
+   * Puts the switches in their safe state until `resume`, except those that `mayRunUnattended`.
+   * Only an acting gateway sends anything. Resolves when the switches have confirmed, or after SAFE_MS_MAX.
+   */
+  async suspend(cause: string): Promise<void> {
+    this.#suspension = cause;
+    // A peer that is also stopping may need this node's broker for its own last commands.
+    const isDone = (): boolean =>
+      this.#actor ? this.#actor.unsettled.length === 0 : this.election.hasReadyPeer(this.nowMs());
+    await this.#tickUntil(() => isDone() && this.#actionsInFlight === 0, SAFE_MS_MAX);
+    for (const { device, output } of this.#actor?.unsettled ?? [])
+      this.#options.log.warn({ device, output }, 'a switch has not confirmed its safe state; check it');
+  }
+
+  resume(): void {
+    if (!this.#isStopping) this.#suspension = undefined;
+    this.#wake();
+  }
+
+  /** Hands the switches to another gateway, or else sends their safe state. Call it while the broker still delivers. */
+  async stop(): Promise<void> {
+    // Just after a start, a peer that acts may not have been heard yet.
+    const hasHeard = (): boolean => this.#peers().every(({ id, isUp }) => !isUp || this.election.hasHeard(id));
+    if (!hasHeard()) await this.#tickUntil(hasHeard, READY_MS);
+    this.#isStopping = true;
+    // The wait shows whether the peers are alive, and are not being stopped at the same time.
+    const isLast = (): boolean => !this.election.hasReadyPeer(this.nowMs());
+    await this.#tickUntil(isLast, READY_MS);
+    if (isLast()) await this.suspend(STOPPED);
+    this.#unlisten?.();
+    this.#unlisten = undefined;
+    if (this.#tickedMs !== undefined) void this.#save();
+    this.#sleep();
+    await this.#saving;
+  }
+
+  /** Call after each read of the KV store. Without `rules`, they have not changed. */
+  setRules(rules?: readonly Rule[]): void {
+    this.#confirmedMs = this.nowMs();
+    if (rules !== undefined) this.#applyRules(rules);
+  }
+
+  #applyRules(rules: readonly Rule[]): void {
+    const known = new Map([...this.rules.values()].map((rule) => [rule.id, rule]));
+    this.rules = new Map(rules.map((rule) => [keyOf(rule), rule]));
+    this.isLoaded = true;
+    const { inputs } = this.table;
+    for (const { id, moved } of rules) {
+      if (moved === undefined || !known.has(id) || isDeepStrictEqual(moved, known.get(id)?.moved)) continue;
+      for (const sample of inputs.all()) if (sample.device === moved.from) inputs.note({ ...sample, device: moved.to });
+    }
+    const added = rules.filter(({ id, isPaused }) => !known.has(id) && !isPaused);
+    if (added.length > 0) {
+      this.#addedMs = this.nowMs();
+      this.#options.onNewRules?.(added);
+    }
+    if (known.size + rules.length > 0) void this.#save();
+    this.#changed();
+  }
+
+  /** Resolves when the override is on this gateway's disk, or could not be written. */
+  override(override: Override): Promise<void> {
+    this.#share({ nowMs: this.nowMs(), overrides: [override] });
+    this.#changed();
+    return this.#save();
+  }
+
+  note(samples: Sample[]): void {
+    this.#share({ nowMs: this.nowMs(), samples });
+    this.#wake();
+  }
+
+  onStep({ cause, byMs }: ClockStep): void {
+    if (cause === 'suspend') this.#sleptMs += byMs;
+    // The saved wall time must be on the clock that the next start will see.
+    if (this.#tickedMs !== undefined && Math.abs(byMs) > SILENCE_MS) void this.#save();
+  }
+
+  #share(snapshot: Snapshot): void {
+    this.table.merge(snapshot, snapshot.nowMs);
+    this.#send(snapshot);
+  }
+
+  #hear(peer: string, frame: Frame): void {
+    const nowMs = this.nowMs();
+    // A frame that waited, as during a stall, would make old inputs and timers look fresh. The digests repair what is dropped.
+    const transitMs = this.#options.clock.wallMs() - frame.wallMs;
+    const isLate = transitMs > SILENCE_MS;
+    if (!isLate || frame.isActing) this.election.hear(peer, frame, nowMs);
+    if (isLate) return;
+    this.#options.effects.outages.merge(frame.refusals ?? [], this.#options.clock.wallMs());
+    if (this.table.merge(frame, nowMs - Math.max(0, transitMs))) {
+      void this.#save();
+      this.#changed();
+    } else if (frame.samples !== undefined) this.#wake();
+    if (!frame.isAwake || frame.outputs !== undefined || frame.samples !== undefined) return;
+    if (!frame.isReady || frame.digest !== this.table.digest) this.#send(this.table.snapshot(nowMs), [peer]);
+    else if (this.#tickedMs === undefined) this.#send({ nowMs }, [peer]);
+  }
+
+  #send(snapshot: Snapshot, peers = this.#peers().map(({ id }) => id)): void {
+    if (peers.length === 0) return;
+    const { isReady, isActing } = this.election;
+    const frame: Frame = {
+      ...snapshot,
+      isReady,
+      isActing,
+      isAwake: this.#tickedMs !== undefined,
+      digest: this.table.digest,
+      refusals: this.#options.effects.outages.refusals,
+      wallMs: this.#options.clock.wallMs(),
+    };
+    const bytes = Buffer.from(JSON.stringify(frame));
+    for (const peer of peers) this.#options.transport.send(peer, CHANNEL, bytes);
+  }
+
+  /** The gateways of this site. */
+  #peers(): ReturnType<Transport['peers']> {
+    return this.#options.transport.peers().filter(({ id }) => !id.includes('/'));
+  }
+
+  #changed(): void {
+    this.#options.onChange?.();
+    this.#wake();
+  }
+
+  #wake(delayMs = TICK_MS.soon): void {
+    const dueMs = this.nowMs() + delayMs;
+    if (this.#unlisten === undefined || (this.#timer === undefined ? !this.isInUse : this.#timer.dueMs <= dueMs))
+      return;
+    this.#timer?.cancel();
+    const timer = this.#options.clock.setTimer(delayMs, () => this.#tick());
+    this.#timer = { dueMs, cancel: () => timer.cancel() };
+  }
+
+  #sleep(): void {
+    const wasAwake = this.#tickedMs !== undefined;
+    this.#timer?.cancel();
+    [this.#timer, this.#tickedMs, this.#actor] = [undefined, undefined, undefined];
+    this.election.reset(this.nowMs(), false);
+    this.#options.effects.use(false);
+    this.#options.onChange?.();
+    if (wasAwake) this.#send({ nowMs: this.nowMs() });
+  }
+
+  async #tickUntil(isDone: () => boolean, maxMs: number): Promise<void> {
+    const endMs = this.nowMs() + maxMs;
+    while (this.#timer !== undefined) {
+      this.#timer.cancel();
+      this.#tick();
+      if (isDone() || this.nowMs() >= endMs) return;
+      await delay(this.#options.clock, 50);
+    }
+  }
+
+  /** Without its rules, a gateway can carry out manual commands, but would take a peer's rule for a removed one. */
+  #hasRules(): boolean {
+    if (this.#confirmedMs !== undefined) return true;
+    if (!this.isLoaded) return [...this.table.outputs.values()].every(({ rule }) => rule === undefined);
+    return this.#isStopping || this.isUnconfirmed;
+  }
+
+  #tick(): void {
+    const { effects, timeZone, log } = this.#options;
+    const { election, table } = this;
+    const nowMs = this.nowMs();
+    const hasStalled = nowMs - (this.#tickedMs ?? nowMs) >= SILENCE_MS;
+    if (hasStalled || this.#tickedMs === undefined) election.reset(nowMs, hasStalled);
+    [this.#timer, this.#tickedMs] = [undefined, nowMs];
+    const canAct = effects.use(true) && this.#hasRules();
+    if (this.#isStopping) election.retire(canAct, nowMs);
+    else election.update(canAct, this.#peers(), nowMs);
+    // An actor that starts during a stop must not send `on` before the safe state.
+    if (this.#isStopping && !election.hasReadyPeer(nowMs)) this.#suspension = STOPPED;
+    const isAwaitingInputs = nowMs - this.#addedMs < INPUTS_MS_MAX && this.#peers().length > 0;
+    const isCutOff = nowMs - (this.#confirmedMs ?? Number.NEGATIVE_INFINITY) >= CUT_OFF_MS;
+    this.#actor = election.isActing ? (this.#actor ?? new Actor(table, timeZone)) : undefined;
+    this.#actor?.setTimeZone(timeZone);
+    try {
+      if (this.#actor !== undefined)
+        this.#act(
+          this.#actor.round(this.rules, this.now(), { isCutOff, isAwaitingInputs, suspension: this.#suspension }),
+        );
+    } catch (error) {
+      log.error({ reason: messageOf(error) }, 'automations failed; retrying');
+    }
+    this.#send({ nowMs });
+    const saveMs = Math.min(SAVE_MS_MAX, ...[...this.rules.values()].map(({ staleMs }) => staleMs / 4));
+    if (nowMs - this.#savedMs >= saveMs) void this.#save();
+    if (election.actor(nowMs) !== undefined) this.#attendedMs = nowMs;
+    const isStarting = election.actor(nowMs) === undefined && nowMs - election.wokenMs < SILENCE_MS;
+    if (this.isInUse) this.#wake(isStarting ? 100 : TICK_MS.regular);
+    else this.#sleep();
+  }
+
+  #act({ changed, commands, actions }: Round): void {
+    const { effects, log } = this.#options;
+    const nowMs = this.nowMs();
+    if (changed.length > 0) this.#send({ nowMs, outputs: changed });
+    for (const { target, isOn, messages } of commands) {
+      const cause = { isEntered: isOn, reason: '' };
+      const published = messages?.map((message) => effects.run({ kind: 'publish', ...message }, cause));
+      (published ? Promise.all(published).then(() => undefined) : effects.switch(target, isOn)).then(
+        (value) =>
+          value === undefined ||
+          this.note([{ device: target.device, metric: target.output, value, atMs: this.nowMs() }]),
+        (error: unknown) => log.debug({ device: target.device, reason: messageOf(error) }, 'failed to switch'),
+      );
+    }
+    if (changed.length === 0) return;
+    // Actions run after the save, so that a crash can lose one but not repeat it.
+    const saved = this.#save();
+    for (const { key, output, action } of actions) {
+      this.#actionsInFlight++;
+      saved
+        .then(() => {
+          if (this.nowMs() - nowMs > ACTION_MS_MAX) throw new Error('it expired');
+          return effects.run(action, output);
+        })
+        .catch((error: unknown) => this.#noteFailure(key, `the ${action.kind} action failed: ${messageOf(error)}`))
+        .finally(() => this.#actionsInFlight--);
+    }
+  }
+
+  #noteFailure(key: string, reason: string): void {
+    const { outputs } = this.table;
+    const output = outputs.get(key);
+    if (output === undefined || this.#unlisten === undefined) return;
+    this.#options.log.warn({ automation: output.rule?.name }, reason);
+    const next = { ...logged(output, 'fault', reason, this.#options.clock.wallMs()), version: output.version + 1 };
+    this.#share({ nowMs: this.nowMs(), outputs: [[key, next]] });
+    void this.#save();
+  }
+
+  /** Never rejects: a full disk must not stop the switching. */
+  #save(): Promise<void> {
+    const { save, clock, log } = this.#options;
+    if (this.#isSaveQueued || !this.isLoaded) return this.#saving;
+    [this.#isSaveQueued, this.#savedMs] = [true, this.nowMs()];
+    this.#saving = this.#saving
+      .then(() => {
+        this.#isSaveQueued = false;
+        const { refusals } = this.#options.effects.outages;
+        return save({
+          ...this.table.snapshot(this.nowMs()),
+          wallMs: clock.wallMs(),
+          timeZone: this.#options.timeZone,
+          rules: [...this.rules.values()],
+          refusals,
+        });
+      })
+      .catch((error: unknown) => log.warn({ reason: messageOf(error) }, 'failed to save the state of automations'));
+    return this.#saving;
+  }
+}

@@ -1,0 +1,131 @@
+import { readFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { messageOf } from '../../../core/errors/index.ts';
+import { loadMirrored, writeMirrored } from '../../../core/files/index.ts';
+import { decodeMessage, deviceKey, filterMatches, MESH_ROOT, valuesOf } from '../../../core/protocol/index.ts';
+import type { Feature, Running, Site } from '../../wiring/index.ts';
+import { AutomationService, Engine, MeshEffects, RuleBook, type Saved, Tap } from './index.ts';
+import { automationRoutes } from './routes.ts';
+
+type Automations = Running & { effects?: MeshEffects };
+
+/** Rules that turn switches on and off. Without consensus, the routes only respond that it is required. */
+export const automations: Feature<Automations> = { name: 'automations', start };
+
+async function start(site: Site): Promise<Automations> {
+  const { config, clock, log, cluster, fleet, readings, devices, decoding } = site;
+  const { agreement, author, timeTrust } = cluster;
+  if (agreement === undefined || author === undefined)
+    return { routes: (app) => automationRoutes(app, site, undefined) };
+  const path = join(config.dataDir, 'automations.json');
+  const { labels } = devices;
+  const directory = { ...devices, locationOf: labels.locationOf };
+  /** Reads a switch's state from a message that bypassed the pipeline. Its other values are ignored, as they are not calibrated. */
+  const onReport = (topic: string, payload: Buffer): void => {
+    if (topic.startsWith(`${MESH_ROOT}/`)) return;
+    const message = { topic, payload, account: '', receivedMs: Math.round(clock.wallMs()), isTrial: true };
+    try {
+      for (const { device, reading } of decodeMessage(message, { ...decoding, inputs: site.inputs.decode })) {
+        // The message's source is unknown here.
+        if (site.claims.of(deviceKey(config.site, device)).length > 1) continue;
+        for (const { target } of engine.table.outputs.values()) {
+          const value = reading && target?.ownName === device ? valuesOf(reading)[target.output] : undefined;
+          if (target && value !== undefined)
+            engine.note([{ device: target.device, metric: target.output, value, atMs: engine.nowMs() }]);
+        }
+      }
+    } catch (error) {
+      log.debug({ topic, reason: messageOf(error) }, 'skipping an unreadable message of a switch');
+    }
+  };
+  const effects: MeshEffects = new MeshEffects({
+    site: config.site,
+    keys: config,
+    connector: site.broker.connector,
+    clock,
+    shadows: fleet.shadows,
+    ownName: directory.ownName,
+    outputs: () => engine.table.outputs.values(),
+    canIngest: () => readings.fault === undefined,
+    onReport,
+  });
+  const restoredMs = await readFile(join(config.dataDir, 'restored'), 'utf8').then(Number, () => 0);
+  if (restoredMs > 0) effects.outages.noteRestore(restoredMs);
+  const engine = new Engine({
+    gateway: config.id,
+    get timeZone() {
+      return decoding.timeZone;
+    },
+    transport: agreement.transport,
+    clock,
+    isTimeKnown: () => !cluster.mayBeBehind,
+    directory: {
+      ...directory,
+      entry: (device) => effects.outages.apply(directory.entry(device)),
+    },
+    effects,
+    save: (saved) => writeMirrored(path, JSON.stringify(saved)),
+    onNewRules: (rules) => {
+      tap.seed(rules);
+      if (rules.some(({ locations }) => locations.length > 0)) void labels.load().then(() => tap.seed(rules));
+    },
+    onChange: () => {
+      if (tap.refresh()) readings.feed.restart();
+      if (tap.usesLocations) void labels.load();
+    },
+    log,
+  });
+  const tap: Tap = new Tap({ site: config.site, clock, directory, engine, liveOf: devices.live });
+  const saved = await loadMirrored(path, (bytes) => JSON.parse(bytes.toString()) as Saved, { log }).catch(
+    (error: unknown) =>
+      void log.error({ file: path, reason: messageOf(error) }, 'failed to read the state of automations'),
+  );
+  engine.start(saved);
+  const book = new RuleBook({
+    group: agreement.coordinator,
+    author,
+    clock,
+    log,
+    onRules: (rules) => engine.setRules(rules),
+  });
+  const stopped = new AbortController();
+  const following = book.follow(stopped.signal);
+  const unsubscribe = timeTrust.onStep((step) => engine.onStep(step));
+  const isDenied = (user: string, topic: string): boolean =>
+    site.authenticator.directory.records
+      .get(user)
+      ?.acl?.deny.some((filter) => filterMatches(filter.replaceAll('%u', user).replace(/[^/]*%c[^/]*/g, '+'), topic)) ??
+    false;
+  const service = new AutomationService({
+    engine,
+    tap,
+    book,
+    effects,
+    directory,
+    isDenied,
+    keys: config,
+    get timeZone() {
+      return decoding.timeZone;
+    },
+    clock,
+  });
+  return {
+    effects,
+    routes: (app) => automationRoutes(app, site, service),
+    observeNewest: (batch, index) => tap.note(batch, index),
+    hasRules: () => engine.isInUse,
+    urgentShards: () => tap.urgentShards(),
+    async onDevice(change) {
+      if (change.kind !== 'remove') await service.moveDevice(change.from, change.to, change.kind === 'merge');
+    },
+    onDeleted: (entry, isDeleted) => tap.correct(entry, isDeleted),
+    findings: () => service.problems(),
+    suspend: (reason) => engine.suspend(reason),
+    resume: () => engine.resume(),
+    async stop() {
+      stopped.abort();
+      unsubscribe();
+      await Promise.all([engine.stop(), following]);
+    },
+  };
+}

@@ -1,0 +1,51 @@
+import { type Span, union } from '../../../core/time/index.ts';
+import type { DeviceEntry } from '../../devices/registry/index.ts';
+
+/** Refusals that are closer together than `gapMs` are one outage. At the limit, the closest two are merged. */
+const REFUSALS = { gapMs: 5_000, max: 100 };
+
+/**
+ * The periods in which a device's will or change of state may have been missed. A state holds while its device is online, which is
+ * unknown from the start of such a period until the device is heard again. Times are mesh time.
+ */
+export class Outages {
+  /** Saved and sent to the other gateways, since a refused will is never published. */
+  refusals: Span[] = [];
+  /** By broker. A broker that returns publishes the wills of its clients. */
+  readonly #downSinceMs = new Map<string, number>();
+
+  noteBroker(url: string, isUp: boolean, atMs: number): void {
+    if (isUp) this.#downSinceMs.delete(url);
+    else if (!this.#downSinceMs.has(url)) this.#downSinceMs.set(url, atMs);
+  }
+
+  /** Call first. A backup does not show what has happened since it was made. */
+  noteRestore(atMs: number): void {
+    this.refusals = [[0, atMs]];
+  }
+
+  /** Call repeatedly while readings cannot be stored. */
+  noteRefusal(atMs: number): void {
+    const lastMs = this.refusals.at(-1)?.[1] ?? atMs;
+    this.merge([[atMs - lastMs < REFUSALS.gapMs ? Math.min(lastMs, atMs) : atMs, atMs + 1]], atMs);
+  }
+
+  /** A period that lies in the future, because the clock was set back, ends now. */
+  merge(refusals: readonly Span[], nowMs: number): void {
+    const ended = ([fromMs, toMs]: Span): Span =>
+      toMs > nowMs + REFUSALS.gapMs ? [Math.min(fromMs, nowMs - 1), nowMs] : [fromMs, toMs];
+    this.refusals = union(this.refusals.map(ended), refusals.map(ended), REFUSALS.max);
+  }
+
+  /** A device whose `online` is in doubt counts as last seen when the outage began, so that its states go stale from then on. */
+  apply(entry: DeviceEntry | undefined): DeviceEntry | undefined {
+    if (entry?.availability !== 'online') return entry;
+    const { lastSeenMs = Number.NEGATIVE_INFINITY } = entry;
+    const starts = [
+      ...[...this.#downSinceMs.values()].filter((sinceMs) => sinceMs > lastSeenMs),
+      ...this.refusals.flatMap(([fromMs, toMs]) => (toMs > lastSeenMs ? fromMs : [])),
+    ];
+    if (starts.length === 0) return entry;
+    return { ...entry, availability: undefined, lastSeenMs: Math.max(lastSeenMs, Math.min(...starts)) };
+  }
+}

@@ -1,0 +1,412 @@
+import { randomUUID } from 'node:crypto';
+import type { SiteKeyRing } from '../../../core/auth/index.ts';
+import { getOrCreate } from '../../../core/collections/index.ts';
+import { LatticeError, messageOf } from '../../../core/errors/index.ts';
+import { AUTOMATIONS } from '../../../core/operations/automations.ts';
+import type * as api from '../../../core/protocol/automations.ts';
+import { AUTOMATIONS_MAX } from '../../../core/protocol/automations.ts';
+import type { GatewayStatus } from '../../../core/protocol/index.ts';
+import { type Clock, delay } from '../../../core/time/index.ts';
+import type { DeviceEntry } from '../../devices/registry/index.ts';
+import { clarifiedWhen, hysteresisWarnings, parseSelector, selectorText } from '../alerts/core/index.ts';
+import { deviceWarnings } from '../alerts/index.ts';
+import { actionText, checkTopic, parseAction, refuse } from './actions.ts';
+import { checkRule, checkSensors, conflictOf } from './checks.ts';
+import { type Directory, inputsFrom, thresholdOf } from './core/condition.ts';
+import { INPUT_DEVICES_MAX } from './core/inputs.ts';
+import { isProtected, keyOf, type Request, type Rule, switchKey, type Target } from './core/rule.ts';
+import { OUTPUTS_MAX } from './core/table.ts';
+import { dryRun } from './dry-run.ts';
+import type { Effects, Engine } from './engine.ts';
+import { movedRule } from './moves.ts';
+import { type ReplayOptions, replay } from './replay.ts';
+import type { RuleBook } from './rule-book.ts';
+import { outputsOf, switchOf } from './switches.ts';
+import { AGE_MS_MAX, type Tap } from './tap.ts';
+import { problemOf, revisionOf, ruleView, switchView } from './views.ts';
+
+const OVERRIDE_MS = { once: 10_000, default: 3_600_000 };
+/** How long a request waits for its effect. */
+const SETTLE_MS = { poll: 25, confirm: 2_000, max: 5_000 };
+const SWITCHES_LISTED_MAX = 1_000;
+const FORMER_NAMES_MAX = 50;
+const UNCONFIRMED = 'This node has no quorum, and uses its saved copy, which may have been changed or removed.';
+
+export interface AutomationServiceOptions {
+  engine: Engine;
+  tap: Tap;
+  book: RuleBook;
+  effects: Effects;
+  directory: Directory & { names(): string[]; ownName(device: string): string };
+  /** Whether the user's own ACL denies a topic. */
+  isDenied: (user: string, topic: string) => boolean;
+  keys: SiteKeyRing;
+  timeZone: string;
+  clock: Clock;
+}
+
+type Devices = Parameters<typeof deviceWarnings>[1]['devices'];
+
+/** The automation operations of the API. In each method, `by` is the user. Reads and `switch` need no quorum. */
+export class AutomationService {
+  readonly #options: AutomationServiceOptions;
+
+  constructor(options: AutomationServiceOptions) {
+    this.#options = options;
+  }
+
+  view(): api.AutomationsView {
+    const { engine, timeZone } = this.#options;
+    if (!engine.isLoaded) throw new LatticeError('COORDINATION_UNAVAILABLE', 'The automations cannot be read yet.');
+    const entries = engine.rules.size === 0 ? undefined : this.#entries();
+    return {
+      timeZone,
+      actor: engine.election.actor(engine.nowMs()),
+      automations: [...engine.rules.values()].map((rule) => this.#viewOf(rule, entries)),
+      manual: [...engine.table.outputs].flatMap(([key, { mode, target }]) =>
+        target === undefined || mode === 'idle' || engine.rules.has(key) ? [] : switchView(engine, target),
+      ),
+    };
+  }
+
+  /** `name` is an automation, a device or DEVICE:OUTPUT. */
+  history({ name, limit }: { name?: string | undefined; limit: number }): api.AutomationEvent[] {
+    return [...this.#options.engine.table.outputs.values()]
+      .flatMap(({ history }) => history.toReversed())
+      .filter((event) => [undefined, event.automation, event.switch, event.switch?.split(':')[0]].includes(name))
+      .sort((a, b) => b.atMs - a.atMs)
+      .slice(0, limit);
+  }
+
+  /** Faults are reported by the acting gateway, or by all if none acts. */
+  problems(): NonNullable<GatewayStatus['problems']> {
+    const { engine } = this.#options;
+    const { election, table, rules } = engine;
+    const now = engine.now();
+    const faults = [...(election.isActing || engine.obstacle ? table.outputs : [])].flatMap(
+      ([key, { rule, target }]) => {
+        const reason = problemOf(engine, key, now);
+        return reason
+          ? { code: 'AUTOMATION_FAULT', reason: `${reason}.`, automation: rule?.name ?? target?.device }
+          : [];
+      },
+    );
+    const unconfirmed = [...(engine.isUnconfirmed ? rules.values() : [])].map(({ name }) => ({
+      code: 'AUTOMATION_UNCONFIRMED',
+      reason: `The automation ${name} is unconfirmed. ${UNCONFIRMED}`,
+      automation: name,
+    }));
+    const untimed = [...(election.isActing ? rules.values() : [])].flatMap((rule) => {
+      const reason = !rule.isPaused && this.#timerProblem(rule);
+      return reason ? { code: 'AUTOMATION_FAULT', reason, automation: rule.name } : [];
+    });
+    return [...untimed, ...faults, ...unconfirmed];
+  }
+
+  /** Builds and checks the rule that a request describes. */
+  async #ruleOf({ replace, revision, requireSensors, switch: name, ...request }: Request, by: string): Promise<Rule> {
+    const { book, keys, timeZone, directory } = this.#options;
+    const old = revision === undefined ? undefined : existing(await book.rules(), request.name);
+    if (old && request.onEnter.length + request.onLeave.length > 0) refuse('An edit cannot change the actions.');
+    const [device, ...output] = name?.split(':') ?? [];
+    const [onEnter = [], onLeave = []] = [request.onEnter, request.onLeave].map((texts) =>
+      texts.map((text) => parseAction(text, keys)),
+    );
+    const target =
+      device === undefined
+        ? undefined
+        : this.#targetOf(device, output.join(':') || undefined, by, request.deviceTimerMs);
+    const rule: Rule = {
+      ...request,
+      id: randomUUID(),
+      target,
+      onEnter: old?.onEnter ?? onEnter,
+      onLeave: old?.onLeave ?? onLeave,
+      isPaused: false,
+      holdsStates: old ? old.holdsStates : true,
+      ...(old?.formerNames && { formerNames: old.formerNames }),
+      createdBy: by,
+    };
+    const isReported = (metric: string): boolean =>
+      directory.names().some((name) => metric in (directory.entry(name)?.metrics ?? {}));
+    for (const part of ['when', 'until'] as const)
+      rule[part] &&= clarifiedWhen(rule[part].replace(/\p{Cc}/gu, ' ').trim(), isReported);
+    if (rule.locations.length > 0 && rule.devices.length === 0) rule.devices = ['*'];
+    if (rule.cron !== undefined && target === undefined) rule.durationMs ??= AGE_MS_MAX;
+    for (const action of [...rule.onEnter, ...rule.onLeave])
+      if (action.kind === 'publish') this.#checkTopic(action.topic, by);
+    checkRule(rule, timeZone);
+    if (requireSensors) checkSensors(rule, directory);
+    return rule;
+  }
+
+  async preview(request: Request, by: string, store: Pick<ReplayOptions, 'source' | 'isCancelled'>) {
+    const toMs = Math.floor(this.#options.clock.wallMs());
+    return replay(await this.#ruleOf(request, by), { ...this.#options, ...store, toMs });
+  }
+
+  async add(request: Request, by: string): Promise<api.Automation> {
+    const { book, directory, engine } = this.#options;
+    const rule = await this.#ruleOf(request, by);
+    const { state, sinceMs, reason, reported, problem, warnings, createdBy, isUnconfirmed, ...settings } = ruleView(
+      engine,
+      rule,
+      [],
+    );
+    await book.change(
+      rule.name,
+      { act: AUTOMATIONS.add.audit, details: JSON.parse(JSON.stringify({ ...settings, by })) },
+      (rules) => {
+        const others = rules.filter((each) => each.name !== rule.name);
+        const old = rules.find((each) => each.name === rule.name);
+        if (request.revision !== undefined && request.revision !== (old && revisionOf(old)))
+          refuse('This automation was changed meanwhile. Open it again to see the change.');
+        const conflict =
+          old && !request.replace && request.revision === undefined
+            ? `The automation ${rule.name} exists. Add --replace to change it.`
+            : conflictOf(rule, others, directory);
+        if (conflict !== undefined) throw new LatticeError('AUTOMATION_CONFLICT', conflict);
+        Object.assign(rule, { isPaused: old?.isPaused ?? false, label: rule.label ?? old?.label });
+        return others.length < AUTOMATIONS_MAX
+          ? rule
+          : refuse(`A site can have at most ${AUTOMATIONS_MAX} automations.`);
+      },
+    );
+    const view = await this.#applied(rule);
+    if (rule.target?.timer?.caveat) view.warnings.push(rule.target.timer.caveat);
+    return view;
+  }
+
+  async remove(name: string, by: string): Promise<api.Automation> {
+    const { book, engine } = this.#options;
+    const rule = existing(await book.rules(), name);
+    await book.change(name, { act: AUTOMATIONS.remove.audit, details: { by } }, (rules) => void existing(rules, name));
+    await this.#until(() => engine.table.outputs.get(keyOf(rule))?.mode !== 'rule');
+    await this.#confirmed(rule);
+    return ruleView(engine, rule, this.#offlineWarnings());
+  }
+
+  async setPaused(name: string, isPaused: boolean, by: string): Promise<api.Automation> {
+    const { book } = this.#options;
+    const act = { act: (isPaused ? AUTOMATIONS.pause : AUTOMATIONS.resume).audit, details: { by } };
+    await book.change(name, act, (rules) => ({ ...existing(rules, name), id: randomUUID(), isPaused }));
+    return this.#applied(existing(await book.rules(), name));
+  }
+
+  async test(
+    name: string,
+    values: [string, string][],
+    run: 'enter' | 'leave' | undefined,
+  ): Promise<api.AutomationTest> {
+    const { engine, effects } = this.#options;
+    const rule = existing([...engine.rules.values()], name);
+    const outcome = dryRun(rule, values, this.#options);
+    const results = (run === undefined ? [] : run === 'enter' ? rule.onEnter : rule.onLeave).map((action) =>
+      effects.run(action, { rule, isEntered: run === 'enter', reason: 'this is a test' }).then(
+        () => ({ action: actionText(action) }),
+        (error: unknown) => ({ action: actionText(action), error: messageOf(error) }),
+      ),
+    );
+    return { ...outcome, results: await Promise.all(results) };
+  }
+
+  switches(): string[] {
+    const outputs = this.#options.directory.names().flatMap((device) => this.outputs(device));
+    return outputs.slice(0, SWITCHES_LISTED_MAX).map((view) => view.switch);
+  }
+
+  /** The outputs that a device has reported, and the GPIO outputs that have been used. */
+  outputs(device: string): api.SwitchView[] {
+    const { engine, directory } = this.#options;
+    const entry = directory.entry(device);
+    const used = [...engine.table.outputs.values()].flatMap(({ target }) =>
+      target?.device === device && !target.commands && !entry?.meta?.poll ? target : [],
+    );
+    const reported = (entry === undefined ? [] : outputsOf(entry)).map((output) => this.#targetOf(device, output));
+    return [...reported, ...used].map((target) => switchView(engine, target));
+  }
+
+  /** Resolves once the switch has confirmed the command, or after a few seconds with a `problem`. */
+  async switch(device: string, { state, output, forMs }: api.SwitchRequest, by: string): Promise<api.SwitchView> {
+    const { engine, clock } = this.#options;
+    const { outputs, overrides, inputs } = engine.table;
+    const target = this.#targetOf(device, output, by);
+    const key = switchKey(target);
+    if (state === 'auto' && forMs !== undefined) refuse('`auto` takes no duration.');
+    if (!outputs.has(key) && [...outputs.values()].filter(({ mode }) => mode !== 'idle').length >= OUTPUTS_MAX)
+      refuse(`At most ${OUTPUTS_MAX} switches can be driven at a time.`);
+    const isOnce = forMs === undefined && engine.rules.get(key)?.isPaused !== false;
+    const isOn = state === 'auto' ? undefined : state === 'on';
+    // The wall time orders the overrides of gateways that cannot reach each other.
+    const serial = Math.max((overrides.get(key)?.serial ?? 0) + 1, Math.floor(clock.wallMs()));
+    const sinceMs = engine.nowMs();
+    const untilMs = sinceMs + (forMs ?? (isOnce ? OVERRIDE_MS.once : OVERRIDE_MS.default));
+    await engine.override({ serial, target, isOn, untilMs, isOnce, by });
+    const isApplied = (): boolean => (outputs.get(key)?.serial ?? 0) >= serial;
+    await this.#until(() => {
+      const report = inputs.reportOf(target, engine.nowMs());
+      return isApplied() && (isOn === undefined || (report.isOn === isOn && report.atMs >= sinceMs));
+    });
+    const view = switchView(engine, target);
+    if (!isApplied()) return { ...view, problem: 'No gateway has sent the command yet' };
+    return {
+      ...view,
+      problem:
+        isOn === undefined || view.reported === state ? undefined : `${view.switch} has not confirmed the command`,
+    };
+  }
+
+  /** Makes the rules follow a renamed or merged device. Idempotent. */
+  async moveDevice(from: string, to: string, isMerge = false): Promise<void> {
+    const { book, directory } = this.#options;
+    const targetOf = (rule: Rule, channel: string | undefined): Target =>
+      this.#targetOf(to, channel, rule.createdBy, rule.deviceTimerMs);
+    const move = { from, to, isMerge, directory, targetOf };
+    const all = await book.rules();
+    for (const rule of all) {
+      const isSame = JSON.stringify(movedRule(rule, all, move)) === JSON.stringify(rule);
+      if (isSame && inputsFrom(rule, from, directory).length === 0) continue;
+      await book.change(rule.name, { act: 'automation.move', details: { from, to } }, (rules) => {
+        const known = rules.find(({ name }) => name === rule.name);
+        const formerNames = [...new Set([...(known?.formerNames ?? []), from])].slice(-FORMER_NAMES_MAX);
+        return known && { ...movedRule(known, rules, move), moved: { from, to }, formerNames };
+      });
+    }
+  }
+
+  #targetOf(device: string, channel: string | undefined, by?: string, timerMs?: number): Target {
+    const { directory } = this.#options;
+    const entry = directory.entry(device);
+    if (entry === undefined)
+      throw new LatticeError(
+        'SWITCH_UNKNOWN',
+        `No device named ${JSON.stringify(device)} has reported; see \`lattice device list\`.`,
+      );
+    const ownName = directory.ownName(device);
+    const found = switchOf({ ...entry, device: ownName }, channel);
+    if (found.kind === 'gpio') return { device, ownName, output: found.output };
+    const commands = { on: found.command(true), off: found.command(false) };
+    const armed = timerMs === undefined ? undefined : found.timer?.(Math.round(timerMs / 1_000));
+    // A device chooses its own topic.
+    if (by !== undefined) for (const { topic } of [commands.on, ...(armed?.on ?? [])]) this.#checkTopic(topic, by);
+    return {
+      device,
+      ownName,
+      output: found.output,
+      commands,
+      ...(armed && timerMs && { timer: { ...armed, ms: timerMs } }),
+    };
+  }
+
+  #checkTopic(topic: string, by: string): void {
+    checkTopic(topic);
+    if (this.#options.isDenied(by, topic))
+      throw new LatticeError('TOPIC_FORBIDDEN', `${by} may not publish on ${topic}.`);
+  }
+
+  async #applied(rule: Rule): Promise<api.Automation> {
+    const { outputs } = this.#options.engine.table;
+    await this.#until(() => outputs.get(keyOf(rule))?.rule?.id === rule.id);
+    if (rule.isPaused) await this.#confirmed(rule);
+    const view = this.#viewOf(rule, this.#entries());
+    return { ...view, warnings: [...view.warnings, ...this.#offlineWarnings()] };
+  }
+
+  #offlineWarnings(): string[] {
+    return this.#options.engine.offlinePeers.map(
+      (peer) =>
+        `${peer} is offline, and has missed this change. If it runs while the other nodes are down, it acts on its old automations.`,
+    );
+  }
+
+  /** Waits briefly for the switch, so that the answer can say whether it reached its safe state. */
+  #confirmed(rule: Rule): Promise<void> {
+    return this.#until(() => {
+      const { state, reported } = ruleView(this.#options.engine, rule, []);
+      return rule.target === undefined || reported === state;
+    }, SETTLE_MS.confirm);
+  }
+
+  /** Lists the fleet only if a rule has a pattern. */
+  #entries(): Devices {
+    const { directory } = this.#options;
+    let names: string[] | undefined;
+    const keys = (): string[] => {
+      names ??= directory.names();
+      return names;
+    };
+    const built = new Map<string, DeviceEntry | undefined>();
+    return { keys, get: (device) => getOrCreate(built, device, () => directory.entry(device)) };
+  }
+
+  #viewOf(rule: Rule, devices: Devices = new Map()): api.Automation {
+    const { engine, tap, directory } = this.#options;
+    const { name, when = '', target } = rule;
+    const threshold = thresholdOf(rule);
+    const device = selectorText(rule);
+    // The advice for a simple condition is an alert's command.
+    const warnings = threshold
+      ? deviceWarnings(
+          { name, when, device, selector: parseSelector(device), condition: { ...threshold, isSimple: false } },
+          { devices, locationOf: directory.locationOf, detector: undefined, reports: [] },
+        )
+      : [];
+    if (threshold) warnings.push(...hysteresisWarnings(threshold, rule.hysteresis));
+    if (engine.isUnconfirmed) warnings.push(`It is unconfirmed. ${UNCONFIRMED}`);
+    const timerProblem = this.#timerProblem(rule);
+    const timer = this.#timerOf(target);
+    const isTimerUncertain = timer ? timer.isUncertain : timerProblem || (target?.timer && !isProtected(target));
+    if (timerProblem) warnings.push(timerProblem);
+    else if (target?.timer && isTimerUncertain)
+      warnings.push(`${target.device} may ignore its timer, and stay on if Lattice fails.`);
+    for (const late of tap.lagging)
+      if (inputsFrom(rule, late, directory).length > 0)
+        warnings.push(
+          `The readings of ${late} are over ${AGE_MS_MAX / 1_000} s old when they arrive, and are ignored; check its clock.`,
+        );
+    if (target && directory.nameOf(target.ownName) !== target.device)
+      warnings.push(`It still drives the switch that ${target.device} replaced. Add it again with --replace.`);
+    else if (target && devices.get(target.device)?.availability === 'offline')
+      warnings.push(`${target.device} is offline.`);
+    if (engine.table.inputs.evicted > 0)
+      warnings.push(`Automations watch over ${INPUT_DEVICES_MAX} devices, so values are being dropped.`);
+    if (engine.election.actor(engine.nowMs()) === undefined) warnings.push('No gateway is acting at present.');
+    return {
+      ...ruleView(engine, rule, warnings),
+      canUseDeviceTimer: rule.safe === 'off' && timer !== undefined,
+      ...(isTimerUncertain && { isTimerUncertain: true }),
+    };
+  }
+
+  /**
+   * A rule may ask for a timer that would be refused now: an earlier release accepted it, or the switch was replaced. A stored
+   * timer is still sent, in case it works, but is not promised.
+   */
+  #timerProblem({ name, label = name, deviceTimerMs, target }: Rule): string | undefined {
+    if (deviceTimerMs === undefined || target === undefined) return undefined;
+    if (target.timer && (this.#timerOf(target) || !this.#options.directory.entry(target.device))) return undefined;
+    return `${target.device} has no timer that Lattice can rely on, so it may stay on if Lattice fails. ${label} still runs. Save it again without the timer, or use another plug.`;
+  }
+
+  /** The timer that the switch would get now. */
+  #timerOf(target: Target | undefined): Target['timer'] {
+    try {
+      return target && this.#targetOf(target.device, target.output, undefined, 60_000).timer;
+    } catch {
+      // The device was removed.
+      return undefined;
+    }
+  }
+
+  async #until(isDone: () => boolean, maxMs = SETTLE_MS.max): Promise<void> {
+    const { clock } = this.#options;
+    const endMs = clock.monotonicMs() + maxMs;
+    while (!isDone() && clock.monotonicMs() < endMs) await delay(clock, SETTLE_MS.poll);
+  }
+}
+
+function existing(rules: readonly Rule[], name: string): Rule {
+  const rule = rules.find((each) => each.name === name);
+  if (rule === undefined) throw new LatticeError('AUTOMATION_UNKNOWN', `There is no automation ${name}.`);
+  return rule;
+}

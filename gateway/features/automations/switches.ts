@@ -1,0 +1,91 @@
+import { LatticeError } from '../../../core/errors/index.ts';
+import { DECODERS, type Switching, type SwitchMessage, type SwitchTimer } from '../../../core/inputs/index.ts';
+import type { DeviceEntry } from '../../devices/registry/index.ts';
+
+export type Switchable = Pick<DeviceEntry, 'device' | 'input' | 'address' | 'metrics'> &
+  Partial<Pick<DeviceEntry, 'meta'>>;
+
+export type Switch =
+  /** The device reports the output's state in the metric `output`. */
+  | {
+      kind: 'publish';
+      output: string;
+      command: (isOn: boolean) => SwitchMessage;
+      timer?: (seconds: number) => SwitchTimer | undefined;
+    }
+  /** The `gpio` call of the shim or a polled device, whose result has the state. */
+  | { kind: 'gpio'; output: string };
+
+const SWITCHING = new Map<string | undefined, Switching | undefined>(
+  DECODERS.map(({ name, switching }) => [name, switching]),
+);
+
+/** The outputs that a device has reported, except those that restart or reset it. */
+export function outputsOf(entry: Switchable): string[] {
+  const maintenance = SWITCHING.get(entry.input)?.maintenance;
+  return entry.meta?.poll?.outputs ?? reportedOutputs(entry).filter((name) => !maintenance?.test(name));
+}
+
+/** A text state, such as a cover's, is not an output. */
+function reportedOutputs({ input, metrics }: Switchable): string[] {
+  const pattern = SWITCHING.get(input)?.outputs;
+  return Object.keys(metrics)
+    .filter((name) => pattern?.test(name) && typeof metrics[name] !== 'string')
+    .sort();
+}
+
+/**
+ * Finds how to switch a device. `channel` is an output's metric, its distinguishing part (`2`, `left`, an ESPHome id), or the name
+ * of a shim's GPIO output. The result's `output` is the same for every spelling. Throws SWITCH_UNKNOWN.
+ */
+export function switchOf(entry: Switchable, channel?: string): Switch {
+  const { device, input, metrics } = entry;
+  const refuse = (reason: string): LatticeError => new LatticeError('SWITCH_UNKNOWN', `${device} ${reason}.`);
+  const choose = (outputs: string[], [output, other]: string[]): string => {
+    if (output !== undefined && other === undefined) return output;
+    const choices = outputs.map((name) => `${device}:${name}`).join(', ');
+    throw refuse(
+      `${output === undefined ? `has no output "${channel}"` : 'has several outputs'}; choose from ${choices}`,
+    );
+  };
+  if (entry.meta?.poll !== undefined) {
+    const { outputs } = entry.meta.poll;
+    if (outputs.length === 0) throw refuse('has no on/off point that its map marks writable');
+    const matches = outputs.filter((name) => name === (channel ?? name));
+    return { kind: 'gpio', output: choose(outputs, matches) };
+  }
+  if (input === undefined || input === 'lattice') {
+    // Until its first reading, a plug has no decoder either. The shim names itself, and may have no sensors.
+    if (Object.keys(metrics).length === 0 && entry.meta?.manufacturer !== 'lattice-shim')
+      throw refuse('has sent no reading yet, so its firmware is unknown. Try again once it has');
+    if (channel === undefined) throw refuse(`needs the name of its GPIO output, as in ${device}:fan`);
+    return { kind: 'gpio', output: channel };
+  }
+  const switching = SWITCHING.get(input);
+  if (switching === undefined) throw refuse(`is read by the ${input} decoder, which has no switch commands`);
+  const outputs = channel === undefined ? outputsOf(entry) : reportedOutputs(entry);
+  const { mainOutput, notPlug } = switching;
+  const names = Object.keys(metrics);
+  if (outputs.length === 0 && mainOutput !== undefined && !names.some((name) => notPlug?.test(name))) {
+    // A plug may have sent only its availability or its power so far.
+    if (channel !== undefined || 'power' in metrics || names.length === 0) outputs.push(mainOutput);
+    else if (typeof metrics[mainOutput] === 'string')
+      throw refuse('reports its state in an unknown word; see `lattice device show`');
+  }
+  if (outputs.length === 0) throw refuse('has not reported an output. If it has one, switch it once by hand');
+  const output = choose(outputs, channel === undefined ? outputs : matching(outputs, channel, switching));
+  const address = entry.address ?? switching.defaultAddress(device);
+  return {
+    kind: 'publish',
+    output,
+    command: (isOn) => switching.command(address, output, isOn),
+    timer: (seconds) => switching.timer?.(address, output, seconds, entry.meta ?? {}),
+  };
+}
+
+function matching(outputs: string[], channel: string, { mainOutput }: Switching): string[] {
+  if (outputs.includes(channel)) return [channel];
+  const partOf = (output: string): string | undefined =>
+    output === mainOutput ? '1' : (/^\w+\.([^.]+)/.exec(output) ?? /_(\w+)$/.exec(output))?.[1];
+  return outputs.filter((output) => partOf(output) === channel);
+}

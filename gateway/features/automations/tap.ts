@@ -1,0 +1,190 @@
+import { DEVICES_MAX } from '../../../core/process/index.ts';
+import { isProbe, shardOf } from '../../../core/protocol/index.ts';
+import type { Clock, Timer } from '../../../core/time/index.ts';
+import { type DeviceEntry, type LiveDevice, liveValue } from '../../devices/registry/index.ts';
+import type { IsDeleted } from '../../edits/index.ts';
+import { FLAGS, type ReadingBatch, type Shape, takenMsOf } from '../../series/index.ts';
+import { readsField } from '../alerts/core/index.ts';
+import { type Directory, inputsFrom, thresholdOf } from './core/condition.ts';
+import { INPUT_DEVICES_MAX } from './core/inputs.ts';
+import type { Rule, Sample } from './core/rule.ts';
+import type { Engine } from './engine.ts';
+
+/** An older reading never acts, whether it waited in the device or at a broker. */
+export const AGE_MS_MAX = 30_000;
+/** A reading older than `afterMs` may be part of a backlog, and waits for a newer one while the device is catching up. */
+const LATE = { afterMs: 3_000, holdMs: 1_000, gainMs: 200 };
+/** The cache of devices is cleared at this size, and at this age, since locations change. */
+const CACHE = { devicesMax: Math.max(100_000, 2 * DEVICES_MAX), ageMsMax: 10_000 };
+const LAGGING_MAX = 20;
+/** The age of a value whose receive time is not known: more than any rule accepts. */
+const UNKNOWN_AGE_MS = 31 * 86_400_000;
+
+interface Watched {
+  isUsed: (metric: string) => boolean;
+  outputs: string[];
+  /** The age of the device's last reading on arrival. */
+  ageMs: number;
+}
+
+export interface TapOptions {
+  site: string;
+  clock: Clock;
+  directory: Directory & { names(): string[] };
+  engine: Pick<Engine, 'rules' | 'table' | 'isInUse' | 'nowMs' | 'note'>;
+  /** What this gateway has ingested from a device. */
+  liveOf: (device: string) => Pick<LiveDevice, 'shard' | 'lateMs' | 'get' | 'forEachArrival'> | undefined;
+}
+
+/** Passes the live readings that automations use from this gateway's ingestion to the engine. */
+export class Tap {
+  /** Devices whose last live reading was too old. */
+  readonly lagging = new Set<string>();
+  usesLocations = false;
+  readonly #options: TapOptions;
+  readonly #watched = new Map<string, Watched | null>();
+  readonly #held = new Map<string, { samples: Map<string, Sample>; timer: Timer }>();
+  readonly #shards = new Map<string, number>();
+  #clearedMs = 0;
+  #isInUse = false;
+
+  constructor(options: TapOptions) {
+    this.#options = options;
+  }
+
+  /** Call when the rules or the switches change. Returns whether a shard has become urgent. */
+  refresh(): boolean {
+    const before = this.urgentShards();
+    const { site, engine, liveOf } = this.#options;
+    this.#isInUse = engine.isInUse;
+    this.usesLocations = [...engine.rules.values()].some(({ locations }) => locations.length > 0);
+    this.#watched.clear();
+    const named = [...engine.rules.values()].flatMap((rule) => [
+      ...rule.devices.filter((name) => !name.includes('*')),
+      ...(thresholdOf(rule)?.inputs.flatMap(({ device }) => device ?? []) ?? []),
+    ]);
+    if (!this.#isInUse) this.#shards.clear();
+    for (const device of this.#isInUse ? named : [])
+      this.#shards.set(device, liveOf(device)?.shard ?? shardOf(site, device));
+    return this.urgentShards().some((shard) => !before.includes(shard));
+  }
+
+  /** Gives new rules the values that arrived before them. Only the gateway that ingested a value knows its age. */
+  seed(rules: readonly Rule[]): void {
+    const { engine, directory, clock, liveOf } = this.#options;
+    const { inputs } = engine.table;
+    const timed: Sample[] = [];
+    const shares = rules.map((rule) => ({ rule, left: INPUT_DEVICES_MAX }));
+    for (const device of directory.names()) {
+      let entry: DeviceEntry | undefined;
+      const fields = shares.flatMap((share) => {
+        const used = inputsFrom(share.rule, device, directory);
+        const isNamed = share.rule.devices.includes(device) || used.some((input) => input.device === device);
+        if (used.length === 0 || (share.left <= 0 && !isNamed)) return [];
+        entry ??= directory.entry(device);
+        const read = Object.keys(entry?.metrics ?? {}).filter((field) =>
+          used.some((input) => readsField(input, field, entry ?? {})),
+        );
+        if (read.length > 0) share.left--;
+        return read;
+      });
+      if (entry === undefined) continue;
+      const { metrics } = entry;
+      for (const metric of fields) {
+        const [value, known] = [metrics[metric] ?? null, inputs.get(device, metric)];
+        if (known === undefined) inputs.note({ device, metric, value, atMs: engine.nowMs() - UNKNOWN_AGE_MS });
+        // A sample from an earlier rule is outdated if the sensor has failed since. The stored state may lag a recent one.
+        else if (value === null && engine.nowMs() - known.atMs > AGE_MS_MAX) inputs.note({ ...known, value });
+      }
+      const live = liveOf(device);
+      live?.forEachArrival((metric, seenMs) => {
+        const ageMs = clock.wallMs() - seenMs;
+        if (fields.includes(metric) && metrics[metric] !== null && seenMs > live.lateMs && ageMs > -LATE.afterMs)
+          timed.push({ device, metric, value: live.get(metric) ?? null, atMs: engine.nowMs() - Math.max(0, ageMs) });
+      });
+    }
+    if (timed.length > 0) engine.note(timed);
+  }
+
+  /** Makes a device's deleted inputs unknown until its next reading. `metrics` has the values that are left. */
+  correct({ device, metrics }: Pick<DeviceEntry, 'device' | 'metrics'>, isDeleted: IsDeleted): void {
+    const { engine, clock } = this.#options;
+    for (const [metric, left] of Object.entries(metrics)) {
+      const sample = engine.table.inputs.get(device, metric);
+      if (sample === undefined || sample.value === left || this.#watch(device)?.outputs.includes(metric)) continue;
+      if (isDeleted(metric, sample.value, clock.wallMs() - (engine.nowMs() - sample.atMs)))
+        engine.note([{ ...sample, value: null, atMs: engine.nowMs() }]);
+    }
+  }
+
+  /** The shards whose messages should be fetched without the usual pause. */
+  urgentShards(): number[] {
+    return [...new Set(this.#shards.values())];
+  }
+
+  /** Call with each reading that is its device's newest. */
+  note(batch: ReadingBatch, index: number): void {
+    if (!this.#isInUse) return;
+    const { site, clock, engine } = this.#options;
+    const { device: row, series, metricCount, unavailable = [] } = batch.shapes[index] as Shape;
+    const { device } = row;
+    const watched = row.site === site ? this.#watch(device) : null;
+    // A replayed dead letter is neither live nor fed.
+    if (watched === null || batch.has(index, FLAGS.history) || !batch.has(index, FLAGS.live | FLAGS.fed)) return;
+    const waitedMs = clock.wallMs() - (batch.receivedMs[index] as number);
+    const ageMs = Math.max(waitedMs, clock.wallMs() - takenMsOf(batch, index));
+    const isCatchingUp = ageMs > LATE.afterMs && Math.abs(watched.ageMs - ageMs) > LATE.gainMs;
+    watched.ageMs = ageMs;
+    if (this.#shards.size < CACHE.devicesMax) this.#shards.set(device, batch.shard[index] as number);
+    this.lagging.delete(device);
+    if (ageMs > AGE_MS_MAX || waitedMs < -AGE_MS_MAX) {
+      if (this.lagging.size < LAGGING_MAX) this.lagging.add(device);
+      return;
+    }
+    const held = this.#held.get(device);
+    const samples = held?.samples ?? new Map<string, Sample>();
+    const atMs = engine.nowMs() - Math.max(0, waitedMs);
+    // A hub's report about a device, such as a motion timeout or a failed poll, is no sign of life and confirms no command.
+    const isNews = (metric: string, value: Sample['value']): boolean =>
+      !batch.has(index, FLAGS.unheard) ||
+      (!watched.outputs.includes(metric) &&
+        (value === null || typeof value === 'boolean') &&
+        value !== (samples.get(metric) ?? engine.table.inputs.get(device, metric))?.value);
+    const add = (metric: string, value: Sample['value']): unknown =>
+      watched.isUsed(metric) && isNews(metric, value) && samples.set(metric, { device, metric, value, atMs });
+    for (let field = 0; field < metricCount; field++)
+      add(series[field]?.name as string, liveValue(batch, index, field));
+    for (const metric of unavailable) add(metric, null);
+    if (samples.size === 0 || (held !== undefined && !isCatchingUp && ageMs > LATE.afterMs)) return;
+    held?.timer.cancel();
+    // Even a live reading waits for the rest of its batch, so that only the newest counts.
+    const timer = clock.setTimer(isCatchingUp ? LATE.holdMs : 0, () => {
+      this.#held.delete(device);
+      engine.note([...samples.values()]);
+    });
+    this.#held.set(device, { samples, timer });
+  }
+
+  #watch(device: string): Watched | null {
+    const { engine, directory } = this.#options;
+    const isOld = this.usesLocations && engine.nowMs() - this.#clearedMs > CACHE.ageMsMax;
+    if (isOld || this.#watched.size >= CACHE.devicesMax) {
+      this.#watched.clear();
+      this.#clearedMs = engine.nowMs();
+    }
+    const known = this.#watched.get(device);
+    if (known !== undefined) return known;
+    const { rules, table } = engine;
+    const inputs = isProbe(device) ? [] : [...rules.values()].flatMap((rule) => inputsFrom(rule, device, directory));
+    const owners = [...rules.values(), ...table.outputs.values(), ...table.overrides.values()];
+    const outputs = owners.flatMap(({ target }) =>
+      target && directory.nameOf(target.ownName) === device ? target.output : [],
+    );
+    const names = new Set([...inputs.map(({ metric }) => metric), ...outputs]);
+    const isAll = inputs.some(({ isQuantity }) => isQuantity);
+    const watched =
+      names.size === 0 ? null : { isUsed: (metric: string) => isAll || names.has(metric), outputs, ageMs: 0 };
+    this.#watched.set(device, watched);
+    return watched;
+  }
+}

@@ -1,0 +1,206 @@
+import { createHash, randomBytes } from 'node:crypto';
+import { isDeepStrictEqual } from 'node:util';
+import { LatticeError } from '../../../core/errors/index.ts';
+import { BOARDS } from '../../../core/operations/boards.ts';
+import { BOARD_LIMITS, type Board, type BoardItem, type BoardList } from '../../../core/protocol/boards.ts';
+import { type Act, type AuditLogOptions, auditedTransaction } from '../../cluster/audit-log/index.ts';
+import type { Coordinator, ReadOptions } from '../../cluster/coordination/index.ts';
+
+const PREFIX = 'lattice/boards/v1/boards/';
+/** Written with every change, so that a change that was checked against older boards fails and is tried again. */
+const HEAD_KEY = 'lattice/boards/v1/head';
+const FLUSH_KEY = 'lattice/boards/v1/flush';
+const READ_TIMEOUT_MS = 2_000;
+
+/** A pin belongs to a device, not to its name: to an account, until that is next removed. */
+interface Pin {
+  item: BoardItem;
+  ownName: string;
+  removal: number;
+  /** Simulated devices are removed without an account record. */
+  isSimulated: boolean;
+}
+type Stored = Omit<Board, 'pins'> & { pins: Pin[] };
+type Actor = Record<string, string>;
+
+export interface BoardsOptions extends AuditLogOptions {
+  group: Coordinator;
+  devices: {
+    ownName(device: string): string;
+    /** Changes each time that the account is removed. */
+    removalOf(ownName: string): number;
+    /** The account of a connected site's device, if the site lists it, and the own names of the devices merged with it. */
+    atSite(site: string, device: string): { ownName: string; removal: number; merged: string[] } | undefined;
+    isKnown(device: string): boolean;
+    isSimulated(device: string): boolean;
+  };
+}
+
+/** The boards in the KV store. Each change commits with its audit entry, and throws BOARD_UNKNOWN or BOARD_INVALID. */
+export class Boards {
+  readonly #options: BoardsOptions;
+
+  constructor(options: BoardsOptions) {
+    this.#options = options;
+  }
+
+  async list(isLocal = false): Promise<BoardList> {
+    const consistency = isLocal ? 'serializable' : 'linearizable';
+    const { boards, revision } = await this.#load({ consistency, timeoutMs: READ_TIMEOUT_MS });
+    const viewOf = (pin: Pin) => ({ item: pin.item, isRemoved: !this.#isCurrent(pin) });
+    boards.sort((a, b) => a.name.localeCompare(b.name));
+    return { revision, boards: boards.map((board) => ({ ...board, pins: board.pins.map(viewOf) })) };
+  }
+
+  async add(name: string, item: BoardItem | undefined, actor: Actor): Promise<{ id: string }> {
+    const board = { id: randomBytes(6).toString('hex'), name, pins: item ? this.#pinned([], item) : [], links: [] };
+    await this.#change(board.id, BOARDS.add.audit, { ...item, ...actor }, (same) => same, board);
+    return { id: board.id };
+  }
+
+  rename(id: string, name: string, actor: Actor): Promise<void> {
+    return this.#change(id, BOARDS.rename.audit, { name, ...actor }, (board) => ({ ...board, name }));
+  }
+
+  setUnits(id: string, units: Board['units'], actor: Actor): Promise<void> {
+    return this.#change(id, BOARDS.units.audit, { units: units ?? null, ...actor }, (board) => ({ ...board, units }));
+  }
+
+  remove(id: string, actor: Actor): Promise<void> {
+    return this.#change(id, BOARDS.remove.audit, actor, () => undefined);
+  }
+
+  pin(id: string, item: BoardItem, actor: Actor): Promise<void> {
+    return this.#changePins(id, BOARDS.pin.audit, { ...item, ...actor }, (pins) => this.#pinned(pins, item));
+  }
+
+  unpin(id: string, item: BoardItem, actor: Actor): Promise<void> {
+    return this.#changePins(id, BOARDS.unpin.audit, { ...item, ...actor }, (pins) => without(pins, item));
+  }
+
+  move(id: string, item: BoardItem, position: number, actor: Actor): Promise<void> {
+    return this.#changePins(id, BOARDS.move.audit, { ...item, position, ...actor }, (pins) => {
+      const pin = pins[indexOf(pins, item)];
+      if (pin === undefined) throw new LatticeError('BOARD_UNKNOWN', 'This item is no longer on the board.');
+      return without(pins, item).toSpliced(position, 0, pin);
+    });
+  }
+
+  /** The secret has 192 random bits, so its hash needs no salt and gives a reader of the KV store nothing. */
+  async link(id: string, name: string, actor: Actor): Promise<{ secret: string }> {
+    const secret = randomBytes(24).toString('base64url');
+    const hash = createHash('sha256').update(secret).digest('hex');
+    const link = { hash, name, by: actor['by'] ?? '', createdAtMs: Math.round(this.#options.clock.wallMs()) };
+    const next = (board: Stored): Stored => ({ ...board, links: [...board.links, link] });
+    await this.#change(id, BOARDS.link.audit, { name, hash, ...actor }, next);
+    return { secret };
+  }
+
+  revoke(id: string, hash: string, actor: Actor): Promise<void> {
+    return this.#change(id, BOARDS.revoke.audit, { hash, ...actor }, (board) => {
+      const links = board.links.filter((link) => link.hash !== hash);
+      if (links.length < board.links.length) return { ...board, links };
+      throw new LatticeError('BOARD_UNKNOWN', 'The board has no such link.');
+    });
+  }
+
+  /** Makes pins follow a renamed or merged device, but not those of a removed device of either name. Idempotent. */
+  async moveDevice(from: string, to: string, by: string, site?: string): Promise<void> {
+    const follows = ({ item, ownName, removal }: Pin): boolean =>
+      item.site === site &&
+      (site
+        ? item.device === from
+        : [from, to].includes(item.device) && this.#options.devices.removalOf(ownName) === removal);
+    const moved = (pins: Pin[]): Pin[] =>
+      pins.reduce((result: Pin[], pin) => {
+        if (!follows(pin)) return indexOf(result, pin.item) < 0 ? withPin(result, pin) : result;
+        // A site may describe the new name only later.
+        if (site) return withPin(result, { ...pin, item: { ...pin.item, device: to } });
+        return withPin(result, { ...this.#pinOf({ ...pin.item, device: to }), isSimulated: pin.isSimulated });
+      }, []);
+    for (const { id, pins } of (await this.#load()).boards)
+      if (pins.some(follows)) await this.#changePins(id, BOARDS.pin.audit, { from, to, by }, moved);
+  }
+
+  #isCurrent(pin: Pin): boolean {
+    const { item, ownName, removal } = pin;
+    if (!item.site) return isDeepStrictEqual(pin, this.#pinOf(item));
+    const account = this.#options.devices.atSite(item.site, item.device);
+    return account?.ownName === ownName ? account.removal === removal : account?.merged.includes(ownName) === true;
+  }
+
+  #pinOf(item: BoardItem): Pin {
+    const { devices } = this.#options;
+    const ownName = devices.ownName(item.device);
+    return { item, ownName, removal: devices.removalOf(ownName), isSimulated: devices.isSimulated(item.device) };
+  }
+
+  #pinned(pins: Pin[], item: BoardItem): Pin[] {
+    const { devices } = this.#options;
+    const account = item.site && devices.atSite(item.site, item.device);
+    if (account) return withPin(pins, { item, ownName: account.ownName, removal: account.removal, isSimulated: false });
+    if (!item.site && devices.isKnown(item.device)) return withPin(pins, this.#pinOf(item));
+    throw new LatticeError('BOARD_INVALID', `There is no device named ${item.device}.`);
+  }
+
+  #changePins(id: string, act: string, details: Act['details'], next: (pins: Pin[]) => Pin[]): Promise<void> {
+    return this.#change(id, act, details, (board) => ({ ...board, pins: next(board.pins) }));
+  }
+
+  /** Applies `next` to the latest board, so that two operators' changes both take effect. Undefined deletes the board. */
+  async #change(
+    id: string,
+    act: string,
+    details: Act['details'],
+    next: (board: Stored) => Stored | undefined,
+    created?: Stored,
+  ): Promise<void> {
+    const key = PREFIX + id;
+    for (let isDone = false; !isDone; ) {
+      const head = await this.#options.group.get(HEAD_KEY);
+      const { boards } = await this.#load();
+      const before = created ?? boards.find((board) => board.id === id);
+      if (before === undefined) throw new LatticeError('BOARD_UNKNOWN', 'This board does not exist.');
+      const after = next(before);
+      if (created === undefined && isDeepStrictEqual(after, before)) return;
+      if (after !== undefined) assertValid(after, boards);
+      ({ succeeded: isDone } = await auditedTransaction(
+        this.#options,
+        { act, details: { id, board: before.name, ...details } },
+        {
+          compare: [{ key: HEAD_KEY, target: 'modRevision', op: '=', value: head?.modRevision ?? 0 }],
+          operations: [
+            after === undefined ? { op: 'delete', range: { key } } : { op: 'put', key, value: JSON.stringify(after) },
+            { op: 'put', key: HEAD_KEY, value: id },
+          ],
+        },
+      ));
+    }
+    // Raft saves its commit index only with the next entry. Without one, a node that restarts alone would forget a revocation.
+    await this.#options.group.put(FLUSH_KEY, id).catch(() => {});
+  }
+
+  async #load(options?: ReadOptions): Promise<{ boards: Stored[]; revision: number }> {
+    const { keyValues, revision } = await this.#options.group.range({ prefix: PREFIX }, options);
+    return { boards: keyValues.map(({ value }) => JSON.parse(value) as Stored), revision };
+  }
+}
+
+const indexOf = (pins: Pin[], item: BoardItem): number => pins.findIndex((pin) => isDeepStrictEqual(pin.item, item));
+const without = (pins: Pin[], item: BoardItem): Pin[] => pins.filter((pin) => !isDeepStrictEqual(pin.item, item));
+
+/** Appends the pin, or replaces that of the same item. */
+function withPin(pins: Pin[], pin: Pin): Pin[] {
+  const at = indexOf(pins, pin.item);
+  return at < 0 ? [...pins, pin] : pins.with(at, pin);
+}
+
+function assertValid({ id, name, pins, links }: Stored, boards: Stored[]): void {
+  const others = boards.filter((other) => other.id !== id);
+  const fault =
+    (others.some((other) => other.name.toLowerCase() === name.toLowerCase()) && `A board named ${name} exists.`) ||
+    (others.length >= BOARD_LIMITS.boards && `A site can have at most ${BOARD_LIMITS.boards} boards.`) ||
+    (pins.length > BOARD_LIMITS.pins && `A board can have at most ${BOARD_LIMITS.pins} pins.`) ||
+    (links.length > BOARD_LIMITS.links && `A board can have at most ${BOARD_LIMITS.links} links.`);
+  if (fault) throw new LatticeError('BOARD_INVALID', fault);
+}

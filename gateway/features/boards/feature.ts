@@ -1,0 +1,58 @@
+import { seesSite } from '../../../core/auth/index.ts';
+import { LatticeError } from '../../../core/errors/index.ts';
+import { BOARDS } from '../../../core/operations/boards.ts';
+import { visibleBoards } from '../../../core/protocol/boards.ts';
+import { SIMULATOR } from '../../../core/protocol/index.ts';
+import { actorOf, adminAccess, auditLogOf, type Route, router } from '../../api/index.ts';
+import type { Feature, Running, Site } from '../../wiring/index.ts';
+import { connectedSites } from '../sites/feature.ts';
+import { Boards } from './boards.ts';
+
+/** The boards on which users pin values, charts and switches. */
+export const boards: Feature = { name: 'boards', start };
+
+function start({ config, features, admin, authenticator: { directory }, devices: { entry, ownName } }: Site): Running {
+  const { required, assertAdmin } = adminAccess(config);
+  const recordOf = (ownName: string) => {
+    if (directory.isComplete) return directory.records.get(ownName);
+    throw new LatticeError('UNREACHABLE', 'This gateway has not loaded the accounts yet.');
+  };
+  const devices = {
+    ownName,
+    removalOf: (ownName: string) => recordOf(ownName)?.removedIssue ?? 0,
+    atSite(site: string, device: string) {
+      const item = connectedSites({ features })?.devices(site).get(device);
+      if (item === undefined || item.removal === null) return undefined;
+      return { ownName: item.ownName ?? device, removal: item.removal ?? 0, merged: item.merged ?? [] };
+    },
+    isKnown: (device: string) => entry(device) !== undefined || recordOf(ownName(device))?.isRemoved === false,
+    isSimulated: (device: string) => entry(device)?.meta?.manufacturer === SIMULATOR,
+  };
+  const log = auditLogOf(admin);
+  const all = log && new Boards({ ...log, devices });
+  return {
+    routes: (app) => serve(router(app, { assertAdmin }), () => required(all, 'agreement'), config.site),
+    onSiteMove: (name, from, to) => all?.moveDevice(from, to, `site ${name}`, name),
+    async onDevice(change) {
+      if (change.kind !== 'remove') await all?.moveDevice(change.from, change.to, change.by);
+    },
+  };
+}
+
+function serve(route: Route, all: () => Boards, own: string): void {
+  route(BOARDS.list, async ({ query, sees }, { identity }) => {
+    const list = await all().list(query.local);
+    return { ...list, boards: visibleBoards(list.boards, sees, (site) => seesSite(identity?.scope, site, own)) };
+  });
+  route(BOARDS.add, ({ body }, request) => all().add(body.name, body.item, actorOf(request)));
+  route(BOARDS.rename, ({ params, body }, request) => all().rename(params.id, body.name, actorOf(request)));
+  route(BOARDS.units, ({ params, body }, request) =>
+    all().setUnits(params.id, body.units ?? undefined, actorOf(request)),
+  );
+  route(BOARDS.remove, ({ params }, request) => all().remove(params.id, actorOf(request)));
+  route(BOARDS.pin, ({ params, body }, request) => all().pin(params.id, body.item, actorOf(request)));
+  route(BOARDS.unpin, ({ params, body }, request) => all().unpin(params.id, body.item, actorOf(request)));
+  route(BOARDS.move, ({ params, body }, request) => all().move(params.id, body.item, body.position, actorOf(request)));
+  route(BOARDS.link, ({ params, body }, request) => all().link(params.id, body.name, actorOf(request)));
+  route(BOARDS.revoke, ({ params }, request) => all().revoke(params.id, params.hash, actorOf(request)));
+}

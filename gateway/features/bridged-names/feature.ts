@@ -1,0 +1,99 @@
+import { isDeepStrictEqual } from 'node:util';
+import { messageOf } from '../../../core/errors/index.ts';
+import {
+  BRIDGED_NAMES_ACCOUNT,
+  type BridgedName,
+  deviceKey,
+  LOCAL_SOURCE,
+  meshTopic,
+  separateName,
+  sourceName,
+} from '../../../core/protocol/index.ts';
+import { OnDemandTimer } from '../../../core/time/index.ts';
+import { changeAccount } from '../../admin/index.ts';
+import { brokersOf } from '../../config.ts';
+import { CLAIMS } from '../../pipeline/ingest/index.ts';
+import type { Feature, Finding, Running, Site } from '../../wiring/index.ts';
+
+const SETTLE_MS = 100;
+const RETRY_MS = 2_000;
+const FAILURES_MAX = 5;
+const LISTED_MAX = 5;
+
+/** Reports the device names that two sources use, and sends the brokers the separate names. */
+export const bridgedNames: Feature = { name: 'bridged-names', start };
+
+function start(own: Site): Running {
+  const { config, clock, claims, devices, state } = own;
+  const { directory } = own.authenticator;
+  const all = () =>
+    [...claims.keys].sort().flatMap((key) => {
+      const [site = '', device = ''] = key.split('/');
+      return claims.of(key).map((claim) => ({
+        ...claim,
+        key,
+        site,
+        device,
+        name: claim.isSeparate ? separateName(claim.source, device) : device,
+      }));
+    });
+  let [failures, cause] = [0, ''];
+  let separate: ReturnType<typeof all> = [];
+  const send = new OnDemandTimer(clock, SETTLE_MS, async () => {
+    const listed = all();
+    separate = listed.filter(({ isSeparate }) => isSeparate);
+    if (state.shared.isCatchingUp) return retry.arm();
+    const names = listed
+      .filter(
+        ({ isSeparate, source, device }) => isSeparate || (source !== LOCAL_SOURCE && directory.records.has(device)),
+      )
+      .map(({ source, key, name }): BridgedName => [source, key, name]);
+    const updatedMs = Math.max(Math.round(clock.wallMs()), directory.updatedMs(BRIDGED_NAMES_ACCOUNT) + 1);
+    const record = { role: 'client', isRemoved: true, updatedMs, names } as const;
+    try {
+      if (!isDeepStrictEqual(names, directory.records.get(BRIDGED_NAMES_ACCOUNT)?.['names'] ?? []))
+        await changeAccount({ ...config, brokers: brokersOf(config.broker) }, BRIDGED_NAMES_ACCOUNT, record);
+      failures = 0;
+    } catch (error) {
+      [failures, cause] = [failures + 1, messageOf(error)];
+      retry.arm();
+    }
+  });
+  const retry: OnDemandTimer = new OnDemandTimer(clock, RETRY_MS, () => send.arm());
+
+  // Until the brokers know a separate name, live views take its messages for the holder's, so they get the holder's values again.
+  const overwritten = new Map<string, { site: string; device: string }>();
+  const restore = new OnDemandTimer(clock, SETTLE_MS, () => {
+    for (const { site, device } of overwritten.values()) {
+      const values = devices.entryIn(site, devices.nameOf(device, site))?.metrics;
+      if (values)
+        own.broker.send(meshTopic(site, device, 'decoded'), Buffer.from(JSON.stringify({ readings: 0, values })));
+    }
+    overwritten.clear();
+  });
+  claims.onSeparated = (wanted) => {
+    overwritten.set(deviceKey(wanted.site, wanted.device), wanted);
+    restore.arm();
+  };
+  own.declarations.follow(CLAIMS, (scope) => {
+    claims.noteChanged(scope);
+    send.arm();
+  });
+  directory.onChange((name) => claims.keys.has(deviceKey(config.site, name)) && send.arm());
+
+  const findings = (): Finding[] => {
+    const open = separate.filter(
+      ({ site, name }) => devices.nameOf(name, site) === name && devices.entryIn(site, name),
+    );
+    const reasons = open.slice(0, LISTED_MAX).map(({ source, device, name, heldUntilMs }) => {
+      const from = source === LOCAL_SOURCE ? 'a local client' : `the bridge ${sourceName(source)}`;
+      const earlier = heldUntilMs ? ` Those before ${new Date(heldUntilMs).toISOString()} are under ${device}.` : '';
+      return `Two devices are named ${device}. The readings from ${from} are stored as ${name}.${earlier} Name it with \`lattice device rename ${name} NAME\`; if both are one device, run \`lattice device merge ${device} ${name} --keep old\`.`;
+    });
+    if (open.length > LISTED_MAX) reasons.push(`${open.length - LISTED_MAX} more devices share a name with another.`);
+    if (failures >= FAILURES_MAX)
+      reasons.push(`Live views may mix devices of one name, since the brokers were not sent their names. ${cause}`);
+    return reasons.map((reason) => ({ code: 'DEVICE_NAME_SHARED', reason }));
+  };
+  return { findings, stop: () => [send.cancel(), retry.cancel(), restore.cancel()] };
+}

@@ -1,0 +1,69 @@
+import { codeOf } from '../../../core/errors/index.ts';
+import { bulkWork } from '../../../core/process/index.ts';
+import { deviceKey } from '../../../core/protocol/index.ts';
+import { OnDemandTimer } from '../../../core/time/index.ts';
+import { keepMsOf } from '../../jobs/rollups/index.ts';
+import type { Feature, Running, Site } from '../../wiring/index.ts';
+import { factsOf } from '../export/routes.ts';
+import { ConsumptionJob, openTargets } from './index.ts';
+
+const NAME = 'consumption';
+/** Gathers a burst of changes into one run. */
+const SETTLE_MS = 1_000;
+
+/** The leader stores each counter's consumption as a series, for Grafana: on a schedule, and after an edit or a changed setting. */
+export const consumption: Feature = { name: NAME, start };
+
+function start({ config, deps: { clock }, cluster, decoding, devices, state }: Site): Running | undefined {
+  const { site, jobs } = config;
+  const { settings } = state;
+  if (jobs.consumption === 'off') return undefined;
+  const rollupKeepMs = jobs.rollups === 'off' ? undefined : keepMsOf(config.retention);
+  const job = new ConsumptionJob({
+    site,
+    clock,
+    get timeZone() {
+      return decoding.timeZone;
+    },
+    describe: (device, metric) =>
+      factsOf(metric, devices.entry(device), settings.latest(deviceKey(site, device))?.settings.get(metric)),
+    calibrations: (device, metric) => settings.calibrations(deviceKey(site, device), metric),
+    changedMs: (device, metric) => settings.latest(deviceKey(site, device))?.sinceMs.get(metric),
+    statedCounters: () => state.devices.statedCounters(),
+    open: (signal) => ({
+      stores: openTargets(config.store, { site, clock, signal, rollupKeepMs }),
+      copies: config.copies.flatMap((copy) => openTargets(copy, { site, clock, signal })),
+    }),
+  });
+  let isAfterChange = false;
+  const changed: OnDemandTimer = new OnDemandTimer(clock, SETTLE_MS, () => {
+    try {
+      cluster.leaderTasks?.runNow(NAME);
+      isAfterChange = true;
+    } catch (error) {
+      // Any other error means that this gateway is not the leader.
+      if (codeOf(error) === 'JOB_RUNNING') changed.arm();
+    }
+  });
+  settings.onChange(() => changed.arm());
+  cluster.settings.onChange(({ timeZone }) => {
+    if (timeZone !== decoding.timeZone) changed.arm();
+  });
+  return {
+    job: {
+      name: NAME,
+      schedule: jobs.consumption,
+      run({ signal, isAskedFor, progress }) {
+        const hasBudget = !isAskedFor || isAfterChange;
+        isAfterChange = false;
+        bulkWork.running++;
+        return job.run(signal, hasBudget, progress).finally(() => bulkWork.running--);
+      },
+    },
+    onHistoryEdited(patterns) {
+      job.noteEdited(patterns);
+      changed.arm();
+    },
+    stop: () => changed.cancel(),
+  };
+}

@@ -1,0 +1,72 @@
+import { DEVICES } from '../../../core/operations/devices.ts';
+import { DEVICES_MAX } from '../../../core/process/index.ts';
+import { moveLabel, writeLabelPoints } from '../../admin/index.ts';
+import { auditLogOf, router } from '../../api/index.ts';
+import type { Feature, Running, Site } from '../../wiring/index.ts';
+import { listBatteries } from '../alerts/index.ts';
+import { deviceRoutes } from './routes.ts';
+
+const ADVICE = {
+  devices: 'more are stored, but cost more CPU: add memory or a node',
+  documents: 'further devices are stored, but not listed: remove retired ones, or raise gateway.state.docsMax',
+  dedup: 'retries and gaps of evicted ones go unnoticed: add memory',
+  changes: 'more are not ranked: add memory or a node',
+};
+
+/** The devices' logins, labels and locations. The leader copies the labels to the stores, for Grafana. */
+export const devices: Feature = { name: 'devices', start };
+
+function start({
+  config: {
+    site,
+    state: { docsMax },
+  },
+  clock,
+  log,
+  cluster: { agreement },
+  admin,
+  devices,
+  fleet,
+  readings,
+  state,
+  store,
+  copies,
+}: Site): Running {
+  const auditLog = auditLogOf({ ...admin, clock });
+  let tenure: AbortController | undefined;
+  const unsubscribe = agreement?.onLeadership((token) => {
+    tenure?.abort();
+    if (token === undefined) return;
+    tenure = new AbortController();
+    const labels = { site, group: agreement.coordinator, devices: state.devices, clock, log };
+    for (const each of [store, ...copies]) void writeLabelPoints({ ...labels, store: each }, tenure.signal);
+  });
+  return {
+    routes(app) {
+      deviceRoutes(app, admin, (device) => devices.entry(device) !== undefined, fleet.names, devices.entries);
+      router(app)(DEVICES.batteries, async ({ sees }) => {
+        await devices.labels.load();
+        const { total, batteries } = await listBatteries(devices.entries(), sees);
+        return { total, batteries: batteries.map((each) => ({ ...each, ...devices.labels.labelOf(each.device) })) };
+      });
+      router(app)(DEVICES.name, ({ params: { site, device }, sees }) => ({
+        ownName: devices.ownName(device, site),
+        warning: sees ? '' : devices.warning([`${site}/${device}`]),
+      }));
+    },
+    findings: () => state.budget.refused.problems((key) => state.devices.hasReported(key)),
+    limits: () => [
+      { name: 'devices', used: readings.live.registry.size, max: DEVICES_MAX, advice: ADVICE.devices },
+      { name: 'documents', used: state.shared.sizes.docs, max: docsMax, advice: ADVICE.documents },
+      { name: 'devices with sequence numbers', ...readings.recovered.dedupIndex.usage, advice: ADVICE.dedup },
+      { name: 'series in changes()', ...fleet.gatherer!.changes.usage, advice: ADVICE.changes },
+    ],
+    async onDevice(change) {
+      if (change.kind !== 'remove' && auditLog) await moveLabel(auditLog, change, { site, by: change.by });
+    },
+    stop() {
+      unsubscribe?.();
+      tenure?.abort();
+    },
+  };
+}

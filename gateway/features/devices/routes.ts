@@ -1,0 +1,153 @@
+import { randomUUID } from 'node:crypto';
+import type { FastifyInstance, FastifyRequest } from 'fastify';
+import {
+  type Audit,
+  addDevice,
+  assertName,
+  forgetDevices,
+  removeDevice,
+  rotateDevice,
+} from '../../../core/accounts/index.ts';
+import { type AccountDirectory, issuedPassword, mergeGrants } from '../../../core/auth/index.ts';
+import { LatticeError } from '../../../core/errors/index.ts';
+import { type Convention, type HttpKindName, isHttpKind } from '../../../core/inputs/index.ts';
+import { isLoopback } from '../../../core/net/index.ts';
+import { DEVICES } from '../../../core/operations/devices.ts';
+import { SIMULATOR } from '../../../core/protocol/index.ts';
+import {
+  callThroughBroker,
+  changeLabel,
+  deviceSettings,
+  editDevices,
+  httpSettings,
+  kindGrants,
+  readLabels,
+} from '../../admin/index.ts';
+import type { AdminApi } from '../../api/admin.ts';
+import { adminAccess } from '../../api/admin-access.ts';
+import { actorOf, auditedRequest, auditLogOf } from '../../api/audit.ts';
+import { router } from '../../api/router.ts';
+import type { DeviceEntry } from '../../devices/registry/index.ts';
+import type { DeviceNames } from '../../edits/index.ts';
+
+const RUNNING_MS = 60_000;
+
+export function deviceRoutes(
+  app: FastifyInstance,
+  api: AdminApi,
+  isLive: (device: string) => boolean,
+  names: DeviceNames,
+  liveDevices: () => DeviceEntry[],
+): void {
+  const { config, authenticator, agreement, clock } = api;
+  const { site, siteKey } = config;
+  const { required, assertAdmin, describe, accountSite } = adminAccess(config);
+  const route = router(app, { assertAdmin });
+  const deviceOf = (params: { site: string; device: string }): string => {
+    if (params.site !== site) throw new LatticeError('USAGE', `This gateway manages the devices of the site ${site}.`);
+    assertName(params.device);
+    return params.device;
+  };
+  /** A renamed device keeps its login and its topics. */
+  const ownNameOf = (params: { site: string; device: string }): string => names.ownName(deviceOf(params));
+  const presentName = (own: string): string => names.nameOf(own) ?? own;
+  const assertDevice = ({ users, records }: AccountDirectory, own: string): void => {
+    if (!users.has(own) && (records.get(own)?.isRemoved === false || isLive(presentName(own)))) return;
+    throw new LatticeError('ACCOUNT_NOT_FOUND', `There is no device named ${JSON.stringify(presentName(own))}.`);
+  };
+  const auditOf =
+    (request: FastifyRequest, more?: object): Audit =>
+    (details, action) =>
+      auditedRequest(api, request, { ...details, ...more }, action);
+  const credentials = (device: string, issue: number, kind: Convention | HttpKindName | undefined): object => {
+    const password = issuedPassword(siteKey, device, issue);
+    if (isHttpKind(kind)) {
+      const upload = httpSettings(describe(), { device, password, kind });
+      return { ...upload, isLoopback: isLoopback(upload.host) };
+    }
+    const { connection, setup, publishCommand } = deviceSettings(describe(), { device, password, kind });
+    const { settings = publishCommand(), place = 'Publish a reading', notes = [] } = setup ?? {};
+    return { ...connection, kind, settings, place, notes, isLoopback: isLoopback(connection.host) };
+  };
+
+  route(DEVICES.add, async ({ params, body: { kind } }, request) => {
+    const device = deviceOf(params);
+    const options = {
+      acl: mergeGrants(kind ? kindGrants(kind, device) : {}),
+      audit: auditOf(request, kind && { kind }),
+      ownName: names.ownName(device),
+      httpKind: isHttpKind(kind) ? kind : undefined,
+    };
+    const { issue } = await editDevices(accountSite(), clock, (editor) => addDevice(editor, device, options));
+    return credentials(device, issue, kind);
+  });
+  route(DEVICES.rotate, async ({ params, body }, request) => {
+    const device = ownNameOf(params);
+    return editDevices(accountSite(), clock, async (editor) => {
+      assertDevice(editor.directory, device);
+      const { httpKind } = editor.directory.records.get(device) ?? {};
+      const { issue } = await rotateDevice(editor, device, { audit: auditOf(request) });
+      return credentials(device, issue, isHttpKind(httpKind) ? httpKind : body.kind);
+    });
+  });
+  route(DEVICES.remove, ({ params }, request) => {
+    const device = ownNameOf(params);
+    if (presentName(device) !== params.device)
+      throw new LatticeError('ACCOUNT_NOT_FOUND', `${device} is now named ${presentName(device)}.`);
+    return editDevices(accountSite(), clock, async (editor) => {
+      // Skips the existence check if the device has a record, even a removed one, so that an interrupted removal can be repeated.
+      if (editor.directory.records.get(device)?.role !== 'device') assertDevice(editor.directory, device);
+      await auditOf(request)({ site, device }, () => removeDevice(editor, device));
+      return { site, device: params.device, isRemoved: true };
+    });
+  });
+  // Revokes no password, so that the simulator can use the names again.
+  route(DEVICES.removeSimulated, ({ body }, request) =>
+    editDevices(accountSite(), clock, async (editor) => {
+      const found = liveDevices().filter((each) => {
+        const record = editor.directory.records.get(names.ownName(each.device));
+        return each.site === site && each.meta?.manufacturer === SIMULATOR && record?.isRemoved !== false;
+      });
+      // A running device would come back with its next reading, but without its mark.
+      if (found.some((each) => each.availability === 'online' && clock.wallMs() - (each.lastSeenMs ?? 0) < RUNNING_MS))
+        throw new LatticeError('REFUSED_FOR_SAFETY', 'Simulated devices are online; stop the simulator first.');
+      if (!body.dryRun)
+        await auditOf(request, { simulated: found.length })({ site }, async () => {
+          for (const { device, input } of found) {
+            const own = names.ownName(device);
+            if (input === 'tasmota') await editor.publish(`tele/${own}/LWT`, '', true);
+            if (input === 'zigbee2mqtt') await editor.publish(`zigbee2mqtt/${own}/availability`, '', true);
+            await forgetDevices(editor, [own]);
+          }
+        });
+      return { site, devices: found.map(({ device }) => device).sort() };
+    }),
+  );
+  route(DEVICES.call, async ({ params, body: { method, id = randomUUID(), ...body } }, request) => {
+    const device = ownNameOf(params);
+    // Omits the call's arguments from the audit entry: they may hold a secret, and read-only users can read the audit log.
+    const details = { site, device, method, id };
+    const call = { ...details, params: body.params, timeoutMs: body.timeoutS * 1_000 };
+    return { device, id, result: await auditOf(request)(details, () => callThroughBroker(accountSite(), clock, call)) };
+  });
+  route(DEVICES.label, async ({ params, body }, request) => {
+    const own = ownNameOf(params);
+    const device = presentName(own);
+    // Falls back to the brokers' account records, since this gateway's cached copy may lack a device that was just added.
+    try {
+      assertDevice(authenticator.directory, own);
+    } catch {
+      await editDevices(accountSite(), clock, async ({ directory }) => assertDevice(directory, own));
+    }
+    const act = { act: DEVICES.label.audit, details: { site, ...actorOf(request) } };
+    return { site, device, ...(await changeLabel(required(auditLogOf(api), 'agreement'), device, body, act)) };
+  });
+  route(DEVICES.labels, async ({ query, sees }) => {
+    const labels = agreement ? await readLabels(agreement.coordinator, query.revision) : { revision: 0, labels: [] };
+    if (sees) {
+      const renamed = names.renamed.filter(([, device]) => sees(device));
+      return { ...labels, labels: labels.labels?.filter(([device]) => sees(device)), renamed };
+    }
+    return names.revision === 0 ? labels : { ...labels, renamed: names.renamed };
+  });
+}

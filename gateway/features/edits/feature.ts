@@ -1,0 +1,273 @@
+import { isDeepStrictEqual } from 'node:util';
+import type { FastifyInstance } from 'fastify';
+import { messageOf } from '../../../core/errors/index.ts';
+import { matchesPattern } from '../../../core/history/index.ts';
+import { deviceKey, type MetricChange, meshTopic, shardOf } from '../../../core/protocol/index.ts';
+import { OnDemandTimer } from '../../../core/time/index.ts';
+import type { FleetState } from '../../devices/live-state/index.ts';
+import {
+  type Deletion,
+  deletedBy,
+  EditRunner,
+  editedStores,
+  type Move,
+  replacements,
+  SiteEdits,
+} from '../../edits/index.ts';
+import { createStore, type TimeSeriesStore } from '../../outputs/index.ts';
+import type { Feature, Running, Site } from '../../wiring/index.ts';
+import { editRoutes } from './routes.ts';
+
+const TICK_MS = 250;
+/** The pause between the leader's rounds while an edit waits for something that is offline. */
+const WAITING_MS = 2_000;
+/** How long the feed may take to fetch the messages that a broker received before an edit, in fetch intervals. */
+const FETCHED_INTERVALS = 1.25;
+
+/** Deletions, renames and merges. Each gateway corrects its live state and reports on its buffer; the leader edits the stores. */
+export const edits: Feature = { name: 'edits', start: (site) => new Edits(site) };
+
+class Edits implements Running {
+  readonly #service: SiteEdits;
+  readonly #site: Site;
+  readonly #state: FleetState;
+  readonly #stores: ReturnType<typeof editedStores>;
+  readonly #reader: TimeSeriesStore & { database: string };
+  readonly #timer: OnDemandTimer;
+  /** For each unfinished edit: when this gateway learned of it, the buffer's end position soon after, and its last pass count. */
+  readonly #seen = new Map<string, { atMs: number; position?: number; passes: number }>();
+  readonly #stops: (() => void)[] = [];
+  #leading: { runner: EditRunner; ended: AbortController; dueMs: number } | undefined;
+  #members: readonly string[];
+  #round: Promise<unknown> | undefined;
+  #tick: Promise<unknown> | undefined;
+  #isStopped = false;
+
+  constructor(site: Site) {
+    const { config, deps, cluster, fleet } = site;
+    this.#site = site;
+    this.#state = site.state;
+    this.#members = [config.id];
+    this.#stores = editedStores(config, deps);
+    const patient = { ...config.store, timeoutMs: Math.max(config.store.timeoutMs, 60_000) };
+    this.#reader = Object.assign(createStore(patient, deps), { database: config.store.database });
+    this.#timer = new OnDemandTimer(deps.clock, TICK_MS, () => {
+      this.#tick ??= this.#guarded(this.#step(), () => (this.#tick = undefined));
+    });
+    this.#service = new SiteEdits({
+      config,
+      log: fleet.edits,
+      names: fleet.names,
+      store: this.#reader,
+      get timeZone() {
+        return site.decoding.timeZone;
+      },
+      nowMs: () => site.clock.wallMs(),
+      liveDevices: () => site.devices.entries().map(({ device }) => device),
+      calibrationsOf: (device) =>
+        this.#settingsOf(device).flatMap(([metric, { offset = 0, scale = 1 }]) =>
+          offset === 0 && scale === 1 ? [] : `${metric} has offset ${offset} and scale ${scale}`,
+        ),
+      start: (move, add) => this.#start(move, add),
+    });
+    fleet.edits.onChange = () => void (this.#isStopped || this.#timer.arm());
+    if (cluster.agreement === undefined) this.#lead(true);
+    else {
+      this.#stops.push(cluster.agreement.onMembers((names) => (this.#members = names)));
+      this.#stops.push(cluster.agreement.onLeadership((token) => this.#lead(token !== undefined)));
+    }
+    this.#wake();
+  }
+
+  routes(app: FastifyInstance): void {
+    const { fleet, admin, devices } = this.#site;
+    editRoutes(app, { service: this.#service, log: fleet.edits, names: fleet.names }, admin, devices.has);
+  }
+
+  async stop(): Promise<void> {
+    this.#isStopped = true;
+    for (const stop of this.#stops) stop();
+    this.#lead(false);
+    this.#timer.cancel();
+    await Promise.all([this.#reader.close(), ...this.#stores.map((store) => store.close()), this.#tick, this.#round]);
+  }
+
+  #wake(): void {
+    if (!this.#isStopped && this.#seen.size + this.#site.fleet.edits.unfinished.length > 0) this.#timer.arm();
+  }
+
+  #guarded(work: Promise<void>, onEnd: () => void): Promise<void> {
+    const warn = (error: unknown): void =>
+      this.#site.deps.log.warn({ reason: messageOf(error) }, 'edit step failed; retrying');
+    return work.catch(warn).finally(() => {
+      onEnd();
+      this.#wake();
+    });
+  }
+
+  #lead(isLeader: boolean): void {
+    const { config, deps, cluster, fleet, features } = this.#site;
+    this.#leading?.ended.abort();
+    this.#leading = undefined;
+    if (!isLeader) return;
+    const runner = new EditRunner({
+      site: config.site,
+      log: fleet.edits,
+      stores: this.#stores,
+      gateways: () =>
+        this.#members.map((name) => ({
+          name,
+          isUp: name === config.id || cluster.agreement?.transport.isUp(name) === true,
+        })),
+      follow: (move) => features.onDevice(move),
+      onStaleRollups: async (timesMs) => {
+        const { recovered, checkpoints } = this.#site.readings;
+        const before = recovered.touched.snapshot().join();
+        for (const atMs of timesMs) recovered.touched.note(atMs);
+        if (recovered.touched.snapshot().join() !== before) await checkpoints.save({ isForced: true });
+      },
+      clock: deps.clock,
+    });
+    this.#leading = { runner, ended: new AbortController(), dueMs: 0 };
+  }
+
+  async #step(): Promise<void> {
+    const { config, deps, fleet, readings } = this.#site;
+    const { edits: log } = fleet;
+    // A gateway that was down must first learn which edits have been finished.
+    if (this.#state.shared.isCatchingUp) return;
+    const nowMs = deps.clock.monotonicMs();
+    const report: Record<string, number[]> = {};
+    for (const edit of log.unfinished) {
+      const seen = this.#seen.get(edit.id) ?? { atMs: nowMs, passes: 0 };
+      if (!this.#seen.has(edit.id) && edit.kind !== 'delete') {
+        this.#moveLive(edit);
+        fleet.gatherer?.changes.move(config.site, edit.from, edit.to);
+        for (const each of this.#site.features.with('onMoved')) each.onMoved(edit);
+      }
+      this.#seen.set(edit.id, seen);
+      if (seen.position === undefined && nowMs - seen.atMs >= FETCHED_INTERVALS * readings.fetchMs) {
+        seen.position = readings.buffer.end;
+        // The leader would take a store with a deferred write for one that is catching up.
+        await readings.outputs.flushDeferred();
+      }
+      if (seen.position !== undefined) report[edit.id] = readings.replicator.lacking(seen.position);
+    }
+    // Without a checkpoint, a restart would write the readings again after the edit has finished.
+    if (!isDeepStrictEqual(report, log.reportOf(config.id))) await readings.checkpoints.save();
+    log.setReport(config.id, report);
+    const leading = this.#leading;
+    if (leading !== undefined && this.#round === undefined && nowMs >= leading.dueMs) {
+      this.#round = this.#guarded(leading.runner.round(leading.ended.signal), () => {
+        const isWaiting = log.unfinished.some(({ id }) => log.statusOf(id).state === 'waiting');
+        leading.dueMs = deps.clock.monotonicMs() + (isWaiting ? WAITING_MS : 0);
+        this.#round = undefined;
+      });
+    }
+    for (const [id, seen] of this.#seen) {
+      const [edit, { passes, state }] = [log.edits.find((one) => one.id === id), log.statusOf(id)];
+      if (edit?.kind === 'delete' && passes !== seen.passes) await this.#correctLatest(edit);
+      // The successor's past calibrations replace those of the old sensor only once the old sensor's backlog has been read.
+      if (leading && edit?.kind === 'merge' && edit.untilMs === undefined && passes !== seen.passes)
+        this.#state.settings.copyCalibrations(
+          deviceKey(config.site, edit.from),
+          deviceKey(config.site, edit.to),
+          edit.atMs,
+        );
+      if (edit !== undefined && passes !== seen.passes) {
+        for (const each of this.#site.features.with('onHistoryEdited'))
+          each.onHistoryEdited(edit.kind === 'delete' ? edit.devices : [edit.from, edit.to]);
+      }
+      seen.passes = passes;
+      if (edit === undefined || state === 'done') this.#seen.delete(id);
+    }
+  }
+
+  #settingsOf(device: string) {
+    return [...(this.#state.settings.latest(deviceKey(this.#site.config.site, device))?.settings ?? [])];
+  }
+
+  /** Copies the metric settings before the name changes, so that no reading goes uncorrected. */
+  async #start(move: Omit<Move, 'id'>, add: (atMs?: number) => Promise<string>): Promise<string> {
+    const { site } = this.#site.config;
+    const [replaced, successor] = move.untilMs === undefined ? [move.to, move.from] : [move.from, move.to];
+    const changes = new Map<string, MetricChange>();
+    for (const [metric, setting] of this.#settingsOf(replaced))
+      changes.set(metric, { ...setting, offset: null, scale: null });
+    for (const [metric, setting] of this.#settingsOf(successor))
+      changes.set(metric, { ...changes.get(metric), ...setting });
+    if (move.kind === 'rename')
+      this.#state.settings.copyCalibrations(deviceKey(site, move.from), deviceKey(site, move.to));
+    const begin = async (atMs?: number): Promise<string> => {
+      const added = add(atMs);
+      if (successor === move.from && this.#site.fleet.edits.moving(move.from)?.to === move.to)
+        this.#state.copyDevice(site, move.from, move.to);
+      this.#moveLive(move);
+      return added;
+    };
+    let begun: Promise<string> | undefined;
+    // A name that passes from one sensor to another must do so at the same receive time as its settings change.
+    const handOver = (sinceMs: number): void => {
+      begun ??= begin(sinceMs - 1);
+      // The caller gets the rejection below.
+      begun.catch(() => {});
+    };
+    await this.#state.settings.change(
+      [...changes].map(([metric, change]) => [deviceKey(site, move.to), metric, change]),
+      move.kind === 'merge' && successor === move.from ? handOver : undefined,
+    );
+    begun ??= begin();
+    return begun;
+  }
+
+  /** Takes the old name out of the device list and Home Assistant, and announces the new one. */
+  #moveLive({ from, to, untilMs }: Omit<Move, 'id'>): void {
+    const { config, readings } = this.#site;
+    const { site } = config;
+    const { registry, discovery } = readings.live;
+    const known = this.#state.devices.get(site, from);
+    if (known !== undefined) registry.restore(known);
+    const old = registry.find(site, from);
+    if (old !== undefined && (old.input ?? known?.input) === undefined) discovery.noteRemoved(old);
+    registry.remove(site, from);
+    this.#state.clearDevice(site, from);
+    if (untilMs === undefined) registry.remove(site, to);
+    this.#announce(to);
+  }
+
+  async #correctLatest(deletion: Deletion): Promise<void> {
+    const { config, devices, broker } = this.#site;
+    const { site } = config;
+    for (const entry of devices.entries()) {
+      const { device } = entry;
+      if (!deletion.devices.some((pattern) => matchesPattern(pattern, device))) continue;
+      const found = await replacements(this.#reader, deletion, entry);
+      const present = devices.entry(device)?.metrics;
+      // Skips a metric whose next reading has arrived meanwhile.
+      const values = Object.entries(found).filter(([metric]) => present?.[metric] === entry.metrics[metric]);
+      for (const [metric, value] of values) {
+        const live = devices.live(device);
+        live?.forgetMetric(metric);
+        live?.restore({ ...entry, metrics: { [metric]: value } });
+        this.#state.correctValue(site, device, metric, value);
+      }
+      const message = JSON.stringify({ readings: 0, values: Object.fromEntries(values) });
+      if (values.length > 0) broker.send(meshTopic(site, devices.ownName(device), 'decoded'), Buffer.from(message));
+      this.#announce(device);
+      const left = devices.entry(device) ?? entry;
+      for (const each of this.#site.features.with('onDeleted')) each.onDeleted(left, deletedBy(deletion));
+    }
+  }
+
+  /** Publishes a device's discovery and state again, if this gateway ingests it. */
+  #announce(device: string): void {
+    const { config, fleet, readings, owns } = this.#site;
+    const { site } = config;
+    const [entry, shard] = [this.#state.devices.get(site, device), shardOf(site, fleet.names.ownName(device))];
+    if (entry === undefined || entry.input !== undefined || !owns(shard)) return;
+    readings.live.registry.restore(entry);
+    readings.live.registry.noteInput(site, device, undefined, shard);
+    const live = readings.live.registry.find(site, device);
+    if (live !== undefined) readings.live.discovery.noteDescribed(live);
+  }
+}

@@ -1,0 +1,59 @@
+import { getOrCreate } from '../../../core/collections/index.ts';
+import { deviceKey, METRICS, matchesPattern } from '../../../core/protocol/index.ts';
+import type { Coordinator } from '../../cluster/coordination/index.ts';
+import { SHADOWS } from '../../devices/shadows/index.ts';
+import type { Site } from '../../wiring/index.ts';
+
+/*
+ * A device is claimed if its name occurs anywhere in the site's records. Searching their text may keep a device too many, but
+ * cannot overlook a feature, not even one of a newer node.
+ */
+
+/** Lattice's keys, except for the alert history and the audit log. '0' follows '/' in ASCII. */
+const RANGES = [
+  ['lattice/', 'lattice/alerts/v1/events/'],
+  ['lattice/alerts/v1/events0', 'lattice/ledger/'],
+  ['lattice/ledger0', 'lattice0'],
+] as const;
+/** A name or pattern, and a name within an expression. */
+const WORDS = [/[\w.*-]+/g, /\w+(?:[.-]+\w+)*/g];
+const PAGE_KEYS = 200;
+/** A pattern or metric that matches more passers-by, such as `radio.*`, is not about any one of them. */
+const PATTERN_MATCHES_MAX = 100;
+
+/** Those of the devices that a user has claimed, or that have an open alert. Rejects without a quorum. */
+export async function claimedAmong(site: Site, group: Coordinator, devices: readonly string[]): Promise<Set<string>> {
+  const { config, state, authenticator, fleet, readings } = site;
+  const words = new Set<string>();
+  const read = (text: string): void => {
+    for (const word of WORDS) for (const [found] of text.matchAll(word)) words.add(found);
+  };
+  for (const [first, to] of RANGES) {
+    for (let from: string | undefined = first; from !== undefined; ) {
+      const page: Awaited<ReturnType<Coordinator['range']>> = await group.range({ from, to }, { limit: PAGE_KEYS });
+      for (const { key, value } of page.keyValues) read(`${key} ${value}`);
+      from = page.hasMore ? `${page.keyValues.at(-1)?.key}\0` : undefined;
+    }
+  }
+  const { records, users, lockOuts } = authenticator.directory;
+  const accounts = [...records].filter(([, { isRemoved }]) => !isRemoved);
+  const rules = [config.inputs, readings.intake.addedRules];
+  read(JSON.stringify([accounts, [...users], [...lockOuts], rules, fleet.names.renamed]));
+  for (const key of state.settings.keys()) read(key);
+  for (const { formula } of state.settings.formulaVersions(config.site)) read(formula);
+  const isNamed = (device: string): boolean =>
+    words.has(device) ||
+    fleet.names.isRenamed(device) ||
+    state.shared.state.doc(SHADOWS, deviceKey(config.site, device)) !== undefined;
+  // A leak sensor or a doorbell may be silent for years, and a rule may select it by its metric alone.
+  const byMetric = new Map<string, string[]>();
+  for (const device of devices)
+    for (const metric of state.budget.metricsOf(deviceKey(config.site, device)))
+      if (words.has(metric) && !Object.hasOwn(METRICS, metric)) getOrCreate(byMetric, metric, () => []).push(device);
+  const matched = [...words]
+    .filter((word) => word.includes('*') && /\w/.test(word))
+    .map((pattern) => devices.filter((device) => matchesPattern(pattern, device)))
+    .concat([...byMetric.values()])
+    .filter((matches) => matches.length <= PATTERN_MATCHES_MAX);
+  return new Set([...devices.filter(isNamed), ...matched.flat()]);
+}

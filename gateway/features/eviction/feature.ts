@@ -1,0 +1,83 @@
+import type { Registry } from 'prom-client';
+import { messageOf } from '../../../core/errors/index.ts';
+import { addCounter } from '../../../core/net/http/index.ts';
+import { meshTopic } from '../../../core/protocol/index.ts';
+import { OnDemandTimer } from '../../../core/time/index.ts';
+import { withBrokers } from '../../admin/index.ts';
+import type { Coordinator } from '../../cluster/coordination/index.ts';
+import { brokersOf } from '../../config.ts';
+import type { Feature, Running, Site } from '../../wiring/index.ts';
+import { claimedAmong } from './claimed-devices.ts';
+
+const ROUND_MS = { usual: 60_000, soon: 1_000 };
+/** A round blocks ingestion while it deletes this many devices. */
+const PER_ROUND_MAX = 1_000;
+
+/** Near a limit, the leader removes unclaimed passers-by from the registry. Their readings stay, and they may come back. */
+export const eviction: Feature = { name: 'eviction', start };
+
+function start(site: Site): Running | undefined {
+  const { clock, log, state, authenticator } = site;
+  const { agreement } = site.cluster;
+  if (agreement === undefined) return undefined;
+  let isLeader = false;
+  let evictedTotal = 0;
+  const round: OnDemandTimer = new OnDemandTimer(clock, ROUND_MS.soon, async () => {
+    if (!isLeader) return;
+    if (state.shared.isCatchingUp || !state.shared.isWhole || !authenticator.directory.isComplete) return round.arm();
+    pause.arm();
+    await evict(site, agreement.coordinator, (count) => {
+      evictedTotal += count;
+      log.info({ count }, 'evicted devices that were seen only briefly');
+      round.arm();
+    }).catch((error: unknown) => log.warn({ reason: messageOf(error) }, 'failed to evict devices'));
+  });
+  const pause = new OnDemandTimer(clock, ROUND_MS.usual, () => round.arm(), 'coarse');
+  const cleanUp = new OnDemandTimer(clock, ROUND_MS.soon, () => forgetRemoved(site));
+  const unwatch = state.devices.onRemoval(() => cleanUp.arm());
+  const unsubscribe = agreement.onLeadership((token) => {
+    isLeader = token !== undefined;
+    round.arm();
+  });
+  return {
+    status: () => ({ devicesEvictedTotal: evictedTotal }),
+    fillMetrics: (registry) => fillEvictionMetrics(registry, evictedTotal),
+    stop: () => [unwatch(), unsubscribe(), round.cancel(), pause.cancel(), cleanUp.cancel()],
+  };
+}
+
+async function evict(site: Site, group: Coordinator, onEvicted: (count: number) => void): Promise<void> {
+  const { config, state } = site;
+  const surplus = (isKept?: (device: string) => boolean) => state.budget.surplus(config.site, isKept);
+  if (surplus().length === 0) return;
+  // The administrator's removal also applies to a name that a bridge holds.
+  await withBrokers({ ...config, brokers: brokersOf(config.broker) }, async ([client]) => {
+    const candidates = state.budget.passersBy(config.site).map(({ device }) => device);
+    const claimed = await claimedAmong(site, group, candidates);
+    const unclaimed = new Set(candidates.filter((device) => !claimed.has(device)));
+    // Chooses again, since a device may have reported in the meantime.
+    const devices = surplus((device) => !unclaimed.has(device) || site.devices.live(device)?.isUnsaved === true);
+    const evicted = devices.slice(0, PER_ROUND_MAX);
+    for (const device of evicted) state.remove(config.site, device);
+    state.budget.invalidate();
+    if (evicted.length > 0) onEvicted(evicted.length);
+    const topics = evicted.map((device) => meshTopic(config.site, device, 'removed'));
+    await Promise.all(topics.map((topic) => client?.publishAsync(topic, '{}', { qos: 1 })));
+  });
+}
+
+/** Other firmware's devices are sharded by topic, so the gateway that ingests them may not get the message about a removal. */
+function forgetRemoved({ state, readings, features }: Site): void {
+  const { registry } = readings.live;
+  state.budget.invalidate();
+  for (const { row, input, isUnsaved, lastSeenMs } of registry.devices()) {
+    if (input === undefined || lastSeenMs === undefined || isUnsaved || state.devices.hasReported(row.key)) continue;
+    registry.remove(row.site, row.device);
+    for (const each of features.with('onForgotten')) each.onForgotten(row.site, row.device);
+  }
+}
+
+export function fillEvictionMetrics(registry: Registry, evictedTotal: number): void {
+  const help = 'Unclaimed, briefly seen devices that made room for new ones';
+  addCounter(registry, 'lattice_devices_evicted_total', help).inc(evictedTotal);
+}

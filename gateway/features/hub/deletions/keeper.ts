@@ -1,0 +1,288 @@
+import { hash as digest } from 'node:crypto';
+import { codeOf, LatticeError, messageOf } from '../../../../core/errors/index.ts';
+import { assertRoom, freeBytesOf, keepBytesFor } from '../../../../core/files/index.ts';
+import { msOf } from '../../../../core/history/index.ts';
+import { byKey, hashOf, keyOf } from '../../../../core/hub/history.ts';
+import { printable } from '../../../../core/hub/readings.ts';
+import { QUOTA_DEFAULTS } from '../../../../core/operations/hub.ts';
+import type { Point } from '../../../../core/protocol/index.ts';
+import { outputOf } from '../../../../core/store-client/index.ts';
+import type { Span } from '../../../../core/time/index.ts';
+import { delay, inBuckets, union } from '../../../../core/time/index.ts';
+import { DAY_MS, HOUR_MS } from '../../../../core/time/units.ts';
+import { auditLogOf } from '../../../api/index.ts';
+import { auditedTransaction } from '../../../cluster/audit-log/index.ts';
+import type { Finding, Site } from '../../../wiring/index.ts';
+import type { Guard } from '../readings/guard.ts';
+import type { Sender } from '../receiver.ts';
+import {
+  conflicts,
+  type Edit,
+  extentOf,
+  hourKey,
+  hourOf,
+  instantOf,
+  named,
+  pagesOfEdit,
+  rollupPages,
+  storedAt,
+} from './pages.ts';
+import { concerns, type Deletion, deviceOf, fewNames, includes, KEEP_MS, type Records } from './records.ts';
+import { checksumOf, encodePage, type Page, type PageRef, type Vault } from './vault.ts';
+
+/** Younger readings are written without a query for the values that they replace. */
+const LIVE_MS = 600_000;
+/** A site's copies may take this much for each value of its daily quota. */
+const BYTES_PER_VALUE = 100;
+
+/** Copies and audits the values that sites remove, and protects those that an undo has restored. */
+export class Keeper {
+  /** Why each site's change is waiting. */
+  readonly faults = new Map<string, Finding & { atMs: number }>();
+  readonly #site: Site;
+  readonly #records: Records;
+  readonly #vault: Vault;
+  readonly #signal: AbortSignal;
+  readonly #queues = new Map<string, Promise<unknown>>();
+
+  constructor(site: Site, records: Records, vault: Vault, signal: AbortSignal) {
+    [this.#site, this.#records, this.#vault, this.#signal] = [site, records, vault, signal];
+  }
+
+  readonly guardOf = (from: Sender): Guard => ({
+    beforeEdit: (id, edit, signal) => this.#inTurn(from, () => this.#beforeEdit(from, hashOf(id), edit, signal)),
+    expectList: (id, devices, range) => {
+      const about = { kind: 'delete', edit: hashOf(id), devices: fewNames(devices) } as const;
+      if (!this.#records.undone(from.site).some(({ edit }) => edit === about.edit))
+        this.#records.update(this.#open(from, about.edit, about), { range });
+    },
+    beforeWrite: (points, onRead) => this.#beforeWrite(from, points, onRead),
+    beforeRemove: async (points) => {
+      const undone = this.#records.undone(from.site);
+      const gone = points.filter((point) => !undone.some((one) => includes(one, point)));
+      const sinceMs = this.#site.clock.wallMs() - DAY_MS;
+      const listing = this.#records
+        .of(from.site)
+        .filter(({ state, range, atMs }) => state === 'kept' && range && atMs > sinceMs);
+      const causeOf = (point: Point) =>
+        listing.findLast((one) => includes({ ...one, spans: [one.range as Span] }, point));
+      for (const [cause, own] of Map.groupBy(gone, causeOf)) await this.#keepCorrection(from, own, [], cause?.id);
+      return gone;
+    },
+    shared: () =>
+      inBuckets(
+        this.#records.undone(from.site).flatMap(({ spans }) => spans),
+        HOUR_MS,
+      ),
+  });
+
+  /** The id under which the site's earlier prices, limits, notes and descriptions are kept. */
+  readonly openForRecords = (from: Sender): string => {
+    const deletion = this.#openHourly(from, 'records');
+    if (!deletion.isKept) this.audit(deletion).catch(() => {});
+    this.#records.update(deletion, { isKept: true, expiresMs: Math.floor(this.#site.clock.wallMs()) + KEEP_MS });
+    return deletion.id;
+  };
+
+  /** A deletion that can still grow gets an entry without a count. The hourly sweep adds one with the total. */
+  async audit(deletion: Deletion, isSweep = false): Promise<void> {
+    const [log, { id, site: name, kind, devices, to, readings, range, audited }] = [
+      auditLogOf(this.#site.admin),
+      deletion,
+    ];
+    const total = isSweep || (kind !== 'correction' && !range) ? readings : 'open';
+    if (!log || audited === total) return;
+    const details = {
+      name,
+      id,
+      kind,
+      devices: devices.join().slice(0, 500),
+      ...(to && { to }),
+      ...(total !== 'open' && { readings }),
+    };
+    if ((await auditedTransaction(log, { act: 'hub.deletion', details })).succeeded)
+      this.#records.update(deletion, { audited: total });
+  }
+
+  async #beforeEdit(from: Sender, editHash: number, edit: Edit, signal: AbortSignal): Promise<boolean> {
+    const [records, vault, { site }] = [this.#records, this.#vault, from];
+    if (records.undone(site).some((one) => one.edit === editHash)) return false;
+    const about = edit.kind === 'delete' ? { devices: fewNames(edit.devices) } : { devices: [edit.from], to: edit.to };
+    // A retry continues its deletion, also that of a move whose end follows the clock.
+    const previous = records.of(site).findLast((one) => one.edit !== undefined && one.edit !== editHash);
+    const identity = [previous?.id, editHash, edit.atMs > this.#site.clock.wallMs() ? { ...edit, atMs: 'now' } : edit];
+    const deletion = this.#open(from, edit.kind === 'delete' ? editHash : identity, {
+      kind: edit.kind,
+      edit: editHash,
+      ...about,
+    });
+    // An earlier attempt may have changed the rollups.
+    const [{ parts = [] }, part] = [deletion, edit.fromMs ?? 0];
+    const isRetry = parts.includes(part) && (await vault.list(deletion)).length > 0;
+    const expiringMs = isRetry ? undefined : await vault.archive.floorMs(this.#site.clock.wallMs() + KEEP_MS);
+    for (const one of records.of(site))
+      if (edit.kind !== 'delete' && concerns(one, edit.from))
+        records.update(one, { names: fewNames([...one.names, edit.to]) });
+    await this.#keep(from, deletion, pagesOfEdit(vault, site, edit, expiringMs), signal);
+    records.update(deletion, { parts: [...new Set([...parts, part])] });
+    await records.saved();
+    await this.audit(deletion);
+    return true;
+  }
+
+  async #beforeWrite(from: Sender, points: Point[], onRead: (readings: number) => void): Promise<Point[]> {
+    const [{ archive }, undone, nowMs] = [this.#vault, this.#records.undone(from.site), this.#site.clock.wallMs()];
+    const undoneAt = (point: Point): Deletion[] => undone.filter((one) => includes(one, point));
+    const late = points.filter((point) => msOf(point) < nowMs - LIVE_MS || undoneAt(point).length > 0);
+    if (late.length === 0) return points;
+    // After a move is undone, the site still has those readings under the new name.
+    const originsOf = (point: Point): Point[] =>
+      undoneAt(point).flatMap(({ to, devices: [name = ''] }) =>
+        to && name !== deviceOf(point) ? named(point, name) : [],
+      );
+    const stored = await storedAt(archive, [...late, ...late.flatMap(originsOf)], { onRead });
+    const isNumeric = Boolean(archive.victoria);
+    const [held, byMs] = [byKey(stored, isNumeric), byKey(stored, true)];
+    const expired = new Set((await this.#hoursExpiredAt(nowMs, late)).map(hourKey));
+    const [dropped, before, added] = [new Set<Point>(), new Set<Point>(), [] as Point[]];
+    for (const point of late) {
+      const own = held.get(keyOf(point, isNumeric)) ?? [];
+      // Enough new readings replace a rollup whose own have expired.
+      const replaces = own.length > 0 ? conflicts(own, [point], isNumeric) : expired.has(hourKey(point));
+      const isDouble = originsOf(point).some((one) => byMs.has(keyOf(one, true)));
+      if (isDouble || (replaces && undoneAt(point).length > 0)) dropped.add(point);
+      else if (replaces && own.length === 0) added.push({ ...point, fields: {} });
+      else if (replaces) for (const one of own) before.add(one);
+    }
+    await this.#keepCorrection(from, [...before], added);
+    return points.filter((point) => !dropped.has(point));
+  }
+
+  /** The points' hourly rollups whose readings have begun to expire by `atMs`. */
+  async #hoursExpiredAt(atMs: number, points: Point[]): Promise<Point[]> {
+    const floorMs = await this.#vault.archive.floorMs(atMs);
+    const old = points.filter((point) => hourOf(point)[0] < floorMs);
+    return old.length > 0 && (await this.#vault.levels()).length > 0
+      ? storedAt(this.#vault.archive, old, { spanOf: hourOf, policy: '1h' })
+      : [];
+  }
+
+  /** `cause` is the id of the deletion for which the site has listed the readings. */
+  async #keepCorrection(from: Sender, before: Point[], added: Point[], cause?: string): Promise<void> {
+    const [points, { archive }, nowMs] = [[...before, ...added], this.#vault, this.#site.clock.wallMs()];
+    if (points.length === 0) return;
+    const [hours, replaced] = [await this.#hoursExpiredAt(nowMs + KEEP_MS, points), new Set(added.map(hourKey))];
+    async function* pages(): AsyncGenerator<Page> {
+      yield { before, added };
+      for (const [isBacked, own] of Map.groupBy(hours, (hour) => !replaced.has(hourKey(hour))))
+        yield* rollupPages(archive, own, isBacked);
+      yield { policy: '1h', before: [], added: hours.filter((hour) => replaced.has(hourKey(hour))) };
+    }
+    await this.#inTurn(from, async () => {
+      const deletion =
+        this.#records.of(from.site).find(({ id }) => id === cause) ?? this.#openHourly(from, 'correction');
+      const [devices, isFirst] = [fewNames([...deletion.devices, ...points.map(deviceOf)]), !deletion.isKept];
+      if (deletion.kind === 'correction') this.#records.update(deletion, { devices, names: devices });
+      await this.#keep(from, deletion, pages(), this.#signal);
+      // Readings do not wait for a quorum; the hourly sweep tries again.
+      if (isFirst) this.audit(deletion).catch(() => {});
+    });
+  }
+
+  /** The changes of up to an hour are one deletion. Those to readings must stay in order. */
+  #openHourly(from: Sender, kind: 'correction' | 'records'): Deletion {
+    const nowMs = this.#site.clock.wallMs();
+    const last = this.#records.of(from.site).findLast((one) => (one.kind === 'records') === (kind === 'records'));
+    const isOpen = last?.kind === kind && last.state === 'kept' && last.atMs > nowMs - HOUR_MS;
+    return isOpen ? last : this.#open(from, [kind, nowMs, last?.id], { kind, devices: [] });
+  }
+
+  #open(
+    { site, quota }: Sender,
+    identity: unknown,
+    about: Pick<Deletion, 'kind' | 'devices' | 'to' | 'edit'>,
+  ): Deletion {
+    const id = digest('sha256', JSON.stringify([site, identity])).slice(0, 16);
+    const all = this.#records.of(site).filter(({ isExpired }) => !isExpired);
+    const known = all.find((one) => one.id === id);
+    if (known) return known;
+    // A description cannot wait, since alerts travel with it. There is one such deletion an hour.
+    if (about.kind !== 'records' && all.length >= Math.max(QUOTA_DEFAULTS.seriesMax, quota.seriesMax ?? 0))
+      throw new LatticeError(
+        'HUB_OVER_QUOTA',
+        `The hub keeps ${all.length} deletions of ${site}, the limit for its --series-max.`,
+      );
+    const atMs = Math.max(Math.floor(this.#site.clock.wallMs()), (all.at(-1)?.atMs ?? 0) + 1);
+    const empty = { readings: 0, rollups: 0, bytes: 0, spans: [], expiresMs: atMs + KEEP_MS };
+    const deletion: Deletion = { ...about, ...empty, id, site, atMs, names: about.devices, state: 'kept' };
+    this.#records.update(deletion, deletion);
+    return deletion;
+  }
+
+  /** Resolves once the pages are durable and have been read back. */
+  async #keep(from: Sender, deletion: Deletion, pages: AsyncIterable<Page>, signal: AbortSignal): Promise<void> {
+    const [{ clock, store }, vault] = [this.#site, this.#vault];
+    const [known, volatile] = [await vault.list(deletion), await store.volatility?.check(signal)];
+    const refs: PageRef[] = [];
+    for await (const page of pages) {
+      signal.throwIfAborted();
+      const { policy, before, added = [] } = page;
+      if (before.length + added.length === 0) continue;
+      const text = await encodePage(page, this.#site.config);
+      const hash = checksumOf(text);
+      const same = known.find((ref) => ref.hash === hash);
+      const ref = same ?? {
+        policy,
+        hash,
+        atMs: Math.max(Math.floor(clock.wallMs()), ((refs.at(-1) ?? known[0])?.atMs ?? 0) + 1),
+      };
+      refs.push(ref);
+      const extent = extentOf([...before, ...added].map(policy ? hourOf : instantOf));
+      this.#records.update(deletion, {
+        spans: union(deletion.spans, [extent], 16),
+        expiresMs: Math.floor(clock.wallMs()) + KEEP_MS,
+      });
+      if (same && (await vault.get(deletion, same))) continue;
+      await this.#assertRoom(from, text.length);
+      await vault.put(deletion, ref, text);
+      const counter = policy ? 'rollups' : 'readings';
+      if (!same)
+        this.#records.update(deletion, {
+          bytes: deletion.bytes + text.length,
+          [counter]: deletion[counter] + before.length,
+        });
+    }
+    if (volatile && refs.length > 0) await delay(clock, volatile.flushMs, signal);
+    let isKept = (await store.volatility?.check(signal))?.generation === volatile?.generation;
+    for (const ref of refs) isKept &&= (await vault.get(deletion, ref)) !== undefined;
+    if (!isKept) throw new LatticeError('STORE_REJECTED', 'The store did not keep the copy.');
+    this.#records.update(deletion, { isKept });
+    await this.#records.saved();
+    signal.throwIfAborted();
+  }
+
+  async #assertRoom({ site, quota }: Sender, bytes: number): Promise<void> {
+    const { store, dataDir, buffer } = this.#site.config;
+    const max = BYTES_PER_VALUE * (quota.valuesPerDayMax ?? QUOTA_DEFAULTS.valuesPerDayMax);
+    if (this.#records.of(site).reduce((sum, one) => sum + one.bytes, bytes) > max)
+      throw new LatticeError(
+        'HUB_OVER_QUOTA',
+        `The deletions of ${site} exceed ${max} bytes, the limit for its --values-per-day-max.`,
+      );
+    if (outputOf(store).isEmbedded)
+      assertRoom('the hub', await freeBytesOf(dataDir), bytes, keepBytesFor(buffer.freeBytesMin));
+  }
+
+  #inTurn<T>({ site }: Sender, work: () => Promise<T>): Promise<T> {
+    const done = Promise.resolve(this.#queues.get(site)).then(work);
+    const note = (error: unknown) => {
+      const reason = `A deletion by ${site} waits until the hub can keep a copy: ${printable(messageOf(error))}`;
+      this.faults.set(site, { code: codeOf(error), reason, atMs: this.#site.clock.monotonicMs() });
+    };
+    this.#queues.set(
+      site,
+      done.then(() => this.faults.delete(site), note),
+    );
+    return done;
+  }
+}

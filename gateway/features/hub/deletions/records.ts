@@ -1,0 +1,76 @@
+import { getOrCreate } from '../../../../core/collections/index.ts';
+import { msOf } from '../../../../core/history/index.ts';
+import type { HubDeletion } from '../../../../core/operations/hub.ts';
+import type { Point } from '../../../../core/protocol/index.ts';
+import { DAY_MS } from '../../../../core/time/units.ts';
+import type { Site } from '../../../wiring/index.ts';
+
+export const KEEP_MS = 30 * DAY_MS;
+const COLLECTION = 'hub-deletions';
+const NAMES_MAX = 100;
+
+export interface Deletion extends HubDeletion {
+  /** A hash of the edit's id. */
+  edit?: number;
+  /** The devices, and the names that they have had since. */
+  names: string[];
+  /** Set if the site lists some of the readings in this range afterwards. */
+  range?: [fromMs: number, toMs: number];
+  /** Where the parts of the edit start that have been copied. */
+  parts?: number[];
+  /** Whether the copy is complete. */
+  isKept?: boolean;
+  /** The number of readings in its last audit entry. */
+  audited?: number | 'open';
+  isExpired?: boolean;
+}
+
+export const deviceOf = ({ tags }: Point): string => tags['device'] as string;
+export const fewNames = (all: string[]): string[] => (new Set(all).size > NAMES_MAX ? ['*'] : [...new Set(all)]);
+export const concerns = ({ names }: Deletion, device: string): boolean => names.includes(device) || names.includes('*');
+export const includes = (deletion: Deletion, point: Point): boolean =>
+  concerns(deletion, deviceOf(point)) && deletion.spans.some(([from, to]) => msOf(point) >= from && msOf(point) < to);
+
+/** The list of deletions, in the CRDT state. Each property is a leaf, so that no node's update reverts an undo. */
+export class Records {
+  readonly stop: () => void;
+  readonly #shared: Site['state']['shared'];
+  readonly #cache = new Map<string, Deletion[]>();
+
+  constructor({ state: { shared } }: Site) {
+    this.#shared = shared;
+    this.stop = shared.state.onChange(({ collection, key }) => collection === COLLECTION && this.#cache.delete(key));
+  }
+
+  /** Oldest first. */
+  of(site: string): Deletion[] {
+    return getOrCreate(this.#cache, site, () => {
+      const all = new Map<string, Deletion>();
+      for (const { leaf, value } of this.#shared.state.doc(COLLECTION, site)?.leaves() ?? []) {
+        const [id = '', name = ''] = leaf.slice(1).split('-');
+        if (value !== undefined) all.set(id, { ...all.get(id), [name]: value } as Deletion);
+      }
+      return [...all.values()].filter(({ id }) => id).sort((a, b) => a.atMs - b.atMs);
+    });
+  }
+
+  undone(site: string): Deletion[] {
+    return this.of(site).filter(({ state }) => state !== 'kept');
+  }
+
+  update(deletion: Deletion, changes: Partial<Deletion>): void {
+    Object.assign(deletion, changes);
+    for (const [name, value] of Object.entries(changes))
+      this.#shared.write({ collection: COLLECTION, key: deletion.site, leaf: `=${deletion.id}-${name}` }, value);
+  }
+
+  remove({ site, id, ...rest }: Deletion): void {
+    for (const name of ['id', 'site', ...Object.keys(rest)])
+      this.#shared.write({ collection: COLLECTION, key: site, leaf: `=${id}-${name}` }, undefined);
+  }
+
+  async saved(): Promise<void> {
+    await this.#shared.flushed(10_000);
+    await this.#shared.replicated(10_000);
+  }
+}

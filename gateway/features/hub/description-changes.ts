@@ -1,0 +1,111 @@
+import { meaningOf } from '../../../core/history/index.ts';
+import { type Item, STATE_LIMITS } from '../../../core/hub/state.ts';
+import type { SharedState } from '../../cluster/crdt/index.ts';
+import type { DeviceEntry } from '../../devices/registry/index.ts';
+import { own } from '../alerts/core/index.ts';
+import { factsOf } from '../export/routes.ts';
+import type { SiteDirectory } from './directory.ts';
+import type { NodeStates } from './node-states.ts';
+import type { PastDescriptions } from './past-descriptions.ts';
+
+/** A CRDT document for each site. It has the last audited JSON under `last/NAME`, and earlier ones under `DELETION/BRANCH/NAME`. */
+const COLLECTION = 'hub-redescribed';
+/** No device has these names. */
+const [LAST, ZONE, INSTALLATION] = ['last/', '#zone', '#installation'];
+const BYTES = { leaf: 200, max: 6 * STATE_LIMITS.bytes };
+
+interface Options {
+  shared: Pick<SharedState, 'state' | 'write'>;
+  directory: SiteDirectory;
+  nodes: NodeStates;
+  past: PastDescriptions;
+}
+
+/** Audits and undoes the changes to a site's description that alter past figures. It watches the merged view of the site's nodes. */
+export class DescriptionChanges {
+  /** The sites that have no room for more. Their last audited description stays, and any undo returns to it. */
+  readonly full = new Set<string>();
+  readonly #options: Options;
+  readonly #revisions = new Map<string, string>();
+
+  constructor(options: Options) {
+    this.#options = options;
+  }
+
+  /** `open` returns the id of a deletion. Throws STATE_FULL. */
+  note(site: string, open: () => string): void {
+    const { directory, past, shared } = this.#options;
+    const revision = directory.revision(site);
+    if (this.#revisions.get(site) === revision || !directory.presentZone(site)) return;
+    const changes = this.#changes(site);
+    // A new installation does not describe the earlier ones' readings.
+    const audited = changes.some(([name]) => name === INSTALLATION)
+      ? []
+      : changes.filter((each) => altersPast(...each));
+    const prefix = audited.length > 0 ? `${open()}/${past.head(site)?.kept ?? 0}/` : '';
+    let bytes = 0;
+    for (const { value = '' } of shared.state.doc(COLLECTION, site)?.leaves() ?? [])
+      bytes += BYTES.leaf + String(value).length;
+    this.full[bytes > BYTES.max ? 'add' : 'delete'](site);
+    if (!this.full.has(site)) {
+      const kept = prefix ? this.#read(site, prefix) : undefined;
+      for (const [name, before = ''] of audited) if (!kept?.has(name)) this.#write(site, prefix + name, before);
+      for (const [name, , after] of changes) this.#write(site, LAST + name, after);
+    }
+    this.#revisions.set(site, revision);
+  }
+
+  /** Also corrects the branches of the same installation that have ended since. */
+  undo(site: string, deletion: string): void {
+    const { nodes, past } = this.#options;
+    const kept = [...this.#read(site, `${deletion}/`)].map(([key, json]) => [json, ...key.split('/')]);
+    for (const [json, branch, name = ''] of kept.sort((a, b) => Number(b[1]) - Number(a[1])))
+      if (past.revert(site, Number(branch), name === ZONE ? undefined : name, json || undefined))
+        this.#write(site, LAST + name, json || undefined);
+    const changes = this.#changes(site);
+    for (const [name, json] of changes.some(([each]) => each === INSTALLATION) ? [] : changes)
+      nodes.revert(site, name === ZONE ? undefined : name, json);
+  }
+
+  drop(site: string, deletion: string): void {
+    for (const key of this.#read(site, `${deletion}/`).keys()) this.#write(site, `${deletion}/${key}`, undefined);
+    this.#revisions.delete(site);
+  }
+
+  #changes(site: string): [name: string, last: string | undefined, present: string | undefined][] {
+    const [{ directory, past }, last] = [this.#options, this.#read(site, LAST)];
+    const present = new Map([
+      [ZONE, directory.presentZone(site)],
+      [INSTALLATION, past.head(site)?.installation ?? ''],
+    ]);
+    for (const [name, item] of directory.allDevices(site)) present.set(name, JSON.stringify(item));
+    const names = [...new Set([...last.keys(), ...present.keys()])];
+    return names.flatMap((name) =>
+      last.get(name) === present.get(name) ? [] : [[name, last.get(name), present.get(name)]],
+    );
+  }
+
+  #read(site: string, prefix: string): Map<string, string> {
+    const found = new Map<string, string>();
+    for (const { leaf, value } of this.#options.shared.state.doc(COLLECTION, site)?.leaves() ?? [])
+      if (value !== undefined && leaf.startsWith(prefix, 1)) found.set(leaf.slice(1 + prefix.length), value as string);
+    return found;
+  }
+
+  #write(site: string, key: string, json: string | undefined): void {
+    this.#options.shared.write({ collection: COLLECTION, key: site, leaf: `=${key}` }, json);
+  }
+}
+
+/** A metric that a device begins to report has no past, but one that a user describes may have been imported. */
+function altersPast(name: string, last = '{}', present = '{}'): boolean {
+  if (name === ZONE) return true;
+  const [before, after]: [Item<'device'>, Item<'device'>] = [JSON.parse(last), JSON.parse(present)];
+  const meaning = (item: Item<'device'>, metric: string): string => {
+    const { unit, kind } = meaningOf(metric, factsOf(metric, item as Partial<DeviceEntry>, own(item.settings, metric)));
+    return JSON.stringify([unit, kind, own(item.calibrations, metric)]);
+  };
+  return Object.keys({ ...before.types, ...before.units, ...before.settings, ...after.settings }).some(
+    (metric) => meaning(before, metric) !== meaning(after, metric),
+  );
+}

@@ -1,0 +1,60 @@
+import type { IncomingMessage, ServerResponse } from 'node:http';
+import type { Quota } from '../../../core/collections/index.ts';
+import { codeOf, LatticeError } from '../../../core/errors/index.ts';
+import { BODY_BYTES_MAX } from '../../../core/hub/envelope.ts';
+import { HEADER_BYTES } from '../../../core/hub/handshake.ts';
+import type { Clock } from '../../../core/time/index.ts';
+import type { Outcome, Sessions } from './sessions.ts';
+
+/** Longer than the heartbeat of an idle site. */
+const KEEP_ALIVE_MS = 600_000;
+/** How long a request may take to arrive, before and after it has named a session. */
+const ARRIVAL_MS = { anonymous: 60_000, site: 600_000 };
+
+/** Serves a site's request with as few headers as HTTP allows, since the site pays for each byte. */
+export async function serveRequest(
+  request: IncomingMessage,
+  response: ServerResponse,
+  { sessions, clock, bodies }: { sessions: Sessions; clock: Clock; bodies: Quota },
+): Promise<void> {
+  const { socket } = request;
+  const length = Number(request.headers['content-length']);
+  const chunks: Buffer[] = [];
+  const stream = request.iterator({ destroyOnReturn: false });
+  let received = 0;
+  let deadline = clock.setTimer(ARRIVAL_MS.anonymous, () => socket.destroy());
+  request.once('close', () => deadline.cancel());
+  socket.setTimeout(0);
+
+  async function readUpTo(bytes: number): Promise<Buffer> {
+    while (received < bytes) {
+      const { value } = await stream.next();
+      chunks.push(value);
+      received += value.length;
+    }
+    return Buffer.concat(chunks, bytes);
+  }
+  async function readRest(site?: string): Promise<Buffer> {
+    if (site !== undefined) {
+      if (!bodies.takeUntilClosed(response, site, length)) throw new LatticeError('QUOTA_EXCEEDED', 'The hub is busy.');
+      deadline.cancel();
+      deadline = clock.setTimer(ARRIVAL_MS.site, () => socket.destroy());
+    }
+    return (await readUpTo(length).finally(() => deadline.cancel())).subarray(HEADER_BYTES);
+  }
+  async function decide(): Promise<Outcome> {
+    if (!(length > HEADER_BYTES)) return 400;
+    if (length > BODY_BYTES_MAX) return 413;
+    const onLimit = (site: string): void => bodies.noteRefusal(site);
+    return sessions.respond(await readUpTo(HEADER_BYTES), { bytes: length - HEADER_BYTES, read: readRest, onLimit });
+  }
+
+  const outcome = await decide().catch((error) => (codeOf(error) === 'QUOTA_EXCEEDED' ? 429 : 400));
+  // Discards an unread body: closing the socket instead could lose the status.
+  await stream.return?.();
+  request.resume();
+  response.sendDate = false;
+  response.removeHeader('connection');
+  if (typeof outcome === 'number') response.writeHead(outcome, { 'content-length': 0 }).end();
+  else response.end(outcome, () => socket.setTimeout(KEEP_ALIVE_MS));
+}

@@ -1,0 +1,53 @@
+import type { FastifyInstance, FastifyRequest } from 'fastify';
+import { LatticeError } from '../../../core/errors/index.ts';
+import { quotasOf } from '../../../core/net/http/index.ts';
+import { HUB, HUB_KEYS, HUB_MEMBERS, type HubMember, hubMemberSchema } from '../../../core/operations/hub.ts';
+import { actorOf, adminAccess, router } from '../../api/index.ts';
+import { type Feature, type OnDemand, onDemand, type Site } from '../../wiring/index.ts';
+import type { Hub } from './hub.ts';
+import type { ReceiverFactory } from './receiver.ts';
+
+export const hubWith = (receivers?: readonly ReceiverFactory[]): Feature<OnDemand<Hub>> => ({
+  name: 'hub',
+  start(site) {
+    const loaded = onDemand(site, HUB_KEYS.enabled, async () => new (await import('./hub.ts')).Hub(site, receivers));
+    // The shared state knows the connected sites before the hub has loaded.
+    const isRemoteSite = (name: string): boolean =>
+      (loaded.current?.members.get(name) ?? site.state.shared.state.doc(HUB_MEMBERS, name)) !== undefined;
+    return Object.assign(loaded, { isRemoteSite, routes: (app: FastifyInstance) => serve(app, site, loaded) });
+  },
+});
+
+/** Receives other sites' data. It loads with the first invitation. */
+export const hub = hubWith();
+
+function serve(app: FastifyInstance, site: Site, loaded: OnDemand<Hub>): void {
+  const route = router(app, adminAccess(site.config));
+  const quotas = quotasOf(app);
+  async function change(request: FastifyRequest, name: string, { quota, ...rest }: Partial<HubMember>) {
+    const unknown = (): never => {
+      throw new LatticeError('USAGE', `This hub has no site ${name}.`);
+    };
+    const act = request.routeOptions.config.operation?.audit as string;
+    const details = { ...(quota as Record<string, number>), ...actorOf(request) };
+    const { members } = (await loaded.refresh()) ?? unknown();
+    const next = (old: HubMember = unknown()): HubMember => ({ ...old, ...rest, quota: { ...old.quota, ...quota } });
+    return hubMemberSchema.parse(await members.change(name, { act, details }, next));
+  }
+
+  route(HUB.invite, async ({ body }, request) => {
+    const { invite } = await import('./invitations.ts');
+    const invitation = await invite(site, body, actorOf(request), loaded.current?.members);
+    await loaded.refresh();
+    return invitation;
+  });
+  route(HUB.revoke, ({ params }, request) => change(request, params.name, { state: 'revoked' }));
+  route(HUB.quota, ({ params, body }, request) => change(request, params.name, { quota: body }));
+  app.post(HUB.receive.path, {
+    config: { operation: HUB.receive, hasOwnAuthentication: true },
+    // Served before the body is parsed, so that the limits apply by site rather than by address.
+    onRequest: async (request, reply) =>
+      loaded.current ? loaded.current.serve(request.raw, reply.hijack().raw, quotas) : reply.code(503).send(),
+    handler() {},
+  });
+}

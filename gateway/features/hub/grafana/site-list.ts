@@ -1,0 +1,51 @@
+import { hash } from 'node:crypto';
+import type { Clock } from '../../../../core/time/index.ts';
+import { DAY_MS } from '../../../../core/time/units.ts';
+import { type SensorListOptions, sensorPoints } from '../../sensor-list/index.ts';
+import { Budget } from './budget.ts';
+import { siteSensors } from './site-sensors.ts';
+import type { DescribedSite, SiteTask } from './task.ts';
+
+/** Keeps an unchanged list within the store's retention. */
+const REWRITE_MS = DAY_MS / 2;
+/** As multiples of the site's `seriesMax`. On VictoriaMetrics, each changed row starts new series. */
+const ROWS_MAX = { writtenPerDay: 8, changedPerMonth: 2 };
+
+/** One connected site's sensor list in one output. */
+export class SiteList implements SiteTask {
+  readonly #site: string;
+  readonly #output: SensorListOptions['outputs'][number];
+  readonly #clock: Clock;
+  readonly #written: Budget;
+  readonly #changed: Budget;
+  #last = { revision: '', atMs: Number.NEGATIVE_INFINITY, rows: [] as number[] };
+
+  constructor(site: string, output: SensorListOptions['outputs'][number], clock: Clock) {
+    [this.#site, this.#output, this.#clock] = [site, output, clock];
+    this.#written = new Budget(clock, DAY_MS);
+    this.#changed = new Budget(clock, 30 * DAY_MS);
+  }
+
+  /** Rejects if the store fails, or while a change must wait for the site's budget. */
+  async update({ revision, descriptions, quota: { seriesMax } }: DescribedSite, signal: AbortSignal): Promise<void> {
+    const [last, atMs, { store, descriptor }] = [this.#last, this.#clock.wallMs(), this.#output];
+    const isRecent = atMs >= last.atMs && atMs < last.atMs + REWRITE_MS;
+    if (isRecent && revision === last.revision) return;
+    const sensors = siteSensors(this.#site, descriptions()).slice(0, seriesMax);
+    const rows = sensors.map((sensor) => hash('sha1', JSON.stringify(sensor), 'buffer').readUIntBE(0, 6));
+    const known = new Set(last.rows);
+    const changed = rows.filter((row) => !known.has(row)).length;
+    if (changed === 0 && rows.length === last.rows.length && (isRecent || rows.length === 0)) {
+      last.revision = revision;
+      return;
+    }
+    if (this.#written.isSpent || (changed > 0 && this.#changed.isSpent))
+      throw new Error('Its labels change more often than its quota allows.');
+    const points = sensorPoints(this.#site, sensors, Math.floor(atMs / 1_000), descriptor);
+    const [rejected] = (await store.write(points, signal)).rejected;
+    this.#written.charge(points.length / (ROWS_MAX.writtenPerDay * seriesMax));
+    if (descriptor.language === 'metricsql') this.#changed.charge(changed / (ROWS_MAX.changedPerMonth * seriesMax));
+    this.#last = { revision, atMs, rows };
+    if (rejected) throw new Error(rejected.reason);
+  }
+}

@@ -1,0 +1,90 @@
+import { getOrCreate } from '../../../../core/collections/index.ts';
+import { oneLine } from '../../../../core/command/output.ts';
+import { messageOf } from '../../../../core/errors/index.ts';
+import type { HubMember } from '../../../../core/operations/hub.ts';
+import { QUOTA_DEFAULTS } from '../../../../core/operations/hub.ts';
+import { outputOf } from '../../../../core/store-client/index.ts';
+import { delay } from '../../../../core/time/index.ts';
+import { keepMsOf } from '../../../jobs/rollups/index.ts';
+import type { Finding, Site } from '../../../wiring/index.ts';
+import { type ConsumptionJobOptions, openTargets } from '../../consumption/index.ts';
+import type { SiteDirectory } from '../directory.ts';
+import { SiteConsumption } from './site-consumption.ts';
+import { SiteList } from './site-list.ts';
+import type { DescribedSite, SiteTask } from './task.ts';
+
+/** After each site, a loop pauses this many times as long as it has worked. */
+const PAUSE_FACTOR = 4;
+
+type Sites = () => { directory: SiteDirectory | undefined; members: HubMember[] };
+
+/** While this node leads the hub, it stores each connected site's sensor list and consumption, for Grafana. */
+export class GrafanaWriter {
+  readonly parts = [this];
+  readonly #site: Site;
+  readonly #sites: Sites;
+  #failures = new Map<SiteTask, string>();
+
+  constructor(site: Site, sites: Sites) {
+    this.#site = site;
+    this.#sites = sites;
+  }
+
+  async start(stopped: AbortSignal): Promise<void> {
+    let tenure: AbortController | undefined;
+    const unsubscribe = this.#site.cluster.agreement?.onLeadership((token) => {
+      tenure?.abort();
+      [tenure, this.#failures] = [new AbortController(), new Map()];
+      if (token !== undefined) this.#lead(AbortSignal.any([stopped, tenure.signal]));
+    });
+    stopped.addEventListener('abort', () => unsubscribe?.());
+  }
+
+  findings(): Finding[] {
+    return [...this.#failures.values()].slice(0, 3).map((reason) => ({ code: 'JOB_FAILING', reason }));
+  }
+
+  #lead(tenure: AbortSignal): void {
+    const { config, clock, store: main, copies } = this.#site;
+    for (const [at, store] of [main, ...copies].entries()) {
+      const descriptor = outputOf(config.copies[at - 1] ?? config.store);
+      if (descriptor.language) void this.#loop((site) => new SiteList(site, { store, descriptor }, clock), tenure);
+    }
+    if (config.jobs.consumption === 'off') return;
+    const rollupKeepMs = config.jobs.rollups === 'off' ? undefined : keepMsOf(config.retention);
+    const openFor =
+      (site: string): ConsumptionJobOptions['open'] =>
+      (signal) => ({
+        stores: openTargets(config.store, { site, clock, signal, rollupKeepMs }),
+        copies: config.copies.flatMap((copy) => openTargets(copy, { site, clock, signal })),
+      });
+    void this.#loop((site) => new SiteConsumption(site, openFor(site), clock), tenure);
+  }
+
+  async #loop(create: (site: string) => SiteTask, signal: AbortSignal): Promise<void> {
+    const [{ clock, config }, failures, tasks] = [this.#site, this.#failures, new Map<string, SiteTask>()];
+    while (!signal.aborted) {
+      await delay(clock, config.uplink.intervalMs / 2, signal);
+      const { directory, members } = this.#sites();
+      for (const member of members) {
+        const [startMs, described] = [clock.monotonicMs(), directory && describe(directory, member)];
+        if (described === undefined || signal.aborted) continue;
+        const task = getOrCreate(tasks, member.name, () => create(member.name));
+        await task.update(described, signal).then(
+          () => failures.delete(task),
+          (error) => failures.set(task, `Grafana is behind for the site ${member.name}: ${oneLine(messageOf(error))}`),
+        );
+        const workedMs = clock.monotonicMs() - startMs;
+        if (workedMs >= 1) await delay(clock, PAUSE_FACTOR * workedMs, signal);
+      }
+    }
+  }
+}
+
+/** Undefined until the site has described itself. */
+function describe(directory: SiteDirectory, { name, quota }: HubMember): DescribedSite | undefined {
+  const { seriesMax = QUOTA_DEFAULTS.seriesMax, valuesPerDayMax = QUOTA_DEFAULTS.valuesPerDayMax } = quota;
+  const [timeZone, revision] = [directory.timeZone(name), `${seriesMax} ${directory.revision(name)}`];
+  if (timeZone === undefined) return undefined;
+  return { revision, quota: { seriesMax, valuesPerDayMax }, descriptions: () => directory.descriptions(name) };
+}

@@ -1,0 +1,29 @@
+import { LatticeError } from '../../../../core/errors/index.ts';
+import { ALL_TIME, type PointEdit } from '../../../../core/history/index.ts';
+import type { Point } from '../../../../core/protocol/index.ts';
+import type { Span } from '../../../../core/time/index.ts';
+import type { WriteResult } from '../../../outputs/index.ts';
+
+/** Holds the readings that must survive a coarse deletion. They are already edited, so it is always safe to write them back. */
+export const STAGED = 'lattice_staged';
+export const ALWAYS: Span = [0, ALL_TIME.toMs];
+
+/** A deletion has devices' names instead of patterns. A move takes the readings from `fromMs` up to its time. */
+export type HubEdit = PointEdit & { fromMs?: number };
+
+/** Changes a site's readings in one store. Each method is idempotent, and rejects with the store's errors. */
+export interface Editor {
+  apply(site: string, edit: HubEdit, signal: AbortSignal): Promise<void>;
+  remove(site: string, points: readonly Point[], signal: AbortSignal): Promise<void>;
+  /** Writes back the staged readings of an interrupted change. Call it before the next one. */
+  recover(site: string, signal: AbortSignal): Promise<void>;
+  close(): Promise<unknown>;
+}
+
+export type InEach = (change: (editor: Editor) => Promise<void>) => Promise<void>;
+export type Rewrite = (inEach: InEach, signal: AbortSignal) => Promise<void>;
+
+export function assertStored({ rejected }: WriteResult): void {
+  const refusal = rejected.find(({ reason }) => !reason.includes('retention'));
+  if (refusal !== undefined) throw new LatticeError('STORE_REJECTED', refusal.reason);
+}

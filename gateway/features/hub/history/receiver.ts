@@ -1,0 +1,127 @@
+import { hash } from 'node:crypto';
+import { BoundedSemaphore } from '../../../../core/auth/index.ts';
+import { asBuffer, tryParseJson } from '../../../../core/bytes/index.ts';
+import { codeOf, LatticeError, messageOf } from '../../../../core/errors/index.ts';
+import { msOf } from '../../../../core/history/index.ts';
+import { requestSchema, VERDICT } from '../../../../core/hub/history.ts';
+import { decodePoints } from '../../../../core/hub/points.ts';
+import { printable } from '../../../../core/hub/readings.ts';
+import { SECTION } from '../../../../core/hub/sections.ts';
+import { MEASUREMENTS } from '../../../../core/protocol/index.ts';
+import { outputOf } from '../../../../core/store-client/index.ts';
+import { bucketStart, MINUTE_MS, waitAtMost } from '../../../../core/time/index.ts';
+import { Lock, Session } from '../../../cluster/coordination/index.ts';
+import type { Site } from '../../../wiring/index.ts';
+import type { Lineage } from '../lineage/lineage.ts';
+import type { ReadingsReceiver } from '../readings/receiver.ts';
+import type { Receiver, ReceiverContext, Sender } from '../receiver.ts';
+import type { Rewrite } from './editor.ts';
+import { type Caller, HistoryTasks } from './tasks.ts';
+
+/** A longer task continues in the background, so that it does not hold up the site's live readings. */
+const RESPONSE_MS = 3_000;
+/** In values of the day's quota. */
+const COST = { request: 500, valueRead: 0.05, change: 5_000 };
+
+export interface EditsReceiver extends Receiver {
+  rewrite(from: Sender, work: Rewrite): Promise<void> | undefined;
+}
+
+/** Runs one task at a time for each site, and a few for all. The site repeats a request until it gets the result. */
+export function historyReceivers(site: Site, context: ReceiverContext): [EditsReceiver, Receiver] {
+  const { config, clock, cluster, deps } = site;
+  const { writer, usage, drained } = context.receiver(SECTION.live) as ReadingsReceiver;
+  const tasks = outputOf(config.store).language && new HistoryTasks(config, site.store, clock);
+  const [reads, changes] = [4, 8].map((atOnceMax) => new BoundedSemaphore({ atOnceMax, waitingMax: 32 }));
+  const jobs = new Map<string, { key: string; isOver: boolean; ack: Promise<number[]> }>();
+  const faults = new Map<string, string>();
+  const lineage = context.receiver(SECTION.claim) as Lineage;
+  writer.onStored((from, points) => lineage.noteStored(from.site, points.map(msOf)));
+
+  const charge = (from: Sender, values: number): void => usage.chargeWork(from, values, clock.wallMs());
+  const callerOf = (from: Sender): Caller => ({
+    ...writer.guardOf?.(from),
+    site: from.site,
+    ownership: lineage.ownershipOf(from.site),
+    // The request's token is written later, so a store that loses these readings loses it too.
+    write: (points) => writer.write(from, points, { mustFlush: false }),
+    charge: (values) => charge(from, values * COST.valueRead),
+    drained,
+    onChanged([fromMs, toMs]) {
+      for (let ms = bucketStart(fromMs, MINUTE_MS); ms < toMs; ms += MINUTE_MS)
+        site.readings.recovered.touched.note(ms);
+    },
+    async onMoved(device, to) {
+      for (const feature of site.features.with('onSiteMove')) await feature.onSiteMove(from.site, device, to);
+    },
+    async exclusively(work) {
+      charge(from, COST.change);
+      const session = cluster.agreement && (await Session.open(cluster.agreement.coordinator, deps, { ttlMs: 30_000 }));
+      try {
+        const lock = session && (await new Lock(session, `hub/${from.site}`).acquire({ timeoutMs: MINUTE_MS }));
+        // Staging would lose the readings that arrive meanwhile.
+        if (!outputOf(config.store).isEmbedded) writer.paused.add(from.site);
+        await work(lock?.lost ?? new AbortController().signal);
+      } finally {
+        writer.paused.delete(from.site);
+        await session?.close();
+      }
+    },
+  });
+
+  async function run(from: Sender, body: Buffer): Promise<number[]> {
+    const end = body.indexOf('\n');
+    const request = tryParseJson(body.toString('utf8', 0, end), requestSchema);
+    if (request === undefined) throw new LatticeError('HUB_REFUSED', 'The hub cannot read a request about history.');
+    if (!tasks)
+      throw new LatticeError('HUB_REFUSED', "The hub's store is write-only, so it cannot follow edits or fill gaps.");
+    const { task } = request;
+    const device = task.type === 'edit' && task.edit.kind !== 'delete' ? task.edit.to : '';
+    const sample = { measurement: MEASUREMENTS.reading, tags: { device }, fields: {}, timeNs: 0n };
+    usage.charge(from, [sample], clock.wallMs(), false);
+    charge(from, COST.request + body.length / 100);
+    const refusal = device && usage.admit(from, sample);
+    if (refusal) throw new LatticeError('HUB_OVER_QUOTA', `A rename waits, because ${refusal}.`);
+    const points = () => (task.type === 'write' ? decodePoints(body.subarray(end + 1), from.site) : []);
+    try {
+      const ack = await (task.type === 'compare' ? reads : changes)?.enter(() =>
+        tasks.run(callerOf(from), request, points()),
+      );
+      faults.delete(from.site);
+      return ack ?? [VERDICT.busy];
+    } catch (cause) {
+      if (codeOf(cause) === 'HUB_OVER_QUOTA') throw cause;
+      faults.set(from.site, printable(messageOf(cause)));
+      // The store's own message has its address, which a site need not learn.
+      throw new LatticeError('STORE_UNREACHABLE', "The hub cannot update this site's history now.", { cause });
+    }
+  }
+
+  async function receive(from: Sender, body: Uint8Array): Promise<Uint8Array> {
+    const [key, known] = [hash('sha1', body), jobs.get(from.site)];
+    if (known && known.key !== key && !known.isOver) return Uint8Array.of(VERDICT.busy);
+    const job = known?.key === key ? known : { key, isOver: false, ack: run(from, asBuffer(body)) };
+    jobs.set(from.site, job);
+    await waitAtMost(
+      clock,
+      RESPONSE_MS,
+      job.ack.catch(() => {}).then(() => (job.isOver = true)),
+    );
+    if (!job.isOver) return Uint8Array.of(VERDICT.busy);
+    if (jobs.get(from.site) === job) jobs.delete(from.site);
+    return Uint8Array.from(await job.ack);
+  }
+
+  const findings = () =>
+    [...faults]
+      .filter(([name]) => context.members.get(name)?.state === 'connected')
+      .slice(0, 10)
+      .map(([name, fault]) => ({
+        code: 'HUB_DIFFERS',
+        reason: `The history of ${name} is not being updated: ${fault}`,
+      }));
+  return [
+    { kind: SECTION.edits, receive, rewrite: (from, work) => tasks?.rewrite(callerOf(from), work) },
+    { kind: SECTION.digests, receive, findings, stop: () => tasks?.close() },
+  ];
+}

@@ -1,0 +1,281 @@
+import { LatticeError } from '../../../../core/errors/index.ts';
+import { ALL_TIME, matchesPattern, type PointEdit } from '../../../../core/history/index.ts';
+import {
+  byKey,
+  digestOf,
+  fingerprintOf,
+  type HistoryRequest,
+  type Task,
+  TOKENS,
+  tokenOf,
+  VERDICT,
+  valuesOf,
+  WINDOW,
+} from '../../../../core/hub/history.ts';
+import { isMeshName, type Point, READING_LIMITS } from '../../../../core/protocol/index.ts';
+import { outputOf, type StoreConfig } from '../../../../core/store-client/index.ts';
+import { type Clock, delay, minus, type Span } from '../../../../core/time/index.ts';
+import { DAY_MS } from '../../../../core/time/units.ts';
+import { Archive, PAGE_VALUES } from '../../../archive/archive.ts';
+import type { TimeSeriesStore } from '../../../outputs/index.ts';
+import type { Ownership } from '../lineage/lineage.ts';
+import { type Marks, marksOf, ownSpansOf, readMarks } from '../lineage/merge-marks.ts';
+import { mixedSpanOf } from '../lineage/moves.ts';
+import type { Guard } from '../readings/guard.ts';
+import { ALWAYS, type Editor, type HubEdit, type Rewrite, STAGED } from './editor.ts';
+import { editorsOf } from './editors.ts';
+
+/** The tolerance of a digest's sum. */
+const ROUNDING = 1e-8;
+const POLL_MS = 1_000;
+
+/** The hub's services for one site's request. */
+export interface Caller extends Partial<Guard> {
+  site: string;
+  /** Without it, all of the site's readings are the caller's. */
+  ownership?: Ownership | undefined;
+  write(points: Point[]): Promise<{ rejected?: number }>;
+  /** Charges the site for values that the hub reads. */
+  charge(values: number): void;
+  /** Runs work while no other node edits this site. */
+  exclusively(work: (signal: AbortSignal) => Promise<void>): Promise<void>;
+  /** Waits for the readings that are queued for extra outputs, which would undo a change. */
+  drained?(): Promise<void>;
+  onChanged(span: Span): void;
+  onMoved?(from: string, to: string): Promise<void>;
+}
+
+/** Runs sites' requests against the hub's stores. It deletes for an edit, or readings that the site lists or replaces; never for a difference. */
+export class HistoryTasks {
+  readonly #store: TimeSeriesStore;
+  readonly #clock: Clock;
+  readonly #archive: Archive;
+  readonly #editors: Editor[];
+  readonly #canDelete: boolean;
+  readonly #stopped = new AbortController();
+  #tokens = 0;
+
+  constructor(config: { store: StoreConfig; copies: readonly StoreConfig[] }, store: TimeSeriesStore, clock: Clock) {
+    this.#store = store;
+    this.#clock = clock;
+    this.#archive = new Archive(config.store, { clock });
+    this.#editors = editorsOf(config, { clock });
+    this.#canDelete = Boolean(outputOf(config.store).deletes ?? this.#archive.victoria);
+  }
+
+  /** Resolves with the acknowledgement. Rejects with the stores' errors. */
+  async run(caller: Caller, { task, token, after, isNumeric }: HistoryRequest, points: Point[]): Promise<number[]> {
+    if (this.#archive.victoria && !isNumeric) return [VERDICT.numeric];
+    if (after !== undefined && !(await this.#awaitToken(caller, 'request', after))) return [VERDICT.lost];
+    if (!this.#canDelete && (task.type === 'edit' || task.type === 'prune')) return [VERDICT.unsupported];
+    const floorMs = await this.#archive.floorMs(this.#clock.wallMs());
+    const ack: number[] = [VERDICT.done];
+    if (task.type === 'compare') {
+      if ((await this.#archive.count({ tags: { site: [caller.site] }, measurement: STAGED }, ALWAYS)) > 0)
+        await this.#change(caller, async () => {});
+      const shared = [...(caller.ownership?.shared ?? []), ...(caller.shared?.() ?? [])];
+      for (const [span, hash, sum] of task.windows) {
+        const own = span[0] < floorMs ? [hash, sum] : digestOf((await this.#read(caller, span)) ?? [], isNumeric);
+        if (own[0] === hash && Math.abs((own[1] as number) - sum) <= ROUNDING) ack.push(WINDOW.equal);
+        else ack.push(shared.some(([from, to]) => from < span[1] && to > span[0]) ? WINDOW.shared : WINDOW.different);
+      }
+    } else if (task.type === 'prune') {
+      const held = byKey((await this.#read(caller, task.span)) ?? [], isNumeric);
+      const prints = new Map([...held].map(([key, same]) => [key, fingerprintOf(same, isNumeric)]));
+      const stale = task.suspects.filter(
+        ([key, hash, isAtSite]) => hash === 0 || (prints.get(key) === hash) !== isAtSite,
+      );
+      const [moves, marks] = [caller.ownership?.moves, await this.#marks(caller, task.span, isNumeric)];
+      const keys = stale.flatMap(([key, hash]) =>
+        hash === 0 && moves ? [key, ...moves.mergedKeysOf(key, marks, held)] : key,
+      );
+      await this.#remove(
+        caller,
+        task.span,
+        [...new Set(keys)].flatMap((key) => held.get(key) ?? []),
+      );
+    } else if (task.type === 'write') {
+      const { rejected } = await caller.write(isNumeric ? await this.#missing(caller, task.span, points) : points);
+      const moves = task.isOrdered && this.#canDelete && !rejected ? caller.ownership?.moves : undefined;
+      const marks = await this.#marks(caller, task.span, isNumeric);
+      const duplicates = await moves?.duplicatesOf(points, () => this.#read(caller, task.span), isNumeric, marks);
+      await this.#remove(caller, task.span, duplicates ?? []);
+      if (rejected) ack.push(1);
+    } else if (task.type === 'align') await this.#align(caller, task.moves);
+    // The token of an edit that old may have expired.
+    else if (!task.isRepeated || task.edit.atMs >= floorMs) {
+      await this.#edit(caller, task);
+      if (caller.ownership?.shared.length) ack.push(1);
+    }
+    await this.#putToken(caller, 'request', token);
+    return ack;
+  }
+
+  /** Runs a change by the hub's operator under the site's lock. */
+  rewrite(caller: Caller, work: Rewrite): Promise<void> {
+    return this.#change(caller, (signal) => work((change) => this.#inEach(change, caller.drained?.()), signal));
+  }
+
+  async close(): Promise<void> {
+    this.#stopped.abort();
+    await Promise.all([this.#archive, ...this.#editors].map((each) => each.close()));
+  }
+
+  #edit(caller: Caller, { id, edit }: Extract<Task, { type: 'edit' }>): Promise<void> {
+    const [token, moves] = [tokenOf(id), caller.ownership?.moves];
+    return this.#change(caller, async (signal) => {
+      const known = moves?.get(token);
+      // A move that one restore lost can come back with another.
+      const isDone = known?.lostMs === undefined && (await this.#hasToken(caller, 'edit', token));
+      if (isDone && (known || edit.kind === 'delete')) return;
+      if (edit.kind === 'delete') await this.#apply(caller, id, edit, signal);
+      else {
+        const mixed =
+          edit.kind === 'merge' && moves && !known ? await mixedSpanOf(this.#archive, caller.site, edit) : undefined;
+        // A move is saved after its marks, so a retry has them.
+        if (edit.kind === 'merge' && moves && !isDone && (!known || known.lostMs))
+          for await (const marks of marksOf(this.#archive, caller.site, id, edit, known !== undefined))
+            await this.#store.write(marks, signal);
+        const move = { ...edit, token, mixed, ...known };
+        await moves?.save(move);
+        if (isDone) return;
+        await this.#apply(caller, id, { ...edit, atMs: (edit.kind === 'rename' && move.lostMs) || edit.atMs }, signal);
+        await moves?.save({ ...move, lostMs: undefined });
+      }
+      await this.#putToken(caller, 'edit', token);
+    });
+  }
+
+  /** Takes back the moves that a restored site does not have. The mixed part of a merge comes apart as the site resends its readings. */
+  async #align(caller: Caller, tokens: number[]): Promise<void> {
+    const moves = caller.ownership?.moves;
+    if (!moves?.missingFrom(tokens).length) return;
+    await this.#change(caller, async (signal) => {
+      const atMs = Math.round(this.#clock.wallMs()) + READING_LIMITS.futureMsMax;
+      for (const move of moves.missingFrom(tokens)) {
+        const { kind, from: to, to: from, token, mixed } = move;
+        const skipped = mixed && (await ownSpansOf(this.#archive, caller.site, move, mixed));
+        await this.#apply(caller, `lost ${token}`, { kind, from, to, atMs }, signal, skipped);
+        await moves.save({ ...move, lostMs: atMs });
+      }
+    });
+  }
+
+  /**
+   * A deletion skips the times at which another branch has readings. There, the site lists its own readings instead. A move skips only
+   * those of other installations, since a meter that is split between two names would be counted twice.
+   */
+  async #apply(caller: Caller, id: string, given: PointEdit, signal: AbortSignal, skipped?: Span[]): Promise<void> {
+    const { site, ownership } = caller;
+    const known = await this.#archive.devices(site);
+    // A site's patterns do not select the devices that it has from bridges.
+    const selects = (name: string) => (one: string) => !name.includes('..') && matchesPattern(one, name);
+    const patterns = given.kind === 'delete' ? given.devices : [given.from];
+    const devices = [
+      ...new Set([...patterns.filter(isMeshName), ...known.filter((name) => patterns.some(selects(name)))]),
+    ];
+    const spans =
+      given.kind === 'delete'
+        ? minus([[given.fromMs, given.toMs]], ownership?.shared ?? [])
+        : minus([[ALL_TIME.fromMs, given.atMs + 1]], [...(ownership?.foreign ?? []), ...(skipped ?? [])]);
+    if (devices.length === 0) return;
+    const days = await this.#archive.days({ tags: { site: [site], device: devices } }, ALWAYS);
+    for (const count of days.values()) caller.charge(count);
+    if (given.kind === 'delete' && minus([[given.fromMs, given.toMs]], spans).length > 0)
+      caller.expectList?.(id, devices, [given.fromMs, given.toMs]);
+    for (const [fromMs, toMs] of spans) {
+      const edit: HubEdit =
+        given.kind === 'delete' ? { ...given, devices, fromMs, toMs } : { ...given, fromMs, atMs: toMs - 1 };
+      // An edit that was undone moves no pins or alert events either.
+      if ((await caller.beforeEdit?.(id, edit, signal)) === false) return;
+      await this.#inEach((editor) => editor.apply(site, edit, signal), caller.drained?.());
+      for (const dayMs of days.keys()) caller.onChanged([Math.max(fromMs, dayMs), Math.min(toMs, dayMs + DAY_MS)]);
+    }
+    if (given.kind !== 'delete' && !skipped) await caller.onMoved?.(given.from, given.to);
+  }
+
+  /** Skips stored readings, which would be doubled, and deletes those whose values are all replaced. */
+  async #missing(caller: Caller, span: Span, points: Point[]): Promise<Point[]> {
+    const held = byKey((await this.#read(caller, span)) ?? [], true);
+    const [missing, replaced]: [Point[], Point[]] = [[], []];
+    for (const [key, sent] of byKey(points, true)) {
+      const own = held.get(key) ?? [];
+      if (own.length > 0 && fingerprintOf(own, true) === fingerprintOf(sent, true)) continue;
+      const [has, gets] = [valuesOf(own, true), valuesOf(sent, true)];
+      const fields = new Set([...gets.values()].map(([field]) => field));
+      const isReplaced = [...has.values()].every(([field]) => fields.has(field));
+      if (isReplaced && [...has.keys()].some((value) => !gets.has(value))) replaced.push(...own);
+      if (isReplaced || [...gets.keys()].some((value) => !has.has(value))) missing.push(...sent);
+    }
+    await this.#remove(caller, span, replaced);
+    return missing;
+  }
+
+  async #remove(caller: Caller, span: Span, points: Point[]): Promise<void> {
+    if (points.length === 0) return;
+    const tags = { site: [caller.site], device: [...new Set(points.map((one) => one.tags['device'] as string))] };
+    if (this.#archive.victoria) caller.charge(await this.#archive.count({ tags }, ALWAYS));
+    // A retry would not find these readings in the main store, so nothing is removed while a queue may hold them.
+    await caller.drained?.();
+    await this.#change(caller, async (signal) => {
+      const gone = (await caller.beforeRemove?.(points)) ?? points;
+      if (gone.length > 0) await this.#inEach((editor) => editor.remove(caller.site, gone, signal));
+    });
+    caller.onChanged(span);
+  }
+
+  #change(caller: Caller, work: (signal: AbortSignal) => Promise<void>): Promise<void> {
+    return caller.exclusively(async (lost) => {
+      const signal = AbortSignal.any([lost, this.#stopped.signal]);
+      // Queries must see every acknowledged write.
+      if (this.#store.volatility) await delay(this.#clock, (await this.#store.volatility.current()).flushMs, signal);
+      for (const editor of this.#editors) await editor.recover(caller.site, signal);
+      await work(signal);
+    });
+  }
+
+  /** Changes each store that is reachable, and rejects unless all were. A second pass removes what a repair copied during the first. */
+  async #inEach(change: (editor: Editor) => Promise<void>, drained?: Promise<void>): Promise<void> {
+    const errors: unknown[] = [];
+    await drained?.catch((error) => errors.push(error));
+    for (let pass = 0; pass < Math.min(2, this.#editors.length); pass++) {
+      for (const editor of this.#editors) await change(editor).catch((error) => errors.push(error));
+      if (errors.length > 0) throw errors[0];
+    }
+  }
+
+  /** Undefined if the range holds far more than a site compares at once. */
+  async #read({ site, charge }: Caller, span: Span): Promise<Point[] | undefined> {
+    const series = { tags: { site: [site] } };
+    const count = await this.#archive.count(series, span);
+    charge(count);
+    return count > 8 * PAGE_VALUES ? undefined : this.#archive.read(series, span);
+  }
+
+  async #marks({ site, ownership }: Caller, span: Span, isNumeric: boolean): Promise<Marks> {
+    return ownership?.moves.hasLostMerge
+      ? readMarks(this.#archive, site, span, isNumeric)
+      : { both: new Set(), moved: new Set() };
+  }
+
+  #hasToken({ site }: Caller, field: string, token: number): Promise<boolean> {
+    return this.#archive.has({ tags: { site: [site] }, measurement: TOKENS }, ALWAYS, field, token);
+  }
+
+  async #awaitToken(caller: Caller, field: string, token: number): Promise<boolean> {
+    let leftMs = (await this.#store.volatility?.current())?.flushMs ?? 0;
+    for (; !(await this.#hasToken(caller, field, token)); leftMs -= POLL_MS) {
+      if (leftMs <= 0) return false;
+      await delay(this.#clock, POLL_MS, this.#stopped.signal);
+    }
+    return true;
+  }
+
+  async #putToken({ site }: Caller, field: string, token: number): Promise<void> {
+    const timeNs = BigInt(Math.floor(this.#clock.wallMs())) * 1_000_000n + BigInt(this.#tokens++ % 1_000_000);
+    const [refusal] = (
+      await this.#store.write([{ measurement: TOKENS, tags: { site }, fields: { [field]: token }, timeNs }])
+    ).rejected;
+    if (refusal !== undefined) throw new LatticeError('STORE_REJECTED', refusal.reason);
+  }
+}

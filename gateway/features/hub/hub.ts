@@ -1,0 +1,89 @@
+import type { IncomingMessage, ServerResponse } from 'node:http';
+import { allSiteKeys } from '../../../core/auth/index.ts';
+import type { Quotas } from '../../../core/collections/index.ts';
+import { codeOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
+import { hubKeyOf } from '../../../core/hub/cipher.ts';
+import type { Section } from '../../../core/hub/sections.ts';
+import { openNoisePins, type Site } from '../../wiring/index.ts';
+import { serveRequest } from './endpoint.ts';
+import { Lineage } from './lineage/lineage.ts';
+import { Members } from './members.ts';
+import type { Receiver, ReceiverContext, ReceiverFactory, Sender } from './receiver.ts';
+import { RECEIVERS } from './receivers.ts';
+import { Sessions } from './sessions.ts';
+
+const BODIES_BYTES_MAX = 128 * 1024 * 1024;
+const LOG_INTERVAL_MS = 10_000;
+
+/** The hub's side of one node. */
+export class Hub implements ReceiverContext {
+  readonly members: Members;
+  readonly parts: Receiver[] = [];
+  readonly #site: Site;
+  readonly #factories: readonly ReceiverFactory[];
+  readonly #sessions: Sessions;
+  readonly #lineage: Lineage;
+  #loggedMs = Number.NEGATIVE_INFINITY;
+
+  constructor(site: Site, factories = RECEIVERS) {
+    this.#site = site;
+    this.#factories = factories;
+    this.members = new Members(site);
+    this.#lineage = new Lineage(site, this.members);
+    this.parts.push(this.#lineage);
+    this.#sessions = new Sessions({
+      keys: allSiteKeys(site.config).map(hubKeyOf),
+      members: this.members,
+      pins: openNoisePins(site),
+      clock: site.clock,
+      deliver: (from, sections) => this.#admit(from, sections),
+    });
+  }
+
+  async start(signal: AbortSignal): Promise<void> {
+    await this.members.follow(signal);
+    for (const create of this.#factories) {
+      signal.throwIfAborted();
+      this.parts.push(...[await create(this.#site, this)].flat());
+    }
+  }
+
+  readonly receiver = <R extends Receiver>(kind: number): R | undefined =>
+    this.parts.find((part) => part.kind === kind) as R | undefined;
+
+  async serve(request: IncomingMessage, response: ServerResponse, quotas: Quotas): Promise<void> {
+    const bodies = quotas.of('requests of sites', BODIES_BYTES_MAX);
+    await serveRequest(request, response, { sessions: this.#sessions, clock: this.#site.clock, bodies });
+  }
+
+  /** A refused sender reaches no receiver, and does not count as contact. */
+  #admit(from: Sender, sections: Section[]): Promise<(Uint8Array | Error)[]> {
+    return this.#lineage.admit(from, sections).then(
+      async ({ branch, ack, isFirst }) => {
+        if (ack === undefined) return this.#deliver({ ...from, branch }, sections);
+        // A whole claim comes alone. As contact, it would make the site's outdated state look current.
+        return [ack, ...(isFirst ? [] : await this.#deliver({ ...from, branch }, sections.slice(1)))];
+      },
+      (error: Error) => sections.map(() => error),
+    );
+  }
+
+  async #deliver(from: Sender, sections: Section[]): Promise<(Uint8Array | Error)[]> {
+    for (const part of this.parts) await part.onContact?.(from);
+    const results: (Uint8Array | Error)[] = [];
+    for (const { kind, body } of sections) {
+      try {
+        const receiver = this.receiver(kind);
+        if (!receiver) throw new LatticeError('HUB_REFUSED', 'The hub is older than this site, and needs an upgrade.');
+        results.push(await receiver.receive(from, body));
+      } catch (error) {
+        results.push(error as Error);
+        const { clock, log } = this.#site;
+        if (clock.monotonicMs() - this.#loggedMs < LOG_INTERVAL_MS) continue;
+        this.#loggedMs = clock.monotonicMs();
+        log.warn({ site: from.site, kind, code: codeOf(error), reason: messageOf(error) }, "refused a site's data");
+      }
+    }
+    return results;
+  }
+}

@@ -1,0 +1,141 @@
+import { ALL_TIME } from '../../../../core/history/index.ts';
+import { type Claim, GAPS_MAX } from '../../../../core/hub/claim.ts';
+import { hashOf } from '../../../../core/hub/history.ts';
+import { bucketStart, inBuckets, minus, type Span, union } from '../../../../core/time/index.ts';
+import { HOUR_MS } from '../../../../core/time/units.ts';
+import type { JsonDoc } from '../../../cluster/crdt/index.ts';
+import type { Branch } from '../receiver.ts';
+
+const [BRANCH, LATE, NEWEST] = ['=branch', '=late.', '=newest'];
+/** A reading is on time if its timestamp is this close to the position at which it arrives. */
+const ON_TIME_MS = 600_000;
+const NEWEST_STEP_MS = ON_TIME_MS / 2;
+const KEPT = { tenures: 32, lateHours: 64, spansPerHour: 8 };
+
+export interface SavedBranch extends Branch {
+  enrolment: string;
+  gaps: Span[];
+  /** The earlier installations in order, each with its last position and the time of that. */
+  tenures: [installation: string, end: number, endMs: number][];
+  /** See `Handover.unknownUntilMs`. */
+  unknownMs: number | undefined;
+  /** The timestamps that readings of other installations may have. */
+  foreign: Span[];
+  /** Those of any other branch, which include `foreign`. */
+  shared: Span[];
+}
+
+export type Successor = Pick<Claim, 'installation' | 'gaps' | 'hasExternalStore'> & { enrolment: string };
+
+interface Handover {
+  /** The present position, and the time. Positions stay ahead of a clock that was set back. */
+  now: number;
+  wallMs: number;
+  /** The last position of the previous sender. */
+  end?: number | undefined;
+  /** Before this time, the hub may have readings from senders that it has no record of. */
+  unknownUntilMs?: number | undefined;
+}
+
+/** The timestamps of the readings that arrived late within a range of positions. */
+type Late = [arrived: Span, timestamps: Span[]];
+
+/** Records which branch of a site's history the hub follows, and at which times the hub has readings of other branches. */
+export class Branches {
+  readonly #doc: JsonDoc;
+
+  constructor(doc: JsonDoc) {
+    this.#doc = doc;
+  }
+
+  get current(): SavedBranch | undefined {
+    return this.#doc.read(BRANCH);
+  }
+
+  /** A time just after every reading that arrived on time. `last` is the last position, if the sender had any. */
+  endOf(last: number, now: number): number {
+    const newestMs = this.#newestMs;
+    return Math.max(newestMs, last || Math.min(now, newestMs ? newestMs + NEWEST_STEP_MS : now));
+  }
+
+  follow(next: Successor, { now, wallMs, end, unknownUntilMs }: Handover): void {
+    const [old, { enrolment, installation }] = [this.current, next];
+    const same = old?.installation === installation ? old : undefined;
+    const gaps = union(next.gaps, [], GAPS_MAX);
+    const id = hashOf(`${installation} ${gaps}`).toString(36);
+    if (old?.id === id) return void this.#doc.write(BRANCH, { ...old, enrolment });
+    const latestMs = Math.max(Math.round(wallMs), this.#newestMs);
+    const ended: SavedBranch['tenures'] = same || !end ? [] : [[old?.installation ?? '', end, Math.min(end, latestMs)]];
+    const tenures = [...(old?.tenures ?? []), ...ended].slice(-KEPT.tenures);
+    const periodsBy = (column: 1 | 2): Span[] =>
+      tenures.flatMap((one, at): Span[] =>
+        one[0] === installation ? [] : [[tenures[at - 1]?.[column] ?? 0, one[column]]],
+      );
+    // The period that has just ended counts until now, in case the store is newer than these records, as in a restored hub.
+    const timesOf = (spans: Span[]): Span[] =>
+      this.#timestampsOf(
+        spans.map(([from, to]) => [from, to === end ? Math.max(to, now) : to]),
+        latestMs,
+      );
+    const unknownMs = old?.unknownMs ?? unknownUntilMs;
+    const foreign = same?.foreign ?? timesOf(unknownMs ? [[0, unknownMs], ...periodsBy(1)] : periodsBy(1));
+    const lost = minus(gaps, same?.gaps ?? []).map(([from, to]): Span => [next.hasExternalStore ? 0 : from, to]);
+    const shared = union(same?.shared ?? foreign, timesOf(lost));
+    const others = union(periodsBy(2), minus(gaps, [[latestMs, ALL_TIME.toMs]]));
+    const saved: SavedBranch = { id, installation, others, enrolment, gaps, tenures, unknownMs, foreign, shared };
+    this.#doc.write(BRANCH, saved);
+  }
+
+  /** Notes the timestamps of a backlog or an import. Each hub node has its own list. Returns whether that has changed. */
+  noteArrival(hubNode: string, position: number, timestampsMs: readonly number[]): boolean {
+    const hours = new Set<number>();
+    let newestMs = 0;
+    for (const atMs of timestampsMs) {
+      if (Math.abs(atMs - position) > ON_TIME_MS) hours.add(bucketStart(atMs, HOUR_MS));
+      else newestMs = Math.max(newestMs, atMs);
+    }
+    if (newestMs >= this.#newestMs + (newestMs >= position ? 0 : NEWEST_STEP_MS)) this.#doc.write(NEWEST, newestMs + 1);
+    if (hours.size === 0) return false;
+    const hourFrom = (ms: number): Span => [ms, ms + HOUR_MS];
+    const list = [...(this.#doc.read<Late[]>(LATE + hubNode) ?? [])];
+    const arrived = hourFrom(bucketStart(position, HOUR_MS));
+    const known = list.at(-1)?.[0][0] === arrived[0] ? list.splice(-1) : [];
+    list.push(merged([...known, [arrived, [...hours].map(hourFrom)]]));
+    if (list.length > KEPT.lateHours) mergeCheapest(list);
+    return this.#doc.write(LATE + hubNode, list);
+  }
+
+  /** Just after the newest timestamp that arrived on time. It lags by up to NEWEST_STEP_MS, unless the site's clock is fast. */
+  get #newestMs(): number {
+    return this.#doc.read(NEWEST) ?? 0;
+  }
+
+  /** In whole hours, so that no rollup is split. It may include too much, but never too little. */
+  #timestampsOf(periods: Span[], latestMs: number): Span[] {
+    const late = this.#doc
+      .entries<Late[]>(LATE)
+      .flatMap(([, list]) => list)
+      .filter(([[from, to]]) => periods.some(([fromMs, toMs]) => from <= toMs && to > fromMs));
+    const onTime = periods.map(
+      ([fromMs, toMs]): Span => [fromMs ? fromMs - ON_TIME_MS : ALL_TIME.fromMs, Math.min(toMs, latestMs) + ON_TIME_MS],
+    );
+    return inBuckets([...onTime, ...late.flatMap(([, timestamps]) => timestamps)], HOUR_MS);
+  }
+}
+
+function merged(all: Late[]): Late {
+  const [arrivals, timestamps] = [all.map(([arrived]) => arrived), all.flatMap(([, spans]) => spans)];
+  return [union(arrivals, [], 1)[0] as Span, union(timestamps, [], KEPT.spansPerHour)];
+}
+
+/** Merges the neighbours that lose the least precision, so that a large backfill stays apart from later hours. */
+function mergeCheapest(list: Late[]): void {
+  const areaOf = ([[from, to], spans]: Late): number =>
+    (to - from) * spans.reduce((sum, [start, end]) => sum + end - start, 0);
+  const costs = list.slice(1).map((_, at) => {
+    const pair = list.slice(at, at + 2);
+    return pair.reduce((cost, one) => cost - areaOf(one), areaOf(merged(pair)));
+  });
+  const at = costs.indexOf(Math.min(...costs));
+  list.splice(at, 0, merged(list.splice(at, 2)));
+}

@@ -1,0 +1,200 @@
+import { LatticeError } from '../../../../core/errors/index.ts';
+import type { Admission, Claim, Renewal } from '../../../../core/hub/claim.ts';
+import { hashOf } from '../../../../core/hub/history.ts';
+import type { Clock, Span } from '../../../../core/time/index.ts';
+import type { JsonDoc } from '../../../cluster/crdt/index.ts';
+import type { Member } from '../members.ts';
+import { Branches, type SavedBranch, type Successor } from './branches.ts';
+
+const [HEAD, RIVALS] = ['=head.', '=rivals'];
+const KEPT = { heads: 64, rivals: 16 };
+/**
+ * In send intervals. A node counts as stopped after `silent`, since it calls at least every fourth. A rival always has to `wait`, so that
+ * a node which has just started, or has found the hub offline, can call first.
+ */
+const INTERVALS = { silent: 4.5, wait: 1.25 };
+
+type Enrolment = Pick<Member, 'name' | 'id' | 'connectedMs'>;
+
+/** What else is known at an enrolment's first request. */
+export interface Evidence {
+  /** It has only just enrolled. */
+  isNew?: boolean;
+  /** An earlier enrolment may have sent readings under this name. */
+  hasPast?: boolean;
+  /** A sender without a claim has shown that it continues the earlier enrolment's history. */
+  hasToken?: boolean | undefined;
+}
+
+/** The last exchange with an admitted node: the position that it presented, and the one that it was given. */
+interface Head extends Pick<Claim, 'run' | 'position' | 'place' | 'lock' | 'intervalMs'> {
+  issued: number;
+}
+
+/** A refused process, with the position at which it first called. */
+interface Rival {
+  key: number;
+  run: string;
+  since: number;
+  /** When it counts as stopped, unless it calls again. */
+  untilMs: number;
+}
+
+/** Decides for one site whether a sender continues its history, starts a branch of it, or is a second live copy. */
+export class Claims {
+  readonly branches: Branches;
+  readonly #doc: JsonDoc;
+  readonly #clock: Clock;
+  /** Since when this process has heard only rivals, on the monotonic clock. */
+  #quiet = { issued: 0, sinceMs: 0 };
+
+  constructor(doc: JsonDoc, clock: Clock) {
+    this.#doc = doc;
+    this.#clock = clock;
+    this.branches = new Branches(doc);
+  }
+
+  /** The next position. */
+  get now(): number {
+    return Math.max(Math.round(this.#clock.wallMs()), this.#highest('issued') + 1);
+  }
+
+  /** The position that was last issued, or the time for a site of 0.4.0. */
+  get last(): number {
+    return this.#highest('issued') || this.now;
+  }
+
+  /** Whether a rival is still calling. It is a copy once an admitted node has called after it. */
+  get rival(): 'copy' | 'waiting' | undefined {
+    const calling = this.#rivals.filter(({ untilMs }) => this.#clock.wallMs() < untilMs);
+    if (calling.length === 0) return undefined;
+    return calling.some(({ since }) => this.#highest('position') > since) ? 'copy' : 'waiting';
+  }
+
+  /** Throws HUB_COPY or HUB_CHECKING. */
+  admit(member: Enrolment, node: string, given: Claim | Renewal, evidence: Evidence = {}): Admission {
+    const known = this.branches.current?.enrolment === member.id ? this.branches.current : undefined;
+    const head = known && this.#doc.read<Head>(HEAD + node);
+    if (!('installation' in given)) {
+      if (head?.run !== given.run) throw unidentified();
+      return this.#advance(node, { ...head, ...given }, given.position > head.issued);
+    }
+    // Only one installation has an enrolment's credential, whatever name it has guessed for itself.
+    const claim = { ...given, enrolment: member.id, installation: known?.installation ?? given.installation };
+    // Within a run, the issued position comes back in a claim whenever a request is lost.
+    const isBehind =
+      claim.position > (head?.run === claim.run ? head.issued : (head?.position ?? this.#highest('position')));
+    const key = hashOf(`${node} ${claim.place} ${claim.position}`);
+    const rival = this.#rivals.find((each) => each.key === key || each.run === claim.run);
+    const others = known ? this.#rivals.filter((each) => each.key !== rival?.key) : [];
+    if (known && this.#continues(claim, head, rival)) {
+      this.branches.follow({ ...claim, gaps: [...claim.gaps, ...known.gaps] }, this.#present);
+    } else {
+      const since = rival?.since ?? this.now;
+      const refusal = known && this.#refusalOf(member, claim, since);
+      if (refusal) {
+        const untilMs = this.#clock.wallMs() + INTERVALS.silent * claim.intervalMs;
+        this.#doc.write(RIVALS, [...others, { key, run: claim.run, since, untilMs }].slice(-KEPT.rivals));
+        throw refusal;
+      }
+      this.#takeOver(member, claim, claim.sitePosition, evidence);
+    }
+    this.#doc.write(RIVALS, others);
+    const byAge = this.#doc.entries<Head>(HEAD).sort(([, one], [, other]) => one.issued - other.issued);
+    for (const [leaf] of byAge.slice(0, -KEPT.heads)) this.#doc.write(leaf, undefined);
+    const { installation, gaps } = this.branches.current as SavedBranch;
+    return { ...this.#advance(node, claim, isBehind), identity: { installation, gaps } };
+  }
+
+  /** For a node of 0.4.0, which sends no claim. Throws HUB_CHECKING. */
+  admitUnclaimed(member: Enrolment, node: string, evidence: Evidence = {}): void {
+    const old = this.branches.current;
+    if (old?.enrolment === member.id) {
+      if (this.#doc.read(HEAD + node)) throw unidentified();
+      return;
+    }
+    const installation = old && evidence.hasToken ? old.installation : member.id;
+    this.#takeOver(member, { enrolment: member.id, installation, gaps: [] }, this.#highest('position'), evidence);
+  }
+
+  #continues(claim: Claim, head: Head | undefined, rival: Rival | undefined): boolean {
+    // Only a peer of an admitted node can know a position that was issued after its own refusal.
+    if (rival && claim.sitePosition > rival.since) return true;
+    if (head) return head.place === claim.place && claim.position >= head.position;
+    return claim.sitePosition >= this.#highest('position');
+  }
+
+  /** A restored or moved site looks like a copy, until the admitted nodes have had time to call and have not. */
+  #refusalOf({ name }: Enrolment, claim: Claim, since: number): LatticeError | undefined {
+    if (this.#highest('position') > since)
+      return new LatticeError(
+        'HUB_COPY',
+        `This is a copy of ${name}. The hub accepts data only from the original. For a site of its own, stop it and run \`lattice site separate\`.`,
+      );
+    const [issued, nowMs] = [this.#highest('issued'), this.#clock.monotonicMs()];
+    if (this.#quiet.issued !== issued) this.#quiet = { issued, sinceMs: nowMs };
+    const waitedMs = nowMs - this.#quiet.sinceMs;
+    const mayRun = ([, { lock, issued, intervalMs }]: [string, Head]): boolean =>
+      lock !== claim.lock &&
+      (waitedMs < INTERVALS.wait * intervalMs || Math.max(waitedMs, this.now - issued) < INTERVALS.silent * intervalMs);
+    if (!this.#doc.entries<Head>(HEAD).some(mayRun)) return undefined;
+    const reason = `This site was restored or moved, or is a copy. The hub is checking that ${name} does not still run elsewhere.`;
+    return new LatticeError('HUB_CHECKING', reason);
+  }
+
+  #takeOver({ id, connectedMs }: Enrolment, next: Successor, position: number, evidence: Evidence): void {
+    const old = this.branches.current;
+    if (old === undefined) {
+      const unknownUntilMs = evidence.hasPast ? connectedMs : undefined;
+      const isReinstalled = evidence.isNew && !evidence.hasToken && next.installation === id;
+      const end = isReinstalled ? unknownUntilMs : undefined;
+      this.branches.follow(next, { ...this.#present, unknownUntilMs, end });
+      return;
+    }
+    const end = this.branches.endOf(this.#highest('issued'), this.now);
+    const isSame = old.installation === next.installation;
+    const hasReturned = position > 0 && old.tenures.some(([whose]) => whose === next.installation);
+    const isRestored = isSame ? position < this.#highest('position') : hasReturned;
+    // A backup knows its own earlier gaps. The hub's may be those of a branch that the backup is not part of.
+    const added: Span[] = isRestored ? [[position, end]] : isSame ? old.gaps : [];
+    this.branches.follow({ ...next, gaps: [...next.gaps, ...added] }, { ...this.#present, end });
+    for (const [leaf] of this.#doc.entries(HEAD)) this.#doc.write(leaf, undefined);
+  }
+
+  #advance(
+    node: string,
+    { run, position, place, lock, intervalMs }: Omit<Head, 'issued'>,
+    isBehind: boolean,
+  ): Admission {
+    const { gaps, tenures } = this.branches.current as SavedBranch;
+    const floors = [
+      position,
+      ...this.#rivals.map(({ since }) => since),
+      gaps.at(-1)?.[1] ?? 0,
+      tenures.at(-1)?.[1] ?? 0,
+    ];
+    const issued = Math.max(this.now, Math.max(...floors) + 1);
+    this.#doc.write(HEAD + node, { run, position, place, lock, intervalMs, issued } satisfies Head);
+    return {
+      position: issued,
+      isBehind,
+      isContested: this.#rivals.some(({ since }) => since >= this.#highest('position')),
+    };
+  }
+
+  get #present(): { now: number; wallMs: number } {
+    return { now: this.now, wallMs: this.#clock.wallMs() };
+  }
+
+  get #rivals(): Rival[] {
+    return this.#doc.read(RIVALS) ?? [];
+  }
+
+  #highest(of: 'position' | 'issued'): number {
+    return Math.max(0, ...this.#doc.entries<Head>(HEAD).map(([, head]) => head[of]));
+  }
+}
+
+function unidentified(): LatticeError {
+  return new LatticeError('HUB_CHECKING', 'The hub cannot tell this node from a copy. If it runs 0.4.0, upgrade it.');
+}

@@ -1,0 +1,104 @@
+import { getOrCreate } from '../../../../core/collections/index.ts';
+import { LatticeError } from '../../../../core/errors/index.ts';
+import { decodeClaim, encodeAdmission } from '../../../../core/hub/claim.ts';
+import { SECTION, type Section } from '../../../../core/hub/sections.ts';
+import { HUB_MEMBERS } from '../../../../core/operations/hub.ts';
+import type { Span } from '../../../../core/time/index.ts';
+import { JsonDoc } from '../../../cluster/crdt/index.ts';
+import type { Finding, Site } from '../../../wiring/index.ts';
+import type { Members } from '../members.ts';
+import type { Branch, Receiver, Sender } from '../receiver.ts';
+import { Claims } from './claims.ts';
+import { Moves } from './moves.ts';
+import { evidenceOf } from './store-evidence.ts';
+
+const FLUSH_TIMEOUT_MS = 5_000;
+
+/** What a sender's edits may change. See `SavedBranch`. */
+export interface Ownership {
+  foreign: Span[];
+  shared: Span[];
+  moves: Moves;
+}
+
+/** The identities of all sites' histories, kept in the hub's CRDT state. */
+export class Lineage implements Receiver {
+  readonly kind = SECTION.claim;
+  readonly #site: Site;
+  readonly #members: Pick<Members, 'get' | 'list'>;
+  readonly #unflushed = new Set<string>();
+  readonly #claims = new Map<string, Claims>();
+
+  constructor(site: Site, members: Pick<Members, 'get' | 'list'>) {
+    this.#site = site;
+    this.#members = members;
+  }
+
+  /** Rejects if nothing of the request may be used. `ack` answers its claim section, and `isFirst` is set if that has a whole claim. */
+  async admit(
+    { site, node }: Sender,
+    sections: readonly Section[],
+  ): Promise<{ branch: Branch; ack: Uint8Array | undefined; isFirst: boolean }> {
+    const [claims, member] = [this.#claimsOf(site), this.#members.get(site)];
+    if (member === undefined) throw new LatticeError('HUB_UNREACHABLE', `The hub does not know ${site}.`);
+    const isKnown = claims.branches.current?.enrolment === member.id;
+    const evidence = isKnown ? {} : await evidenceOf(this.#site, member, sections);
+    const before = claims.branches.current?.id;
+    const claim = sections[0]?.kind === SECTION.claim ? decodeClaim(sections[0].body) : undefined;
+    if (claim === undefined) claims.admitUnclaimed(member, node, evidence);
+    const ack = claim && encodeAdmission(claims.admit(member, node, claim, evidence));
+    const { id, installation, others } = claims.branches.current as Branch;
+    if (before !== undefined && id !== before) {
+      this.#site.log.warn({ site, installation }, 'a site was restored or reinstalled');
+      // A failing disk must not hold up the site's alerts. The next claim would start this branch again.
+      await this.#flush().catch(() => {});
+    }
+    return { branch: { id, installation, others }, ack, isFirst: claim !== undefined && 'installation' in claim };
+  }
+
+  receive(): Promise<Uint8Array> {
+    return Promise.reject(new LatticeError('HUB_REFUSED', "A claim must be a request's first section."));
+  }
+
+  /** Call it before readings are acknowledged. */
+  async noteStored(site: string, timestampsMs: readonly number[]): Promise<void> {
+    const { branches, last } = this.#claimsOf(site);
+    if (branches.noteArrival(this.#site.config.id, last, timestampsMs) || this.#unflushed.delete(site))
+      await this.#flush().catch((error: unknown) => {
+        this.#unflushed.add(site);
+        throw error;
+      });
+  }
+
+  ownershipOf(site: string): Ownership | undefined {
+    const branch = this.#claimsOf(site).branches.current;
+    return branch && { ...branch, moves: new Moves(this.#docOf(site), branch.installation, () => this.#flush()) };
+  }
+
+  problemsOf(site: string): string[] {
+    const { rival } = this.#claimsOf(site);
+    if (rival === 'waiting') return [`A restored, moved or copied machine calls as ${site}, and is being checked.`];
+    return rival
+      ? [`A second copy of ${site} has called, and was refused. Stop it, and run \`lattice site separate\` there.`]
+      : [];
+  }
+
+  findings(): Finding[] {
+    const reasons = this.#members
+      .list()
+      .flatMap(({ name }) => (this.#claimsOf(name).rival === 'copy' ? this.problemsOf(name) : []));
+    return reasons.slice(0, 10).map((reason) => ({ code: 'HUB_COPY', reason }));
+  }
+
+  #flush(): Promise<void> {
+    return this.#site.state.shared.flushed(FLUSH_TIMEOUT_MS);
+  }
+
+  #claimsOf(site: string): Claims {
+    return getOrCreate(this.#claims, site, () => new Claims(this.#docOf(site), this.#site.clock));
+  }
+
+  #docOf(site: string): JsonDoc {
+    return new JsonDoc(this.#site.state.shared, HUB_MEMBERS, site);
+  }
+}

@@ -1,0 +1,84 @@
+import { isDeepStrictEqual } from 'node:util';
+import { msOf } from '../../../../core/history/index.ts';
+import { fingerprintOf, keyOf, tokenOf } from '../../../../core/hub/history.ts';
+import type { Point } from '../../../../core/protocol/index.ts';
+import { inBuckets, minus, type Span, union } from '../../../../core/time/index.ts';
+import { HOUR_MS } from '../../../../core/time/units.ts';
+import type { Archive } from '../../../archive/archive.ts';
+
+/* A merge leaves a mark for each reading that it moves. Any other reading of its target may be the target's own. */
+
+const measurement = 'lattice_hub_merged';
+/** Each range costs an edit of the store. */
+const SPANS_MAX = 16;
+
+export interface Marks {
+  /** `TOKEN TIME` where both devices had a reading. */
+  both: ReadonlySet<string>;
+  /** `TOKEN TIME FINGERPRINT` of each moved reading. */
+  moved: ReadonlySet<string>;
+}
+
+/** VictoriaMetrics keeps 12 digits. */
+const printOf = (point: Point): number => fingerprintOf([point], false) % 1e12;
+
+export const wasMoved = ({ moved }: Marks, token: number, time: string | bigint, point: Point): boolean =>
+  moved.has(`${token} ${time} ${printOf(point)}`);
+
+/** Call it before the merge. */
+export async function* marksOf(
+  archive: Archive,
+  site: string,
+  id: string,
+  { from, to, atMs }: { from: string; to: string; atMs: number },
+  isRepeated: boolean,
+): AsyncGenerator<Point[]> {
+  const [seriesOf, tags] = [
+    (device: string) => ({ tags: { site: [site], device: [device] } }),
+    { site, device: String(tokenOf(id)) },
+  ];
+  for await (const page of archive.pages({ tags: { site: [site], device: [from, to] } }, [0, atMs + 1])) {
+    const moved = await archive.read(seriesOf(from), page);
+    if (moved.length === 0) continue;
+    const held = new Map((await archive.read(seriesOf(to), page)).map(({ timeNs, fields }) => [timeNs, fields]));
+    yield moved.map((point) => {
+      // After an interrupted merge, the target has copies.
+      const isCopy = isRepeated && isDeepStrictEqual(held.get(point.timeNs), point.fields);
+      const fields = { moved: printOf(point), ...(held.has(point.timeNs) && !isCopy && { both: 1 }) };
+      return { measurement, tags, timeNs: point.timeNs, fields };
+    });
+  }
+}
+
+export async function readMarks(archive: Archive, site: string, span: Span, isNumeric: boolean): Promise<Marks> {
+  const marks = await archive.read({ tags: { site: [site] }, measurement }, span);
+  return {
+    both: new Set(marks.flatMap((mark) => (mark.fields['both'] === 1 ? keyOf(mark, isNumeric) : []))),
+    moved: new Set(marks.map((mark) => `${keyOf(mark, isNumeric)} ${mark.fields['moved']}`)),
+  };
+}
+
+/** The ranges in which a merge's target may have readings of its own: `mixed`, and the hours of those that arrived backdated. */
+export async function ownSpansOf(
+  archive: Archive,
+  site: string,
+  { token, to, atMs }: { token: number; to: string; atMs: number },
+  mixed: Span,
+): Promise<Span[]> {
+  const series = { tags: { site: [site], device: [to] } };
+  let hours: Span[] = [];
+  for (const span of minus([[0, atMs + 1]], [mixed]))
+    for await (const page of archive.pages(series, span)) {
+      const marks = await readMarks(archive, site, page, false);
+      const own = (await archive.read(series, page)).filter((one) => !wasMoved(marks, token, one.timeNs, one));
+      hours = union(
+        hours,
+        inBuckets(
+          own.map((one) => [msOf(one), msOf(one) + 1]),
+          HOUR_MS,
+        ),
+        SPANS_MAX,
+      );
+    }
+  return [mixed, ...hours];
+}

@@ -1,0 +1,50 @@
+import { asBuffer, tryParseJson } from '../../../../core/bytes/index.ts';
+import { LatticeError } from '../../../../core/errors/index.ts';
+import { ALL_TIME } from '../../../../core/history/index.ts';
+import { requestSchema, TOKENS } from '../../../../core/hub/history.ts';
+import { SECTION, type Section } from '../../../../core/hub/sections.ts';
+import { outputOf } from '../../../../core/store-client/index.ts';
+import { type Span, waitAtMost } from '../../../../core/time/index.ts';
+import { HOUR_MS } from '../../../../core/time/units.ts';
+import { Archive } from '../../../archive/archive.ts';
+import type { Site } from '../../../wiring/index.ts';
+import type { Member } from '../members.ts';
+import type { Evidence } from './claims.ts';
+
+const ALWAYS: Span = [0, ALL_TIME.toMs];
+const QUERY_TIMEOUT_MS = 5_000;
+/** A site of 0.4.0 that has a history presents its last token within this time of connecting again. */
+const TOKEN_WAIT_MS = 10_000;
+
+/** Asks the store what the hub's records cannot tell about a new enrolment. Rejects with HUB_CHECKING if the sender must retry. */
+export async function evidenceOf(site: Site, member: Member, sections: readonly Section[]): Promise<Evidence> {
+  const ageMs = Math.abs(site.clock.wallMs() - (member.connectedMs ?? 0));
+  const series = { tags: { site: [member.name] }, measurement: TOKENS };
+  // Otherwise it has been sending to this hub under 0.4.0.
+  const isNew = ageMs < HOUR_MS;
+  // The replaced invitation may never have been used, and a new hub may have the external store of an old one.
+  const mayHavePast = !!member.replaces || (isNew && !outputOf(site.config.store).isEmbedded);
+  const hasPast = mayHavePast && (await ask(site, (all) => all.devices(member.name)))?.length !== 0;
+  if (!hasPast || sections[0]?.kind === SECTION.claim) return { isNew, hasPast };
+  const body = asBuffer(sections.find(({ kind }) => kind === SECTION.edits)?.body ?? new Uint8Array());
+  const request = tryParseJson(body.toString('utf8', 0, body.indexOf('\n')), requestSchema);
+  if (request === undefined && ageMs < TOKEN_WAIT_MS)
+    throw new LatticeError('HUB_CHECKING', 'The hub is checking whether this site was reinstalled.');
+  const after = request?.after;
+  const hasToken = after !== undefined && (await ask(site, (all) => all.has(series, ALWAYS, 'request', after)));
+  return { isNew, hasPast, hasToken };
+}
+
+/** Undefined if the store does not answer. */
+async function ask<T>({ config, deps, clock }: Site, query: (archive: Archive) => Promise<T>): Promise<T | undefined> {
+  if (outputOf(config.store).language === undefined) return undefined;
+  const archive = new Archive(config.store, deps);
+  let answer: T | undefined;
+  const asking = query(archive).then((given) => (answer = given));
+  await waitAtMost(
+    clock,
+    QUERY_TIMEOUT_MS,
+    asking.finally(() => archive.close()),
+  ).catch(() => {});
+  return answer;
+}

@@ -1,0 +1,141 @@
+import { z } from 'zod';
+import { tryParseJson } from '../../../core/bytes/index.ts';
+import { LatticeError } from '../../../core/errors/index.ts';
+import type { Greeting } from '../../../core/hub/handshake.ts';
+import { idOf } from '../../../core/hub/token.ts';
+import { HUB_KEYS, HUB_MEMBERS, hubMemberSchema } from '../../../core/operations/hub.ts';
+import { adminAccess, auditLogOf } from '../../api/index.ts';
+import { type Act, auditedTransaction } from '../../cluster/audit-log/index.ts';
+import { type Followed, follow } from '../../cluster/coordination/index.ts';
+import type { Site } from '../../wiring/index.ts';
+
+const FLUSH_TIMEOUT_MS = 10_000;
+const recordSchema = hubMemberSchema.extend({ publicKey: z.string().optional(), replaces: z.string().optional() });
+export type Member = z.infer<typeof recordSchema>;
+
+const parse = (value = ''): Member | undefined => tryParseJson(value, recordSchema);
+const placeOf = (name: string, id: string, mark: 'key' | 'revoked') => ({
+  collection: HUB_MEMBERS,
+  key: name,
+  leaf: `=${mark}-${id}`,
+});
+
+/**
+ * The invited sites, with one KV entry each. A token's use and a revocation are also marked in the CRDT state, and the marks win,
+ * so that restoring etcd or ZooKeeper from a snapshot undoes neither.
+ */
+export class Members {
+  readonly #site: Site;
+  readonly #records = new Map<string, Member>();
+  #isCurrent = false;
+  #changing: Promise<unknown> = Promise.resolve();
+
+  constructor(site: Site) {
+    this.#site = site;
+  }
+
+  /** Resolves when the members are loaded, or the signal aborts. */
+  follow(signal: AbortSignal): Promise<void> {
+    return new Promise((resolve) => {
+      const apply = ({ records, changed }: Followed, isCurrent: boolean): void => {
+        this.#isCurrent = isCurrent;
+        for (const key of changed) this.#set(key.slice(HUB_KEYS.members.length), parse(records.get(key)?.value));
+        resolve();
+      };
+      void follow({ ...this.#log, log: this.#site.log }, { prefix: HUB_KEYS.members }, signal, {
+        unloaded: 'wait',
+        saved: (keys) => apply(keys, false),
+        current: (keys) => apply(keys, true),
+      }).then(resolve);
+    });
+  }
+
+  get(name: string): Member | undefined {
+    return this.#marked(this.#records.get(name));
+  }
+
+  list(): Member[] {
+    return [...this.#records.keys()].map((name) => this.get(name) as Member);
+  }
+
+  /** Returns the sender's record. Throws unless it has that site's credential, or its unused token. */
+  check({ hello, publicKey }: Greeting, member = this.get(hello.name)): Member {
+    const { name, id, secret = '' } = hello;
+    if (this.#markOf(name, id, 'revoked') || (member?.id === id && member.state === 'revoked'))
+      throw new LatticeError('HUB_REVOKED', `The hub has revoked the access of ${name}.`);
+    if (member?.id === id && member.publicKey === publicKey) return member;
+    if (member?.id !== id || idOf(secret) !== id) {
+      if (!this.#isCurrent) throw new LatticeError('HUB_UNREACHABLE', 'The hub has not loaded its sites yet.');
+      throw new LatticeError('HUB_REFUSED', `The hub does not know ${name}; it may have been restored from a backup.`);
+    }
+    if (member.state !== 'invited') throw new LatticeError('HUB_REFUSED', 'This token has already been used.');
+    if (this.#site.clock.wallMs() > member.expiresMs) throw new LatticeError('HUB_REFUSED', 'This token has expired.');
+    return member;
+  }
+
+  /** Uses up the token, and ties the name to the sender's key. */
+  enrol(greeting: Greeting): Promise<Member> {
+    const { hello, publicKey } = greeting;
+    return this.change(hello.name, { act: 'hub.enrol', details: { publicKey } }, (old) => ({
+      connectedMs: Math.round(this.#site.clock.wallMs()),
+      ...this.check(greeting, old),
+      state: 'connected',
+      publicKey,
+    }));
+  }
+
+  /** Commits `next` of the latest record together with the audit entry. */
+  async change(name: string, { act, details }: Act, next: (old: Member | undefined) => Member): Promise<Member> {
+    const key = HUB_KEYS.members + name;
+    const commit = async (): Promise<Member> => {
+      const entry = await this.#log.group.get(key);
+      const member = next(this.#marked(parse(entry?.value)));
+      const audit = { act, details: { name, ...details } };
+      const { succeeded } = await auditedTransaction(this.#log, audit, {
+        compare: [{ key, target: 'modRevision', op: '=', value: entry?.modRevision ?? 0 }],
+        operations: [
+          { op: 'put', key, value: JSON.stringify(member) },
+          { op: 'put', key: HUB_KEYS.enabled, value: 'true' },
+        ],
+      });
+      return succeeded ? member : commit();
+    };
+    // One at a time, since concurrent appends to the audit log would only make each other retry.
+    const committed = this.#changing.then(commit, commit);
+    this.#changing = committed;
+    this.#set(name, await committed);
+    await this.#site.state.shared.flushed(FLUSH_TIMEOUT_MS);
+    return committed;
+  }
+
+  get #log() {
+    return adminAccess(this.#site.config).required(auditLogOf(this.#site.admin), 'agreement');
+  }
+
+  #set(name: string, member: Member | undefined): void {
+    if (member === undefined) return void this.#records.delete(name);
+    this.#records.set(name, member);
+    const mark = (id: string, kind: 'key' | 'revoked', value: string | true): void => {
+      if (!this.#markOf(name, id, kind)) this.#site.state.shared.write(placeOf(name, id, kind), value);
+    };
+    try {
+      if (member.publicKey) mark(member.id, 'key', member.publicKey);
+      if (member.state === 'revoked') mark(member.id, 'revoked', true);
+      if (member.replaces) mark(member.replaces, 'revoked', true);
+    } catch (err) {
+      // A full CRDT state must not keep the other records from loading.
+      this.#site.log.error({ site: name, err }, "failed to copy a site's record to the shared state");
+    }
+  }
+
+  #markOf(...mark: Parameters<typeof placeOf>): unknown {
+    return this.#site.state.shared.state.leaf(placeOf(...mark))?.value;
+  }
+
+  #marked(member: Member | undefined): Member | undefined {
+    if (member === undefined) return undefined;
+    if (this.#markOf(member.name, member.id, 'revoked')) return { ...member, state: 'revoked' };
+    const publicKey = member.state === 'invited' && this.#markOf(member.name, member.id, 'key');
+    return typeof publicKey === 'string' ? { ...member, state: 'connected', publicKey } : member;
+  }
+}

@@ -1,0 +1,215 @@
+import { tryParseJson } from '../../../core/bytes/index.ts';
+import { getOrCreate } from '../../../core/collections/index.ts';
+import { LatticeError } from '../../../core/errors/index.ts';
+import {
+  digestOf,
+  hashOf,
+  ITEMS,
+  type Item,
+  LAST_KEY,
+  STATE_LIMITS,
+  type StateSection,
+} from '../../../core/hub/state.ts';
+import type { SiteFigures } from '../../../core/operations/sites.ts';
+import { isMeshName, type Point } from '../../../core/protocol/index.ts';
+import type { Clock } from '../../../core/time/index.ts';
+import type { SharedState, StateValue } from '../../cluster/crdt/index.ts';
+import { ClockEstimate } from './clock-estimate.ts';
+
+/** A CRDT document for each `SITE/NODE`, with a leaf for each item and four more. */
+const COLLECTION = 'hub-node';
+const [ITEM, CONTACT, FIGURES, WHOLE, AHEAD] = ['=i.', '=contact', '=figures', '=whole', '=ahead'];
+const NODES_MAX = 16;
+/** For all nodes of a site, with room for old items that a new range has yet to replace. */
+const SITE_BYTES_MAX = 6 * STATE_LIMITS.bytes;
+const LEAF_BYTES = 200;
+const CONTACT_STEP_MS = 1_000;
+const CLOCK_SKEW_MS = 60_000;
+
+/** The hash of an item as it was sent, and its validated JSON, which is empty if it is invalid. */
+type Saved = [hash: number, json: string];
+
+export interface NodeState {
+  site: string;
+  node: string;
+  contactMs: number;
+  /** The same on the monotonic clock, so that a clock step does not change its age. */
+  heardMs: number;
+  about?: Item<'about'> | undefined;
+  figures?: SiteFigures | undefined;
+  /** The time of its last section, once all of its items have arrived. */
+  wholeMs: number | undefined;
+  /** How far its clock seems to be ahead, in ms, or `checked` if the node compares the clocks itself. */
+  ahead: number | 'checked';
+  estimate: ClockEstimate;
+  /** Its alerts, once they have been parsed. */
+  alerts?: [string, Item<'alert'>][] | undefined;
+  unreadableAlerts?: string[] | undefined;
+  /** Changes when an item does. */
+  revision: number;
+}
+
+/** Keeps what the nodes of connected sites have reported in the hub's CRDT state. */
+export class NodeStates {
+  readonly stop: () => void;
+  readonly #shared: Pick<SharedState, 'state' | 'write'>;
+  readonly #clock: Clock;
+  readonly #sites = new Map<string, Map<string, NodeState>>();
+  /** By site, including the documents of removed nodes, which may still hold tombstones. */
+  readonly #docKeys = new Map<string, Set<string>>();
+  #revision = 0;
+
+  constructor(shared: Pick<SharedState, 'state' | 'write'>, clock: Clock) {
+    [this.#shared, this.#clock] = [shared, clock];
+    for (const { key } of shared.state.docs(COLLECTION)) this.#index(key, CONTACT);
+    this.stop = shared.state.onChange(({ collection, key, leaf }) => {
+      if (collection === COLLECTION) this.#index(key, leaf);
+    });
+  }
+
+  /** The most recently heard last. */
+  of(site: string): NodeState[] {
+    return [...(this.#sites.get(site)?.values() ?? [])].sort((one, other) => one.heardMs - other.heardMs || 0);
+  }
+
+  /** A node's valid items of one kind, by name. */
+  *items<Kind extends 'alert' | 'device'>(of: NodeState, kind: Kind): Generator<[string, Item<Kind>]> {
+    for (const [key, [, json]] of this.#saved(of.site, of.node))
+      if (json && key.startsWith(`${kind}/`)) yield [key.slice(kind.length + 1), JSON.parse(json)];
+  }
+
+  alertsOf(node: NodeState): [string, Item<'alert'>][] {
+    node.alerts ??= [...this.items(node, 'alert')];
+    return node.alerts;
+  }
+
+  unreadableAlertsOf(of: NodeState): string[] {
+    of.unreadableAlerts ??= [...this.#saved(of.site, of.node)].flatMap(([key, [, json]]) =>
+      !json && key.startsWith('alert/') ? key.slice('alert/'.length) : [],
+    );
+    return of.unreadableAlerts;
+  }
+
+  hasInvalid({ site, node }: NodeState): boolean {
+    return [...this.#saved(site, node).values()].some(([, json]) => json === '');
+  }
+
+  noteContact(site: string, node: string): void {
+    const [nowMs, known] = [Math.floor(this.#clock.wallMs()), this.#sites.get(site)?.get(node)];
+    if (known === undefined) for (const old of this.of(site).slice(0, 1 - NODES_MAX)) this.#remove(old);
+    if (known === undefined || Math.abs(nowMs - known.contactMs) >= CONTACT_STEP_MS)
+      this.#write(site, node, CONTACT, nowMs);
+  }
+
+  noteLive(site: string, node: string, points: readonly Point[]): void {
+    const { about, ahead, estimate } = this.#sites.get(site)?.get(node) ?? {};
+    if (about === undefined || ahead === 'checked') return;
+    const found = estimate?.note(points, this.#clock.wallMs(), about.heartbeatMs) ?? ahead;
+    if (found !== ahead) this.#write(site, node, AHEAD, found);
+  }
+
+  /** Sets a device's JSON, or else the time zone. The digest then differs, so a node that is still connected sends its own again. */
+  revert(site: string, device: string | undefined, value: string | undefined): void {
+    for (const { node, about } of this.of(site)) {
+      if (device) this.#write(site, node, `${ITEM}device/${device}`, value ? [0, value] : undefined);
+      else if (about) this.#write(site, node, `${ITEM}about`, [0, JSON.stringify({ ...about, timeZone: value })]);
+    }
+  }
+
+  forget(site: string): void {
+    for (const node of this.of(site)) this.#remove(node);
+  }
+
+  /** Returns the digest of the node's items. Throws STATE_FULL before it changes any. */
+  apply(site: string, node: string, { set, range, figures, time }: StateSection): Uint8Array {
+    this.noteContact(site, node);
+    const before = this.#saved(site, node);
+    const after = new Map([...before].filter(([key]) => !range || key <= range[0] || key > range[1]));
+    for (const [key, value] of new Map(set)) {
+      if (value === null) after.delete(key);
+      else after.set(key, validated(key, value));
+    }
+    let growthBytes = 0;
+    for (const [key, [, json]] of after) growthBytes += json.length - (before.get(key)?.[1].length ?? -LEAF_BYTES);
+    for (const [key, [, json]] of before) if (!after.has(key)) growthBytes -= json.length;
+    if (growthBytes > 0 && this.#bytesOf(site) + growthBytes > SITE_BYTES_MAX)
+      throw new LatticeError('STATE_FULL', `A site's labels and alerts may take ${SITE_BYTES_MAX} bytes.`);
+    for (const key of new Set([...before.keys(), ...after.keys()]))
+      if (String(before.get(key)) !== String(after.get(key))) this.#write(site, node, ITEM + key, after.get(key));
+    if (figures) this.#write(site, node, FIGURES, figures as StateValue);
+    const {
+      about: { nodes = [] } = {},
+      wholeMs,
+      contactMs,
+      ahead,
+    } = this.of(site).find((each) => each.node === node) as NodeState;
+    if (Boolean(time) !== (ahead === 'checked')) this.#write(site, node, AHEAD, time ? 'checked' : 0);
+    if (wholeMs !== undefined || range?.[1] === LAST_KEY) this.#write(site, node, WHOLE, contactMs);
+    for (const other of nodes.includes(node) ? this.of(site) : []) if (!nodes.includes(other.node)) this.#remove(other);
+    return digestOf([...after.values()].map(([hash]) => hash));
+  }
+
+  /** Removed items count until they are pruned, which waits for every node of the hub. */
+  #bytesOf(site: string): number {
+    let bytes = 0;
+    for (const key of this.#docKeys.get(site) ?? []) {
+      for (const { value } of this.#shared.state.doc(COLLECTION, key)?.leaves() ?? [])
+        bytes += LEAF_BYTES + (Array.isArray(value) ? (value as Saved)[1].length : 0);
+    }
+    return bytes;
+  }
+
+  #saved(site: string, node: string): Map<string, Saved> {
+    const saved = new Map<string, Saved>();
+    for (const { leaf, value } of this.#shared.state.doc(COLLECTION, `${site}/${node}`)?.leaves() ?? [])
+      if (value !== undefined && leaf.startsWith(ITEM)) saved.set(leaf.slice(ITEM.length), value as Saved);
+    return saved;
+  }
+
+  #remove({ site, node }: NodeState): void {
+    const items = [...this.#saved(site, node).keys()].map((key) => ITEM + key);
+    for (const leaf of [...items, FIGURES, WHOLE, AHEAD, CONTACT]) this.#write(site, node, leaf, undefined);
+  }
+
+  #write(site: string, node: string, leaf: string, value: StateValue | undefined): void {
+    this.#shared.write({ collection: COLLECTION, key: `${site}/${node}`, leaf }, value);
+  }
+
+  #index(key: string, changed: string): void {
+    const read = <T>(leaf: string) => this.#shared.state.doc(COLLECTION, key)?.leaf(leaf)?.value as T | undefined;
+    const [site = '', node = ''] = key.split('/');
+    const [nodes, contactMs] = [getOrCreate(this.#sites, site, () => new Map()), read<number>(CONTACT)];
+    getOrCreate(this.#docKeys, site, () => new Set<string>()).add(key);
+    const known: NodeState | undefined = nodes.get(node);
+    if (contactMs === undefined) return void nodes.delete(node);
+    const ageMs = this.#clock.wallMs() - contactMs;
+    // A contact in the future dates from before the clock was set back, so it cannot count as recent.
+    const heardMs = ageMs < -CLOCK_SKEW_MS ? Number.NEGATIVE_INFINITY : this.#clock.monotonicMs() - Math.max(0, ageMs);
+    const about =
+      known && changed !== `${ITEM}about`
+        ? known.about
+        : tryParseJson<Item<'about'>>(read<Saved>(`${ITEM}about`)?.[1] || '');
+    nodes.set(node, {
+      site,
+      node,
+      contactMs,
+      heardMs: known?.contactMs === contactMs ? known.heardMs : heardMs,
+      about,
+      figures: read(FIGURES),
+      wholeMs: read(WHOLE),
+      ahead: read(AHEAD) ?? 0,
+      estimate: known?.estimate ?? new ClockEstimate(),
+      alerts: changed.startsWith(ITEM) ? undefined : known?.alerts,
+      unreadableAlerts: changed.startsWith(ITEM) ? undefined : known?.unreadableAlerts,
+      revision: known && !changed.startsWith(ITEM) ? known.revision : ++this.#revision,
+    });
+  }
+}
+
+function validated(key: string, value: unknown): Saved {
+  const [[kind, name = ''], json] = [key.split('/'), JSON.stringify(value)];
+  const isKnown = key === 'about' || ((kind === 'alert' || kind === 'device') && isMeshName(name));
+  const fits = isKnown && Buffer.byteLength(json) <= STATE_LIMITS.itemBytes;
+  const item = fits ? ITEMS[kind as keyof typeof ITEMS].safeParse(value).data : undefined;
+  return [hashOf(key, json), item ? JSON.stringify(item) : ''];
+}

@@ -1,0 +1,54 @@
+import { LatticeError } from '../../../../core/errors/index.ts';
+import { type Clock, delay } from '../../../../core/time/index.ts';
+import type { SharedState } from '../../../cluster/crdt/index.ts';
+import type { CopyQueue } from './copy-queue.ts';
+
+export interface BarrierOptions {
+  id: string;
+  shared: Pick<SharedState, 'state' | 'write'>;
+  queue: Pick<CopyQueue, 'drained'> | undefined;
+  peers(): string[];
+  isUp(peer: string): boolean;
+  clock: Clock;
+  signal: AbortSignal;
+}
+
+const COLLECTION = 'hub-copies';
+const [POLL_MS, TIMEOUT_MS] = [200, 60_000];
+
+/**
+ * Returns `CopyQueue.drained` for all of a hub's nodes. A node raises its counter in the shared state, and each of the others
+ * repeats the number once its queue has drained. Only a node with a queue has a counter.
+ */
+export function copyBarrier({ id, shared, queue, peers, isUp, clock, signal }: BarrierOptions): () => Promise<void> {
+  const place = (asker: string, node: string) => ({ collection: COLLECTION, key: asker, leaf: `=${node}` });
+  const read = (asker: string, node = asker) => shared.state.leaf(place(asker, node))?.value as number | undefined;
+  if (Boolean(queue) !== Boolean(read(id))) shared.write(place(id, id), queue && 1);
+
+  async function respond(asker: string): Promise<void> {
+    const number = read(asker) ?? 0;
+    await queue?.drained();
+    if (number > (read(asker, id) ?? 0)) shared.write(place(asker, id), number);
+  }
+  const stop = shared.state.onChange(({ collection, key, leaf }) => {
+    // After a failure, the other node times out, and asks again when the site retries.
+    if (collection === COLLECTION && key !== id && leaf === `=${key}`) respond(key).catch(() => {});
+  });
+  signal.addEventListener('abort', stop);
+
+  return async () => {
+    await queue?.drained();
+    const others = peers().filter((peer) => peer !== id && read(peer));
+    if (queue === undefined || others.length === 0) return;
+    const number = 1 + Math.max(...[id, ...others].map((node) => read(id, node) ?? 0));
+    shared.write(place(id, id), number);
+    const endMs = clock.monotonicMs() + TIMEOUT_MS;
+    for (const peer of others) {
+      while ((read(id, peer) ?? 0) < number) {
+        if (!isUp(peer) || signal.aborted || clock.monotonicMs() >= endMs)
+          throw new LatticeError('STORE_UNREACHABLE', `${peer} may still hold readings for the extra outputs.`);
+        await delay(clock, POLL_MS, signal);
+      }
+    }
+  };
+}

@@ -1,0 +1,111 @@
+import { z } from 'zod';
+import { getOrCreate, Quota } from '../../../../core/collections/index.ts';
+import { LatticeError } from '../../../../core/errors/index.ts';
+import { HEADER_FIELDS, msOf } from '../../../../core/history/index.ts';
+import { QUOTA_DEFAULTS } from '../../../../core/operations/hub.ts';
+import type { Point } from '../../../../core/protocol/index.ts';
+import { DAY_MS } from '../../../../core/time/units.ts';
+import type { Sender } from '../receiver.ts';
+
+/** Readings that are not live may use only this part of a day's quota, so that they cannot block live ones. */
+const LATE_SHARE = 0.8;
+/** The charge, in values, for what costs the store a separate operation: a further day in a batch, or a rejection. */
+export const OPERATION_VALUES = 100;
+/** A site may bring in this many metric names that no other has, or an eighth of its `seriesMax` if that is more. */
+const NAMES_MIN = 250;
+
+const daySchema = z.object({ day: z.int(), values: z.number(), rejected: z.int(), reason: z.string().optional() });
+export const daysSchema = z.array(z.tuple([z.string(), daySchema]));
+export const seriesSchema = z.array(z.tuple([z.string(), z.string(), z.array(z.string())]));
+export type DayUsage = z.output<typeof daySchema>;
+
+/** What each site has used of its quota, and of the limits that all sites share. */
+export class Usage {
+  readonly days = new Map<string, DayUsage>();
+  readonly devices: Quota;
+  readonly names: Quota;
+  /** The number of series of all sites. It only grows. */
+  seriesCount = 0;
+  readonly #sites = new Map<string, { series: number; names: number; devices: Map<string, Set<string>> }>();
+  readonly #names = new Set<string>();
+
+  constructor(shared: { devicesMax: number; namesMax: number }) {
+    this.devices = new Quota('devices of connected sites', shared.devicesMax);
+    this.names = new Quota('metric names of connected sites', shared.namesMax);
+  }
+
+  /** A site's counters for the present UTC day. */
+  today(site: string, nowMs: number): DayUsage {
+    const day = Math.floor(nowMs / DAY_MS);
+    if (this.days.get(site)?.day !== day) this.days.set(site, { day, values: 0, rejected: 0 });
+    return this.days.get(site) as DayUsage;
+  }
+
+  /** Charges a batch, and returns its cost. Throws HUB_OVER_QUOTA if the day's quota was used up before it. */
+  charge({ site, quota }: Sender, points: readonly Point[], nowMs: number, isLive: boolean): number {
+    const today = this.today(site, nowMs);
+    const { valuesPerDayMax: max = QUOTA_DEFAULTS.valuesPerDayMax } = quota;
+    if (points.length === 0) return 0;
+    if (today.values >= (isLive ? max : LATE_SHARE * max))
+      throw new LatticeError('HUB_OVER_QUOTA', `${site} has sent ${today.values} of its ${max} values for today.`);
+    let cost = OPERATION_VALUES * (new Set(points.map((point) => Math.floor(msOf(point) / DAY_MS))).size - 1);
+    for (const { fields } of points) {
+      let values = 0;
+      for (const [name, value] of Object.entries(fields))
+        values += Number(!HEADER_FIELDS.has(name)) + (typeof value === 'string' ? Buffer.byteLength(value) >> 4 : 0);
+      cost += Math.max(1, values);
+    }
+    today.values += cost;
+    return cost;
+  }
+
+  /** Charges work on a site's history. One large edit must not use up the part that is reserved for live readings. */
+  chargeWork({ site, quota }: Sender, values: number, nowMs: number): void {
+    const today = this.today(site, nowMs);
+    const left = LATE_SHARE * (quota.valuesPerDayMax ?? QUOTA_DEFAULTS.valuesPerDayMax) - today.values;
+    today.values += Math.ceil(Math.max(0, Math.min(values, left)));
+  }
+
+  /** Registers a point's series, or returns the reason to reject it. */
+  admit(
+    { site, quota: { seriesMax = QUOTA_DEFAULTS.seriesMax } }: Sender,
+    { tags, fields }: Point,
+  ): string | undefined {
+    const [own, device] = [this.#of(site), tags['device'] as string];
+    const known = own.devices.get(device);
+    const added = Object.keys(fields).filter((name) => !HEADER_FIELDS.has(name) && !known?.has(name));
+    if (known !== undefined && added.length === 0) return undefined;
+    const names = added.filter((name) => !this.#names.has(name)).length;
+    const namesMax = Math.max(NAMES_MIN, Math.floor(seriesMax / 8));
+    if (own.series + Math.max(1, added.length) > seriesMax)
+      return `${device} exceeds the site's quota of ${seriesMax} series`;
+    if (names > 0 && own.names + names > namesMax)
+      return `${device} exceeds the site's quota of ${namesMax} metric names`;
+    if (!this.names.allows(site, names)) return 'the hub has no room for more metric names';
+    if (known === undefined && !this.devices.allows(site)) return 'the hub has no room for more devices';
+    this.add(site, device, added);
+    return undefined;
+  }
+
+  /** Registers new series, whatever the limits. */
+  add(site: string, device: string, metrics: readonly string[]): void {
+    const [own, before] = [this.#of(site), this.#names.size];
+    if (!own.devices.has(device)) this.devices.add(site, 1);
+    const known = getOrCreate(own.devices, device, () => new Set<string>());
+    for (const name of metrics) for (const set of [known, this.#names]) set.add(name);
+    own.series += Math.max(1, metrics.length);
+    this.seriesCount += Math.max(1, metrics.length);
+    own.names += this.#names.size - before;
+    this.names.add(site, this.#names.size - before);
+  }
+
+  series(): z.output<typeof seriesSchema> {
+    return [...this.#sites].flatMap(([site, { devices }]) =>
+      Array.from(devices, ([device, metrics]): [string, string, string[]] => [site, device, [...metrics]]),
+    );
+  }
+
+  #of(site: string) {
+    return getOrCreate(this.#sites, site, () => ({ series: 0, names: 0, devices: new Map<string, Set<string>>() }));
+  }
+}

@@ -1,0 +1,97 @@
+import { getOrCreate } from '../../../../core/collections/index.ts';
+import { ALL_TIME, type Price, priceText } from '../../../../core/history/index.ts';
+import type { Recorded } from '../../../../core/hub/records.ts';
+import { minus, type Span } from '../../../../core/time/index.ts';
+import { DeviceNames, type Move } from '../../../edits/index.ts';
+import type { Head, RecordStore } from './store.ts';
+
+const ALWAYS: Span[] = [[ALL_TIME.fromMs, ALL_TIME.toMs]];
+/** No real site has more, and they multiply the cost of a request. */
+const READ_MAX = { moves: 5_000, prices: 250 };
+
+export const within = (spans: Span[], others: Span[]): Span[] => minus(spans, minus(spans, others));
+const pastOf = ({ others }: Head): Span[] => others.map(([, toMs]) => [ALL_TIME.fromMs, toMs]);
+
+/** A site's branches, oldest first, each with the periods that it speaks for and the moves of its installation. */
+export function branchesOf(store: RecordStore) {
+  const heads = store.heads().filter(({ whole }) => whole);
+  // A hub that met the site after its restore has no other branch for the lost period.
+  if (heads[0]) heads[0].others = heads[0].others.filter(([fromMs]) => fromMs === 0);
+  const moves = new Map<string, ReturnType<typeof movesOf>>();
+  let left = ALWAYS;
+  return heads
+    .toReversed()
+    .map((head) => {
+      const line = heads.filter(({ installation }) => installation === head.installation);
+      const isReinstalled = head === line[0] && head !== heads[0];
+      const during = minus(left, isReinstalled ? pastOf(head) : head.others);
+      left = minus(left, during);
+      const { edits, parted } = getOrCreate(moves, head.installation, () => movesOf(store, line));
+      const [names, isLast] = [new DeviceNames({ edits }), head === line.at(-1)];
+      /** The present name of a device in the branch's notes, prices and rules. */
+      const nameOf = (name: string): string =>
+        isLast ? name : (names.moveSince(name, head.whole?.lastMs ?? 0)?.to ?? name);
+      return { ...head, during, edits, parted: parted.get(head), names, nameOf, isLast, isReinstalled };
+    })
+    .reverse();
+}
+
+/** A move since the first contact counts once the readings have moved too. Otherwise a site could hide events under another name. */
+function movesOf(store: RecordStore, line: Head[]) {
+  const listOf = (head: Head | undefined, doc: 'items' | 'kept', arrivedMsMax?: number) =>
+    head ? store.list(head, doc, 'move', arrivedMsMax).sort((a, b) => a.atMs - b.atMs) : [];
+  const without = (moves: Recorded<'move'>[], others: object[]) => {
+    const texts = new Set(others.map((move) => JSON.stringify(move)));
+    return moves.filter((move) => !texts.has(JSON.stringify(move)));
+  };
+  /** The devices of the merges that each branch lost. Unlike a rename, the hub does not move these back. */
+  const parted = new Map<Head, Set<string>>();
+  let edits = listOf(line[0], 'kept', line[0]?.whole?.firstMs);
+  for (const [at, head] of line.entries()) {
+    const [before, present, kept] = [listOf(line[at - 1], 'items'), listOf(head, 'items'), listOf(head, 'kept')];
+    const lost = without(before, present).reverse();
+    const merges = lost.filter(({ from, to }) => !store.hasMoved(to, from));
+    parted.set(head, new Set(merges.flatMap(({ from, to }) => [from, to])));
+    const undone = lost.map(({ from, to, names }) => ({
+      from: to,
+      to: from,
+      names: names.map(([own]): [string, string] => [own, from]),
+    }));
+    const atMs = (line[at - 1]?.whole?.lastMs ?? 0) + 1;
+    const byRestore = [...undone, ...without(present, [...before, ...kept])].map((move) => ({ ...move, atMs }));
+    const added = [...byRestore, ...without(kept, edits)].filter(({ from, to }) => store.hasMoved(from, to));
+    edits = [...without(edits, merges), ...added];
+  }
+  return { edits: edits.slice(0, READ_MAX.moves) as Move[], parted };
+}
+
+/** The past keeps an earlier branch's prices. Outside `others`, a price that a user changes after a restore still applies. */
+export function pricesOver(store: RecordStore): Price[] | undefined {
+  let all: Price[] | undefined;
+  for (const branch of branchesOf(store)) {
+    const [own, first] = [
+      store.list(branch, 'items', 'price').slice(0, READ_MAX.prices),
+      store.list(branch, 'kept', 'price'),
+    ];
+    // Without the device, since a rename is no change.
+    const slotOf = ({ quantity, metric, from }: Price): string => `${quantity} ${metric} ${from}`;
+    const [now, then] = [own, first].map(
+      (prices) =>
+        new Map(Array.from(Map.groupBy(prices, slotOf), ([slot, some]) => [slot, some.map(priceText).sort().join()])),
+    );
+    const standing = (price: Price): Span[] => {
+      if (branch.parted?.has(price.device ?? '')) return [];
+      const isUnchanged = all && now?.get(slotOf(price)) === then?.get(slotOf(price));
+      return branch.isReinstalled || isUnchanged ? pastOf(branch) : branch.others;
+    };
+    all = [
+      ...(all ?? []).map((price) => ({ ...price, during: within(price.during ?? ALWAYS, standing(price)) })),
+      ...own.map((price) => ({
+        ...price,
+        device: price.device && branch.nameOf(price.device),
+        during: minus(ALWAYS, standing(price)),
+      })),
+    ].filter(({ during }) => during.length > 0);
+  }
+  return all;
+}

@@ -1,0 +1,205 @@
+import { LatticeError } from '../../../../core/errors/index.ts';
+import {
+  type Cursor,
+  type Kind,
+  keyOf,
+  RECORDS,
+  type Recorded,
+  type RecordsSection,
+  START,
+} from '../../../../core/hub/records.ts';
+import { digestOf, hashOf, STATE_LIMITS } from '../../../../core/hub/state.ts';
+import { ALERT_HISTORY_MAX } from '../../../../core/protocol/index.ts';
+import { minus, type Span, union } from '../../../../core/time/index.ts';
+import type { SharedState, StateValue } from '../../../cluster/crdt/index.ts';
+import type { Branch } from '../receiver.ts';
+
+/**
+ * A site has the CRDT documents `heads` and `moved`. Each branch has `items`, a copy of the site's, and `kept`, to which the site
+ * can only add. That also has the earlier items of each deletion, under `DELETION/KEY`.
+ */
+const COLLECTION = 'hub-records';
+const KEPT = /^(?:event|act|move)\//;
+/** The items whose change or removal can be undone, and those whose addition can, since it too alters a past figure. */
+const UNDOABLE = { changed: /^(?:price|rule|place|note)\//, added: /^(?:price|rule)\// };
+const BYTES = { leaf: 200, branch: 50_000 };
+/** A full site loses its oldest events, but none that arrived within this time, so that a flood erases nothing. */
+const PROTECTED_MS = 400 * 86_400_000;
+const EXPIRED_AT_ONCE = 2_000;
+
+/** In `items`, the hash of what was sent; in `kept`, the time of arrival. Then the validated JSON, which is empty if there is none. */
+type Saved = [number, string];
+
+export interface Head extends Branch {
+  rank: number;
+  cursor: Cursor;
+  /** The periods of which the hub has all alert events. */
+  covered: Span[];
+  /** When the hub first and last had all that the site had, and the site's last alert event then. */
+  whole?: { firstMs: number; lastMs: number; sequence: number };
+  isWhole?: boolean;
+  hasInvalid?: boolean;
+}
+
+/** One connected site's records, in the hub's CRDT state. */
+export class RecordStore {
+  readonly site: string;
+  readonly #shared: Pick<SharedState, 'state' | 'write'>;
+
+  constructor(shared: Pick<SharedState, 'state' | 'write'>, site: string) {
+    [this.#shared, this.site] = [shared, site];
+  }
+
+  /** The present branch last. */
+  heads(): Head[] {
+    return Array.from(this.#read('heads').values(), ([, json]): Head => JSON.parse(json)).sort(
+      (a, b) => a.rank - b.rank,
+    );
+  }
+
+  /** The `kept` prices are those with which the branch began. */
+  list<K extends Kind>(
+    { id }: Head,
+    doc: 'items' | 'kept',
+    kind: K,
+    arrivedMsMax = Number.POSITIVE_INFINITY,
+  ): Recorded<K>[] {
+    return [...this.#read(`${id}/${doc}`, `=${kind}/`)].flatMap(([, [ms, json]]) =>
+      json && ms <= arrivedMsMax ? JSON.parse(json) : [],
+    );
+  }
+
+  /** Whether the hub has ever moved the site's readings between these names. */
+  hasMoved(from: string, to: string): boolean {
+    return this.#has('moved', `${from}/${to}`);
+  }
+
+  noteMoved(from: string, to: string): void {
+    if ((this.#doc('moved')?.size ?? 0) < STATE_LIMITS.items) this.#write('moved', `${from}/${to}`, [0, '']);
+  }
+
+  forgetMoved(from: string, to: string): void {
+    this.#write('moved', `${from}/${to}`, undefined);
+  }
+
+  undo(deletion: string): void {
+    for (const { id } of this.heads())
+      for (const [key, saved] of this.#read(`${id}/kept`, `=${deletion}/`))
+        this.#write(`${id}/items`, key.slice(deletion.length + 1), saved[1] ? saved : undefined);
+  }
+
+  drop(deletion: string): void {
+    for (const { id } of this.heads())
+      for (const key of this.#read(`${id}/kept`, `=${deletion}/`).keys()) this.#write(`${id}/kept`, key, undefined);
+  }
+
+  /** Returns the acknowledgement. Throws HUB_OVER_QUOTA before it adds anything. `open` returns the id of a deletion. */
+  apply(branch: Branch, section: RecordsSection, nowMs: number, bytesMax: number, open?: () => string): Buffer {
+    const { set, range, audit, end } = section;
+    const heads = this.heads();
+    const known = heads.find(({ id }) => id === branch.id);
+    const head: Head = { cursor: START, covered: [], ...known, ...branch, rank: (heads.at(-1)?.rank ?? 0) + 1 };
+    const before = this.#read(`${head.id}/items`);
+    const after = new Map([...before].filter(([key]) => !range || key <= range[0] || key > range[1]));
+    const kept = new Map<string, Saved>();
+    // A branch that never arrived whole is not shown, so its copy of an event does not count.
+    const shown = heads.filter(({ id, whole }) => whole || id === head.id);
+    const admit = (key: string, value: unknown): string => {
+      const kind = key.split('/')[0] as Kind;
+      if (!Object.hasOwn(RECORDS, kind)) return '';
+      const json = JSON.stringify(RECORDS[kind].safeParse(value).data);
+      if (json === undefined || Buffer.byteLength(json) > STATE_LIMITS.itemBytes) {
+        head.hasInvalid = true;
+        return '';
+      }
+      // The first version of an event stands.
+      const keptKey = keyOf(kind, kind === 'event' ? key : json);
+      if (KEPT.test(key) && !shown.some(({ id }) => this.#has(`${id}/kept`, keptKey))) kept.set(keptKey, [nowMs, json]);
+      return kind === 'event' ? '' : json;
+    };
+    for (const [key, value] of set) {
+      if (value === null) after.delete(key);
+      else after.set(key, [hashOf(key, JSON.stringify(value)), admit(key, value)]);
+    }
+    for (const act of audit?.acts ?? []) admit('act/', act);
+    if (audit && audit.after <= head.cursor[0]) head.cursor = audit.to;
+    const digest = digestOf(Array.from(after.values(), ([hash]) => hash));
+    head.isWhole = end?.digest === digest.readUInt32BE() && end.cursor === head.cursor[0];
+    if (end && head.isWhole) {
+      const { whole } = head;
+      // A site trims an event only when it has that many newer ones.
+      const isUnbroken = whole && end.sequence - whole.sequence <= ALERT_HISTORY_MAX;
+      const added = minus([[isUnbroken ? whole.lastMs : Math.max(end.sinceMs, head.cursor[2]), nowMs]], head.others);
+      head.covered = union(head.covered, added, Number.POSITIVE_INFINITY).slice(-500);
+      head.whole = { firstMs: whole?.firstMs ?? nowMs, lastMs: nowMs, sequence: end.sequence };
+      if (!whole) for (const [key, [, json]] of after) if (key.startsWith('price/')) kept.set(key, [nowMs, json]);
+    }
+    const changed = [...after].filter(([key, saved]) => String(saved) !== String(before.get(key)));
+    const addedBytes = [...changed, ...kept].reduce(
+      (sum, [, [, json]]) => sum + BYTES.leaf + json.length,
+      known ? 0 : BYTES.branch,
+    );
+    if (addedBytes > 0 && this.#bytes(heads) + addedBytes > bytesMax) {
+      if (this.#expire(heads, nowMs - PROTECTED_MS)) return this.apply(branch, section, nowMs, bytesMax, open);
+      throw new LatticeError(
+        'HUB_OVER_QUOTA',
+        `The alert events and notes of ${this.site} fill their room at the hub. Raise --series-max there.`,
+      );
+    }
+    const removed = [...before.keys()].filter((key) => !after.has(key));
+    const undoable = [...changed.map(([key]) => key), ...removed].filter((key) =>
+      UNDOABLE[before.has(key) ? 'changed' : 'added'].test(key),
+    );
+    const deletion = known?.whole && undoable.length > 0 && open?.();
+    for (const key of deletion ? undoable : [])
+      if (!this.#has(`${head.id}/kept`, `${deletion}/${key}`))
+        kept.set(`${deletion}/${key}`, before.get(key) ?? [0, '']);
+    // The head comes first, so that all of a branch is counted, and last, so that it never claims more than is there.
+    if (!known) this.#save({ ...branch, rank: head.rank, cursor: START, covered: [] });
+    for (const [key, saved] of kept) this.#write(`${head.id}/kept`, key, saved);
+    for (const [key, saved] of changed) this.#write(`${head.id}/items`, key, saved);
+    for (const key of removed) this.#write(`${head.id}/items`, key, undefined);
+    this.#save(head);
+    return Buffer.concat([digest, Buffer.from(JSON.stringify(head.cursor))]);
+  }
+
+  /** Removed items count until they are pruned. */
+  #bytes(heads: Head[]): number {
+    let bytes = heads.length * BYTES.branch;
+    for (const doc of heads.flatMap(({ id }) => [`${id}/items`, `${id}/kept`]))
+      for (const { value } of this.#doc(doc)?.leaves() ?? [])
+        bytes += BYTES.leaf + ((value as Saved | undefined)?.[1].length ?? 0);
+    return bytes;
+  }
+
+  #expire(heads: Head[], beforeMs: number): boolean {
+    return heads.some((head) => {
+      const old = [...this.#read(`${head.id}/kept`)]
+        .filter(
+          ([key, [ms, json]]) => ms < beforeMs && (key.startsWith('event/') || json.includes('"act":"alert.ack"')),
+        )
+        .sort(([, [a]], [, [b]]) => a - b)
+        .slice(0, EXPIRED_AT_ONCE);
+      const lastMs = old.at(-1)?.[1][0];
+      if (lastMs === undefined) return false;
+      for (const each of heads) this.#save({ ...each, covered: minus(each.covered, [[0, lastMs]]) });
+      for (const [key] of old) this.#write(`${head.id}/kept`, key, undefined);
+      return true;
+    });
+  }
+
+  readonly #doc = (doc: string) => this.#shared.state.doc(COLLECTION, `${this.site}/${doc}`);
+  readonly #has = (doc: string, key: string): boolean => this.#doc(doc)?.leaf(`=${key}`)?.value !== undefined;
+  readonly #save = (head: Head): void => this.#write('heads', head.id, [0, JSON.stringify(head)]);
+
+  #read(doc: string, prefix = ''): Map<string, Saved> {
+    const leaves = [...(this.#doc(doc)?.leaves() ?? [])].filter(
+      ({ leaf, value }) => leaf.startsWith(prefix) && value !== undefined,
+    );
+    return new Map(leaves.map(({ leaf, value }) => [leaf.slice(1), value as Saved]));
+  }
+
+  #write(doc: string, key: string, value: Saved | undefined): void {
+    this.#shared.write({ collection: COLLECTION, key: `${this.site}/${doc}`, leaf: `=${key}` }, value as StateValue);
+  }
+}

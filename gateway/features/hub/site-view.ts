@@ -1,0 +1,44 @@
+import { DIFFERS } from '../../../core/hub/history.ts';
+import type { Item } from '../../../core/hub/state.ts';
+import type { SiteSummary } from '../../../core/operations/sites.ts';
+import { minuteAt } from '../../../core/report/index.ts';
+import type { DeviceEntry } from '../../devices/registry/index.ts';
+import { own } from '../alerts/core/index.ts';
+import type { SiteView } from '../export/routes.ts';
+
+export type Devices = ReadonlyMap<string, Item<'device'>>;
+
+/** A description has types instead of values. 50 is neither a state nor a battery's voltage. */
+const PLACEHOLDERS = { number: 50, boolean: false, string: '', unavailable: null };
+
+/** Describes a connected site's devices as the site itself does. */
+export function describeDevices(site: string, devices: Devices): Omit<SiteView, 'timeZone' | 'store' | 'clock'> {
+  const entries = new Map<string, DeviceEntry>();
+  for (const [device, { types, ...item }] of devices) {
+    const metrics = Object.fromEntries(Object.entries(types).map(([metric, type]) => [metric, PLACEHOLDERS[type]]));
+    entries.set(device, { ...(item as Partial<DeviceEntry>), site, device, metrics } as DeviceEntry);
+  }
+  return {
+    site,
+    device: (device) => entries.get(device),
+    labelOf: (device) => devices.get(device),
+    setting: (device, metric) => own(devices.get(device)?.settings, metric),
+    calibrations: (device, metric) => own(devices.get(device)?.calibrations, metric) ?? [],
+  };
+}
+
+/** The reasons why the hub may have fewer readings than the site. */
+export function shortfallsOf(
+  { name, isStale, lastContactMs, backlog, missing, isSendingHistory }: SiteSummary,
+  timeZone: string,
+  problems: readonly string[],
+): string[] {
+  const since = lastContactMs === undefined ? '' : ` since ${minuteAt(lastContactMs, timeZone)}`;
+  return [
+    isStale ? `${name} has not been in contact${since}, so its newer readings are missing.` : [],
+    backlog ? `${name} has yet to send ${backlog} readings.` : [],
+    isSendingHistory ? `${name} has yet to send earlier readings or edits, so these figures may change.` : [],
+    missing ? `${missing} readings of ${name} have not reached the hub.` : [],
+    problems.filter((text) => text.startsWith(DIFFERS)),
+  ].flat();
+}

@@ -1,0 +1,136 @@
+import { decodeJson } from '../../../core/bytes/index.ts';
+import { codeOf, messageOf } from '../../../core/errors/index.ts';
+import { SECTION } from '../../../core/hub/sections.ts';
+import { stateSectionSchema, withTime } from '../../../core/hub/state.ts';
+import type { HubMember } from '../../../core/operations/hub.ts';
+import { SITE_HEALTHS, type SiteDetail, type SiteSummary } from '../../../core/operations/sites.ts';
+import { waitAtMost } from '../../../core/time/index.ts';
+import type { UnitSystem } from '../../../core/units/index.ts';
+import type { Site } from '../../wiring/index.ts';
+import { openSource } from '../export/routes.ts';
+import { DescriptionChanges } from './description-changes.ts';
+import { SiteDirectory } from './directory.ts';
+import { describeHistory } from './eras.ts';
+import { latestValues, withValues } from './latest-values.ts';
+import { NodeStates } from './node-states.ts';
+import { ANY_DEVICE, PastDescriptions } from './past-descriptions.ts';
+import type { ReadingsReceiver } from './readings/receiver.ts';
+import type { Branch, Receiver, ReceiverContext, Sender } from './receiver.ts';
+import { TimeShare } from './time-share.ts';
+
+const SYNC_TIMEOUT_MS = 10_000;
+const LIST_TIMEOUT_MS = 5_000;
+/** How long a live reading may take from a site to the hub's store. */
+const TRANSIT_MS = 180_000;
+
+/** Receives the sites' state sections, and answers requests about the sites. */
+export class StateReceiver implements Receiver {
+  readonly kind = SECTION.state;
+  readonly directory: SiteDirectory;
+  readonly changes: DescriptionChanges;
+  openDeletion: ((from: Sender) => string) | undefined;
+  readonly #site: Site;
+  readonly #members: ReceiverContext['members'];
+  readonly #nodes: NodeStates;
+  readonly #past: PastDescriptions;
+  readonly #share: TimeShare;
+
+  constructor(site: Site, context: ReceiverContext) {
+    const [{ clock }, { members }] = [site, context];
+    [this.#site, this.#members, this.#nodes] = [site, members, new NodeStates(site.state.shared, clock)];
+    this.#share = new TimeShare(clock);
+    const problemsOf = (name: string): string[] => context.parts.flatMap((part) => part.problemsOf?.(name) ?? []);
+    this.#past = new PastDescriptions(site.state.shared);
+    this.directory = new SiteDirectory({ nodes: this.#nodes, past: this.#past, members, clock, problemsOf });
+    const { shared } = site.state;
+    this.changes = new DescriptionChanges({ shared, directory: this.directory, nodes: this.#nodes, past: this.#past });
+    const writer = context.receiver<ReadingsReceiver>(SECTION.live)?.writer;
+    if (writer) writer.onLive = (from, points) => this.#knowsTime && this.#nodes.noteLive(from.site, from.node, points);
+  }
+
+  get #knowsTime(): boolean {
+    return this.#site.cluster.knowsTime && !this.#site.cluster.mayBeBehind;
+  }
+
+  async onContact(from: Sender): Promise<void> {
+    const { site, node, branch } = from;
+    try {
+      if (branch) await this.#enter(site, branch);
+      this.#nodes.noteContact(site, node);
+    } catch (error) {
+      // This must not hold up the site's readings. Its state section fails with the same error, which is reported.
+      if (codeOf(error) !== 'STATE_FULL') throw error;
+    }
+    await this.#share.run(site, () => this.#review(from));
+  }
+
+  async receive(from: Sender, body: Uint8Array): Promise<Uint8Array> {
+    const { site, node, branch } = from;
+    if (branch) await this.#enter(site, branch);
+    const ack = await this.#share.run(site, () => {
+      const section = stateSectionSchema.parse(decodeJson(body));
+      const digest = this.#nodes.apply(site, node, section);
+      this.#review(from);
+      return section.time && this.#knowsTime ? withTime(digest, this.#site.clock.wallMs()) : digest;
+    });
+    await this.#site.state.shared.flushed(SYNC_TIMEOUT_MS);
+    return ack;
+  }
+
+  problemsOf(site: string): string[] {
+    return this.changes.full.has(site) ? ['The hub has no room to keep more earlier units and calibrations.'] : [];
+  }
+
+  /** Call it when the site's description may have changed. A lack of room must not hold up its alerts. */
+  #review(from: Sender): void {
+    this.directory.contentsOf(from.site);
+    try {
+      if (this.openDeletion) this.changes.note(from.site, this.openDeletion.bind(this, from));
+    } catch (error) {
+      if (codeOf(error) !== 'STATE_FULL') throw error;
+      this.changes.full.add(from.site);
+    }
+  }
+
+  /** Runs before a new branch's first readings are stored. A failing store must not hold up the site's alerts. */
+  async #enter(site: string, branch: Branch): Promise<void> {
+    let stored = [ANY_DEVICE];
+    const list = async (): Promise<void> => {
+      const { source, readers } = openSource({ site, store: this.#site.config.store, clock: this.#site.clock });
+      stored = await source.devices().finally(() => readers.map((reader) => reader.close()));
+    };
+    if (this.#past.isNew(site, branch))
+      await waitAtMost(
+        this.#site.clock,
+        LIST_TIMEOUT_MS,
+        list().catch(() => {}),
+      );
+    this.directory.enter(site, branch, stored);
+  }
+
+  /** Worst first. */
+  list(isWanted: (name: string) => boolean, units?: UnitSystem): SiteSummary[] {
+    const rank = ({ health }: SiteSummary): number => SITE_HEALTHS.indexOf(health);
+    return this.#members
+      .list()
+      .flatMap((member) => (isWanted(member.name) ? this.directory.describe(member, units).site : []))
+      .sort((one, other) => rank(one) - rank(other) || other.firing - one.firing || (one.name < other.name ? -1 : 1));
+  }
+
+  async detail(member: HubMember, units?: UnitSystem): Promise<SiteDetail> {
+    const [described, items] = [this.directory.describe(member, units), this.directory.devices(member.name)];
+    const latest = await latestValues(this.#site, member.name, [...items.values()]).catch((error: unknown) => {
+      this.#site.log.warn({ site: member.name, reason: messageOf(error) }, 'cannot read the latest values');
+      described.problems.push("The hub's store did not return the latest values.");
+      return new Map();
+    });
+    const { erasOf } = describeHistory(member.name, this.directory.descriptions(member.name));
+    const arrivedMs = described.site.isStale ? Number.POSITIVE_INFINITY : this.#site.clock.wallMs() - TRANSIT_MS;
+    const devices = [...items].map((item) => withValues(member.name, item, latest, arrivedMs, erasOf));
+    return { ...described, devices: devices.sort((one, other) => (one.device < other.device ? -1 : 1)) };
+  }
+
+  stop(): void {
+    this.#nodes.stop();
+  }
+}

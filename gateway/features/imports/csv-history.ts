@@ -1,0 +1,33 @@
+import { basename } from 'node:path';
+import { type FileOptions, readTable, type TableRow, type TextFile } from '../../../core/data-files/index.ts';
+import { deviceId } from '../../../core/protocol/index.ts';
+
+export interface HistoryOptions extends FileOptions {
+  data: string;
+  device?: string | undefined;
+}
+
+/** The rows of a CSV file that have values, in batches, each with a valid device id. Throws FILE_INVALID. */
+export async function* csvHistory(
+  file: TextFile,
+  options: Omit<HistoryOptions, 'data'>,
+  siteTimeZone: string,
+): AsyncGenerator<Iterable<TableRow>> {
+  const { report } = file;
+  const { devices, batches } = await readTable(file, { ...options, defaultTimeZone: siteTimeZone });
+  if (options.device !== undefined && devices.filter(Boolean).length > 1) {
+    throw report.error(
+      `--device would merge the rows of ${devices.length} devices (${devices.slice(0, 3).join(', ')}); omit it, or name their column in --drop`,
+    );
+  }
+  const fileName = file.reopen === undefined ? 'csv' : basename(report.name).replace(/\.\w+(\.gz)?$/i, '');
+  const ids = new Map(devices.map((name) => [name, deviceId(options.device ?? (name || fileName))]));
+  function* usable(rows: Iterable<TableRow>): Generator<TableRow> {
+    for (const row of rows) {
+      if (Object.keys(row.values).length === 0) continue;
+      row.device = ids.get(row.device) ?? deviceId(row.device);
+      yield row;
+    }
+  }
+  for await (const rows of batches) yield usable(rows);
+}

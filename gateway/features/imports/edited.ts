@@ -1,0 +1,103 @@
+import { z } from 'zod';
+import { LatticeError } from '../../../core/errors/index.ts';
+import { keepMarks, matchesPattern, type PointEdit, pointEditSchema } from '../../../core/history/index.ts';
+import { parseLines, parseSeriesKey } from '../../../core/line-protocol/index.ts';
+import type { EDITS, EditView } from '../../../core/operations/edits.ts';
+import type { Point } from '../../../core/protocol/index.ts';
+import { encodePoint } from '../../outputs/index.ts';
+
+/** A reading in line protocol: its device, and its timestamp in ns. */
+const READING = /^reading,(?:\S*?,)?device=([^\s,]+)[, ].* (-?\d+)$/gm;
+
+const moveSchema = z.object({
+  firstMs: z.number().default(0),
+  names: z.array(z.tuple([z.string(), z.string()])).default([]),
+});
+
+export function parseEditLog(log: z.output<typeof EDITS.log.response>) {
+  return log.map((entry) => ({ ...entry, ...moveSchema.parse(entry.edit), edit: pointEditSchema.parse(entry.edit) }));
+}
+
+export interface KnownEdits extends z.output<typeof EDITS.list.response> {
+  site: string;
+  log: ReturnType<typeof parseEditLog> | undefined;
+}
+
+/**
+ * Returns a function that gives imported lines their devices' present names, and protects them from unfinished deletions.
+ * `moved` collects the names under which each former `SITE/DEVICE` was stored.
+ */
+export function lineEditor(
+  { site, edits, renamed, log }: KnownEdits,
+  moved: Map<string, Set<string>>,
+  warn: (text: string) => void,
+) {
+  const pending = edits.filter(({ state, deletes }) => state !== 'done' && deletes);
+  const unfinished = pending[0] && log?.flatMap(({ edit, isDone }) => (isDone ? [] : edit));
+  const names = new Map(renamed);
+  for (const [, present] of renamed) names.delete(present);
+  // By former name: the device that had it, and the index of the first edit to follow.
+  const former = new Map([...names.keys()].map((own) => [own, { own, start: 0 }]));
+  for (const [start, { edit, names: given, isVacated }] of (log ?? []).entries()) {
+    if (edit.kind === 'delete') continue;
+    if (!names.has(edit.to)) former.delete(edit.to);
+    // A merge that gives no names leaves the replaced sensor its name, but not its history.
+    if (!names.has(edit.from) && (isVacated || given.length === 0))
+      former.set(edit.from, { own: given[0]?.[0] ?? '', start });
+  }
+  const rename = (line: string, typed: string): string => {
+    const { own, start } = former.get(typed) ?? {};
+    if (own === undefined || /,site=([^\s,]+)/.exec(line)?.[1] !== site) return line;
+    // A reading goes where the device's history of that time went. After a merge, that is not the device's present name.
+    const atMs = Number(/ (-?\d+)$/.exec(line)?.[1] ?? Number.POSITIVE_INFINITY) / 1e6;
+    let name = log ? typed : (names.get(own) as string);
+    for (const { edit, names: given } of log?.slice(start) ?? []) {
+      if (atMs > edit.atMs) name = given.find(([each]) => each === own)?.[1] ?? name;
+      else if (edit.kind !== 'delete' && edit.from === name) name = edit.to;
+    }
+    const key = `${site}/${typed}`;
+    const used = moved.get(key) ?? new Set();
+    if (name !== typed && !used.has(name))
+      warn(`${typed} was renamed or replaced, so its readings are stored under ${name}`);
+    moved.set(key, used.add(name));
+    return line.replace(`,device=${typed}`, `,device=${name}`);
+  };
+  return (text: string, isRaw: boolean): string => {
+    const lines = former.size === 0 ? text : text.replace(/^reading,(?:\S*?,)?device=([^\s,]+).*/gm, rename);
+    if (isRaw && unfinished) return [...markLines(lines, unfinished), lines].join('\n');
+    checkNotDeleted(lines, pending);
+    return lines;
+  };
+}
+
+function markLines(lines: string, unfinished: readonly PointEdit[]): string[] {
+  const marks: Point[] = [];
+  parseLines(Buffer.from(lines), {
+    malformed() {},
+    line({ key, names, stamp: timeNs }): undefined {
+      const series = parseSeriesKey(key);
+      if (typeof series === 'string' || timeNs === undefined) return;
+      const [tags, fields] = [Object.fromEntries(series.tags), Object.fromEntries(names.map((name) => [name, 0]))];
+      marks.push(...keepMarks({ ...series, tags, fields, timeNs }, unfinished));
+    },
+  });
+  return marks.map(encodePoint).filter((line) => typeof line === 'string');
+}
+
+/** Throws REFUSED_FOR_SAFETY if an unfinished deletion covers a line. For lines that marks cannot protect: rollups, and any on 0.3.0. */
+export function checkNotDeleted(lines: string, edits: readonly EditView[]): void {
+  for (const { summary, deletes, waitingFor } of edits) {
+    if (deletes === undefined) continue;
+    for (const [, device = '', timeNs = ''] of lines.matchAll(READING)) {
+      const atMs = Number(BigInt(timeNs) / 1_000_000n);
+      if (atMs < deletes.fromMs || atMs >= deletes.toMs) continue;
+      if (!deletes.devices.some((pattern) => matchesPattern(pattern, device))) continue;
+      const waits = waitingFor.length === 0 ? '' : ` It waits for: ${waitingFor.join('; ')}`;
+      throw new LatticeError(
+        'REFUSED_FOR_SAFETY',
+        `The import stopped, since an unfinished deletion covers readings of ${device} in this file: ${summary}.${waits}`,
+        { remedy: 'Import the file again once `lattice data edits` shows the deletion as done.' },
+      );
+    }
+  }
+}

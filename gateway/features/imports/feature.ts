@@ -1,0 +1,65 @@
+import { LatticeError } from '../../../core/errors/index.ts';
+import { keepBytesFor } from '../../../core/files/index.ts';
+import { IMPORT } from '../../../core/operations/adding.ts';
+import { outputOf } from '../../../core/store-client/index.ts';
+import { aborted } from '../../../core/time/index.ts';
+import { auditedRequest, router } from '../../api/index.ts';
+import type { Feature, Running, Site } from '../../wiring/index.ts';
+import { fullEdits, recentEdits } from '../edits/routes.ts';
+import type { Upload } from './upload.ts';
+
+const IMPORT_MS_MAX = 240_000;
+
+/** Files of history that an operator uploads, one at a time. The code for that is loaded on first use. */
+export const dataImport: Feature = { name: 'import', start };
+
+function start({
+  config: { site, store, buffer },
+  admin,
+  clock,
+  cluster,
+  decoding,
+  devices,
+  features,
+  fleet,
+}: Site): Running {
+  let running: AbortController | undefined;
+  const run = async (upload: Upload, signal: AbortSignal) => {
+    const { assertImportFits, remotesOf, retentionNote, StoreRemote } = await import('./store-remote.ts');
+    const { importUpload } = await import('./upload.ts');
+    const remote = new StoreRemote(store.url, store.database, store);
+    const write = async (lines: string) => {
+      await assertImportFits(remotesOf(store), lines, keepBytesFor(buffer.freeBytesMin));
+      return remote.write(lines, { db: store.database });
+    };
+    const result = await importUpload(upload, write, signal);
+    if (!upload.dryRun) for (const feature of features.with('onImported')) feature.onImported();
+    try {
+      if (!upload.dryRun) cluster.leaderTasks?.runNow('consumption');
+    } catch {
+      // Only the leader runs jobs. Its scheduled runs find the new readings too.
+    }
+    const note = await Promise.race([retentionNote(remote, store.database), aborted(signal)]).catch(() => {});
+    return { ...result, notes: result.notes.concat(note ?? []) };
+  };
+  return {
+    routes: (app) =>
+      router(app)(IMPORT.file, async ({ body }, request) => {
+        // As on the command line, a remote operator does not get the use of an external store's credentials.
+        if (!outputOf(store).isEmbedded)
+          throw new LatticeError('USAGE', 'This site has an external database. Import on the command line of a node.');
+        const { parseEditLog } = await import('./edited.ts');
+        if (running) throw new LatticeError('QUOTA_EXCEEDED', 'Another file is being read. Try again in a moment.');
+        const log = parseEditLog(fullEdits(fleet.edits, devices.has));
+        const known = { ...recentEdits(fleet.edits, fleet.names), site, log };
+        running = new AbortController();
+        const timer = clock.setTimer(IMPORT_MS_MAX, () => running?.abort());
+        const work = run.bind(undefined, { ...body, known, timeZone: decoding.timeZone }, running.signal);
+        return (body.dryRun ? work() : auditedRequest(admin, request, { site, file: body.name }, work)).finally(() => {
+          timer.cancel();
+          running = undefined;
+        });
+      }),
+    stop: () => running?.abort(),
+  };
+}

@@ -1,0 +1,214 @@
+import { getOrCreate } from '../../../core/collections/index.ts';
+import {
+  ColumnChoices,
+  type FileOptions,
+  type FileReport,
+  mapSeries,
+  quantityOf,
+  standardUnit,
+} from '../../../core/data-files/index.ts';
+import { type ParsedLine, parseLines, parseSeriesKey } from '../../../core/line-protocol/index.ts';
+import {
+  type Converter,
+  converterOf,
+  deviceId,
+  fieldName,
+  isProbeMarker,
+  MEASUREMENTS,
+  metricOf,
+  textField,
+} from '../../../core/protocol/index.ts';
+import { escapeName, quoteString } from '../../../core/store-client/index.ts';
+import type { ImportPiece } from './bodies.ts';
+
+/** Limit on converted series. Beyond it, a tag probably has a unique value per point, which would exhaust the series cardinality. */
+export const SERIES_MAX = 50_000;
+const OWN_KEY = `(?:${Object.values(MEASUREMENTS).join('|')}|rollup_1[mh])(?=[^ \\n]*,site=)(?=[^ \\n]*,(?:device|node)=),`;
+const FOREIGN_LINE = new RegExp(`^(?!${OWN_KEY}|${MEASUREMENTS.sensors},site=)`, 'm');
+/** Names that a converted metric may not use: the gateways' own fields and tags, and the `_text` suffix of text fields. */
+const RESERVED = /^(?:time|seq|boot|tq|site|device)$|_text$/;
+
+export type MappingOptions = FileOptions & { device?: string | undefined };
+type InfluxSeries = Parameters<typeof mapSeries>[0];
+type Lines = Extract<ImportPiece, { type: 'lines' }>;
+
+/** Maps one field of one InfluxDB series to a device and metric. */
+interface Route {
+  from: string;
+  /** The parts that distinguish this series from others with the same target. */
+  parts: string[];
+  device: string;
+  metric: string;
+  isText: boolean;
+  unit: string;
+  convert: Converter | undefined;
+  field?: string;
+}
+
+/** Copies InfluxDB series into readings. Two series never share a device's field, unless the user drops the tag that differs. */
+export class InfluxMapping {
+  isFull = false;
+  readonly #options: MappingOptions;
+  readonly #report: FileReport;
+  readonly #site: string;
+  /** Null for a skipped series. */
+  readonly #routes = new Map<string, Route | null>();
+  /** Routes by a line's raw key, to avoid parsing the key again. */
+  readonly #cache = new Map<string, Route | null>();
+  readonly #rivals = new Map<string, Route[]>();
+  readonly #taken = new Set<string>();
+  readonly #tagKeys = new Set<string>();
+  readonly #choices: ColumnChoices;
+
+  constructor(options: MappingOptions, site: string, report: FileReport) {
+    this.#options = options;
+    this.#site = site;
+    this.#report = report;
+    this.#choices = new ColumnChoices(options, report);
+  }
+
+  /** An optional first pass that finds series mapping to the same metric. Without it, the first of them keeps the plain name. */
+  survey(piece: Lines): void {
+    this.#parse(piece, () => {});
+  }
+
+  /**
+   * Converts a chunk of line protocol to Lattice readings. `isOnlyCopy` means that the original lines are not imported as well,
+   * so lines that cannot be converted are reported as skipped.
+   */
+  readings(piece: Lines, isOnlyCopy: boolean): string[] {
+    const lines: string[] = [];
+    const add = (route: Route, value: ParsedLine['values'][number], stamp: bigint | undefined): void => {
+      if (typeof value === 'bigint' && BigInt(Number(value)) !== value)
+        this.#report.warn(`${route.from} has integers beyond 2^53, which readings round`);
+      if (isProbeMarker(route.metric, value, route.unit || undefined))
+        return void this.#report.warn(`skipped an unplugged probe's error value (-127 °C) in ${route.from}`);
+      const stored = typeof value === 'string' ? quoteString(value) : (route.convert ?? Number)(Number(value));
+      const field = escapeName(route.field ?? this.#assign(route));
+      lines.push(`reading,device=${route.device},site=${this.#site} ${field}=${stored} ${stamp ?? ''}`.trimEnd());
+    };
+    const own = this.#parse(piece, add, (message) => isOnlyCopy && this.#skip(message));
+    if (own > 0 && isOnlyCopy) this.#skip("Lattice's own measurements; import them with --layout original");
+    return lines;
+  }
+
+  get mapping(): { from: string; to: string; unit?: string; device: string }[] {
+    return [...this.#rivals.values()].flat().flatMap(({ from, device, field, unit }) => {
+      return field === undefined ? [] : { from, to: field, device, ...(unit && { unit }) };
+    });
+  }
+
+  /** Throws FILE_INVALID if an option names something that no series has had. */
+  checkOptions(): void {
+    const { deviceColumn, metricColumn = [] } = this.#options;
+    const tags = [...this.#tagKeys];
+    const unknown = [deviceColumn?.split(',') ?? [], metricColumn].flat().find((key) => !tags.includes(key));
+    if (unknown !== undefined) throw this.#report.error(`no tag "${unknown}"; available: ${tags.join(', ')}`);
+    const metrics = [...this.#rivals.values()].flat().map(({ metric }) => metric);
+    this.#choices.checkUsed([...new Set(metrics), ...tags]);
+  }
+
+  #skip(what: string): void {
+    this.#report.skipped++;
+    this.#report.warn(`skipped ${what}`);
+  }
+
+  /** Returns how many values were in Lattice's own layout. */
+  #parse(
+    { text, database = '', policy = '' }: Lines,
+    use: (route: Route, value: ParsedLine['values'][number], stamp: bigint | undefined) => void,
+    malformed: (message: string) => void = () => {},
+  ): number {
+    if (database === '_internal') return 0;
+    if (!hasForeignLines(text)) return 1;
+    let own = 0;
+    const line = ({ key, names, values, stamp }: ParsedLine): string | undefined => {
+      for (const [at, value] of values.entries()) {
+        const [field, isText] = [names[at] as string, typeof value === 'string'];
+        const spelling = `${database}\n${policy}\n${key}\n${field}\n${isText}`;
+        let route = this.#cache.get(spelling);
+        if (route === undefined) {
+          const series = parseSeriesKey(key);
+          if (typeof series === 'string') return series;
+          if (!hasForeignLines(key)) return void own++;
+          if (this.#cache.size >= SERIES_MAX) this.#cache.clear();
+          route = this.#routeOf({ ...series, field }, isText, [database, policy]);
+          this.#cache.set(spelling, route);
+        }
+        if (route !== null) use(route, value, stamp);
+      }
+      return undefined;
+    };
+    parseLines(Buffer.from(text), { line, malformed });
+    return own;
+  }
+
+  #routeOf(series: InfluxSeries, isText: boolean, context: string[]): Route | null {
+    const { measurement, field } = series;
+    const tags = new Map([...series.tags].filter(([key]) => !this.#choices.of(key).isDropped));
+    const parts = [...context, measurement, ...[...tags].map((tag) => tag.join('_')), field];
+    const id = JSON.stringify([context, measurement, [...tags], field, isText]);
+    if (this.#routes.size >= SERIES_MAX && !this.#routes.has(id)) this.isFull = true;
+    else for (const key of series.tags.keys()) this.#tagKeys.add(key);
+    if (this.isFull) return this.#routes.get(id) ?? null;
+    return getOrCreate(this.#routes, id, () => {
+      const target = this.#targetOf({ measurement, tags, field }, context);
+      if (target === undefined) return null;
+      const from = `${[measurement, ...[...tags].map((tag) => tag.join('='))].join()} ${field}`;
+      const route = { ...target, from, parts, isText, ...(isText && { unit: '' }) };
+      getOrCreate(this.#rivals, targetKey(route), () => []).push(route);
+      return route;
+    });
+  }
+
+  #targetOf(series: InfluxSeries, context: string[]): Omit<Route, 'from' | 'parts' | 'isText'> | undefined {
+    const { device: onlyDevice, deviceColumn, metricColumn, keepNames } = this.#options;
+    const usual = mapSeries(series, { deviceTags: deviceColumn?.split(','), metricTag: metricColumn });
+    const choices = (...names: string[]) => names.map((name) => this.#choices.of(name));
+    const ofMetric = choices(`${usual.device}.${usual.metric}`, usual.metric, series.field);
+    const wider = choices(usual.device, series.measurement, ...context);
+    if ([...ofMetric, ...wider].some(({ isDropped }) => isDropped)) return undefined;
+    const renamed = ofMetric.find(({ name }) => name)?.name;
+    if (usual.isAttribute && renamed === undefined) {
+      const reason = "Home Assistant's attributes are not readings; --rename OLD=NEW makes one a metric";
+      return void this.#report.warn(reason, undefined, series.field);
+    }
+    const name = renamed ?? usual.metric;
+    const given = [...ofMetric, ...choices(name), ...wider].find(({ unit }) => unit)?.unit;
+    const stated = standardUnit(given ?? usual.unit);
+    const isNamed = keepNames || renamed !== undefined || metricOf(name) !== undefined;
+    const { metric, unit } = (isNamed ? undefined : quantityOf(name, stated)) ?? { metric: name, unit: stated };
+    const convert = unit === '' ? undefined : converterOf(metric, unit);
+    if (given !== undefined && convert === undefined)
+      throw this.#report.error(`${metric} cannot be converted from ${given}; --rename it to a quantity in that unit`);
+    // Appends the unit to the name if it does not fit the metric, so that a battery in volts is not charted as a percentage.
+    const isOtherQuantity = unit !== '' && convert === undefined && metricOf(metric) !== undefined;
+    const device = deviceId(onlyDevice ?? wider[0]?.name ?? usual.device);
+    return { device, metric: isOtherQuantity ? `${metric}_${unit}` : metric, unit, convert };
+  }
+
+  #assign(route: Route): string {
+    const rivals = this.#rivals.get(targetKey(route)) as Route[];
+    const own = route.parts.filter((part) => part && !rivals.every(({ parts }) => parts.includes(part)));
+    if (rivals.length > 1) {
+      const advice = '--device-column TAG makes devices of them, and --drop TAG one series';
+      this.#report.warn(`several series are ${route.metric} of ${route.device}, and each got its own field; ${advice}`);
+    }
+    const wanted = [...own, route.metric].join('.');
+    for (let number = 1; route.field === undefined; number++) {
+      const name = fieldName(number === 1 ? wanted : `${wanted}_${number}`);
+      const field = route.isText ? textField(name) : RESERVED.test(name) ? fieldName(`${name}_value`) : name;
+      if (!this.#taken.has(`${route.device} ${field}`)) route.field = field;
+    }
+    this.#taken.add(`${route.device} ${route.field}`);
+    return route.field;
+  }
+}
+
+export function hasForeignLines(text: string): boolean {
+  return FOREIGN_LINE.test(text);
+}
+
+function targetKey({ device, metric, isText }: Route): string {
+  return `${device} ${isText} ${metric}`;
+}

@@ -1,0 +1,85 @@
+import type { FileReport } from '../../../core/data-files/index.ts';
+import { LatticeError } from '../../../core/errors/index.ts';
+import { HEADER_FIELDS } from '../../../core/history/index.ts';
+import { type ParsedLine, parseLines, parseSeriesKey } from '../../../core/line-protocol/index.ts';
+import { isRawField, MEASUREMENTS, metricOf, ROLLUP_BUCKET_MS } from '../../../core/protocol/index.ts';
+import { guessedKindOf, isNumberKind, NUMBER_KINDS, type NumberKind } from '../../../core/protocol/number-kinds.ts';
+import type { ImportPiece } from './bodies.ts';
+
+/** Each setting is one replicated write. */
+const METRICS_MAX = 10_000;
+
+export interface KindSetting {
+  site: string;
+  device: string;
+  metric: string;
+  kind: NumberKind;
+}
+
+/** The `--kind` options of an import: finds the imported metrics to which each applies. */
+export class ImportKinds {
+  /** `name` is a metric or a heading; empty for the whole file. */
+  readonly given: { name: string; kind: NumberKind }[];
+  readonly #report: FileReport;
+  readonly #imported = new Map<string, Omit<KindSetting, 'kind'>>();
+
+  /** Throws USAGE. */
+  constructor(options: readonly string[], report: FileReport) {
+    this.#report = report;
+    this.given = options.map((text) => {
+      const [, name = '', kind] = /^(?:(.*)=)?(.*)$/s.exec(text) ?? [];
+      if (isNumberKind(kind)) return { name, kind };
+      throw new LatticeError('USAGE', `--kind ${text}: choose one of ${NUMBER_KINDS.join(', ')}.`);
+    });
+  }
+
+  /** Passes the pieces on, and notes their numeric metrics. */
+  async *watch(pieces: AsyncIterable<ImportPiece>): AsyncGenerator<ImportPiece> {
+    for await (const piece of pieces) {
+      if (this.given.length > 0 && piece.type === 'lines' && !Object.hasOwn(ROLLUP_BUCKET_MS, piece.policy ?? ''))
+        parseLines(Buffer.from(piece.text), { line: (line) => this.#note(line), malformed: () => {} });
+      yield piece;
+    }
+  }
+
+  /** Call after the last piece, with the `moved` of lineEditor. Throws FILE_INVALID if an option matches nothing. */
+  settings(moved: ReadonlyMap<string, Set<string>>): KindSetting[] {
+    const imported = [...this.#imported.values()];
+    const metrics = [...new Set(imported.map(({ metric }) => metric))];
+    const kinds = new Map<string, NumberKind>();
+    // A temperature beside the consumption stays a measurement.
+    const isOpen = (metric: string): boolean =>
+      metrics.length === 1 || metricOf(metric) === undefined || guessedKindOf(metric) !== 'measurement';
+    for (const { name, kind } of this.given) {
+      const named = this.#report.mapping.find(({ from }) => from === name)?.to ?? name;
+      const matches = metrics.filter((metric) => (name === '' ? isOpen(metric) : metric === named));
+      for (const metric of matches) if (name !== '' || !kinds.has(metric)) kinds.set(metric, kind);
+      if (matches.length > 0) continue;
+      throw this.#report.error(
+        `--kind ${name || kind} matches no metric, so no kind was set; repeat the import with --kind METRIC=${kind} for one of: ${metrics.join(', ')}`,
+      );
+    }
+    return imported.flatMap((each) => {
+      const kind = kinds.get(each.metric);
+      const devices = moved.get(`${each.site}/${each.device}`) ?? [each.device];
+      return kind === undefined ? [] : Array.from(devices, (device) => ({ ...each, device, kind }));
+    });
+  }
+
+  #note({ key, names, types }: ParsedLine): undefined {
+    if (!key.startsWith(`${MEASUREMENTS.reading},`)) return;
+    for (const [at, metric] of names.entries()) {
+      if (
+        types[at] === 'string' ||
+        HEADER_FIELDS.has(metric) ||
+        isRawField(metric) ||
+        this.#imported.has(`${key} ${metric}`)
+      )
+        continue;
+      const series = parseSeriesKey(key);
+      const { site, device } = typeof series === 'string' ? {} : Object.fromEntries(series.tags);
+      if (site && device && this.#imported.set(`${key} ${metric}`, { site, device, metric }).size > METRICS_MAX)
+        throw this.#report.error(`--kind is limited to files with ${METRICS_MAX} metrics over all devices`);
+    }
+  }
+}

@@ -1,0 +1,28 @@
+import type { FileOptions, TextFile } from '../../../core/data-files/index.ts';
+import { deviceId } from '../../../core/protocol/index.ts';
+import { bodiesOf } from './bodies.ts';
+import { csvHistory } from './csv-history.ts';
+import { type LayoutOptions, laidOut } from './influx-layout.ts';
+import { InfluxMapping } from './influx-mapping.ts';
+import { ImportKinds } from './kinds.ts';
+import { formatOf, type ImportFormat, pointLines, TimestampScaler } from './sources.ts';
+
+export type ReadOptions = FileOptions & LayoutOptions & { format?: ImportFormat; kind?: string[] };
+
+/** Converts a file to line protocol. The other results are complete once `pieces` has ended. Throws FILE_INVALID. */
+export async function readImport(file: TextFile, options: ReadOptions, ownSite: string, timeZone: string) {
+  const { report } = file;
+  const format = options.format ?? (await formatOf(file));
+  const scaler = new TimestampScaler(report, options.precision);
+  const devices = new Set<string>();
+  const site = deviceId(options.site ?? ownSite);
+  const series = new InfluxMapping(options, site, report);
+  const kinds = new ImportKinds(options.kind ?? [], report);
+  const isInstant = kinds.given.length > 0 && kinds.given.every(({ kind }) => kind !== 'amount');
+  const pieces = kinds.watch(
+    format === 'csv'
+      ? bodiesOf(pointLines(csvHistory(file, { ...options, isInstant }, timeZone), { site, report, devices }))
+      : laidOut(file, options, scaler, series),
+  );
+  return { format, scaler, devices, series, kinds, pieces };
+}

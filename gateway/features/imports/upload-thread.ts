@@ -1,0 +1,55 @@
+/* Converts an uploaded file. It posts each batch of lines and waits until that is stored, and then posts the result. */
+import { once } from 'node:events';
+import { parentPort, workerData } from 'node:worker_threads';
+import { getOrCreate } from '../../../core/collections/index.ts';
+import { inFormWords } from '../../../core/data-files/form.ts';
+import { openTextFile } from '../../../core/data-files/index.ts';
+import { LatticeError } from '../../../core/errors/index.ts';
+import { type ParsedLine, parseLines } from '../../../core/line-protocol/index.ts';
+import type { ImportResult } from '../../../core/operations/adding.ts';
+import { lineEditor } from './edited.ts';
+import { readImport } from './read.ts';
+import type { Upload } from './upload.ts';
+
+const SERIES_MAX = 2_000;
+
+const { name, contentBase64, options, known, timeZone } = workerData as Upload;
+const file = openTextFile(name, { ...options, unreadable: 'USAGE', bytes: Buffer.from(contentBase64, 'base64') });
+const { report } = file;
+const series = new Map<string, ImportResult['series'][number]>();
+
+function summarize({ key, names, values, stamp }: ParsedLine): undefined {
+  if (!key.startsWith('reading,')) return;
+  if (stamp === undefined) throw report.error('a line has no timestamp');
+  const [device, atMs] = [/,device=([^,]+)/.exec(key)?.[1] ?? '', Number(stamp / 1_000_000n)];
+  for (const [at, metric] of names.entries()) {
+    const value = typeof values[at] === 'string' ? Number.NaN : Number(values[at]);
+    const first = () => ({ device, metric, count: 0, fromMs: atMs, toMs: atMs, min: value, max: value });
+    const each = getOrCreate(series, `${device} ${metric}`, first);
+    each.count++;
+    [each.fromMs, each.toMs] = [Math.min(each.fromMs, atMs), Math.max(each.toMs, atMs)];
+    [each.min, each.max] = [Math.min(each.min, value), Math.max(each.max, value)];
+  }
+  if (series.size > SERIES_MAX) throw report.error(`it has over ${SERIES_MAX} series; import it on the command line`);
+}
+
+const result: ImportResult = { series: [], kinds: [], notes: [], isPartial: false };
+try {
+  // This layout yields only readings of the site, and never a statement or a write to another database.
+  const asked = { ...options, kind: [options.kind ?? []].flat(), layout: 'devices' as const };
+  const { pieces, kinds } = await readImport(file, asked, known.site, timeZone);
+  const moved = new Map<string, Set<string>>();
+  const edit = lineEditor(known, moved, (text) => report.warn(text));
+  for await (const piece of pieces) {
+    const lines = edit(piece.text, true);
+    parseLines(Buffer.from(lines), { line: summarize, malformed() {} });
+    parentPort!.postMessage(lines);
+    await once(parentPort!, 'message');
+  }
+  Object.assign(result, { series: [...series.values()], kinds: kinds.settings(moved), isPartial: report.skipped > 0 });
+  result.notes = report.warnings.map((warning) => inFormWords(warning).text);
+} catch (error) {
+  if (!(error instanceof LatticeError)) throw error;
+  result.question = inFormWords(error.message, options);
+}
+parentPort!.postMessage(result);

@@ -1,0 +1,91 @@
+import type { FastifyRequest } from 'fastify';
+import type { Identity } from '../../../core/auth/index.ts';
+import {
+  createInputs,
+  explainMessage,
+  type InputRule,
+  OFF_TIMERS,
+  ruleOptions,
+  withRules,
+} from '../../../core/inputs/index.ts';
+import { DEVICES } from '../../../core/operations/devices.ts';
+import { INPUTS } from '../../../core/operations/inputs.ts';
+import { auditedRequest, type Route, router } from '../../api/index.ts';
+import { inputProblems } from '../../devices/registry/index.ts';
+import { watchOffDelays } from '../../pipeline/ingest/index.ts';
+import type { Feature, Site } from '../../wiring/index.ts';
+import { SiteInputs } from './site-inputs.ts';
+
+/** Rules for reading other programs' topics, trial decoding, and the faults that devices report for their own inputs. */
+export const inputs: Feature = {
+  name: 'inputs',
+  start(site) {
+    const { config, clock, declarations, liveDeclarations, broker, readings, devices, owns } = site;
+    const options = { site: config.site, clock, owns };
+    const offDelays = watchOffDelays(declarations, {
+      ...options,
+      async send(topic) {
+        if (readings.fault === undefined) await broker.publish(topic, '');
+      },
+    });
+    // Rules must see a sensor go off even if that, or its "on", cannot be stored.
+    const liveOffDelays = watchOffDelays(liveDeclarations, {
+      ...options,
+      async send(topic, scope) {
+        const isStored = liveDeclarations.get(scope, OFF_TIMERS) === declarations.get(scope, OFF_TIMERS);
+        if (!isStored || readings.fault !== undefined) readings.intake.live.takeOwn(topic);
+      },
+    });
+    return {
+      routes: (app) => serve(router(app), site),
+      findings: () =>
+        [...readings.live.registry.devices()].flatMap((live) => {
+          if (live.meta?.inputs === undefined || !owns(live.shard)) return [];
+          const own = live.entry();
+          return inputProblems(devices.entryIn(own.site, own.device) ?? own);
+        }),
+      stop() {
+        offDelays.stop();
+        liveOffDelays.stop();
+      },
+    };
+  },
+};
+
+function serve(route: Route, site: Site): void {
+  const { clock, decoding, declarations, admin } = site;
+  const config = site.config.inputs;
+  const trial = () => ({ receivedMs: Math.round(clock.wallMs()), isTrial: true });
+  const inputs = new SiteInputs({
+    config,
+    clock,
+    feed: site.broker.feed,
+    unreadAtGateways: (sampled) => site.inspector.unread(sampled),
+    fieldsOf: (own) => {
+      const device = site.devices.entry(site.devices.nameOf(own));
+      return device?.input === 'rule' ? [] : Object.keys(device?.metrics ?? {});
+    },
+    explain: (message, addedRules) =>
+      explainMessage(
+        { ...message, addedRules, ...trial() },
+        { ...decoding, inputs: site.inputs.decode, inputsConfig: withRules(config, addedRules) },
+      ),
+  });
+  const userOf = ({ identity }: FastifyRequest): Identity => identity as Identity;
+  const auditOf =
+    (request: FastifyRequest) =>
+    <T>(rule: InputRule, change: () => Promise<T>): Promise<T> =>
+      auditedRequest(admin, request, { topic: rule.topic, format: rule.format, options: ruleOptions(rule) }, change);
+  route(INPUTS.list, (_, request) => inputs.list(userOf(request)));
+  route(INPUTS.add, ({ body }, request) => {
+    // A rule holds the device's own name, so that it follows later renames.
+    if (typeof body.rule['device'] === 'string') body.rule['device'] = site.devices.ownName(body.rule['device']);
+    return inputs.add(userOf(request), body, auditOf(request));
+  });
+  route(INPUTS.remove, ({ body }, request) => inputs.remove(userOf(request), body.topic, auditOf(request)));
+  route(DEVICES.decode, ({ body: { topic, payloadBase64 } }) => {
+    const inputsConfig = withRules(config, site.readings.intake.addedRules);
+    const message = { topic, payload: Buffer.from(payloadBase64, 'base64'), account: '', ...trial() };
+    return explainMessage(message, { ...decoding, inputsConfig, inputs: createInputs(inputsConfig, declarations) });
+  });
+}

@@ -1,0 +1,78 @@
+import { deviceMetaSchema } from '../../../core/protocol/index.ts';
+import { Calibration, FormulaStage, FormulaTasks, forEachOutOfRange } from '../../metrics/index.ts';
+import type { Feature, Running, Site } from '../../wiring/index.ts';
+import { isStoredNumber } from '../export/routes.ts';
+import { metricRoutes } from './routes.ts';
+import { SiteFormulas } from './site-formulas.ts';
+import { SiteMetrics } from './site-metrics.ts';
+
+/** The users' settings of metrics (calibration, valid range, unit) and the metrics that formulas compute. */
+export const metrics: Feature = { name: 'metrics', start };
+
+function start({ config, clock, state, devices, readings, inspector, broker, owns, admin }: Site): Running {
+  const { site, store } = config;
+  const { settings } = state;
+  const { registry, discovery } = readings.live;
+  settings.onChange((key) => {
+    const device = registry.find(...(key.split('/') as [string, string]));
+    if (device !== undefined) discovery.noteDescribed(device);
+  });
+  const metrics = new SiteMetrics({
+    site,
+    settings,
+    device: devices.entry,
+    devices: devices.entries,
+    statedUnit: (device, metric) => state.devices.statedUnit(site, device, metric),
+    isStored: (device, metric) => isStoredNumber({ site, store, clock: admin.clock }, device, metric),
+    warnings: async () =>
+      (await inspector.withoutMetricSettings()).map(
+        (name) =>
+          `${name} is offline or not yet upgraded. A gateway of 0.2.0 ignores metric settings and stores raw values.`,
+      ),
+  });
+  const forget = (device: string, metric: string): void => {
+    const live = devices.live(device);
+    if (live !== undefined) discovery.forgetMetric(live, metric);
+    state.forgetMetric(site, device, metric);
+  };
+  const tasks = new FormulaTasks({
+    site,
+    clock,
+    owns,
+    publish: broker.publish,
+    state,
+    forget,
+    ownName: devices.ownName,
+  });
+  const formulas = new SiteFormulas({
+    site,
+    state,
+    metrics,
+    device: devices.entry,
+    nowMs: () => clock.wallMs(),
+    create: (name) =>
+      state.noteMeta(site, name, deviceMetaSchema.parse({ name, manufacturer: 'Lattice', model: 'Virtual device' })),
+    forget: (removed) => tasks.forget(removed),
+  });
+  return {
+    routes: (app) => metricRoutes(app, devices.inPath, { metrics, formulas }, admin),
+    stages: [new Calibration(() => settings), new FormulaStage(() => state)],
+    observe: (batch, from, to) => forEachOutOfRange(batch, from, to, (...value) => state.noteOutOfRange(...value)),
+    async onDevice(change) {
+      if (change.kind === 'remove') return settings.removeDevice(change.site, change.device);
+      // The settings were copied when the move began. Removing the old ones first keeps a replaced sensor's calibration from
+      // being applied to its successor.
+      await settings.removeDevice(site, change.from);
+      return settings.moveDevice(site, change.from, change.to);
+    },
+    onDeleted({ device, metrics: left }, isDeleted) {
+      for (const [metric, latest] of Object.entries(left))
+        state.samples.discard(
+          `${site}/${device}`,
+          metric,
+          ([value, , ms]) => value !== latest && isDeleted(metric, value, ms),
+        );
+    },
+    stop: () => tasks.stop(),
+  };
+}

@@ -1,0 +1,198 @@
+import { duration } from '../../../core/command/output.ts';
+import { LatticeError } from '../../../core/errors/index.ts';
+import { type ExpressionNode, referenceText, type Value } from '../../../core/expression/index.ts';
+import type { AddRequest, MetricChanged, MetricView, SetRequest } from '../../../core/operations/metrics.ts';
+import { decodeMessage, deviceKey, isMetricName, isProbe, meshTopic } from '../../../core/protocol/index.ts';
+import type { DeviceEntry } from '../../devices/registry/index.ts';
+import {
+  CLEAR_ALL,
+  compileFormula,
+  corrected,
+  type Formula,
+  type FormulaState,
+  type Input,
+  resultOf,
+} from '../../metrics/index.ts';
+import { type Audit, checkUnit, refuse, type SiteMetrics } from './site-metrics.ts';
+
+const FORMULAS_MAX = { device: 32, site: 1_000 };
+
+export interface SiteFormulasOptions {
+  site: string;
+  state: FormulaState;
+  metrics: SiteMetrics;
+  device: (name: string) => DeviceEntry | undefined;
+  nowMs: () => number;
+  /** Lists a virtual device before its first reading. */
+  create: (device: string) => void;
+  forget: (removed: Formula) => void;
+}
+
+/** Checks, adds and removes the formulas of the site's devices. */
+export class SiteFormulas {
+  readonly #options: SiteFormulasOptions;
+
+  constructor(options: SiteFormulasOptions) {
+    this.#options = options;
+  }
+
+  /** Adds a formula or replaces one. The result has its present value. Throws USAGE, METRIC_UNKNOWN, ACCOUNT_NOT_FOUND. */
+  async add(device: string, request: AddRequest, audit: Audit): Promise<MetricChanged> {
+    const { site, state, metrics, create } = this.#options;
+    const { metric, label, maxAgeMs = null } = request;
+    const formula = compileFormula(deviceKey(site, device), metric, { formula: request.formula });
+    const entry = this.#options.device(device);
+    const reported = Object.keys(entry?.metrics ?? {}).filter(
+      (name) => !state.formulas.get({ ...formula.output, metric: name }),
+    );
+    this.#check(formula, reported);
+    const virtual = reported.length === 0 && formula.inputs.every(({ key }) => key !== formula.output.key);
+    if (virtual && formula.inputs.length === 0)
+      refuse(`${device} has not reported, so its formula must read other devices.`);
+    const oldRoot = state.formulas.get(formula.output)?.expression.root;
+    const unit = request.unit ?? unitOf(formula.expression.root) ?? (unitOf(oldRoot) ? null : undefined);
+    if (unit) checkUnit(metric, unit, undefined);
+    const change = { formula: request.formula, virtual: virtual || null, maxAgeMs, unit, label };
+    const changed = await metrics.change(device, metric, change, (apply) =>
+      audit(() => {
+        if (entry === undefined) create(device);
+        for (const input of formula.inputs) this.#seed(input);
+        return apply();
+      }),
+    );
+    const added = state.formulas.get(formula.output) ?? formula;
+    const raw = this.#resultOf(added);
+    return { ...changed, ...this.explain({ ...changed, value: corrected(added, raw) ?? null, raw: raw ?? null }) };
+  }
+
+  /** Throws METRIC_UNKNOWN, ACCOUNT_NOT_FOUND, or USAGE for a metric that is not computed or that another formula reads. */
+  async remove(device: string, metric: string, audit: Audit): Promise<MetricChanged> {
+    const { site, state, metrics, forget } = this.#options;
+    metrics.view(device, metric);
+    const key = deviceKey(site, device);
+    const formula = state.formulas.get({ key, metric });
+    if (formula === undefined)
+      refuse(`${metric} of ${device} has no formula. \`lattice data delete\` deletes stored values.`);
+    const isOwn = state.samples.find(formula.collision) !== undefined;
+    const readers = this.#readersOf(formula.output).filter((other) => !isOwn && !state.formulas.cycleOf(other));
+    if (readers.length > 0)
+      refuse(`First remove or change ${readers.map(({ output }) => nameOf(output)).join(', ')}, which read it.`);
+    const changed = await metrics.change(device, metric, CLEAR_ALL, audit);
+    forget(formula);
+    return changed;
+  }
+
+  /** Warns of the totals that will step because an input's calibration has changed. */
+  withReaders(changed: MetricChanged, { scale, offset }: SetRequest): MetricChanged {
+    if (scale === undefined && offset === undefined) return changed;
+    const warnings = this.#readersOf({ key: deviceKey(this.#options.site, changed.device), metric: changed.metric })
+      .filter(
+        ({ output, setting }) =>
+          setting.kind === 'net' ||
+          (setting.counter ?? this.#options.device(deviceOf(output))?.roles?.[output.metric] === 'counter'),
+      )
+      .map(({ output }) => `${nameOf(output)} reads this metric, so its consumption may include the step once.`);
+    return { ...changed, warnings: [...changed.warnings, ...warnings] };
+  }
+
+  /** Adds the reason why a formula gives no value, if it gives none. */
+  explain(view: MetricView): MetricView {
+    const { site, state, nowMs } = this.#options;
+    const formula = state.formulas.get({ key: deviceKey(site, view.device), metric: view.metric });
+    if (formula === undefined) return view;
+    if (state.samples.find(formula.collision)) return { ...view, problem: 'the device now reports this name itself' };
+    if (view.value !== null) return view;
+    const raw = this.#resultOf(formula);
+    const missing = formula.inputs[this.#valuesOf(formula).indexOf(undefined)];
+    const [value = null, tsMs = 0] = (missing && state.samples.find(missing)) ?? [];
+    let problem = "an input is text or outside a function's range, or there is a division by zero";
+    if (state.formulas.cycleOf(formula)) problem = 'it depends on its own result';
+    else if (raw !== undefined)
+      problem = corrected(formula, raw) === undefined ? 'the result is out of range' : 'it waits for the next reading';
+    else if (missing)
+      problem = `${nameOf(missing)} ${value === null ? 'has no value' : `is ${duration(nowMs() - tsMs)} old`}`;
+    return { ...view, problem };
+  }
+
+  #check(formula: Formula, reported: readonly string[]): void {
+    const { state, metrics } = this.#options;
+    const { output, inputs, expression } = formula;
+    if (!isStorable(output.metric) || isProbe(deviceOf(output)))
+      refuse(
+        "A metric's name starts with a letter, has up to 64 letters, digits and underscores, and is not reserved, as time is.",
+      );
+    if (reported.includes(output.metric) || state.samples.find(formula.collision))
+      refuse(
+        `${deviceOf(output)} already reports ${output.metric}. Choose another name, or correct it with \`lattice metric set\`.`,
+      );
+    const cycle = state.formulas.cycleOf(formula);
+    if (cycle) refuse(`The formula would depend on its own result: ${[output, ...cycle].map(nameOf).join(' reads ')}.`);
+    for (const input of inputs) {
+      try {
+        metrics.view(deviceOf(input), input.metric);
+      } catch (cause) {
+        if (!(cause instanceof LatticeError) || !/\S-\S/.test(expression.text)) throw cause;
+        const hint = 'Put spaces around a minus, and backquotes around a metric name with a hyphen.';
+        throw new LatticeError(cause.code, `${cause.message} ${hint}`);
+      }
+    }
+    if (isText(expression.root)) refuse('A formula must give a number; a condition gives 1 or 0.');
+    const isFull =
+      (state.formulas.latest.get(output.key)?.size ?? 0) >= FORMULAS_MAX.device ||
+      [...state.formulas.all()].length >= FORMULAS_MAX.site;
+    if (isFull && !state.formulas.get(output))
+      refuse(`The limits are ${FORMULAS_MAX.device} formulas per device and ${FORMULAS_MAX.site} per site.`);
+  }
+
+  #readersOf({ key, metric }: Pick<Input, 'key' | 'metric'>): Formula[] {
+    const all = [...this.#options.state.formulas.all()];
+    return all.filter(({ inputs }) => inputs.some((input) => input.key === key && input.metric === metric));
+  }
+
+  #seed(input: Input): void {
+    const { state, metrics, nowMs } = this.#options;
+    if (state.formulas.watched.get(input.key)?.has(input.metric) && state.samples.find(input)) return;
+    const { metrics: values, lastSeenMs } = metrics.entry(deviceOf(input));
+    const source = state.formulas.get(input);
+    // An input that is itself a formula may not have run yet.
+    const value = values[input.metric] ?? (source && corrected(source, this.#resultOf(source)));
+    state.samples.seed(input, typeof value === 'boolean' ? Number(value) : value, lastSeenMs ?? nowMs());
+  }
+
+  #valuesOf({ inputs, setting }: Formula): Value[] {
+    const { state, nowMs } = this.#options;
+    return inputs.map((input) => state.samples.valueAt(input, nowMs(), setting.maxAgeMs));
+  }
+
+  #resultOf(formula: Formula): number | undefined {
+    const values = this.#valuesOf(formula);
+    return resultOf(formula, (at) => values[at]);
+  }
+}
+
+const deviceOf = ({ key }: Input): string => key.slice(key.indexOf('/') + 1);
+const nameOf = (input: Input): string => referenceText({ metric: input.metric, device: deviceOf(input) });
+
+function unitOf(node: ExpressionNode | undefined): string | undefined {
+  if (node?.type !== 'call') return undefined;
+  return node.name === 'round' ? unitOf(node.args[0]) : node.builtIn.unit;
+}
+
+function isText(node: ExpressionNode): boolean {
+  if (node.type === 'conditional') return isText(node.consequent) || isText(node.alternate);
+  return node.type === 'literal' && typeof node.value === 'string';
+}
+
+/** Whether a device could report a number under this name, as a virtual device must. */
+function isStorable(metric: string): boolean {
+  const payload = Buffer.from(JSON.stringify({ [metric]: 1.5 }));
+  try {
+    const [update] = decodeMessage(
+      { topic: meshTopic('s', 'd', 'state'), payload, receivedMs: 0, account: '' },
+      { site: 's', timeZone: 'UTC' },
+    );
+    return isMetricName(metric) && update?.reading?.metrics[metric] === 1.5;
+  } catch {
+    return false;
+  }
+}

@@ -1,0 +1,177 @@
+import type { Sees } from '../../../core/auth/index.ts';
+import { LatticeError } from '../../../core/errors/index.ts';
+import { nearNames } from '../../../core/history/index.ts';
+import type { MetricChanged, MetricView, SetRequest } from '../../../core/operations/metrics.ts';
+import {
+  converterOf,
+  deviceKey,
+  isRescaled,
+  type MetricChange,
+  type MetricSetting,
+  metricOf,
+} from '../../../core/protocol/index.ts';
+import { markedUnits } from '../../../core/units/index.ts';
+import type { DeviceEntry } from '../../devices/registry/index.ts';
+import type { MetricSettings } from '../../metrics/index.ts';
+
+export interface SiteMetricsOptions {
+  site: string;
+  settings: MetricSettings;
+  device: (name: string) => DeviceEntry | undefined;
+  /** May include the devices of other sites. */
+  devices: () => DeviceEntry[];
+  /** The unit that the device states for a metric. */
+  statedUnit: (device: string, metric: string) => string | undefined;
+  /** Whether the store has numbers of a metric, as after an import. */
+  isStored?: (device: string, metric: string) => Promise<boolean>;
+  /** Warnings about gateways that do not apply a change yet. */
+  warnings: () => Promise<string[]>;
+}
+
+export type Audit = <T>(change: () => Promise<T>) => Promise<T>;
+
+const LATE = 'A gateway did not confirm the change in time; until it has it, it uses the earlier settings.';
+
+/** Lists the metrics of the site's devices, and checks and makes changes to their settings. */
+export class SiteMetrics {
+  readonly #options: SiteMetricsOptions;
+
+  constructor(options: SiteMetricsOptions) {
+    this.#options = options;
+  }
+
+  /** Throws ACCOUNT_NOT_FOUND, but not with `sees`, since that error suggests other devices. */
+  list(device?: string, sees?: Sees): MetricView[] {
+    const { site, settings } = this.#options;
+    const imported = [...settings.keys()]
+      .flatMap((key) => (key.startsWith(`${site}/`) ? [key.slice(site.length + 1)] : []))
+      .filter((name) => (device ?? name) === name && this.#options.device(name) === undefined)
+      .map((name) => this.#entryOrBlank(name))
+      .filter((entry) => metricsOf(entry).length > 0);
+    if (sees && device !== undefined && !(imported[0] ?? this.#options.device(device))) return [];
+    const entries = device === undefined ? [...this.#entries(), ...imported] : [imported[0] ?? this.entry(device)];
+    const views = entries.flatMap((entry) => metricsOf(entry).map((metric) => this.#view(entry, metric)));
+    return sees ? views.filter((view) => sees(view.device, view.metric)) : views;
+  }
+
+  /** Throws ACCOUNT_NOT_FOUND, with the near names. */
+  entry(device: string): DeviceEntry {
+    const entry = this.#options.device(device);
+    if (entry !== undefined) return entry;
+    const names = this.#entries().map((each) => each.device);
+    throw new LatticeError('ACCOUNT_NOT_FOUND', `No device named ${device} has reported.${nearNames(device, names)}`);
+  }
+
+  /** Throws METRIC_UNKNOWN, with the near names, or ACCOUNT_NOT_FOUND. */
+  view(device: string, metric: string): MetricView {
+    const entry = this.entry(device);
+    const names = metricsOf(entry);
+    if (names.includes(metric)) return this.#view(entry, metric);
+    throw new LatticeError('METRIC_UNKNOWN', `${device} has no metric named ${metric}.${nearNames(metric, names)}`);
+  }
+
+  /** Throws USAGE, and as `view` does. */
+  async set(device: string, { metric, ...change }: SetRequest, audit: Audit): Promise<MetricChanged> {
+    const isImported =
+      (change.kind !== undefined || change.counter !== undefined) && (await this.#isImported(device, metric));
+    checkChange(isImported ? this.#view(this.#entryOrBlank(device), metric) : this.view(device, metric), change);
+    if (typeof change.unit === 'string') checkUnit(metric, change.unit, this.#options.statedUnit(device, metric));
+    // `kind` and `counter` answer the same question, so each replaces the other.
+    const replaced =
+      change.kind !== undefined || change.counter !== undefined
+        ? { kind: change.kind ?? null, counter: change.counter ?? null }
+        : {};
+    return this.change(device, metric, { ...change, ...replaced }, audit);
+  }
+
+  /** Audits and makes a change that the caller has checked. */
+  async change(device: string, metric: string, change: MetricChange, audit: Audit): Promise<MetricChanged> {
+    const { site, settings, warnings } = this.#options;
+    const [{ isOnTime }, known] = await Promise.all([
+      audit(() => settings.change([[deviceKey(site, device), metric, change]])),
+      warnings(),
+    ]);
+    return { ...this.#view(this.#entryOrBlank(device), metric), warnings: isOnTime ? known : [...known, LATE] };
+  }
+
+  async #isImported(device: string, metric: string): Promise<boolean> {
+    const entry = this.#options.device(device);
+    return !(entry && metricsOf(entry).includes(metric)) && (await this.#options.isStored?.(device, metric)) === true;
+  }
+
+  /** A device with only imported history has settings, but no entry. */
+  #entryOrBlank(device: string): DeviceEntry {
+    const { site, settings } = this.#options;
+    const set = Object.fromEntries(settings.latest(deviceKey(site, device))?.settings ?? []);
+    const blank = { site, device, availability: undefined, meta: undefined, lastSeenMs: undefined, metrics: {} };
+    return this.#options.device(device) ?? { ...blank, settings: set };
+  }
+
+  #entries(): DeviceEntry[] {
+    const { site, devices } = this.#options;
+    return devices()
+      .filter((entry) => entry.site === site)
+      .sort((one, other) => (one.device < other.device ? -1 : 1));
+  }
+
+  #view(entry: DeviceEntry, metric: string): MetricView {
+    const own = <T>(record: Record<string, T> = {}): T | undefined =>
+      Object.hasOwn(record, metric) ? record[metric] : undefined;
+    const value = own(entry.metrics) ?? null;
+    const settings = own(entry.settings) ?? {};
+    const isNumeric = typeof (value ?? 0) === 'number';
+    const sinceMs = this.#options.settings.latest(deviceKey(entry.site, entry.device))?.sinceMs.get(metric);
+    const raw = own(entry.raw);
+    // A value from before the calibration is not in the unit that was set with it.
+    const isUncorrected = isRescaled(settings) && raw === undefined && value !== null && settings.unit !== undefined;
+    return {
+      device: entry.device,
+      metric,
+      value,
+      raw: value === null || isRescaled(settings) ? (raw ?? value) : value,
+      unit: (isNumeric && (metricOf(metric)?.symbol ?? (!isUncorrected && own(entry.units)))) || undefined,
+      markedUnit: own(markedUnits(entry, [metric]).markedUnits),
+      settings,
+      sinceMs,
+      outOfRange: own(entry.outOfRange)?.count ?? 0,
+    };
+  }
+}
+
+function metricsOf({ metrics, settings }: DeviceEntry): string[] {
+  return Object.keys({ ...metrics, ...settings }).sort();
+}
+
+function checkChange({ metric, value, settings }: MetricView, change: MetricChange): void {
+  const isSet = (option: keyof MetricSetting): boolean => (change[option] ?? undefined) !== undefined;
+  const isCorrection = (['scale', 'offset', 'min', 'max'] as const).some(isSet);
+  if (Object.keys(change).length === 0) refuse('Name at least one option to set or clear.');
+  if (typeof (value ?? 0) !== 'number' && (isCorrection || isSet('unit') || isSet('counter') || isSet('kind')))
+    refuse(
+      `${metric} is ${typeof value === 'string' ? 'a text' : 'on or off'}, not a number; it can only get a label.`,
+    );
+  if (typeof value === 'string' && isSet('states')) refuse(`${metric} is a text, which is shown as it is.`);
+  if (isSet('kind') && isSet('counter')) refuse('Set either the kind or counter, not both.');
+  const { min, max } = { ...settings, ...change };
+  if (typeof min === 'number' && typeof max === 'number' && min > max)
+    refuse(`The minimum, ${min}, is above the maximum, ${max}, so no value would be valid.`);
+}
+
+/** A field keeps its unit for life, or its earlier values and its alert rules would be wrong. */
+export function checkUnit(metric: string, unit: string, stated: string | undefined): void {
+  const known = metricOf(metric)?.symbol ?? stated;
+  const convert = converterOf(metric, unit);
+  const offset = convert?.(0) ?? 0;
+  const scale = Number((((convert?.(1e6) ?? 0) - offset) / 1e6).toPrecision(12));
+  if (known === undefined || known === unit || (scale === 1 && offset === 0)) return;
+  const conversion = `--scale ${scale}${offset === 0 ? '' : ` --offset ${offset}`}`;
+  refuse(
+    `${metric} is stored ${known === '' ? 'without a unit' : `in ${known}`}, and that cannot change. ` +
+      (convert === undefined ? '' : `If the device really sends ${unit}, convert it with ${conversion}. `) +
+      `To have it in ${unit} as well, compute another metric with \`lattice metric add\`.`,
+  );
+}
+
+export function refuse(reason: string): never {
+  throw new LatticeError('USAGE', reason);
+}

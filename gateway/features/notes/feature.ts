@@ -1,0 +1,50 @@
+import { LatticeError } from '../../../core/errors/index.ts';
+import { timeMsOf } from '../../../core/history/index.ts';
+import { NOTES, type Note } from '../../../core/operations/notes.ts';
+import { actorOf, adminAccess, auditLogOf, type Route, router } from '../../api/index.ts';
+import { devicesIn } from '../../edits/index.ts';
+import type { Feature, Site } from '../../wiring/index.ts';
+import { siteViewOf } from '../export/site-view.ts';
+import { Notes } from './notes.ts';
+
+/** Allows for a browser's clock that is ahead. */
+const AHEAD_MS_MAX = 300_000;
+
+/** The notes on charts and in reports. They outlast deleted readings, since they explain the gap. */
+export const notes: Feature = {
+  name: 'notes',
+  start: (site) => ({
+    routes: (app) => serve(router(app), site),
+    onDevice: (change) => (change.kind === 'remove' ? undefined : notesOf(site)?.moveDevice(change.from, change.to)),
+  }),
+};
+
+/** Undefined on a gateway without consensus. */
+export function notesOf({ admin }: Site): Notes | undefined {
+  const log = auditLogOf(admin);
+  return log && new Notes(log);
+}
+
+function serve(route: Route, site: Site): void {
+  const { config, devices, settings, store, clock } = site;
+  const all = () => adminAccess(config).required(notesOf(site), 'agreement');
+  const exists = async (device: string) =>
+    devices.has(device) || (await devicesIn(store, config.site).catch((): string[] => [])).includes(device);
+  route(NOTES.list, async ({ query, sees }, { identity }) => {
+    const { records } = await siteViewOf(site, query.site, identity?.scope);
+    return records?.notes(query) ?? (sees?.(query.device) === false ? [] : (notesOf(site)?.list(query) ?? []));
+  });
+  route(NOTES.add, async ({ body: { device, text, at = 'now' }, sees }, request) => {
+    if (sees?.(device) === false || !(await exists(device)))
+      throw new LatticeError('USAGE', (!sees && devices.warning([device])) || 'None of your devices has that name.');
+    const createdAtMs = Math.floor(clock.wallMs());
+    const atMs = timeMsOf('--at', at, settings.current.timeZone, createdAtMs);
+    if (atMs > createdAtMs + AHEAD_MS_MAX) throw new LatticeError('USAGE', '--at must not be in the future.');
+    return all().add({ device, atMs, text, createdAtMs }, actorOf(request));
+  });
+  route(NOTES.remove, ({ params, sees, user }, request) => {
+    const isAllowed = ({ device, by }: Note) =>
+      sees?.(device) !== false && (by === user || request.identity?.role === 'operator');
+    return all().remove(params.id, isAllowed, actorOf(request));
+  });
+}

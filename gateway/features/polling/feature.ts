@@ -1,0 +1,72 @@
+import { LatticeError, messageOf } from '../../../core/errors/index.ts';
+import { quotasOf } from '../../../core/net/http/index.ts';
+import { POLLING } from '../../../core/operations/adding.ts';
+import { adminAccess, router } from '../../api/index.ts';
+import type { Feature, Running, Site } from '../../wiring/index.ts';
+import { automations } from '../automations/feature.ts';
+import type { PollingService } from './index.ts';
+
+const PREVIEWS_MAX = 4;
+
+/** Reads Modbus and HTTP devices. The code for that is loaded once an account has polling settings. */
+export const polling: Feature = { name: 'polling', start };
+
+function start(site: Site): Running {
+  const { config, clock, log, cluster, broker, devices, decoding, features, authenticator } = site;
+  const accounts = authenticator.directory;
+  let service: PollingService | undefined;
+  let isRequested = false;
+  let isStopped = false;
+  const load = async (): Promise<void> => {
+    const { PollingService } = await import('./index.ts');
+    if (isStopped || service !== undefined) return;
+    service = new PollingService({
+      site: config.site,
+      gateway: config.id,
+      siteKey: config.siteKey,
+      timeZone: () => decoding.timeZone,
+      connector: broker.connector,
+      clock,
+      transport: cluster.agreement?.transport,
+      accounts,
+      // Automations have their own connection, so they can command polled switches while the gateway's session is refused.
+      isBrokerUp: () => broker.client.isUp || features.get(automations)?.effects?.isConnected === true,
+      nameOf: devices.nameOf,
+      latestOf: (account) => {
+        const { metrics = {}, settings, meta } = devices.entry(devices.nameOf(account)) ?? {};
+        const own = Object.entries(metrics).filter(([metric]) => settings?.[metric]?.formula === undefined);
+        return { values: Object.fromEntries(own), poll: meta?.poll };
+      },
+      log,
+    });
+    for (const name of accounts.records.keys()) service.update(name);
+  };
+  const update = (name: string): void => {
+    if (isStopped) return;
+    service?.update(name);
+    if (isRequested || accounts.records.get(name)?.poll === undefined) return;
+    isRequested = true;
+    load().catch((error: unknown) => log.error({ reason: messageOf(error) }, 'failed to start polling'));
+  };
+  accounts.onChange(update);
+  for (const name of accounts.records.keys()) update(name);
+  return {
+    routes(app) {
+      const route = router(app, adminAccess(config));
+      const previews = quotasOf(app).of('previews of polled devices', PREVIEWS_MAX);
+      route(POLLING.add, async (input, request) => (await import('./routes.ts')).add(site, input, request));
+      route(POLLING.preview, async (input, request) => {
+        const [{ preview }] = await Promise.all([import('./routes.ts'), load()]);
+        if (service === undefined || !previews.take(input.user))
+          throw new LatticeError('QUOTA_EXCEEDED', 'Other devices are being read. Try again in a moment.');
+        return preview(site, input, request, service).finally(() => previews.add(input.user, -1));
+      });
+    },
+    findings: () => service?.problems() ?? [],
+    status: () => ({ polling: service?.status() }),
+    stop() {
+      isStopped = true;
+      return service?.stop();
+    },
+  };
+}

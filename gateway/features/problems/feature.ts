@@ -1,0 +1,49 @@
+import { messageOf } from '../../../core/errors/index.ts';
+import { OnDemandTimer } from '../../../core/time/index.ts';
+import type { Feature, Running } from '../../wiring/index.ts';
+import { alerts } from '../alerts/feature.ts';
+import { CHECK_MS, DiskWatch, Notifier, Survey } from './index.ts';
+
+/** Notifies the site's contact of whatever fails `lattice status`, and of a filling disk. Without a contact, it has no timer. */
+export const problems: Feature<Running & { disk: DiskWatch }> = {
+  name: 'problems',
+  start(site) {
+    const { settings, clock, cluster, log } = site;
+    const service = site.features.get(alerts)?.service;
+    if (service === undefined || cluster.agreement === undefined) return undefined;
+    const { mirror } = service.engine;
+    const disk = new DiskWatch(site);
+    const survey = new Survey(site, cluster.agreement.transport, disk);
+    const notifier = new Notifier(site, service, survey);
+    let isStopped = false;
+    const isNeeded = (): boolean => (notifier.contact ?? notifier.toldContact) !== undefined;
+    const retryLater = (error: unknown): void => log.debug({ reason: messageOf(error) }, 'failed to check the site');
+    const check = async (): Promise<void> => {
+      if (isNeeded()) await Promise.all([disk.check().catch(retryLater), notifier.check().catch(retryLater)]);
+      if (!isNeeded()) disk.fullInDays = undefined;
+      else if (!isStopped) timer.arm();
+    };
+    const timer = new OnDemandTimer(clock, CHECK_MS, () => void check());
+    const wake = (): void => {
+      service.engine.keepRunning(isNeeded);
+      timer.arm();
+    };
+    settings.onChange((before) => void (before.notify === undefined && isNeeded() && !isStopped && wake()));
+    wake();
+    return {
+      disk,
+      findings() {
+        const { notify } = settings.current;
+        if (notify === undefined || mirror.revision === 0 || mirror.contacts.has(notify)) return [];
+        return [
+          { code: 'ALERT_CONTACT_UNKNOWN', reason: `Nobody hears of problems: the contact ${notify} does not exist.` },
+        ];
+      },
+      stop() {
+        isStopped = true;
+        timer.cancel();
+        survey.stop();
+      },
+    };
+  },
+};

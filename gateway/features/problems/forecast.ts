@@ -1,0 +1,41 @@
+import { z } from 'zod';
+import { DAY_MS } from '../../../core/time/units.ts';
+
+const WEEK_DAYS = 7;
+const SAMPLES_MAX = 3 * WEEK_DAYS + 1;
+
+const sampleSchema = z.object({ atMs: z.number(), usedBytes: z.number(), storeBytes: z.number() });
+type Sample = z.infer<typeof sampleSchema>;
+
+/** A disk's use, once a day. The retention ends the growth of `storeBytes` by `levelsAtMs`. */
+export const diskHistorySchema = z.object({ samples: z.array(sampleSchema), levelsAtMs: z.number().optional() });
+export type DiskHistory = z.infer<typeof diskHistorySchema>;
+
+/** Drops samples from a clock that was ahead, and starts again when the store has levelled off. */
+export function withSample({ samples, levelsAtMs }: DiskHistory, sample: Sample): DiskHistory {
+  if (levelsAtMs !== undefined && levelsAtMs <= sample.atMs) return { samples: [sample] };
+  return { samples: [...samples.filter(({ atMs }) => atMs < sample.atMs), sample].slice(-SAMPLES_MAX), levelsAtMs };
+}
+
+/** Undefined if the use is not growing, or has fewer than four samples. */
+export function fullInDays({ samples, levelsAtMs }: DiskHistory, roomBytes: number, nowMs: number): number | undefined {
+  const growth = growthPerDay(samples, 'usedBytes');
+  if (growth <= 0) return undefined;
+  const levelsInDays = ((levelsAtMs ?? Number.POSITIVE_INFINITY) - nowMs) / DAY_MS;
+  if (roomBytes / growth <= levelsInDays) return roomBytes / growth;
+  const later = growth - growthPerDay(samples, 'storeBytes');
+  return later > 0 ? levelsInDays + (roomBytes - growth * levelsInDays) / later : undefined;
+}
+
+/**
+ * The median slope over a third of the history. A single step, such as an import, is in fewer than half of those spans, and with a
+ * full history each span is a week, which cancels weekly patterns.
+ */
+function growthPerDay(samples: readonly Sample[], field: keyof Sample): number {
+  const span = Math.floor((samples.length - 1) / 3);
+  const slopes = (span > 0 ? samples.slice(span) : []).map((to, at) => {
+    const from = samples[at] as Sample;
+    return ((to[field] - from[field]) / (to.atMs - from.atMs)) * DAY_MS;
+  });
+  return slopes.sort((a, b) => a - b)[(slopes.length - 1) >> 1] ?? 0;
+}

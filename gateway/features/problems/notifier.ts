@@ -1,0 +1,156 @@
+import { tryParseJson } from '../../../core/bytes/index.ts';
+import { fullText } from '../../../core/operations/settings.text.ts';
+import { type Problem, verdictOf } from '../../../core/protocol/verdict.ts';
+import type { Operation } from '../../cluster/coordination/index.ts';
+import type { Site } from '../../wiring/index.ts';
+import {
+  type AlertService,
+  deviceLabel,
+  noDataFindings,
+  PROBLEMS_PREFIX,
+  problemEvent,
+  SITE_PROBLEM,
+} from '../alerts/index.ts';
+import { ruleCoverage } from './rules.ts';
+import type { Survey, Surveyed } from './survey.ts';
+import { type Sighting, type Told, Tracker, toldSchema } from './tracker.ts';
+import { sightingOf } from './wording.ts';
+
+/** Whom the other keys were told to. It also stands in for the setting while that cannot be loaded. */
+const CONTACT_KEY = `${PROBLEMS_PREFIX}contact`;
+const TOLD_PREFIX = `${PROBLEMS_PREFIX}told/`;
+/** Problems that go without saying while their usual cause is reported. */
+const CAUSES: Record<string, RegExp> = {
+  SINGLE_COPY: /^NODE_DOWN$/,
+  STORE_DOWN: /^DISK_(?:FULL|FAILED)$/,
+  JOB_FAILING: /^(?:NODE_DOWN|STORE_DOWN|DISK_FULL|DISK_FAILED)$/,
+};
+const FULL_IN_DAYS = { warn: 28, clear: 56 };
+/** Within the limit of every notification service. */
+const LENGTH_MAX = 1_000;
+const RETURNED = 'This has happened again, so you will hear of its end once it stays away.';
+
+/** Sends the site's problems to its contact. Its state is among the alert keys, which work without a quorum or a disk. */
+export class Notifier {
+  readonly #site: Site;
+  readonly #alerts: AlertService;
+  readonly #survey: Survey;
+  #tracker = new Tracker();
+
+  constructor(site: Site, alerts: AlertService, survey: Survey) {
+    [this.#site, this.#alerts, this.#survey] = [site, alerts, survey];
+  }
+
+  get contact(): string | undefined {
+    const { state, current } = this.#site.settings;
+    return current.notify ?? (state === 'current' ? undefined : this.toldContact);
+  }
+
+  get toldContact(): string | undefined {
+    const record = this.#alerts.engine.mirror.records.get(CONTACT_KEY);
+    return record && JSON.parse(record.value).name;
+  }
+
+  /** Rejects if the news cannot be committed; the next check tries again. */
+  async check(): Promise<void> {
+    const [{ engine }, { config, clock }, { contact }] = [this.#alerts, this.#site, this];
+    if (!engine.isActing || engine.mirror.revision === 0) {
+      this.#tracker = new Tracker();
+      return;
+    }
+    if (contact !== this.toldContact) {
+      await engine.commitEvents(
+        [],
+        [
+          { op: 'delete', range: { prefix: TOLD_PREFIX } },
+          write(CONTACT_KEY, contact && { name: contact, atMs: clock.wallMs() }),
+        ],
+      );
+    }
+    if (contact === undefined) return;
+    const surveyed = await this.#survey.run(engine.peers().map(({ gateway }) => gateway));
+    const [told, nowMs] = [this.#told(), Math.floor(clock.wallMs())];
+    const seen = this.#sightings(surveyed, told, contact);
+    // A silenced problem is neither news nor over.
+    for (const { code, rule, reason } of noDataFindings(engine.mirror, engine.directory, nowMs, true))
+      seen.push({ key: `${code}/${rule}`, text: reason, cover: 'pending' });
+    const { begun, ended, writes } = this.#tracker.step({ seen, told, unheard: surveyed.unheard, nowMs });
+    // While the contact is unreachable, news waits here, where it stays current and cannot pile up.
+    const isBehind = [...engine.mirror.queue.values()].some(
+      ({ notification, targets }) => notification.when === SITE_PROBLEM && targets.includes(`contact/${contact}`),
+    );
+    if (writes.size === 0 || !engine.isActing || (isBehind && begun.length + ended.length > 0)) return;
+    const events = [ended, begun].flatMap((problems) => {
+      if (problems.length === 0) return [];
+      const state = problems === begun ? 'firing' : 'resolved';
+      const sinceMs = Math.min(...problems.map((each) => each.sinceMs));
+      const severity = problems.every(({ key }) => key.startsWith('DISK_FILLING/')) ? 'warning' : 'critical';
+      const facts = {
+        site: config.site,
+        state,
+        severity,
+        sinceMs,
+        atMs: nowMs,
+        summary: summaryOf(problems, state),
+      } as const;
+      return problemEvent(contact, facts, [...writes.keys()]);
+    });
+    await engine.commitEvents(
+      events,
+      Array.from(writes, ([id, record]) => write(TOLD_PREFIX + id, record)),
+    );
+  }
+
+  #told(): Map<string, Told> {
+    const told = new Map<string, Told>();
+    for (const [key, { value }] of this.#alerts.engine.mirror.records) {
+      const record = key.startsWith(TOLD_PREFIX) && tryParseJson(value, toldSchema);
+      if (record) told.set(key.slice(TOLD_PREFIX.length), record);
+    }
+    return told;
+  }
+
+  #sightings({ facts, nodes }: Surveyed, told: Map<string, Told>, contact: string): Sighting[] {
+    const [{ config, clock, devices }, { directory }] = [this.#site, this.#alerts.engine];
+    const nodeOf = (part: string): string => config.machines?.[part] ?? part;
+    const labelOf = (device: string): string | undefined =>
+      directory.entryOf(device) || directory.labelOf(device) ? deviceLabel(device, directory) : undefined;
+    const filling = nodes.flatMap(({ status: { id: part }, fullInDays: days }): Problem[] => {
+      const isTold = [...told.values()].some(
+        ({ key, state }) => key === `DISK_FILLING/${nodeOf(part)}` && state === 'open',
+      );
+      if (days === undefined || (isTold ? days > FULL_IN_DAYS.clear : days === 0 || days > FULL_IN_DAYS.warn))
+        return [];
+      const reason = `The disk of ${part} will be ${fullText(days)}. Shorten the retention under Settings, or free some space.`;
+      return [{ code: 'DISK_FILLING', part, reason }];
+    });
+    const problems = [...verdictOf(facts), ...filling];
+    if (problems.length === 0) return [];
+    void devices.labels.load();
+    const cover = ruleCoverage(this.#alerts, contact, { nodeOf, nowMs: clock.wallMs() });
+    const isEffect = ({ code }: Problem): boolean =>
+      code in CAUSES && problems.some((each) => CAUSES[code]?.test(each.code));
+    return problems.map((problem) => ({
+      ...sightingOf(problem, { nodeOf, labelOf }),
+      cover: isEffect(problem) ? 'pending' : cover(problem),
+    }));
+  }
+}
+
+function write(key: string, value: unknown): Operation {
+  return value ? { op: 'put', key, value: JSON.stringify(value) } : { op: 'delete', range: { key } };
+}
+
+function summaryOf(problems: Told[], state: 'firing' | 'resolved'): string {
+  const lineOf = ({ text, returns }: Told): string =>
+    state === 'resolved'
+      ? `Resolved: ${text.split(/(?<=(?:\w{3}|\d)\.) /)[0]}`
+      : returns > 0
+        ? `${text} ${RETURNED}`
+        : text;
+  // One of each kind comes first, in case the message is cut.
+  const kinds = [...Map.groupBy(problems, ({ key }) => key.split('/')[0]).values()];
+  const lines = [...new Set([...kinds.flatMap((kind) => kind.slice(0, 1)), ...problems].map(lineOf))];
+  const shown = lines.filter((_, at) => lines.slice(0, at + 1).join().length <= LENGTH_MAX);
+  return [...shown, ...(shown.length < lines.length ? ['And more: see System in the console.'] : [])].join('\n');
+}

@@ -1,0 +1,50 @@
+import type { Problem } from '../../../core/protocol/verdict.ts';
+import type { AlertService } from '../alerts/index.ts';
+import type { Sighting } from './tracker.ts';
+
+/** The kind of alert rule that reports each code too. */
+const RULE_KINDS: Record<string, string> = {
+  NODE_DOWN: 'node down',
+  SINGLE_COPY: 'node down',
+  DISK_FILLING: 'disk',
+  DISK_FULL: 'disk',
+  STORE_DOWN: 'store unreachable',
+  READINGS_LOST: 'readings dropped',
+  AUTOMATION_FAULT: 'automation fault',
+};
+/** A full disk is news to somebody who heard of 80% longer ago than this. */
+const DISK_RECENT_MS = 3_600_000;
+
+/** Returns a function that says whether an alert rule tells the contact of a problem. */
+export function ruleCoverage(
+  { engine: { mirror }, contacts }: AlertService,
+  contact: string,
+  site: { nodeOf(part: string): string; nowMs: number },
+): (problem: Problem) => Sighting['cover'] {
+  const all = [...mirror.rules.values()];
+  const rules = all.filter((rule) => contacts.targetsTo(contact, rule).length > 0);
+  return ({ code, rule: name, automation, part }) => {
+    if (code === 'ALERT_NO_DATA') return rules.some((rule) => rule.name === name) ? 'told' : undefined;
+    if (code === 'ALERT_UNDELIVERED') {
+      // While the contact itself is unreachable, this message would only arrive with the alert.
+      const isBehind = [...mirror.queue.values()].some(({ notification, targets }) => {
+        const rule = mirror.rules.get(notification.rule);
+        return rule && contacts.targetsTo(contact, rule).some((target) => targets.includes(target));
+      });
+      return isBehind ? 'pending' : undefined;
+    }
+    if (code === 'AUTOMATION_UNCONFIRMED') {
+      // Without an `automation fault` rule, it goes to the destinations of all rules.
+      const own = all.filter(({ condition }) => condition.kind === 'automation fault');
+      return rules.some((rule) => own.length === 0 || own.includes(rule)) ? 'told' : undefined;
+    }
+    const subject = code === 'SINGLE_COPY' ? 'site' : (automation ?? part);
+    const phases = rules
+      .filter(({ condition }) => condition.kind === RULE_KINDS[code])
+      .flatMap((rule) => [...mirror.alertsOf(rule)])
+      .filter(([key]) => subject === undefined || site.nodeOf(key) === site.nodeOf(subject))
+      .filter(([, { sinceMs }]) => code !== 'DISK_FULL' || site.nowMs - sinceMs < DISK_RECENT_MS)
+      .map(([, { phase, isMuted }]) => (phase === 'firing' && isMuted ? 'pending' : phase));
+    return phases.includes('firing') ? 'told' : phases.includes('pending') ? 'pending' : undefined;
+  };
+}

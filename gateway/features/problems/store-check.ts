@@ -1,0 +1,79 @@
+import { messageOf } from '../../../core/errors/index.ts';
+import { loadEndpoints } from '../../../core/local-mesh/index.ts';
+import { MEASUREMENTS } from '../../../core/protocol/index.ts';
+import { storeShortfall } from '../../../core/protocol/verdict.ts';
+import {
+  COUNT_DELETED,
+  createReader,
+  HttpClient,
+  outputOf,
+  readStoreDamage,
+} from '../../../core/store-client/index.ts';
+import type { Site } from '../../wiring/index.ts';
+
+const TIMEOUT_MS = 5_000;
+const COUNT_EVERY_MS = 3_600_000;
+
+type Written = Parameters<typeof storeShortfall>[0];
+
+/** Finds the outages and losses of the stores without reading their history. */
+export class StoreCheck {
+  readonly #site: Site;
+  #damage: string[] = [];
+  #counted = { atMs: Number.NEGATIVE_INFINITY, lacks: 0 };
+
+  constructor(site: Site) {
+    this.#site = site;
+  }
+
+  /** Why a query for the last second fails. A failed write is not enough: it may have gone to a copy, or to one store of a group. */
+  async queryError(): Promise<string | undefined> {
+    const { config, clock } = this.#site;
+    if (outputOf(config.store).language === undefined) return undefined;
+    const [reader, toMs] = [createReader(config.store, { clock }), Math.floor(clock.wallMs())];
+    const series = { measurement: MEASUREMENTS.probe, site: config.site, device: config.id, metric: 'probe' };
+    return reader
+      .values({ ...series, fromMs: toMs - 1_000, toMs })
+      .then(() => undefined, messageOf)
+      .finally(() => reader.close());
+  }
+
+  /** A store that is down reports no damage, which must not count as its end. */
+  async damage(isAnyDown: boolean): Promise<string[]> {
+    const found = (await this.#each((http) => readStoreDamage(http))).flat();
+    if (found.length > 0 || !isAnyDown) this.#damage = found;
+    return this.#damage;
+  }
+
+  /** A lower bound of the written readings that the stores lack. It is counted hourly, and at each call while there are too many. */
+  async lacks(written: Written, acknowledged: number): Promise<number> {
+    const [atMs, last] = [this.#site.clock.monotonicMs(), this.#counted];
+    if (last.lacks > acknowledged || atMs - last.atMs >= COUNT_EVERY_MS)
+      this.#counted = { atMs, lacks: await this.#count(written).catch(() => last.lacks) };
+    return this.#counted.lacks;
+  }
+
+  async #count(written: Written): Promise<number> {
+    const { config, store, clock } = this.#site;
+    if (config.admin?.meshDir === undefined || !outputOf(config.store).isEmbedded) return 0;
+    const reader = createReader(config.store, { clock });
+    if (Number.isFinite(await reader.retentionMs().finally(() => reader.close()))) return 0;
+    const { username, password } = loadEndpoints(config.admin.meshDir);
+    const path = `/store/size?db=${encodeURIComponent(config.store.database)}`;
+    const sizes = await this.#each((http) => http.send({ method: 'GET', path }), { username, password });
+    // Counts every copy, since a new store has yet to receive its own.
+    const storePoints =
+      sizes.reduce((sum, { body }) => sum + JSON.parse(body).rows, 0) * (config.store.group?.copies ?? 1);
+    const [, numbered = 0, points = 0] = (await store.query(COUNT_DELETED))[0]?.values[0]?.map(Number) ?? [];
+    return Math.floor(storeShortfall(written, { storePoints, storeDeleted: { points, numbered } }));
+  }
+
+  #each<T>(ask: (http: HttpClient) => Promise<T>, login?: { username: string; password: string }): Promise<T[]> {
+    const [{ store }, { clock }] = [this.#site.config, this.#site];
+    const members = outputOf(store).isEmbedded ? (store.group?.members ?? [store]) : [];
+    const clients = members.map(
+      ({ url }) => new HttpClient({ ...store, ...login, url, timeoutMs: TIMEOUT_MS }, { clock }),
+    );
+    return Promise.all(clients.map((http) => ask(http).finally(() => http.close())));
+  }
+}

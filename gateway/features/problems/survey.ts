@@ -1,0 +1,102 @@
+import { z } from 'zod';
+import { acknowledgedStoreGap } from '../../../core/local-mesh/index.ts';
+import { brokerHealthSchema } from '../../../core/protocol/health.ts';
+import { gatewayStatusSchema, meshAccount, meshDelivery } from '../../../core/protocol/index.ts';
+import type { SiteFacts } from '../../../core/protocol/verdict.ts';
+import type { Transport } from '../../cluster/transport/index.ts';
+import { defineMethod, Rpc } from '../../cluster/transport/rpc/index.ts';
+import { holdsFloatingAddress, type Site, wholeStatus } from '../../wiring/index.ts';
+import type { DiskWatch } from './disk-watch.ts';
+import { StoreCheck } from './store-check.ts';
+
+const TIMEOUT_MS = 10_000;
+const HEALTH_AGE_MS_MAX = 30_000;
+
+const nodeSchema = z.object({
+  status: gatewayStatusSchema,
+  /** A broker's health goes to the gateway that owns the shard of its name. */
+  brokers: z.array(brokerHealthSchema),
+  holdsAddress: z.boolean().optional(),
+  storeLacksAcknowledged: z.number(),
+  fullInDays: z.number().optional(),
+});
+type NodeFacts = z.infer<typeof nodeSchema>;
+const FACTS = defineMethod({ name: 'problems.facts', request: z.null(), reply: nodeSchema });
+
+export interface Surveyed {
+  facts: SiteFacts;
+  nodes: NodeFacts[];
+  /** The brokers and gateways whose own problems are unknown. */
+  unheard: string[];
+}
+
+/** Collects what `lattice status` does, over the gateways' own connections, which need no broker, store, disk or quorum. */
+export class Survey {
+  readonly #site: Site;
+  readonly #disk: DiskWatch;
+  readonly #store: StoreCheck;
+  readonly #rpc: Rpc;
+
+  constructor(site: Site, transport: Transport, disk: DiskWatch) {
+    [this.#site, this.#disk, this.#store] = [site, disk, new StoreCheck(site)];
+    const [random, limits] = [site.deps.random.fork('problems'), { answerAgeMsMax: TIMEOUT_MS }];
+    this.#rpc = new Rpc({ ...site.deps, random, limits, transport, channel: 'problems' });
+    this.#rpc.handle(FACTS, () => this.#own());
+  }
+
+  /** `peers` are the other gateways that are up. */
+  async run(peers: string[]): Promise<Surveyed> {
+    const { id: own, members, machines } = this.#site.config;
+    const ask = (peer: string) => this.#rpc.call(peer, FACTS, null, { deadlineMs: TIMEOUT_MS }).catch(() => []);
+    const nodes = (await Promise.all([this.#own(), ...peers.map(ask)])).flat();
+    // A gateway of 0.4.0 is up but does not respond, so nothing may be concluded from the lack of its shards and brokers.
+    const isPartial = nodes.length <= peers.length;
+    const gateways = nodes.map(({ status }) => status);
+    const [delivery, { account, unowned }] = [meshDelivery(gateways), meshAccount(gateways)];
+    const origins = delivery?.origins.filter(({ state }) => state !== 'lost') ?? [];
+    const brokers = machines
+      ? Object.keys(machines).filter((id) => id.startsWith('broker'))
+      : origins.map(({ broker }) => broker);
+    const healths = new Map(nodes.flatMap((node) => node.brokers).map((health) => [health.node, health]));
+    const silent = brokers.filter((id) => !healths.has(id));
+    const mayBeUp = (id: string): boolean =>
+      (isPartial || unowned > 0) && origins.some(({ broker, state }) => broker === id && state === 'up');
+    const hasFailedWrites = gateways.some(({ stores }) => stores?.some(({ isUp }) => !isUp));
+    const holders = nodes.filter(({ holdsAddress }) => holdsAddress).length;
+    const storeLacksAcknowledged = Math.max(...nodes.map((node) => node.storeLacksAcknowledged));
+    const facts: SiteFacts = {
+      brokers: Array.from(healths, ([id, health]) => ({ id, ...health })),
+      brokersDown: silent.flatMap((id) => (mayBeUp(id) ? [] : { id })),
+      gateways,
+      gatewaysDown: members.flatMap((id) => (id === own || peers.includes(id) ? [] : { id })),
+      delivery,
+      account,
+      unownedShards: isPartial ? 0 : unowned,
+      storeProblems: await this.#store.damage(hasFailedWrites),
+      storeLacks: await this.#store.lacks({ account, delivery }, storeLacksAcknowledged),
+      storeLacksAcknowledged,
+      storeError: hasFailedWrites ? await this.#store.queryError() : undefined,
+      ...(!isPartial &&
+        nodes[0]?.holdsAddress !== undefined &&
+        holders !== 1 && { floatingFault: `${holders} holders` }),
+    };
+    return { facts, nodes, unheard: [...silent, ...members.filter((name) => !gateways.some(({ id }) => id === name))] };
+  }
+
+  stop(): void {
+    this.#rpc.stop();
+  }
+
+  async #own(): Promise<NodeFacts> {
+    const { config, clock, readings } = this.#site;
+    return {
+      status: await wholeStatus(this.#site, { syncs: false }),
+      brokers: [...readings.brokerHealth.values()].filter(
+        ({ heardMs }) => clock.monotonicMs() - heardMs < HEALTH_AGE_MS_MAX,
+      ),
+      holdsAddress: holdsFloatingAddress(this.#site),
+      storeLacksAcknowledged: acknowledgedStoreGap(config.admin?.meshDir ?? config.dataDir),
+      fullInDays: this.#disk.fullInDays,
+    };
+  }
+}

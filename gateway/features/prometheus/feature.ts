@@ -1,0 +1,37 @@
+import { Readable } from 'node:stream';
+import type { FastifyInstance } from 'fastify';
+import type { Sees } from '../../../core/auth/index.ts';
+import { LatticeError } from '../../../core/errors/index.ts';
+import { quotasOf } from '../../../core/net/http/index.ts';
+import { GATEWAY } from '../../../core/operations/gateway.ts';
+import { waitAtMost } from '../../../core/time/index.ts';
+import { router } from '../../api/index.ts';
+import type { Feature, Site } from '../../wiring/index.ts';
+
+/** Without a quorum, a scrape does not wait longer for the labels, and uses this node's copy. */
+const LABELS_TIMEOUT_MS = 2_000;
+/** Each holds a whole page in memory. */
+const SCRAPES_MAX = 16;
+
+/** The devices' latest values, for Prometheus to scrape. */
+export const prometheus: Feature = { name: 'prometheus', start: (site) => ({ routes: (app) => serve(app, site) }) };
+
+function serve(app: FastifyInstance, { config: { site }, clock, state, devices: { live, labels } }: Site): void {
+  function* devices(response: { destroyed: boolean }, sees: Sees | undefined) {
+    for (const [device] of [...state.devices.lastSeen(site)]) {
+      if (response.destroyed) return;
+      if (sees?.(device) === false) continue;
+      const entry = state.devices.latest(site, device, live(device));
+      if (entry !== undefined) yield { ...entry, ...labels.labelOf(device) };
+    }
+  }
+  const scrapes = quotasOf(app).of('scrapes', SCRAPES_MAX);
+  router(app)(GATEWAY.readingMetrics, async ({ query: { maxAgeS }, user, sees }, _request, reply) => {
+    if (!scrapes.takeUntilClosed(reply.raw, user))
+      throw new LatticeError('QUOTA_EXCEEDED', `${SCRAPES_MAX} scrapes are running already.`);
+    const { readingsPage } = await import('./page.ts');
+    await waitAtMost(clock, LABELS_TIMEOUT_MS, labels.load());
+    const source = { devices: devices(reply.raw, sees), nowMs: clock.wallMs(), maxAgeMs: maxAgeS && maxAgeS * 1_000 };
+    return Readable.from(await readingsPage({ ...source, sees }), { objectMode: false });
+  });
+}

@@ -1,0 +1,64 @@
+import type { TimeRange } from '../../../core/history/index.ts';
+import type { Note } from '../../../core/operations/notes.ts';
+import { type Limit, type Log, type LogEntry, minuteAt } from '../../../core/report/index.ts';
+import type { Span } from '../../../core/time/index.ts';
+import type { DeviceNames, Edit } from '../../edits/index.ts';
+import type { changesOf, Subject } from './changes.ts';
+
+/** The audit entry and the event of one acknowledgement are at most this far apart. */
+const SAME_ACK_MS = 10_000;
+
+type DeviceMonth = Omit<Subject, 'site' | 'ownName' | 'namesAt'> & { device: string };
+/** Alert events may be missing in the `gaps`. With a `caveat`, anything may be. */
+type History = Awaited<ReturnType<typeof changesOf>> & {
+  events: LogEntry[];
+  gaps: Span[];
+  caveat?: string | undefined;
+};
+
+/** What a record needs besides readings, from the own site or a connected one. */
+export interface Records {
+  limits(query: TimeRange & { device: string; metric: string }): Promise<Limit[]>;
+  notes(query: { device: string; fromMs?: number | undefined; toMs?: number | undefined }): Promise<Note[]>;
+  history(subject: DeviceMonth): Promise<History>;
+}
+
+export function namingOf(device: string, names: DeviceNames, edits: readonly Edit[]) {
+  const newestFirst = edits.filter((edit) => edit.kind !== 'delete').reverse();
+  const namesAt = (atMs: number): string[] => {
+    const found = new Set([device]);
+    for (const move of newestFirst) if (atMs < move.atMs) found[found.has(move.to) ? 'add' : 'delete'](move.from);
+    return [...found];
+  };
+  return { ownName: names.ownName(device), namesAt };
+}
+
+/** The three lists of a record. `caveat` applies to all of them, and to the limits. */
+export async function logsOf(records: Records, subject: DeviceMonth) {
+  const { device, fromMs, toMs, timeZone } = subject;
+  const { events, acks, entries: changes, sinceMs, gaps, caveat } = await records.history(subject);
+  const notes = (await records.notes({ device, fromMs, toMs })).map(({ atMs, text, by }) => ({ atMs, text, by }));
+  const reach = ([from, to]: Span): string => {
+    if (from > 0) return `has a gap from ${minuteAt(from, timeZone)} until ${minuteAt(to, timeZone)}`;
+    return Number.isFinite(to) ? `reaches back only to ${minuteAt(to, timeZone)}` : 'cannot be read';
+  };
+  const log = (name: string, entries: LogEntry[], missing: Span[]): Log => {
+    const reaches = missing
+      .filter(([from, to]) => to > fromMs && from < toMs)
+      .map(reach)
+      .join(' and ');
+    const text = `${caveat ?? ''} ${reaches && `The ${name} ${reaches}, so this list may be incomplete.`}`.trim();
+    return text ? { entries, caveat: text } : { entries };
+  };
+  // The audit log outlasts the alert history.
+  const older = acks
+    .filter(({ atMs }) => gaps.some(([from, to]) => from <= atMs && atMs < to))
+    .filter(({ atMs, by }) => !events.some((event) => event.by === by && Math.abs(event.atMs - atMs) < SAME_ACK_MS));
+  const alerts = older.concat(events).sort((a, b) => a.atMs - b.atMs);
+  return {
+    alerts: log('alert history', alerts, gaps),
+    changes: log('audit log', changes, [[0, sinceMs]]),
+    notes: log('', notes, []),
+    caveat,
+  };
+}

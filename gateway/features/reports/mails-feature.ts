@@ -1,0 +1,95 @@
+import { LatticeError } from '../../../core/errors/index.ts';
+import { REPORTS, type ReportMail } from '../../../core/operations/reports.ts';
+import { reportFileName, reportHtml, reportSummary, reportTitle } from '../../../core/report/index.ts';
+import { actorOf, adminAccess, auditLogOf, router } from '../../api/index.ts';
+import { follow } from '../../cluster/coordination/index.ts';
+import { type Job, JobRunner } from '../../jobs/scheduler/index.ts';
+import type { Feature, Running, Site } from '../../wiring/index.ts';
+import { alerts } from '../alerts/feature.ts';
+import { sendMail } from '../alerts/index.ts';
+import { connectedSites } from '../sites/feature.ts';
+import { reportOf } from './feature.ts';
+import { MAILS_KEY, mailsIn, ReportMails } from './index.ts';
+
+const NAME = 'report-mails';
+
+/** E-mails records each month. The job has its own runner, so that a site without such e-mails has no timer. */
+export const reportMails: Feature = { name: NAME, start };
+
+function start(site: Site): Running {
+  const { config, clock, log, cluster } = site;
+  const [audit, { agreement }, stopping] = [auditLogOf(site.admin), cluster, new AbortController()];
+  const deps = {
+    random: site.deps.random.fork(NAME),
+    stopped: stopping.signal,
+    timeZone: (name?: string) => (name && connectedSites(site)?.timeZone(name)) || site.settings.current.timeZone,
+  };
+  const mails = audit && new ReportMails({ ...audit, ...deps, clock, send: (mail) => send(site, mail) });
+  const all = (): ReportMails => adminAccess(config).required(mails, 'agreement');
+  const job: Job = { name: NAME, schedule: '5 * * * *', run: ({ signal }) => all().sendDue(signal) };
+  let known: ReportMail[] = [];
+  let runner: JobRunner | undefined;
+  if (agreement !== undefined) {
+    const { coordinator, driver } = agreement;
+    const lead = { scope: `${config.site}/${NAME}/${driver}`, onLeadership: agreement.onLeadership.bind(agreement) };
+    void follow({ group: coordinator, clock, log }, { key: MAILS_KEY }, stopping.signal, {
+      unloaded: 'wait',
+      saved: 'wait',
+      async current({ records }) {
+        known = mailsIn(records.get(MAILS_KEY)?.value);
+        if (known.length === 0) {
+          await runner?.stop();
+          runner = undefined;
+        } else
+          runner ??= new JobRunner({ ...site.deps, ...deps, ...lead, coordinator, gateway: config.id, jobs: [job] });
+        runner?.start();
+      },
+    });
+  }
+  return {
+    routes(app) {
+      const route = router(app);
+      route(REPORTS.mails, () => all().list());
+      route(REPORTS.removeMail, ({ params }, request) => all().remove(params.id, actorOf(request)));
+      route(REPORTS.addMail, async ({ body: { contact, ...subject } }, request) => {
+        if (subject.site === config.site) delete subject.site;
+        // Refuses an e-mail that could never be sent.
+        await reportOf(site, subject);
+        addressOf(site, contact);
+        // Given limits keep their meaning when the site's units change.
+        await all().add(contact, { units: site.settings.current.units ?? 'metric', ...subject }, actorOf(request));
+      });
+    },
+    onDevice: (change) => (change.kind === 'remove' ? undefined : mails?.moveDevice(change.from, change.to)),
+    onSiteMove: (name, from, to) => mails?.moveDevice(from, to, name),
+    findings: () => [
+      ...(runner?.problems ?? []),
+      ...known.flatMap(({ subject, contact, error }) =>
+        error
+          ? {
+              code: 'REPORT_NOT_SENT' as const,
+              reason: `The record of ${subject.site ? `${subject.site}/` : ''}${subject.device} did not reach ${contact}: ${error}`,
+            }
+          : [],
+      ),
+    ],
+    stop() {
+      stopping.abort();
+      return runner?.stop();
+    },
+  };
+}
+
+function addressOf(site: Site, contact: string) {
+  const destination = site.features.get(alerts)?.service?.contacts.destinationOf(contact);
+  if (destination?.channel === 'email') return destination;
+  throw new LatticeError('USAGE', `There is no contact named ${contact} with an e-mail address.`);
+}
+
+async function send(site: Site, { id, contact, subject, nextMonth: month }: ReportMail): Promise<string | undefined> {
+  const report = await reportOf(site, { ...subject, month });
+  const text = [...reportSummary(report), 'Open the attached page to read or print the whole record.\n'].join('\n\n');
+  const attachments = [{ filename: reportFileName(report), content: reportHtml(report) }];
+  const message = { subject: reportTitle(report), date: new Date(report.createdAtMs), text, attachments };
+  return sendMail(addressOf(site, contact), `${id}-${month}`, message);
+}

@@ -1,0 +1,131 @@
+import { randomUUID } from 'node:crypto';
+import { LatticeError, messageOf } from '../../../core/errors/index.ts';
+import { REPORTS, type ReportMail } from '../../../core/operations/reports.ts';
+import type { Random } from '../../../core/random/index.ts';
+import { addMonths, monthAt } from '../../../core/report/index.ts';
+import { type Act, type AuditLogOptions, auditedTransaction } from '../../cluster/audit-log/index.ts';
+import { type Compare, type Coordinator, type Operation, retrying } from '../../cluster/coordination/index.ts';
+
+export const MAILS_KEY = 'lattice/reports/v1/mails';
+const MAILS_MAX = 50;
+/** A month is sent this long after its end, so that buffered readings have arrived. */
+const SETTLE_MS = 6 * 3_600_000;
+/** After this time, a gateway that began to send is taken for dead. */
+const CLAIM_MS = 30 * 60_000;
+
+export interface ReportMailsOptions extends AuditLogOptions {
+  group: Coordinator;
+  random: Random;
+  stopped: AbortSignal;
+  /** `site` names a connected site, whose months may end much later. */
+  timeZone(site?: string): string;
+  /** Sends the record of `nextMonth`. Resolves with a reason if only some recipients were accepted. */
+  send(mail: ReportMail): Promise<string | undefined>;
+}
+
+export const mailsIn = (value = '[]'): ReportMail[] => REPORTS.mails.response.parse(JSON.parse(value));
+
+/**
+ * The monthly e-mails, in one KV value. A gateway claims a month by compare-and-swap, sends it, and only then advances `nextMonth`.
+ * So no month is skipped, and one is repeated only if its sender is lost between the last two steps.
+ */
+export class ReportMails {
+  readonly #options: ReportMailsOptions;
+
+  constructor(options: ReportMailsOptions) {
+    this.#options = options;
+  }
+
+  async list(): Promise<ReportMail[]> {
+    return mailsIn((await this.#options.group.get(MAILS_KEY))?.value);
+  }
+
+  /** A new e-mail starts with last month, which also tests the mail server. Throws USAGE. */
+  async add(contact: string, subject: ReportMail['subject'], actor: Act['details']): Promise<void> {
+    const month = addMonths(this.#openMonth(subject.site), -1);
+    const isSame = (mail: ReportMail): boolean =>
+      mail.contact === contact &&
+      (['site', 'device', 'metric'] as const).every((key) => mail.subject[key] === subject[key]);
+    const act = { act: REPORTS.addMail.audit, details: { ...(subject as Act['details']), contact, ...actor } };
+    // Saving again also repeats a month that only some recipients got.
+    const again = ({ error, nextMonth }: ReportMail): string => (error && nextMonth > month ? month : nextMonth);
+    const saved = await this.#update((mails) => {
+      if (mails.some(isSame))
+        return mails.map((mail) => (isSame(mail) ? { ...mail, subject, nextMonth: again(mail) } : mail));
+      if (mails.length >= MAILS_MAX)
+        throw new LatticeError('USAGE', `A site can have at most ${MAILS_MAX} monthly e-mails.`);
+      return [...mails, { id: randomUUID(), contact, subject, firstMonth: month, nextMonth: month }];
+    }, act);
+    await this.#sendIfDue(saved.find(isSame)!.id);
+  }
+
+  async remove(id: string, actor: Act['details']): Promise<void> {
+    await this.#update((mails) => mails.filter((mail) => mail.id !== id), {
+      act: REPORTS.removeMail.audit,
+      details: { id, ...actor },
+    });
+  }
+
+  /** `site` names a connected site. */
+  async moveDevice(from: string, device: string, site?: string): Promise<void> {
+    await this.#update((mails) =>
+      mails.map((mail) =>
+        mail.subject.site === site && mail.subject.device === from
+          ? { ...mail, subject: { ...mail.subject, device } }
+          : mail,
+      ),
+    );
+  }
+
+  /** Sends each e-mail's oldest month that is due. A failure is saved with the e-mail, and the next call tries again. */
+  async sendDue(signal: AbortSignal): Promise<undefined> {
+    for (const { id } of await this.list()) {
+      signal.throwIfAborted();
+      await this.#sendIfDue(id);
+    }
+  }
+
+  async #sendIfDue(id: string): Promise<void> {
+    const nowMs = this.#options.clock.wallMs();
+    const change = (next: (mail: ReportMail) => Partial<ReportMail>) =>
+      this.#update((mails) => mails.map((mail) => (mail.id === id ? { ...mail, ...next(mail) } : mail)));
+    let isClaimed = false;
+    const mails = await change(({ subject: { site }, firstMonth, nextMonth, sendingSinceMs = 0 }) => {
+      isClaimed = nextMonth < this.#openMonth(site) && Math.abs(nowMs - sendingSinceMs) > CLAIM_MS;
+      // A month that a fast clock sent before its end is sent again.
+      const month = monthAt(nowMs, this.#options.timeZone(site));
+      if (nextMonth > month && month >= firstMonth) return { nextMonth: month };
+      return isClaimed ? { sendingSinceMs: nowMs } : {};
+    });
+    const mail = mails.find((each) => each.id === id);
+    if (!isClaimed || mail === undefined) return;
+    const outcome = await this.#options.send(mail).then(
+      (reason) => ({ nextMonth: addMonths(mail.nextMonth, 1), error: reason?.slice(0, 200) }),
+      (error: unknown) => ({ error: messageOf(error).slice(0, 200) }),
+    );
+    const save = () =>
+      change(({ nextMonth }) => (nextMonth === mail.nextMonth ? { ...outcome, sendingSinceMs: undefined } : {}));
+    // Outlasts an election, since a month that is not saved as sent is sent again.
+    await retrying(this.#options, this.#options.stopped, save);
+  }
+
+  /** The first month that is not due yet. */
+  #openMonth(site: string | undefined): string {
+    return monthAt(this.#options.clock.wallMs() - SETTLE_MS, this.#options.timeZone(site));
+  }
+
+  async #update(next: (mails: ReportMail[]) => ReportMail[], act?: Act): Promise<ReportMail[]> {
+    const { group } = this.#options;
+    for (;;) {
+      const stored = await group.get(MAILS_KEY);
+      const [before, after] = [mailsIn(stored?.value), next(mailsIn(stored?.value))];
+      if (JSON.stringify(after) === JSON.stringify(before)) return after;
+      const compare: Compare[] = [{ key: MAILS_KEY, target: 'modRevision', op: '=', value: stored?.modRevision ?? 0 }];
+      const operations: Operation[] = [{ op: 'put', key: MAILS_KEY, value: JSON.stringify(after) }];
+      const { succeeded } = act
+        ? await auditedTransaction(this.#options, act, { compare, operations })
+        : await group.transaction({ compare, success: operations, failure: [] });
+      if (succeeded) return after;
+    }
+  }
+}

@@ -1,0 +1,30 @@
+import { assertRoom, keepBytesFor } from '../../../core/files/index.ts';
+import { BACKUPS } from '../../../core/operations/backups.ts';
+import { EDITS } from '../../../core/operations/edits.ts';
+import { SETTINGS } from '../../../core/operations/settings.ts';
+import { outputOf } from '../../../core/store-client/index.ts';
+import type { Feature } from '../../wiring/index.ts';
+
+/** The operations by which an operator frees space. Each needs a quorum of nodes that can write. */
+const FREEING = new Set<unknown>([SETTINGS.preview, SETTINGS.set, EDITS.delete, BACKUPS.set]);
+/** These copy a device's history. They are checked only at the start, since a paused edit would hold up every later deletion. */
+const COPYING = new Set<unknown>([EDITS.rename, EDITS.merge]);
+
+/** Has each store whose disk is full release a part of its reserve before space is freed, and refuses to copy history there. */
+export const reserve: Feature = {
+  name: 'reserve',
+  start: ({ config: { store, buffer } }) => ({
+    routes(app) {
+      if (!outputOf(store).isEmbedded) return;
+      app.addHook('preHandler', async ({ routeOptions }) => {
+        const { operation } = routeOptions.config;
+        if (!FREEING.has(operation) && !COPYING.has(operation)) return;
+        const { askSpace, remotesOf } = await import('../imports/store-remote.ts');
+        if (FREEING.has(operation)) await askSpace(remotesOf(store), 'POST');
+        else
+          for (const [id, freeBytes] of await askSpace(remotesOf(store), 'GET'))
+            assertRoom(id, freeBytes, 0, keepBytesFor(buffer.freeBytesMin));
+      });
+    },
+  }),
+};

@@ -1,0 +1,83 @@
+import { isDeepStrictEqual } from 'node:util';
+import { FACTS_ACCOUNT, type ScopeFacts } from '../../../core/auth/index.ts';
+import { codeOf, messageOf } from '../../../core/errors/index.ts';
+import { HUB_MEMBERS } from '../../../core/operations/hub.ts';
+import { OnDemandTimer } from '../../../core/time/index.ts';
+import { changeAccount } from '../../admin/index.ts';
+import { brokersOf } from '../../config.ts';
+import type { Feature, Running, Site } from '../../wiring/index.ts';
+
+const SETTLE_MS = 50;
+const RETRY_MS = 1_000;
+/** After this many failed writes, as of a record over the brokers' packet limit, the outdated facts are withdrawn. */
+const FAILURES_MAX = 5;
+
+/**
+ * Copies the facts behind scopes to the brokers and stores, while any user has a scope. Each gateway writes the changes that it
+ * sees, since the leader may run an older version. Only the leader corrects the record, so two gateways never take turns.
+ */
+export const scopeFacts: Feature = { name: 'scope-facts', start };
+
+function start({ config, clock, authenticator: { directory }, cluster, devices, scopes, state }: Site): Running {
+  const scoped = new Set([...directory.users.values()].flatMap(({ username, scope }) => (scope ? username : [])));
+  const recorded = (): unknown => directory.records.get(FACTS_ACCOUNT)?.['facts'];
+  let isLeader = cluster.agreement === undefined;
+  let written: ScopeFacts | undefined;
+  let [failures, cause] = [0, ''];
+  const write = async (facts: ScopeFacts | undefined): Promise<void> => {
+    const updatedMs = Math.max(Math.round(clock.wallMs()), directory.updatedMs(FACTS_ACCOUNT) + 1);
+    const site = { ...config, brokers: brokersOf(config.broker) };
+    await changeAccount(site, FACTS_ACCOUNT, { role: 'client', isRemoved: true, updatedMs, facts });
+    written = facts;
+  };
+  let unwatch: (() => void) | undefined;
+  const withSites = (facts: ScopeFacts): ScopeFacts => {
+    if (![...scoped].some((name) => directory.users.get(name)?.scope?.sites)) return facts;
+    unwatch ??= state.shared.state.onChange(({ collection }) => void (collection === HUB_MEMBERS && timer.arm()));
+    return { ...facts, sites: Array.from(state.shared.state.docs(HUB_MEMBERS), ({ key }) => key).sort() };
+  };
+  const timer: OnDemandTimer = new OnDemandTimer(clock, SETTLE_MS, async () => {
+    const facts =
+      scoped.size > 0
+        ? await scopes
+            .facts()
+            .then(withSites)
+            .catch(() => undefined)
+        : undefined;
+    // A gateway that was down must not replace the record with its saved copy.
+    const isBehind = !facts || state.shared.isCatchingUp || (cluster.agreement && !devices.labels.isLoaded);
+    if (scoped.size > 0 && isBehind) return retry.arm();
+    const beforeMs = directory.updatedMs(FACTS_ACCOUNT);
+    try {
+      if (!isDeepStrictEqual(facts, written) || (isLeader && !isDeepStrictEqual(facts, recorded()))) await write(facts);
+      failures = 0;
+    } catch (error) {
+      cause = messageOf(error);
+      // Gateways see a change together, and losing the race to write it is no fault.
+      const isRace = codeOf(error) === 'PUBLISH_REFUSED' && directory.updatedMs(FACTS_ACCOUNT) > beforeMs;
+      failures = isRace ? 0 : failures + 1;
+      if (failures >= FAILURES_MAX && recorded()) await write(undefined).catch(() => {});
+      retry.arm();
+    }
+  });
+  const retry: OnDemandTimer = new OnDemandTimer(clock, RETRY_MS, () => timer.arm());
+  const update = (): void => void ((scoped.size > 0 || recorded()) && timer.arm());
+  directory.onChange((name) => {
+    if (directory.users.get(name)?.scope) scoped.add(name);
+    else if (!scoped.delete(name) && name !== FACTS_ACCOUNT) return;
+    timer.arm();
+  });
+  devices.labels.onMoved(update);
+  state.settings.onChange(update);
+  cluster.agreement?.onLeadership((token) => {
+    isLeader = token !== undefined;
+    update();
+  });
+  update();
+  const reason = (): string => `The brokers were not sent which devices the users with a scope may see. ${cause}`;
+  return {
+    onMoved: update,
+    findings: () => (failures < FAILURES_MAX ? [] : [{ code: 'PUBLISH_REFUSED', reason: reason() }]),
+    stop: () => [timer.cancel(), retry.cancel(), unwatch?.()],
+  };
+}

@@ -1,0 +1,43 @@
+import { outputOf } from '../../../core/store-client/index.ts';
+import type { Feature, Running, Site } from '../../wiring/index.ts';
+import { openSource } from '../export/routes.ts';
+import { SensorListWriter } from './index.ts';
+
+/** The leader, or without consensus the first gateway, stores each sensor's label, unit and quantity, for Grafana. */
+export const sensorList: Feature = { name: 'sensor-list', start };
+
+function start({ config, readings, clock, log, cluster, devices, state, store, copies }: Site): Running | undefined {
+  if (outputOf(config.store).language === undefined) return undefined;
+  const { site } = config;
+  const { labels, entryIn } = devices;
+  const known = cluster.agreement ? labels : { isLoaded: true, labelOf: () => undefined };
+  const names = () => state.devices.names();
+  const deviceCount = () => readings.live.registry.size;
+  const outputs = [store, ...copies]
+    .map((store, at) => ({ store, descriptor: outputOf(config.copies[at - 1] ?? config.store) }))
+    .filter(({ descriptor }) => descriptor.language !== undefined);
+  let tenure: AbortController | undefined;
+  let writer: SensorListWriter | undefined;
+  labels.onChange(() => writer?.wake());
+  state.settings.onChange(() => writer?.wake());
+  const onLeadership = (token: number | undefined): void => {
+    tenure?.abort();
+    if (token === undefined) return;
+    tenure = new AbortController();
+    const { source, readers } = openSource({ site, store: config.store, clock });
+    for (const reader of readers) tenure.signal.addEventListener('abort', () => reader.close());
+    writer = new SensorListWriter({ site, names, deviceCount, entryIn, labels: known, source, outputs, clock, log });
+    void labels.load();
+    void writer.run(tenure.signal);
+  };
+  const unsubscribe = cluster.agreement?.onLeadership(onLeadership);
+  if (cluster.agreement === undefined && config.id === config.members.toSorted()[0]) onLeadership(0);
+  return {
+    onDevice: () => void writer?.wake(),
+    onHistoryEdited: (edited) => writer?.wake(edited),
+    stop() {
+      unsubscribe?.();
+      tenure?.abort();
+    },
+  };
+}

@@ -1,0 +1,53 @@
+import { MEASUREMENTS, type Point } from '../../../core/protocol/index.ts';
+import type { OutputDescriptor } from '../../../core/store-client/index.ts';
+import { clausesOf, startOf } from './clauses.ts';
+import type { Sensor } from './sensors.ts';
+
+/** A field with the name of any measurement's tag would break statements such as `DELETE WHERE device = 'x'`. */
+const prefixed = (fields: Point['fields']): Point['fields'] =>
+  Object.fromEntries(Object.entries(fields).map(([name, value]) => [`list_${name}`, value]));
+
+/**
+ * One version of a site's sensor list; `since` is its time in Unix seconds. The last point marks it as complete, and dashboards
+ * read only the newest complete version. With InfluxQL the list is a single series, so it takes none from the devices' limit.
+ */
+export function sensorPoints(site: string, sensors: Sensor[], since: number, output: OutputDescriptor): Point[] {
+  const hasStrings = output.language !== 'metricsql';
+  // How long a state holds without a reading. InfluxDB 3 Core refuses queries of more than three days.
+  const heldDays = hasStrings && !output.hasRollups ? 2 : 30;
+  const changed = Map.groupBy(
+    sensors.filter(({ start }) => start),
+    ({ metric }) => metric,
+  );
+  const rows = sensors.map(
+    ({ scale, shift, row, unit, isState, isLive, start, ...names }): Pick<Point, 'tags' | 'fields'> => {
+      const { device, label, metric, title } = names;
+      const [unitText, namesakes] = [start?.text ?? unit, changed.get(metric)];
+      const starts = start && {
+        start: start.seconds,
+        ...(hasStrings && namesakes?.[0]?.device === device && { changed: startOf(namesakes).changed }),
+      };
+      const texts = {
+        ...names,
+        sensor: row === 0 ? '-' : title,
+        held: String(isState ? heldDays : 0),
+        // A picker's choice is `VALUE~~TEXT`.
+        device_choice: `${device}~~${label === device ? label : `${label} (${device})`}`,
+        metric_choice: `${metric}~~${unitText === '' ? title : `${title} (${unitText})`}`,
+      };
+      return hasStrings
+        ? { tags: { site }, fields: { ...texts, row, live: Number(isLive), ...starts } }
+        : {
+            tags: { ...texts, site, row: String(row) },
+            fields: { since, scale, shift, live: Number(isLive), ...starts },
+          };
+    },
+  );
+  const end = { tags: { site }, fields: { version: since, ...(hasStrings && clausesOf(site, sensors, heldDays)) } };
+  return [...rows, end].map((point, at) => ({
+    tags: point.tags,
+    fields: hasStrings ? prefixed(point.fields) : point.fields,
+    measurement: MEASUREMENTS.sensors,
+    timeNs: BigInt(since) * 1_000_000_000n + BigInt(hasStrings ? at : 0),
+  }));
+}

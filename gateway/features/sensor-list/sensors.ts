@@ -1,0 +1,71 @@
+import { type DeviceLabel, fnv1a, metricOf } from '../../../core/protocol/index.ts';
+import { tagOf } from '../../admin/index.ts';
+import type { DeviceEntry } from '../../devices/registry/index.ts';
+import { isHeldState, metricLabel, own, quantityOf, unitOf } from '../alerts/core/index.ts';
+
+/** The quantities that the Fleet dashboard shows, besides doors. */
+const SHOWN = /^(?:temperature|humidity|co2|moisture|power|battery)$/;
+const DOOR = /(?:^|[._])(?:contact|door|window|reed|open|opening|closed)(?:[._]?(?:\d+|state))?$/i;
+
+/** One numeric or boolean metric of one device. */
+export interface Sensor {
+  device: string;
+  metric: string;
+  /** The device's label and location. */
+  label: string;
+  location: string;
+  /** The metric's label. */
+  title: string;
+  /** Empty if the metric has no unit, or its name implies one. */
+  unit: string;
+  /** Its column in the table of current values; `-` if none. A value in that column's unit is `stored × scale + shift`. */
+  quantity: string;
+  scale: number;
+  shift: number;
+  /** 0 for the device's main row in that table; otherwise identifies a row of its own. */
+  row: number;
+  isState: boolean;
+  /** False if it has only history, as after an import. */
+  isLive: boolean;
+  /** Dashboards omit the readings before this Unix time, which have another unit. The picker shows `text` as the unit. */
+  start?: { seconds: number; text: string };
+}
+
+/** `stored` names the metrics that the device has in the store, and `analog` those known to have values besides 0 and 1. */
+export function sensorsOf(
+  device: string,
+  entry?: DeviceEntry,
+  set?: DeviceLabel,
+  stored: string[] = [],
+  analog: string[] = [],
+): Sensor[] {
+  const live = Object.keys(entry?.metrics ?? {}).filter((metric) => typeof entry?.metrics[metric] !== 'string');
+  const sensors = [...new Set([...live, ...stored])].sort().map((metric) => {
+    const value = own(entry?.metrics, metric) ?? undefined;
+    const isState = isHeldState(metric, analog.includes(metric) ? Number.NaN : (value ?? 0), entry);
+    const found = isState ? undefined : quantityOf(metric, entry);
+    // Conversions are linear, so two values determine one. A battery in volts has none.
+    const [now, low = 50, high = 100] = [Number(value ?? 50), 50, 100].map((each) => found?.convert(each));
+    const door = isState && DOOR.test(metric) ? (metric === 'contact' ? metric : 'door') : '-';
+    return {
+      device,
+      metric,
+      label: tagOf(set?.label ?? entry?.meta?.name) || device,
+      location: tagOf(set?.location ?? entry?.meta?.area) || '-',
+      title: tagOf(metricLabel(metric, entry)),
+      unit: metricOf(metric) ? '' : unitOf(undefined, metric, entry),
+      quantity: found && now !== undefined && SHOWN.test(found.name) ? found.name : door,
+      scale: (high - low) / 50,
+      shift: 2 * low - high,
+      isState,
+      isLive: live.includes(metric),
+    };
+  });
+  const byQuantity = Map.groupBy(sensors, ({ quantity }) => quantity);
+  return sensors.map((sensor) => {
+    const { metric, quantity } = sensor;
+    // A door's name says what "on" means, so it always shows.
+    const isMain = quantity !== 'door' && (metric === quantity || byQuantity.get(quantity)?.length === 1);
+    return { ...sensor, row: isMain && !own(entry?.settings, metric)?.label ? 0 : fnv1a(metric) };
+  });
+}

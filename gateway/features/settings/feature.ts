@@ -1,0 +1,120 @@
+import { statfs } from 'node:fs/promises';
+import type { ZodError } from 'zod';
+import { codeOf, LatticeError } from '../../../core/errors/index.ts';
+import { SETTING_LABELS } from '../../../core/operations/settings.text.ts';
+import { type NodeUsage, SETTINGS, type SettingName, type SettingsChange } from '../../../core/operations/settings.ts';
+import { createReader, hasPolicies, outputOf } from '../../../core/store-client/index.ts';
+import { DAY_MS, OnDemandTimer } from '../../../core/time/index.ts';
+import { VERSION } from '../../../core/version.ts';
+import { actorOf, adminAccess, auditLogOf, type Route, router } from '../../api/index.ts';
+import { changeSettings, checkChange, countBefore, growthPerDay, SETTING_KEYS } from '../../settings/index.ts';
+import type { Feature, Running, Site } from '../../wiring/index.ts';
+import { alerts } from '../alerts/feature.ts';
+import { problems } from '../problems/feature.ts';
+
+const READ_TIMEOUT_MS = 2_000;
+const APPLY_AFTER_MS = 1_000;
+
+/** Shows and changes the site's settings. Other features read them from `Site.settings`. */
+export const siteSettings: Feature = { name: 'settings', start };
+
+function start(site: Site): Running {
+  const { config, settings, cluster, deps } = site;
+  const apply: OnDemandTimer = new OnDemandTimer(deps.clock, APPLY_AFTER_MS, () => {
+    try {
+      cluster.leaderTasks?.runNow('retention');
+    } catch (error) {
+      // Any other error means that this gateway does not run the job.
+      if (codeOf(error) === 'JOB_RUNNING') apply.arm();
+    }
+  });
+  settings.onChange((before) => {
+    if (before.retentionDays !== settings.current.retentionDays) apply.arm();
+  });
+  return {
+    routes: (app) => serve(router(app, { ...adminAccess(config), invalid }), site),
+    findings: () =>
+      settings.record.unreadable.map((name) => ({
+        code: 'CONFIG_INVALID',
+        reason: `The saved setting ${name} is invalid and is ignored. Set it again with \`lattice site set\`.`,
+      })),
+    stop: () => apply.cancel(),
+  };
+}
+
+function invalid({ issues }: ZodError): LatticeError {
+  const faults = issues.map(
+    ({ path: [name], message }) => `${SETTING_LABELS[name as SettingName] ?? 'Request'}: ${message}.`,
+  );
+  return new LatticeError('USAGE', faults.join(' '));
+}
+
+function serve(route: Route, site: Site): void {
+  const { config, settings, store, clock } = site;
+  const assertApplies = async ({ retentionDays, notify }: SettingsChange): Promise<void> => {
+    if (notify) await site.features.get(alerts)?.service?.contacts.check(notify);
+    if (retentionDays && !hasPolicies(config.store))
+      throw new LatticeError('USAGE', 'This site uses an external database; set the retention there.');
+    if (retentionDays && config.jobs.retention === 'off')
+      throw new LatticeError('USAGE', 'settings.yaml turns retention off (gateway.jobs.retention).');
+  };
+  route(SETTINGS.get, async ({ query }) => {
+    if (query.local) return settings.view();
+    try {
+      return settings.view(await settings.read({ timeoutMs: READ_TIMEOUT_MS }));
+    } catch (error) {
+      if (settings.state === 'unloaded') throw error;
+      return { ...settings.view(), state: 'saved' };
+    }
+  });
+  route(SETTINGS.set, async ({ body }, request) => {
+    await assertApplies(body);
+    const log = adminAccess(config).required(auditLogOf(site.admin), 'agreement');
+    const view = await changeSettings({ ...log, clock, settings }, body, actorOf(request));
+    if (body.timeZone !== undefined) await site.cluster.leaderTasks?.backups?.setTimeZone(view.settings.timeZone);
+    return view;
+  });
+  route(SETTINGS.preview, async ({ body }) => {
+    await assertApplies(body);
+    const days = checkChange(settings.view(await settings.read()), body);
+    if (days === undefined) return {};
+    const beforeMs = Math.round(clock.wallMs() - days * DAY_MS);
+    // A store that is too large to count is the one that most needs a shorter retention.
+    const counts = await countBefore(store, beforeMs).catch(() => ({}));
+    const { timeZone } = settings.current;
+    return { expiring: { beforeMs, timeZone, ...counts, hasRollups: config.jobs.rollups !== 'off' } };
+  });
+  route(SETTINGS.units, ({ user }) => {
+    if (settings.state === 'unloaded') throw new LatticeError('SETTINGS_NOT_LOADED', 'The units are not loaded yet.');
+    return { own: settings.record.unitsOf(user), site: settings.current.units };
+  });
+  route(SETTINGS.setUnits, async ({ user, body }) => {
+    const { coordinator } = adminAccess(config).required(site.cluster.agreement, 'agreement');
+    await coordinator.put(SETTING_KEYS.userUnits(user), JSON.stringify(body.units));
+  });
+  route(SETTINGS.node, () => usageOf(site));
+}
+
+async function usageOf({ config, store, clock, features }: Site): Promise<NodeUsage> {
+  const { id, machines, dataDir, admin } = config;
+  const node = machines?.[id] ?? id;
+  const stores = config.store.group?.members.length ?? 1;
+  const ownStores = machines
+    ? Object.keys(machines).filter((part) => part.startsWith('store') && machines[part] === node).length
+    : stores;
+  const hasStore = admin?.meshDir !== undefined && outputOf(config.store).isEmbedded === true && ownStores > 0;
+  const reader = outputOf(config.store).language && createReader(config.store, { clock });
+  const [{ blocks, bfree, bavail, bsize }, growth, keepMs] = await Promise.all([
+    statfs(dataDir),
+    hasStore ? growthPerDay(store, clock.wallMs()).catch(() => undefined) : undefined,
+    reader?.retentionMs().catch(() => undefined),
+  ]).finally(() => reader?.close());
+  const [usedBytes, freeBytes] = [(blocks - bfree) * bsize, bavail * bsize];
+  const growthBytesPerDay = growth && (growth * ownStores) / stores;
+  // Ingestion stops at the buffer's reserve, before the disk is quite full.
+  const roomBytes = Math.max(0, freeBytes - config.buffer.freeBytesMin);
+  const byStore = growthBytesPerDay && growthBytesPerDay > 0 ? roomBytes / growthBytesPerDay : undefined;
+  const fullInDays = features.get(problems)?.disk.fullInDays ?? byStore;
+  const storeRetentionDays = keepMs === Number.POSITIVE_INFINITY ? 'forever' : keepMs && keepMs / DAY_MS;
+  return { node, version: VERSION, usedBytes, freeBytes, hasStore, growthBytesPerDay, fullInDays, storeRetentionDays };
+}

@@ -1,0 +1,67 @@
+import type { Registry } from 'prom-client';
+import { seesSite } from '../../../core/auth/index.ts';
+import { LatticeError } from '../../../core/errors/index.ts';
+import { addGauge } from '../../../core/net/http/index.ts';
+import { SITE_HEALTHS, SITES, type SiteSummary } from '../../../core/operations/sites.ts';
+import { router } from '../../api/index.ts';
+import type { Feature, Running, Site } from '../../wiring/index.ts';
+import type { SiteDirectory } from '../hub/directory.ts';
+import { hub } from '../hub/feature.ts';
+import type { StateReceiver } from '../hub/state.ts';
+import { uplink } from '../uplink/feature.ts';
+
+/** Repeated here, so that a site without a hub imports none of its code. */
+const STATE: StateReceiver['kind'] = 1;
+
+const receiverOf = ({ features }: Pick<Site, 'features'>) => features.get(hub)?.current?.receiver<StateReceiver>(STATE);
+
+/** The sites of this hub, with their devices and time zones. Undefined unless this is a hub and has loaded its members. */
+export const connectedSites = (site: Pick<Site, 'features'>): SiteDirectory | undefined => receiverOf(site)?.directory;
+
+/** Shows a hub's sites in the API, in `status` and as metrics. */
+export const sites: Feature = { name: 'sites', start };
+
+function start(site: Site): Running {
+  const all = (): SiteSummary[] | undefined => receiverOf(site)?.list(() => true);
+  /** A hub that is still loading must not pass for one without sites. A connected site answers even without a quorum. */
+  const loaded = async (): Promise<StateReceiver | undefined> => {
+    if (!receiverOf(site) && !site.features.get(uplink)?.current) await site.features.get(hub)?.refresh();
+    return receiverOf(site);
+  };
+  return {
+    routes(app) {
+      router(app)(SITES.list, async ({ query: { query, offset, limit, units } }, { identity }) => {
+        const isWanted = (name: string): boolean =>
+          seesSite(identity?.scope, name, site.config.site) && name.toLowerCase().includes(query.toLowerCase());
+        const found = (await loaded())?.list(isWanted, units) ?? [];
+        return { ...countsOf(found), sites: found.slice(offset).slice(0, limit) };
+      });
+      router(app)(SITES.get, async ({ params: { name }, query }, { identity }) => {
+        const [receiver, member] = [await loaded(), site.features.get(hub)?.current?.members.get(name)];
+        if (receiver && member && seesSite(identity?.scope, name, site.config.site))
+          return receiver.detail(member, query.units);
+        throw new LatticeError('SITE_NOT_FOUND', `This hub has no site named ${name}.`);
+      });
+    },
+    status() {
+      const found = all();
+      return found ? { sites: countsOf(found) } : {};
+    },
+    fillMetrics: (registry) => fillSiteMetrics(registry, all()),
+  };
+}
+
+export function fillSiteMetrics(registry: Registry, found: SiteSummary[] | undefined): void {
+  if (found === undefined) return;
+  const { counts } = countsOf(found);
+  const byHealth = addGauge(registry, 'lattice_hub_sites', 'Sites of this hub', ['health']);
+  for (const health of SITE_HEALTHS) byHealth.set({ health }, counts[health] ?? 0);
+  const backlog = addGauge(registry, 'lattice_hub_backlog_readings', 'Readings that sites in contact have yet to send');
+  backlog.set(found.reduce((sum, each) => sum + (each.isStale ? 0 : (each.backlog ?? 0)), 0));
+}
+
+function countsOf(found: SiteSummary[]): { total: number; counts: Record<string, number> } {
+  const counts: Record<string, number> = {};
+  for (const { health } of found) counts[health] = (counts[health] ?? 0) + 1;
+  return { total: found.length, counts };
+}

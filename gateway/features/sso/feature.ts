@@ -1,0 +1,95 @@
+import type { FastifyInstance, FastifyRequest } from 'fastify';
+import type { AccountEditor } from '../../../core/accounts/index.ts';
+import { LatticeError } from '../../../core/errors/index.ts';
+import { SSO, SSO_CALLBACK_PATH, type SsoSettings, type SsoView } from '../../../core/operations/sso.ts';
+import { editDevices } from '../../admin/index.ts';
+import { actorOf, adminAccess, auditedRequest, auditLogOf, router } from '../../api/index.ts';
+import type { Act } from '../../cluster/audit-log/index.ts';
+import type { Feature, Site } from '../../wiring/index.ts';
+import { admit, discover, readmit, reconcile, SsoStore } from './index.ts';
+
+const GROUPS_MAX = 100;
+
+/** Single sign-on. The gateway talks to the provider, so the console never has the client secret and cannot invent a user. */
+export const sso: Feature = { name: 'sso', start: (site) => ({ routes: (app) => serve(app, site) }) };
+
+function refuse(reason: string): never {
+  throw new LatticeError('USAGE', reason);
+}
+const configured = (settings?: SsoSettings): SsoSettings =>
+  settings ?? refuse('No provider is set; see `lattice sso set`.');
+
+function serve(app: FastifyInstance, site: Site): void {
+  const { config, admin, clock } = site;
+  const { required, assertAdmin, accountSite } = adminAccess(config);
+  const route = router(app, { assertAdmin });
+  const store = () => new SsoStore({ ...required(auditLogOf(admin), 'agreement'), keys: config });
+  const read = async () => (await store().read()).settings;
+  const redirectUri = () => site.settings.current.publicUrl?.concat(SSO_CALLBACK_PATH);
+  const callback = () => redirectUri() ?? refuse('Single sign-on needs `lattice site set --public-url URL` first.');
+  const view = async (): Promise<SsoView> =>
+    SSO.show.response.parse({ groups: [], ...(await read()), redirectUri: redirectUri() });
+
+  // One edit at a time, so that two first logins cannot choose the same name.
+  let editing: Promise<unknown> = Promise.resolve();
+  function edit<T>(work: (editor: AccountEditor) => Promise<T>): Promise<T> {
+    const result = editing.then(() => editDevices(accountSite(), clock, work));
+    editing = result.catch(() => {});
+    return result;
+  }
+  const applySettings = () => edit(async (editor) => reconcile(editor, await read()));
+  async function change(request: FastifyRequest, details: Act['details'], next: Parameters<SsoStore['change']>[1]) {
+    const act = request.routeOptions.config.operation?.audit as string;
+    // Applies the settings also after a refusal, so that repeating an interrupted change completes it.
+    await store()
+      .change({ act, details: { ...details, ...actorOf(request) } }, next)
+      .finally(applySettings);
+    return view();
+  }
+  const providerFor = async (user: string) =>
+    user === 'console' ? discover(configured(await read()).provider) : refuse('Only the console logs people in.');
+
+  route(SSO.show, view);
+  route(SSO.set, async ({ body: provider }, request) => {
+    callback();
+    await discover(provider);
+    const { issuer, clientId, groupsClaim } = provider;
+    return change(request, { issuer, clientId, groupsClaim }, (old) =>
+      old && old.provider.issuer !== issuer
+        ? refuse(
+            `The provider is ${old.provider.issuer}. To replace it and its users, run \`lattice sso remove\` first.`,
+          )
+        : { provider, groups: old?.groups ?? [] },
+    );
+  });
+  route(SSO.remove, (_input, request) => change(request, {}, () => undefined));
+  route(SSO.allow, ({ body }, request) =>
+    change(request, { group: body.group, role: body.role, ...body.scope }, (old) => {
+      const others = configured(old).groups.filter(({ group }) => group !== body.group);
+      if (body.role === 'operator' && body.scope) refuse('An operator sees everything; use the role staff or reader.');
+      if (others.length >= GROUPS_MAX) refuse(`At most ${GROUPS_MAX} groups can have access.`);
+      return { ...configured(old), groups: [...others, body] };
+    }),
+  );
+  route(SSO.disallow, ({ body }, request) =>
+    change(request, body, (old) => {
+      const groups = configured(old).groups.filter(({ group }) => group !== body.group);
+      if (groups.length === old?.groups.length) refuse(`The group ${body.group} has no access.`);
+      return { ...configured(old), groups };
+    }),
+  );
+  route(SSO.readmit, ({ body }, request) =>
+    auditedRequest(admin, request, body, () => edit((editor) => readmit(editor, body.username))).then(view),
+  );
+  route(SSO.button, async () => ({ name: (await read())?.provider.name }));
+  route(SSO.begin, async ({ body, user }) => ({ url: (await providerFor(user)).begin(callback(), body.verifier) }));
+  route(SSO.finish, async ({ body: { search, verifier }, user }, request) => {
+    const person = await (await providerFor(user)).finish(Object.assign(new URL(callback()), { search }), verifier);
+    const { username, role, scope, updatedMs } = await edit(async (editor) =>
+      admit(editor, configured(await read()), person),
+    );
+    // Another gateway may have changed the settings before this account existed.
+    await auditedRequest(admin, request, { username, role, ...scope }, applySettings);
+    return { username, updatedMs };
+  });
+}

@@ -1,0 +1,124 @@
+import { isDeepStrictEqual } from 'node:util';
+import { z } from 'zod';
+import type { AccountEditor } from '../../../core/accounts/index.ts';
+import { sameAccess, scopeSchema, unmatchableHash } from '../../../core/auth/index.ts';
+import { LatticeError } from '../../../core/errors/index.ts';
+import { SSO_ROLES, type SsoSettings } from '../../../core/operations/sso.ts';
+
+/*
+ * A provider's person gets an ordinary account without a usable password. It is found by issuer and subject, never by name or
+ * email address, and its name ends in `@sso`, which no device and no `lattice user add` can use.
+ */
+
+const PEOPLE_MAX = 1_000;
+
+/** The field `sso` of an account record. `mayReturn` is set on a removed account unless an operator removed it. */
+const linkSchema = z.object({
+  issuer: z.string(),
+  subject: z.string(),
+  groups: z.array(z.string()),
+  mayReturn: z.boolean().optional(),
+});
+type Link = z.infer<typeof linkSchema>;
+export type Person = Link & { name: string; unverified?: string[] };
+type Editor = Pick<AccountEditor, 'directory' | 'write'>;
+
+function peopleOf({ directory }: Editor): { username: string; sso: Link; isRemoved: boolean }[] {
+  return [...directory.records].flatMap(([username, { sso, isRemoved }]) => {
+    const link = sso ? linkSchema.safeParse(sso).data : undefined;
+    return link ? { username, sso: link, isRemoved } : [];
+  });
+}
+
+/** The highest role among a person's groups, with the scopes of only the groups that have that role. */
+function accessOf(settings: SsoSettings | undefined, { issuer, groups }: Link) {
+  const rules =
+    settings?.provider.issuer === issuer ? settings.groups.filter(({ group }) => groups.includes(group)) : [];
+  const role = SSO_ROLES.find((each) => rules.some((rule) => rule.role === each));
+  const scopes = rules.filter((rule) => rule.role === role).map(({ scope }) => scope);
+  const union = (key: 'locations' | 'devices' | 'sites'): string[] =>
+    [...new Set(scopes.flatMap((scope) => scope?.[key] ?? []))].sort();
+  const sites = union('sites');
+  const scope = scopes.includes(undefined)
+    ? undefined
+    : { locations: union('locations'), devices: union('devices'), ...(sites.length > 0 && { sites }) };
+  // A union beyond a scope's limits gives no access.
+  return role && scopeSchema.optional().safeParse(scope).success ? { role, scope } : undefined;
+}
+
+const lapse = (editor: Editor, username: string, sso: Link) =>
+  editor.write(username, {
+    role: 'reader',
+    passwordHash: undefined,
+    isRemoved: true,
+    sso: { ...sso, mayReturn: true },
+  });
+
+/** Creates or updates the account of a person who has logged in. Throws SSO_FAILED if they get none. */
+export async function admit(editor: Editor, settings: SsoSettings, person: Person) {
+  const { issuer, subject, name, groups, unverified = [] } = person;
+  const { directory } = editor;
+  const sso = {
+    issuer,
+    subject,
+    groups: settings.groups.map(({ group }) => group).filter((it) => groups.includes(it)),
+  };
+  const people = peopleOf(editor);
+  const known = people.find((each) => each.sso.issuer === issuer && each.sso.subject === subject);
+  const access = accessOf(settings, sso);
+  if (known?.isRemoved && !known.sso.mayReturn)
+    throw new LatticeError('SSO_FAILED', `An operator has removed your account, ${known.username}.`);
+  if (access === undefined) {
+    if (known?.isRemoved === false) await lapse(editor, known.username, sso);
+    if (unverified.length > 0)
+      throw new LatticeError(
+        'SSO_FAILED',
+        `The provider has not verified ${unverified[0]}. Verify it, or ask an operator.`,
+      );
+    const cause =
+      groups.length === 0 ? 'The provider lists no groups for you' : 'None of your groups may use this site';
+    throw new LatticeError('SSO_FAILED', `${cause}. Ask an operator for access.`);
+  }
+  if (known === undefined && people.filter(({ isRemoved }) => !isRemoved).length >= PEOPLE_MAX)
+    throw new LatticeError('SSO_FAILED', `A site can have at most ${PEOPLE_MAX} single sign-on users.`);
+  const username = known?.username ?? freeName(editor, name);
+  const account = directory.users.get(username);
+  if (account && sameAccess(account, access) && isDeepStrictEqual(known?.sso, sso))
+    return { username, ...access, updatedMs: directory.updatedMs(username) };
+  // Sessions are tied to the hash, so it stays the same.
+  const passwordHash = account?.passwordHash ?? unmatchableHash();
+  const { updatedMs } = await editor.write(username, { ...access, passwordHash, isRemoved: false, sso });
+  return { username, ...access, updatedMs };
+}
+
+function freeName({ directory }: Editor, name: string): string {
+  const stem =
+    name
+      .normalize('NFKD')
+      .replace(/@.*|\p{M}/gu, '')
+      .toLowerCase()
+      .match(/[\w.]+/g)
+      ?.join('-')
+      .slice(0, 48) ?? 'user';
+  for (let number = 1; ; number++) {
+    const username = `${stem}${number > 1 ? `-${number}` : ''}@sso`;
+    if (!directory.records.has(username) && !directory.users.has(username)) return username;
+  }
+}
+
+/** Applies changed settings to the accounts, by each person's groups at their last login. */
+export async function reconcile(editor: Editor, settings: SsoSettings | undefined): Promise<void> {
+  for (const { username, sso } of peopleOf(editor)) {
+    const [account, access] = [editor.directory.users.get(username), accessOf(settings, sso)];
+    if (account === undefined) continue;
+    if (access === undefined) await lapse(editor, username, sso);
+    else if (!sameAccess(account, access)) await editor.write(username, { ...access, isRemoved: false });
+  }
+}
+
+/** Throws ACCOUNT_NOT_FOUND. */
+export async function readmit(editor: Editor, username: string): Promise<void> {
+  const person = peopleOf(editor).find((each) => each.username === username && each.isRemoved);
+  if (!person) throw new LatticeError('ACCOUNT_NOT_FOUND', `No removed single sign-on user is named ${username}.`);
+  await lapse(editor, username, person.sso);
+}

@@ -1,0 +1,112 @@
+import type { AddressInfo } from 'node:net';
+import { join } from 'node:path';
+import { keepBytesFor } from '../../../core/files/index.ts';
+import { hostPort } from '../../../core/net/index.ts';
+import type { SnapshotRecord } from '../../admin/index.ts';
+import { router } from '../../api/index.ts';
+import { type Artifact, Artifacts, keepAddressesAnnounced, reachableUrls } from '../../devices/artifacts/index.ts';
+import { canUpdate, type Evidence, outcomeIn, Rollouts } from '../../devices/rollouts/index.ts';
+import type { Feature, Running, Site } from '../../wiring/index.ts';
+import { artifactRoutes, rolloutRoutes } from './routes.ts';
+
+/** Over-the-air updates: the stored releases (artifacts), and their rollouts to devices. */
+export const updates: Feature = { name: 'updates', start };
+
+async function start({
+  config,
+  deps,
+  clock,
+  log,
+  cluster,
+  fleet: { shadows },
+  state,
+  devices,
+}: Site): Promise<Running | undefined> {
+  const { id, site } = config;
+  const { agreement, sites, membership } = cluster;
+  if (agreement === undefined || sites === undefined || shadows === undefined) return undefined;
+  const { transport, coordinator: group } = agreement;
+  let members: readonly string[] = [];
+  agreement.onMembers((names) => {
+    members = names;
+  });
+  const artifacts = await Artifacts.open({
+    keepBytes: keepBytesFor(config.buffer.freeBytesMin),
+    clock,
+    log,
+    random: deps.random.fork('artifacts'),
+    site,
+    own: id,
+    config: config.artifacts,
+    transport,
+    group,
+    gateways: () => [id, ...members.filter((name) => name !== id && !membership?.dead().has(name))],
+    directory: join(config.dataDir, 'artifacts'),
+  });
+  const renamed = (rename: (device: string, site: string) => string) => (key: string) => {
+    const [of = '', device = ''] = key.split('/');
+    return `${of}/${rename(device, of)}`;
+  };
+  const nameOf = renamed(devices.nameOf);
+  const evidenceOf = (key: string): Evidence => {
+    const [of = '', device = ''] = nameOf(key).split('/');
+    const availabilityChangedMs = state.devices.availabilityChangedMs(of, device);
+    return {
+      ...devices.entryIn(of, device),
+      ...shadows.records.reported(key),
+      availabilityChangedMs,
+      nowMs: clock.wallMs(),
+    };
+  };
+  const rollouts = new Rollouts({
+    group,
+    sites,
+    artifacts,
+    clock,
+    log,
+    onLeadership: (listener) => agreement.onLeadership(listener),
+    scope: `${site}/rollouts/${agreement.driver}`,
+    outcomeOf: (device, plan, progress) => outcomeIn(evidenceOf(device), plan, progress),
+    isOffline: (device) => evidenceOf(device).availability === 'offline',
+    canUpdate: (device, artifact) => canUpdate(evidenceOf(device), artifact),
+    devices: () => devices.ofAllSites().map((entry) => `${entry.site}/${entry.device}`),
+    nameOf,
+    ownName: renamed(devices.ownName),
+  });
+  artifacts.start();
+  rollouts.start();
+  const stopped: AbortController = new AbortController();
+  /** Tells devices where to download. It uses the bound address, since Fastify's own URL names loopback for a wildcard. */
+  const announce = ({ address, port }: AddressInfo): void => {
+    const url = `${config.tls?.required ? 'https' : 'http'}://${hostPort(address, port)}`;
+    const urls = (): string[] => reachableUrls(url, config.artifacts.url);
+    void keepAddressesAnnounced(group, { site, name: id, urls, clock: deps.clock, signal: stopped.signal });
+  };
+  return {
+    routes(app) {
+      void app.register(artifactRoutes(artifacts, rollouts, config));
+      rolloutRoutes(router(app), rollouts);
+      app.addHook('onListen', async () => announce(app.server.address() as AddressInfo));
+    },
+    findings: () => rollouts.findings(),
+    fillMetrics: (registry) => artifacts.fillMetrics(registry),
+    backup: async () => chunksOf(artifacts, await artifacts.list()),
+    async close() {
+      stopped.abort();
+      await rollouts.stop();
+      await artifacts.stop();
+    },
+  };
+}
+
+async function* chunksOf(artifacts: Artifacts, releases: readonly Artifact[]): AsyncGenerator<SnapshotRecord> {
+  const chunks = new Map(
+    releases.flatMap(({ manifest, release }) =>
+      release.chunks.map((hash) => [hash, `${manifest.name}@${manifest.version}`] as const),
+    ),
+  );
+  for (const [hash, artifact] of chunks) {
+    const bytes = await artifacts.read(hash);
+    yield { type: 'chunk', artifact, hash, data: bytes && Buffer.from(bytes).toString('base64') };
+  }
+}

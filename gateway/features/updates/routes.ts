@@ -1,0 +1,58 @@
+import type { FastifyPluginAsync } from 'fastify';
+import type { SiteKeyRing } from '../../../core/auth/index.ts';
+import { CHUNK_BYTES } from '../../../core/device/artifacts/index.ts';
+import { LatticeError } from '../../../core/errors/index.ts';
+import { ARTIFACTS, ROLLOUTS } from '../../../core/operations/updates.ts';
+import { releaseFor } from '../../admin/index.ts';
+import { type Route, router } from '../../api/router.ts';
+import type { Artifact, Artifacts } from '../../devices/artifacts/index.ts';
+import type { Rollouts } from '../../devices/rollouts/index.ts';
+
+/** The artifact routes, as a plugin so that only they accept a binary body. `keys` re-sign releases after a key rotation. */
+export function artifactRoutes(artifacts: Artifacts, rollouts?: Rollouts, keys?: SiteKeyRing): FastifyPluginAsync {
+  const found = async ({ name, version }: { name: string; version: number | 'newest' }): Promise<Artifact> => {
+    const artifact = await artifacts.get(name, version === 'newest' ? undefined : version);
+    if (artifact !== undefined) return artifact;
+    throw new LatticeError('ARTIFACT_UNKNOWN', `Artifact ${name} version ${version} not found.`);
+  };
+  return async (scope) => {
+    const route = router(scope);
+    const asChunk = { parseAs: 'buffer', bodyLimit: CHUNK_BYTES } as const;
+    scope.addContentTypeParser('application/octet-stream', asChunk, (_request, body, done) => done(null, body));
+    route(ARTIFACTS.list, async () =>
+      (await artifacts.list()).map(({ manifest, release, atMs }) => ({
+        ...manifest,
+        publicKey: release.publicKey,
+        atMs,
+      })),
+    );
+    route(ARTIFACTS.release, async ({ params }, { headers }) => {
+      const { release } = await found(params);
+      return keys === undefined ? release : releaseFor(keys, release, headers.authorization);
+    });
+    route(ARTIFACTS.chunk, async ({ params: { chunk } }) => {
+      const bytes = await artifacts.read(chunk);
+      if (bytes !== undefined) return bytes;
+      throw new LatticeError('ARTIFACT_UNKNOWN', `No gateway has the chunk ${chunk}.`);
+    });
+    route(ARTIFACTS.lacking, async ({ body }) => ({ chunks: await artifacts.lacking(body.chunks) }));
+    route(ARTIFACTS.upload, ({ params, body }) => artifacts.put(params.chunk, body as Buffer));
+    route(ARTIFACTS.publish, ({ body }) => artifacts.publish(body));
+    route(ARTIFACTS.check, async ({ params }) => artifacts.check(await found(params)));
+    route(ARTIFACTS.remove, async ({ params }) => {
+      const { name, version } = (await found(params)).manifest;
+      if (await rollouts?.isNeeded(name, version)) {
+        throw new LatticeError('ROLLOUT_BUSY', `${name}@${version} is being rolled out.`);
+      }
+      await artifacts.remove({ name, version });
+      return { name, version };
+    });
+  };
+}
+
+export function rolloutRoutes(route: Route, rollouts: Rollouts): void {
+  route(ROLLOUTS.list, () => rollouts.list());
+  route(ROLLOUTS.start, ({ body, user }) => rollouts.begin(body, user));
+  route(ROLLOUTS.halt, ({ params, user }) => rollouts.halt(params.id, user));
+  route(ROLLOUTS.resume, ({ params }) => rollouts.resume(params.id));
+}

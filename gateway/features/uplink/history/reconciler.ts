@@ -1,0 +1,438 @@
+import { ALL_TIME, msOf } from '../../../../core/history/index.ts';
+import { deviceAtHub } from '../../../../core/hub/device-name.ts';
+import { byKey, digestOf, SUSPECTS_MAX, type Task, tokenOf, VERDICT, WINDOW } from '../../../../core/hub/history.ts';
+import { MEASUREMENTS, type Point } from '../../../../core/protocol/index.ts';
+import type { Random } from '../../../../core/random/index.ts';
+import { bucketStart, minus, type Span, union } from '../../../../core/time/index.ts';
+import { DAY_MS, HOUR_MS } from '../../../../core/time/units.ts';
+import type { Archive } from '../../../archive/archive.ts';
+import type { Edit, EditLog } from '../../../edits/index.ts';
+import { BATCH_BYTES } from '../pace.ts';
+import type { Outbox } from './outbox.ts';
+import { type Evidence, overlap, type Retiming, readingsIn, suspectsIn } from './window.ts';
+
+/** How often a window that differs is sent before it is reported. */
+const ATTEMPTS = 3;
+/** Each round also compares this much of the older history. */
+const SWEEP_MS = 2 * HOUR_MS;
+const DAYS_WATCHED = 2_000;
+const BLOCK_DAYS = 28;
+/** A round sums the recent days, and then older ones in steps until it has read this many values. */
+const SUMMED = { recentMs: DAY_MS, stepMs: 7 * DAY_MS, values: 5_000_000 };
+const BYTES = { value: 4, reading: 56, suspect: 56 };
+
+/** The leader's progress. An older copy only repeats work. */
+export interface Plan {
+  /** The enrolment. */
+  id: string;
+  fromMs: number;
+  comparedMs: number;
+  sweptMs: number;
+  /** Where the next round continues to sum older days, going back. */
+  summedMs?: number | undefined;
+  /** The last edit before the site connected, the last that the hub has, and the last that it ever had. */
+  edits: { before: string; sent: string; everSent: string };
+  /** Sent edits that were still waiting for a node. */
+  unfinished: string[];
+  token?: number | undefined;
+  /** The hub may have applied moves that the site no longer has. */
+  mustAlign?: boolean;
+  /** The hub may differ in readings that are newer than `comparedMs`, so they need a round soon. */
+  isInDoubt?: boolean;
+  /** The ranges to compare now, and in the next round. */
+  due: Span[];
+  again: Span[];
+  /** More ranges to compare now: those before `fromMs` in which live readings were sent. */
+  early?: Span[];
+  differing: Span[];
+  accepted: Span[];
+  /** Where the hub has all of the site's readings, and rightly more. */
+  shared?: Span[];
+  /** A checksum for each day before `comparedMs`, which shows direct writes to the store. */
+  days: [day: number, checksum: number][];
+  /** The store's hashes of those days, added up by block, since the plan must fit in 64 KiB. */
+  hashes?: Record<number, number>;
+  tags: string[];
+  resent: number;
+}
+
+export function newPlan(id: string, fromMs: number, site: string, log: EditLog): Plan {
+  const before = log.edits.findLast(({ atMs }) => atMs < fromMs)?.id ?? '';
+  const empty = {
+    unfinished: [],
+    due: [],
+    again: [],
+    early: [],
+    differing: [],
+    accepted: [],
+    shared: [],
+    days: [],
+    resent: 0,
+    sweptMs: 0,
+    token: undefined,
+  };
+  return { ...empty, id, fromMs, comparedMs: fromMs, edits: { before, sent: before, everSent: before }, tags: [site] };
+}
+
+export const spanOf = (edit: Edit): Span => (edit.kind === 'delete' ? [edit.fromMs, edit.toMs] : [0, ALL_TIME.toMs]);
+export const wrongSpanOf = ([fromMs, toMs, shiftMs]: Retiming): Span => [fromMs + shiftMs, toMs + shiftMs];
+
+export interface ReconcilerOptions {
+  site: string;
+  archive: Archive;
+  log: EditLog;
+  random: Random;
+  nowMs(): number;
+  retimings(): Retiming[];
+  send: Outbox['send'];
+  /** False at a hub of 0.4.0. */
+  canAlign?(): boolean;
+  /** Waits until a write at the hub shows in its queries. */
+  settle(): Promise<void>;
+  onProgress(): void;
+}
+
+/** Ends a step whose premises no longer hold. */
+class Outdated extends Error {}
+
+/** Sends the site's edits in order, and then compares and repairs the ranges that are due. */
+export class Reconciler {
+  readonly plan: Plan;
+  readonly #options: ReconcilerOptions;
+  #isNumeric: boolean;
+  /** The store's hash of each day when it was last summed. */
+  #hashes = new Map<number, number>();
+
+  constructor(plan: Plan, options: ReconcilerOptions) {
+    this.plan = plan;
+    this.#options = options;
+    this.#isNumeric = options.archive.victoria !== undefined;
+  }
+
+  /** Compares twice, since a batch may still be in flight the first time. */
+  recheck(spans: Span[]): void {
+    this.plan.due = union(this.plan.due, spans);
+    this.plan.again = union(this.plan.again, spans);
+  }
+
+  /** Sends all edits and compares all history again, after either end was restored. */
+  startOver(): void {
+    const edits = { ...this.plan.edits, sent: this.plan.edits.before };
+    Object.assign(this.plan, { token: undefined, due: [[0, ALL_TIME.toMs]], edits, mustAlign: true, isInDoubt: true });
+  }
+
+  /** Reports the part of a gap that has expired at the site, which no comparison can fill. */
+  async noteMissed(spans: Span[]): Promise<void> {
+    if (spans.length === 0) return;
+    const floorMs = await this.#options.archive.floorMs(this.#options.nowMs());
+    this.plan.differing = union(this.plan.differing, minus(spans, [[floorMs, ALL_TIME.toMs]]));
+  }
+
+  /** Resolves with whether the hub still has everything that it has acknowledged. If not, all is due again. */
+  async probe(): Promise<boolean> {
+    await this.#ask(() => [{ type: 'compare', windows: [] }]).catch(ignoreOutdated);
+    return this.plan.token !== undefined;
+  }
+
+  /** Makes the time up to `toMs` due, with the days that have changed and a part of the older history. A backfill sums all days. */
+  async beginRound(toMs: number, isBackfill = false): Promise<void> {
+    const { plan } = this;
+    const [startMs] = await this.#wanted();
+    const { checksums, hashes, summedMs } = await this.#refreshedDays(isBackfill);
+    const known = new Map(plan.days);
+    const changed = [...checksums]
+      .sort(([a], [b]) => a - b)
+      .slice(-DAYS_WATCHED)
+      .filter(([day, sum]) => Math.abs(sum - (known.get(day) ?? 0)) > 1e-13 * Math.abs(sum))
+      .map(([day]): Span => [day * DAY_MS, (day + 1) * DAY_MS])
+      // The day that is expiring changes all the time.
+      .filter(([dayMs]) => dayMs >= startMs || startMs === plan.fromMs);
+    const added: Span = [Math.max(plan.fromMs, plan.comparedMs), toMs];
+    await this.#addChecksums(checksums, added);
+    const days = [...checksums].sort(([a], [b]) => a - b);
+    const older = days.findLast(([day]) => Math.max(startMs, day * DAY_MS) < plan.sweptMs)?.[0];
+    const sweptMs = older === undefined ? toMs : Math.min(plan.sweptMs, (older + 1) * DAY_MS);
+    const swept = minus([[sweptMs - SWEEP_MS, sweptMs]], [...plan.differing, ...plan.accepted, ...(plan.shared ?? [])]);
+    plan.due = union(plan.due, [added, ...changed, ...swept, ...plan.again]);
+    plan.again = union(
+      plan.again.map((span) => overlap(span, added)),
+      [],
+    );
+    Object.assign(plan, { comparedMs: toMs, summedMs, sweptMs: sweptMs - SWEEP_MS, days: days.slice(-DAYS_WATCHED) });
+    this.#hashes = hashes;
+    plan.hashes = byBlock(hashes);
+  }
+
+  /** Sends one edit, or compares a day. Resolves with false if nothing can be done now. */
+  async step(): Promise<boolean> {
+    if (this.plan.mustAlign && this.#options.canAlign?.())
+      return this.#align()
+        .catch(ignoreOutdated)
+        .then(() => true);
+    const edit = this.#nextEdit;
+    const status = edit && this.#options.log.statusOf(edit.id);
+    // An edit that waits for a lost node has been applied to the other stores.
+    const isReady = status
+      ? status.state === 'done' || (status.state === 'waiting' && status.passes > 0)
+      : this.plan.due.length + (this.plan.early?.length ?? 0) > 0;
+    const compare = (): Promise<void> => (this.plan.due.length > 0 ? this.#compareNewest() : this.#compareEarly());
+    if (isReady) await (edit ? this.#sendEdit(edit) : compare()).catch(ignoreOutdated);
+    return isReady;
+  }
+
+  get hasEdits(): boolean {
+    return this.#nextEdit !== undefined;
+  }
+
+  get #nextEdit(): Edit | undefined {
+    return this.#options.log.edits.find(({ id }) => id > this.plan.edits.sent);
+  }
+
+  get #evidence(): Evidence {
+    const { archive, site, log, retimings } = this.#options;
+    const edits = log.edits.filter(({ id }) => id > this.plan.edits.before);
+    return { archive, site, tags: this.plan.tags, edits, retimings: retimings(), isNumeric: this.#isNumeric };
+  }
+
+  async #wanted(): Promise<Span> {
+    const { archive, nowMs } = this.#options;
+    return [Math.max(this.plan.fromMs, await archive.floorMs(nowMs())), this.plan.comparedMs];
+  }
+
+  /** The plan's checksums, with this round's share of them read again. A day with the same hash as at its last sum is skipped. */
+  async #refreshedDays(isWhole: boolean) {
+    const { fromMs, comparedMs, days, summedMs } = this.plan;
+    const checksums = new Map(days);
+    // Hashed before the sums, so that a write in between shows in the next round.
+    const { spans, byDay } = await this.#options.archive.hashes(this.plan.tags);
+    const [oldest, today] = [days.at(-DAYS_WATCHED)?.[0] ?? 0, Math.floor(comparedMs / DAY_MS)];
+    const summed = [...byDay].filter(([day]) => day < today && checksums.has(day));
+    const blocks = byBlock(summed);
+    const hashes = new Map(
+      summed.filter(
+        ([day, hash]) => this.#hashes.get(day) === hash || blocks[blockOf(day)] === this.plan.hashes?.[blockOf(day)],
+      ),
+    );
+    const changed = [...new Set([...checksums.keys(), ...byDay.keys()])].filter(
+      (day) => day >= oldest && !hashes.has(day),
+    );
+    const unchanged = minus(
+      spans,
+      changed.map((day) => [day * DAY_MS, (day + 1) * DAY_MS]),
+    );
+    const refresh = async (span: Span): Promise<number> => {
+      for (const day of changed.filter((one) => one * DAY_MS >= span[0] && one * DAY_MS < span[1])) {
+        checksums.delete(day);
+        if (day < today && (day + 1) * DAY_MS > fromMs && byDay.has(day)) hashes.set(day, byDay.get(day) as number);
+      }
+      let values = 0;
+      for (const part of minus([overlap(span, [fromMs, comparedMs])], unchanged))
+        values += await this.#addChecksums(checksums, part);
+      return values;
+    };
+    let toMs = bucketStart(comparedMs - SUMMED.recentMs, DAY_MS);
+    await refresh([toMs, ALL_TIME.toMs]);
+    if (!isWhole) toMs = Math.min(toMs, summedMs ?? toMs);
+    for (let left = SUMMED.values, { stepMs } = SUMMED; toMs > fromMs && (left > 0 || isWhole); ) {
+      const values = await refresh([toMs - stepMs, toMs]);
+      left -= values;
+      toMs -= stepMs;
+      stepMs = values === 0 && !byDay.has(toMs / DAY_MS) ? 2 * stepMs : SUMMED.stepMs;
+    }
+    return { checksums, hashes, summedMs: toMs > fromMs ? toMs : undefined };
+  }
+
+  /** Resolves with the number of values in the range. */
+  async #addChecksums(checksums: Map<number, number>, span: Span): Promise<number> {
+    const [{ archive }, series] = [this.#options, { tags: { site: this.plan.tags } }];
+    // A sum can overflow.
+    const sums = await archive.days(series, span, 'sum').catch(() => undefined);
+    const counts = [...(await archive.days(series, span))];
+    for (const [ms, count] of counts)
+      checksums.set(ms / DAY_MS, (checksums.get(ms / DAY_MS) ?? 0) + count * Math.PI + (sums?.get(ms) ?? 0));
+    return counts.reduce((sum, [, count]) => sum + count, 0);
+  }
+
+  async #align(): Promise<void> {
+    const moves = this.#options.log.edits.flatMap(({ kind, id }) => (kind === 'delete' ? [] : tokenOf(id)));
+    await this.#ask(() => [{ type: 'align', moves }]);
+    this.plan.mustAlign = false;
+  }
+
+  async #sendEdit(given: Edit): Promise<void> {
+    const [{ plan }, { site }] = [this, this.#options];
+    const named = (name: string): string => (name.includes('*') ? name : deviceAtHub(site, site, name));
+    const { id, summary: _, eras: __, ...rest } = given;
+    const edit =
+      rest.kind === 'delete'
+        ? { ...rest, devices: rest.devices.map(named) }
+        : {
+            kind: rest.kind,
+            from: named(rest.from),
+            to: named(rest.to),
+            atMs: Math.floor(Math.min(rest.atMs, (rest.untilMs ?? ALL_TIME.toMs) - 1)),
+          };
+    const wasDone = this.#options.log.statusOf(id).state === 'done';
+    const isRepeated = id <= plan.edits.everSent;
+    const [verdict, isPartial] = await this.#ask(() => [{ type: 'edit', id, edit, isRepeated }]);
+    if (isPartial) plan.isInDoubt = true;
+    if (verdict === VERDICT.unsupported)
+      plan.differing = union(plan.differing, [overlap(spanOf(given), [plan.fromMs, given.atMs])]);
+    else this.recheck([spanOf(given)]);
+    if (!wasDone) plan.unfinished.push(id);
+    plan.edits = { ...plan.edits, sent: id, everSent: isRepeated ? plan.edits.everSent : id };
+  }
+
+  /** Only time in which the site has readings, marks or retimed readings is compared: elsewhere, the hub may rightly have more. */
+  async #compareNewest(): Promise<void> {
+    const [{ plan }, { archive, tags, retimings }] = [this, this.#evidence];
+    const [due, wanted] = [plan.due.at(-1) as Span, await this.#wanted()];
+    const sources = [[...wanted, 0] as Retiming, ...retimings].flatMap(([fromMs, toMs, shiftMs]) =>
+      [MEASUREMENTS.reading, MEASUREMENTS.deletion].map(async (measurement): Promise<Span[]> => {
+        const span = overlap([fromMs, toMs], [due[0] - shiftMs, due[1] - shiftMs]);
+        // Looks at the last day first, to avoid counting all history for each page.
+        for (const part of [overlap(span, [span[1] - DAY_MS, span[1]]), span])
+          for await (const page of archive.pages({ tags: { site: tags }, measurement }, part))
+            return [wrongSpanOf([...page, shiftMs])];
+        return [];
+      }),
+    );
+    const pages = (await Promise.all(sources)).flat();
+    const fromMs = Math.max(due[0], ...pages.map(([ms]) => ms));
+    const windows: Span[] = [];
+    for (let toMs = Math.max(fromMs, ...pages.map(([, ms]) => ms)); toMs > fromMs; toMs = (windows.at(-1) as Span)[0])
+      windows.push([Math.max(fromMs, bucketStart(toMs - 1, HOUR_MS), ...wanted.filter((ms) => ms < toMs)), toMs]);
+    const isWanted = ([ms]: Span): boolean => ms >= wanted[0] && ms < wanted[1];
+    const differing = await this.#repair(windows, isWanted);
+    plan.differing = union(minus(plan.differing, windows.filter(isWanted)), differing);
+    plan.due = minus(plan.due, [[fromMs, due[1]]]);
+  }
+
+  async #compareEarly(): Promise<void> {
+    const [{ plan }, { archive }] = [this, this.#options];
+    const span = overlap(plan.early?.[0] as Span, [0, plan.fromMs]);
+    for await (const [fromMs, toMs] of archive.pages({ tags: { site: plan.tags } }, span)) {
+      const windows: Span[] = [];
+      for (let ms = bucketStart(fromMs, HOUR_MS); ms < toMs; ms += HOUR_MS)
+        windows.push(overlap([ms, ms + HOUR_MS], [fromMs, toMs]));
+      const differing = await this.#repair(windows, () => true);
+      plan.differing = union(minus(plan.differing, windows), differing);
+    }
+    plan.early?.shift();
+  }
+
+  /** Resolves with the windows that still differ. One that is not wanted is only pruned. */
+  async #repair(all: Span[], isWanted: (span: Span) => boolean): Promise<Span[]> {
+    const rejected = new Set<Span>();
+    for (let spans = all, attempt = 0; ; attempt++) {
+      const evidence = this.#evidence;
+      const read: { span: Span; points: Point[] }[] = [];
+      for (const span of spans) {
+        const points = await readingsIn(evidence, span);
+        if (points.length > 0 || (await suspectsIn(evidence, span)).length > 0) read.push({ span, points });
+      }
+      if (read.length === 0) return [];
+      const windows = read.map(({ span, points }): [Span, number, number] => [
+        span,
+        ...digestOf(points, evidence.isNumeric),
+      ]);
+      const ack = await this.#ask(() => [{ type: 'compare', windows }]);
+      const differing = read.filter((_, at) => ack[at + 1] !== WINDOW.equal);
+      // Digests cannot show that the hub has a superset, so such a window is done once it has been sent and pruned.
+      const shared = read.filter((_, at) => ack[at + 1] === WINDOW.shared).map(({ span }) => span);
+      const isLast = (span: Span): boolean => attempt > 0 && shared.includes(span) && !rejected.has(span);
+      if (attempt === ATTEMPTS) return differing.map(({ span }) => span).filter(isWanted);
+      for (const { span, points } of differing) {
+        // If the hub rejected a reading under its new name, it must keep the one under its old name.
+        const mayPrune = !isWanted(span) || (attempt > 0 && !(shared.includes(span) && rejected.has(span)));
+        const suspects = mayPrune ? await suspectsIn(evidence, span) : [];
+        await this.#inParts(
+          suspects,
+          () => BYTES.suspect,
+          (part) => [{ type: 'prune', span, suspects: part }],
+        );
+        if (!isWanted(span) || (isLast(span) && suspects.length === 0)) continue;
+        const isStored = await this.#write(span, points, evidence);
+        if (!isStored) rejected.add(span);
+        this.plan.resent += points.length;
+        this.#options.onProgress();
+      }
+      this.plan.shared = union(this.plan.shared ?? [], shared.filter(isLast));
+      spans = differing.map(({ span }) => span).filter((span) => isWanted(span) && !isLast(span));
+      if (spans.length > 0 && evidence.isNumeric) await this.#options.settle();
+    }
+  }
+
+  /** Keeps the readings of one millisecond in one request if they fit, so that the hub can tell which it holds under a wrong name. */
+  #write(span: Span, points: Point[], { isNumeric }: Evidence): Promise<boolean> {
+    const byTime = [...Map.groupBy(points, msOf).values()];
+    const isOrdered = byTime.every((same) => same.length <= SUSPECTS_MAX && bytesOf(same) <= BATCH_BYTES.first);
+    // A reading counts as at least this large, so that no request has more than the hub takes.
+    const sizeOf = (same: Point[]): number => Math.max(bytesOf(same), (same.length - 1) * BYTES.reading);
+    return this.#inParts(isOrdered ? byTime : [...byKey(points, isNumeric).values()], sizeOf, (part) => [
+      { type: 'write', span, isOrdered },
+      part.flat(),
+    ]);
+  }
+
+  /** Resolves with whether the hub took all items. */
+  async #inParts<T>(
+    items: T[],
+    sizeOf: (item: T) => number,
+    taskOf: (part: T[]) => [Task, Point[]?],
+  ): Promise<boolean> {
+    let isWhole = true;
+    for (let from = 0, to = 0; from < items.length; from = to) {
+      const [, isPartial] = await this.#ask((bytesMax) => {
+        let room = bytesMax - sizeOf(items[from] as T);
+        for (to = from + 1; to < Math.min(items.length, from + SUSPECTS_MAX) && room > 0; to++)
+          room -= sizeOf(items[to] as T);
+        return taskOf(items.slice(from, to));
+      });
+      if (isPartial) isWhole = false;
+    }
+    return isWhole;
+  }
+
+  async #ask(build: (bytesMax: number) => [Task, Point[]?]): Promise<Uint8Array> {
+    const [{ plan }, { send, random }] = [this, this.#options];
+    const token = random.below(2 ** 32);
+    const [first] = build(0);
+    const isProbe = first.type === 'compare' && first.windows.length === 0;
+    const isUrgent = isProbe || first.type === 'edit' || first.type === 'align';
+    const ack = await send((bytesMax) => {
+      const [task, points = []] = build(bytesMax);
+      if (!isUrgent && this.#nextEdit) throw new Outdated();
+      return [{ task, token, after: plan.token, isNumeric: this.#isNumeric }, points];
+    }, isUrgent);
+    if (ack[0] === VERDICT.done) plan.token = token;
+    else if (ack[0] === VERDICT.unsupported && 'span' in first) plan.differing = union(plan.differing, [first.span]);
+    else if (ack[0] === VERDICT.lost) {
+      this.startOver();
+      [plan.accepted, plan.shared] = [[], []];
+      throw new Outdated();
+    } else if (ack[0] === VERDICT.numeric) {
+      this.#isNumeric = true;
+      if (isProbe) return this.#ask(build);
+      throw new Outdated();
+    }
+    return ack;
+  }
+}
+
+const blockOf = (day: number): number => Math.floor(day / BLOCK_DAYS);
+
+function byBlock(hashes: Iterable<[day: number, hash: number]>): Record<number, number> {
+  const blocks: Record<number, number> = {};
+  for (const [day, hash] of hashes) blocks[blockOf(day)] = ((blocks[blockOf(day)] ?? 0) + hash) >>> 0;
+  return blocks;
+}
+
+const bytesOf = (points: Point[]): number =>
+  points
+    .flatMap(({ fields }) => Object.values(fields))
+    .reduce<number>((sum, one) => sum + (typeof one === 'string' ? one.length : BYTES.value), 0);
+
+function ignoreOutdated(error: unknown): void {
+  if (!(error instanceof Outdated)) throw error;
+}

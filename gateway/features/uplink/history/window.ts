@@ -1,0 +1,78 @@
+import { covers, msOf } from '../../../../core/history/index.ts';
+import { deviceAtHub, pointForHub } from '../../../../core/hub/device-name.ts';
+import { byKey, fingerprintOf, keyOf, relatedNames, type Suspect } from '../../../../core/hub/history.ts';
+import { MEASUREMENTS, type Point } from '../../../../core/protocol/index.ts';
+import type { Span } from '../../../../core/time/index.ts';
+import type { Archive } from '../../../archive/archive.ts';
+import type { Edit } from '../../../edits/index.ts';
+
+/** The true time of readings that were first stored `shiftMs` later. */
+export type Retiming = [fromMs: number, toMs: number, shiftMs: number];
+
+export interface Evidence {
+  archive: Archive;
+  site: string;
+  /** The `site` tags of the readings that are sent. */
+  tags: string[];
+  edits: readonly Edit[];
+  retimings: readonly Retiming[];
+  isNumeric: boolean;
+}
+
+export const overlap = (one: Span, other: Span): Span => [Math.max(one[0], other[0]), Math.min(one[1], other[1])];
+
+/** The site's readings in a range, as they are sent. */
+export async function readingsIn({ archive, site, tags }: Evidence, span: Span): Promise<Point[]> {
+  const points = await archive.read({ tags: { site: tags } }, span);
+  // VictoriaMetrics has dropped the nanoseconds that `seq` gave the live reading.
+  for (const point of archive.victoria ? points : [])
+    point.timeNs += BigInt(Math.round(Number(point.fields['seq'] ?? 0)) % 1e6);
+  return points.map((point) => pointForHub(site, point));
+}
+
+/**
+ * The places in a range where a late batch may have left a reading: at its wrong time, under another name of its device, or with
+ * deleted values. Each derives from a reading or a deletion mark that the site has, so a site that lost data suspects nothing.
+ */
+export async function suspectsIn(evidence: Evidence, span: Span): Promise<Suspect[]> {
+  const { archive, site, edits, retimings, isNumeric } = evidence;
+  const related = relatedNames(
+    edits.map((edit) =>
+      edit.kind === 'delete' ? [] : [edit.from, edit.to].map((name) => deviceAtHub(site, site, name)),
+    ),
+  );
+  const suspects = new Map<string, Suspect>();
+  let present: Map<string, Point[]> | undefined;
+  for (const [fromMs, toMs, shiftMs] of [[...span, 0] as Retiming, ...retimings]) {
+    const source = overlap([fromMs, toMs], [span[0] - shiftMs, span[1] - shiftMs]);
+    if (source[0] >= source[1]) continue;
+    const readings = byKey(await readingsIn(evidence, source), isNumeric);
+    present ??= readings;
+    const marks = await archive.read({ tags: { site: [site] }, measurement: MEASUREMENTS.deletion }, source);
+    const deleted = marks
+      .filter(({ fields }) => 'readings' in fields)
+      .map((mark) => [pointForHub(site, { ...mark, fields: {} })]);
+    for (const same of [...readings.values(), ...deleted]) {
+      const point = same[0] as Point;
+      const names = related.get(point.tags['device'] as string) ?? [point.tags['device'] as string];
+      const isErased = edits.some((edit) =>
+        names.some((name) => [0, shiftMs].some((ms) => covers(edit, name, msOf(point) + ms))),
+      );
+      if (!isErased && shiftMs === 0 && names.length === 1) continue;
+      const hash = isErased ? 0 : fingerprintOf(same, isNumeric);
+      // A move puts a reading a nanosecond later if its timestamp is taken.
+      for (const offsetNs of names.length > 1 && !isNumeric ? [-1n, 0n, 1n] : [0n]) {
+        for (const device of names) {
+          const key = keyOf(
+            { tags: { device }, timeNs: point.timeNs + BigInt(shiftMs) * 1_000_000n + offsetNs },
+            isNumeric,
+          );
+          const own = present.get(key);
+          const suspect: Suspect = own ? [key, fingerprintOf(own, isNumeric), true] : [key, hash, false];
+          suspects.set(suspect.join(), suspect);
+        }
+      }
+    }
+  }
+  return [...suspects.values()];
+}

@@ -1,0 +1,129 @@
+import { randomBytes } from 'node:crypto';
+import { codeOf } from '../../../../core/errors/index.ts';
+import {
+  type Admission,
+  type Claim,
+  decodeAdmission,
+  encodeClaim,
+  type Identity,
+  RUN_BYTES,
+} from '../../../../core/hub/claim.ts';
+import type { HubClient } from '../../../../core/hub/client.ts';
+import { SECTION, type Section } from '../../../../core/hub/sections.ts';
+import type { Clock } from '../../../../core/time/index.ts';
+import type { JsonDoc, SharedState } from '../../../cluster/crdt/index.ts';
+
+const [IDENTITY, POSITION] = ['=identity', '=position.'];
+const SAVE_TIMEOUT_MS = 2_000;
+/** How often a hub of 0.4.0 is checked for an upgrade, in send intervals. */
+const OLD_HUB_INTERVALS = 60;
+
+type Results = Awaited<ReturnType<HubClient['send']>>;
+
+export interface ClaimantOptions {
+  client: Pick<HubClient, 'send' | 'failOver' | 'close'>;
+  doc: JsonDoc;
+  shared: Pick<SharedState, 'caughtUp' | 'flushed' | 'replicated'>;
+  node: string;
+  /** The identity of a site that has saved none. */
+  firstIdentity(): Promise<Identity>;
+  place(): Promise<Pick<Claim, 'place' | 'lock'>>;
+  hasExternalStore: boolean;
+  intervalMs: number;
+  clock: Clock;
+  /** Called when `branch` may have changed, or the hub may have lost readings. */
+  onAdmitted(isHubBehind: boolean): void;
+}
+
+/** A client that adds the node's claim to each request. Its state is in the CRDT state, so a backup or a copy has it too. */
+export class Claimant {
+  /** Rises with each restore. Undefined until the hub has responded, and null at a hub of 0.4.0. */
+  branch: number | null | undefined;
+  readonly #options: ClaimantOptions;
+  readonly #run = randomBytes(RUN_BYTES).toString('hex');
+  /** The position for the next request. Each is used once. */
+  #next: number | undefined;
+  #isOldUntilMs = Number.NEGATIVE_INFINITY;
+
+  constructor(options: ClaimantOptions) {
+    this.#options = options;
+  }
+
+  /** If false, the next request should be empty, since the hub's verdict may change what there is to send. */
+  get isReady(): boolean {
+    return this.#next !== undefined || this.#options.clock.monotonicMs() < this.#isOldUntilMs;
+  }
+
+  async send(sections: readonly Section[], timeoutMs?: number): Promise<Results> {
+    if (!this.isReady) {
+      await this.#claim(timeoutMs);
+      if (sections.length === 0) return [];
+    }
+    if (this.#next === undefined) return this.#sendUnclaimed(sections, timeoutMs);
+    const { results, isContested } = await this.#renew(sections, timeoutMs);
+    if (isContested) await this.#renew([], timeoutMs, true).catch(() => {});
+    return results;
+  }
+
+  failOver(): void {
+    this.#options.client.failOver();
+  }
+
+  close(): void {
+    this.#options.client.close();
+  }
+
+  async #claim(timeoutMs?: number): Promise<void> {
+    const { client, doc, shared, node, hasExternalStore, intervalMs, clock, onAdmitted } = this.#options;
+    // If only this node was rolled back, its peers have its latest position.
+    await shared.caughtUp();
+    const identity = doc.read<Identity>(IDENTITY) ?? (await this.#options.firstIdentity());
+    const body = encodeClaim({
+      ...(await this.#options.place()),
+      ...identity,
+      hasExternalStore,
+      run: this.#run,
+      position: doc.read(POSITION + node) ?? 0,
+      sitePosition: Math.max(0, ...doc.entries<number>(POSITION).map(([, position]) => position)),
+      intervalMs,
+    });
+    const [ack] = await client.send([{ kind: SECTION.claim, body }], timeoutMs);
+    const admission = codeOf(ack) === 'HUB_REFUSED' ? undefined : this.#accept(ack);
+    doc.write(IDENTITY, admission?.identity ?? identity);
+    if (!admission) this.#isOldUntilMs = clock.monotonicMs() + OLD_HUB_INTERVALS * intervalMs;
+    this.branch = admission ? (admission.identity?.gaps.at(-1)?.[1] ?? 0) : null;
+    onAdmitted(admission?.isBehind ?? false);
+  }
+
+  async #renew(sections: readonly Section[], timeoutMs?: number, mustShare = false) {
+    const { client, doc, shared, node, onAdmitted } = this.#options;
+    const [position, before] = [this.#next as number, doc.read<number>(POSITION + node)];
+    this.#next = undefined;
+    // Saved after the sections were built and before they are sent, so that a backup which lacks their data also lacks this position.
+    doc.write(POSITION + node, position);
+    // A failing disk must not hold up alerts.
+    await shared.flushed(SAVE_TIMEOUT_MS).catch(() => doc.write(POSITION + node, before));
+    if (mustShare) await shared.replicated(SAVE_TIMEOUT_MS).catch(() => {});
+    const body = encodeClaim({ run: this.#run, position: doc.read(POSITION + node) ?? 0 });
+    const [ack, ...results] = await client.send([{ kind: SECTION.claim, body }, ...sections], timeoutMs);
+    const { isBehind, isContested } = this.#accept(ack);
+    if (isBehind) onAdmitted(true);
+    return { results, isContested };
+  }
+
+  async #sendUnclaimed(sections: readonly Section[], timeoutMs?: number): Promise<Results> {
+    const untilMs = this.#isOldUntilMs;
+    // After a failure, the hub may have been upgraded.
+    this.#isOldUntilMs = Number.NEGATIVE_INFINITY;
+    const results = await this.#options.client.send(sections, timeoutMs);
+    if (!results.some((result) => codeOf(result) === 'HUB_CHECKING')) this.#isOldUntilMs = untilMs;
+    return results;
+  }
+
+  #accept(ack: Results[number] | undefined): Admission {
+    if (!(ack instanceof Uint8Array)) throw ack;
+    const admission = decodeAdmission(ack);
+    this.#next = admission.position;
+    return admission;
+  }
+}

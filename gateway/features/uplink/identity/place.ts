@@ -1,0 +1,34 @@
+import { hash, randomUUID } from 'node:crypto';
+import { readFile, readlink, realpath } from 'node:fs/promises';
+import { hostname } from 'node:os';
+import { join } from 'node:path';
+import { machineBoot } from '../../../../core/files/index.ts';
+import type { Claim, Identity } from '../../../../core/hub/claim.ts';
+import type { Plan } from '../history/reconciler.ts';
+
+/** A cloned SD card keeps the first, but a Raspberry Pi's serial number is in its board. */
+const MACHINE_FILES = [
+  '/etc/machine-id',
+  '/sys/firmware/devicetree/base/serial-number',
+  '/sys/class/dmi/id/product_uuid',
+];
+
+/** Identifies where a gateway runs. `salt` keeps the hashes from identifying the machine to anyone else. */
+export async function placeOf(dataDir: string, salt: string): Promise<Pick<Claim, 'place' | 'lock'>> {
+  const folder = await realpath(dataDir);
+  const digest = (parts: string[]): string => hash('sha256', JSON.stringify([salt, folder, parts])).slice(0, 16);
+  const files = [...MACHINE_FILES, join(dataDir, 'restored')];
+  // Containers share a boot id, and may mount different folders at one path.
+  const container = await readlink('/proc/self/ns/pid').catch(() => '');
+  return {
+    place: digest(await Promise.all(files.map((file) => readFile(file, 'latin1').catch(() => '')))),
+    lock: digest([(await machineBoot()) || randomUUID(), hostname(), container]),
+  };
+}
+
+/** An installation is named after its first enrolment. A backup of 0.4.0 has no position, so its last comparison stands in for one. */
+export async function firstIdentityOf(dataDir: string, enrolment: string, plan: Plan | undefined): Promise<Identity> {
+  const restoredMs = await readFile(join(dataDir, 'restored'), 'utf8').then(Number, () => 0);
+  const isRestored = plan !== undefined && plan.comparedMs < restoredMs;
+  return { installation: plan?.id ?? enrolment, gaps: isRestored ? [[plan.comparedMs, restoredMs]] : [] };
+}

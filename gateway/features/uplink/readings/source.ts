@@ -1,0 +1,172 @@
+import { tryParseJson } from '../../../../core/bytes/index.ts';
+import { messageOf } from '../../../../core/errors/index.ts';
+import { readProtectedFile, writeProtectedFile } from '../../../../core/files/index.ts';
+import { pointForHub } from '../../../../core/hub/device-name.ts';
+import type { ReadingCounts } from '../../../../core/hub/readings.ts';
+import { SECTION } from '../../../../core/hub/sections.ts';
+import { MEASUREMENTS, type Point, type StampedReading } from '../../../../core/protocol/index.ts';
+import type { Span } from '../../../../core/time/index.ts';
+import type { ReadingBatch } from '../../../series/index.ts';
+import type { Finding, Site } from '../../../wiring/index.ts';
+import type { HistorySource } from '../history/source.ts';
+import type { Outgoing, Source, SourceContext } from '../source.ts';
+import { Backlog, progressSchema } from './backlog.ts';
+import { ReadingsSender } from './sender.ts';
+import { Takeovers } from './takeovers.ts';
+
+/** A large site needs several requests in every interval; only readings older than this are from an outage. */
+const LATE_INTERVALS = 5;
+const REJECTION_SHOWN_MS = 86_400_000;
+
+/** The sources of the `live` and `backlog` sections. */
+export async function readingsSources(site: Site, context: SourceContext): Promise<Source[]> {
+  const { buffer, checkpoints } = site.readings;
+  const { id, connectedMs } = context;
+  // Without the file, everything in the buffer since the connection is sent again.
+  const saved = tryParseJson(await readProtectedFile(checkpoints.hold.path).catch(() => ''), progressSchema);
+  const positions = { start: buffer.end, scanned: buffer.log.firstPosition, scannedMs: connectedMs };
+  const progress = saved?.id === id ? saved : { id, ...positions, runs: [], stored: 0, rejected: 0, missed: 0 };
+  const live = new ReadingsSource(site, context, new Backlog(buffer.log, progress, connectedMs));
+  await live.start();
+  return [live, { kind: SECTION.backlog, next: (bytesMax) => live.nextOfBacklog(bytesMax) }];
+}
+
+/** Sends the readings of this gateway's buffer. It only reads the buffer, so the site's own outputs never wait for it. */
+export class ReadingsSource implements Source {
+  readonly kind = SECTION.live;
+  readonly #site: Site;
+  readonly #context: SourceContext;
+  readonly #backlog: Backlog;
+  readonly #sender: ReadingsSender;
+  readonly #takeovers: Takeovers;
+  #queue: Promise<unknown> = Promise.resolve();
+  #recheckedGap: Span | undefined;
+  #rejected: { count: number; shownUntilMs: number };
+  /** Until this time, the hub counts as up to date. */
+  #currentUntilMs = Number.NEGATIVE_INFINITY;
+
+  constructor(site: Site, context: SourceContext, backlog: Backlog) {
+    this.#site = site;
+    this.#context = context;
+    this.#backlog = backlog;
+    this.#takeovers = new Takeovers(site.state.shared, site.config);
+    this.#sender = new ReadingsSender(
+      backlog,
+      (reading) => this.#pointOf(reading),
+      () => context.wake(),
+    );
+    this.#rejected = { count: backlog.progress.rejected, shownUntilMs: Number.NEGATIVE_INFINITY };
+  }
+
+  async start(): Promise<void> {
+    await this.#backlog.recall(this.#sender.noteReading);
+    this.#site.readings.checkpoints.hold.setReader(() => this.#save());
+    await this.#save();
+  }
+
+  async stop(): Promise<void> {
+    this.#site.readings.checkpoints.hold.setReader(undefined);
+    await this.#save();
+  }
+
+  observe(batch: ReadingBatch, from: number, to: number): void {
+    this.#takeovers.observe(batch, from, to);
+  }
+
+  /** Readings that only wait for the next regular request are not a backlog. */
+  counts(): ReadingCounts {
+    const counts = this.#backlog.counts();
+    return this.#site.clock.monotonicMs() < this.#currentUntilMs ? { ...counts, backlog: 0 } : counts;
+  }
+
+  next(bytesMax: number): Promise<Outgoing | undefined> {
+    const { readings, clock, config } = this.#site;
+    return this.#inTurn(async () => {
+      // A crash reuses the positions of unsynced records, so only synced ones are sent.
+      await readings.buffer.sync();
+      await this.#scan();
+      const outgoing = await this.#sender.live(bytesMax);
+      const noteCurrent = (): void => {
+        if (!this.#sender.isBehind) this.#currentUntilMs = clock.monotonicMs() + 1.5 * config.uplink.intervalMs;
+      };
+      this.#currentUntilMs = Number.NEGATIVE_INFINITY;
+      const lateMs = clock.wallMs() - LATE_INTERVALS * config.uplink.intervalMs;
+      const late = this.#backlog.waiting.filter(({ span }) => span[0] < lateMs);
+      // The comparison also catches edits that overtook a long backlog.
+      if (this.#sender.isBehind) for (const { span } of late) this.#backlog.noteGap(span);
+      else this.#repairGap();
+      if (outgoing === undefined) return void noteCurrent();
+      const onAck = (ack: Uint8Array): void => {
+        outgoing.onAck(ack);
+        if (ack.length > 0) noteCurrent();
+      };
+      return { ...outgoing, onAck };
+    });
+  }
+
+  nextOfBacklog(bytesMax: number): Promise<Outgoing | undefined> {
+    return this.#inTurn(() => this.#sender.backlog(bytesMax));
+  }
+
+  findings(): Finding[] {
+    const { missed, rejected, reason } = this.#backlog.progress;
+    const nowMs = this.#site.clock.monotonicMs();
+    if (rejected > this.#rejected.count) this.#rejected = { count: rejected, shownUntilMs: nowMs + REJECTION_SHOWN_MS };
+    return [
+      missed > 0 &&
+        `${missed} readings left the buffer before the hub had them, and have yet to be sent from the store.`,
+      nowMs < this.#rejected.shownUntilMs && `The hub has rejected ${rejected} readings, the last because ${reason}.`,
+    ].flatMap((text) => (text ? { code: 'HUB_LACKS_READINGS', reason: text } : []));
+  }
+
+  async #scan(): Promise<void> {
+    await this.#backlog.scan(this.#site.clock.wallMs(), this.#sender.noteReading);
+    await this.#takeovers.exchange(this.#backlog);
+  }
+
+  #pointOf(reading: StampedReading): Point | undefined {
+    const { filter } = this.#site.fleet;
+    const point = filter.pointOf(filter.concerns(reading, reading.tsMs) ? filter.withReceipt(reading) : reading);
+    if (reading.tsMs < this.#context.connectedMs)
+      this.#context.source<HistorySource>(SECTION.digests)?.noteEarly(reading.tsMs);
+    return point.measurement === MEASUREMENTS.reading ? pointForHub(this.#site.config.site, point) : undefined;
+  }
+
+  /** Has the gap compared, and forgets it once the stores agree there. */
+  #repairGap(): void {
+    const { progress } = this.#backlog;
+    const [{ gap }, repairs] = [progress, this.#context.source<HistorySource>(SECTION.digests)];
+    if (gap === undefined || repairs === undefined) return;
+    if (gap !== this.#recheckedGap) {
+      repairs.recheck(gap, progress.missed > 0);
+      // Comparisons would never reach the timestamps of a clock that was far ahead.
+      gap[1] = Math.min(gap[1], this.#site.clock.wallMs());
+    }
+    this.#recheckedGap = gap;
+    const { isBusy, comparedMs, differing } = repairs.progress;
+    const isCompared = !isBusy && comparedMs >= gap[1];
+    if (isCompared && !differing.some(([fromMs, toMs]) => fromMs < gap[1] && toMs > gap[0]))
+      Object.assign(progress, { gap: undefined, missed: 0 });
+  }
+
+  /** Resolves with the first position that the hub may still need. */
+  #save(): Promise<number> {
+    const { readings, log } = this.#site;
+    return this.#inTurn(async () => {
+      const { progress } = this.#backlog;
+      await this.#scan();
+      const position = progress.runs[0]?.from ?? progress.scanned;
+      await writeProtectedFile(readings.checkpoints.hold.path, JSON.stringify(progressSchema.parse(progress)));
+      return position;
+    }).catch((error: unknown) => {
+      log.error({ reason: messageOf(error) }, 'failed to save the progress of sending to the hub');
+      return 0;
+    });
+  }
+
+  #inTurn<T>(work: () => Promise<T>): Promise<T> {
+    const done = this.#queue.then(work);
+    this.#queue = done.catch(() => {});
+    return done;
+  }
+}

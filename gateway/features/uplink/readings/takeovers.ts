@@ -1,0 +1,48 @@
+import { hashOf } from '../../../../core/hub/history.ts';
+import type { SharedState } from '../../../cluster/crdt/index.ts';
+import { FLAGS, type ReadingBatch } from '../../../series/index.ts';
+import { type Backlog, identityOf } from './backlog.ts';
+
+/** The hashes of a node's last inherited readings, and how many it has ever listed. */
+type List = { total: number; hashes: number[] };
+
+const COLLECTION = 'hub-takeovers';
+const HASHES_MAX = 4_000;
+
+/**
+ * A shard's new owner reads again what the last one had not committed, so both may send a reading. The new owner lists what it
+ * inherited in the shared state, and the last one stops counting those that it finds in its own buffer.
+ */
+export class Takeovers {
+  readonly #shared: Pick<SharedState, 'state' | 'write'>;
+  readonly #place: { collection: string; key: string; leaf: string };
+  readonly #added: number[] = [];
+
+  constructor(shared: Pick<SharedState, 'state' | 'write'>, { site, id }: { site: string; id: string }) {
+    this.#shared = shared;
+    this.#place = { collection: COLLECTION, key: site, leaf: `=${id}` };
+  }
+
+  observe(batch: ReadingBatch, from: number, to: number): void {
+    for (let at = from; at < to && this.#added.length < HASHES_MAX; at++)
+      if (batch.has(at, FLAGS.inherited)) this.#added.push(hashOf(identityOf(batch.reading(at))));
+  }
+
+  /** Call it after a scan of the backlog. */
+  async exchange(backlog: Backlog): Promise<void> {
+    const [{ state }, { progress }, added] = [this.#shared, backlog, this.#added.splice(0)];
+    const before = (state.leaf(this.#place)?.value as List | undefined) ?? { total: 0, hashes: [] };
+    const own = [...before.hashes, ...added].slice(-HASHES_MAX);
+    if (added.length > 0) this.#shared.write(this.#place, { total: before.total + added.length, hashes: own });
+    for (const { leaf, value } of [...(state.doc(COLLECTION, this.#place.key)?.leaves() ?? [])]) {
+      const [{ total, hashes }, seen] = [value as List, progress.takeovers?.[leaf] ?? 0];
+      if (leaf === this.#place.leaf || total <= seen) continue;
+      const theirs = new Set(hashes.slice(seen - total));
+      // If both have listed a reading, neither would count it.
+      for (const hash of own) theirs.delete(hash);
+      let { repeats = 0 } = progress;
+      for await (const { reading } of backlog.recent()) repeats += Number(theirs.delete(hashOf(identityOf(reading))));
+      Object.assign(progress, { repeats, takeovers: { ...progress.takeovers, [leaf]: total } });
+    }
+  }
+}

@@ -1,0 +1,75 @@
+import { tryParseJson } from '../../../../core/bytes/index.ts';
+import { type Price, priceId } from '../../../../core/history/index.ts';
+import { type Cursor, type Kind, keyOf, RECORDS, START } from '../../../../core/hub/records.ts';
+import type { Note } from '../../../../core/operations/notes.ts';
+import { type AuditEntry, auditLogLines } from '../../../cluster/audit-log/index.ts';
+import type { Coordinator } from '../../../cluster/coordination/index.ts';
+import type { Site } from '../../../wiring/index.ts';
+import { isAboutSites } from '../../alerts/core/index.ts';
+import { type AlertService, firesOnAnyCheck } from '../../alerts/index.ts';
+import { deletedRange } from '../../reports/index.ts';
+
+/** Keeps a long audit log from holding up a request. */
+const SCANNED_MAX = 1_000;
+
+/** Each item's JSON by key. */
+export function itemsOf(
+  site: Site,
+  { mirror, directory }: AlertService['engine'],
+  more: { notes: Note[]; prices: Price[]; checkMs: number },
+) {
+  const items = new Map<string, string>();
+  const add = (kind: Kind, value: object, id?: string): void => {
+    // The hub's record says that an invalid item is missing.
+    const json = JSON.stringify(RECORDS[kind].safeParse(value).data ?? {});
+    items.set(keyOf(kind, id ?? json), json);
+  };
+  add('about', { site: site.config.site, checkMs: more.checkMs }, '');
+  for (const note of more.notes) add('note', note, note.id);
+  for (const price of more.prices) add('price', price, priceId(price));
+  for (const edit of site.fleet.edits.edits) if (edit.kind !== 'delete') add('move', edit);
+  for (const event of mirror.events.values()) {
+    const { when, ack, devices, id, atMs } = event.notification;
+    if (devices.length > 0 && !isAboutSites(when) && (ack || !event.isReminder)) add('event', event, id + atMs);
+  }
+  for (const [rank, { condition, ...rule }] of [...mirror.rules.values()].entries()) {
+    const all = condition.kind === 'threshold' && firesOnAnyCheck(rule.when) ? condition.checks : [];
+    const checks = all.filter(({ operator, limit }) => typeof limit === 'number' && /^[<>]/.test(operator));
+    add('rule', { ...rule, checks, rank }, rule.name);
+  }
+  const hasPlaces = [...mirror.rules.values()].some(({ selector }) => selector.locations.length > 0);
+  for (const { device } of hasPlaces ? site.devices.ofAllSites() : []) {
+    const location = directory.locationOf(device);
+    if (location) add('place', { device, location }, device);
+  }
+  return items;
+}
+
+/** The audit entries after a cursor that a record can show. Starts over if the log no longer has the cursor's entry. */
+export async function actsAfter(
+  group: Pick<Coordinator, 'range'>,
+  cursor: Cursor,
+  timeZone: string,
+  bytesMax: number,
+): Promise<{ after: number; to: Cursor; acts: unknown[]; hasMore: boolean }> {
+  const found = { after: cursor[0], to: cursor, acts: [] as unknown[], hasMore: false };
+  let [isAnchored, bytes] = [cursor[0] === 0, 0];
+  for await (const line of auditLogLines(group, cursor[0])) {
+    const entry = tryParseJson<AuditEntry>(line);
+    if (entry?.details === undefined) continue;
+    if (!isAnchored) {
+      isAnchored = entry.hash.startsWith(cursor[1]);
+      if (isAnchored) continue;
+      break;
+    }
+    const [last, , sinceMs] = found.to;
+    if (bytes > bytesMax || last >= found.after + SCANNED_MAX) return { ...found, hasMore: true };
+    found.to = [entry.sequence, entry.hash.slice(0, 8), last > 0 && entry.sequence === last + 1 ? sinceMs : entry.atMs];
+    if (entry.act === 'data.delete') entry.details['range'] = { ...deletedRange(entry, timeZone) };
+    const act = RECORDS.act.safeParse(entry).data;
+    if (act === undefined) continue;
+    found.acts.push(act);
+    bytes += JSON.stringify(act).length;
+  }
+  return isAnchored ? found : actsAfter(group, START, timeZone, bytesMax);
+}

@@ -1,0 +1,93 @@
+import { decodeJson } from '../../../../core/bytes/index.ts';
+import { codeOf } from '../../../../core/errors/index.ts';
+import { type Cursor, cursorSchema } from '../../../../core/hub/records.ts';
+import { SECTION } from '../../../../core/hub/sections.ts';
+import { digestOf, hashOf } from '../../../../core/hub/state.ts';
+import { StateSender } from '../../../../core/hub/state-sender.ts';
+import type { Note } from '../../../../core/operations/notes.ts';
+import { auditLogOf } from '../../../api/index.ts';
+import type { Coordinator } from '../../../cluster/coordination/index.ts';
+import type { Site } from '../../../wiring/index.ts';
+import { completeSinceMs } from '../../alerts/index.ts';
+import { Notes } from '../../notes/notes.ts';
+import { readPrices } from '../../prices/prices.ts';
+import type { Outgoing, Source } from '../source.ts';
+import { actsAfter, itemsOf } from './items.ts';
+
+/** Digests are compared at least once in this many intervals. */
+const CHECK_INTERVALS = 16;
+/** The send loop forgets an older hub's refusal during its pause, and so never reports it. It does report the quota. */
+const PAUSE_INTERVALS: Record<string, number> = { HUB_REFUSED: 60, HUB_OVER_QUOTA: 8 };
+const READ_TIMEOUT_MS = 2_000;
+
+/** While this node leads the site, it sends what the hub needs for records and costs. */
+export function recordsSource(site: Site): Source {
+  const { clock, settings, config, cluster } = site;
+  const { intervalMs } = config.uplink;
+  const checkMs = CHECK_INTERVALS * intervalMs;
+  let [sender, isLeader, pausedUntilMs, dueMs] = [new StateSender(), false, 0, 0];
+  /** Undefined until the hub has said what it has. */
+  let cursor: Cursor | undefined;
+  let notes = { version: '', all: [] as Note[] };
+  const stop = cluster.agreement?.onLeadership((token) => {
+    [isLeader, cursor] = [token !== undefined, undefined];
+  });
+
+  /** Undefined while anything is unknown, which must not be sent as nothing. */
+  async function read(bytesMax: number) {
+    const [log, engine, prices] = [
+      auditLogOf(site.admin),
+      site.features.with('alerting')[0]?.alerting,
+      await readPrices(settings),
+    ];
+    if (!log || !engine?.mirror.revision || !prices || site.state.shared.isCatchingUp) return undefined;
+    const range: Coordinator['range'] = (keys, options) =>
+      log.group.range(keys, { ...options, timeoutMs: READ_TIMEOUT_MS });
+    const audit = cursor && (await actsAfter({ range }, cursor, settings.current.timeZone, bytesMax));
+    // Each change of a note is audited.
+    if (!audit || notes.version !== String(audit.to))
+      notes = { version: String(audit?.to), all: await new Notes(log).all() };
+    await site.devices.labels.load();
+    const items = itemsOf(site, engine, { notes: notes.all, prices, checkMs });
+    const digest = digestOf(Array.from(items, ([key, json]) => hashOf(key, json))).readUInt32BE();
+    const sinceMs = completeSinceMs(engine.mirror);
+    return { items, audit, end: { digest, cursor: audit?.to[0], sequence: engine.mirror.head.sequence, sinceMs } };
+  }
+
+  async function next(bytesMax: number): Promise<Outgoing | undefined> {
+    const nowMs = clock.monotonicMs();
+    if (!isLeader || nowMs < pausedUntilMs) return undefined;
+    pausedUntilMs = nowMs + intervalMs / 2;
+    const found = await read(bytesMax / 2).catch((error) => {
+      // A lost quorum is no fault of the link.
+      if (!codeOf(error).startsWith('COORDINATION_')) throw error;
+    });
+    if (!found) return undefined;
+    const { items, audit, end } = found;
+    // The first section is empty. Its acknowledgement shows whether the hub has all items, as is usual after a restart.
+    if (!audit) sender = new StateSender();
+    const piece = sender.next(items, audit ? bytesMax / 2 : Number.POSITIVE_INFINITY);
+    const hasMore = !audit || audit.hasMore || piece?.hasMore === true;
+    if (!hasMore && !piece && audit.acts.length === 0 && nowMs < dueMs) return undefined;
+    const section = audit && {
+      ...(piece && (decodeJson(piece.body) as object)),
+      ...(audit.to !== cursor && { audit }),
+      ...(!hasMore && { end }),
+    };
+    const outgoing: Outgoing = {
+      body: Buffer.from(JSON.stringify(section ?? {})),
+      onAck(ack) {
+        cursor = cursorSchema.parse(decodeJson(ack.subarray(4)));
+        const isEqual = (piece ?? sender.next(items, 0, {}))?.onAck(ack.subarray(0, 4));
+        outgoing.hasMore = hasMore || !isEqual || cursor[0] !== end.cursor;
+        if (outgoing.hasMore) [pausedUntilMs, dueMs] = [0, 0];
+        else dueMs = nowMs + checkMs - intervalMs / 2;
+      },
+      onFailure(error) {
+        [pausedUntilMs, dueMs] = [clock.monotonicMs() + (PAUSE_INTERVALS[codeOf(error)] ?? 0) * intervalMs, 0];
+      },
+    };
+    return outgoing;
+  }
+  return { kind: SECTION.records, next, stop: () => stop?.() };
+}

@@ -1,0 +1,117 @@
+import { hash } from 'node:crypto';
+import { inSlices } from '../../../../core/collections/index.ts';
+import { withoutUrls } from '../../../../core/errors/index.ts';
+import { deviceAtHub } from '../../../../core/hub/device-name.ts';
+import { ITEMS } from '../../../../core/hub/state.ts';
+import { isProbe } from '../../../../core/protocol/index.ts';
+import { MINUTE_MS } from '../../../../core/time/units.ts';
+import type { DeviceEntry } from '../../../devices/registry/index.ts';
+import { staleAfterMs } from '../../../series/index.ts';
+import type { Site } from '../../../wiring/index.ts';
+import { isHeldState, isInVolts } from '../../alerts/core/index.ts';
+import { type AlertService, activeAlerts, activeText } from '../../alerts/index.ts';
+import { factsOf } from '../../export/routes.ts';
+
+const VALUE_FRESH_MS = 300_000;
+
+/** A key and its JSON, which is undefined if the item is invalid. */
+export type Encoded = [key: string, json: string | undefined];
+
+export function alertItems({ mirror, directory }: AlertService['engine'], { config, clock }: Site): Encoded[] {
+  // Two sites that are each other's hub would echo a `site alert` for ever.
+  const firing = activeAlerts(mirror, clock.wallMs()).filter(
+    ({ state, rule }) => state === 'firing' && mirror.rules.get(rule)?.condition.kind !== 'site alert',
+  );
+  return firing.map((alert) => {
+    const { rule, device, metric, isMissing } = alert;
+    // A duration or a present value in the text would be out of date at the hub.
+    const asOf =
+      alert.value !== undefined && clock.wallMs() - alert.sinceMs > VALUE_FRESH_MS ? ' (when the alert fired)' : '';
+    const [text, us] = (['metric', 'us'] as const).map(
+      (units) =>
+        withoutUrls(activeText(alert, mirror, directory, units, alert.sinceMs)).replace(
+          /has been silent for .*/,
+          'is silent',
+        ) + asOf,
+    );
+    const item = {
+      ...alert,
+      device: deviceAtHub(config.site, config.site, device),
+      text,
+      ...(us !== text && { texts: { us } }),
+    };
+    const id = hash('sha256', JSON.stringify([rule, device, metric, isMissing]), 'base64url').slice(0, 12);
+    // The hub would take an omitted alert for a recovery.
+    return [`alert/${id}`, JSON.stringify(ITEMS.alert.safeParse(item).data ?? {})];
+  });
+}
+
+/** Sorted, so that a limit always omits the same devices. */
+export async function deviceItems(site: Site): Promise<Encoded[]> {
+  const items: Encoded[] = [];
+  for await (const slice of inSlices(site.devices.scan())) {
+    for (const entry of slice) {
+      if (entry === undefined || isProbe(entry.device)) continue;
+      if (entry.lastSeenMs === undefined && entry.availability !== 'offline') continue;
+      const key = `device/${deviceAtHub(site.config.site, entry.site, entry.device)}`;
+      items.push([key, JSON.stringify(ITEMS.device.safeParse(describe(site, entry)).data)]);
+    }
+  }
+  const byKey = ([one]: Encoded, [other]: Encoded): number => (one < other ? -1 : 1);
+  return [...items.sort(byKey), ...historyItems(site, new Map(items)).sort(byKey)];
+}
+
+/** The settings of devices that have never reported. Without them, the hub would guess the units and kinds of imported readings. */
+function historyItems(site: Site, reported: ReadonlyMap<string, unknown>): Encoded[] {
+  return [...site.state.settings.keys()].flatMap((owner): Encoded[] => {
+    const [tag = '', device = ''] = owner.split('/');
+    const key = `device/${deviceAtHub(site.config.site, tag, device)}`;
+    const settings = reported.has(key) ? undefined : site.state.settings.latest(owner)?.settings;
+    if (!settings?.size) return [];
+    const entry = { site: tag, device, metrics: {}, settings: Object.fromEntries(settings) } as DeviceEntry;
+    return [[key, JSON.stringify(ITEMS.device.safeParse({ ...describe(site, entry), isHistoryOnly: true }).data)]];
+  });
+}
+
+function describe({ config, clock, state, devices, authenticator }: Site, entry: DeviceEntry): object {
+  const { site, device, meta, lastSeenMs = 0 } = entry;
+  const set = site === config.site ? devices.labels.labelOf(device) : undefined;
+  const [limitMs = staleAfterMs(0)] = state.devices.latest(site, device, undefined)?.freshness ?? [];
+  // Rounded up to a power of two, so that jitter does not change the item.
+  const staleMs = MINUTE_MS * 2 ** Math.max(2, Math.ceil(Math.log2(limitMs / MINUTE_MS)));
+  const isSilent = Math.abs(clock.wallMs() - lastSeenMs) > staleMs;
+  const metrics = Object.keys({ ...entry.metrics, ...entry.settings }).sort();
+  const each = (
+    read: (metric: string, value: DeviceEntry['metrics'][string]) => unknown,
+    base = {},
+  ): object | undefined => {
+    const found = metrics.map((metric) => [metric, read(metric, entry.metrics[metric] ?? null)]);
+    const all = [...Object.entries(base), ...found.filter(([, result]) => result)];
+    return all.length > 0 ? Object.fromEntries(all) : undefined;
+  };
+  const guessed = metrics.filter((metric) => factsOf(metric, entry, entry.settings?.[metric]).isGuess);
+  const ownName = devices.ownName(device, site);
+  const removal = authenticator.directory.records.get(ownName)?.removedIssue;
+  const merged = devices.mergedWith(device, site, (removal ?? 0) * 1_000);
+  return {
+    ...entry,
+    state: entry.availability === 'offline' ? 'offline' : isSilent ? 'silent' : 'online',
+    staleAfterMs: staleMs,
+    removal: authenticator.directory.isComplete ? removal : null,
+    ownName: ownName === device ? undefined : ownName,
+    merged: merged.length > 0 ? merged : undefined,
+    label: set?.label ?? meta?.name,
+    location: set?.location ?? meta?.area,
+    types: each((metric, value) => metric in entry.metrics && (value === null ? 'unavailable' : typeof value)) ?? {},
+    units: each((metric, value) => isInVolts(metric, value, entry) && 'V', entry.units),
+    roles: each(
+      (metric, value) => typeof value === 'number' && isHeldState(metric, value, entry) && 'state',
+      entry.roles,
+    ),
+    guessed: guessed.length > 0 ? guessed : undefined,
+    calibrations: each((metric) => {
+      const versions = state.settings.calibrations(`${site}/${device}`, metric);
+      return versions.length > 0 && versions;
+    }),
+  };
+}

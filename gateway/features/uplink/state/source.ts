@@ -1,0 +1,124 @@
+import { SECTION } from '../../../../core/hub/sections.ts';
+import { CHECK_HEARTBEATS, ITEMS, STATE_LIMITS, timeIn } from '../../../../core/hub/state.ts';
+import { HubClock } from '../../../../core/hub/state-clock.ts';
+import { StateSender } from '../../../../core/hub/state-sender.ts';
+import type { SiteFigures } from '../../../../core/operations/sites.ts';
+import type { GatewayStatus } from '../../../../core/protocol/index.ts';
+import { repeat, type Timer } from '../../../../core/time/index.ts';
+import { VERSION } from '../../../../core/version.ts';
+import { type Finding, holdsFloatingAddress, type Site, wholeStatus } from '../../../wiring/index.ts';
+import type { AlertService } from '../../alerts/index.ts';
+import type { HistorySource } from '../history/source.ts';
+import type { ReadingsSource } from '../readings/source.ts';
+import { INTERVALS } from '../send-loop.ts';
+import type { Outgoing, Source, SourceContext } from '../source.ts';
+import { alertItems, deviceItems, type Encoded } from './items.ts';
+import { problemsOf } from './problems.ts';
+
+const WATCH_MS = 1_000;
+/** A large site is not scanned again for each piece or alert. */
+const CACHED_MS_PER_DEVICE = 100;
+
+/** Changes with a text's words and the magnitude of its numbers, but not with each tick of a counter. */
+const outline = (value: unknown): string =>
+  JSON.stringify(value).replace(/(?<![\w-])(?!0\b)\d+/g, (digits) => `#${digits.length}`);
+
+/** Sends this node's view of the site: devices, firing alerts and problems. */
+export class StateSource implements Source {
+  readonly kind = SECTION.state;
+  readonly #site: Site;
+  readonly #context: SourceContext;
+  readonly #sender = new StateSender();
+  readonly #hubClock: HubClock;
+  readonly #timer: Timer;
+  #watched = { version: '', alerts: '' };
+  #devices = { atMs: Number.NEGATIVE_INFINITY, items: [] as Encoded[] };
+  #sent = { atMs: Number.NEGATIVE_INFINITY, figures: {} as SiteFigures, problems: [] as string[] };
+  #omitted = 0;
+
+  constructor(site: Site, context: SourceContext) {
+    [this.#site, this.#context] = [site, context];
+    this.#hubClock = new HubClock(site.clock);
+    this.#timer = repeat(site.clock, WATCH_MS, () => this.#watch());
+  }
+
+  async next(bytesMax: number): Promise<Outgoing | undefined> {
+    const [site, engine, sent] = [this.#site, this.#engine, this.#sent];
+    const { intervalMs } = site.config.uplink;
+    await site.devices.labels.load();
+    // Alerts and settings that have not loaded yet must not be reported as none.
+    if (!engine?.mirror.revision || site.shards?.settings.hasCopy === false) return undefined;
+    const [atMs, heartbeatMs] = [site.clock.monotonicMs(), INTERVALS.heartbeat * intervalMs];
+    if (atMs - this.#devices.atMs >= Math.min(intervalMs / 2, CACHED_MS_PER_DEVICE * this.#devices.items.length))
+      this.#devices = { atMs, items: await deviceItems(site) };
+    const items = this.#limited([...alertItems(engine, site), ...this.#devices.items]);
+    const [figures, status] = [this.#figures(), await wholeStatus(site)];
+    const found = (await problemsOf(site, status)).slice(0, STATE_LIMITS.problems);
+    const isSame = JSON.stringify(figures) === JSON.stringify(sent.figures);
+    const isDue =
+      atMs - sent.atMs > (isSame ? CHECK_HEARTBEATS : 1) * heartbeatMs - intervalMs / 2 ||
+      outline([figures, found]) !== outline([sent.figures, sent.problems]);
+    const problems = isDue ? found : sent.problems;
+    const timeZone = site.settings.state === 'unloaded' ? undefined : site.settings.current.timeZone;
+    const isSendingHistory = this.#context.source<HistorySource>(SECTION.digests)?.isSending || undefined;
+    const about = { version: VERSION, timeZone, heartbeatMs, nodes: engine.gateways, isSendingHistory, problems };
+    items.set('about', JSON.stringify(ITEMS.about.parse({ ...about, holdsAddress: holdsFloatingAddress(site) })));
+    const piece = this.#sender.next(items, bytesMax, isDue ? figures : undefined);
+    const onAck = (ack: Uint8Array): void => {
+      const wasRight = !this.#hubClock.problem;
+      this.#hubClock.note(timeIn(ack), atMs);
+      if (wasRight && this.#hubClock.problem) this.#context.wake();
+      if (isDue) this.#sent = { atMs, figures, problems };
+      if (!piece?.onAck(ack)) this.#sent.atMs = Number.NEGATIVE_INFINITY;
+    };
+    return piece && { ...piece, onAck };
+  }
+
+  findings(): Finding[] {
+    const reason = `The hub does not list ${this.#omitted} devices or alerts, which exceed a size limit.`;
+    const { problem } = this.#hubClock;
+    return [
+      ...(problem ? [{ code: 'HUB_CLOCK_DIFFERS', reason: problem }] : []),
+      ...(this.#omitted > 0 ? [{ code: 'HUB_OVER_QUOTA', reason }] : []),
+    ];
+  }
+
+  status(): Partial<GatewayStatus> {
+    return { uplink: { name: this.#context.name, readings: this.#figures() as Record<string, number> } };
+  }
+
+  stop(): void {
+    this.#timer.cancel();
+  }
+
+  get #engine(): AlertService['engine'] | undefined {
+    return this.#site.features.with('alerting')[0]?.alerting;
+  }
+
+  #watch(): void {
+    const engine = this.#engine;
+    // Without a quorum the revision stays, but each alert event still gets a sequence number.
+    const version = `${engine?.mirror.revision} ${engine?.mirror.head.sequence}`;
+    if (engine === undefined || version === this.#watched.version) return;
+    const alerts = JSON.stringify(alertItems(engine, this.#site));
+    if (alerts !== this.#watched.alerts) this.#context.wake();
+    this.#watched = { version, alerts };
+  }
+
+  #figures(): SiteFigures {
+    const counts = this.#context.source<ReadingsSource>(SECTION.live)?.counts();
+    return counts ? { backlog: counts.backlog, sent: counts.sent, stored: counts.stored, missing: counts.missed } : {};
+  }
+
+  #limited(all: Encoded[]): Map<string, string> {
+    const items = new Map<string, string>();
+    let bytes = 0;
+    for (const [key, json] of all.slice(0, STATE_LIMITS.items)) {
+      if (json === undefined || Buffer.byteLength(json) > STATE_LIMITS.itemBytes) continue;
+      bytes += json.length;
+      if (bytes <= STATE_LIMITS.bytes) items.set(key, json);
+    }
+    this.#omitted = all.length - items.size;
+    return items;
+  }
+}

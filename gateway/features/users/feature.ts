@@ -1,0 +1,134 @@
+import type { FastifyInstance, FastifyRequest } from 'fastify';
+import type { AccountEditor } from '../../../core/accounts/index.ts';
+import * as auth from '../../../core/auth/index.ts';
+import { LatticeError } from '../../../core/errors/index.ts';
+import { loadEndpoints, updateBuiltInUser } from '../../../core/local-mesh/index.ts';
+import { type ListedUser, USERS } from '../../../core/operations/users.ts';
+import { type BuiltInChange, editDevices, shareBuiltInUser } from '../../admin/index.ts';
+import { adminAccess, auditedRequest, router } from '../../api/index.ts';
+import type { Feature, Site } from '../../wiring/index.ts';
+import { storeSessions } from './console-sessions.ts';
+import { invitations } from './invitations.ts';
+
+/** People's accounts, invitations and console sessions. */
+export const users: Feature = { name: 'users', start: (site) => ({ routes: (app) => serve(app, site) }) };
+
+function serve(app: FastifyInstance, { config, admin, clock, cluster, devices, authenticator }: Site): void {
+  const { required, assertAdmin, accountSite } = adminAccess(config);
+  const route = router(app, {
+    assertAdmin(request) {
+      assertAdmin(request);
+      // An operator's account can download the site key, which the login link must not lead to.
+      if (request.method !== 'GET' && request.identity?.username === auth.LOGIN_LINK_USER)
+        refuse('The login link cannot change users. Log in with a username and password.');
+    },
+  });
+  const invited = ({ directory }: Pick<AccountEditor, 'directory'>) =>
+    invitations(required(cluster.agreement, 'agreement').coordinator, clock, directory);
+  /** The accounts are read after all slow steps, so that the edit does not overwrite a change made meanwhile. */
+  const edit = <T>(request: FastifyRequest, user: Partial<ListedUser>, work: (editor: AccountEditor) => Promise<T>) => {
+    const { username = '', role, scope } = user;
+    const details = { username, ...(role && { role, scope: auth.scopeText(scope) }) };
+    return auditedRequest(admin, request, details, () => editDevices(accountSite(), admin.clock, work));
+  };
+  const assertNew = (editor: AccountEditor, { username, role, scope }: ListedUser): ListedUser => {
+    editor.assertAvailable(username);
+    if (devices.entry(username) ?? devices.entry(devices.nameOf(username)))
+      throw new LatticeError('ACCOUNT_EXISTS', `There is a device named ${username}.`);
+    auth.changedRecord(username, undefined, { role, scope, isRemoved: false, updatedMs: 0 });
+    return { username, role, scope };
+  };
+  const saveBuiltIn = async (username: string, change: BuiltInChange): Promise<string[]> => {
+    const meshDir = config.admin?.meshDir;
+    if (meshDir === undefined) return [];
+    await updateBuiltInUser(meshDir, username, change);
+    return shareBuiltInUser(loadEndpoints(meshDir), username, change);
+  };
+  type Check = (editor: AccountEditor) => ListedUser | Promise<ListedUser>;
+  const setPassword = async (request: FastifyRequest, user: Partial<ListedUser>, password: string, check: Check) => {
+    const passwordHash = await auth.hashPassword(auth.validPassword(password));
+    // The caller's own password may be the one that changes.
+    authenticator.openLogins.release(request.socket);
+    return edit(request, user, async (editor) => {
+      const { username, role, scope, isSso } = await check(editor);
+      if (isSso) refuse(`${username} logs in through single sign-on, and has no password here.`);
+      const { updatedMs } = await editor.write(username, { role, scope, passwordHash, isRemoved: false });
+      return { updatedMs, missed: await saveBuiltIn(username, { password, passwordHash, updatedMs }) };
+    });
+  };
+  const generate = async (request: FastifyRequest, user: Partial<ListedUser>, check: Check) => {
+    const password = auth.generatePassword();
+    return { ...(await setPassword(request, user, password, check)), password };
+  };
+
+  route(USERS.list, () =>
+    editDevices(accountSite(), clock, async (editor) => {
+      const all = [...editor.directory.users.keys()].map((username) => userOf(editor, username));
+      if (cluster.agreement) all.push(...(await invited(editor).list()));
+      return all.sort((a, b) => a.username.localeCompare(b.username));
+    }),
+  );
+  route(USERS.add, ({ body }, request) => generate(request, body, (editor) => assertNew(editor, body)));
+  route(USERS.reset, ({ params }, request) => generate(request, params, (editor) => userOf(editor, params.username)));
+  route(USERS.set, ({ params: { username }, body: { role, scope } }, request) =>
+    edit(request, { username, role, scope }, async (editor) => {
+      if (userOf(editor, username).isSso) refuse(`The groups of ${username} at the sign-on provider decide this.`);
+      const passwordHash = editor.directory.users.get(username)?.passwordHash;
+      await editor.write(username, { role, scope, passwordHash, isRemoved: false });
+    }),
+  );
+  route(USERS.remove, ({ params: { username }, user }, request) => {
+    if (username === 'operator' || username === user) refuse('You cannot remove yourself or the user operator.');
+    return edit(request, { username }, async (editor) => {
+      await editor.write(username, { role: userOf(editor, username).role, passwordHash: undefined, isRemoved: true });
+      await saveBuiltIn(username, { isRemoved: true });
+    });
+  });
+  route(USERS.invite, ({ body, user }, request) =>
+    edit(request, body, (editor) => invited(editor).create(assertNew(editor, body), user)),
+  );
+  route(USERS.withdraw, async ({ params }, request) => {
+    await edit(request, params, async (editor) => (await invited(editor).find(params.username, null)).take());
+  });
+  route(USERS.accept, async ({ body: { username, code, password } }, request) => {
+    assertConsole(request);
+    assertAdmin(request);
+    // Checked twice: a wrong code must cost no password hash and no audit entry.
+    const { user } = await invited(authenticator).find(username, code);
+    return setPassword(request, user, password, async (editor) => {
+      assertNew(editor, user);
+      await (await invited(editor).find(username, code)).take();
+      return user;
+    });
+  });
+  route(USERS.changePassword, async ({ body: { current, password }, user: username }, request) => {
+    assertAdmin(request);
+    if (username === 'reader') refuse('The user reader is shared, so only an operator can change its password.');
+    const checkedHash = authenticator.directory.users.get(username)?.passwordHash;
+    const { outcome } = await authenticator.login({ address: request.ip, username, password: current });
+    if (outcome === 'throttled') throw new LatticeError('QUOTA_EXCEEDED', 'Too many attempts. Wait half a minute.');
+    if (outcome === 'wrong' || checkedHash === undefined) refuse('The current password is incorrect.');
+    return setPassword(request, { username }, password, (editor) => {
+      if (editor.directory.users.get(username)?.passwordHash !== checkedHash) refuse('The password has just changed.');
+      return userOf(editor, username);
+    });
+  });
+  route(USERS.mergeSessions, ({ body }, request) => {
+    assertConsole(request);
+    return storeSessions(required(cluster.agreement, 'agreement').coordinator, body);
+  });
+}
+
+function userOf({ directory }: AccountEditor, username: string): ListedUser {
+  const { role, scope } = directory.users.get(username) ?? {};
+  if (role === undefined) throw new LatticeError('ACCOUNT_NOT_FOUND', `There is no user named ${username}.`);
+  return { username, role, scope, isSso: directory.records.get(username)?.['sso'] !== undefined };
+}
+
+function assertConsole({ delegation }: FastifyRequest): void {
+  if (delegation?.username !== 'console') refuse('Only the console itself may do this.');
+}
+
+function refuse(reason: string): never {
+  throw new LatticeError('REFUSED_FOR_SAFETY', reason);
+}

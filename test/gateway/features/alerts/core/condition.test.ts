@@ -1,0 +1,107 @@
+import { describe, expect, it } from 'vitest';
+import { codeOf } from '../../../../../core/errors/index.ts';
+import { ALERT_CONDITIONS } from '../../../../../core/protocol/index.ts';
+import { seededRandom } from '../../../../../core/random/index.ts';
+import { levelOf, matches, parseCondition, settingsOf } from '../../../../../gateway/features/alerts/core/index.ts';
+
+describe('parseCondition', () => {
+  it.each([
+    ['temperature>-15', { metric: 'temperature', operator: '>', limit: -15 }],
+    [' "air temp" <= 1e2 ', { metric: 'air temp', operator: '<=', limit: 100 }],
+    ['door = ON', { metric: 'door', operator: '==', limit: 1 }],
+    ["mode != 'Eco mode'", { operator: '!=', limit: 'eco mode' }],
+    ['disk >= 80%', { kind: 'disk', limit: 80 }],
+    ['disk > 80', { kind: 'threshold', metric: 'disk' }],
+    ['silent > 1', { kind: 'threshold', metric: 'silent' }],
+    ['probe-1/a+b > 1', { metric: 'probe-1/a+b' }],
+    ['any > 1', { metric: 'any' }],
+    ['mode == eco', { limit: 'eco' }],
+    ['anomaly CO2', { kind: 'anomaly', metric: 'CO2' }],
+    ['Node  Down', { kind: 'node down' }],
+  ])('reads %s', (text, condition) => {
+    const parsed = parseCondition(text);
+    const simple = parsed.kind === 'threshold' && parsed.isSimple && { ...parsed.checks[0], ...parsed.inputs[0] };
+    expect({ ...parsed, ...simple }).toMatchObject(condition);
+  });
+
+  it('reads every example', () => {
+    expect(ALERT_CONDITIONS.map(({ when }) => parseCondition(when).kind).join()).toBe(
+      'threshold,silent,anomaly,node down,disk,readings dropped,store unreachable,threshold,automation fault,site silent,site alert',
+    );
+  });
+
+  it.each([
+    ['t => 5', '  ^^', 'one of'],
+    ['t > 5C', '    ^^', 'without a unit'],
+    ['t == 1,5', '     ^^^', 'a number'],
+    ['t > "warm"', '    ^^^^^^', 'a number'],
+    ['t >', '    ^', 'a value'],
+    ['> 5', '^', 'metric name'],
+    ['any temperature < 2 and', '                    ^', 'an operator'],
+    ['air temp > 5', '    ^^^^', 'Quote'],
+    ['t == "on', '     ^', 'not closed'],
+    ['silent 5m', '       ^^', '--for'],
+    ['disk < 10%', '     ^', 'in use'],
+  ])('points at the fault in %s', (text, caret, problem) => {
+    expect(() => parseCondition(text)).toThrow(`\n  ${text}\n  ${caret}\n`);
+    expect(() => parseCondition(text)).toThrow(problem);
+  });
+
+  it.each(['any temperature < -2 °C', 'any temperature < 35F', 'any humidity > 85% and door == open'])(
+    'names the unit as the fault in %s',
+    (text) => expect(() => parseCondition(text)).toThrow('without a unit'),
+  );
+
+  it('parses or refuses any text, and stores a form that means the same (seed alerts)', () => {
+    const random = seededRandom('alerts');
+    const parts = [
+      ' ',
+      '\n',
+      '\0',
+      '"',
+      "'",
+      '>',
+      '<',
+      '=',
+      '!',
+      '-',
+      '1',
+      '.',
+      '%',
+      'e',
+      'disk',
+      'any temperature',
+      ' or ',
+      '(',
+      ')',
+      'anomaly',
+      'silent',
+      't',
+    ];
+    for (let round = 0; round < 3_000; round++) {
+      const when = Array.from({ length: random.below(7) }, () => parts[random.below(parts.length)]).join('');
+      let stored: string;
+      try {
+        stored = settingsOf({ when }).when;
+      } catch (error) {
+        expect(codeOf(error), when).toBe('ALERT_RULE_INVALID');
+        continue;
+      }
+      expect(parseCondition(stored), when).toEqual(parseCondition(when));
+    }
+  });
+});
+
+it.each([
+  ['<', 10, 2, [9.9, 10, 11.9, 12, 'low', true], ['breach', 'band', 'band', 'clear', undefined, 'breach']],
+  ['>=', 0.3, 0.1, [0.3, 0.25, 0.2], ['breach', 'band', 'clear']],
+  ['>', 0, 0, [0.1, 0], ['breach', 'clear']],
+  ['==', 1, 0, [true, 'ON', 1, 'off', 'unavailable'], ['breach', 'breach', 'breach', 'clear', undefined]],
+] as const)('gives the levels for %s %d', (operator, limit, hysteresis, values, levels) => {
+  expect(values.map((value) => levelOf({ operator, limit }, hysteresis, value))).toEqual(levels);
+});
+
+it('matches whole names', () => {
+  const patterns = ['*', 'a*', '*.c', 'a*b*c', 'ab.c', 'ab', 'ab.*.c', 'a.*', '*b'];
+  expect(patterns.filter((pattern) => matches(pattern, 'ab.c'))).toEqual(patterns.slice(0, 5));
+});

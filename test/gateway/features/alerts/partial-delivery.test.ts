@@ -1,0 +1,31 @@
+import { expect, it } from 'vitest';
+import { seededRandom } from '../../../../core/random/index.ts';
+import { systemClock as clock } from '../../../../core/time/index.ts';
+import { DeliveryError, PartialDelivery } from '../../../../gateway/features/alerts/channels/index.ts';
+import type { Change } from '../../../../gateway/features/alerts/committer.ts';
+import { Dispatcher } from '../../../../gateway/features/alerts/dispatcher.ts';
+import { Mirror } from '../../../../gateway/features/alerts/mirror.ts';
+import { eventKey, put } from '../../../../gateway/features/alerts/records.ts';
+import { problemEvent } from '../../../../gateway/features/alerts/site-notices.ts';
+
+it.each([
+  ['keeps', 'every recipient', DeliveryError, 1],
+  ['drops', 'one recipient', PartialDelivery, 0],
+])('%s a firing that was refused for %s', async (_verb, _whom, Refusal, queued) => {
+  const mirror = new Mirror({} as never);
+  const event = problemEvent('owner', { site: 'home', state: 'firing', summary: 'Full.', sinceMs: 0, atMs: 0 }, []);
+  mirror.applyLocally([put(eventKey(1), { ...event, sequence: 1, queuedMs: clock.wallMs() })]);
+  const committer = { commit: async (change: Change) => mirror.applyLocally(change({ ...mirror.head })) };
+  const targets = { send: () => Promise.reject(new Refusal('refused', true)), labelOf: String, exists: () => true };
+  const dispatcher = new Dispatcher({
+    mirror,
+    committer,
+    targets,
+    clock,
+    random: seededRandom(1),
+    log: { warn() {} },
+  } as never);
+  dispatcher.poll(new AbortController().signal);
+  await dispatcher.idle();
+  expect(mirror.queue.size).toBe(queued);
+});

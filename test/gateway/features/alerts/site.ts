@@ -1,0 +1,354 @@
+import { setImmediate as turn } from 'node:timers/promises';
+import { pino } from 'pino';
+import { createSigningKey } from '../../../../core/auth/index.ts';
+import { LatticeError } from '../../../../core/errors/index.ts';
+import {
+  type AlertNotification,
+  type AlertRuleRequest,
+  alertRuleRequestSchema,
+  type DeviceLabel,
+  type GatewayStatus,
+  type MetricValue,
+  type Point,
+  SHARD_COUNT,
+  type StampedReading,
+} from '../../../../core/protocol/index.ts';
+import { seededRandom } from '../../../../core/random/index.ts';
+import { aborted, delay, StepLog, VirtualClock } from '../../../../core/time/index.ts';
+import { changeLabel, LabelMirror } from '../../../../gateway/admin/index.ts';
+import { Detector } from '../../../../gateway/analytics/anomalies/index.ts';
+import { beginAuditLog, selfEnrolling } from '../../../../gateway/cluster/audit-log/index.ts';
+import type { Transport } from '../../../../gateway/cluster/transport/index.ts';
+import { type Freshness, freshnessOf } from '../../../../gateway/devices/live-state/freshness.ts';
+import { type DeviceEntry, shiftLastSeenOnSteps } from '../../../../gateway/devices/registry/index.ts';
+import { DeviceNames, type Edit } from '../../../../gateway/edits/index.ts';
+import type { Report, Reporting } from '../../../../gateway/features/alerts/core/index.ts';
+import { AlertService, type SiteContacts } from '../../../../gateway/features/alerts/index.ts';
+import { FLAGS, nextIntervalMs, SeriesTable } from '../../../../gateway/series/index.ts';
+import { MemoryCoordinator, MemoryStore } from '../../../support/memory-coordinator.ts';
+import { batchOf } from '../../series/batch-of.ts';
+
+const STEP_MS = 250;
+const NAMES = ['gateway-1', 'gateway-2'];
+
+interface Gateway {
+  service: AlertService;
+  detector: Detector;
+  table: SeriesTable;
+  /** By device and metric. */
+  arrivals: Record<string, Record<string, [seenMs: number, intervalMs: number]>>;
+  lead: (token: number | undefined) => void;
+  onFrame?: Parameters<Transport['onFrame']>[1];
+}
+
+/** Two gateways' alerting over an in-memory KV store, in virtual time. The first running gateway leads and owns every device. */
+export class Site {
+  readonly clock = new VirtualClock();
+  readonly store = new MemoryStore(this.clock);
+  readonly group = new MemoryCoordinator(this.store);
+  readonly devices = new Map<string, DeviceEntry>();
+  /** `attempts` holds every publish attempt, and `sent` the successful ones. */
+  readonly attempts: AlertNotification[] = [];
+  readonly sent: AlertNotification[] = [];
+  readonly points: Point[] = [];
+  readonly errors: string[] = [];
+  edits: Edit[] = [];
+  isBrokerUp = true;
+  timeZone = 'UTC';
+  publicUrl: string | undefined;
+  /** The gateways that cannot reach the KV store, and those that can read it but not write. */
+  readonly cutOff = new Set<string>();
+  readonly fullDisks = new Set<string>();
+  /** Gateways do not reach each other, and each has every shard. */
+  isPartitioned = false;
+  /** The content of each gateway's alerts.json. */
+  readonly disks = new Map<string, string>();
+  problems: GatewayStatus['problems'];
+  sites: (() => SiteContacts) | undefined;
+  report: Partial<Report> = {};
+  readonly #gateways = new Map<string, Gateway>();
+  readonly #freshness = new Map<string, Freshness>();
+  readonly reporting = new Map<string, Reporting>();
+  readonly offlineMs = new Map<string, number>();
+  /** The last-seen times without the reading that is being sent. */
+  readonly #savedMs = new Map<string, number>();
+  readonly #author = { name: 'gateway', key: createSigningKey() };
+  readonly #trust = new StepLog(
+    () => this.clock.monotonicMs(),
+    () => undefined,
+  );
+  #boots = 0;
+  #names = NAMES;
+  #machines: Record<string, string> | undefined;
+
+  static async start(
+    names = NAMES,
+    { hasAuditLog = true, machines }: { hasAuditLog?: boolean; machines?: Record<string, string> } = {},
+  ): Promise<Site> {
+    const site = new Site();
+    site.#names = names;
+    site.#machines = machines;
+    if (hasAuditLog) await site.settle(beginAuditLog({ group: site.group, clock: site.clock, author: site.#author }));
+    shiftLastSeenOnSteps({
+      trust: site.#trust,
+      clock: site.clock,
+      entries: () => site.devices.values(),
+      onShifted: () => {},
+      signal: new AbortController().signal,
+    });
+    for (const name of names) site.boot(name);
+    await site.pass(20_000);
+    return site;
+  }
+
+  get service(): AlertService {
+    return this.#first.service;
+  }
+
+  get summaries(): string[] {
+    return this.sent.map(({ state, summary }) => `${state}: ${summary}`);
+  }
+
+  get states(): string[] {
+    return this.sent.map(({ state }) => state);
+  }
+
+  get #first(): Gateway {
+    return this.#gateways.values().next().value as Gateway;
+  }
+
+  serviceOf(name: string): AlertService {
+    return (this.#gateways.get(name) as Gateway).service;
+  }
+
+  add(rule: Omit<AlertRuleRequest, 'name'> & { name?: string }): ReturnType<AlertService['add']> {
+    return this.settle(this.service.add(alertRuleRequestSchema.parse({ name: 'rule', ...rule }), 'ada'));
+  }
+
+  /** Feeds a reading to the alert rules. `ageMs` is its timestamp's age on receipt, and `waitedMs` its time queued at the broker. */
+  send(
+    device: string,
+    values: Record<string, MetricValue | null>,
+    { ageMs = 0, waitedMs = 0, isBackfill = false, via = '', shard = -1 } = {},
+  ): void {
+    const receivedMs = this.clock.wallMs() - waitedMs;
+    const tsMs = receivedMs - ageMs;
+    const unavailable = Object.keys(values).filter((name) => values[name] === null);
+    const metrics = Object.fromEntries(
+      Object.entries(values).filter(([, value]) => value !== null),
+    ) as StampedReading['metrics'];
+    const reading: StampedReading = {
+      site: 'home',
+      device,
+      boot: undefined,
+      seq: undefined,
+      tsMs,
+      timeQuality: 'sync',
+      metrics,
+    };
+    const lastSeenMs = isBackfill ? tsMs : receivedMs;
+    const known = this.devices.get(device) ?? {
+      site: 'home',
+      device,
+      availability: undefined,
+      meta: undefined,
+      metrics: {},
+    };
+    this.devices.set(device, { ...known, lastSeenMs, metrics: { ...known.metrics, ...values } });
+    const { service, detector, table } = this.#gateways.get(via) ?? this.#first;
+    const batch = batchOf([reading], table, isBackfill ? FLAGS.history : FLAGS.fed);
+    if (unavailable.length > 0) batch.shapes[0] = table.rowOf('home', device).shapeOf(metrics, undefined, unavailable);
+    if (shard >= 0) batch.shard[0] = shard;
+    batch.receivedMs[0] = receivedMs;
+    service.engine.watcher.note(batch, 0);
+    service.engine.excursions.note(batch, 0, 1);
+    service.engine.watcher.noteAnomalies(batch, 0, 1, detector);
+    this.#noteArrival(this.#gateways.get(via) ?? this.#first, known, Object.keys(metrics), lastSeenMs);
+    this.#savedMs.set(device, lastSeenMs);
+  }
+
+  /** Updates the device's freshness, as the live state does. */
+  #noteArrival(
+    { arrivals }: Gateway,
+    before: Pick<DeviceEntry, 'device' | 'metrics'> & Partial<DeviceEntry>,
+    names: string[],
+    lastSeenMs: number,
+  ): void {
+    const { device, metrics, lastSeenMs: seenMs } = before;
+    arrivals[device] ??= {};
+    const own = arrivals[device];
+    for (const name of names) {
+      const [seenMs, intervalMs] = own[name] ?? [lastSeenMs, 0];
+      own[name] = [lastSeenMs, nextIntervalMs(intervalMs, lastSeenMs - seenMs)];
+    }
+    const forEachArrival = (visit: (name: string, seenMs: number, intervalMs: number) => void): void => {
+      for (const [name, arrival] of Object.entries(own)) visit(name, ...arrival);
+    };
+    const saved = { numbers: Object.keys(metrics), seenMs, freshness: this.#freshness.get(device) };
+    this.#freshness.set(device, freshnessOf({ lastSeenMs, forEachArrival }, saved));
+  }
+
+  async label(device: string, change: DeviceLabel): Promise<void> {
+    const log = { group: this.group, clock: this.clock, author: this.#author };
+    await this.settle(changeLabel(log, device, change, { act: 'device.label', details: {} }));
+  }
+
+  stepClock(byMs: number): void {
+    this.clock.setWallMs(this.clock.wallMs() + byMs);
+    this.#trust.record({ byMs, toMs: this.clock.wallMs(), cause: 'correction' });
+  }
+
+  /** Each loop of a gateway runs once in a step. */
+  async pass(ms: number, stepMs = STEP_MS): Promise<void> {
+    for (let left = ms; left > 0; left -= stepMs) {
+      this.clock.advance(Math.min(stepMs, left));
+      await turn();
+    }
+  }
+
+  /** Runs the clock until the work is done. */
+  async settle<T>(work: Promise<T>): Promise<T> {
+    let isDone = false;
+    const done = (): void => {
+      isDone = true;
+    };
+    work.then(done, done);
+    while (!isDone) await this.pass(10);
+    return work;
+  }
+
+  async kill(name: string): Promise<void> {
+    const gateway = this.#gateways.get(name) as Gateway;
+    this.#gateways.delete(name);
+    const saved = this.disks.get(name);
+    await this.settle(gateway.service.engine.stop());
+    // Discards what a clean stop saves.
+    if (saved !== undefined) this.disks.set(name, saved);
+    this.#first?.lead(++this.#boots);
+  }
+
+  async stop(): Promise<void> {
+    for (const name of [...this.#gateways.keys()]) await this.kill(name);
+    this.store.stop();
+  }
+
+  boot(name: string): void {
+    const detector = new Detector({ by: name, metrics: { temperature: 0.2 }, devicesMax: 10, onAlert: () => {} });
+    const gateway = { detector, table: new SeriesTable(), arrivals: {} } as Gateway;
+    const { group } = this;
+    const unavailable = (): Promise<never> =>
+      Promise.reject(new LatticeError('COORDINATION_UNAVAILABLE', 'No quorum.'));
+    const timeOut = (options?: { timeoutMs?: number; signal?: AbortSignal }): Promise<never> =>
+      delay(this.clock, options?.timeoutMs ?? 5_000, options?.signal).then(unavailable);
+    const { cutOff, clock } = this;
+    async function* watch(...given: Parameters<typeof group.watch>): ReturnType<typeof group.watch> {
+      for await (const batch of group.watch(...given)) {
+        while (cutOff.has(name) && !given[1].signal.aborted) await delay(clock, STEP_MS, given[1].signal);
+        yield batch;
+      }
+    }
+    const coordinator = new Proxy(group, {
+      get: (_, key: 'get' | 'put' | 'transaction' | 'watch') => {
+        if (key === 'watch') return watch;
+        const isRefused = cutOff.has(name) || (this.fullDisks.has(name) && (key === 'put' || key === 'transaction'));
+        return isRefused ? (...given: object[]) => timeOut(given.at(-1)) : group[key].bind(group);
+      },
+    });
+    const listen =
+      <T>(set: (listener: T) => void) =>
+      (listener: T) => {
+        set(listener);
+        return () => {};
+      };
+    const keys = { siteKey: 'a-site-key-for-tests' };
+    const labels = new LabelMirror(() => ({ group: coordinator, clock }));
+    gateway.service = new AlertService({
+      labels,
+      alongside: ({ signal }) => aborted(signal).then(() => labels.stop()),
+      site: 'home',
+      gateway: name,
+      keys,
+      author: selfEnrolling({ group: coordinator, clock: this.clock }, keys, this.#author),
+      timeZone: () => this.timeZone,
+      publicUrl: () => this.publicUrl,
+      machines: this.#machines,
+      storage: () => ({ stored: 0, fault: undefined }),
+      automationProblems: () => (this.#first === gateway ? this.problems : []),
+      sites: () => this.sites?.(),
+      seenLagMs: 1_000,
+      clock: this.clock,
+      random: seededRandom(`${name}-${++this.#boots}`),
+      detector: () => detector,
+      disk: {
+        load: async () => JSON.parse(this.disks.get(name) ?? 'null') ?? undefined,
+        save: async (text) => {
+          if (this.fullDisks.has(name)) throw new LatticeError('DISK_FULL', 'The disk is full.');
+          this.disks.set(name, text);
+        },
+      },
+      trust: this.#trust,
+      log: pino({ level: 'error' }, { write: (line) => this.errors.push(line) }),
+      agreement: {
+        coordinator,
+        onLeadership: listen((listener) => Object.assign(gateway, { lead: listener })),
+        onMembers: listen((listener) => listener(this.#names)),
+        transport: {
+          isUp: (peer) => this.#gateways.has(peer) && !this.isPartitioned,
+          onFrame: (_, listener) => listen(() => Object.assign(gateway, { onFrame: listener }))(undefined),
+          send: (peer, _, bytes) =>
+            this.#gateways.get(peer)?.onFrame?.(name, Buffer.from(bytes), undefined) === undefined,
+        },
+      },
+      entryOf: (device) => this.devices.get(device),
+      names: new DeviceNames(this),
+      freshnessOf: (device) => this.#freshness.get(device),
+      hasLogin: () => false,
+      reporting: {
+        get: (device) => ({
+          reporting: this.reporting.get(device),
+          seenMs: this.#savedMs.get(device),
+          offlineMs: this.offlineMs.get(device),
+        }),
+        set: (device, reporting) => this.reporting.set(device, reporting),
+        freshness: (device) => this.#freshness.get(device),
+      },
+      devices: {
+        entries: () => this.#entries(),
+        lastSeen: () => this.#lastSeen(),
+      },
+      report: async () => ({
+        currentShards: this.#first === gateway || this.isPartitioned ? [...Array(SHARD_COUNT).keys()] : [],
+        brokers: [{ id: 'broker-1', isUp: true }],
+        isStoreUp: true,
+        diskPercent: 50,
+        isDiskFull: this.fullDisks.has(name),
+        losses: [],
+        ...this.report,
+      }),
+      publish: async (_, payload) => {
+        this.attempts.push(JSON.parse(payload));
+        if (!this.isBrokerUp) throw new Error('The broker is down.');
+        this.sent.push(JSON.parse(payload));
+      },
+      stores: [
+        {
+          write: async (points) => {
+            this.points.push(...points);
+            return { rejected: [] };
+          },
+        },
+      ],
+    });
+    this.#gateways.set(name, gateway);
+    gateway.service.engine.start();
+    if (this.#first === gateway) gateway.lead(this.#boots);
+  }
+
+  *#entries(): Generator<DeviceEntry> {
+    yield* this.devices.values();
+  }
+
+  *#lastSeen(): Generator<[string, number]> {
+    for (const { device, lastSeenMs = 0 } of this.devices.values()) yield [device, lastSeenMs];
+  }
+}

@@ -1,0 +1,19 @@
+import { expect, it } from 'vitest';
+import { FileReport } from '../../../../core/data-files/index.ts';
+import { hasForeignLines, InfluxMapping } from '../../../../gateway/features/imports/influx-mapping.ts';
+
+it("makes no reading of an unplugged probe's error value", () => {
+  const report = new FileReport('test.lp');
+  const text = 'air,device=a temperature=-127,offset=-127 1\nair,device=a temperature=-18 2\n';
+  const piece = { type: 'lines', text, lines: 2, database: undefined, policy: undefined } as const;
+  expect(new InfluxMapping({}, 'home', report).readings(piece, true)).toEqual([
+    'reading,device=a,site=home offset=-127 1',
+    'reading,device=a,site=home temperature=-18 2',
+  ]);
+  expect(report.warnings.join()).toContain('unplugged');
+});
+
+it('does not convert an exported sensor list into readings', () => {
+  expect(hasForeignLines('lattice_sensors,site=home row=0 1')).toBe(false);
+  expect(hasForeignLines('sensors,site=home row=0 1')).toBe(true);
+});
