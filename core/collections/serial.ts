@@ -1,9 +1,18 @@
-/** Returns a function that runs its tasks one at a time, in order. */
-export function serial(): <T>(task: () => Promise<T>) => Promise<T> {
-  let last: Promise<unknown> = Promise.resolve();
-  return (task) => {
+/** Runs its tasks one at a time, in order. A failure rejects only that task's promise. */
+export interface Serial {
+  <T>(task: () => Promise<T> | T): Promise<T>;
+  /** Resolves when the tasks queued so far have ended. Never rejects. */
+  idle(): Promise<void>;
+}
+
+const ignore = (): void => {};
+
+export function serial(): Serial {
+  let last = Promise.resolve();
+  const enqueue = <T>(task: () => Promise<T> | T): Promise<T> => {
     const result = last.then(task);
-    last = result.catch(() => {});
+    last = result.then(ignore, ignore);
     return result;
   };
+  return Object.assign(enqueue, { idle: () => last });
 }
