@@ -9,6 +9,7 @@ import { trustConfigured } from '../core/tls/index.ts';
 import { openLog } from '../core/wal/index.ts';
 import type { Consensus } from './cluster/bootstrap/index.ts';
 import { type GatewayConfig, withStoreAccount } from './config.ts';
+import { COLLECTIONS } from './features/collections.ts';
 import { FEATURES } from './features/index.ts';
 import { gatewayHealth } from './health.ts';
 import { LOW_WEAR, logOptionsOf, unknownRecordFormat } from './pipeline/buffer/index.ts';
@@ -52,7 +53,10 @@ export async function startGateway(
     for (const gap of buffer.gaps) deps.log.error({ code: 'BUFFER_DAMAGED', ...gap }, ERROR_CODES.BUFFER_DAMAGED.what);
     const recovered = await recover(progressFileOf(config), buffer, deps.log);
     const letters = await DeadLetterStore.open({ directory: join(config.dataDir, 'dead-letters'), clock: deps.clock });
-    return await run(new Site(config, deps, { buffer, recovered, letters, boot: await machineBoot() }), features);
+    return await run(
+      new Site(config, deps, { buffer, recovered, letters, boot: await machineBoot() }, COLLECTIONS),
+      features,
+    );
   } catch (error) {
     await buffer.close();
     throw error;

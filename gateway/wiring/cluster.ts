@@ -7,6 +7,7 @@ import { ClockService, type TimeTopics } from '../clock-sync/index.ts';
 import { type AuditAuthor, loadOrCreateSigningKey, selfEnrolling } from '../cluster/audit-log/index.ts';
 import { type Consensus, openConsensus } from '../cluster/bootstrap/index.ts';
 import { type Membership, openMembership } from '../cluster/membership/index.ts';
+import { Collections, type Declaration } from '../collections/index.ts';
 import type { GatewayConfig } from '../config.ts';
 import { openSites, type Sites } from '../devices/multi-site/index.ts';
 import type { TimeSeriesStore } from '../outputs/index.ts';
@@ -25,6 +26,8 @@ export class ClusterParts {
   /** Tracks whether `meshClock` can be trusted, and when it was stepped. */
   readonly timeTrust: StepLog;
   readonly settings: LiveSettings;
+  collections = new Collections([], undefined);
+  readonly #declarations: readonly Declaration[];
   #agreement: Consensus | undefined;
   #author: AuditAuthor | undefined;
   #sites: Sites | undefined;
@@ -32,10 +35,11 @@ export class ClusterParts {
   #time: ClockService | undefined;
   #membership: Membership | undefined;
 
-  constructor(config: GatewayConfig, deps: GatewayDeps) {
+  constructor(config: GatewayConfig, deps: GatewayDeps, declarations: readonly Declaration[]) {
     const { clock } = deps;
     this.#config = config;
     this.#deps = deps;
+    this.#declarations = declarations;
     this.meshClock = {
       monotonicMs: () => clock.monotonicMs(),
       wallMs: () => this.#time?.wallMs() ?? clock.wallMs(),
@@ -132,6 +136,8 @@ export class ClusterParts {
       key,
     });
     this.#author = author;
+    const access = { group: agreement.coordinator, clock: this.meshClock, author, keys: this.#config };
+    this.collections = new Collections(this.#declarations, access);
     this.#sites = openSites(config, agreement, {
       ...this.#deps,
       random: this.#deps.random.fork('sites'),

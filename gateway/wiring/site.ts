@@ -7,6 +7,7 @@ import { SHARD_COUNT, shardPreference, shardsOwnedBy } from '../../core/protocol
 import { type Clock, waitAtMost } from '../../core/time/index.ts';
 import { LabelMirror } from '../admin/index.ts';
 import type { AdminApi } from '../api/index.ts';
+import type { Collections, Declaration } from '../collections/index.ts';
 import { brokersOf, type GatewayConfig } from '../config.ts';
 import type { FleetState } from '../devices/live-state/index.ts';
 import { SharedStore } from '../devices/live-state/index.ts';
@@ -72,9 +73,10 @@ export class Site {
     config: GatewayConfig,
     deps: GatewayDeps,
     files: Pick<ReadingsOptions, 'buffer' | 'recovered' | 'letters' | 'boot'>,
+    collections: readonly Declaration[],
   ) {
     const { clock, log } = deps;
-    const cluster = new ClusterParts(config, deps);
+    const cluster = new ClusterParts(config, deps, collections);
     this.config = config;
     this.deps = deps;
     this.log = log;
@@ -155,6 +157,10 @@ export class Site {
   /** The CRDT state that the gateways share. */
   get state(): FleetState {
     return this.fleet.state as FleetState;
+  }
+
+  get collections(): Collections {
+    return this.cluster.collections;
   }
 
   /** What a route needs to check access and to write to the audit log. */

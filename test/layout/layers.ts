@@ -32,6 +32,7 @@ const LAYERS: Record<string, readonly (readonly string[])[]> = {
   gateway: [
     ['series'],
     ['cluster', 'outputs'],
+    ['collections'],
     ['metrics', 'settings'],
     ['clock-sync', 'devices', 'jobs'],
     ['pipeline'],

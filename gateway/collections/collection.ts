@@ -1,0 +1,105 @@
+import { type Act, auditedTransaction } from '../cluster/audit-log/index.ts';
+import type { Compare, KeyValue, Operation, ReadOptions } from '../cluster/coordination/index.ts';
+import { type CollectionDeps, type Declaration, recordIn, storedValue } from './declaration.ts';
+
+/** One attempt at a change. It commits only if nothing that it has read or set has changed meanwhile. */
+export interface Draft<T> {
+  get(id: string): Promise<T | undefined>;
+  /** Guarded by the declaration's `head`. */
+  all(): Promise<Map<string, T>>;
+  /** Undefined deletes the record. */
+  set(id: string, record: T | undefined): void;
+  /** Further writes in the same transaction. */
+  writes: Operation[];
+  /** Without it, the change is not audited. */
+  act?: Act | undefined;
+}
+
+/** `revision` is the record's, and 0 if there is none. A damaged record has a revision, and is passed as undefined. */
+type Next<T, After> = (known: T | undefined, draft: Draft<T> & { revision: number }) => After | Promise<After>;
+
+export const isSame = (one: unknown, other: unknown): boolean => JSON.stringify(one) === JSON.stringify(other);
+
+/** The records of one declaration in the KV store. It has no cache, and rejects with the KV store's errors. */
+export class Collection<T = unknown> {
+  readonly declaration: Declaration<T>;
+  readonly #deps: CollectionDeps;
+
+  constructor(declaration: Declaration<T>, deps: CollectionDeps) {
+    this.declaration = declaration;
+    this.#deps = deps;
+  }
+
+  async get(id = '', options?: ReadOptions): Promise<T | undefined> {
+    return this.#recordIn(await this.#deps.group.get(this.declaration.prefix + id, options));
+  }
+
+  /** The records whose ids begin with `under`, by id, and the ids of the damaged ones. */
+  async read(options?: ReadOptions, under = '') {
+    const { prefix } = this.declaration;
+    const range = prefix.endsWith('/') ? { prefix: prefix + under } : { key: prefix };
+    const { keyValues, revision } = await this.#deps.group.range(range, options);
+    const [records, damaged] = [new Map<string, T>(), [] as string[]];
+    for (const entry of keyValues) {
+      const [id, record] = [entry.key.slice(prefix.length), this.#recordIn(entry)];
+      if (record === undefined) damaged.push(id);
+      else records.set(id, record);
+    }
+    return { records, damaged, revision };
+  }
+
+  /** Replaces a record by `next` of the latest one, or deletes it if that is undefined. */
+  change<After extends T | undefined>(id: string, act: Act | undefined, next: Next<T, After>): Promise<After> {
+    return this.transact(async (draft, entryOf) => {
+      const revision = (await entryOf(this.declaration.prefix + id))?.modRevision ?? 0;
+      const after = await next(await draft.get(id), Object.assign(draft, { act, revision }));
+      draft.set(id, after);
+      return after;
+    });
+  }
+
+  /** Runs `plan` until its draft commits, in one transaction with the audit entry. */
+  async transact<Result>(
+    plan: (draft: Draft<T>, entryOf: (key: string) => Promise<KeyValue | undefined>) => Promise<Result>,
+  ): Promise<Result> {
+    const { prefix, head, auditsUnchanged } = this.declaration;
+    const { group, keys } = this.#deps;
+    for (;;) {
+      const [seen, changed] = [new Map<string, KeyValue | undefined>(), new Map<string, T | undefined>()];
+      const entryOf = async (key: string) => (seen.has(key) ? seen : seen.set(key, await group.get(key))).get(key);
+      const draft: Draft<T> = {
+        get: async (id) => this.#recordIn(await entryOf(prefix + id)),
+        all: async () => {
+          if (head) await entryOf(head);
+          return (await this.read()).records;
+        },
+        set: (id, record) => changed.set(id, record),
+        writes: [],
+      };
+      const result = await plan(draft, entryOf);
+      const { act, writes } = draft;
+      for (const [id, after] of changed) {
+        const [key, before] = [prefix + id, await draft.get(id)];
+        const isChanged = after === undefined ? seen.get(key) !== undefined : !isSame(before, after);
+        if (!isChanged && !auditsUnchanged) continue;
+        if (after === undefined) writes.push({ op: 'delete', range: { key } });
+        else writes.push({ op: 'put', key, value: storedValue(this.declaration, after, keys) });
+      }
+      if (writes.length === 0) return result;
+      if (head) writes.push({ op: 'put', key: head, value: '' });
+      const compare = [...seen].map(
+        ([key, entry]): Compare => ({ key, target: 'modRevision', op: '=', value: entry?.modRevision ?? 0 }),
+      );
+      const outcome = act
+        ? await auditedTransaction(this.#deps, act, { compare, operations: writes })
+        : await group.transaction({ compare, success: writes, failure: [] });
+      if (!outcome.succeeded) continue;
+      await this.#deps.onCommit?.(outcome.revision);
+      return result;
+    }
+  }
+
+  #recordIn(entry: KeyValue | undefined): T | undefined {
+    return entry && recordIn(this.declaration, entry.value, this.#deps.keys);
+  }
+}

@@ -1,0 +1,64 @@
+import { LatticeError } from '../../core/errors/index.ts';
+import { Collection } from './collection.ts';
+import type { CollectionDeps, Declaration, NameChange, Ref } from './declaration.ts';
+import { followName, refsOf, releaseName } from './names.ts';
+
+export interface Use {
+  declaration: Declaration;
+  id: string;
+  /** It may hold secrets. */
+  record: unknown;
+  refs: Ref[];
+}
+
+/** A site's collections. A gateway without consensus has none. */
+export class Collections {
+  readonly deps: CollectionDeps | undefined;
+  readonly #byPrefix = new Map<string, Collection>();
+
+  constructor(declarations: readonly Declaration[], deps: CollectionDeps | undefined) {
+    this.deps = deps;
+    if (deps) for (const declaration of declarations) this.add(new Collection(declaration, deps));
+  }
+
+  get all(): Collection[] {
+    return [...this.#byPrefix.values()];
+  }
+
+  /** Replaces a listed collection by one that needs its running feature, as for `moved` or `onCommit`. */
+  add<T>(collection: Collection<T>): Collection<T> {
+    this.#byPrefix.set(collection.declaration.prefix, collection as Collection);
+    return collection;
+  }
+
+  /** Throws CONFIG_INVALID without consensus. */
+  of<T>(declaration: Declaration<T>): Collection<T> {
+    if (this.deps)
+      return (
+        (this.#byPrefix.get(declaration.prefix) as Collection<T>) ?? this.add(new Collection(declaration, this.deps))
+      );
+    throw new LatticeError(
+      'CONFIG_INVALID',
+      "This needs `agreement` in the gateway's configuration; see docs/hand-written.md.",
+    );
+  }
+
+  /** Every record that names something. */
+  async uses(): Promise<Use[]> {
+    const naming = this.all.filter(({ declaration }) => declaration.refs || declaration.isKeyedByDevice);
+    const found = naming.map(async (collection) => {
+      const [{ declaration }, { records }] = [collection, await collection.read()];
+      return [...records].map(([id, record]) => ({ declaration, id, record, refs: refsOf(declaration, record, id) }));
+    });
+    return (await Promise.all(found)).flat().filter(({ refs }) => refs.length > 0);
+  }
+
+  /** Follows a rename or merge, in the order of the list. Repeat it if it rejects. */
+  async move(change: NameChange, only = ({ grantsAccess }: Declaration): unknown => !grantsAccess): Promise<void> {
+    for (const collection of this.all) if (only(collection.declaration)) await followName(collection, change);
+  }
+
+  async release(device: string, event: 'removed' | 'reused'): Promise<void> {
+    await Promise.all(this.all.map((collection) => releaseName(collection, device, event)));
+  }
+}

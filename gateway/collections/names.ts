@@ -1,0 +1,69 @@
+import { locationKey } from '../../core/protocol/index.ts';
+import { type Collection, type Draft, isSame } from './collection.ts';
+import type { Declaration, NameChange, Ref } from './declaration.ts';
+
+/** Keeps a transaction within etcd's limit of 128 operations. */
+const BATCH_MAX = 25;
+
+const deviceIn = (id: string): string => id.split('/')[0] as string;
+
+export function refsOf<T>({ refs, isKeyedByDevice }: Declaration<T>, record: T, id: string): Ref[] {
+  const own = isKeyedByDevice ? deviceIn(id) : undefined;
+  return (refs?.(record, id) ?? [{}])
+    .map(({ site, device = own, metric, location, contact }) => ({ site, device, metric, location, contact }))
+    .filter((ref) => Object.values(ref).some(Boolean));
+}
+
+/** Makes a collection's records follow a rename or merge. Idempotent. Damaged records stay as they are. */
+export async function followName<T>(collection: Collection<T>, change: NameChange): Promise<void> {
+  const { refs, moved, moveDetails, isKeyedByDevice, merged = (record, own) => own ?? record } = collection.declaration;
+  const { kind, from, to, by, site, isMerge, keepsFrom } = change;
+  if (from === to || !(moved || ((refs || isKeyedByDevice) && !keepsFrom))) return;
+  const isFrom = (name = '') => (kind === 'location' ? locationKey(name) === locationKey(from) : name === from);
+  const next = (id: string, record: T, all: T[]): [string, T] => {
+    const after = moved ? moved(record, change, all) : structuredClone(record);
+    if (!moved) for (const ref of refs?.(after, id) ?? []) if (ref.site === site && isFrom(ref[kind])) ref[kind] = to;
+    const isRekeyed = isKeyedByDevice && kind === 'device' && !site && deviceIn(id) === from;
+    return [isRekeyed ? to + id.slice(from.length) : id, after];
+  };
+  const { records } = await collection.read();
+  const all = [...records.values()];
+  const ids = [...records].flatMap((entry) => (isSame(next(...entry, all), entry) ? [] : entry[0]));
+  await changeEach(collection, ids, { from, to, by }, async (draft, id, record) => {
+    const [newId, renamed] = next(id, record, moved ? [...(await draft.all()).values()] : []);
+    const after = newId !== id && isMerge ? merged(renamed, await draft.get(newId)) : renamed;
+    draft.set(id, undefined);
+    draft.set(newId, after);
+    return moveDetails?.(after, newId, change);
+  });
+}
+
+/** Applies a declaration's `removed` or `reused` to the records of a device. Idempotent. */
+export async function releaseName<T>(collection: Collection<T>, device: string, event: 'removed' | 'reused') {
+  const next = collection.declaration[event];
+  if (next === undefined) return;
+  const ids = [...(await collection.read({}, device)).records.keys()].filter((id) => deviceIn(id) === device);
+  await changeEach(collection, ids, { device, event }, async (draft, id, record) => {
+    draft.set(id, next(record));
+    return collection.declaration.moveDetails?.(next(record), id);
+  });
+}
+
+async function changeEach<T>(
+  collection: Collection<T>,
+  ids: string[],
+  details: Record<string, string>,
+  change: (draft: Draft<T>, id: string, record: T) => Promise<object | undefined>,
+): Promise<void> {
+  const { moveAct: act = 'record.move', moveDetails, isKeyedByDevice } = collection.declaration;
+  while (ids.length > 0) {
+    const batch = ids.splice(0, isKeyedByDevice && !moveDetails ? BATCH_MAX : 1);
+    await collection.transact(async (draft) => {
+      draft.act = { act, details: { ...(batch[0] && { name: batch.join() }), ...details } };
+      for (const id of batch) {
+        const record = await draft.get(id);
+        if (record !== undefined) Object.assign(draft.act.details, await change(draft, id, record));
+      }
+    });
+  }
+}
