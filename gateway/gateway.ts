@@ -31,6 +31,7 @@ const SUBSCRIBE_TIMEOUT_MS = 5_000;
 export interface GatewayService extends Service {
   agreement: Consensus | undefined;
   features: Site['features'];
+  switches: Site['switches'];
 }
 
 /** Starts a gateway, which buffers the readings of its shards and copies them to the store. */
@@ -78,6 +79,7 @@ async function run(site: Site, features: readonly Feature[]): Promise<GatewaySer
     detail: { id: site.config.id, http: url },
     agreement: site.cluster.agreement,
     features: site.features,
+    switches: site.switches,
     stop: () => {
       health.cancel();
       stopping ??= site.stop(() => app.close());

@@ -36,7 +36,7 @@ interface Part {
   stop(): Promise<void>;
   broker?: Broker;
   agreement?: Consensus | undefined;
-  features?: GatewayService['features'];
+  switches?: GatewayService['switches'];
 }
 
 /** Runs this node's parts: its broker, gateway, store and console. Each part's code is imported when it first starts. */
@@ -102,8 +102,7 @@ export class Parts {
     // A broker that cannot write no longer learns of its peers' health.
     const hasAlternative = broker.hasDiskFault() ? await this.isPeerHealthy() : broker.hasAlternative();
     if (hasAlternative || broker !== this.broker) return false;
-    for (const each of this.#running.get('gateway')?.features?.with('suspend') ?? [])
-      each.suspend('no node can accept devices');
+    this.#running.get('gateway')?.switches?.suspend('no node can accept devices');
     this.#resumeLater();
     return true;
   }
@@ -114,7 +113,7 @@ export class Parts {
       // A lone node can run automations without its disk, unless a load balancer may yet drop a switch that is on.
       const canRunAlone = this.broker?.isWatchingAlone() && clock.monotonicMs() >= this.#mayDropUntilMs;
       if (!canRunAlone && (await this.#suspendIfStranded())) return;
-      for (const each of this.#running.get('gateway')?.features?.with('resume') ?? []) each.resume();
+      this.#running.get('gateway')?.switches?.resume();
     });
   }
 

@@ -8,9 +8,7 @@ import { devices } from './devices/feature.ts';
 import { edits } from './edits/feature.ts';
 import { eviction } from './eviction/feature.ts';
 import { dataExport } from './export/feature.ts';
-import { hubDeletions } from './hub/deletions-feature.ts';
-import { hub } from './hub/feature.ts';
-import { hubGrafana } from './hub/grafana-feature.ts';
+import { hub, hubGrafana } from './hub/feature.ts';
 import { dataImport } from './imports/feature.ts';
 import { inputs } from './inputs/feature.ts';
 import { metrics } from './metrics/feature.ts';
@@ -30,7 +28,6 @@ import { sites } from './sites/feature.ts';
 import { sso } from './sso/feature.ts';
 import { updates } from './updates/feature.ts';
 import { uplink } from './uplink/feature.ts';
-import { hubHistory } from './uplink/history-feature.ts';
 import { users } from './users/feature.ts';
 
 /** A gateway starts its features in this order, and stops them in reverse. */
@@ -63,8 +60,6 @@ export const FEATURES: readonly Feature[] = [
   dataImport,
   hub,
   uplink,
-  hubHistory,
-  hubDeletions,
   problems,
   polling,
   // Stops first, so that nothing delays the switches' safe state, and polled switches can still be reached.

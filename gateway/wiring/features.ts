@@ -1,35 +1,30 @@
 import { LatticeError } from '../../core/errors/index.ts';
-import type { ReadingBatch, Stage } from '../series/index.ts';
-import type { DeviceChange, Feature, Running } from './feature.ts';
+import type { EditEvent } from '../edits/index.ts';
+import type { ReadingBatch } from '../series/index.ts';
+import type { Feature, Running } from './feature.ts';
 import type { Site } from './site.ts';
 
 type With<Hook extends keyof Running> = Required<Pick<Running, Hook>>;
 
 /** The running features of a gateway, in the order of their start. */
 export class Features {
-  /** The decoder holds this array before the features start, so it is filled in place. */
-  readonly stages: Stage[] = [];
   readonly #running = new Map<string, Running>();
   // Cached, since they are called for every batch or reading.
   #observers: With<'observe'>[] = [];
   #newestObservers: With<'observeNewest'>[] = [];
-  #hubs: With<'isRemoteSite'>[] = [];
   #isStarted = false;
 
   async start(features: readonly Feature[], site: Site): Promise<void> {
     for (const feature of features) {
       const running = await feature.start(site);
-      if (running === undefined) continue;
-      this.#running.set(feature.name, running);
-      for (const stage of running.stages ?? []) this.stages.push(stage);
+      if (running !== undefined) this.#running.set(feature.name, running);
     }
     this.#observers = this.with('observe');
     this.#newestObservers = this.with('observeNewest');
-    this.#hubs = this.with('isRemoteSite');
     this.#isStarted = true;
   }
 
-  /** What a feature's `start` returned; undefined until then. */
+  /** What a feature's `start` returned, which includes its services. Undefined until then. */
   get<R extends Running>(feature: Feature<R>): R | undefined {
     return this.#running.get(feature.name) as R | undefined;
   }
@@ -39,7 +34,9 @@ export class Features {
     return [...this.#running.values()].filter((running) => running[hook] !== undefined) as With<Hook>[];
   }
 
-  readonly isRemoteSite = (name: string): boolean => this.#hubs.some((each) => each.isRemoteSite(name));
+  hasRules(): boolean {
+    return this.with('hasRules').some((each) => each.hasRules());
+  }
 
   observe(batch: ReadingBatch, from: number, to: number): void {
     for (const running of this.#observers) running.observe(batch, from, to);
@@ -49,13 +46,14 @@ export class Features {
     for (const running of this.#newestObservers) running.observeNewest(batch, index);
   }
 
-  /** Rejects until every feature has started, so that none misses the change. */
-  async onDevice(change: DeviceChange): Promise<void> {
-    if (!this.#isStarted) throw new LatticeError('UNREACHABLE', 'The gateway is still starting.');
-    const all = this.with('onDevice');
-    // A removal is not retried, so one feature's failure must not keep it from the others.
-    if (change.kind === 'remove') await Promise.all(all.map(async (running) => running.onDevice(change)));
-    else for (const running of all) await running.onDevice(change);
+  /** Rejects a move or removal until every feature has started, so that none misses it. */
+  async emit(event: EditEvent): Promise<void> {
+    const isRetried = event.kind === 'move' || event.kind === 'siteMove';
+    if (!this.#isStarted && (isRetried || event.kind === 'remove'))
+      throw new LatticeError('UNREACHABLE', 'The gateway is still starting.');
+    if (isRetried) for (const running of this.with('onEdit')) await running.onEdit(event);
+    // One feature's failure must not keep the event from the others.
+    else await Promise.all(this.with('onEdit').map(async (running) => running.onEdit(event)));
   }
 
   /** The steps of one phase of a shutdown, in reverse order of the start. */

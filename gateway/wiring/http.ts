@@ -6,7 +6,6 @@ import { secureApp } from '../../core/tls/index.ts';
 import { type ApiOptions, adminRoutes, createApi, storeRoutes } from '../api/index.ts';
 import { withMembership } from '../cluster/membership/index.ts';
 import type { Shadows } from '../devices/shadows/index.ts';
-import { warnOfNames } from '../features/alerts/name-warnings.ts';
 import type { Site } from './site.ts';
 import { faultsOf, wholeStatus } from './status.ts';
 
@@ -57,7 +56,6 @@ export async function listen(site: Site): Promise<{ app: FastifyInstance; url: s
     if (site.shards?.settings.hasCopy === false && NEEDS_STATE.test(routeOptions.url ?? ''))
       throw new LatticeError('SETTINGS_NOT_LOADED', `${id} is waiting for the site's settings.`);
   });
-  warnOfNames(app, devices.warning);
   const sources = features.with('backup').map((each) => () => each.backup());
   adminRoutes(app, {
     ...admin,
@@ -66,8 +64,7 @@ export async function listen(site: Site): Promise<{ app: FastifyInstance; url: s
     backups: cluster.leaderTasks?.backups,
     timeZone: () => site.decoding.timeZone,
   });
-  const isHub = (): boolean => features.with('status').some((each) => each.status().sites !== undefined);
-  storeRoutes(app, config, admin.clock, () => (isHub() ? features.isRemoteSite : undefined));
+  storeRoutes(app, config, admin.clock, () => site.connected?.directory && site.connected.has);
   for (const each of features.with('routes')) each.routes(app);
   secureApp(app, tls, site.log);
   try {

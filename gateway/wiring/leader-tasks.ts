@@ -140,9 +140,12 @@ export class LeaderTasks {
     this.#stopListening = this.#options.agreement.onMembers((names) => this.#shards.setMembers(names));
   }
 
-  /** Starts the scheduled jobs, together with those of the gateway's features. */
-  startJobs(jobs: readonly Job[]): void {
-    for (const job of jobs) this.#runner.add(job);
+  /** For a feature's `start`. */
+  addJob(job: Job): void {
+    this.#runner.add(job);
+  }
+
+  startJobs(): void {
     this.#runner.start();
   }
 

@@ -69,7 +69,7 @@ export class LiveViews {
     });
     const onRemoved = (site: string, device: string): void =>
       void features
-        ?.onDevice({ kind: 'remove', site, device })
+        ?.emit({ kind: 'remove', site, device })
         .catch((error: unknown) =>
           log.warn({ device, reason: messageOf(error) }, 'failed to clean up after a removed device'),
         );

@@ -1,9 +1,10 @@
+import { serial } from '../../core/collections/index.ts';
 import { codeOf, messageOf } from '../../core/errors/index.ts';
 import { follow } from '../cluster/coordination/index.ts';
-import type { Finding, Running } from './feature.ts';
+import { type Finding, joinedStatus, type Running } from './feature.ts';
 import type { Site } from './site.ts';
 
-type Hooks = Pick<Running, 'observe' | 'findings' | 'limits' | 'status' | 'stop'>;
+type Hooks = Pick<Running, 'observe' | 'findings' | 'status' | 'stop'>;
 
 interface Loaded {
   /** They are stopped in reverse, also after a failed start. */
@@ -30,7 +31,7 @@ export function onDemand<T extends Loaded>(
   let current: T | undefined;
   let applied: string | undefined;
   let failure: Finding[] = [];
-  let queue = Promise.resolve();
+  const enqueue = serial();
 
   async function unload(loaded: T | undefined): Promise<void> {
     [current, applied, failure] = [undefined, undefined, []];
@@ -53,11 +54,7 @@ export function onDemand<T extends Loaded>(
       throw error;
     }
   }
-  function apply(value: string | undefined): Promise<void> {
-    const done = queue.then(() => replace(value));
-    queue = done.catch(() => {});
-    return done;
-  }
+  const apply = (value: string | undefined): Promise<void> => enqueue(() => replace(value));
 
   if (group !== undefined)
     void follow({ group, clock, log }, { key }, stopping.signal, {
@@ -75,8 +72,7 @@ export function onDemand<T extends Loaded>(
       if (current !== undefined) for (const part of current.parts) part.observe?.(batch, from, to);
     },
     findings: () => [...failure, ...parts().flatMap((part) => part.findings?.() ?? [])],
-    limits: () => parts().flatMap((part) => part.limits?.() ?? []),
-    status: () => Object.assign({}, ...parts().map((part) => part.status?.())),
+    status: () => joinedStatus(parts()),
     stop() {
       stopping.abort();
       return apply(undefined);

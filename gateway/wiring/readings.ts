@@ -16,7 +16,7 @@ import { CrashGuard, Intake, type NameClaims } from '../pipeline/ingest/index.ts
 import type { BehindNoticesOptions, Replicator } from '../pipeline/replication/index.ts';
 import type { Retimer } from '../pipeline/retime/index.ts';
 import { PipelineWatch } from '../pipeline/trace/index.ts';
-import { SeriesTable } from '../series/index.ts';
+import { SeriesTable, type Stage } from '../series/index.ts';
 import { BufferMaintenance } from './buffer-maintenance.ts';
 import { Checkpoints } from './checkpoints.ts';
 import { Delivery } from './delivery.ts';
@@ -62,6 +62,8 @@ export interface ReadingsOptions {
   isInUse?: (topic: string) => boolean;
   devices: DeviceNotes;
   features?: Features;
+  isRemoteSite?: (name: string) => boolean;
+  urgentShards?: () => number[] | undefined;
   /** Decodes topics outside `mesh/v1`. */
   inputs?: InputDecoder;
   forkInputs?: () => InputDecoder;
@@ -76,6 +78,10 @@ export interface ReadingsOptions {
 /** Wires the path of a reading: from the brokers' feed through decoding and the buffer to the stores. */
 export class Readings {
   readonly table = new SeriesTable();
+  /** Steps that change a reading before it is buffered. Features add theirs as they start. */
+  readonly stages: Stage[] = [];
+  /** Called when another gateway takes over the devices of these shards. */
+  readonly onShardsLost: ((shards: ReadonlySet<number>) => void)[] = [];
   readonly recovered: Recovered;
   readonly live: LiveViews;
   readonly watch: PipelineWatch;
@@ -165,11 +171,11 @@ export class Readings {
         decoding: { ...decodeOptionsOf(config), inputs: options.inputs, timeZoneAt: options.timeZoneAt },
         claims: options.claims,
         forkInputs: options.forkInputs,
-        hasRules: () => options.features?.with('hasRules').some((each) => each.hasRules()) === true,
+        hasRules: () => features?.hasRules() === true,
         declarations: options.declarations,
         lookupStore: () => (this.replicator.isStoreUp ? options.reader : undefined),
-        isRemoteSite: features?.isRemoteSite,
-        stages: features?.stages ?? [],
+        isRemoteSite: options.isRemoteSite,
+        stages: this.stages,
         assertRoom: () => this.#maintenance.bounds.assertRoom(),
         // Syncs at once if the store is down (the broker may drop its copy) or the buffer is half full (a later write may be
         // refused).
@@ -236,11 +242,11 @@ export class Readings {
       intervalMs: this.fetchMs,
       live: {
         take: (fetched) => this.intake.live.take(fetched),
-        hasRules: () => features?.with('hasRules').some((each) => each.hasRules()) === true,
+        hasRules: () => features?.hasRules() === true,
         isBlocked: () => this.fault !== undefined,
         onRefused: (origin) => (this.#maintenance.isDiskSuspect ||= origin === options.feedClient.localOrigin),
       },
-      urgentShards: () => features?.with('urgentShards').flatMap((each) => each.urgentShards()),
+      urgentShards: () => options.urgentShards?.(),
       removed: config.broker.removed,
       drained: config.broker.drained,
       isOnlyGateway: config.members.length === 1,
@@ -285,7 +291,7 @@ export class Readings {
     void this.outputs.flushDeferred();
     this.intake.forget(shards);
     this.live.registry.forget(shards);
-    for (const each of this.#options.features?.with('onShardsLost') ?? []) each.onShardsLost(shards);
+    for (const listener of this.onShardsLost) listener(shards);
     this.#options.devices.gatherer?.forget(shards);
   }
 

@@ -27,6 +27,7 @@ import { createInputParts, type InputParts } from './inputs.ts';
 import { lateFromMs } from './late-writes.ts';
 import { Readings, type ReadingsOptions } from './readings.ts';
 import { Scopes } from './scopes.ts';
+import type { ConnectedSites, Switches } from './services.ts';
 import { ShardParts } from './shards.ts';
 
 const SETTINGS_WAIT_MS = 5_000;
@@ -66,6 +67,10 @@ export class Site {
   shards: ShardParts | undefined;
   /** Asks the site's other gateways and its brokers about a device or topic. Set by `open`. */
   inspector!: SiteInspector;
+  /** Set by the feature that provides it, as it starts. */
+  connected: ConnectedSites | undefined;
+  /** Likewise. Undefined without consensus. */
+  switches: Switches | undefined;
   readonly #accounts: ReturnType<typeof followAccounts>;
   readonly #outputs: readonly TimeSeriesStore[];
 
@@ -131,6 +136,8 @@ export class Site {
       isInUse: (topic) => this.broker.isInUse(topic),
       devices: this.fleet,
       features: this.features,
+      isRemoteSite: (name) => this.connected?.has(name) === true,
+      urgentShards: () => this.switches?.urgentShards(),
       inputs: this.inputs.decode,
       forkInputs: () => createInputs(config.inputs, this.liveDeclarations),
       claims: this.claims,
@@ -221,7 +228,7 @@ export class Site {
 
   /** Connects to a broker and begins to ingest. */
   async start(): Promise<void> {
-    this.cluster.leaderTasks?.startJobs(this.features.with('job').map(({ job }) => job));
+    this.cluster.leaderTasks?.startJobs();
     await this.shards?.migrate(this);
     this.#accounts.start();
     this.broker.client.start();

@@ -3,7 +3,7 @@ import { damageProblems } from '../../core/files/index.ts';
 import { type GatewayStatus, sumAccounts } from '../../core/protocol/index.ts';
 import type { DurableLog } from '../../core/wal/index.ts';
 import { withMembership } from '../cluster/membership/index.ts';
-import type { Finding } from './feature.ts';
+import { type Finding, joinedStatus } from './feature.ts';
 import type { Site } from './site.ts';
 
 /** The problems that a restart may fix, which are the only ones that fail `/health`. */
@@ -20,7 +20,6 @@ export async function wholeStatus(site: Site, { syncs = true } = {}): Promise<Ga
     ...localStatus(site),
     delivery: readings.delivery.status(),
     refusals: [...site.state.budget.quotas.refusals(), ...readings.delivery.letters.quota.refusals()],
-    limits: features.with('limits').flatMap((each) => each.limits()),
     problems: [
       ...faultsOf(site),
       ...(site.shards?.settings.problems() ?? []),
@@ -31,8 +30,8 @@ export async function wholeStatus(site: Site, { syncs = true } = {}): Promise<Ga
       ...(cluster.sites?.problems() ?? []),
       ...(cluster.leaderTasks?.problems ?? []),
     ],
+    ...joinedStatus(features.with('status')),
   };
-  for (const each of features.with('status')) Object.assign(status, each.status());
   return agreement ? { ...status, agreement: withMembership(agreement, cluster.membership?.status()) } : status;
 }
 

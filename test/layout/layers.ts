@@ -37,7 +37,7 @@ const LAYERS: Record<string, readonly (readonly string[])[]> = {
     ['clock-sync', 'devices', 'jobs'],
     ['pipeline'],
     ['admin', 'analytics'],
-    ['edits'],
+    ['edits', 'history'],
     ['api', 'archive'],
     ['wiring'],
     ['features'],

@@ -6,10 +6,9 @@ import { loadMirrored, writeMirrored } from '../../../core/files/index.ts';
 import { HEALTH_INTERVAL_MS, SHARD_COUNT } from '../../../core/protocol/index.ts';
 import { Alerts } from '../../analytics/anomalies/index.ts';
 import { restartLagMs } from '../../devices/live-state/index.ts';
+import type { EditEvent } from '../../edits/index.ts';
 import { isCaughtUp } from '../../pipeline/accounting/index.ts';
 import type { Feature, Running, Site } from '../../wiring/index.ts';
-import { automations } from '../automations/feature.ts';
-import { connectedSites } from '../sites/feature.ts';
 import { DowntimeWatch } from './downtime-file.ts';
 import { AlertService, type AlertServiceOptions, clockFindings, fillAlertMetrics } from './index.ts';
 import { alertRoutes } from './routes.ts';
@@ -31,10 +30,13 @@ export const alerts: Feature<Running & { service: AlertService | undefined }> = 
     const service = createService(site, anomalies);
     const engine = service?.engine;
     state.settings.onChange(() => engine?.watcher.reindex());
+    site.readings.onShardsLost.push((shards) => {
+      anomalies.forget(shards);
+      engine?.watcher.forget(shards);
+    });
     engine?.start();
     return {
       service,
-      alerting: engine,
       routes: (app) => alertRoutes(app, service, site.devices.inPath),
       observe(batch, from, to) {
         engine?.excursions.note(batch, from, to);
@@ -44,36 +46,14 @@ export const alerts: Feature<Running & { service: AlertService | undefined }> = 
       observeUnstored(batch, index) {
         if (engine?.watcher.hasAnomalyRules) engine.watcher.noteAnomalies(batch, index, index + 1, anomalies);
       },
-      limits() {
+      status() {
         const [used, max] = [anomalies.detector?.devices ?? 0, config.anomalies.devicesMax];
         const advice = 'more are not monitored: raise gateway.anomalies.devicesMax';
-        return [{ name: 'devices in anomaly detection', used, max, advice }];
+        return { alerts: engine?.status(), limits: [{ name: 'devices in anomaly detection', used, max, advice }] };
       },
       observeNewest: (batch, index) => engine?.watcher.note(batch, index),
       hasRules: () => (engine?.mirror.rules.size ?? 0) > 0,
-      onShardsLost(shards) {
-        anomalies.forget(shards);
-        engine?.watcher.forget(shards);
-      },
-      async onDevice(change) {
-        if (change.kind !== 'remove')
-          await service?.moveDevice(change.from, change.to, change.by, change.kind === 'merge');
-        else if (change.site === config.site) engine?.watcher.drop(change.device);
-      },
-      onForgotten(of, device) {
-        if (of === config.site) engine?.watcher.drop(device);
-        anomalies.detector?.move(of, device);
-      },
-      onMoved({ from, to, untilMs }) {
-        engine?.watcher.drop(from);
-        anomalies.detector?.move(config.site, from, untilMs === undefined ? to : undefined);
-      },
-      onDeleted(entry, isDeleted) {
-        engine?.watcher.correct(entry, isDeleted);
-        const open = anomalies.detector?.anomalyOf(config.site, entry.device);
-        if (typeof open === 'object' && isDeleted(open.metric, open.value, entry.lastSeenMs))
-          anomalies.detector?.move(config.site, entry.device);
-      },
+      onEdit: (event) => followEdit(event, config.site, service, anomalies),
       findings: () =>
         engine === undefined
           ? []
@@ -81,7 +61,6 @@ export const alerts: Feature<Running & { service: AlertService | undefined }> = 
               ...engine.findings(),
               ...clockFindings(site.readings.live.registry.devices(), engine.directory, site.clock.wallMs()),
             ],
-      status: () => ({ alerts: engine?.status() }),
       fillMetrics(registry) {
         anomalies.fillMetrics(registry);
         fillAlertMetrics(registry, engine?.status());
@@ -90,6 +69,27 @@ export const alerts: Feature<Running & { service: AlertService | undefined }> = 
     };
   },
 };
+
+async function followEdit(event: EditEvent, site: string, service: AlertService | undefined, { detector }: Alerts) {
+  const watcher = service?.engine.watcher;
+  if (event.kind === 'move') {
+    const { from, to, by, kind } = event.move;
+    await service?.moveDevice(from, to, by, kind === 'merge');
+  } else if (event.kind === 'moveSeen') {
+    const { from, to, untilMs } = event.move;
+    watcher?.drop(from);
+    detector?.move(site, from, untilMs === undefined ? to : undefined);
+  } else if (event.kind === 'remove' || event.kind === 'forget') {
+    if (event.site === site) watcher?.drop(event.device);
+    if (event.kind === 'forget') detector?.move(event.site, event.device);
+  } else if (event.kind === 'delete') {
+    const { entry, isDeleted } = event;
+    watcher?.correct(entry, isDeleted);
+    const open = detector?.anomalyOf(site, entry.device);
+    if (typeof open === 'object' && isDeleted(open.metric, open.value, entry.lastSeenMs))
+      detector?.move(site, entry.device);
+  }
+}
 
 function createService(site: Site, anomalies: Alerts): AlertService | undefined {
   const { config, deps, clock, state, readings, owns } = site;
@@ -116,11 +116,11 @@ function createService(site: Site, anomalies: Alerts): AlertService | undefined 
     units: () => site.settings.current.units,
     publicUrl: () => site.settings.current.publicUrl,
     machines: config.machines,
-    sites: () => connectedSites(site)?.contacts(),
+    sites: () => site.connected?.directory?.contacts(),
     keys: config,
     storage: () => ({ stored: readings.recovered.tally.written.stored, fault: storageFault() }),
     alongside: (engine) => downtime.run(engine),
-    automationProblems: () => site.features.get(automations)?.findings?.(),
+    automationProblems: () => site.switches?.problems(),
     agreement,
     author,
     publish: site.broker.publish,

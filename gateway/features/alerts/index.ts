@@ -1,6 +1,5 @@
 export { listBatteries } from './batteries.ts';
 export { SITE_PROBLEM, sendMail } from './channels/index.ts';
-export type { SiteContacts } from './core/index.ts';
 export { completeSinceMs, deviceLog } from './device-log.ts';
 export { downtimeEvents, downtimeOf } from './downtime.ts';
 export { clockFindings, noDataFindings } from './findings.ts';

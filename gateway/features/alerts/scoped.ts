@@ -1,15 +1,7 @@
 import type { Sees } from '../../../core/auth/index.ts';
+import type { SiteContacts } from '../../../core/operations/sites.ts';
 import type { AlertRule } from '../../../core/protocol/index.ts';
-import {
-  type Condition,
-  isAboutSites,
-  matches,
-  parseCondition,
-  type Rule,
-  readsField,
-  type SiteContacts,
-  selects,
-} from './core/index.ts';
+import { type Condition, isAboutSites, matches, parseCondition, type Rule, readsField, selects } from './core/index.ts';
 import type { Directory } from './directory.ts';
 import type { Mirror } from './mirror.ts';
 import type { EventRecord } from './records.ts';

@@ -7,12 +7,10 @@ import type { Feature, Running, Site } from '../../wiring/index.ts';
 import { AutomationService, Engine, MeshEffects, RuleBook, type Saved, Tap } from './index.ts';
 import { automationRoutes } from './routes.ts';
 
-type Automations = Running & { effects?: MeshEffects };
-
 /** Rules that turn switches on and off. Without consensus, the routes only respond that it is required. */
-export const automations: Feature<Automations> = { name: 'automations', start };
+export const automations: Feature = { name: 'automations', start };
 
-async function start(site: Site): Promise<Automations> {
+async function start(site: Site): Promise<Running> {
   const { config, clock, log, cluster, fleet, readings, devices, decoding } = site;
   const { agreement, author, timeTrust } = cluster;
   if (agreement === undefined || author === undefined)
@@ -109,19 +107,22 @@ async function start(site: Site): Promise<Automations> {
     },
     clock,
   });
+  site.switches = {
+    isConnected: () => effects.isConnected,
+    problems: () => service.problems(),
+    urgentShards: () => tap.urgentShards(),
+    suspend: (reason) => engine.suspend(reason),
+    resume: () => engine.resume(),
+  };
   return {
-    effects,
     routes: (app) => automationRoutes(app, site, service),
     observeNewest: (batch, index) => tap.note(batch, index),
     hasRules: () => engine.isInUse,
-    urgentShards: () => tap.urgentShards(),
-    async onDevice(change) {
-      if (change.kind !== 'remove') await service.moveDevice(change.from, change.to, change.kind === 'merge');
+    async onEdit(event) {
+      if (event.kind === 'move') await service.moveDevice(event.move.from, event.move.to, event.move.kind === 'merge');
+      if (event.kind === 'delete') tap.correct(event.entry, event.isDeleted);
     },
-    onDeleted: (entry, isDeleted) => tap.correct(entry, isDeleted),
     findings: () => service.problems(),
-    suspend: (reason) => engine.suspend(reason),
-    resume: () => engine.resume(),
     async stop() {
       stopped.abort();
       unsubscribe();

@@ -7,7 +7,7 @@ import type { Clock } from '../../../core/time/index.ts';
 import { adminAccess } from '../../api/admin-access.ts';
 import { router } from '../../api/router.ts';
 import type { GatewayConfig } from '../../config.ts';
-import { openSource } from '../export/routes.ts';
+import { openSource } from '../../history/index.ts';
 import type { AutomationService } from './index.ts';
 
 export function automationRoutes(

@@ -5,13 +5,14 @@ import { visibleBoards } from '../../../core/protocol/boards.ts';
 import { SIMULATOR } from '../../../core/protocol/index.ts';
 import { actorOf, adminAccess, auditLogOf, type Route, router } from '../../api/index.ts';
 import type { Feature, Running, Site } from '../../wiring/index.ts';
-import { connectedSites } from '../sites/feature.ts';
 import { Boards } from './boards.ts';
 
 /** The boards on which users pin values, charts and switches. */
 export const boards: Feature = { name: 'boards', start };
 
-function start({ config, features, admin, authenticator: { directory }, devices: { entry, ownName } }: Site): Running {
+function start(own: Site): Running {
+  const { config, admin } = own;
+  const [{ directory }, { entry, ownName }] = [own.authenticator, own.devices];
   const { required, assertAdmin } = adminAccess(config);
   const recordOf = (ownName: string) => {
     if (directory.isComplete) return directory.records.get(ownName);
@@ -21,7 +22,7 @@ function start({ config, features, admin, authenticator: { directory }, devices:
     ownName,
     removalOf: (ownName: string) => recordOf(ownName)?.removedIssue ?? 0,
     atSite(site: string, device: string) {
-      const item = connectedSites({ features })?.devices(site).get(device);
+      const item = own.connected?.directory?.devices(site).get(device);
       if (item === undefined || item.removal === null) return undefined;
       return { ownName: item.ownName ?? device, removal: item.removal ?? 0, merged: item.merged ?? [] };
     },
@@ -32,9 +33,9 @@ function start({ config, features, admin, authenticator: { directory }, devices:
   const all = log && new Boards({ ...log, devices });
   return {
     routes: (app) => serve(router(app, { assertAdmin }), () => required(all, 'agreement'), config.site),
-    onSiteMove: (name, from, to) => all?.moveDevice(from, to, `site ${name}`, name),
-    async onDevice(change) {
-      if (change.kind !== 'remove') await all?.moveDevice(change.from, change.to, change.by);
+    async onEdit(event) {
+      if (event.kind === 'move') await all?.moveDevice(event.move.from, event.move.to, event.move.by);
+      if (event.kind === 'siteMove') await all?.moveDevice(event.from, event.to, `site ${event.site}`, event.site);
     },
   };
 }

@@ -2,9 +2,9 @@ import { codeOf } from '../../../core/errors/index.ts';
 import { bulkWork } from '../../../core/process/index.ts';
 import { deviceKey } from '../../../core/protocol/index.ts';
 import { OnDemandTimer } from '../../../core/time/index.ts';
+import { factsOf } from '../../history/index.ts';
 import { keepMsOf } from '../../jobs/rollups/index.ts';
 import type { Feature, Running, Site } from '../../wiring/index.ts';
-import { factsOf } from '../export/routes.ts';
 import { ConsumptionJob, openTargets } from './index.ts';
 
 const NAME = 'consumption';
@@ -49,19 +49,20 @@ function start({ config, deps: { clock }, cluster, decoding, devices, state }: S
   cluster.settings.onChange(({ timeZone }) => {
     if (timeZone !== decoding.timeZone) changed.arm();
   });
-  return {
-    job: {
-      name: NAME,
-      schedule: jobs.consumption,
-      run({ signal, isAskedFor, progress }) {
-        const hasBudget = !isAskedFor || isAfterChange;
-        isAfterChange = false;
-        bulkWork.running++;
-        return job.run(signal, hasBudget, progress).finally(() => bulkWork.running--);
-      },
+  cluster.leaderTasks?.addJob({
+    name: NAME,
+    schedule: jobs.consumption,
+    run({ signal, isAskedFor, progress }) {
+      const hasBudget = !isAskedFor || isAfterChange;
+      isAfterChange = false;
+      bulkWork.running++;
+      return job.run(signal, hasBudget, progress).finally(() => bulkWork.running--);
     },
-    onHistoryEdited(patterns) {
-      job.noteEdited(patterns);
+  });
+  return {
+    onEdit(event) {
+      if (event.kind !== 'history') return;
+      job.noteEdited(event.devices);
       changed.arm();
     },
     stop: () => changed.cancel(),

@@ -4,6 +4,7 @@ import { moveLabel, writeLabelPoints } from '../../admin/index.ts';
 import { auditLogOf, router } from '../../api/index.ts';
 import type { Feature, Running, Site } from '../../wiring/index.ts';
 import { listBatteries } from '../alerts/index.ts';
+import { warnOfNames } from './name-warnings.ts';
 import { deviceRoutes } from './routes.ts';
 
 const ADVICE = {
@@ -43,6 +44,7 @@ function start({
   });
   return {
     routes(app) {
+      warnOfNames(app, devices.warning);
       deviceRoutes(app, admin, (device) => devices.entry(device) !== undefined, fleet.names, devices.entries);
       router(app)(DEVICES.batteries, async ({ sees }) => {
         await devices.labels.load();
@@ -55,14 +57,16 @@ function start({
       }));
     },
     findings: () => state.budget.refused.problems((key) => state.devices.hasReported(key)),
-    limits: () => [
-      { name: 'devices', used: readings.live.registry.size, max: DEVICES_MAX, advice: ADVICE.devices },
-      { name: 'documents', used: state.shared.sizes.docs, max: docsMax, advice: ADVICE.documents },
-      { name: 'devices with sequence numbers', ...readings.recovered.dedupIndex.usage, advice: ADVICE.dedup },
-      { name: 'series in changes()', ...fleet.gatherer!.changes.usage, advice: ADVICE.changes },
-    ],
-    async onDevice(change) {
-      if (change.kind !== 'remove' && auditLog) await moveLabel(auditLog, change, { site, by: change.by });
+    status: () => ({
+      limits: [
+        { name: 'devices', used: readings.live.registry.size, max: DEVICES_MAX, advice: ADVICE.devices },
+        { name: 'documents', used: state.shared.sizes.docs, max: docsMax, advice: ADVICE.documents },
+        { name: 'devices with sequence numbers', ...readings.recovered.dedupIndex.usage, advice: ADVICE.dedup },
+        { name: 'series in changes()', ...fleet.gatherer!.changes.usage, advice: ADVICE.changes },
+      ],
+    }),
+    async onEdit(event) {
+      if (event.kind === 'move' && auditLog) await moveLabel(auditLog, event.move, { site, by: event.move.by });
     },
     stop() {
       unsubscribe?.();

@@ -119,7 +119,7 @@ class Edits implements Running {
           name,
           isUp: name === config.id || cluster.agreement?.transport.isUp(name) === true,
         })),
-      follow: (move) => features.onDevice(move),
+      follow: (move) => features.emit({ kind: 'move', move }),
       onStaleRollups: async (timesMs) => {
         const { recovered, checkpoints } = this.#site.readings;
         const before = recovered.touched.snapshot().join();
@@ -132,7 +132,7 @@ class Edits implements Running {
   }
 
   async #step(): Promise<void> {
-    const { config, deps, fleet, readings } = this.#site;
+    const { config, deps, features, fleet, readings } = this.#site;
     const { edits: log } = fleet;
     // A gateway that was down must first learn which edits have been finished.
     if (this.#state.shared.isCatchingUp) return;
@@ -143,7 +143,7 @@ class Edits implements Running {
       if (!this.#seen.has(edit.id) && edit.kind !== 'delete') {
         this.#moveLive(edit);
         fleet.gatherer?.changes.move(config.site, edit.from, edit.to);
-        for (const each of this.#site.features.with('onMoved')) each.onMoved(edit);
+        await features.emit({ kind: 'moveSeen', move: edit });
       }
       this.#seen.set(edit.id, seen);
       if (seen.position === undefined && nowMs - seen.atMs >= FETCHED_INTERVALS * readings.fetchMs) {
@@ -174,10 +174,8 @@ class Edits implements Running {
           deviceKey(config.site, edit.to),
           edit.atMs,
         );
-      if (edit !== undefined && passes !== seen.passes) {
-        for (const each of this.#site.features.with('onHistoryEdited'))
-          each.onHistoryEdited(edit.kind === 'delete' ? edit.devices : [edit.from, edit.to]);
-      }
+      if (edit !== undefined && passes !== seen.passes)
+        await features.emit({ kind: 'history', devices: edit.kind === 'delete' ? edit.devices : [edit.from, edit.to] });
       seen.passes = passes;
       if (edit === undefined || state === 'done') this.#seen.delete(id);
     }
@@ -255,7 +253,7 @@ class Edits implements Running {
       if (values.length > 0) broker.send(meshTopic(site, devices.ownName(device), 'decoded'), Buffer.from(message));
       this.#announce(device);
       const left = devices.entry(device) ?? entry;
-      for (const each of this.#site.features.with('onDeleted')) each.onDeleted(left, deletedBy(deletion));
+      await this.#site.features.emit({ kind: 'delete', entry: left, isDeleted: deletedBy(deletion) });
     }
   }
 

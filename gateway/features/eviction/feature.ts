@@ -73,7 +73,7 @@ function forgetRemoved({ state, readings, features }: Site): void {
   for (const { row, input, isUnsaved, lastSeenMs } of registry.devices()) {
     if (input === undefined || lastSeenMs === undefined || isUnsaved || state.devices.hasReported(row.key)) continue;
     registry.remove(row.site, row.device);
-    for (const each of features.with('onForgotten')) each.onForgotten(row.site, row.device);
+    void features.emit({ kind: 'forget', site: row.site, device: row.device });
   }
 }
 

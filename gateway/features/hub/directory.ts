@@ -1,11 +1,10 @@
 import { CHECK_HEARTBEATS, type Item } from '../../../core/hub/state.ts';
 import { offsetText } from '../../../core/hub/state-clock.ts';
 import type { HubMember } from '../../../core/operations/hub.ts';
-import type { SiteDetail, SiteFigures, SiteSummary } from '../../../core/operations/sites.ts';
+import type { SiteContacts, SiteDetail, SiteFigures, SiteSummary } from '../../../core/operations/sites.ts';
 import { ALERT_SEVERITIES } from '../../../core/protocol/alert-selection.ts';
 import type { Clock } from '../../../core/time/index.ts';
 import type { UnitSystem } from '../../../core/units/index.ts';
-import type { SiteContacts } from '../alerts/index.ts';
 import type { Descriptions } from './eras.ts';
 import type { NodeState, NodeStates } from './node-states.ts';
 import type { PastDescriptions } from './past-descriptions.ts';

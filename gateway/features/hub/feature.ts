@@ -4,6 +4,7 @@ import { quotasOf } from '../../../core/net/http/index.ts';
 import { HUB, HUB_KEYS, HUB_MEMBERS, type HubMember, hubMemberSchema } from '../../../core/operations/hub.ts';
 import { actorOf, adminAccess, router } from '../../api/index.ts';
 import { type Feature, type OnDemand, onDemand, type Site } from '../../wiring/index.ts';
+import { deletionRoutes } from './deletions/routes.ts';
 import type { Hub } from './hub.ts';
 import type { ReceiverFactory } from './receiver.ts';
 
@@ -11,15 +12,37 @@ export const hubWith = (receivers?: readonly ReceiverFactory[]): Feature<OnDeman
   name: 'hub',
   start(site) {
     const loaded = onDemand(site, HUB_KEYS.enabled, async () => new (await import('./hub.ts')).Hub(site, receivers));
-    // The shared state knows the connected sites before the hub has loaded.
-    const isRemoteSite = (name: string): boolean =>
-      (loaded.current?.members.get(name) ?? site.state.shared.state.doc(HUB_MEMBERS, name)) !== undefined;
-    return Object.assign(loaded, { isRemoteSite, routes: (app: FastifyInstance) => serve(app, site, loaded) });
+    site.connected = {
+      // The shared state knows the connected sites before the hub has loaded.
+      has: (name) =>
+        (loaded.current?.members.get(name) ?? site.state.shared.state.doc(HUB_MEMBERS, name)) !== undefined,
+      get directory() {
+        return loaded.current?.sites?.directory;
+      },
+      view(name) {
+        const member = loaded.current?.members.get(name);
+        return member && loaded.current?.sites?.view(member);
+      },
+    };
+    return Object.assign(loaded, { routes: (app: FastifyInstance) => serve(app, site, loaded) });
   },
 });
 
 /** Receives other sites' data. It loads with the first invitation. */
 export const hub = hubWith();
+
+/** Stores what Grafana needs to show a hub's sites. It runs apart, so that its failure does not stop the hub. */
+export const hubGrafana: Feature = {
+  name: 'hub-grafana',
+  start: (site) =>
+    onDemand(site, HUB_KEYS.enabled, async () => {
+      const { GrafanaWriter } = await import('./grafana/writer.ts');
+      return new GrafanaWriter(site, () => {
+        const { sites, members } = site.features.get(hub)?.current ?? {};
+        return { directory: sites?.directory, members: members?.list() ?? [] };
+      });
+    }),
+};
 
 function serve(app: FastifyInstance, site: Site, loaded: OnDemand<Hub>): void {
   const route = router(app, adminAccess(site.config));
@@ -43,6 +66,7 @@ function serve(app: FastifyInstance, site: Site, loaded: OnDemand<Hub>): void {
   });
   route(HUB.revoke, ({ params }, request) => change(request, params.name, { state: 'revoked' }));
   route(HUB.quota, ({ params, body }, request) => change(request, params.name, { quota: body }));
+  deletionRoutes(route, site, loaded);
   app.post(HUB.receive.path, {
     config: { operation: HUB.receive, hasOwnAuthentication: true },
     // Served before the body is parsed, so that the limits apply by site rather than by address.

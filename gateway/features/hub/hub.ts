@@ -3,7 +3,7 @@ import { allSiteKeys } from '../../../core/auth/index.ts';
 import type { Quotas } from '../../../core/collections/index.ts';
 import { codeOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
 import { hubKeyOf } from '../../../core/hub/cipher.ts';
-import type { Section } from '../../../core/hub/sections.ts';
+import { SECTION, type Section } from '../../../core/hub/sections.ts';
 import { openNoisePins, type Site } from '../../wiring/index.ts';
 import { serveRequest } from './endpoint.ts';
 import { Lineage } from './lineage/lineage.ts';
@@ -11,6 +11,7 @@ import { Members } from './members.ts';
 import type { Receiver, ReceiverContext, ReceiverFactory, Sender } from './receiver.ts';
 import { RECEIVERS } from './receivers.ts';
 import { Sessions } from './sessions.ts';
+import type { StateReceiver } from './state.ts';
 
 const BODIES_BYTES_MAX = 128 * 1024 * 1024;
 const LOG_INTERVAL_MS = 10_000;
@@ -38,6 +39,10 @@ export class Hub implements ReceiverContext {
       clock: site.clock,
       deliver: (from, sections) => this.#admit(from, sections),
     });
+  }
+
+  get sites(): StateReceiver | undefined {
+    return this.receiver(SECTION.state);
   }
 
   async start(signal: AbortSignal): Promise<void> {

@@ -24,7 +24,7 @@ export interface Branch {
 }
 
 /** Consumes one kind of section on each node of a hub. */
-export interface Receiver extends Pick<Running, 'findings' | 'limits' | 'status' | 'stop'> {
+export interface Receiver extends Pick<Running, 'findings' | 'status' | 'stop'> {
   kind: number;
   /** Resolves with the acknowledgement, after the sync. An error fails only this section, and the site gets its code. */
   receive(from: Sender, body: Uint8Array): Promise<Uint8Array>;

@@ -3,8 +3,8 @@ import type { Item } from '../../../core/hub/state.ts';
 import type { SiteSummary } from '../../../core/operations/sites.ts';
 import { minuteAt } from '../../../core/report/index.ts';
 import type { DeviceEntry } from '../../devices/registry/index.ts';
+import type { SiteView } from '../../history/index.ts';
 import { own } from '../alerts/core/index.ts';
-import type { SiteView } from '../export/routes.ts';
 
 export type Devices = ReadonlyMap<string, Item<'device'>>;
 

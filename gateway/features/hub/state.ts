@@ -1,13 +1,13 @@
 import { decodeJson } from '../../../core/bytes/index.ts';
-import { codeOf, messageOf } from '../../../core/errors/index.ts';
+import { codeOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
 import { SECTION } from '../../../core/hub/sections.ts';
 import { stateSectionSchema, withTime } from '../../../core/hub/state.ts';
 import type { HubMember } from '../../../core/operations/hub.ts';
 import { SITE_HEALTHS, type SiteDetail, type SiteSummary } from '../../../core/operations/sites.ts';
 import { waitAtMost } from '../../../core/time/index.ts';
 import type { UnitSystem } from '../../../core/units/index.ts';
+import { openSource, type SiteView } from '../../history/index.ts';
 import type { Site } from '../../wiring/index.ts';
-import { openSource } from '../export/routes.ts';
 import { DescriptionChanges } from './description-changes.ts';
 import { SiteDirectory } from './directory.ts';
 import { describeHistory } from './eras.ts';
@@ -16,6 +16,9 @@ import { NodeStates } from './node-states.ts';
 import { ANY_DEVICE, PastDescriptions } from './past-descriptions.ts';
 import type { ReadingsReceiver } from './readings/receiver.ts';
 import type { Branch, Receiver, ReceiverContext, Sender } from './receiver.ts';
+import { RecordStore } from './records/store.ts';
+import { recordsOf } from './records/view.ts';
+import { shortfallsOf } from './site-view.ts';
 import { TimeShare } from './time-share.ts';
 
 const SYNC_TIMEOUT_MS = 10_000;
@@ -128,6 +131,25 @@ export class StateReceiver implements Receiver {
     const arrivedMs = described.site.isStale ? Number.POSITIVE_INFINITY : this.#site.clock.wallMs() - TRANSIT_MS;
     const devices = [...items].map((item) => withValues(member.name, item, latest, arrivedMs, erasOf));
     return { ...described, devices: devices.sort((one, other) => (one.device < other.device ? -1 : 1)) };
+  }
+
+  view(member: HubMember): SiteView {
+    const { name } = member;
+    const { site: summary, timeZone, problems } = this.directory.describe(member);
+    if (timeZone === undefined || summary.health === 'unknown')
+      throw new LatticeError('SETTINGS_NOT_LOADED', `${name} has not sent its time zone and units yet.`, {
+        remedy: '`lattice hub sites` shows whether the site is in contact.',
+      });
+    const [{ clock, config, state }, warnings] = [this.#site, shortfallsOf(summary, timeZone, problems)];
+    const view = {
+      ...describeHistory(name, this.directory.descriptions(name)),
+      timeZone,
+      warnings,
+      clock,
+      store: config.store,
+    };
+    const records = recordsOf(new RecordStore(state.shared, name), view);
+    return { ...view, records, prices: records.prices };
   }
 
   stop(): void {

@@ -33,7 +33,7 @@ function start({
       return remote.write(lines, { db: store.database });
     };
     const result = await importUpload(upload, write, signal);
-    if (!upload.dryRun) for (const feature of features.with('onImported')) feature.onImported();
+    if (!upload.dryRun) await features.emit({ kind: 'import' });
     try {
       if (!upload.dryRun) cluster.leaderTasks?.runNow('consumption');
     } catch {

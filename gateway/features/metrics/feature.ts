@@ -1,7 +1,7 @@
 import { deviceMetaSchema } from '../../../core/protocol/index.ts';
+import { isStoredNumber } from '../../history/index.ts';
 import { Calibration, FormulaStage, FormulaTasks, forEachOutOfRange } from '../../metrics/index.ts';
 import type { Feature, Running, Site } from '../../wiring/index.ts';
-import { isStoredNumber } from '../export/routes.ts';
 import { metricRoutes } from './routes.ts';
 import { SiteFormulas } from './site-formulas.ts';
 import { SiteMetrics } from './site-metrics.ts';
@@ -54,24 +54,24 @@ function start({ config, clock, state, devices, readings, inspector, broker, own
       state.noteMeta(site, name, deviceMetaSchema.parse({ name, manufacturer: 'Lattice', model: 'Virtual device' })),
     forget: (removed) => tasks.forget(removed),
   });
+  readings.stages.push(new Calibration(() => settings), new FormulaStage(() => state));
   return {
     routes: (app) => metricRoutes(app, devices.inPath, { metrics, formulas }, admin),
-    stages: [new Calibration(() => settings), new FormulaStage(() => state)],
     observe: (batch, from, to) => forEachOutOfRange(batch, from, to, (...value) => state.noteOutOfRange(...value)),
-    async onDevice(change) {
-      if (change.kind === 'remove') return settings.removeDevice(change.site, change.device);
-      // The settings were copied when the move began. Removing the old ones first keeps a replaced sensor's calibration from
-      // being applied to its successor.
-      await settings.removeDevice(site, change.from);
-      return settings.moveDevice(site, change.from, change.to);
-    },
-    onDeleted({ device, metrics: left }, isDeleted) {
-      for (const [metric, latest] of Object.entries(left))
-        state.samples.discard(
-          `${site}/${device}`,
-          metric,
-          ([value, , ms]) => value !== latest && isDeleted(metric, value, ms),
-        );
+    async onEdit(event) {
+      if (event.kind === 'remove') await settings.removeDevice(event.site, event.device);
+      else if (event.kind === 'move') {
+        // The settings were copied when the move began. Removing the old ones first keeps a replaced sensor's calibration from
+        // being applied to its successor.
+        await settings.removeDevice(site, event.move.from);
+        await settings.moveDevice(site, event.move.from, event.move.to);
+      } else if (event.kind === 'delete')
+        for (const [metric, latest] of Object.entries(event.entry.metrics))
+          state.samples.discard(
+            `${site}/${event.entry.device}`,
+            metric,
+            ([value, , ms]) => value !== latest && event.isDeleted(metric, value, ms),
+          );
     },
     stop: () => tasks.stop(),
   };

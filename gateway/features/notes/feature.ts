@@ -15,7 +15,7 @@ export const notes: Feature = {
   name: 'notes',
   start: (site) => ({
     routes: (app) => serve(router(app), site),
-    onDevice: (change) => (change.kind === 'remove' ? undefined : notesOf(site)?.moveDevice(change.from, change.to)),
+    onEdit: (event) => event.kind === 'move' && notesOf(site)?.moveDevice(event.move.from, event.move.to),
   }),
 };
 

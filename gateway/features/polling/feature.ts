@@ -3,7 +3,6 @@ import { quotasOf } from '../../../core/net/http/index.ts';
 import { POLLING } from '../../../core/operations/adding.ts';
 import { adminAccess, router } from '../../api/index.ts';
 import type { Feature, Running, Site } from '../../wiring/index.ts';
-import { automations } from '../automations/feature.ts';
 import type { PollingService } from './index.ts';
 
 const PREVIEWS_MAX = 4;
@@ -12,7 +11,7 @@ const PREVIEWS_MAX = 4;
 export const polling: Feature = { name: 'polling', start };
 
 function start(site: Site): Running {
-  const { config, clock, log, cluster, broker, devices, decoding, features, authenticator } = site;
+  const { config, clock, log, cluster, broker, devices, decoding, authenticator } = site;
   const accounts = authenticator.directory;
   let service: PollingService | undefined;
   let isRequested = false;
@@ -30,7 +29,7 @@ function start(site: Site): Running {
       transport: cluster.agreement?.transport,
       accounts,
       // Automations have their own connection, so they can command polled switches while the gateway's session is refused.
-      isBrokerUp: () => broker.client.isUp || features.get(automations)?.effects?.isConnected === true,
+      isBrokerUp: () => broker.client.isUp || site.switches?.isConnected() === true,
       nameOf: devices.nameOf,
       latestOf: (account) => {
         const { metrics = {}, settings, meta } = devices.entry(devices.nameOf(account)) ?? {};

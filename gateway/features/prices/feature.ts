@@ -3,8 +3,8 @@ import { type PriceKey, priceId, priceText, UNITS_OF, unitFactor, unitsFor } fro
 import { PRICES } from '../../../core/operations/prices.ts';
 import { deviceKey, metricOf } from '../../../core/protocol/index.ts';
 import { actorOf, adminAccess, auditLogOf, type Route, router } from '../../api/index.ts';
+import { factsOf, isStoredNumber } from '../../history/index.ts';
 import type { Feature, Site } from '../../wiring/index.ts';
-import { factsOf, isStoredNumber } from '../export/routes.ts';
 import { changePrices, readPrices } from './prices.ts';
 
 /** The prices from which an export computes costs. A removed device keeps them, as it keeps its history. */
@@ -12,13 +12,13 @@ export const prices: Feature = {
   name: 'prices',
   start: (site) => ({
     routes: (app) => serve(router(app, adminAccess(site.config)), site),
-    async onDevice(change) {
-      if (change.kind === 'remove' || auditLogOf(site.admin) === undefined) return;
-      const { from, to, by } = change;
+    async onEdit(event) {
+      if (event.kind !== 'move' || auditLogOf(site.admin) === undefined) return;
+      const { from, to, by, kind } = event.move;
       await changePrices(optionsOf(site), { act: PRICES.set.audit, details: { from, to, by } }, (all) => {
         const moved = all.flatMap((price) => (price.device === from ? { ...price, device: to } : []));
         const others = all.filter(({ device }) => device !== from);
-        return change.kind === 'merge' ? [...moved, ...others] : [...others, ...moved];
+        return kind === 'merge' ? [...moved, ...others] : [...others, ...moved];
       });
     },
   }),

@@ -5,18 +5,8 @@ import type { MetricChange } from '../../../core/protocol/index.ts';
 import { type LogEntry, minuteAt } from '../../../core/report/index.ts';
 import type { DisplayUnit } from '../../../core/units/index.ts';
 import type { AuditEntry } from '../../cluster/audit-log/index.ts';
+import type { Subject } from '../../history/index.ts';
 
-export interface Subject extends TimeRange {
-  site: string;
-  timeZone: string;
-  metrics: { field: string; label: string; unit: DisplayUnit }[];
-  /** For a record of the whole device: describes a deleted metric that has no section, since none of it may be left. */
-  otherMetric?: ((pattern: string) => string) | undefined;
-  /** The names under which the device's history was stored at that time. */
-  namesAt(atMs: number): string[];
-  /** The name in the device's topics. */
-  ownName: string;
-}
 type DesiredChange = { site: string; device: string; settings: object };
 
 /**

@@ -19,27 +19,21 @@ import { addMonths, type Limit, monthAt, type Report, sectionOf } from '../../..
 import { displayUnit, markedUnit } from '../../../core/units/index.ts';
 import { router } from '../../api/index.ts';
 import { auditLogLines } from '../../cluster/audit-log/index.ts';
+import { factsOf, openSource, type Records, type SiteView } from '../../history/index.ts';
 import type { Feature, Site } from '../../wiring/index.ts';
 import { alerts } from '../alerts/feature.ts';
-import { factsOf, openSource, type SiteView } from '../export/routes.ts';
 import { siteViewOf } from '../export/site-view.ts';
 import { notesOf } from '../notes/feature.ts';
-import { changesOf, logsOf, namingOf, type Records } from './index.ts';
+import { changesOf, logsOf, namingOf } from './index.ts';
 
 /** As for exports, each holds one page of readings. */
 const RUNNING_MAX = 32;
 const SECTIONS_MAX = 12;
-const SYNC_TIMEOUT_MS = 10_000;
 
 /** A device's record of one month. */
 export const report: Feature = {
   name: 'report',
   start: (site) => ({
-    async onSiteMove(name, from, to) {
-      const { RecordStore } = await import('../hub/records/store.ts');
-      new RecordStore(site.state.shared, name).noteMoved(from, to);
-      await site.state.shared.flushed(SYNC_TIMEOUT_MS);
-    },
     routes(app) {
       const running = quotasOf(app).of('reports', RUNNING_MAX);
       router(app)(REPORTS.get, ({ query, user, sees }, { identity }) => {

@@ -1,3 +1,3 @@
-export { changesOf, deletedRange, type Subject } from './changes.ts';
-export { logsOf, namingOf, type Records } from './logs.ts';
+export { changesOf, deletedRange } from './changes.ts';
+export { logsOf, namingOf } from './logs.ts';
 export { MAILS_KEY, mailsIn, ReportMails } from './mails.ts';

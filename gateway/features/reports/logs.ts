@@ -1,27 +1,10 @@
-import type { TimeRange } from '../../../core/history/index.ts';
-import type { Note } from '../../../core/operations/notes.ts';
-import { type Limit, type Log, type LogEntry, minuteAt } from '../../../core/report/index.ts';
+import { type Log, type LogEntry, minuteAt } from '../../../core/report/index.ts';
 import type { Span } from '../../../core/time/index.ts';
 import type { DeviceNames, Edit } from '../../edits/index.ts';
-import type { changesOf, Subject } from './changes.ts';
+import type { DeviceMonth, Records } from '../../history/index.ts';
 
 /** The audit entry and the event of one acknowledgement are at most this far apart. */
 const SAME_ACK_MS = 10_000;
-
-type DeviceMonth = Omit<Subject, 'site' | 'ownName' | 'namesAt'> & { device: string };
-/** Alert events may be missing in the `gaps`. With a `caveat`, anything may be. */
-type History = Awaited<ReturnType<typeof changesOf>> & {
-  events: LogEntry[];
-  gaps: Span[];
-  caveat?: string | undefined;
-};
-
-/** What a record needs besides readings, from the own site or a connected one. */
-export interface Records {
-  limits(query: TimeRange & { device: string; metric: string }): Promise<Limit[]>;
-  notes(query: { device: string; fromMs?: number | undefined; toMs?: number | undefined }): Promise<Note[]>;
-  history(subject: DeviceMonth): Promise<History>;
-}
 
 export function namingOf(device: string, names: DeviceNames, edits: readonly Edit[]) {
   const newestFirst = edits.filter((edit) => edit.kind !== 'delete').reverse();

@@ -7,7 +7,6 @@ import { type Job, JobRunner } from '../../jobs/scheduler/index.ts';
 import type { Feature, Running, Site } from '../../wiring/index.ts';
 import { alerts } from '../alerts/feature.ts';
 import { sendMail } from '../alerts/index.ts';
-import { connectedSites } from '../sites/feature.ts';
 import { reportOf } from './feature.ts';
 import { MAILS_KEY, mailsIn, ReportMails } from './index.ts';
 
@@ -22,7 +21,7 @@ function start(site: Site): Running {
   const deps = {
     random: site.deps.random.fork(NAME),
     stopped: stopping.signal,
-    timeZone: (name?: string) => (name && connectedSites(site)?.timeZone(name)) || site.settings.current.timeZone,
+    timeZone: (name?: string) => (name && site.connected?.directory?.timeZone(name)) || site.settings.current.timeZone,
   };
   const mails = audit && new ReportMails({ ...audit, ...deps, clock, send: (mail) => send(site, mail) });
   const all = (): ReportMails => adminAccess(config).required(mails, 'agreement');
@@ -60,8 +59,10 @@ function start(site: Site): Running {
         await all().add(contact, { units: site.settings.current.units ?? 'metric', ...subject }, actorOf(request));
       });
     },
-    onDevice: (change) => (change.kind === 'remove' ? undefined : mails?.moveDevice(change.from, change.to)),
-    onSiteMove: (name, from, to) => mails?.moveDevice(from, to, name),
+    async onEdit(event) {
+      if (event.kind === 'move') await mails?.moveDevice(event.move.from, event.move.to);
+      if (event.kind === 'siteMove') await mails?.moveDevice(event.from, event.to, event.site);
+    },
     findings: () => [
       ...(runner?.problems ?? []),
       ...known.flatMap(({ subject, contact, error }) =>

@@ -76,7 +76,7 @@ function start({ config, clock, authenticator: { directory }, cluster, devices, 
   update();
   const reason = (): string => `The brokers were not sent which devices the users with a scope may see. ${cause}`;
   return {
-    onMoved: update,
+    onEdit: ({ kind }) => kind === 'moveSeen' && update(),
     findings: () => (failures < FAILURES_MAX ? [] : [{ code: 'PUBLISH_REFUSED', reason: reason() }]),
     stop: () => [timer.cancel(), retry.cancel(), unwatch?.()],
   };

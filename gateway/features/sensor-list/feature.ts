@@ -1,6 +1,6 @@
 import { outputOf } from '../../../core/store-client/index.ts';
+import { openSource } from '../../history/index.ts';
 import type { Feature, Running, Site } from '../../wiring/index.ts';
-import { openSource } from '../export/routes.ts';
 import { SensorListWriter } from './index.ts';
 
 /** The leader, or without consensus the first gateway, stores each sensor's label, unit and quantity, for Grafana. */
@@ -33,8 +33,10 @@ function start({ config, readings, clock, log, cluster, devices, state, store, c
   const unsubscribe = cluster.agreement?.onLeadership(onLeadership);
   if (cluster.agreement === undefined && config.id === config.members.toSorted()[0]) onLeadership(0);
   return {
-    onDevice: () => void writer?.wake(),
-    onHistoryEdited: (edited) => writer?.wake(edited),
+    onEdit(event) {
+      if (event.kind === 'move' || event.kind === 'remove') writer?.wake();
+      if (event.kind === 'history') writer?.wake(event.devices);
+    },
     stop() {
       unsubscribe?.();
       tenure?.abort();

@@ -5,18 +5,11 @@ import { addGauge } from '../../../core/net/http/index.ts';
 import { SITE_HEALTHS, SITES, type SiteSummary } from '../../../core/operations/sites.ts';
 import { router } from '../../api/index.ts';
 import type { Feature, Running, Site } from '../../wiring/index.ts';
-import type { SiteDirectory } from '../hub/directory.ts';
 import { hub } from '../hub/feature.ts';
 import type { StateReceiver } from '../hub/state.ts';
 import { uplink } from '../uplink/feature.ts';
 
-/** Repeated here, so that a site without a hub imports none of its code. */
-const STATE: StateReceiver['kind'] = 1;
-
-const receiverOf = ({ features }: Pick<Site, 'features'>) => features.get(hub)?.current?.receiver<StateReceiver>(STATE);
-
-/** The sites of this hub, with their devices and time zones. Undefined unless this is a hub and has loaded its members. */
-export const connectedSites = (site: Pick<Site, 'features'>): SiteDirectory | undefined => receiverOf(site)?.directory;
+const receiverOf = ({ features }: Site) => features.get(hub)?.current?.sites;
 
 /** Shows a hub's sites in the API, in `status` and as metrics. */
 export const sites: Feature = { name: 'sites', start };

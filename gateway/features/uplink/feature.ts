@@ -1,7 +1,11 @@
 import type { FastifyInstance } from 'fastify';
+import { LatticeError } from '../../../core/errors/index.ts';
+import { timeRangeOf } from '../../../core/history/index.ts';
 import { HUB, HUB_KEYS, type UplinkStatus } from '../../../core/operations/hub.ts';
-import { actorOf, adminAccess, router } from '../../api/index.ts';
+import { HUB_HISTORY } from '../../../core/operations/hub-history.ts';
+import { actorOf, adminAccess, auditedRequest, router } from '../../api/index.ts';
 import { type Feature, type OnDemand, onDemand, type Site } from '../../wiring/index.ts';
+import type { HistorySource } from './history/source.ts';
 import type { SourceFactory } from './source.ts';
 import type { Uplink } from './uplink.ts';
 
@@ -11,7 +15,9 @@ export const uplinkWith = (sources?: readonly SourceFactory[]): Feature<OnDemand
   name: 'uplink',
   start(site) {
     const loaded = onDemand(site, HUB_KEYS.uplink, async (value) => (await load()).uplinkOf(site, value, sources));
-    return Object.assign(loaded, { routes: (app: FastifyInstance) => serve(app, site, loaded) });
+    loaded.routes = (app) => serve(app, site, loaded);
+    loaded.onEdit = ({ kind }) => kind === 'import' && loaded.current?.history?.noteChanged();
+    return loaded;
   },
 });
 
@@ -30,4 +36,25 @@ function serve(app: FastifyInstance, site: Site, loaded: OnDemand<Uplink>): void
     await (await load()).disconnect(site, actorOf(request));
     return status();
   });
+  route(HUB_HISTORY.get, async () => (await historyOf(loaded)).progress);
+  route(HUB_HISTORY.check, () => {
+    loaded.current?.history?.noteChanged();
+    return {};
+  });
+  route(HUB_HISTORY.backfill, async ({ body: { from, accept = false } }, request) => {
+    const { fromMs } = timeRangeOf({ from }, site.decoding.timeZone, site.clock.wallMs());
+    const history = await historyOf(loaded);
+    const work = async () => (accept ? history.acceptDifferences() : history.backfill(fromMs));
+    await auditedRequest(site.admin, request, { fromMs, accept }, work);
+    return history.progress;
+  });
+}
+
+async function historyOf(loaded: OnDemand<Uplink>): Promise<HistorySource> {
+  const link = loaded.current ?? (await loaded.refresh());
+  if (link === undefined) throw new LatticeError('USAGE', 'This site is not connected to a hub.');
+  const { history } = link;
+  if (history === undefined)
+    throw new LatticeError('USAGE', "This site's store is write-only, so it has no history to send.");
+  return history;
 }

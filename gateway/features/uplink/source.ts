@@ -11,7 +11,7 @@ export interface Outgoing {
 }
 
 /** Produces one kind of section on each node of a connected site. At most one of its sections is in flight. */
-export interface Source extends Pick<Running, 'observe' | 'findings' | 'limits' | 'status' | 'stop'> {
+export interface Source extends Pick<Running, 'observe' | 'findings' | 'status' | 'stop'> {
   kind: number;
   /** `bytesMax` is what is left of the request, before compression. Exceed it only for an item that cannot be split. */
   next(bytesMax: number): Promise<Outgoing | undefined>;

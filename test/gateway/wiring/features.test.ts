@@ -17,6 +17,7 @@ it('calls the hooks of a feature that is only listed, and stops it while the bro
       routes: (app) => void app.get(`/${name}`, async () => devices.entry('lamp')?.metrics),
       observe: (batch, from) => void events.push(`${name} saw ${batch.reading(from).device}`),
       findings: () => [{ code: 'USAGE', reason: `found by ${name}` }],
+      status: () => ({ limits: [{ name: `limit of ${name}`, used: 1, max: 2, advice: '' }] }),
       fillMetrics: (registry) => addGauge(registry, `of_${name}`, 'A test').set(7),
       stop: () => events.push(`${name} stopped, connected: ${broker.client.isUp}`),
       close: () => events.push(`${name} closed`),
@@ -33,7 +34,7 @@ it('calls the hooks of a feature that is only listed, and stops it while the bro
   await expect.poll(() => events).toEqual(['first saw lamp', 'last saw lamp']);
   expect(await get('/first')).toBe('{"power":9}');
   expect((await fetch(`${gateway.url}/first`)).status).toBe(401);
-  expect(await get('/status')).toMatch(/found by first.*found by last/);
+  expect(await get('/status')).toMatch(/found by first.*found by last.*limit of first.*limit of last/);
   expect(await get('/metrics')).toContain('of_last 7');
 
   await gateway.stop();
@@ -49,11 +50,11 @@ it('reports a change of a device to all features, or fails so that it is retried
   const features = new Features();
   const change = { kind: 'remove', site: SITE, device: 'lamp' } as const;
   const told: string[] = [];
-  const feature = (name: string): Feature => ({ name, start: async () => ({ onDevice: async () => told.push(name) }) });
+  const feature = (name: string): Feature => ({ name, start: async () => ({ onEdit: async () => told.push(name) }) });
   const starting = features.start([feature('first'), feature('last')], {} as Site);
-  await expect(features.onDevice(change)).rejects.toThrow('still starting');
+  await expect(features.emit(change)).rejects.toThrow('still starting');
   await starting;
-  await features.onDevice(change);
+  await features.emit(change);
   expect(told).toEqual(['first', 'last']);
 });
 
@@ -65,10 +66,10 @@ it('reports a removal to every feature, even if an earlier one fails', async () 
   const hooks = [vi.fn().mockRejectedValue(new Error('disk full')), vi.fn()];
   const features = new Features();
   await features.start(
-    hooks.map((onDevice, index) => ({ name: `feature-${index}`, start: () => ({ onDevice }) })),
+    hooks.map((onEdit, index) => ({ name: `feature-${index}`, start: () => ({ onEdit }) })),
     {} as Site,
   );
   const removal = { kind: 'remove', site: 'home', device: 'lamp' } as const;
-  await expect(features.onDevice(removal)).rejects.toThrow('disk full');
+  await expect(features.emit(removal)).rejects.toThrow('disk full');
   expect(hooks[1]).toHaveBeenCalledWith(removal);
 });

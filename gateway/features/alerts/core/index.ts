@@ -43,7 +43,7 @@ export {
 export { type DeviceRules, RuleIndex } from './rule-index.ts';
 export { matches, movedSelector, parseSelector, type Selector, selectorText, selects } from './selector.ts';
 export { isInForce, isSilenced, isSilencedThroughout } from './silences.ts';
-export { isAboutSites, type SiteContacts } from './silent-sites.ts';
+export { isAboutSites } from './silent-sites.ts';
 export {
   automationFaults,
   isOld,

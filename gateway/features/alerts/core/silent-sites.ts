@@ -1,28 +1,7 @@
-import type { SiteAlert } from '../../../../core/operations/sites.ts';
+import type { SiteContacts } from '../../../../core/operations/sites.ts';
 import type { Alerts, Observation } from './machine.ts';
 import type { Rule } from './rule.ts';
 import { selects } from './selector.ts';
-
-/** A site of this hub. The durations are monotonic. */
-export interface SiteContact {
-  quietMs: number;
-  /** A shorter silence is only the pause between heartbeats. */
-  limitMs: number;
-  /** How long this node has accepted requests. */
-  listenedMs: number;
-  /** `generation` counts reinstallations and restores. Unless `isCurrent`, an alert that is not listed may still fire. */
-  alerts(): {
-    firing: ReadonlyMap<string, Omit<SiteAlert, 'state'>>;
-    /** The ids of invalid alerts. */
-    unreadable: string[];
-    generation: number;
-    isCurrent: boolean;
-    /** How long it has been in contact without a current state. */
-    statelessMs: number;
-  };
-}
-/** The sites that are expected to report; undefined if this is no hub, or it has not loaded them yet. */
-export type SiteContacts = ReadonlyMap<string, SiteContact> | undefined;
 
 const GATHER_MS_MAX = 60_000;
 

@@ -1,9 +1,8 @@
-import type { SiteAlert } from '../../../../core/operations/sites.ts';
+import type { SiteAlert, SiteContacts } from '../../../../core/operations/sites.ts';
 import { ALERT_SEVERITIES } from '../../../../core/protocol/alert-selection.ts';
 import type { Alerts, Observation } from './machine.ts';
 import { type Rule, severityOf } from './rule.ts';
 import { selects } from './selector.ts';
-import type { SiteContacts } from './silent-sites.ts';
 import { keyOf, subjectOf } from './subject.ts';
 
 /** A site's further alerts share one, so that no site can fill the rule. */

@@ -1,8 +1,8 @@
 import { counterOf } from '../../../../core/history/index.ts';
 import type { Clock } from '../../../../core/time/index.ts';
 import { DAY_MS } from '../../../../core/time/units.ts';
+import { factsOf } from '../../../history/index.ts';
 import { ConsumptionJob, type ConsumptionJobOptions, type Target } from '../../consumption/index.ts';
-import { factsOf } from '../../export/routes.ts';
 import { describeHistory } from '../eras.ts';
 import { Budget } from './budget.ts';
 import type { DescribedSite, SiteTask } from './task.ts';

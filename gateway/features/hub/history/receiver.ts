@@ -15,11 +15,13 @@ import type { Site } from '../../../wiring/index.ts';
 import type { Lineage } from '../lineage/lineage.ts';
 import type { ReadingsReceiver } from '../readings/receiver.ts';
 import type { Receiver, ReceiverContext, Sender } from '../receiver.ts';
+import { RecordStore } from '../records/store.ts';
 import type { Rewrite } from './editor.ts';
 import { type Caller, HistoryTasks } from './tasks.ts';
 
 /** A longer task continues in the background, so that it does not hold up the site's live readings. */
 const RESPONSE_MS = 3_000;
+const SYNC_TIMEOUT_MS = 10_000;
 /** In values of the day's quota. */
 const COST = { request: 500, valueRead: 0.05, change: 5_000 };
 
@@ -52,7 +54,9 @@ export function historyReceivers(site: Site, context: ReceiverContext): [EditsRe
         site.readings.recovered.touched.note(ms);
     },
     async onMoved(device, to) {
-      for (const feature of site.features.with('onSiteMove')) await feature.onSiteMove(from.site, device, to);
+      new RecordStore(site.state.shared, from.site).noteMoved(device, to);
+      await site.state.shared.flushed(SYNC_TIMEOUT_MS);
+      await site.features.emit({ kind: 'siteMove', site: from.site, from: device, to });
     },
     async exclusively(work) {
       charge(from, COST.change);

@@ -83,8 +83,8 @@ export async function readingsReceivers(site: Site): Promise<[ReadingsReceiver, 
       }
       return found;
     },
-    limits: () =>
-      Object.entries({
+    status: () => ({
+      limits: Object.entries({
         devices: usage.devices,
         'metric names': usage.names,
         'queued readings': writer.queue,
@@ -95,6 +95,7 @@ export async function readingsReceivers(site: Site): Promise<[ReadingsReceiver, 
         max,
         advice: 'More are refused. See docs/scaling.md.',
       })),
+    }),
     stop() {
       timer.cancel();
       stopListening?.();

@@ -1,8 +1,8 @@
 import { type Limit, minuteAt } from '../../../../core/report/index.ts';
 import { minus, type Span, union } from '../../../../core/time/index.ts';
+import type { Records, SiteView } from '../../../history/index.ts';
 import { type AlertService, deviceLog, metricAlerts, movedEvents } from '../../alerts/index.ts';
-import type { SiteView } from '../../export/routes.ts';
-import { changesOf, namingOf, type Records } from '../../reports/index.ts';
+import { changesOf, namingOf } from '../../reports/index.ts';
 import { branchesOf, pricesOver, within } from './branches.ts';
 import type { Head, RecordStore } from './store.ts';
 

@@ -8,6 +8,7 @@ import type { Note } from '../../../../core/operations/notes.ts';
 import { auditLogOf } from '../../../api/index.ts';
 import type { Coordinator } from '../../../cluster/coordination/index.ts';
 import type { Site } from '../../../wiring/index.ts';
+import { alerts } from '../../alerts/feature.ts';
 import { completeSinceMs } from '../../alerts/index.ts';
 import { Notes } from '../../notes/notes.ts';
 import { readPrices } from '../../prices/prices.ts';
@@ -37,7 +38,7 @@ export function recordsSource(site: Site): Source {
   async function read(bytesMax: number) {
     const [log, engine, prices] = [
       auditLogOf(site.admin),
-      site.features.with('alerting')[0]?.alerting,
+      site.features.get(alerts)?.service?.engine,
       await readPrices(settings),
     ];
     if (!log || !engine?.mirror.revision || !prices || site.state.shared.isCatchingUp) return undefined;

@@ -6,11 +6,11 @@ import { ITEMS } from '../../../../core/hub/state.ts';
 import { isProbe } from '../../../../core/protocol/index.ts';
 import { MINUTE_MS } from '../../../../core/time/units.ts';
 import type { DeviceEntry } from '../../../devices/registry/index.ts';
+import { factsOf } from '../../../history/index.ts';
 import { staleAfterMs } from '../../../series/index.ts';
 import type { Site } from '../../../wiring/index.ts';
 import { isHeldState, isInVolts } from '../../alerts/core/index.ts';
 import { type AlertService, activeAlerts, activeText } from '../../alerts/index.ts';
-import { factsOf } from '../../export/routes.ts';
 
 const VALUE_FRESH_MS = 300_000;
 

@@ -7,6 +7,7 @@ import type { GatewayStatus } from '../../../../core/protocol/index.ts';
 import { repeat, type Timer } from '../../../../core/time/index.ts';
 import { VERSION } from '../../../../core/version.ts';
 import { type Finding, holdsFloatingAddress, type Site, wholeStatus } from '../../../wiring/index.ts';
+import { alerts } from '../../alerts/feature.ts';
 import type { AlertService } from '../../alerts/index.ts';
 import type { HistorySource } from '../history/source.ts';
 import type { ReadingsSource } from '../readings/source.ts';
@@ -92,7 +93,7 @@ export class StateSource implements Source {
   }
 
   get #engine(): AlertService['engine'] | undefined {
-    return this.#site.features.with('alerting')[0]?.alerting;
+    return this.#site.features.get(alerts)?.service?.engine;
   }
 
   #watch(): void {

@@ -2,6 +2,7 @@ import { setImmediate as turn } from 'node:timers/promises';
 import { pino } from 'pino';
 import { createSigningKey } from '../../../../core/auth/index.ts';
 import { LatticeError } from '../../../../core/errors/index.ts';
+import type { SiteContacts } from '../../../../core/operations/sites.ts';
 import {
   type AlertNotification,
   type AlertRuleRequest,
@@ -23,7 +24,7 @@ import { type Freshness, freshnessOf } from '../../../../gateway/devices/live-st
 import { type DeviceEntry, shiftLastSeenOnSteps } from '../../../../gateway/devices/registry/index.ts';
 import { DeviceNames, type Edit } from '../../../../gateway/edits/index.ts';
 import type { Report, Reporting } from '../../../../gateway/features/alerts/core/index.ts';
-import { AlertService, type SiteContacts } from '../../../../gateway/features/alerts/index.ts';
+import { AlertService } from '../../../../gateway/features/alerts/index.ts';
 import { FLAGS, nextIntervalMs, SeriesTable } from '../../../../gateway/series/index.ts';
 import { MemoryCoordinator, MemoryStore } from '../../../support/memory-coordinator.ts';
 import { batchOf } from '../../series/batch-of.ts';

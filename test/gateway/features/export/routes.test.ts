@@ -7,7 +7,8 @@ import { bulkWork } from '../../../../core/process/index.ts';
 import { storeTargetSchema } from '../../../../core/store-client/index.ts';
 import { systemClock } from '../../../../core/time/index.ts';
 import type { DeviceEntry } from '../../../../gateway/devices/registry/index.ts';
-import { exportRoutes, factsOf } from '../../../../gateway/features/export/routes.ts';
+import { exportRoutes } from '../../../../gateway/features/export/routes.ts';
+import { factsOf } from '../../../../gateway/history/index.ts';
 import { consumption, HOUR_MS, type Reading, START_MS } from '../../../core/history/consumption/site.ts';
 
 it.each([

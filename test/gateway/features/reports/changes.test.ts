@@ -1,6 +1,7 @@
 import { expect, it } from 'vitest';
 import { displayUnit } from '../../../../core/units/index.ts';
-import { changesOf, type Subject } from '../../../../gateway/features/reports/index.ts';
+import { changesOf } from '../../../../gateway/features/reports/index.ts';
+import type { Subject } from '../../../../gateway/history/index.ts';
 
 const at = (day: string): number => Date.parse(`2026-${day}`);
 const SUBJECT: Subject = {

@@ -1,7 +1,7 @@
 import type { FastifyInstance } from 'fastify';
 import { WARNING_HEADER } from '../../../core/gateway-client/index.ts';
 import type { NameUse } from '../../edits/index.ts';
-import { isAboutDevices, parseCondition } from './core/index.ts';
+import { isAboutDevices, parseCondition } from '../alerts/core/index.ts';
 
 /** The request fields that mention devices, each with the pattern of the names in its text. */
 const FIELDS: [field: RegExp, names: RegExp][] = [

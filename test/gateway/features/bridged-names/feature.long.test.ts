@@ -1,9 +1,9 @@
 import { expect, it } from 'vitest';
-import { basicAuthHeader } from '../../../core/auth/index.ts';
-import { accountWriter } from '../../broker/support/accounts.ts';
-import { connect, credentials, OPERATOR, startBroker } from '../../broker/support/harness.ts';
-import { eventually } from '../../support/eventually.ts';
-import { OPERATOR as ADMIN, gatewayAt } from '../lone-gateway.ts';
+import { basicAuthHeader } from '../../../../core/auth/index.ts';
+import { accountWriter } from '../../../broker/support/accounts.ts';
+import { connect, credentials, OPERATOR, startBroker } from '../../../broker/support/harness.ts';
+import { eventually } from '../../../support/eventually.ts';
+import { OPERATOR as ADMIN, gatewayAt } from '../../lone-gateway.ts';
 
 const ROOM = 'mesh/v1/home/cold-room';
 const bridge = (port: number, direction: string, protocolVersion: number) => ({

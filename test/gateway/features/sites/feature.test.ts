@@ -3,7 +3,7 @@ import { expect, it, onTestFinished } from 'vitest';
 import { scopeSchema } from '../../../../core/auth/index.ts';
 import { StateReceiver } from '../../../../gateway/features/hub/state.ts';
 import { sites } from '../../../../gateway/features/sites/feature.ts';
-import { TestHub } from './directory-fixture.ts';
+import { TestHub } from '../hub/directory-fixture.ts';
 
 it('lists the worst site first, and hides the sites outside a scope', async () => {
   const hub = new TestHub();
@@ -13,7 +13,12 @@ it('lists the worst site first, and hides the sites outside a scope', async () =
   hub.admit('barn', 'invited');
   const members = { get: (name: string) => hub.members.get(name), list: () => [...hub.members.values()] };
   const context = { members, parts: [], receiver: () => undefined };
-  const current = { members, receiver: (): unknown => new StateReceiver(site, context) };
+  const current = {
+    members,
+    get sites(): unknown {
+      return new StateReceiver(site, context);
+    },
+  };
   const features = { get: () => ({ current }) };
   const site = { config: { site: 'home' }, clock: hub.clock, state: { shared: hub }, features } as never;
   const app = Fastify();

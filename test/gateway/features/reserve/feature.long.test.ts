@@ -1,7 +1,7 @@
 import { globSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { startSite } from '../../support/in-process/index.ts';
+import { startSite } from '../../../support/in-process/index.ts';
 
 const MIB = 1024 * 1024;
 

@@ -1,12 +1,12 @@
 import { expect, it } from 'vitest';
-import { followAccounts } from '../../../core/accounts/index.ts';
-import { AccountDirectory, FACTS_ACCOUNT, type ScopeFacts, scopeViewOf } from '../../../core/auth/index.ts';
-import { systemClock } from '../../../core/time/index.ts';
-import { scopeFacts } from '../../../gateway/features/scope-facts/feature.ts';
-import type { Site } from '../../../gateway/wiring/index.ts';
-import { cleanup, SITE, SITE_KEY, startBroker } from '../../broker/support/harness.ts';
-import { FACTS, GREENHOUSE, scopeWriter } from '../../broker/support/scopes.ts';
-import { eventually } from '../../support/eventually.ts';
+import { followAccounts } from '../../../../core/accounts/index.ts';
+import { AccountDirectory, FACTS_ACCOUNT, type ScopeFacts, scopeViewOf } from '../../../../core/auth/index.ts';
+import { systemClock } from '../../../../core/time/index.ts';
+import { scopeFacts } from '../../../../gateway/features/scope-facts/feature.ts';
+import type { Site } from '../../../../gateway/wiring/index.ts';
+import { cleanup, SITE, SITE_KEY, startBroker } from '../../../broker/support/harness.ts';
+import { FACTS, GREENHOUSE, scopeWriter } from '../../../broker/support/scopes.ts';
+import { eventually } from '../../../support/eventually.ts';
 
 /** Runs the feature of several gateways against one broker, with timers that are ten times as fast. */
 async function startGateways(leaders: boolean[]) {

@@ -1,0 +1,22 @@
+import type { DeviceEntry } from '../devices/registry/index.ts';
+import type { IsDeleted } from './latest.ts';
+import type { Move } from './log.ts';
+
+/** A change to a device or its history. Any of them may come twice. */
+export type EditEvent =
+  /** A rename or merge, on the leader. It is retried until every feature has succeeded. */
+  | { kind: 'move'; move: Move }
+  /** The same at a hub, for a device of a connected site. */
+  | { kind: 'siteMove'; site: string; from: string; to: string }
+  /** On every gateway when it learns of a rename or merge, for state in its memory. */
+  | { kind: 'moveSeen'; move: Move }
+  /** On the gateway that ingests the device. It is not retried. */
+  | { kind: 'remove'; site: string; device: string }
+  /** A third-party device that this gateway ingested was evicted, removed or renamed. For state in its memory. */
+  | { kind: 'forget'; site: string; device: string }
+  /** On every gateway, for each device that a deletion selects. `entry` has the values that are left. */
+  | { kind: 'delete'; entry: DeviceEntry; isDeleted: IsDeleted }
+  /** On every gateway after an edit was applied to the stores, with the names or patterns of its devices. */
+  | { kind: 'history'; devices: readonly string[] }
+  /** On the gateway that has imported a file. */
+  | { kind: 'import' };

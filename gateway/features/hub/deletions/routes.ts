@@ -1,0 +1,40 @@
+import { LatticeError } from '../../../../core/errors/index.ts';
+import { timeMsOf } from '../../../../core/history/index.ts';
+import { HUB, hubDeletionSchema } from '../../../../core/operations/hub.ts';
+import { auditedRequest, type Route } from '../../../api/index.ts';
+import type { OnDemand, Site } from '../../../wiring/index.ts';
+import type { ReceiverContext } from '../receiver.ts';
+import type { Deletions } from './deletions.ts';
+
+type Hub = Pick<OnDemand<ReceiverContext>, 'current' | 'refresh'>;
+
+/** The routes by which a hub's operator lists and undoes the deletions of its sites. */
+export function deletionRoutes(route: Route, site: Site, hub: Hub): void {
+  route(HUB.deletions, async ({ query }) => ({
+    deletions: (await select(site, hub, query.site, query.since)).found.map((one) => hubDeletionSchema.parse(one)),
+  }));
+  route(HUB.undo, async ({ body: { id, site: name, since } }, request) => {
+    if (id ? since : !name || !since) throw new LatticeError('USAGE', "Give a deletion's id, or --site and --since.");
+    const { deletions, found } = await select(site, hub, name, since);
+    const chosen = found.filter((one) => (id ? one.id === id : one.state !== 'undone'));
+    if (id && chosen.length === 0)
+      throw new LatticeError('USAGE', `This hub has no deletion ${id}. It keeps each for 30 days.`);
+    const undone = [];
+    for (const one of chosen)
+      undone.push(
+        await auditedRequest(site.admin, request, { name: one.site, id: one.id }, () =>
+          (deletions as Deletions).undo(one),
+        ),
+      );
+    return { undone };
+  });
+}
+
+async function select({ decoding, clock }: Site, hub: Hub, name?: string, since?: string) {
+  const sinceMs = since === undefined ? 0 : timeMsOf('--since', since, decoding.timeZone, clock.wallMs());
+  const loaded = hub.current ?? (await hub.refresh());
+  if (name !== undefined && !loaded?.members.get(name))
+    throw new LatticeError('USAGE', `This hub has no site ${name}.`);
+  const deletions = loaded?.parts.find((part): part is Deletions => 'undo' in part);
+  return { deletions, found: deletions?.list(name, sinceMs) ?? [] };
+}

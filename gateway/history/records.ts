@@ -1,0 +1,36 @@
+import type { TimeRange } from '../../core/history/index.ts';
+import type { Note } from '../../core/operations/notes.ts';
+import type { Limit, LogEntry } from '../../core/report/index.ts';
+import type { Span } from '../../core/time/index.ts';
+import type { DisplayUnit } from '../../core/units/index.ts';
+
+export interface Subject extends TimeRange {
+  site: string;
+  timeZone: string;
+  metrics: { field: string; label: string; unit: DisplayUnit }[];
+  /** For a record of the whole device: describes a deleted metric that has no section, since none of it may be left. */
+  otherMetric?: ((pattern: string) => string) | undefined;
+  /** The names under which the device's history was stored at that time. */
+  namesAt(atMs: number): string[];
+  /** The name in the device's topics. */
+  ownName: string;
+}
+
+export type DeviceMonth = Omit<Subject, 'site' | 'ownName' | 'namesAt'> & { device: string };
+/** Alert events may be missing in the `gaps`. With a `caveat`, anything may be. */
+type History = {
+  /** The changes in the audit log, which is complete from `sinceMs` on. */
+  entries: LogEntry[];
+  sinceMs: number;
+  acks: LogEntry[];
+  events: LogEntry[];
+  gaps: Span[];
+  caveat?: string | undefined;
+};
+
+/** What a record needs besides readings, from the own site or a connected one. */
+export interface Records {
+  limits(query: TimeRange & { device: string; metric: string }): Promise<Limit[]>;
+  notes(query: { device: string; fromMs?: number | undefined; toMs?: number | undefined }): Promise<Note[]>;
+  history(subject: DeviceMonth): Promise<History>;
+}

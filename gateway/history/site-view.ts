@@ -1,0 +1,44 @@
+import type { ExportSite } from '../../core/history/index.ts';
+import { type DeviceLabel, type MetricSetting, statedKindOf } from '../../core/protocol/index.ts';
+import type { StoreConfig } from '../../core/store-client/index.ts';
+import type { Clock } from '../../core/time/index.ts';
+import type { DeviceEntry } from '../devices/registry/index.ts';
+import type { Records } from './records.ts';
+
+export interface ExportApi extends Pick<ExportSite, 'sees' | 'erasOf'> {
+  site: string;
+  timeZone: string;
+  store: StoreConfig;
+  device: (name: string) => DeviceEntry | undefined;
+  /** Also for a device that has only imported history, and so no entry. */
+  setting: (device: string, metric: string) => MetricSetting | undefined;
+  calibrations: NonNullable<ExportSite['calibrations']>;
+  prices?: () => Promise<ExportSite['prices']>;
+  /** How the site, or one device, was described at a time. Only for a connected site that was reinstalled or restored. */
+  asOf?(atMs: number, device?: string): Pick<SiteView, 'timeZone' | 'device' | 'setting' | 'calibrations' | 'labelOf'>;
+  /** Reasons why the site's stored readings may be incomplete. */
+  warnings?: string[];
+  clock: Clock;
+}
+
+/** Everything that gives a site's stored readings their meaning. */
+export interface SiteView extends ExportApi {
+  labelOf(device: string): DeviceLabel | undefined;
+  /** Only for a connected site. */
+  records?: Records;
+}
+
+/** A metric's unit and kind, from its device's entry and the user's setting. A connected site sends `guessed` instead of `meta`. */
+export function factsOf(
+  metric: string,
+  { units, roles, kinds, meta, guessed = [] }: Partial<DeviceEntry> & { guessed?: string[] } = {},
+  setting?: MetricSetting,
+): ReturnType<ExportSite['describe']> {
+  const own = <T>(all: Record<string, T> = {}): T | undefined => (Object.hasOwn(all, metric) ? all[metric] : undefined);
+  const hasOtherRole = (own(roles) ?? 'counter') !== 'counter';
+  const kind = own(kinds) ?? statedKindOf(metric, setting, hasOtherRole ? 'measurement' : undefined);
+  // A Modbus device declares nothing itself, and its map makes a counter of any energy unit.
+  const isModbus = meta?.poll !== undefined && !/^https?:/i.test(meta.poll.source);
+  const isGuess = guessed.includes(metric) || (isModbus && statedKindOf(metric, setting) === undefined);
+  return { unit: own(units) ?? setting?.unit, kind, isGuess };
+}

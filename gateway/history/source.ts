@@ -1,0 +1,53 @@
+import { codeOf } from '../../core/errors/index.ts';
+import { influxQlSource, metricsQlSource, type Source } from '../../core/history/index.ts';
+import {
+  createReader,
+  type EngineReader,
+  hasPolicies,
+  MetricsQlReader,
+  type ReadScan,
+} from '../../core/store-client/index.ts';
+import type { ExportApi } from './site-view.ts';
+
+const QUERY_TIMEOUT_MS = 120_000;
+
+type StoreAccess = Pick<ExportApi, 'site' | 'store' | 'clock'>;
+
+/** The caller closes the readers. */
+export function openSource({ site, store, clock }: StoreAccess): {
+  source: Source;
+  readers: ReturnType<typeof createReader>[];
+} {
+  const urls = new Set([store.url, ...(store.group?.members ?? []).map(({ url }) => url)]);
+  const timeoutMs = Math.max(store.timeoutMs, QUERY_TIMEOUT_MS);
+  const readers = [...urls].map((url) => createReader({ ...store, url, timeoutMs }, { clock }));
+  let current = 0;
+  // Any store of a group can serve the whole query, so an export survives the failure of the one that it started with.
+  const ask = async <T>(read: (reader?: EngineReader) => T, attempts = readers.length): Promise<Awaited<T>> => {
+    try {
+      return await read(readers[current]);
+    } catch (error) {
+      if (attempts <= 1 || codeOf(error) !== 'STORE_UNREACHABLE') throw error;
+      current = (current + 1) % readers.length;
+      return ask(read, attempts - 1);
+    }
+  };
+  const query = async (text: string) => (await ask((reader) => reader?.query?.(text))) ?? [];
+  const scan: ReadScan = (request) => ask((reader) => reader?.scan?.(request));
+  const [first] = readers;
+  const source =
+    first instanceof MetricsQlReader
+      ? metricsQlSource(first, site)
+      : influxQlSource(query, site, hasPolicies(store), scan);
+  return { source, readers };
+}
+
+/** Throws the store's error. */
+export async function isStoredNumber(access: StoreAccess, device: string, metric: string): Promise<boolean> {
+  const { source, readers } = openSource(access);
+  try {
+    return (await source.fields(device)).get(metric) === true;
+  } finally {
+    for (const reader of readers) reader.close();
+  }
+}

@@ -1,0 +1,32 @@
+import type { Item } from '../../core/hub/state.ts';
+import type { SiteContacts } from '../../core/operations/sites.ts';
+import type { SiteView } from '../history/index.ts';
+import type { Finding } from './feature.ts';
+
+/** The sites that send their data to this one. */
+export interface ConnectedSites {
+  /** Whether a `site` tag belongs to one of them, so that local devices may not use it. */
+  has: (name: string) => boolean;
+  /** Undefined unless this is a hub and has loaded its members. */
+  readonly directory: SiteFacts | undefined;
+  /** Undefined for an unknown site. Throws SETTINGS_NOT_LOADED. */
+  view(name: string): SiteView | undefined;
+}
+
+interface SiteFacts {
+  contacts(): SiteContacts;
+  devices(site: string): ReadonlyMap<string, Item<'device'>>;
+  timeZone(site: string): string | undefined;
+}
+
+/** The switches that automations control. */
+export interface Switches {
+  /** Whether commands can reach a broker. They have a connection of their own. */
+  isConnected(): boolean;
+  problems(): Finding[];
+  /** The shards whose readings must be fetched from the brokers without the usual batching delay. */
+  urgentShards(): number[];
+  /** Sends the safe states. Call it when devices are about to lose their connection to the whole site. */
+  suspend(reason: string): unknown;
+  resume(): void;
+}
