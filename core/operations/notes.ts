@@ -10,6 +10,7 @@ export const noteSchema = z.object({
   text: z.string(),
   by: z.string(),
   createdAtMs: z.number(),
+  isFormer: z.boolean().exactOptional().describe('About an earlier device of this name. Only records show it.'),
 });
 export type Note = z.output<typeof noteSchema>;
 

@@ -58,7 +58,7 @@ export class Collection<T = unknown> {
     });
   }
 
-  /** Runs `plan` until its draft commits, in one transaction with the audit entry. */
+  /** Runs `plan` until its draft commits, in one transaction with the audit entry. `entryOf` reads and guards any key. */
   async transact<Result>(
     plan: (draft: Draft<T>, entryOf: (key: string) => Promise<KeyValue | undefined>) => Promise<Result>,
   ): Promise<Result> {
@@ -94,6 +94,8 @@ export class Collection<T = unknown> {
         ? await auditedTransaction(this.#deps, act, { compare, operations: writes })
         : await group.transaction({ compare, success: writes, failure: [] });
       if (!outcome.succeeded) continue;
+      // The change has committed, whatever becomes of this call.
+      await group.saveCommitIndex?.().catch(() => {});
       await this.#deps.onCommit?.(outcome.revision);
       return result;
     }

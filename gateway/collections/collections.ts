@@ -1,7 +1,7 @@
 import { LatticeError } from '../../core/errors/index.ts';
 import { Collection } from './collection.ts';
 import type { CollectionDeps, Declaration, NameChange, Ref } from './declaration.ts';
-import { followName, refsOf, releaseName } from './names.ts';
+import { followName, type Release, refsOf, releaseName } from './names.ts';
 
 export interface Use {
   declaration: Declaration;
@@ -58,7 +58,7 @@ export class Collections {
     for (const collection of this.all) if (only(collection.declaration)) await followName(collection, change);
   }
 
-  async release(device: string, event: 'removed' | 'reused'): Promise<void> {
+  async release(device: string, event: Release): Promise<void> {
     await Promise.all(this.all.map((collection) => releaseName(collection, device, event)));
   }
 }

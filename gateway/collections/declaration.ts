@@ -22,7 +22,7 @@ export interface NameChange {
 export type RestoreCause = 'restore' | 'separate' | 'rollback';
 
 export interface CollectionDeps {
-  group: Pick<Coordinator, 'get' | 'range' | 'transaction'>;
+  group: Pick<Coordinator, 'get' | 'range' | 'transaction' | 'saveCommitIndex'>;
   clock: Clock;
   author: AuditAuthor;
   keys?: SiteKeyRing;
@@ -60,7 +60,7 @@ export interface Declaration<T = unknown> {
   reused?(record: T): T | undefined;
   /** The records give access, and so follow a rename only on request. */
   grantsAccess?: boolean;
-  /** What is kept of a record that may be outdated. With this, a damaged record is dropped, since it cannot be made safe. */
+  /** What is kept of a record that may be outdated. */
   restored?(record: T, cause: RestoreCause): T | undefined;
   /** A gateway keeps a copy on its disk for serializable reads, even with etcd or ZooKeeper. */
   isSaved?: boolean;
@@ -71,10 +71,17 @@ export interface Declaration<T = unknown> {
 }
 
 /** Undefined if the value is missing or damaged. */
-export function recordIn<T>({ schema, decode }: Declaration<T>, value = '', keys?: SiteKeyRing): T | undefined {
+export function recordIn<T>(
+  { schema, decode, grantsAccess }: Declaration<T>,
+  value = '',
+  keys?: SiteKeyRing,
+): T | undefined {
   try {
     const stored: unknown = decode ? decode(value, keys) : JSON.parse(value);
-    return withUnknownFields(schema.parse(stored), stored) as T;
+    const { data, error } = schema.safeParse(stored);
+    if (error === undefined) return withUnknownFields(data, stored) as T;
+    // In a grant, the unknown field may be a restriction.
+    return !grantsAccess && error.issues.every(({ code }) => code === 'unrecognized_keys') ? (stored as T) : undefined;
   } catch {
     return undefined;
   }
@@ -82,19 +89,6 @@ export function recordIn<T>({ schema, decode }: Declaration<T>, value = '', keys
 
 export const storedValue = <T>({ encode }: Declaration<T>, record: T, keys?: SiteKeyRing): string =>
   encode ? encode(record, keys) : JSON.stringify(record);
-
-/** Applies `restored` to a KV entry, for `flatMap`. */
-export function restoredEntry<Entry extends { key: string; value: string }>(
-  declarations: readonly Declaration[],
-  entry: Entry,
-  cause: RestoreCause,
-): Entry[] {
-  const declaration = declarations.find(({ prefix }) => entry.key.startsWith(prefix));
-  if (declaration?.restored === undefined) return [entry];
-  const record = recordIn(declaration, entry.value);
-  const kept = record === undefined ? undefined : declaration.restored(record, cause);
-  return kept === undefined ? [] : [{ ...entry, value: storedValue(declaration, kept) }];
-}
 
 function withUnknownFields(parsed: unknown, stored: unknown): unknown {
   if (parsed === stored || !(parsed instanceof Object && stored instanceof Object)) return parsed;

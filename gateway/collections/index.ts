@@ -1,5 +1,6 @@
 export { Collection, type Draft } from './collection.ts';
 export { Collections, type Use } from './collections.ts';
 export type { CollectionDeps, Declaration, NameChange, Ref } from './declaration.ts';
-export { recordIn, restoredEntry } from './declaration.ts';
-export { followName, releaseName } from './names.ts';
+export { recordIn } from './declaration.ts';
+export { followName, movedScope, releaseName, scopeRefs } from './names.ts';
+export { engineOptions, restoredEntry } from './restore.ts';

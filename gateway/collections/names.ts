@@ -1,3 +1,4 @@
+import { type Scope, scopeSchema } from '../../core/auth/index.ts';
 import { locationKey } from '../../core/protocol/index.ts';
 import { type Collection, type Draft, isSame } from './collection.ts';
 import type { Declaration, NameChange, Ref } from './declaration.ts';
@@ -12,6 +13,16 @@ export function refsOf<T>({ refs, isKeyedByDevice }: Declaration<T>, record: T, 
   return (refs?.(record, id) ?? [{}])
     .map(({ site, device = own, metric, location, contact }) => ({ site, device, metric, location, contact }))
     .filter((ref) => Object.values(ref).some(Boolean));
+}
+
+export const scopeRefs = (scope: Scope | undefined): Ref[] =>
+  scope ? [...scope.devices.map((device) => ({ device })), ...scope.locations.map((location) => ({ location }))] : [];
+
+/** A scope follows only locations. One that has no room for both names waits for the last step. */
+export function movedScope(scope: Scope | undefined, { kind, from, to, keepsFrom }: NameChange): Scope | undefined {
+  if (scope === undefined || kind !== 'location') return scope;
+  const moved = (name: string) => (locationKey(name) !== locationKey(from) ? name : keepsFrom ? [name, to] : to);
+  return scopeSchema.safeParse({ ...scope, locations: [...new Set(scope.locations.flatMap(moved))] }).data ?? scope;
 }
 
 /** Makes a collection's records follow a rename or merge. Idempotent. Damaged records stay as they are. */
@@ -38,9 +49,13 @@ export async function followName<T>(collection: Collection<T>, change: NameChang
   });
 }
 
+/** A name is `overwritten` by a rename, which is allowed only once it has no history. Its records are then deleted. */
+export type Release = 'removed' | 'reused' | 'overwritten';
+
 /** Applies a declaration's `removed` or `reused` to the records of a device. Idempotent. */
-export async function releaseName<T>(collection: Collection<T>, device: string, event: 'removed' | 'reused') {
-  const next = collection.declaration[event];
+export async function releaseName<T>(collection: Collection<T>, device: string, event: Release) {
+  const { removed, reused } = collection.declaration;
+  const next = { removed, reused, overwritten: reused && (() => undefined) }[event];
   if (next === undefined) return;
   const ids = [...(await collection.read({}, device)).records.keys()].filter((id) => deviceIn(id) === device);
   await changeEach(collection, ids, { device, event }, async (draft, id, record) => {

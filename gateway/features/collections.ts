@@ -1,4 +1,25 @@
+import { LABELS } from '../admin/index.ts';
 import type { Declaration } from '../collections/index.ts';
+import { SITE_SETTINGS } from '../settings/index.ts';
+import { BOARD_RECORDS } from './boards/boards.ts';
+import { MEMBERS } from './hub/collection.ts';
+import { NOTE_RECORDS } from './notes/notes.ts';
+import { PRICE_LIST } from './prices/prices.ts';
+import { MAIL_LIST } from './reports/mails.ts';
+import { SIGN_ON } from './sso/collection.ts';
+import { SESSIONS } from './users/console-sessions.ts';
+import { INVITATIONS } from './users/invitations.ts';
 
 /** Everything that users define. Records follow a rename in this order. */
-export const COLLECTIONS: readonly Declaration[] = [];
+export const COLLECTIONS: readonly Declaration[] = [
+  LABELS,
+  SITE_SETTINGS,
+  BOARD_RECORDS,
+  NOTE_RECORDS,
+  PRICE_LIST,
+  MAIL_LIST,
+  SIGN_ON,
+  SESSIONS,
+  INVITATIONS,
+  MEMBERS,
+];

@@ -1,16 +1,22 @@
 import { isDeepStrictEqual } from 'node:util';
+import { z } from 'zod';
 import { LatticeError } from '../../core/errors/index.ts';
 import { overrideText } from '../../core/operations/settings.text.ts';
 import { SETTINGS, type SettingName, type SettingsChange, type SettingsView } from '../../core/operations/settings.ts';
-import { type Act, type AuditLogOptions, auditedTransaction } from '../cluster/audit-log/index.ts';
-import type { Coordinator, Operation } from '../cluster/coordination/index.ts';
+import { Collection, type CollectionDeps, type Declaration } from '../collections/index.ts';
 import type { LiveSettings } from './live-settings.ts';
-import { KEYS, type SettingsRecord } from './record.ts';
+import { KEYS } from './record.ts';
 
 const FORMER_ZONES_MAX = 8;
 
-export type ChangeOptions = AuditLogOptions & { group: Coordinator; settings: LiveSettings };
-export const put = (key: string, value: unknown) => ({ op: 'put', key, value: JSON.stringify(value) }) as const;
+/** `recordOf` checks each value against the schema of its setting. */
+export const SITE_SETTINGS: Declaration = {
+  name: 'site setting',
+  prefix: KEYS.value(''),
+  head: KEYS.head,
+  schema: z.unknown(),
+  refs: (value, name) => (name === 'notify' ? [{ contact: String(value) }] : []),
+};
 
 /**
  * Returns the new retention if it is shorter than the present one. Throws USAGE if settings.yaml names another value. The same value
@@ -25,12 +31,13 @@ export function checkChange({ settings, saved, overrides }: SettingsView, change
 
 /** Commits a change together with its audit entry. Throws as `checkChange` does, or REFUSED_FOR_SAFETY. */
 export async function changeSettings(
-  options: ChangeOptions,
+  options: CollectionDeps & { settings: LiveSettings },
   { confirm, ...change }: SettingsChange,
   actor: Record<string, string>,
 ): Promise<SettingsView> {
   const { settings, clock } = options;
-  for (;;) {
+  await new Collection(SITE_SETTINGS, options).transact(async (draft, guard) => {
+    await guard(KEYS.head);
     const record = await settings.read();
     if (checkChange(settings.view(record), change) !== undefined && !confirm)
       throw new LatticeError('REFUSED_FOR_SAFETY', 'A shorter retention deletes readings, and must be confirmed.');
@@ -40,28 +47,15 @@ export async function changeSettings(
         ? []
         : [[name, value] as const],
     );
-    if (changed.length === 0) return settings.view(record);
-    const operations = changed.map(([name, value]) =>
-      value === null ? ({ op: 'delete', range: { key: KEYS.value(name) } } as const) : put(KEYS.value(name), value),
-    );
+    for (const [name, value] of changed) draft.set(name, value ?? undefined);
     const after = Object.fromEntries(changed);
     if ('timeZone' in after) {
       const former = { timeZone: record.saved.timeZone, untilMs: Math.floor(clock.wallMs()) };
-      operations.push(put(KEYS.formerZones, [...record.formerZones, former].slice(-FORMER_ZONES_MAX)));
+      const value = JSON.stringify([...record.formerZones, former].slice(-FORMER_ZONES_MAX));
+      draft.writes.push({ op: 'put', key: KEYS.formerZones, value });
     }
     const before = Object.fromEntries(changed.map(([name]) => [name, old(name)]));
-    const act = { act: SETTINGS.set.audit, details: { ...after, before, ...actor } };
-    if (await commit(options, record, act, operations)) return settings.view(await settings.read());
-  }
-}
-
-/** Returns false if the settings have changed since `record` was read. */
-export async function commit(options: ChangeOptions, record: SettingsRecord, act: Act, operations: Operation[]) {
-  const { succeeded } = await auditedTransaction(options, act, {
-    compare: [{ key: KEYS.head, target: 'modRevision', op: '=', value: record.headRevision }],
-    operations: [...operations, put(KEYS.head, '')],
+    draft.act = { act: SETTINGS.set.audit, details: { ...after, before, ...actor } };
   });
-  // Raft saves its commit index only with the next entry. Without one, a node that restarts alone would forget the change.
-  if (succeeded) await options.group.put(KEYS.head, '').catch(() => {});
-  return succeeded;
+  return settings.view(await settings.read());
 }

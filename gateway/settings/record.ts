@@ -19,7 +19,6 @@ export const KEYS = {
   userUnits: (username: string) => `${PREFIX}user-units/${username}`,
   formerZones: `${PREFIX}former-zones`,
   prices: `${PREFIX}prices`,
-  /** Written with every change, so that one that was checked against older settings fails and is tried again. */
   head: `${PREFIX}head`,
 };
 
@@ -44,7 +43,6 @@ export interface SettingsRecord {
   /** Undefined if they are damaged. */
   prices: Price[] | undefined;
   unitsOf(username: string): SavedSettings['units'];
-  headRevision: number;
 }
 
 export function recordOf(keyValues: readonly KeyValue[], config: SettingsConfig): SettingsRecord {
@@ -64,7 +62,6 @@ export function recordOf(keyValues: readonly KeyValue[], config: SettingsConfig)
     formerZones: parse(KEYS.formerZones, formerZonesSchema) ?? [],
     prices: find(KEYS.prices) ? parse(KEYS.prices, priceSchema.array()) : [],
     unitsOf: (username) => parse(KEYS.userUnits(username), savedSettingsSchema.shape.units),
-    headRevision: find(KEYS.head)?.modRevision ?? 0,
   };
 }
 

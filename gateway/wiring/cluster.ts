@@ -7,7 +7,7 @@ import { ClockService, type TimeTopics } from '../clock-sync/index.ts';
 import { type AuditAuthor, loadOrCreateSigningKey, selfEnrolling } from '../cluster/audit-log/index.ts';
 import { type Consensus, openConsensus } from '../cluster/bootstrap/index.ts';
 import { type Membership, openMembership } from '../cluster/membership/index.ts';
-import { Collections, type Declaration } from '../collections/index.ts';
+import { Collections, type Declaration, engineOptions } from '../collections/index.ts';
 import type { GatewayConfig } from '../config.ts';
 import { openSites, type Sites } from '../devices/multi-site/index.ts';
 import type { TimeSeriesStore } from '../outputs/index.ts';
@@ -127,7 +127,7 @@ export class ClusterParts {
   async #openConsensus(store: TimeSeriesStore, readings: OwnReadings): Promise<void> {
     const { agreement: config, id, site, siteKey, dataDir, members } = this.#config;
     if (config === undefined) return;
-    const own = { name: id, site, siteKey, dataDir, members };
+    const own = { name: id, site, siteKey, dataDir, members, ...engineOptions(this.#declarations) };
     const agreement = await openConsensus(config, { ...this.#deps, ...own, stamps: this.stamps });
     this.#agreement = agreement;
     const key = await loadOrCreateSigningKey(join(dataDir, 'ledger.key'));

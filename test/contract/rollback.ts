@@ -21,6 +21,8 @@ export interface RestorableEngine {
 }
 
 const BOARD_KEY = 'lattice/boards/v1/boards/hall';
+const BOARD = { id: 'hall', name: 'Hall', pins: [], links: [] };
+const LINK = { hash: 'ab', name: 'Door', by: 'ada', createdAtMs: 0 };
 const PATIENT = { timeoutMs: 60_000 };
 
 class Gateway {
@@ -88,7 +90,7 @@ export function rollbackContract(name: string, engineOf: () => RestorableEngine)
       await Promise.all(writers.map((each) => each.set('old')));
       const reader = await start('running', 'g2');
       await reader.set('old');
-      for (const { kv } of writers) await kv.put(BOARD_KEY, JSON.stringify({ name: 'Hall', links: [{ hash: 'ab' }] }));
+      for (const { kv } of writers) await kv.put(BOARD_KEY, JSON.stringify({ ...BOARD, links: [LINK] }));
       const restore = await engine.snapshot();
       const lost = await Promise.all(writers.map((each) => fill(each.kv, 200).then(() => each.set('new'))));
       const watches = [running, reader].map((each) => each.next(lost[0]!));
@@ -107,7 +109,7 @@ export function rollbackContract(name: string, engineOf: () => RestorableEngine)
       expect(await Promise.all(watches)).toEqual(['REVISION_COMPACTED', 'REVISION_COMPACTED']);
       for (const [at, gateway] of writers.entries()) {
         expect(await eventually(() => gateway.value())).toBe('old');
-        expect((await eventually(() => gateway.kv.get(BOARD_KEY)))?.value).toBe('{"name":"Hall","links":[]}');
+        expect((await eventually(() => gateway.kv.get(BOARD_KEY)))?.value).toBe(JSON.stringify(BOARD));
         expect(damageProblems(gateway.dataDir)).toEqual([
           {
             code: 'COORDINATION_ROLLED_BACK',

@@ -18,9 +18,10 @@ import {
 } from '../../../core/local-mesh/index.ts';
 import { writeSeed } from '../../../gateway/cluster/bootstrap/index.ts';
 import type { KeyValue } from '../../../gateway/cluster/coordination/index.ts';
+import { restoredEntry } from '../../../gateway/collections/index.ts';
 import { withoutAcks } from '../../../gateway/features/alerts/index.ts';
+import { COLLECTIONS } from '../../../gateway/features/collections.ts';
 import { type HubChoices, withHubChoices } from '../../../gateway/features/hub/restore.ts';
-import { withoutLogins } from '../../../gateway/features/users/console-sessions.ts';
 import { withBackupsPaused } from '../../../gateway/jobs/backups/index.ts';
 import { DEPS } from '../../clients/site.ts';
 import type { BackupRecord } from './archive.ts';
@@ -57,7 +58,7 @@ export async function rebuildFolder(
     if (record.type === 'state') state.push(decoded(record.data));
     if (record.type === 'key')
       keys.push(
-        ...withoutLogins({ ...record, leaseId: '' })
+        ...restoredEntry(COLLECTIONS, { ...record, leaseId: '' }, 'restore')
           .map(withoutAcks)
           .map(withBackupsPaused)
           .flatMap((entry) => withHubChoices(entry, options)),

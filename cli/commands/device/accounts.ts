@@ -5,7 +5,7 @@ import { type Convention, type HttpKindName, isHttpKind } from '../../../core/in
 import { DEVICES } from '../../../core/operations/devices.ts';
 import { kindGrants } from '../../../gateway/admin/device-kinds.ts';
 import { AccountAdmin, type AccountOptions, confirmRemoval, validGrants } from '../../clients/account-admin.ts';
-import { ownName, ownNameIn, renamedDevices } from '../../clients/device-names.ts';
+import { ownName, ownNameIn, renamedDevices, reuseName } from '../../clients/device-names.ts';
 import { type AclOptions, auditedGrants, changeAcl, grantLines } from './acl.ts';
 import { type CertificateOptions, type DeviceCertificate, requestCertificate } from './certificate.ts';
 import { writeCertificateFiles } from './certificate-files.ts';
@@ -28,6 +28,7 @@ export function deviceAdd(
     const issued = await addDevice(admin, device, {
       acl,
       ownName: own,
+      onReuse: () => reuseName(options, admin.site, device),
       httpKind,
       ...issueOptions(admin, device, options, audited, act),
     });

@@ -12,8 +12,9 @@ import {
 } from '../../../gateway/cluster/audit-log/index.ts';
 import type { OfflineKv } from '../../../gateway/cluster/bootstrap/index.ts';
 import type { KeyValue } from '../../../gateway/cluster/coordination/index.ts';
+import { restoredEntry } from '../../../gateway/collections/index.ts';
 import { HEARTBEAT_KEY } from '../../../gateway/features/alerts/index.ts';
-import { withoutLogins } from '../../../gateway/features/users/console-sessions.ts';
+import { COLLECTIONS } from '../../../gateway/features/collections.ts';
 
 export const BACKUPS_KEY = 'lattice/backups';
 
@@ -25,7 +26,10 @@ export async function separateKeys(kv: OfflineKv, keys: SiteKeyRing): Promise<vo
     if (key === authorKey(ROOT_AUTHOR)) await auditedTransaction(log, { act: 'site.separate', details: {} });
     else await revokeAuditAuthor(log, key.slice(authorKey('').length));
   }
-  const kept = kv.entries().filter(isKept).flatMap(withoutLogins);
+  const kept = kv
+    .entries()
+    .filter(isKept)
+    .flatMap((entry) => restoredEntry(COLLECTIONS, entry, 'separate'));
   await kv.reseed(kept.map((entry) => ({ ...entry, value: ownValue(entry, keys) })));
 }
 
@@ -38,7 +42,6 @@ function isKept({ key, leaseId }: KeyValue): boolean {
 function ownValue({ key, value }: KeyValue, keys: SiteKeyRing): string {
   const changed = (fields: object): string => JSON.stringify({ ...JSON.parse(value), ...fields });
   if (key.startsWith(HUB_KEYS.members)) return changed({ state: 'revoked' });
-  if (key.startsWith('lattice/boards/v1/boards/')) return changed({ links: [] });
   if (key.startsWith('lattice/fleet/releases/artifacts/'))
     return changed({ release: releaseFor(keys, JSON.parse(value).release, undefined) });
   return /^lattice\/(?!ledger\/)/.test(key) ? reencrypted(value, keys) : value;

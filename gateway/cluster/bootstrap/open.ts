@@ -4,7 +4,6 @@ import { tryParseJson } from '../../../core/bytes/index.ts';
 import { messageOf } from '../../../core/errors/index.ts';
 import { loadMirrored, recordDamage, writeMirrored } from '../../../core/files/index.ts';
 import { type Coordinator, openEtcdCoordinator, openZooKeeperCoordinator } from '../coordination/index.ts';
-import { revokeBoardLinks } from './board-links.ts';
 import type { ConsensusConfig, ExternalConsensusConfig } from './config.ts';
 import { ExternalConsensus } from './external-consensus.ts';
 import { seedEtcd, seedZooKeeper } from './external-seed.ts';
@@ -49,7 +48,7 @@ async function openGuarded(config: ExternalConsensusConfig, options: ConsensusOp
       const lost = `${description} Any links to boards are revoked.`;
       log.error({ code: 'COORDINATION_ROLLED_BACK' }, lost);
       await recordDamage(dataDir, { code: 'COORDINATION_ROLLED_BACK', file: '', lost });
-      await revokeBoardLinks(engine, floor);
+      await options.onRollback?.(engine, floor);
     },
   });
   return guardEngine(engine, detector, options);

@@ -5,14 +5,7 @@ import { loadMirrored, writeMirrored } from '../../../core/files/index.ts';
 import { type Coordinator, type Followed, follow } from '../coordination/index.ts';
 import type { ConsensusOptions } from './types.ts';
 
-/** Alerts, automations and the shard map are not listed, because they have files of their own. */
-const PREFIXES = [
-  'lattice/gateways/',
-  'lattice/labels/devices/',
-  'lattice/boards/v1/boards/',
-  'lattice/backups',
-  'lattice/site/',
-];
+const PREFIXES = ['lattice/gateways/', 'lattice/backups', 'lattice/site/'];
 
 type Copies = Map<string, Awaited<ReturnType<Coordinator['range']>>>;
 
@@ -36,7 +29,7 @@ export async function withSavedSettings(engine: Coordinator, options: ConsensusO
       warn(error);
     });
   };
-  for (const prefix of PREFIXES) {
+  for (const prefix of PREFIXES.concat(options.savedPrefixes ?? [])) {
     const current = ({ records, revision }: Followed): void => {
       const keyValues = [...records.values()].sort((a, b) => (a.key < b.key ? -1 : 1));
       isUnsaved ||= !isDeepStrictEqual(keyValues, copies.get(prefix)?.keyValues);

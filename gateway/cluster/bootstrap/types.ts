@@ -19,6 +19,10 @@ export interface ConsensusOptions {
   stamps: { clock: Pick<Clock, 'wallMs' | 'monotonicMs'>; uncertaintyMs: () => number };
   random: Random;
   log: Logger;
+  /** With etcd or ZooKeeper: further keys to keep a copy of on disk. */
+  savedPrefixes?: readonly string[];
+  /** Called when etcd or ZooKeeper has lost changes. Any key last written up to the revision may be outdated. */
+  onRollback?(engine: Coordinator, revision: number): Promise<void>;
 }
 
 /** This gateway's part in the site's consensus: KV store, leadership and membership. */

@@ -124,6 +124,8 @@ export interface Coordinator {
   put(key: string, value: string, options?: CallOptions & { leaseId?: string }): Promise<{ revision: number }>;
   delete(range: KeyRange, options?: CallOptions): Promise<{ revision: number; deleted: number }>;
   transaction(transaction: Transaction, options?: CallOptions): Promise<TransactionResult>;
+  /** Once it resolves, a serializable read includes every acknowledged change even after a restart without a quorum. */
+  saveCommitIndex?(): Promise<void>;
 
   /** Grants a lease that expires, deleting its keys, ttlMs (1,000 or more) after its last renewal. */
   grantLease(ttlMs: number, options?: CallOptions): Promise<Lease>;

@@ -1,30 +1,47 @@
 import { createHash, randomBytes } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
+import { z } from 'zod';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { BOARDS } from '../../../core/operations/boards.ts';
-import { BOARD_LIMITS, type Board, type BoardItem, type BoardList } from '../../../core/protocol/boards.ts';
-import { type Act, type AuditLogOptions, auditedTransaction } from '../../cluster/audit-log/index.ts';
-import type { Coordinator, ReadOptions } from '../../cluster/coordination/index.ts';
+import {
+  BOARD_LIMITS,
+  type Board,
+  type BoardItem,
+  type BoardList,
+  boardItemSchema,
+  boardSchema,
+} from '../../../core/protocol/boards.ts';
+import type { Act } from '../../cluster/audit-log/index.ts';
+import { Collection, type CollectionDeps, type Declaration, type NameChange } from '../../collections/index.ts';
 
-const PREFIX = 'lattice/boards/v1/boards/';
-/** Written with every change, so that a change that was checked against older boards fails and is tried again. */
-const HEAD_KEY = 'lattice/boards/v1/head';
-const FLUSH_KEY = 'lattice/boards/v1/flush';
 const READ_TIMEOUT_MS = 2_000;
 
 /** A pin belongs to a device, not to its name: to an account, until that is next removed. */
-interface Pin {
-  item: BoardItem;
-  ownName: string;
-  removal: number;
+const pinSchema = z.object({
+  item: boardItemSchema,
+  ownName: z.string(),
+  removal: z.number(),
   /** Simulated devices are removed without an account record. */
-  isSimulated: boolean;
-}
+  isSimulated: z.boolean(),
+});
+type Pin = z.output<typeof pinSchema>;
 type Stored = Omit<Board, 'pins'> & { pins: Pin[] };
 type Actor = Record<string, string>;
 
-export interface BoardsOptions extends AuditLogOptions {
-  group: Coordinator;
+export const BOARD_RECORDS: Declaration<Stored> = {
+  name: 'board',
+  prefix: 'lattice/boards/v1/boards/',
+  head: 'lattice/boards/v1/head',
+  schema: boardSchema.extend({ pins: pinSchema.array() }),
+  refs: ({ pins }) => pins.map(({ item }) => item),
+  moveAct: BOARDS.pin.audit,
+  moveDetails: (board, id) => ({ id, board: board?.name ?? '' }),
+  // A rollback may have undone a link's revocation, and a separated copy must not accept the original's links.
+  restored: (board, cause) => (cause === 'restore' ? board : { ...board, links: [] }),
+  isSaved: true,
+};
+
+export interface BoardsOptions extends CollectionDeps {
   devices: {
     ownName(device: string): string;
     /** Changes each time that the account is removed. */
@@ -38,17 +55,19 @@ export interface BoardsOptions extends AuditLogOptions {
 
 /** The boards in the KV store. Each change commits with its audit entry, and throws BOARD_UNKNOWN or BOARD_INVALID. */
 export class Boards {
+  readonly records: Collection<Stored>;
   readonly #options: BoardsOptions;
 
   constructor(options: BoardsOptions) {
     this.#options = options;
+    this.records = new Collection({ ...BOARD_RECORDS, moved: (board, change) => this.#moved(board, change) }, options);
   }
 
   async list(isLocal = false): Promise<BoardList> {
     const consistency = isLocal ? 'serializable' : 'linearizable';
-    const { boards, revision } = await this.#load({ consistency, timeoutMs: READ_TIMEOUT_MS });
+    const { records, revision } = await this.records.read({ consistency, timeoutMs: READ_TIMEOUT_MS });
     const viewOf = (pin: Pin) => ({ item: pin.item, isRemoved: !this.#isCurrent(pin) });
-    boards.sort((a, b) => a.name.localeCompare(b.name));
+    const boards = [...records.values()].sort((a, b) => a.name.localeCompare(b.name));
     return { revision, boards: boards.map((board) => ({ ...board, pins: board.pins.map(viewOf) })) };
   }
 
@@ -105,7 +124,7 @@ export class Boards {
   }
 
   /** Makes pins follow a renamed or merged device, but not those of a removed device of either name. Idempotent. */
-  async moveDevice(from: string, to: string, by: string, site?: string): Promise<void> {
+  #moved(board: Stored, { kind, from, to, site }: NameChange): Stored {
     const follows = ({ item, ownName, removal }: Pin): boolean =>
       item.site === site &&
       (site
@@ -118,8 +137,7 @@ export class Boards {
         if (site) return withPin(result, { ...pin, item: { ...pin.item, device: to } });
         return withPin(result, { ...this.#pinOf({ ...pin.item, device: to }), isSimulated: pin.isSimulated });
       }, []);
-    for (const { id, pins } of (await this.#load()).boards)
-      if (pins.some(follows)) await this.#changePins(id, BOARDS.pin.audit, { from, to, by }, moved);
+    return kind === 'device' && board.pins.some(follows) ? { ...board, pins: moved(board.pins) } : board;
   }
 
   #isCurrent(pin: Pin): boolean {
@@ -155,34 +173,13 @@ export class Boards {
     next: (board: Stored) => Stored | undefined,
     created?: Stored,
   ): Promise<void> {
-    const key = PREFIX + id;
-    for (let isDone = false; !isDone; ) {
-      const head = await this.#options.group.get(HEAD_KEY);
-      const { boards } = await this.#load();
-      const before = created ?? boards.find((board) => board.id === id);
+    await this.records.change(id, undefined, async (before = created, draft) => {
       if (before === undefined) throw new LatticeError('BOARD_UNKNOWN', 'This board does not exist.');
+      draft.act = { act, details: { id, board: before.name, ...details } };
       const after = next(before);
-      if (created === undefined && isDeepStrictEqual(after, before)) return;
-      if (after !== undefined) assertValid(after, boards);
-      ({ succeeded: isDone } = await auditedTransaction(
-        this.#options,
-        { act, details: { id, board: before.name, ...details } },
-        {
-          compare: [{ key: HEAD_KEY, target: 'modRevision', op: '=', value: head?.modRevision ?? 0 }],
-          operations: [
-            after === undefined ? { op: 'delete', range: { key } } : { op: 'put', key, value: JSON.stringify(after) },
-            { op: 'put', key: HEAD_KEY, value: id },
-          ],
-        },
-      ));
-    }
-    // Raft saves its commit index only with the next entry. Without one, a node that restarts alone would forget a revocation.
-    await this.#options.group.put(FLUSH_KEY, id).catch(() => {});
-  }
-
-  async #load(options?: ReadOptions): Promise<{ boards: Stored[]; revision: number }> {
-    const { keyValues, revision } = await this.#options.group.range({ prefix: PREFIX }, options);
-    return { boards: keyValues.map(({ value }) => JSON.parse(value) as Stored), revision };
+      if (after !== undefined) assertValid(after, [...(await draft.all()).values()]);
+      return after;
+    });
   }
 }
 

@@ -3,7 +3,7 @@ import { LatticeError } from '../../../core/errors/index.ts';
 import { BOARDS } from '../../../core/operations/boards.ts';
 import { visibleBoards } from '../../../core/protocol/boards.ts';
 import { SIMULATOR } from '../../../core/protocol/index.ts';
-import { actorOf, adminAccess, auditLogOf, type Route, router } from '../../api/index.ts';
+import { actorOf, adminAccess, type Route, router } from '../../api/index.ts';
 import type { Feature, Running, Site } from '../../wiring/index.ts';
 import { Boards } from './boards.ts';
 
@@ -11,7 +11,7 @@ import { Boards } from './boards.ts';
 export const boards: Feature = { name: 'boards', start };
 
 function start(own: Site): Running {
-  const { config, admin } = own;
+  const { config, collections } = own;
   const [{ directory }, { entry, ownName }] = [own.authenticator, own.devices];
   const { required, assertAdmin } = adminAccess(config);
   const recordOf = (ownName: string) => {
@@ -29,14 +29,10 @@ function start(own: Site): Running {
     isKnown: (device: string) => entry(device) !== undefined || recordOf(ownName(device))?.isRemoved === false,
     isSimulated: (device: string) => entry(device)?.meta?.manufacturer === SIMULATOR,
   };
-  const log = auditLogOf(admin);
-  const all = log && new Boards({ ...log, devices });
+  const all = collections.deps && new Boards({ ...collections.deps, devices });
+  if (all) collections.add(all.records);
   return {
     routes: (app) => serve(router(app, { assertAdmin }), () => required(all, 'agreement'), config.site),
-    async onEdit(event) {
-      if (event.kind === 'move') await all?.moveDevice(event.move.from, event.move.to, event.move.by);
-      if (event.kind === 'siteMove') await all?.moveDevice(event.from, event.to, `site ${event.site}`, event.site);
-    },
   };
 }
 

@@ -1,7 +1,7 @@
 import { DEVICES } from '../../../core/operations/devices.ts';
 import { DEVICES_MAX } from '../../../core/process/index.ts';
-import { moveLabel, writeLabelPoints } from '../../admin/index.ts';
-import { auditLogOf, router } from '../../api/index.ts';
+import { writeLabelPoints } from '../../admin/index.ts';
+import { router } from '../../api/index.ts';
 import type { Feature, Running, Site } from '../../wiring/index.ts';
 import { listBatteries } from '../alerts/index.ts';
 import { warnOfNames } from './name-warnings.ts';
@@ -26,14 +26,15 @@ function start({
   log,
   cluster: { agreement },
   admin,
+  collections,
   devices,
   fleet,
   readings,
+  reuseName,
   state,
   store,
   copies,
 }: Site): Running {
-  const auditLog = auditLogOf({ ...admin, clock });
   let tenure: AbortController | undefined;
   const unsubscribe = agreement?.onLeadership((token) => {
     tenure?.abort();
@@ -45,7 +46,14 @@ function start({
   return {
     routes(app) {
       warnOfNames(app, devices.warning);
-      deviceRoutes(app, admin, (device) => devices.entry(device) !== undefined, fleet.names, devices.entries);
+      deviceRoutes(
+        app,
+        admin,
+        (device) => devices.entry(device) !== undefined,
+        fleet.names,
+        devices.entries,
+        reuseName,
+      );
       router(app)(DEVICES.batteries, async ({ sees }) => {
         await devices.labels.load();
         const { total, batteries } = await listBatteries(devices.entries(), sees);
@@ -66,7 +74,10 @@ function start({
       ],
     }),
     async onEdit(event) {
-      if (event.kind === 'move' && auditLog) await moveLabel(auditLog, event.move, { site, by: event.move.by });
+      if (event.kind === 'move')
+        await collections.move({ ...event.move, kind: 'device', isMerge: event.move.kind === 'merge' });
+      if (event.kind === 'siteMove') await collections.move({ ...event, kind: 'device', by: `site ${event.site}` });
+      if (event.kind === 'remove' && event.site === site) await collections.release(event.device, 'removed');
     },
     stop() {
       unsubscribe?.();

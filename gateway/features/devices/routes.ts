@@ -38,8 +38,9 @@ export function deviceRoutes(
   isLive: (device: string) => boolean,
   names: DeviceNames,
   liveDevices: () => DeviceEntry[],
+  reuseName: (accounts: AccountDirectory, ownName: string) => Promise<void>,
 ): void {
-  const { config, authenticator, agreement, clock } = api;
+  const { config, authenticator, clock } = api;
   const { site, siteKey } = config;
   const { required, assertAdmin, describe, accountSite } = adminAccess(config);
   const route = router(app, { assertAdmin });
@@ -78,9 +79,14 @@ export function deviceRoutes(
       ownName: names.ownName(device),
       httpKind: isHttpKind(kind) ? kind : undefined,
     };
-    const { issue } = await editDevices(accountSite(), clock, (editor) => addDevice(editor, device, options));
+    const { issue } = await editDevices(accountSite(), clock, (editor) =>
+      addDevice(editor, device, { ...options, onReuse: () => reuseName(editor.directory, device) }),
+    );
     return credentials(device, issue, kind);
   });
+  route(DEVICES.reuse, ({ params }) =>
+    editDevices(accountSite(), clock, ({ directory }) => reuseName(directory, deviceOf(params))),
+  );
   route(DEVICES.rotate, async ({ params, body }, request) => {
     const device = ownNameOf(params);
     return editDevices(accountSite(), clock, async (editor) => {
@@ -143,7 +149,8 @@ export function deviceRoutes(
     return { site, device, ...(await changeLabel(required(auditLogOf(api), 'agreement'), device, body, act)) };
   });
   route(DEVICES.labels, async ({ query, sees }) => {
-    const labels = agreement ? await readLabels(agreement.coordinator, query.revision) : { revision: 0, labels: [] };
+    const log = auditLogOf(api);
+    const labels = log ? await readLabels(log, query.revision) : { revision: 0, labels: [] };
     if (sees) {
       const renamed = names.renamed.filter(([, device]) => sees(device));
       return { ...labels, labels: labels.labels?.filter(([device]) => sees(device)), renamed };

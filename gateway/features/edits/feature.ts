@@ -188,6 +188,9 @@ class Edits implements Running {
   /** Copies the metric settings before the name changes, so that no reading goes uncorrected. */
   async #start(move: Omit<Move, 'id'>, add: (atMs?: number) => Promise<string>): Promise<string> {
     const { site } = this.#site.config;
+    // The records under a name that is still being vacated are about to follow their device.
+    if (move.kind === 'rename' && !this.#site.fleet.edits.moving(move.to))
+      await this.#site.collections.release(move.to, 'overwritten');
     const [replaced, successor] = move.untilMs === undefined ? [move.to, move.from] : [move.from, move.to];
     const changes = new Map<string, MetricChange>();
     for (const [metric, setting] of this.#settingsOf(replaced))

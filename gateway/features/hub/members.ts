@@ -1,19 +1,19 @@
-import { z } from 'zod';
-import { tryParseJson } from '../../../core/bytes/index.ts';
+import type { z } from 'zod';
+import { serial } from '../../../core/collections/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import type { Greeting } from '../../../core/hub/handshake.ts';
 import { idOf } from '../../../core/hub/token.ts';
-import { HUB_KEYS, HUB_MEMBERS, hubMemberSchema } from '../../../core/operations/hub.ts';
+import { HUB_KEYS, HUB_MEMBERS } from '../../../core/operations/hub.ts';
 import { adminAccess, auditLogOf } from '../../api/index.ts';
-import { type Act, auditedTransaction } from '../../cluster/audit-log/index.ts';
+import type { Act } from '../../cluster/audit-log/index.ts';
 import { type Followed, follow } from '../../cluster/coordination/index.ts';
+import { recordIn } from '../../collections/index.ts';
 import type { Site } from '../../wiring/index.ts';
+import { MEMBERS } from './collection.ts';
 
 const FLUSH_TIMEOUT_MS = 10_000;
-const recordSchema = hubMemberSchema.extend({ publicKey: z.string().optional(), replaces: z.string().optional() });
-export type Member = z.infer<typeof recordSchema>;
+export type Member = z.infer<typeof MEMBERS.schema>;
 
-const parse = (value = ''): Member | undefined => tryParseJson(value, recordSchema);
 const placeOf = (name: string, id: string, mark: 'key' | 'revoked') => ({
   collection: HUB_MEMBERS,
   key: name,
@@ -28,7 +28,7 @@ export class Members {
   readonly #site: Site;
   readonly #records = new Map<string, Member>();
   #isCurrent = false;
-  #changing: Promise<unknown> = Promise.resolve();
+  readonly #inTurn = serial();
 
   constructor(site: Site) {
     this.#site = site;
@@ -39,7 +39,8 @@ export class Members {
     return new Promise((resolve) => {
       const apply = ({ records, changed }: Followed, isCurrent: boolean): void => {
         this.#isCurrent = isCurrent;
-        for (const key of changed) this.#set(key.slice(HUB_KEYS.members.length), parse(records.get(key)?.value));
+        for (const key of changed)
+          this.#set(key.slice(HUB_KEYS.members.length), recordIn(MEMBERS, records.get(key)?.value));
         resolve();
       };
       void follow({ ...this.#log, log: this.#site.log }, { prefix: HUB_KEYS.members }, signal, {
@@ -86,23 +87,13 @@ export class Members {
 
   /** Commits `next` of the latest record together with the audit entry. */
   async change(name: string, { act, details }: Act, next: (old: Member | undefined) => Member): Promise<Member> {
-    const key = HUB_KEYS.members + name;
-    const commit = async (): Promise<Member> => {
-      const entry = await this.#log.group.get(key);
-      const member = next(this.#marked(parse(entry?.value)));
-      const audit = { act, details: { name, ...details } };
-      const { succeeded } = await auditedTransaction(this.#log, audit, {
-        compare: [{ key, target: 'modRevision', op: '=', value: entry?.modRevision ?? 0 }],
-        operations: [
-          { op: 'put', key, value: JSON.stringify(member) },
-          { op: 'put', key: HUB_KEYS.enabled, value: 'true' },
-        ],
+    const commit = () =>
+      this.#site.collections.of<Member>(MEMBERS).change(name, { act, details: { name, ...details } }, (old, draft) => {
+        draft.writes.push({ op: 'put', key: HUB_KEYS.enabled, value: 'true' });
+        return next(this.#marked(old));
       });
-      return succeeded ? member : commit();
-    };
     // One at a time, since concurrent appends to the audit log would only make each other retry.
-    const committed = this.#changing.then(commit, commit);
-    this.#changing = committed;
+    const committed = this.#inTurn(commit);
     this.#set(name, await committed);
     await this.#site.state.shared.flushed(FLUSH_TIMEOUT_MS);
     return committed;

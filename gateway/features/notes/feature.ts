@@ -1,7 +1,7 @@
 import { LatticeError } from '../../../core/errors/index.ts';
 import { timeMsOf } from '../../../core/history/index.ts';
 import { NOTES, type Note } from '../../../core/operations/notes.ts';
-import { actorOf, adminAccess, auditLogOf, type Route, router } from '../../api/index.ts';
+import { actorOf, adminAccess, type Route, router } from '../../api/index.ts';
 import { devicesIn } from '../../edits/index.ts';
 import type { Feature, Site } from '../../wiring/index.ts';
 import { siteViewOf } from '../export/site-view.ts';
@@ -11,18 +11,11 @@ import { Notes } from './notes.ts';
 const AHEAD_MS_MAX = 300_000;
 
 /** The notes on charts and in reports. They outlast deleted readings, since they explain the gap. */
-export const notes: Feature = {
-  name: 'notes',
-  start: (site) => ({
-    routes: (app) => serve(router(app), site),
-    onEdit: (event) => event.kind === 'move' && notesOf(site)?.moveDevice(event.move.from, event.move.to),
-  }),
-};
+export const notes: Feature = { name: 'notes', start: (site) => ({ routes: (app) => serve(router(app), site) }) };
 
 /** Undefined on a gateway without consensus. */
-export function notesOf({ admin }: Site): Notes | undefined {
-  const log = auditLogOf(admin);
-  return log && new Notes(log);
+export function notesOf({ collections: { deps } }: Site): Notes | undefined {
+  return deps && new Notes(deps);
 }
 
 function serve(route: Route, site: Site): void {
@@ -32,7 +25,8 @@ function serve(route: Route, site: Site): void {
     devices.has(device) || (await devicesIn(store, config.site).catch((): string[] => [])).includes(device);
   route(NOTES.list, async ({ query, sees }, { identity }) => {
     const { records } = await siteViewOf(site, query.site, identity?.scope);
-    return records?.notes(query) ?? (sees?.(query.device) === false ? [] : (notesOf(site)?.list(query) ?? []));
+    const found = records?.notes(query) ?? (sees?.(query.device) === false ? [] : notesOf(site)?.list(query));
+    return (await found)?.filter(({ isFormer }) => !isFormer) ?? [];
   });
   route(NOTES.add, async ({ body: { device, text, at = 'now' }, sees }, request) => {
     if (sees?.(device) === false || !(await exists(device)))

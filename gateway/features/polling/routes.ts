@@ -22,7 +22,8 @@ export function add(site: Site, input: Input, request: FastifyRequest) {
     const { polling, moved } = settingsOf(site, editor, input);
     const details = { ...input.params, ...auditDetails(polling, {}), moved: moved.map(([name]) => name) };
     const audit: Audit = (_, action) => auditedRequest(site.admin, request, details, action);
-    await addDevice(editor, device, { acl: mergeGrants({}), poll: polling, audit });
+    const onReuse = () => site.reuseName(editor.directory, device);
+    await addDevice(editor, device, { acl: mergeGrants({}), poll: polling, audit, onReuse });
     for (const [name, poll] of moved) await editor.write(name, { role: 'device', isRemoved: false, poll });
   });
 }

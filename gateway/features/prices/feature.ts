@@ -2,31 +2,16 @@ import { LatticeError } from '../../../core/errors/index.ts';
 import { type PriceKey, priceId, priceText, UNITS_OF, unitFactor, unitsFor } from '../../../core/history/index.ts';
 import { PRICES } from '../../../core/operations/prices.ts';
 import { deviceKey, metricOf } from '../../../core/protocol/index.ts';
-import { actorOf, adminAccess, auditLogOf, type Route, router } from '../../api/index.ts';
+import { actorOf, adminAccess, type Route, router } from '../../api/index.ts';
 import { factsOf, isStoredNumber } from '../../history/index.ts';
 import type { Feature, Site } from '../../wiring/index.ts';
-import { changePrices, readPrices } from './prices.ts';
+import { changePrices, PRICE_LIST, readPrices } from './prices.ts';
 
 /** The prices from which an export computes costs. A removed device keeps them, as it keeps its history. */
 export const prices: Feature = {
   name: 'prices',
-  start: (site) => ({
-    routes: (app) => serve(router(app, adminAccess(site.config)), site),
-    async onEdit(event) {
-      if (event.kind !== 'move' || auditLogOf(site.admin) === undefined) return;
-      const { from, to, by, kind } = event.move;
-      await changePrices(optionsOf(site), { act: PRICES.set.audit, details: { from, to, by } }, (all) => {
-        const moved = all.flatMap((price) => (price.device === from ? { ...price, device: to } : []));
-        const others = all.filter(({ device }) => device !== from);
-        return kind === 'merge' ? [...moved, ...others] : [...others, ...moved];
-      });
-    },
-  }),
+  start: (site) => ({ routes: (app) => serve(router(app, adminAccess(site.config)), site) }),
 };
-
-function optionsOf({ config, admin, clock, settings }: Site) {
-  return { ...adminAccess(config).required(auditLogOf(admin), 'agreement'), clock, settings };
-}
 
 function serve(route: Route, site: Site): void {
   route(PRICES.list, async ({ sees = () => true }) => {
@@ -44,11 +29,11 @@ function serve(route: Route, site: Site): void {
       act: PRICES.set.audit,
       details: { for: priceId(price), price: priceText(price), ...actorOf(request) },
     };
-    return changePrices(optionsOf(site), act, (all) => [...all, price]);
+    return changePrices(site.collections.of(PRICE_LIST), act, (all) => [...all, price]);
   });
   route(PRICES.remove, ({ body }, request) =>
     changePrices(
-      optionsOf(site),
+      site.collections.of(PRICE_LIST),
       { act: PRICES.remove.audit, details: { for: priceId(body), ...actorOf(request) } },
       (all) => {
         const left = all.filter((price) => priceId(price) !== priceId(body));

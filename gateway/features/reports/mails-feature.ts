@@ -59,10 +59,6 @@ function start(site: Site): Running {
         await all().add(contact, { units: site.settings.current.units ?? 'metric', ...subject }, actorOf(request));
       });
     },
-    async onEdit(event) {
-      if (event.kind === 'move') await mails?.moveDevice(event.move.from, event.move.to);
-      if (event.kind === 'siteMove') await mails?.moveDevice(event.from, event.to, event.site);
-    },
     findings: () => [
       ...(runner?.problems ?? []),
       ...known.flatMap(({ subject, contact, error }) =>

@@ -3,8 +3,9 @@ import { LatticeError, messageOf } from '../../../core/errors/index.ts';
 import { REPORTS, type ReportMail } from '../../../core/operations/reports.ts';
 import type { Random } from '../../../core/random/index.ts';
 import { addMonths, monthAt } from '../../../core/report/index.ts';
-import { type Act, type AuditLogOptions, auditedTransaction } from '../../cluster/audit-log/index.ts';
-import { type Compare, type Coordinator, type Operation, retrying } from '../../cluster/coordination/index.ts';
+import type { Act } from '../../cluster/audit-log/index.ts';
+import { retrying } from '../../cluster/coordination/index.ts';
+import { Collection, type CollectionDeps, type Declaration, recordIn } from '../../collections/index.ts';
 
 export const MAILS_KEY = 'lattice/reports/v1/mails';
 const MAILS_MAX = 50;
@@ -13,8 +14,7 @@ const SETTLE_MS = 6 * 3_600_000;
 /** After this time, a gateway that began to send is taken for dead. */
 const CLAIM_MS = 30 * 60_000;
 
-export interface ReportMailsOptions extends AuditLogOptions {
-  group: Coordinator;
+export interface ReportMailsOptions extends CollectionDeps {
   random: Random;
   stopped: AbortSignal;
   /** `site` names a connected site, whose months may end much later. */
@@ -23,17 +23,31 @@ export interface ReportMailsOptions extends AuditLogOptions {
   send(mail: ReportMail): Promise<string | undefined>;
 }
 
-export const mailsIn = (value = '[]'): ReportMail[] => REPORTS.mails.response.parse(JSON.parse(value));
+export const MAIL_LIST: Declaration<ReportMail[]> = {
+  name: 'monthly e-mail',
+  prefix: MAILS_KEY,
+  schema: REPORTS.mails.response,
+  refs: (mails) => mails.flatMap(({ subject, contact }) => [subject, { contact }]),
+  moveAct: 'report.mail.move',
+};
+
+export const mailsIn = (value = '[]'): ReportMail[] => recordIn(MAIL_LIST, value) ?? damaged();
+
+function damaged(): never {
+  throw new LatticeError('CONFIG_INVALID', 'The saved monthly e-mails are damaged.');
+}
 
 /**
  * The monthly e-mails, in one KV value. A gateway claims a month by compare-and-swap, sends it, and only then advances `nextMonth`.
  * So no month is skipped, and one is repeated only if its sender is lost between the last two steps.
  */
 export class ReportMails {
+  readonly records: Collection<ReportMail[]>;
   readonly #options: ReportMailsOptions;
 
   constructor(options: ReportMailsOptions) {
     this.#options = options;
+    this.records = new Collection(MAIL_LIST, options);
   }
 
   async list(): Promise<ReportMail[]> {
@@ -64,17 +78,6 @@ export class ReportMails {
       act: REPORTS.removeMail.audit,
       details: { id, ...actor },
     });
-  }
-
-  /** `site` names a connected site. */
-  async moveDevice(from: string, device: string, site?: string): Promise<void> {
-    await this.#update((mails) =>
-      mails.map((mail) =>
-        mail.subject.site === site && mail.subject.device === from
-          ? { ...mail, subject: { ...mail.subject, device } }
-          : mail,
-      ),
-    );
   }
 
   /** Sends each e-mail's oldest month that is due. A failure is saved with the e-mail, and the next call tries again. */
@@ -114,18 +117,7 @@ export class ReportMails {
     return monthAt(this.#options.clock.wallMs() - SETTLE_MS, this.#options.timeZone(site));
   }
 
-  async #update(next: (mails: ReportMail[]) => ReportMail[], act?: Act): Promise<ReportMail[]> {
-    const { group } = this.#options;
-    for (;;) {
-      const stored = await group.get(MAILS_KEY);
-      const [before, after] = [mailsIn(stored?.value), next(mailsIn(stored?.value))];
-      if (JSON.stringify(after) === JSON.stringify(before)) return after;
-      const compare: Compare[] = [{ key: MAILS_KEY, target: 'modRevision', op: '=', value: stored?.modRevision ?? 0 }];
-      const operations: Operation[] = [{ op: 'put', key: MAILS_KEY, value: JSON.stringify(after) }];
-      const { succeeded } = act
-        ? await auditedTransaction(this.#options, act, { compare, operations })
-        : await group.transaction({ compare, success: operations, failure: [] });
-      if (succeeded) return after;
-    }
+  #update(next: (mails: ReportMail[]) => ReportMail[], act?: Act): Promise<ReportMail[]> {
+    return this.records.change('', act, (mails, { revision }) => next(mails ?? (revision > 0 ? damaged() : [])));
   }
 }

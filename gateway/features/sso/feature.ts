@@ -1,14 +1,17 @@
 import type { FastifyInstance, FastifyRequest } from 'fastify';
 import type { AccountEditor } from '../../../core/accounts/index.ts';
+import { serial } from '../../../core/collections/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { SSO, SSO_CALLBACK_PATH, type SsoSettings, type SsoView } from '../../../core/operations/sso.ts';
 import { editDevices } from '../../admin/index.ts';
-import { actorOf, adminAccess, auditedRequest, auditLogOf, router } from '../../api/index.ts';
+import { actorOf, adminAccess, auditedRequest, router } from '../../api/index.ts';
 import type { Act } from '../../cluster/audit-log/index.ts';
 import type { Feature, Site } from '../../wiring/index.ts';
-import { admit, discover, readmit, reconcile, SsoStore } from './index.ts';
+import { SIGN_ON } from './collection.ts';
+import { admit, discover, readmit, reconcile } from './index.ts';
 
 const GROUPS_MAX = 100;
+type Next = (old: SsoSettings | undefined) => SsoSettings | undefined;
 
 /** Single sign-on. The gateway talks to the provider, so the console never has the client secret and cannot invent a user. */
 export const sso: Feature = { name: 'sso', start: (site) => ({ routes: (app) => serve(app, site) }) };
@@ -21,28 +24,25 @@ const configured = (settings?: SsoSettings): SsoSettings =>
 
 function serve(app: FastifyInstance, site: Site): void {
   const { config, admin, clock } = site;
-  const { required, assertAdmin, accountSite } = adminAccess(config);
+  const { assertAdmin, accountSite } = adminAccess(config);
   const route = router(app, { assertAdmin });
-  const store = () => new SsoStore({ ...required(auditLogOf(admin), 'agreement'), keys: config });
-  const read = async () => (await store().read()).settings;
+  const read = () => site.collections.of(SIGN_ON).get();
   const redirectUri = () => site.settings.current.publicUrl?.concat(SSO_CALLBACK_PATH);
   const callback = () => redirectUri() ?? refuse('Single sign-on needs `lattice site set --public-url URL` first.');
   const view = async (): Promise<SsoView> =>
     SSO.show.response.parse({ groups: [], ...(await read()), redirectUri: redirectUri() });
 
   // One edit at a time, so that two first logins cannot choose the same name.
-  let editing: Promise<unknown> = Promise.resolve();
-  function edit<T>(work: (editor: AccountEditor) => Promise<T>): Promise<T> {
-    const result = editing.then(() => editDevices(accountSite(), clock, work));
-    editing = result.catch(() => {});
-    return result;
-  }
+  const inTurn = serial();
+  const edit = <T>(work: (editor: AccountEditor) => Promise<T>) =>
+    inTurn(() => editDevices(accountSite(), clock, work));
   const applySettings = () => edit(async (editor) => reconcile(editor, await read()));
-  async function change(request: FastifyRequest, details: Act['details'], next: Parameters<SsoStore['change']>[1]) {
+  async function change(request: FastifyRequest, details: Act['details'], next: Next) {
     const act = request.routeOptions.config.operation?.audit as string;
     // Applies the settings also after a refusal, so that repeating an interrupted change completes it.
-    await store()
-      .change({ act, details: { ...details, ...actorOf(request) } }, next)
+    await site.collections
+      .of(SIGN_ON)
+      .change('', { act, details: { ...details, ...actorOf(request) } }, next)
       .finally(applySettings);
     return view();
   }
@@ -59,7 +59,7 @@ function serve(app: FastifyInstance, site: Site): void {
         ? refuse(
             `The provider is ${old.provider.issuer}. To replace it and its users, run \`lattice sso remove\` first.`,
           )
-        : { provider, groups: old?.groups ?? [] },
+        : { ...old, provider, groups: old?.groups ?? [] },
     );
   });
   route(SSO.remove, (_input, request) => change(request, {}, () => undefined));

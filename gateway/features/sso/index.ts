@@ -1,5 +1,4 @@
 export { admit, readmit, reconcile } from './people.ts';
-export { SsoStore } from './store.ts';
 
 /** Loads `openid-client`, which a site without single sign-on never does. */
 export const discover: typeof import('./provider.ts').discover = async (provider) =>

@@ -7,14 +7,17 @@ import { type ListedUser, USERS } from '../../../core/operations/users.ts';
 import { type BuiltInChange, editDevices, shareBuiltInUser } from '../../admin/index.ts';
 import { adminAccess, auditedRequest, router } from '../../api/index.ts';
 import type { Feature, Site } from '../../wiring/index.ts';
-import { storeSessions } from './console-sessions.ts';
-import { invitations } from './invitations.ts';
+import { SESSIONS, storeSessions } from './console-sessions.ts';
+import { INVITATIONS, invitations } from './invitations.ts';
 
 /** People's accounts, invitations and console sessions. */
 export const users: Feature = { name: 'users', start: (site) => ({ routes: (app) => serve(app, site) }) };
 
-function serve(app: FastifyInstance, { config, admin, clock, cluster, devices, authenticator }: Site): void {
-  const { required, assertAdmin, accountSite } = adminAccess(config);
+function serve(
+  app: FastifyInstance,
+  { config, admin, clock, cluster, collections, devices, authenticator }: Site,
+): void {
+  const { assertAdmin, accountSite } = adminAccess(config);
   const route = router(app, {
     assertAdmin(request) {
       assertAdmin(request);
@@ -24,7 +27,7 @@ function serve(app: FastifyInstance, { config, admin, clock, cluster, devices, a
     },
   });
   const invited = ({ directory }: Pick<AccountEditor, 'directory'>) =>
-    invitations(required(cluster.agreement, 'agreement').coordinator, clock, directory);
+    invitations(collections.of(INVITATIONS), clock, directory);
   /** The accounts are read after all slow steps, so that the edit does not overwrite a change made meanwhile. */
   const edit = <T>(request: FastifyRequest, user: Partial<ListedUser>, work: (editor: AccountEditor) => Promise<T>) => {
     const { username = '', role, scope } = user;
@@ -115,7 +118,7 @@ function serve(app: FastifyInstance, { config, admin, clock, cluster, devices, a
   });
   route(USERS.mergeSessions, ({ body }, request) => {
     assertConsole(request);
-    return storeSessions(required(cluster.agreement, 'agreement').coordinator, body);
+    return storeSessions(collections.of(SESSIONS), body);
   });
 }
 

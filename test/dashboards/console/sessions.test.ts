@@ -11,7 +11,8 @@ import { VirtualClock } from '../../../core/time/index.ts';
 import type { GatewayClient } from '../../../dashboards/console/feed/gateways.ts';
 import { SessionLists } from '../../../dashboards/console/feed/session-lists.ts';
 import { Sessions } from '../../../dashboards/console/http/sessions.ts';
-import { withoutLogins } from '../../../gateway/features/users/console-sessions.ts';
+import { restoredEntry } from '../../../gateway/collections/index.ts';
+import { COLLECTIONS } from '../../../gateway/features/collections.ts';
 
 const DAY_MS = 86_400_000;
 const SECRET = 'a-site-key-for-sessions';
@@ -134,7 +135,7 @@ it('restores no session and no invitation from a backup', async () => {
   await pass(0);
   const entry = { value: JSON.stringify(kv.stored), createRevision: 1, modRevision: 1, version: 1, leaseId: '' };
   const keys = ['lattice/users/v1/sessions/ada', 'lattice/users/v1/invitations/ada', 'other'];
-  const [sessions, ...rest] = keys.flatMap((key) => withoutLogins({ ...entry, key }));
+  const [sessions, ...rest] = keys.flatMap((key) => restoredEntry(COLLECTIONS, { ...entry, key }, 'restore'));
   expect(rest).toEqual([{ ...entry, key: 'other' }]);
   kv.stored = JSON.parse(sessions?.value ?? '');
   expect(await userOf(await start(), cookie)).toBeUndefined();

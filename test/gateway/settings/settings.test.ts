@@ -6,7 +6,8 @@ import { decodeMessage } from '../../../core/protocol/index.ts';
 import { seededRandom } from '../../../core/random/index.ts';
 import { VirtualClock } from '../../../core/time/index.ts';
 import { beginAuditLog } from '../../../gateway/cluster/audit-log/index.ts';
-import { changePrices, readPrices } from '../../../gateway/features/prices/prices.ts';
+import { Collection } from '../../../gateway/collections/index.ts';
+import { changePrices, PRICE_LIST, readPrices } from '../../../gateway/features/prices/prices.ts';
 import { changeSettings, LiveSettings } from '../../../gateway/settings/index.ts';
 import { KEYS, type SettingsConfig } from '../../../gateway/settings/record.ts';
 import { MemoryCoordinator, MemoryStore } from '../../support/memory-coordinator.ts';
@@ -141,7 +142,7 @@ it('keeps concurrent prices, reads them without a quorum, and never takes damage
   const { a, group, log, start } = await site();
   const base = { quantity: 'gas' as const, currency: 'EUR', per: 'kWh', rates: [] };
   const add = (from: string, amount: number) =>
-    changePrices({ ...log, settings: a }, { act: 'price.set', details: {} }, (all) => [
+    changePrices(new Collection(PRICE_LIST, log), { act: 'price.set', details: {} }, (all) => [
       ...all,
       { ...base, from, amount },
     ]);

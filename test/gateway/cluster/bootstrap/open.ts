@@ -5,6 +5,8 @@ import { pino } from 'pino';
 import { seededRandom } from '../../../../core/random/index.ts';
 import { systemClock } from '../../../../core/time/index.ts';
 import { type Consensus, consensusSchema, openConsensus } from '../../../../gateway/cluster/bootstrap/index.ts';
+import { engineOptions } from '../../../../gateway/collections/index.ts';
+import { COLLECTIONS } from '../../../../gateway/features/collections.ts';
 
 export const SITE_KEY = 'the key of a site, for tests';
 
@@ -16,6 +18,7 @@ export function open(
   dataDir = mkdtempSync(join(tmpdir(), `lattice-agreement-${name}-`)),
 ): Promise<Consensus> {
   return openConsensus(consensusSchema.parse(config), {
+    ...engineOptions(COLLECTIONS),
     site: 'home',
     name,
     siteKey: SITE_KEY,

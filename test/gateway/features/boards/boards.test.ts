@@ -9,6 +9,7 @@ import type { Move } from '../../../../gateway/edits/log.ts';
 import { DeviceNames } from '../../../../gateway/edits/names.ts';
 import { Boards } from '../../../../gateway/features/boards/boards.ts';
 import { MemoryCoordinator, MemoryStore } from '../../../support/memory-coordinator.ts';
+import { moveDevice } from '../../collections/move.ts';
 
 const ADA = { by: 'ada' };
 const tile = (device: string): BoardItem => ({ kind: 'tile', device });
@@ -23,7 +24,7 @@ async function open(...pinned: string[]) {
   const names = new DeviceNames(shop);
   const moveAtShop = (kind: Move['kind'], from: string, to: string, given: Record<string, string>) => {
     shop.edits = [...shop.edits, { kind, from, to, names: Object.entries(given), atMs: 5 } as Move];
-    return boards.moveDevice(from, to, 'site shop', 'shop');
+    return moveDevice(boards, from, to, 'shop');
   };
   const devices = {
     ownName: (device: string) => ownNames.get(device) ?? device,
@@ -135,11 +136,11 @@ it("audits a link, and stores only its secret's hash", async () => {
 it('follows a rename and a merge, without a duplicate', async () => {
   const { boards, pins, ownNames } = await open('a', 'b', 'c');
   ownNames.set('x', 'a');
-  await boards.moveDevice('a', 'x', 'ada');
-  await boards.moveDevice('a', 'x', 'ada');
+  await moveDevice(boards, 'a', 'x');
+  await moveDevice(boards, 'a', 'x');
   expect(await pins()).toEqual(['x', 'b', 'c']);
   ownNames.set('b', 'c');
-  await boards.moveDevice('c', 'b', 'ada');
+  await moveDevice(boards, 'c', 'b');
   expect(await pins()).toEqual(['x', 'b']);
 });
 
@@ -148,8 +149,8 @@ it("does not give a removed device's pin to a later one of its name, until that 
   removals.set('a', 1).set('b', 1);
   simulated.clear();
   ownNames.set('x', 'a').set('b', 'other');
-  await boards.moveDevice('a', 'x', 'ada');
-  await boards.moveDevice('other', 'b', 'ada');
+  await moveDevice(boards, 'a', 'x');
+  await moveDevice(boards, 'other', 'b');
   expect(await pins()).toEqual(['a gone', 'b gone', 'sim gone']);
   await boards.pin(id, tile('b'), ADA);
   expect(await pins()).toEqual(['a gone', 'b', 'sim gone']);

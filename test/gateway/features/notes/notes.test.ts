@@ -4,6 +4,7 @@ import { VirtualClock } from '../../../../core/time/index.ts';
 import { beginAuditLog } from '../../../../gateway/cluster/audit-log/index.ts';
 import { Notes } from '../../../../gateway/features/notes/notes.ts';
 import { MemoryCoordinator, MemoryStore } from '../../../support/memory-coordinator.ts';
+import { moveDevice } from '../../collections/move.ts';
 
 const ADA = { by: 'ada' };
 
@@ -35,7 +36,7 @@ it("lists one device's notes in order, skipping a damaged one", async () => {
 it('moves all notes in a merge, without reviving one that is removed meanwhile', async () => {
   const { notes, add, times, fill } = await open();
   await Promise.all([fill('a', 100), add('b', 100)]);
-  await Promise.all([notes.remove('0', () => true, ADA), notes.moveDevice('a', 'b'), notes.moveDevice('a', 'b')]);
+  await Promise.all([notes.remove('0', () => true, ADA), moveDevice(notes, 'a', 'b'), moveDevice(notes, 'a', 'b')]);
   expect(await times('a')).toEqual([]);
   expect(await times('b')).toEqual(Array.from({ length: 100 }, (_, at) => at + 1));
 });

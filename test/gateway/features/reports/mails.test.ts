@@ -6,6 +6,7 @@ import { VirtualClock } from '../../../../core/time/index.ts';
 import { beginAuditLog } from '../../../../gateway/cluster/audit-log/index.ts';
 import { ReportMails } from '../../../../gateway/features/reports/index.ts';
 import { MemoryCoordinator, MemoryStore } from '../../../support/memory-coordinator.ts';
+import { moveDevice } from '../../collections/move.ts';
 
 const timeZone = (site?: string): string => (site === 'west' ? 'America/Los_Angeles' : 'Europe/Berlin');
 
@@ -56,7 +57,7 @@ it('shows a failure, and catches up on every month under the new name', async ()
   send.mockRejectedValueOnce(new Error('refused'));
   await run('2026-12-01T06');
   expect(await mails.list()).toMatchObject([{ error: 'refused', nextMonth: '2026-11' }]);
-  await mails.moveDevice('room', 'store');
+  await moveDevice(mails, 'room', 'store');
   await run('2027-01-09T01', '2027-01-09T02', '2027-01-09T03');
   expect([months(), send.mock.lastCall?.[0].subject.device]).toEqual(['2026-10 2026-11 2026-11 2026-12', 'store']);
   expect((await mails.list())[0]).not.toHaveProperty('error');
@@ -96,7 +97,7 @@ it('sends a month again that a fast clock sent early, and nothing for a clock in
 it("keeps a connected site's e-mail apart from that of the hub's device with the same name", async () => {
   const { mails } = await open();
   await mails.add('office', { site: 'shop', device: 'room' }, {});
-  await mails.moveDevice('room', 'store');
-  await mails.moveDevice('room', 'dairy', 'shop');
+  await moveDevice(mails, 'room', 'store');
+  await moveDevice(mails, 'room', 'dairy', 'shop');
   expect(await mails.list()).toMatchObject([{ subject: { device: 'store' } }, { subject: { device: 'dairy' } }]);
 });

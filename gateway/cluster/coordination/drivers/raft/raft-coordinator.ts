@@ -12,6 +12,14 @@ export class RaftCoordinator extends LogCoordinator {
     this.#deps = deps;
   }
 
+  /**
+   * A member writes its commit index only with an entry, which halves the writes of leases and failovers. This empty entry changes
+   * no key or revision, and commits once the index is on this member's disk and a majority's, whichever release they run.
+   */
+  async saveCommitIndex(): Promise<void> {
+    await this.transaction({ compare: [], success: [], failure: [] });
+  }
+
   async status(): Promise<CoordinatorStatus> {
     const { status } = this.#deps.group;
     const { revision, compactedRevision } = this.#deps.machine.state;
