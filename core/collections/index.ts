@@ -5,4 +5,5 @@ export { getOrCreate } from './get-or-create.ts';
 export { Quota, Quotas, withReserve } from './quota.ts';
 export { RecentPercentiles } from './recent-percentiles.ts';
 export { RecentRefusals } from './recent-refusals.ts';
+export { type Serial, serial } from './serial.ts';
 export { inSlices, nextTurn } from './slices.ts';
