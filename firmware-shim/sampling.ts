@@ -1,5 +1,6 @@
 import { join } from 'node:path';
 import type { Logger } from 'pino';
+import { serial } from '../core/collections/index.ts';
 import type { Recorder } from '../core/device/uplink/index.ts';
 import { codeOf, messageOf } from '../core/errors/index.ts';
 import { type Declared, declaring, type Values } from '../core/protocol/index.ts';
@@ -34,7 +35,7 @@ export class Sampling {
   #timer: Timer | undefined;
   #isStopping = false;
   #inFlight: Promise<unknown> = Promise.resolve();
-  #slowWrites: Promise<unknown> = Promise.resolve();
+  readonly #slowWrites = serial();
   #doneMs: number;
   #latest: Values = {};
 
@@ -102,7 +103,7 @@ export class Sampling {
     this.#isStopping = true;
     this.#timer?.cancel();
     await this.#inputs.stop();
-    await Promise.all([this.#inFlight, this.#slowWrites]);
+    await Promise.all([this.#inFlight, this.#slowWrites.idle()]);
   }
 
   #sample(isAll: boolean): Promise<Values> {
@@ -113,7 +114,7 @@ export class Sampling {
       return values;
     };
     const onSlow = (read: Values): void => {
-      if (!this.#isStopping) this.#slowWrites = this.#slowWrites.then(() => record(read));
+      if (!this.#isStopping) void this.#slowWrites(() => record(read));
     };
     const sample = this.#sensors.read(onSlow).then((read) => record({ ...read, ...this.#inputs.values }));
     this.#inFlight = sample;

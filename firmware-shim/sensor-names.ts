@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import { serial } from '../core/collections/index.ts';
 import { errnoOf, messageOf } from '../core/errors/index.ts';
 import { readProtectedFile, writeProtectedFile } from '../core/files/index.ts';
 import { PAYLOAD_LIMITS, READING_LIMITS } from '../core/protocol/index.ts';
@@ -17,7 +18,7 @@ export class SensorNames {
   readonly #names: Map<string, string>;
   readonly #path: string | undefined;
   #isSaved = true;
-  #saving: Promise<unknown> = Promise.resolve();
+  readonly #saving = serial();
 
   constructor(names: readonly (readonly [string, string])[] = [], path?: string) {
     this.#names = new Map(names);
@@ -66,8 +67,7 @@ export class SensorNames {
     if (this.#isSaved || path === undefined) return;
     this.#isSaved = true;
     // One write at a time, so that an earlier list cannot replace a later one.
-    const written = this.#saving.then(() => writeProtectedFile(path, `${JSON.stringify([...this.#names])}\n`));
-    this.#saving = written.catch(() => {});
+    const written = this.#saving(() => writeProtectedFile(path, `${JSON.stringify([...this.#names])}\n`));
     try {
       await written;
     } catch (error) {

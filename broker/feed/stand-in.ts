@@ -1,6 +1,7 @@
 import type { Logger } from 'pino';
 import { z } from 'zod';
 import { tryParseJson } from '../../core/bytes/index.ts';
+import { serial } from '../../core/collections/index.ts';
 import { codeOf, messageOf } from '../../core/errors/index.ts';
 import { loadMirrored, writeMirrored } from '../../core/files/index.ts';
 import {
@@ -66,7 +67,7 @@ export class StandIn {
   /** The end and state that each copy had when it was last opened. */
   readonly #opened = new WeakMap<Copy, string>();
   #progress: Progress[] | undefined;
-  #work: Promise<unknown> = Promise.resolve();
+  readonly #serially = serial();
 
   constructor(options: StandInOptions) {
     this.#options = options;
@@ -74,7 +75,7 @@ export class StandIn {
   }
 
   async stop(): Promise<void> {
-    await this.#work;
+    await this.#serially.idle();
   }
 
   list(): { broker: string; epoch: string; isEnded: boolean }[] {
@@ -145,12 +146,6 @@ export class StandIn {
     progress.lineage = { runs: copy.runs, end: copy.end };
     for (const each of progress.shards)
       Object.assign(each, { offset: Math.min(each.offset, each.received), counts: {} });
-  }
-
-  #serially(task: () => Promise<void>): Promise<void> {
-    const result = this.#work.then(task);
-    this.#work = result.catch(() => {});
-    return result;
   }
 
   /** Never rejects. A failed save is repeated by the next call. */

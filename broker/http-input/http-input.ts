@@ -2,6 +2,7 @@ import { createServer, type IncomingMessage, type Server, type ServerResponse } 
 import { type Duplex, finished } from 'node:stream';
 import { promisify } from 'node:util';
 import { gunzip } from 'node:zlib';
+import { serial } from '../../core/collections/index.ts';
 import { type ErrorCode, errnoOf, LatticeError } from '../../core/errors/index.ts';
 import type { Timer } from '../../core/time/index.ts';
 import { type HttpClient, ThrottledLog } from '../mqtt/server/index.ts';
@@ -22,7 +23,7 @@ const LINGER_MS = 1_000;
 /** Each chunk of a body is charged at least this much, for its own buffer. */
 const CHUNK_BYTES_MIN = 256;
 /** Bodies are inflated one at a time, since their size is known only afterwards. */
-let inflating: Promise<unknown> = Promise.resolve();
+const inflating = serial();
 
 interface Exchange {
   client: HttpClient;
@@ -143,8 +144,7 @@ async function readBody(request: IncomingMessage, bytesMax: number, reserve: (by
   }
   const body = Buffer.concat(chunks);
   if (request.headers['content-encoding'] !== 'gzip') return body;
-  const turn = inflating.then(() => promisify(gunzip)(body, { maxOutputLength: bytesMax }));
-  inflating = Promise.allSettled([turn]).then(() => {});
+  const turn = inflating(() => promisify(gunzip)(body, { maxOutputLength: bytesMax }));
   const inflated = await turn.catch((error: unknown) => {
     throw errnoOf(error) === 'ERR_BUFFER_TOO_LARGE'
       ? tooLarge()

@@ -1,5 +1,6 @@
 import { readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
+import { serial } from '../../core/collections/index.ts';
 import { errnoOf } from '../../core/errors/index.ts';
 import { writeFileAtomic } from '../../core/files/index.ts';
 
@@ -7,7 +8,7 @@ import { writeFileAtomic } from '../../core/files/index.ts';
 export class DrainMark {
   readonly #path: string;
   /** Serializes writes, so that the last one wins. */
-  #writing: Promise<unknown> = Promise.resolve();
+  readonly #writing = serial();
 
   constructor(directory: string) {
     this.#path = join(directory, 'draining');
@@ -29,8 +30,6 @@ export class DrainMark {
       isDraining
         ? writeFileAtomic(this.#path, 'lattice drain --undo takes this away\n')
         : rm(this.#path, { force: true });
-    const written = this.#writing.then(write);
-    this.#writing = written.catch(() => {});
-    return written;
+    return this.#writing(write);
   }
 }

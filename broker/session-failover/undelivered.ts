@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import { serial } from '../../core/collections/index.ts';
 import { LatticeError } from '../../core/errors/index.ts';
 import { type FederatedMessage, messagesAt } from '../federation/index.ts';
 import { BATCH_MESSAGES_MAX, type BrokerState, formerPeer } from '../persistence/state/index.ts';
@@ -29,7 +30,7 @@ export class Undelivered {
   readonly #streamedUntil = new Map<string, number>();
   /** For each origin, the filters added since its stream last advanced, and the first position that each is entitled to. */
   readonly #added = new Map<string, { accepted: number; from: Map<string, number> }>();
-  #work: Promise<unknown> = Promise.resolve();
+  readonly #work = serial();
 
   constructor(parts: FailoverParts, requests: Requests) {
     const { federation, port } = parts;
@@ -46,9 +47,7 @@ export class Undelivered {
 
   /** Runs `work` while no recovered message is being routed here. */
   exclusively(work: () => Promise<unknown>): Promise<void> {
-    const done = this.#work.then(work).then(() => {});
-    this.#work = done.catch(() => {});
-    return done;
+    return this.#work(work).then(() => {});
   }
 
   /** Delivers the lost broker's unsent messages to every remaining broker. Rejects if one of them still gets its heartbeats. */

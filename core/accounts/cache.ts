@@ -2,6 +2,7 @@ import { existsSync, readdirSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import type { Logger } from 'pino';
 import { z } from 'zod';
+import { serial } from '../collections/index.ts';
 import { errnoOf, messageOf, unsupportedFormat } from '../errors/index.ts';
 import {
   isRefusedData,
@@ -56,7 +57,7 @@ export class AccountCacheWriter {
   readonly #messages: CachedMessages;
   readonly #clock: Clock;
   readonly #log: Pick<Logger, 'warn'> | undefined;
-  #last: Promise<unknown> = Promise.resolve();
+  readonly #queue = serial();
   #isQueued = false;
   #retry: Timer | undefined;
 
@@ -69,22 +70,22 @@ export class AccountCacheWriter {
 
   /** Restores the file from its mirror, or the reverse. */
   repair(): void {
-    this.#last = this.#last.then(() => loadMirrored(this.#file, String, { log: this.#log })).catch(() => {});
+    void this.#queue(() => loadMirrored(this.#file, String, { log: this.#log })).catch(() => {});
   }
 
   /** Call after each change to the messages. */
   save(): void {
     if (this.#isQueued) return;
     this.#isQueued = true;
-    this.#last = this.#last.then(() => this.#write());
+    void this.#queue(() => this.#write());
   }
 
   async idle(): Promise<void> {
-    await this.#last;
+    await this.#queue.idle();
   }
 
   async stop(): Promise<void> {
-    await this.#last;
+    await this.#queue.idle();
     this.#retry?.cancel();
   }
 

@@ -2,6 +2,7 @@ import { existsSync, rmSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { z } from 'zod';
 import { tryParseJson } from '../bytes/index.ts';
+import { serial } from '../collections/index.ts';
 import type { ErrorCode } from '../errors/index.ts';
 import { readProtectedFileSync, writeProtectedFile } from './protected-file.ts';
 
@@ -29,7 +30,7 @@ const UNREADABLE: Notice = { code: 'DATA_DAMAGED', file: FILE, lost: 'The record
 
 /** Notices not yet saved (the disk may be full), by folder. */
 const unsaved = new Map<string, Notice[]>();
-let saving: Promise<void> = Promise.resolve();
+const saving = serial();
 
 /** Records an unrecoverable loss. Await it before removing the damaged file. Idempotent; never rejects. */
 export function recordDamage(dataDir: string, damage: Damage): Promise<void> {
@@ -55,7 +56,7 @@ export function acknowledgeDamage(dataDir: string): void {
 }
 
 function save(folder: string): Promise<void> {
-  saving = saving.then(async () => {
+  return saving(async () => {
     const pending = unsaved.get(folder);
     if (pending === undefined) return;
     try {
@@ -65,7 +66,6 @@ function save(folder: string): Promise<void> {
       // The notices stay in memory, and saving is retried with each status report.
     }
   });
-  return saving;
 }
 
 function noticesOf(folder: string): Notice[] {

@@ -1,3 +1,4 @@
+import { serial } from '../collections/index.ts';
 import { type Endpoints, saveEndpoints } from './endpoints.ts';
 
 export interface EndpointsFileOptions {
@@ -10,7 +11,7 @@ export interface EndpointsFileOptions {
 /** Saves the endpoints one write at a time. A failed write is reported, not thrown. */
 export class EndpointsFile {
   readonly #options: EndpointsFileOptions;
-  #last: Promise<void> = Promise.resolve();
+  readonly #queue = serial();
 
   constructor(options: EndpointsFileOptions) {
     this.#options = options;
@@ -18,13 +19,12 @@ export class EndpointsFile {
 
   /** Resolves once the file is current or onFailed was called. Never rejects. */
   save(): Promise<void> {
-    this.#last = this.#last.then(async () => {
+    return this.#queue(async () => {
       try {
         await saveEndpoints(this.#options.dataDir, this.#options.endpoints());
       } catch (error) {
         this.#options.onFailed(error);
       }
     });
-    return this.#last;
   }
 }

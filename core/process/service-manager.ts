@@ -1,4 +1,5 @@
 import { spawn } from 'node:child_process';
+import { serial } from '../collections/index.ts';
 import { type Clock, repeat } from '../time/index.ts';
 
 export interface ServiceManagerOptions {
@@ -42,12 +43,12 @@ export function statusReporter({
 }: Pick<ServiceManagerOptions, 'env' | 'onFailed'>): (text: string) => void {
   let latest = '';
   let sent = '';
-  let sending = Promise.resolve();
+  const sending = serial();
   return (text) => {
     if (env['NOTIFY_SOCKET'] === undefined) return;
     latest = text.replaceAll('\n', ' ');
     // One process at a time, so that an older status cannot overtake a newer one.
-    sending = sending.then(async () => {
+    void sending(async () => {
       if (sent === latest) return;
       sent = latest;
       await systemdNotify(`STATUS=${sent}`, onFailed);

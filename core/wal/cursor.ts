@@ -1,5 +1,6 @@
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
+import { serial } from '../collections/index.ts';
 import type { Clock, Timer } from '../time/index.ts';
 import { diskError, type LogFile, type LogFs } from './fs.ts';
 import type { LogCursor } from './types.ts';
@@ -42,7 +43,7 @@ export class Cursor implements LogCursor {
   #flushedPosition: number;
   #timer: Timer | undefined;
   #saveMs = 0;
-  #flushing: Promise<void> = Promise.resolve();
+  readonly #flushing = serial();
   #isClosed = false;
 
   private constructor(name: string, file: LogFile, slot: Slot, clock: Clock, durablePosition: () => number) {
@@ -106,9 +107,7 @@ export class Cursor implements LogCursor {
   }
 
   flush(): Promise<void> {
-    const flushed = this.#flushing.then(() => this.#write());
-    this.#flushing = flushed.catch(() => {});
-    return flushed;
+    return this.#flushing(() => this.#write());
   }
 
   async close(): Promise<void> {

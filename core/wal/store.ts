@@ -1,3 +1,4 @@
+import { serial } from '../collections/index.ts';
 import { LatticeError } from '../errors/index.ts';
 import type { EncryptionKey } from '../files/index.ts';
 import { encodeFrame, FRAME_HEADER_BYTES, frameOverheadOf, SEGMENT_HEADER_BYTES } from './frame.ts';
@@ -45,7 +46,7 @@ export class SegmentStore implements GroupSink {
   #buffer = Buffer.alloc(0);
   /** The active file's length, including padding. */
   #fileBytes = 0;
-  #dropping: Promise<void> = Promise.resolve();
+  readonly #dropping = serial();
 
   /** `end` is the next position: the recovered end, or higher if records were lost. */
   constructor(options: StoreOptions, recovered: Recovered, end: number, readers: Readers) {
@@ -157,7 +158,7 @@ export class SegmentStore implements GroupSink {
   }
 
   async close(): Promise<void> {
-    await this.#dropping.catch(() => {});
+    await this.#dropping.idle();
     if (this.#file !== undefined) await this.#active?.release();
     this.#file = undefined;
     this.#active = undefined;
@@ -224,7 +225,7 @@ export class SegmentStore implements GroupSink {
   /** Deletes the oldest segment. Deletions run one at a time, in order, so that a crash leaves no hole in the log. */
   #dropFirst(isAtBound: boolean): Promise<void> {
     const [chosen] = this.#segments;
-    const dropped = this.#dropping.then(async () => {
+    return this.#dropping(async () => {
       const [segment, next] = this.#segments;
       // A concurrent caller may have dropped the chosen segment, and the next one may still be needed.
       if (segment === undefined || segment !== chosen || next === undefined) return;
@@ -241,8 +242,6 @@ export class SegmentStore implements GroupSink {
         throw diskError(error, `Deleting ${segment.path}`);
       }
     });
-    this.#dropping = dropped.catch(() => {});
-    return dropped;
   }
 
   /** Encodes the frames, with padding if they extend the file. */

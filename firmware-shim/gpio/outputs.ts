@@ -1,5 +1,6 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
+import { getOrCreate, type Serial, serial } from '../../core/collections/index.ts';
 import { LatticeError, messageOf } from '../../core/errors/index.ts';
 import { type Clock, delay } from '../../core/time/index.ts';
 import type { GpioLine } from './line.ts';
@@ -25,7 +26,7 @@ export class GpioOutputs {
   readonly #options: GpioOutputsOptions;
   readonly #holders = new Map<string, ChildProcess>();
   /** Serializes the operations on each output. */
-  readonly #working = new Map<string, Promise<void>>();
+  readonly #working = new Map<string, Serial>();
   readonly #stopping = new AbortController();
   #version: Promise<ToolsVersion> | undefined;
 
@@ -45,22 +46,18 @@ export class GpioOutputs {
         `Unknown output "${name}"; configured outputs: ${names || 'none'}.`,
       );
     }
-    const done = (this.#working.get(name) ?? Promise.resolve()).then(async () => {
+    const queue = getOrCreate(this.#working, name, serial);
+    await queue(async () => {
       await output(value);
       if (pulseMs === undefined) return;
       await delay(clock, pulseMs, this.#stopping.signal);
       await output(!value);
     });
-    this.#working.set(
-      name,
-      done.catch(() => {}),
-    );
-    await done;
   }
 
   async stop(): Promise<void> {
     this.#stopping.abort();
-    await Promise.all(this.#working.values());
+    await Promise.all(Array.from(this.#working.values(), (queue) => queue.idle()));
     await Promise.all([...this.#holders.keys()].map((name) => this.#release(name)));
   }
 

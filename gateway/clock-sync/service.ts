@@ -3,6 +3,7 @@ import type { Logger } from 'pino';
 import type { PreviousSiteKey } from '../../core/auth/index.ts';
 import { SystemClockWatch, type SystemClockWatchOptions } from '../../core/clock-sync/mesh-clock/index.ts';
 import type { TimeKind } from '../../core/clock-sync/mesh-time/index.ts';
+import { serial } from '../../core/collections/index.ts';
 import { LatticeError, messageOf } from '../../core/errors/index.ts';
 import type { ClockStatus, TimeTarget } from '../../core/protocol/index.ts';
 import type { Random } from '../../core/random/index.ts';
@@ -74,7 +75,7 @@ export class ClockService {
   #node: ClockNode | undefined;
   #timer: Timer | undefined;
   #stops: (() => void)[] = [];
-  #saving: Promise<void> = Promise.resolve();
+  readonly #saving = serial();
   #probedText = '';
   #isStopped = false;
 
@@ -147,7 +148,7 @@ export class ClockService {
       this.#reference?.stop(),
       this.#ntp?.stop(),
       this.#deviceAnswers?.stop(),
-      this.#saving,
+      this.#saving.idle(),
     ]);
   }
 
@@ -327,9 +328,9 @@ export class ClockService {
 
   #save(saved: SavedClock): void {
     const { log } = this.#options;
-    this.#saving = this.#saving
-      .then(() => writeSavedClock(this.#path, saved))
-      .catch((error: unknown) => log.warn({ reason: messageOf(error) }, 'failed to save the clock state'));
+    void this.#saving(() => writeSavedClock(this.#path, saved)).catch((error: unknown) =>
+      log.warn({ reason: messageOf(error) }, 'failed to save the clock state'),
+    );
   }
 
   /**

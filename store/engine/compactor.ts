@@ -1,5 +1,6 @@
 import { existsSync, rmSync } from 'node:fs';
 import { dirname } from 'node:path';
+import { serial } from '../../core/collections/index.ts';
 import { LatticeError } from '../../core/errors/index.ts';
 import { assertRoom, freeBytesOf, isSameDisk, keepBytesFor } from '../../core/files/index.ts';
 import type { PolicyRecord } from './catalogue/index.ts';
@@ -36,7 +37,8 @@ export class Compactor {
   readonly #state: StoreState;
   readonly #options: CompactorOptions;
   readonly #closing = new AbortController();
-  #compacting: Promise<void> = Promise.resolve();
+  /** Serializes jobs that read or remove chunk files. */
+  readonly #queue = serial();
   /** False after a failure, since each further attempt would copy the same chunks again. */
   #canShorten = true;
   #isTidyQueued = false;
@@ -171,18 +173,8 @@ export class Compactor {
   async close(): Promise<void> {
     this.#closing.abort();
     await Promise.all([this.sealer.close(), this.#options.compactor.abandon()]);
-    await this.#compacting;
+    await this.#queue.idle();
     await this.#options.sealer.close();
-  }
-
-  /** Serializes jobs that read or remove chunk files. */
-  #queue<T>(work: () => Promise<T>): Promise<T> {
-    const done = this.#compacting.then(work);
-    this.#compacting = done.then(
-      () => {},
-      () => {},
-    );
-    return done;
   }
 
   /** Does one rewrite in each policy that has one due. Returns whether there was any. */

@@ -2,6 +2,7 @@ import { createHash } from 'node:crypto';
 import { z } from 'zod';
 import { isSignedBy } from '../../auth/index.ts';
 import { tryParseJson } from '../../bytes/index.ts';
+import { serial } from '../../collections/index.ts';
 import { keyOfferSchema, releaseKeyStatement } from '../../protocol/index.ts';
 
 export const savedLoginSchema = z.object({
@@ -32,7 +33,7 @@ export class DeviceLogin {
   readonly #options: DeviceLoginOptions;
   #saved: SavedLogin;
   #refusals = 0;
-  #taking: Promise<unknown> = Promise.resolve();
+  readonly #taking = serial();
 
   constructor(options: DeviceLoginOptions) {
     const { username, password = '', saved } = options;
@@ -64,9 +65,7 @@ export class DeviceLogin {
 
   /** Handles a message on KEY_OFFER_TOPIC, and resolves with whether the password changed. Never rejects: the offer is repeated. */
   take(payload: Uint8Array): Promise<boolean> {
-    const taken = this.#taking.then(() => this.#take(payload)).catch(() => false);
-    this.#taking = taken;
-    return taken;
+    return this.#taking(() => this.#take(payload)).catch(() => false);
   }
 
   async #take(payload: Uint8Array): Promise<boolean> {

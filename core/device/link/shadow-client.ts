@@ -1,3 +1,4 @@
+import { serial } from '../../collections/index.ts';
 import { assertNesting, NESTING_MAX } from '../../errors/index.ts';
 import {
   isObject,
@@ -47,14 +48,14 @@ export class ShadowClient {
   #applied: ShadowState | undefined;
   #refused: Refusal[] = [];
   /** Serialises message handling. */
-  #working: Promise<void> = Promise.resolve();
+  readonly #working = serial();
 
   constructor(options: ShadowClientOptions) {
     this.#options = options;
   }
 
   linkUp(): void {
-    this.#working = this.#working.then(() => {
+    void this.#working(() => {
       this.#version = 0;
       this.#desired = undefined;
     });
@@ -64,7 +65,7 @@ export class ShadowClient {
   /** Returns whether the message was a shadow message. */
   heard(kind: TopicKind, payload: Uint8Array): boolean {
     if (!SHADOW_HEARD.includes(kind)) return false;
-    this.#working = this.#working.then(() => this.#take(kind, payload)).catch(this.#options.onFault);
+    void this.#working(() => this.#take(kind, payload)).catch(this.#options.onFault);
     return true;
   }
 
@@ -75,7 +76,7 @@ export class ShadowClient {
   }
 
   async stop(): Promise<void> {
-    await this.#working;
+    await this.#working.idle();
   }
 
   async #take(kind: TopicKind, payload: Uint8Array): Promise<void> {

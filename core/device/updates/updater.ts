@@ -1,4 +1,5 @@
 import { basicAuthHeader, releasePassword } from '../../auth/index.ts';
+import { serial } from '../../collections/index.ts';
 import { codeOf, messageOf } from '../../errors/index.ts';
 import type { Json, ShadowState } from '../../protocol/index.ts';
 import type { Random } from '../../random/index.ts';
@@ -73,13 +74,13 @@ export class Updater {
   /** The shadow's value, raw and parsed. `wanted` is undefined for `keep`. */
   #desired: { raw: Json; wanted: WantedRelease | undefined } | undefined;
   #fetching: Download | undefined;
-  /** Settles when the last download ends, even an aborted one, so that two downloads never write to one slot. */
-  #fetched: Promise<void> = Promise.resolve();
+  /** A download waits for the previous one, even if that was aborted, so that two never write to one slot. */
+  readonly #downloads = serial();
   /** Set if this process began on trial. */
   #gate: HealthGate | undefined;
   #timer: Timer | undefined;
   /** Serialises state transitions. */
-  #working: Promise<void> = Promise.resolve();
+  readonly #working = serial();
 
   static async open(options: UpdaterOptions): Promise<Updater> {
     return new Updater(options, await options.store.load());
@@ -119,8 +120,8 @@ export class Updater {
   async stop(): Promise<void> {
     this.#stopped.abort();
     this.#timer?.cancel();
-    await this.#fetched;
-    await this.#working;
+    await this.#downloads.idle();
+    await this.#working.idle();
   }
 
   linkUp(): void {
@@ -189,8 +190,7 @@ export class Updater {
 
   /** Never rejects. */
   #deliver(event: UpdateEvent): Promise<void> {
-    this.#working = this.#working.then(() => this.#take(event)).catch(this.#options.onFault);
-    return this.#working;
+    return this.#working(() => this.#take(event)).catch(this.#options.onFault);
   }
 
   async #take(event: UpdateEvent): Promise<void> {
@@ -225,7 +225,7 @@ export class Updater {
     before?.superseded.abort();
     const fetching: Download = { release, superseded: new AbortController() };
     this.#fetching = fetching;
-    this.#fetched = this.#fetched.then(() => this.#fetch(slot, fetching));
+    void this.#downloads(() => this.#fetch(slot, fetching));
   }
 
   /** Retries until the release is downloaded, refused or superseded. Never rejects. */

@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import { serial } from '../../collections/index.ts';
 import { errnoOf, LatticeError } from '../../errors/index.ts';
 import { readProtectedFile, writeProtectedFile } from '../../files/index.ts';
 import { type Clock, delay, repeat, type Timer } from '../../time/index.ts';
@@ -51,7 +52,7 @@ export class LiveReadings {
   #seq = 0;
   #timer: Timer | undefined;
   readonly #stopping = new AbortController();
-  #keeping: Promise<void> = Promise.resolve();
+  readonly #keeping = serial();
   #settled: () => void = () => {};
   acknowledged = 0;
 
@@ -116,7 +117,7 @@ export class LiveReadings {
       if (await Promise.race([settled, late])) break;
     }
     over.abort();
-    await this.#keeping;
+    await this.#keeping.idle();
     try {
       if (this.#waiting.length > 0) await keep(this.#waiting);
       await writeProtectedFile(path, JSON.stringify(this.#sent.map(({ payload }) => payload)));
@@ -180,11 +181,10 @@ export class LiveReadings {
 
   /** Writes waiting and unacknowledged readings to disk, one call at a time. Failed writes are retried, within the memory limit. */
   #keep(): Promise<void> {
-    this.#keeping = this.#keeping.then(async () => {
+    return this.#keeping(async () => {
       await this.#keepWaiting();
       await this.#saveSent();
     });
-    return this.#keeping;
   }
 
   async #keepWaiting(): Promise<void> {

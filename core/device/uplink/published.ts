@@ -1,4 +1,5 @@
 import { readFile } from 'node:fs/promises';
+import { serial } from '../../collections/index.ts';
 import { errnoOf, LatticeError, messageOf } from '../../errors/index.ts';
 import { writeFileAtomic } from '../../files/index.ts';
 import type { Clock, Timer } from '../../time/index.ts';
@@ -18,7 +19,7 @@ export class Published {
   readonly #left: Spans;
   #durable: string | undefined;
   #timer: Timer | undefined;
-  #writing: Promise<void> = Promise.resolve();
+  readonly #writing = serial();
 
   private constructor(path: string, clock: Clock, left: Spans, durable: string | undefined) {
     this.#path = path;
@@ -61,9 +62,7 @@ export class Published {
 
   /** Rejects with DISK_FAILED. */
   flush(): Promise<void> {
-    const written = this.#writing.then(() => this.#write());
-    this.#writing = written.catch(() => {});
-    return written;
+    return this.#writing(() => this.#write());
   }
 
   async close(): Promise<void> {

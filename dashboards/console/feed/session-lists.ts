@@ -3,7 +3,7 @@ import { isDeepStrictEqual } from 'node:util';
 import type { Logger } from 'pino';
 import { z } from 'zod';
 import { mergeSessions, type SessionEntry, sessionListSchema } from '../../../core/auth/index.ts';
-import { getOrCreate } from '../../../core/collections/index.ts';
+import { getOrCreate, serial } from '../../../core/collections/index.ts';
 import { codeOf, messageOf } from '../../../core/errors/index.ts';
 import { loadMirrored, makePrivateDirectory, writeMirrored } from '../../../core/files/index.ts';
 import { USERS } from '../../../core/operations/users.ts';
@@ -38,7 +38,7 @@ type Options = { gateways: Pick<GatewayClient, 'read'>; dataDir?: string | undef
 export class SessionLists {
   readonly #options: Options;
   readonly #copies = new Map<string, Copy>();
-  #saved = Promise.resolve();
+  readonly #saving = serial();
   #isStopped = false;
   /** False on a site without consensus, where retries would never end. */
   #hasStore = true;
@@ -61,7 +61,7 @@ export class SessionLists {
   async stop(): Promise<void> {
     this.#isStopped = true;
     for (const { timer } of this.#copies.values()) timer?.cancel();
-    await this.#saved;
+    await this.#saving.idle();
   }
 
   of(username: string): readonly SessionEntry[] {
@@ -71,7 +71,7 @@ export class SessionLists {
   /** Applies at once, and resolves when the file is written. */
   async change(username: string, entries: SessionEntry[]): Promise<void> {
     if (this.#merge(username, entries, true)) void this.#sync(username);
-    await this.#saved;
+    await this.#saving.idle();
   }
 
   async refresh(username: string): Promise<void> {
@@ -137,7 +137,7 @@ export class SessionLists {
     Object.assign(copy, { sessions, isPending });
     for (const watcher of copy.watchers) watcher();
     // A full disk must not keep anyone from logging in.
-    this.#saved = this.#saved.then(() => this.#save()).catch(this.#warn);
+    void this.#saving(() => this.#save()).catch(this.#warn);
     return true;
   }
 

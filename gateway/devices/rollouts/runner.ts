@@ -1,4 +1,5 @@
 import type { Logger } from 'pino';
+import { serial } from '../../../core/collections/index.ts';
 import { encodeWanted, RELEASE_SETTING } from '../../../core/device/updates/index.ts';
 import { codeOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
 import type { FencingToken, Json } from '../../../core/protocol/index.ts';
@@ -51,7 +52,7 @@ export class RolloutRunner {
   readonly #options: RolloutRunnerOptions;
   #stopListening: (() => void) | undefined;
   #leading = new AbortController();
-  #over: Promise<void> = Promise.resolve();
+  readonly #terms = serial();
 
   constructor(options: RolloutRunnerOptions) {
     this.#options = options;
@@ -65,7 +66,7 @@ export class RolloutRunner {
   async stop(): Promise<void> {
     this.#stopListening?.();
     this.#leading.abort();
-    await Promise.race([this.#over, delay(this.#options.clock, STOP_TIMEOUT_MS)]);
+    await Promise.race([this.#terms.idle(), delay(this.#options.clock, STOP_TIMEOUT_MS)]);
   }
 
   #lead(token: number | undefined): void {
@@ -74,7 +75,7 @@ export class RolloutRunner {
     const leading = new AbortController();
     this.#leading = leading;
     const fence = { scope: this.#options.scope, token };
-    this.#over = this.#over.then(() => this.#serve(fence, leading.signal));
+    void this.#terms(() => this.#serve(fence, leading.signal));
   }
 
   /** Runs until the leadership ends. Never rejects. */

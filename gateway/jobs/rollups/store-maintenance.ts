@@ -1,3 +1,4 @@
+import { serial } from '../../../core/collections/index.ts';
 import { codeOf, messageOf } from '../../../core/errors/index.ts';
 import type { RollupOutcome } from '../../../core/store-client/index.ts';
 import { delay, type Span, type TimeTrust } from '../../../core/time/index.ts';
@@ -48,7 +49,7 @@ interface Visit {
 export class StoreMaintenance {
   readonly #options: StoreMaintenanceOptions;
   /** Serialises the rollup and retention jobs, because both change the same records. */
-  #running: Promise<unknown> = Promise.resolve();
+  readonly #running = serial();
 
   constructor(options: StoreMaintenanceOptions) {
     this.#options = options;
@@ -126,9 +127,7 @@ export class StoreMaintenance {
 
   #job(name: string, schedule: string, work: Job['run']): Job {
     const run: Job['run'] = (context) => {
-      const done = this.#running.then(() => this.#awaitMeshTime(context)).then(() => work(context));
-      this.#running = done.catch(() => {});
-      return done;
+      return this.#running(() => this.#awaitMeshTime(context).then(() => work(context)));
     };
     return { name, schedule, run };
   }

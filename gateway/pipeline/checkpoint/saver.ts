@@ -1,5 +1,5 @@
 import type { Logger } from 'pino';
-import { inSlices } from '../../../core/collections/index.ts';
+import { inSlices, serial } from '../../../core/collections/index.ts';
 import { codeOf, messageOf } from '../../../core/errors/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
 import type { RecordBuffer } from '../buffer/index.ts';
@@ -22,7 +22,7 @@ export class ProgressSaver {
   readonly #clock: Pick<Clock, 'monotonicMs'>;
   /** The earliest time for the next periodic save. */
   #nextMs = Number.NEGATIVE_INFINITY;
-  #saving: Promise<void> = Promise.resolve();
+  readonly #saving = serial();
   /** A fingerprint of the last saved checkpoint, used to skip a save when nothing has changed. */
   #saved: string | undefined;
   #isCheckpointAhead: boolean;
@@ -52,7 +52,7 @@ export class ProgressSaver {
 
   /** The periodic save, throttled by COST_SHARE_MAX. After a crash, unsaved progress is replayed from the log. */
   saveThrottled(): Promise<void> {
-    return this.#clock.monotonicMs() < this.#nextMs ? this.#saving : this.save();
+    return this.#clock.monotonicMs() < this.#nextMs ? this.#saving.idle() : this.save();
   }
 
   /** Forces the next save, after a change that affects only the dedup index. */
@@ -62,8 +62,7 @@ export class ProgressSaver {
 
   /** Saves, if anything has changed. A failure is logged, and the next call tries again. */
   save(): Promise<void> {
-    this.#saving = this.#saving.then(() => this.#saveNow());
-    return this.#saving;
+    return this.#saving(() => this.#saveNow());
   }
 
   async #saveNow(): Promise<void> {

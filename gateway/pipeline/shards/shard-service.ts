@@ -1,5 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { Logger } from 'pino';
+import { serial } from '../../../core/collections/index.ts';
 import { codeOf, messageOf } from '../../../core/errors/index.ts';
 import type { ShardEntry, ShardMap, ShardsStatus, ShardsView } from '../../../core/protocol/index.ts';
 import type { Random } from '../../../core/random/index.ts';
@@ -49,7 +50,7 @@ export class ShardService {
   readonly #reporter: Reporter;
   readonly #stopped = new AbortController();
   #watching: Promise<void> = Promise.resolve();
-  #saving: Promise<void> = Promise.resolve();
+  readonly #saving = serial();
   /** Shards taken over from failed owners since startup. */
   takenOver = 0;
 
@@ -78,7 +79,7 @@ export class ShardService {
   /** Call it after closing the broker connection. */
   async stop(): Promise<void> {
     this.#stopped.abort();
-    await Promise.all([this.#watching, this.#saving, this.#reporter.stop()]);
+    await Promise.all([this.#watching, this.#saving.idle(), this.#reporter.stop()]);
   }
 
   /** The shards to subscribe to: those that this gateway owns or is about to take over. */
@@ -191,11 +192,9 @@ export class ShardService {
     }
     subscribe(this.wanted, [...gained]);
     log.info({ epoch: map.epoch, ...sizes(change) }, 'applied a new shard map');
-    this.#saving = this.#saving
-      .then(() => saveMap(mapFile, map))
-      .catch((error: unknown) => {
-        log.error({ code: codeOf(error), reason: messageOf(error) }, 'failed to save the shard map');
-      });
+    void this.#saving(() => saveMap(mapFile, map)).catch((error: unknown) => {
+      log.error({ code: codeOf(error), reason: messageOf(error) }, 'failed to save the shard map');
+    });
   }
 }
 

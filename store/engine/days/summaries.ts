@@ -1,6 +1,7 @@
 import { dirname, join } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
 import { crc32, gunzipSync, gzipSync } from 'node:zlib';
+import { serial } from '../../../core/collections/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { readProtectedFile, writeProtectedFile } from '../../../core/files/index.ts';
 import type { DaySummary, StoreDays } from '../../../core/store-client/index.ts';
@@ -41,7 +42,7 @@ export class DaySummaries {
   /** By measurement id. */
   #known: Record<number, [day: number, entry: Entry][]> | undefined;
   #unsavedRows = 0;
-  #queue: Promise<unknown> = Promise.resolve();
+  readonly #queue = serial();
   #isClosed = false;
 
   constructor(state: StoreState, path: string, nowNs: (policy: PolicyRecord) => bigint) {
@@ -52,7 +53,7 @@ export class DaySummaries {
 
   /** Requests run one at a time, so that a day is read once. Rejects with LOG_CLOSED. */
   read(request: DaysRequest): Promise<Pick<StoreDays, 'fromMs' | 'toMs' | 'unwrittenFromMs' | 'summaries'>> {
-    const result = this.#queue.then(async () => {
+    const result = this.#queue(async () => {
       const database = this.#state.catalogue.databases.get(request.database);
       const policy = database && findPolicy(database, request.policy);
       const measurement = policy?.measurements.get(request.measurement);
@@ -67,13 +68,13 @@ export class DaySummaries {
         : [];
       return { fromMs: from && from * DAY_MS, toMs: to * DAY_MS, unwrittenFromMs, summaries };
     });
-    this.#queue = result.then(() => this.#save()).catch(() => {});
+    void this.#queue(() => result.then(() => this.#save()));
     return result;
   }
 
   async close(): Promise<void> {
     this.#isClosed = true;
-    await this.#queue;
+    await this.#queue.idle();
   }
 
   async #refresh(measurement: MeasurementRecord, days: Span, request: DaysRequest): Promise<DaySummary[]> {

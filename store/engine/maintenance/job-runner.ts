@@ -1,4 +1,5 @@
 import { Worker } from 'node:worker_threads';
+import { serial } from '../../../core/collections/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import type { Clock, Timer } from '../../../core/time/index.ts';
 import type { Job, JobResult } from './jobs.ts';
@@ -19,7 +20,7 @@ const IDLE_MS = 10_000;
 
 export class JobThread implements JobRunner {
   readonly #clock: Clock;
-  #last: Promise<unknown> = Promise.resolve();
+  readonly #queue = serial();
   #worker: Worker | undefined;
   #idle: Timer | undefined;
   #isClosed = false;
@@ -29,13 +30,11 @@ export class JobThread implements JobRunner {
   }
 
   run(job: Job): Promise<JobResult> {
-    const done = this.#last.then(() => this.#do(job));
-    this.#last = done.catch(() => {});
-    return done;
+    return this.#queue(() => this.#do(job));
   }
 
   async close(): Promise<void> {
-    await this.#last;
+    await this.#queue.idle();
     await this.abandon();
   }
 

@@ -1,4 +1,5 @@
 import { join } from 'node:path';
+import { serial } from '../../../../core/collections/index.ts';
 import { LatticeError, messageOf } from '../../../../core/errors/index.ts';
 import type { Clock } from '../../../../core/time/index.ts';
 import { type LogFs, nodeLogFs, openLog, type SegmentedLog } from '../../../../core/wal/index.ts';
@@ -124,8 +125,8 @@ class DiskStorage implements RaftStorage {
   #pendingReset: number | undefined;
   /** How many records of the latest batch are already written. A retry skips them, since rewriting them would truncate later entries. */
   #begun: { batch: PersistBatch | undefined; records: number } = { batch: undefined, records: 0 };
-  #snapshotWritten: Promise<void> = Promise.resolve();
-  #appended: Promise<void> = Promise.resolve();
+  readonly #snapshotWrites = serial();
+  readonly #appends = serial();
 
   constructor(
     disk: { fs: LogFs; directory: string; log: SegmentedLog; ends: RecordEnd[]; pendingReset: number | undefined },
@@ -179,31 +180,27 @@ class DiskStorage implements RaftStorage {
   }
 
   async close(): Promise<void> {
-    await this.#snapshotWritten;
+    await this.#snapshotWrites.idle();
     await this.#log.close();
   }
 
   /** Writes snapshots one at a time, and never replaces a newer one. */
   #writeSnapshot(snapshot: Snapshot): Promise<void> {
-    const written = this.#snapshotWritten.then(async () => {
+    return this.#snapshotWrites(async () => {
       if (snapshot.metadata.index <= this.#snapshotIndex) return;
       await writeSnapshotFiles(this.#fs, this.#directory, snapshot);
       this.#snapshotIndex = snapshot.metadata.index;
     });
-    this.#snapshotWritten = written.catch(() => {});
-    return written;
   }
 
   /** Appends one record at a time. Of two records in one write, a power cut may keep only the second, which looks like damage. */
   #append(record: LogRecord): Promise<void> {
-    const appended = this.#appended.then(async () => {
+    return this.#appends(async () => {
       const resetTo = record.resetTo ?? this.#pendingReset;
       const position = await this.#log.append(encodeRecord({ ...record, resetTo }));
       this.#pendingReset = undefined;
       this.#ends.push({ position, lastIndex: record.entries.at(-1)?.index ?? 0 });
     });
-    this.#appended = appended.catch(() => {});
-    return appended;
   }
 
   /** Drops the leading log records that contain no entry above `index`, but always keeps the last record. */

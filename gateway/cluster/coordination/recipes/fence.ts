@@ -1,3 +1,4 @@
+import { serial } from '../../../../core/collections/index.ts';
 import { LatticeError } from '../../../../core/errors/index.ts';
 
 const WAITING_MAX_DEFAULT = 1_000;
@@ -18,7 +19,7 @@ export class Fence {
   readonly #store: TokenStore;
   readonly #waitingMax: number;
   #highest: number;
-  #last: Promise<unknown> = Promise.resolve();
+  readonly #queue = serial();
   #waiting = 0;
   #refused = 0;
 
@@ -55,13 +56,11 @@ export class Fence {
       throw new LatticeError('COORDINATION_REJECTED', `${this.#waiting} operations are already queued at the fence.`);
     }
     this.#waiting++;
-    const done = this.#last.then(async () => {
+    return this.#queue(async () => {
       this.#waiting--;
       await this.#admit(token);
       return operation();
     });
-    this.#last = done.catch(() => {});
-    return done;
   }
 
   async #admit(token: number): Promise<void> {
