@@ -205,18 +205,19 @@ it('a count does not take the summaries of some members for those of the group',
   expect(await count({ members })).toBe(30);
 });
 
+const startKeeping = async (duration: string) => {
+  const { url, stop } = await startEmbedded();
+  const config = storeTargetSchema.parse({ url, username: USERNAME, password: PASSWORD });
+  const side = new EmbeddedStoreClient(config, { clock });
+  onTestFinished(() => side.close().then(stop));
+  await side.query(`ALTER RETENTION POLICY autogen ON lattice DURATION ${duration}`);
+  for (const level of ['1m', '1h'])
+    await side.query(`CREATE RETENTION POLICY "${level}" ON lattice DURATION INF REPLICATION 1`);
+  return { url, side };
+};
+
 it('repair copies the computed minutes of readings that the target does not keep', async () => {
-  const start = async (duration: string) => {
-    const { url, stop } = await startEmbedded();
-    const config = storeTargetSchema.parse({ url, username: USERNAME, password: PASSWORD });
-    const side = new EmbeddedStoreClient(config, { clock });
-    onTestFinished(() => side.close().then(stop));
-    await side.query(`ALTER RETENTION POLICY autogen ON lattice DURATION ${duration}`);
-    for (const level of ['1m', '1h'])
-      await side.query(`CREATE RETENTION POLICY "${level}" ON lattice DURATION INF REPLICATION 1`);
-    return { url, side };
-  };
-  const [from, to, { signal }] = [await start('INF'), await start('7d'), new AbortController()];
+  const [from, to, { signal }] = [await startKeeping('INF'), await startKeeping('7d'), new AbortController()];
   await sendLines(from.url, 'lattice', [0, 2, 4].map((day) => lineOf(0, day * DAY_S)).join('\n'));
   await from.side.rollUp(
     () => ({ database: 'lattice', nowMs: Date.now(), isTimeDoubtful: false, isExpiringOnly: false }),
@@ -225,4 +226,32 @@ it('repair copies the computed minutes of readings that the target does not keep
   await repair(from.side, to.side, { clock, signal, span: [0, 9e12] });
   const [minutes] = await to.side.query('SELECT v_sum FROM "1m".reading');
   expect(minutes?.values).toHaveLength(3);
+});
+
+it('repair compares only once the minutes that one store computes and the other has stored', async () => {
+  const [first, joined, { signal }] = [await startKeeping('INF'), await startKeeping('INF'), new AbortController()];
+  for (const day of [0, 2, 4]) {
+    await sendLines(first.url, 'lattice', lineOf(0, day * DAY_S));
+    await first.side.rollUp(
+      () => ({ database: 'lattice', nowMs: Date.now(), isTimeDoubtful: false, isExpiringOnly: false }),
+      signal,
+    );
+  }
+  // Without hashes, as when their request times out, the computed minutes are copied.
+  vi.spyOn(joined.side, 'days').mockResolvedValue(undefined);
+  await repair(first.side, joined.side, { clock, signal, span: [0, 9e12] });
+  vi.mocked(joined.side.days).mockRestore();
+  const equalMinutes = new Map();
+  const again = () => repair(joined.side, first.side, { clock, signal, span: [0, 9e12], equalMinutes });
+  expect((await again()).compared).toBeGreaterThan(0);
+  expect(await again()).toMatchObject({ compared: 0 });
+
+  const timeNs = BigInt(
+    lineOf(0, 2 * DAY_S + 7_200)
+      .split(' ')
+      .at(-1) as string,
+  );
+  const minute = { measurement: 'reading', tags: { device: 'imported' }, fields: { v_sum: 1 }, timeNs };
+  await joined.side.writeTo([minute], { signal, policy: '1m' });
+  expect(await again()).toMatchObject({ copied: 1 });
 });

@@ -34,6 +34,7 @@ interface Compared {
   toMs: number;
   /** Whether the comparison covered all data from before the target TSDB started, which a replaced disk would have lost. */
   isComplete: boolean;
+  equalMinutes: Map<number, number>;
 }
 
 /** Copies missing data between TSDBs, after an outage longer than the gateways could buffer, or after a disk replacement. */
@@ -111,7 +112,9 @@ export class StoreRepairs {
     // queried until it has caught up.
     const wasAsked = last?.starts === starts && last.isComplete && !isDefaultOnly;
     this.#note(pair, { state: 'compares', reason: undefined });
+    const equalMinutes = last?.starts === starts ? last.equalMinutes : new Map<number, number>();
     const counts = await repair(from, to, {
+      equalMinutes,
       clock,
       fence,
       signal,
@@ -125,7 +128,7 @@ export class StoreRepairs {
       },
     });
     this.#note(pair, { ...added(before, counts), state: 'done', atMs: undefined });
-    this.#compared.set(pair, { starts, allAtMs: isAll ? nowMs : last.allAtMs, toMs, isComplete });
+    this.#compared.set(pair, { starts, allAtMs: isAll ? nowMs : last.allAtMs, toMs, isComplete, equalMinutes });
     return counts.copied;
   }
 

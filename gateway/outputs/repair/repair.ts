@@ -1,6 +1,17 @@
-import { type FencingToken, isDerived, type Point } from '../../../core/protocol/index.ts';
-import { equalSpans, quoteIdentifier } from '../../../core/store-client/index.ts';
-import { bucketStart, type Clock, DAY_MS, delay, HOUR_MS, MINUTE_MS, minus } from '../../../core/time/index.ts';
+import { crc32 } from 'node:zlib';
+import { type FencingToken, isDerived, MEASUREMENTS, type Point } from '../../../core/protocol/index.ts';
+import { equalSpans, quoteIdentifier, type StoreDays } from '../../../core/store-client/index.ts';
+import {
+  bucketStart,
+  type Clock,
+  DAY_MS,
+  delay,
+  HOUR_MS,
+  MINUTE_MS,
+  minus,
+  type Span,
+  union,
+} from '../../../core/time/index.ts';
 import type { QuerySeries, TimeSeriesStore } from '../types.ts';
 import {
   cellOf,
@@ -42,6 +53,11 @@ export interface RepairOptions {
   isWanted?: (device: string, measurement: string) => boolean;
   /** Changes or omits each point, for a source that has not had the site's deletions and renames. */
   edit?: (points: Point[], policy: string) => Promise<Point[]>;
+  /**
+   * By day, both stores' hashes of the minute rollups when the target last lacked none. Pass the same map to later runs: one store
+   * may compute a minute that the other has stored, so the hashes of equal days can differ for good.
+   */
+  equalMinutes?: Map<number, number>;
   /** Called with the timestamp of each copied reading. */
   onCopied?: (atMs: number) => void;
   /** `days` counts each measurement's days separately. */
@@ -82,6 +98,8 @@ class Repair {
   readonly #options: RepairOptions;
   readonly #counts: RepairCounts;
   readonly #days = { done: 0, total: 0 };
+  /** The entries for `equalMinutes`, less the days that turn out to differ. */
+  readonly #minuteHashes = new Map<number, number>();
   #isEmbedded = false;
   #minutesKeepMs = 0;
 
@@ -112,6 +130,7 @@ class Repair {
     }
     this.#days.total = due.reduce((sum, [, bounds]) => sum + daysIn(bounds), 0);
     for (const [place, bounds] of due) await this.#repairPlace(place, bounds);
+    for (const [day, hash] of this.#minuteHashes) this.#options.equalMinutes?.set(day, hash);
     return this.#counts;
   }
 
@@ -133,8 +152,22 @@ class Repair {
     if (!source) return [stretch];
     // Computed minutes have no hash, and the target cannot compute those whose readings are not copied.
     const { unwrittenFromMs = rawFromMs } = source;
-    const equal = equalSpans([source], [target]);
+    const unchanged = isMinutes({ policy, measurement }) ? this.#unchangedDays(source, target, stretch) : [];
+    const equal = union(equalSpans([source], [target]), unchanged);
     return minus([[...stretch]], unwrittenFromMs < rawFromMs ? minus(equal, [[unwrittenFromMs, rawFromMs]]) : equal);
+  }
+
+  /** The days on which an earlier run found the minute rollups equal, and neither store has changed them since. */
+  #unchangedDays(source: StoreDays, target: StoreDays, [fromMs, toMs]: Stretch): Span[] {
+    const [own, other] = [source, target].map(({ summaries }) => Map.groupBy(summaries, ({ day }) => day));
+    const unchanged: Span[] = [];
+    for (const [day, summaries] of own ?? []) {
+      const span: Span = [day * DAY_MS, (day + 1) * DAY_MS];
+      const hash = crc32(JSON.stringify([source.placement, target.placement, summaries, other?.get(day)]));
+      if (this.#options.equalMinutes?.get(day) === hash) unchanged.push(span);
+      else if (span[0] >= fromMs && span[1] <= toMs) this.#minuteHashes.set(day, hash);
+    }
+    return unchanged;
   }
 
   async #places({ name: policy, other, isDefault, keepMs }: RepairPolicy): Promise<Place[]> {
@@ -174,6 +207,7 @@ class Repair {
       const toMs = Math.min(endMs, fromMs + STRETCH_DAYS * DAY_MS);
       const days = await this.#lacking(place, [Math.max(fromMs, firstMs), toMs], DAY_MS);
       for (const dayMs of this.#inOrder([...days.keys()].sort((a, b) => a - b))) {
+        if (isMinutes(place)) this.#minuteHashes.delete(dayMs / DAY_MS);
         const day: Stretch = [Math.max(dayMs, firstMs, this.#oldestMs(place)), Math.min(dayMs + DAY_MS, toMs)];
         if (day[0] >= day[1]) continue;
         for (const { fromMs, toMs, ...found } of joined(await this.#lacking(place, day, HOUR_MS))) {
@@ -258,6 +292,9 @@ class Repair {
     this.#options.onProgress?.({ ...this.#counts }, this.#days);
   }
 }
+
+const isMinutes = ({ policy, measurement }: Pick<Place, 'policy' | 'measurement'>): boolean =>
+  policy === '1m' && measurement === MEASUREMENTS.reading;
 
 const daysIn = ([fromMs, toMs]: Stretch): number => Math.ceil(toMs / DAY_MS) - Math.floor(fromMs / DAY_MS);
 
