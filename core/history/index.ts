@@ -1,6 +1,6 @@
 export type { Summary } from './aggregate.ts';
 export { type Days, encodeSteps, joinDays } from './consumption/day-steps.ts';
-export { type ConsumptionQuery, consumptionOf } from './consumption/index.ts';
+export { type Calibration, type ConsumptionQuery, consumptionOf } from './consumption/index.ts';
 export {
   asTaken,
   catchUp,
@@ -11,7 +11,18 @@ export {
   RULES_VERSION,
   reachOf,
 } from './consumption/stored.ts';
-export { type Price, type PriceKey, priceId, priceText, UNITS_OF, unitFactor, unitsFor } from './costs/index.ts';
+export {
+  billOf,
+  type Price,
+  type PriceKey,
+  priceId,
+  pricesOf,
+  priceText,
+  type Tariff,
+  UNITS_OF,
+  unitFactor,
+  unitsFor,
+} from './costs/index.ts';
 export {
   ANY_EDIT,
   applyEdits,
@@ -54,7 +65,7 @@ export { chartMeans, eachStretch, exportMeans } from './means/index.ts';
 export { metricsQlSource } from './metricsql-source.ts';
 export { MOVE_PATH, type MoveStep, type MoveStepRequest, moveStepRequestSchema, moveStepSchema } from './move.ts';
 export { nearNames } from './near-names.ts';
-export { periodsOf, widened } from './periods.ts';
+export { periodsOf, QUARTER_MS, widened } from './periods.ts';
 export {
   ALL_TIME,
   clipped,

@@ -231,6 +231,7 @@ export { parseQuantity, parseValue } from './payload/values.ts';
 export {
   isDerived,
   isRawField,
+  isView,
   MEASUREMENTS,
   type Point,
   ReadingPoint,
@@ -239,6 +240,7 @@ export {
   shardOfReading,
   storedMetrics,
   textField,
+  VIEWS,
 } from './points.ts';
 export {
   assertPayloadSize,

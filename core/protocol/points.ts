@@ -37,6 +37,11 @@ export const MEASUREMENTS = {
   probe: 'probe',
 } as const;
 
+/** The measurements that the embedded store computes when they are read. */
+export const VIEWS = { value: 'lattice_value', usage: 'lattice_usage', state: 'lattice_state' } as const;
+export const isView = (name: unknown): name is (typeof VIEWS)[keyof typeof VIEWS] =>
+  Object.values<unknown>(VIEWS).includes(name);
+
 /** Whether a measurement is computed for each store from that store's readings, and so must not be copied between stores. */
 export const isDerived = (measurement: string): boolean =>
   measurement === MEASUREMENTS.consumption ||

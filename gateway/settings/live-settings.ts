@@ -23,6 +23,7 @@ export class LiveSettings {
   record: SettingsRecord;
   readonly #options: LiveSettingsOptions;
   readonly #listeners: ((before: SiteSettings) => void)[] = [];
+  readonly #recordListeners: (() => void)[] = [];
   readonly #stopped = new AbortController();
   #group: Coordinator | undefined;
 
@@ -62,6 +63,11 @@ export class LiveSettings {
 
   onChange(listener: (before: SiteSettings) => void): void {
     this.#listeners.push(listener);
+  }
+
+  /** Also reports changes outside `current`, such as those of prices. */
+  onRecord(listener: () => void): void {
+    this.#recordListeners.push(listener);
   }
 
   /** The zone for a message, so that decoding it again after a change gives the same point. */
@@ -104,5 +110,6 @@ export class LiveSettings {
     [this.record, this.state] = [recordOf(keyValues, this.#options.config), state];
     this.current = this.view().settings;
     if (!isDeepStrictEqual(before, this.current)) for (const listener of this.#listeners) listener(before);
+    for (const listener of this.#recordListeners) listener();
   }
 }

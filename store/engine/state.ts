@@ -54,7 +54,7 @@ export class StoreState {
     this.#admission = new SeriesAdmission(limits);
     this.#limits = limits;
     this.#unbounded = {
-      limits: { ...limits, fieldsPerMeasurementMax: Number.POSITIVE_INFINITY },
+      limits: { ...limits, fieldsPerMeasurementMax: Number.POSITIVE_INFINITY, allowsViewNames: true },
       admission: { refuse: () => undefined },
     };
   }

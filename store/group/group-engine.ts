@@ -2,6 +2,7 @@ import { LatticeError } from '../../core/errors/index.ts';
 import type { EraseRequest, MoveStep, MoveStepRequest } from '../../core/history/index.ts';
 import { compareBytes } from '../../core/line-protocol/index.ts';
 import type { RollupOutcome, RollupRequest, WatchRequest, WatchResponse } from '../../core/store-client/index.ts';
+import { minus } from '../../core/time/index.ts';
 import {
   type Database,
   DEFAULT_POLICY,
@@ -163,6 +164,9 @@ export class GroupEngine implements Engine {
     const found = [...grouped(members, ({ measurements }) => measurements)].map(([measurement, schemas]) => {
       const whole = { ...place, measurement };
       const shared = new SharedMeasurement(whole, mergeFields(schemas), reading);
+      shared.matched = Array.from(schemas.values(), ({ matched = [] }) => matched).reduce((a, b) =>
+        minus(a, minus(a, b)),
+      );
       const versions = new Map([...schemas].map(([member, { version }]) => [member, version]));
       this.measurements.push({ place: whole, shared, versions });
       return shared;

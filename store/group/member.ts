@@ -1,3 +1,4 @@
+import type { Span } from '../../core/time/index.ts';
 import type { Column, FieldType, WriteOutcome, WriteRequest } from '../engine/index.ts';
 import type { EndPoint, VectorWindow } from '../influxql/index.ts';
 
@@ -27,6 +28,8 @@ export interface MeasurementSchema {
   fields: [name: string, type: FieldType][];
   /** Changes when series are added or dropped. */
   version: string;
+  /** From `matchedHours`. Version 0.4.0 omits it. */
+  matched?: Span[] | undefined;
 }
 
 /** Sorted by key. The ids are local to the responding store. */

@@ -12,7 +12,7 @@ import {
   type WriteOutcome,
   type WriteRequest,
 } from '../engine/index.ts';
-import { type EndPoint, endOf, foldSeries, partsOf } from '../influxql/index.ts';
+import { type EndPoint, endOf, foldSeries, matchedHours, partsOf } from '../influxql/index.ts';
 import type { Budgeted } from './budgeted.ts';
 import type { Completeness } from './completeness.ts';
 import type {
@@ -73,6 +73,7 @@ export class OwnMember implements Member {
           name: measurement.name,
           fields: [...measurement.fields.values()].map(({ name, type }): [string, Field['type']] => [name, type]),
           version: this.#versionOf(measurement.series()),
+          matched: matchedHours(measurement),
         })),
       })),
     }));

@@ -49,7 +49,14 @@ const policySchema = z.object({
   name,
   durationNs: ns,
   isDefault: z.boolean(),
-  measurements: z.array(z.object({ name, fields: z.array(z.tuple([name, fieldType])), version: z.string() })),
+  measurements: z.array(
+    z.object({
+      name,
+      fields: z.array(z.tuple([name, fieldType])),
+      version: z.string(),
+      matched: z.array(z.tuple([z.number(), z.number()])).optional(),
+    }),
+  ),
 });
 export const schemaSchema = z.object({
   databases: z.array(z.object({ name, policies: z.array(policySchema) })),

@@ -1,4 +1,6 @@
 import { LatticeError } from '../../core/errors/index.ts';
+import { MEASUREMENTS } from '../../core/protocol/index.ts';
+import type { Span } from '../../core/time/index.ts';
 import { type Field, pageOf, type Run, type ScanRange, type ScanRow, type Series } from '../engine/index.ts';
 import type { EndPoint, FoldRange, Grid, RemoteMeasurement, VectorCall, VectorWindow } from '../influxql/index.ts';
 import type { GroupFields } from './fields.ts';
@@ -30,6 +32,7 @@ type ByMember = ReadonlyMap<number, { places: number[]; ids: number[] }>;
 export class SharedMeasurement implements RemoteMeasurement {
   readonly name: string;
   readonly fields: ReadonlyMap<string, Field>;
+  matched: Span[] = [];
   readonly #nameAt: GroupFields['nameAt'];
   readonly #place: Place;
   readonly #reading: Reading;
@@ -226,7 +229,8 @@ export class SharedMeasurement implements RemoteMeasurement {
     const { parts, idsOf } = this.#loaded;
     const { order, isUnited } = this.#reading.sourcesOf(parts[series] as number);
     const has = (member: number): boolean => (idsOf.get(member)?.[series] ?? NONE) !== NONE;
-    if (isUnited) return order.filter(has);
+    // Repair skips the sensor list, so a member that was offline may lack the newest.
+    if (isUnited || this.name === MEASUREMENTS.sensors) return order.filter(has);
     const first = order.find(has);
     return first === undefined ? [] : [first];
   }

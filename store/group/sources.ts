@@ -1,12 +1,16 @@
-import type { Statement } from '../influxql/index.ts';
+import { MEASUREMENTS } from '../../core/protocol/index.ts';
+import { type Statement, viewsIn } from '../influxql/index.ts';
 
 type Select = Extract<Statement, { type: 'select' }>;
 type Source = Select['sources'][number];
+
+const BEHIND_VIEWS: string[] = [MEASUREMENTS.reading, MEASUREMENTS.consumption, MEASUREMENTS.sensors];
 
 /** Whether a statement may need a measurement's series. Matches by name only, ignoring database and policy. */
 export function isWanted(statement: Statement, measurement: string): boolean {
   if (statement.type === 'dropMeasurement') return statement.name === measurement;
   if (!('sources' in statement)) return false;
+  if (BEHIND_VIEWS.includes(measurement) && viewsIn(statement).length > 0) return true;
   // SHOW and DELETE without FROM cover every measurement.
   return statement.sources.length === 0 || statement.sources.some((source) => names(source, measurement));
 }

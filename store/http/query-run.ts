@@ -22,7 +22,8 @@ const NS_PER_MS = 1_000_000n;
 /** Size of the rows encoded at once, which takes a few milliseconds. */
 const PIECE_BYTES = 256 * 1024;
 
-export interface QueryRequest extends Pick<QueryContext, 'database' | 'policy' | 'running' | 'query' | 'pause'> {
+export interface QueryRequest
+  extends Pick<QueryContext, 'database' | 'policy' | 'running' | 'query' | 'pause' | 'mayCopy'> {
   encoder: Encoder;
   scope?: Scope | undefined;
   /** Query only the local store, not its group. */
@@ -83,7 +84,7 @@ export class QueryRun {
 
   async #execute(statementId: number, statement: Statement, commit: () => void): Promise<StatementResult> {
     const { clock, engine, limits, authenticator, shared, site } = this.#deps;
-    const { database, policy, running, query, pause, isOwn, allowsParts, scope } = this.#request;
+    const { database, policy, running, query, pause, isOwn, allowsParts, scope, mayCopy = false } = this.#request;
     let hasSent = false;
     const context: QueryContext = {
       engine,
@@ -96,7 +97,8 @@ export class QueryRun {
       running,
       query,
       accounts: [...authenticator.directory.users.values()],
-      narrow: scope && scopeFilter(statement, site, scopeViewOf(authenticator.directory, scope)),
+      mayCopy,
+      ...(scope && scopeFilter(statement, site, scopeViewOf(authenticator.directory, scope))),
       output: {
         begin() {
           if (hasSent) throw new LatticeError('STORE_MEMBER_AWAY', 'a store failed during the query; run it again');

@@ -54,6 +54,8 @@ export function queryRoutes(app: FastifyInstance, deps: StoreAppDeps): void {
         policy: parameters.get('rp') || undefined,
         isOwn: parameters.get('own') === 'true',
         allowsParts: parameters.get('partial') === 'true',
+        // Lattice's own client sends no User-Agent, and that of 0.4.0 does not know the views.
+        mayCopy: request.headers['user-agent'] === undefined,
         encoder: encoderFor(request, parameters),
         running,
         query,

@@ -25,6 +25,12 @@ export interface QueryContext {
   accounts: readonly Pick<Account, 'username' | 'role'>[];
   /** For a user with a scope: the visible part of a measurement, if any. */
   narrow?: ((measurement: Measurement) => Measurement[]) | undefined;
+  /** The same for the sensors of a view. */
+  sees?: ((site: string, device: string, metric?: string) => boolean) | undefined;
+  /** Whether the client may be a repair, which copies each measurement that a plain SHOW MEASUREMENTS lists. */
+  mayCopy?: boolean;
+  /** The statement's views, by database. */
+  views?: ReadonlyMap<string, Measurement[]>;
   /** Receives rows as they are produced. Without it, a SELECT returns all its rows at once. */
   output?: StatementOutput;
 }

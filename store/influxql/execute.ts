@@ -7,10 +7,13 @@ import { showCardinality } from './cardinality.ts';
 import { databaseOf, policyOf, type QueryContext } from './context.ts';
 import { countDeleted } from './count-deleted.ts';
 import { selectInto } from './into.ts';
+import { withReader } from './reader.ts';
 import { removePoints } from './remove.ts';
 import type { StatementResult } from './result.ts';
 import { select } from './select/index.ts';
 import { showContents, showDatabases, showPolicies } from './show.ts';
+import { viewsIn } from './sources.ts';
+import { openViews } from './views/index.ts';
 
 /** SHOW statements about other users, which require write access. */
 const CONFIDENTIAL: ReadonlySet<Statement['type']> = new Set(['showUsers', 'showGrants', 'showQueries']);
@@ -22,6 +25,13 @@ export function isReadOnly(statement: Statement): boolean {
 
 /** Runs one statement. Throws QUERY_SYNTAX, QUERY_UNSUPPORTED, QUERY_LIMIT, STORE_NOT_FOUND. */
 export async function executeStatement(statement: Statement, context: QueryContext): Promise<StatementResult> {
+  if (viewsIn(statement).length === 0) return execute(statement, context);
+  return withReader(context, async (reader) =>
+    execute(statement, { ...context, views: await openViews(statement, context, reader) }),
+  );
+}
+
+async function execute(statement: Statement, context: QueryContext): Promise<StatementResult> {
   switch (statement.type) {
     case 'select':
       return statement.target === undefined

@@ -9,11 +9,13 @@ export { INTERRUPTED, type QueryStats, RunningQueries, type RunningQuery } from 
 export { scopeFilter } from './scope.ts';
 export { endOf, seriesWithTag } from './select/index.ts';
 export { BYTES, rowBytes } from './sizes.ts';
+export { viewsIn } from './sources.ts';
 export { zoneOffsetNs } from './time-zone.ts';
 export {
   type FoldRange,
   foldSeries,
   type Grid,
+  matchedHours,
   partsOf,
   type VectorCall,
   type VectorResult,

@@ -1,6 +1,7 @@
 import { LatticeError } from '../../core/errors/index.ts';
 import type { RollupLevel } from '../../core/protocol/index.ts';
 import type { Field, Measurement, ScanRow, Series } from '../engine/index.ts';
+import { computedOf } from './computed.ts';
 import { type QueryContext, yieldTurn } from './context.ts';
 import type { RunningQuery } from './running-queries.ts';
 
@@ -38,12 +39,13 @@ export class Reader {
   /** Returns the timestamp to resume from if `onRow` ended the scan early. */
   async scan(measurement: Measurement, series: Series, options: ScanOptions): Promise<bigint | undefined> {
     const { fields, isDescending, onRow } = options;
+    const computed = computedOf(measurement);
     const pageRows = Math.min(PAGE_ROWS, Math.ceil(PAGE_VALUES / fields.length));
     let { fromNs, toNs, rowsExpected = pageRows } = options;
     while (fromNs <= toNs) {
       const range = { fromNs, toNs, descending: isDescending, rowsMax: Math.min(pageRows, rowsExpected) };
       if (measurement.fetch !== undefined) await measurement.fetch([series], fields, range);
-      const rows = measurement.page(series, fields, range);
+      const rows = computed ? await computed.page(series, fields, range) : measurement.page(series, fields, range);
       const stop = rows.findIndex((row) => !onRow(row));
       const taken = stop < 0 ? rows.length : stop + 1;
       await this.passed(taken);
@@ -101,4 +103,10 @@ export class Reader {
   close(): void {
     this.hold(-this.#heldBytes - this.#seriesBytes);
   }
+}
+
+/** Releases the reader's memory when `use` has ended. */
+export function withReader<T>(context: QueryContext, use: (reader: Reader) => Promise<T>): Promise<T> {
+  const reader = new Reader(context);
+  return use(reader).finally(() => reader.close());
 }

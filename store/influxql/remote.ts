@@ -1,8 +1,11 @@
+import type { Span } from '../../core/time/index.ts';
 import type { Field, FieldValue, Measurement, Series } from '../engine/index.ts';
 import type { FoldRange, Grid, VectorCall, VectorWindow } from './vector/index.ts';
 
 /** A measurement on other stores of a group. Once fetched it reads like a local one; aggregates are pushed down where possible. */
 export interface RemoteMeasurement extends Measurement {
+  /** The `matchedHours` that all members share. */
+  readonly matched: Span[];
   /**
    * Aggregates each list of series as foldSeries does; undefined if the raw points are needed. `passed` receives the number of
    * rows read.

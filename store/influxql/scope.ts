@@ -1,9 +1,10 @@
 import type { ScopeView } from '../../core/auth/index.ts';
 import { getOrCreate } from '../../core/collections/index.ts';
 import { LatticeError } from '../../core/errors/index.ts';
-import { MEASUREMENTS, ROLLUP_PARTS, rawFieldOf, rollupField } from '../../core/protocol/index.ts';
+import { isView, MEASUREMENTS, ROLLUP_PARTS, rawFieldOf, rollupField } from '../../core/protocol/index.ts';
 import type { Measurement, Series } from '../engine/index.ts';
 import type { Expr, Statement } from './ast.ts';
+import type { QueryContext } from './context.ts';
 import { refsOf } from './expression.ts';
 
 /** The measurements in which each series is about the one device in its tags. */
@@ -11,22 +12,19 @@ const BY_DEVICE: string[] = [MEASUREMENTS.reading, MEASUREMENTS.consumption, MEA
 const STATEMENTS = /^(select|show(Databases|Policies|Measurements|Series|TagKeys|TagValues))$/;
 
 /**
- * Returns a function that narrows measurements to the series that a user with a scope may read in this statement.
+ * Returns the functions that narrow measurements and views to the series that a user with a scope may read in this statement.
  * Throws OUT_OF_SCOPE for a statement that cannot be narrowed.
  */
 export function scopeFilter(
   statement: Statement,
   site: string,
   view: ScopeView | undefined,
-): (measurement: Measurement) => Measurement[] {
+): Pick<QueryContext, 'narrow' | 'sees'> {
   if (view === undefined) refuse('no gateway has reported yet which these are');
   // Grafana's sensor list is one series for each site.
   const allowed = view.hasSites ? [...BY_DEVICE, MEASUREMENTS.sensors] : BY_DEVICE;
   const names = new Set(namesIn(statement, allowed));
-  const isRead = (metric: string): boolean =>
-    [metric, rawFieldOf(metric)].some(
-      (field) => names.has(field) || ROLLUP_PARTS.some((part) => names.has(rollupField(field, part))),
-    );
+  const isRead = (metric: string): boolean => fieldsOf(metric).some((field) => names.has(field));
   const narrow = (measurement: Measurement): Measurement => {
     const omitted = new Set<string>();
     const series = measurement.series().filter(({ tags }) => {
@@ -41,8 +39,21 @@ export function scopeFilter(
   };
   // The planner tells measurements apart by identity.
   const narrowed = new Map<Measurement, Measurement>();
-  return (each) => (allowed.includes(each.name) ? [getOrCreate(narrowed, each, () => narrow(each))] : []);
+  return {
+    narrow: (each) => (allowed.includes(each.name) ? [getOrCreate(narrowed, each, () => narrow(each))] : []),
+    sees: (at, device, metric) =>
+      at === site
+        ? view.sees(device, metric) &&
+          !view
+            .hiddenMetrics(device)
+            .flatMap(fieldsOf)
+            .includes(metric ?? '')
+        : view.seesSite(at, site),
+  };
 }
+
+const fieldsOf = (metric: string): string[] =>
+  [metric, rawFieldOf(metric)].flatMap((field) => [field, ...ROLLUP_PARTS.map((part) => rollupField(field, part))]);
 
 /** A query reaches points only through `series()`, on this store and on the others of a group. */
 function withSeries(measurement: Measurement, series: readonly Series[], notes: string[]): Measurement {
@@ -59,16 +70,26 @@ function withSeries(measurement: Measurement, series: readonly Series[], notes: 
 
 /** Every field or tag that the statement reads. All devices share one list of fields, so it must name them. */
 function namesIn(statement: Statement, allowed: string[]): string[] {
+  if (readsOnlyViews(statement)) return [];
   if (!STATEMENTS.test(statement.type)) refuse('this statement covers all of them');
   if (!('sources' in statement)) return [];
   const selected = statement.type === 'select' ? statement.fields.map(({ expr }) => expr) : [];
   if (selected.some(hasWildcard)) refuse('a wildcard would list the fields of all; name the fields');
   const inner = statement.sources.flatMap((source) => {
     if (source.type === 'subquery') return namesIn(source.statement, allowed);
-    if (typeof source.match !== 'string' || allowed.includes(source.match)) return [];
+    if (typeof source.match !== 'string' || isView(source.match) || allowed.includes(source.match)) return [];
     return refuse(`only these measurements can be filtered by device: ${allowed.join(', ')}`);
   });
   return [...selected, statement.where].flatMap((expr) => refsOf(expr).map(({ name }) => name)).concat(inner);
+}
+
+/** A view's fields are the same for everyone. */
+function readsOnlyViews(statement: Statement): boolean {
+  if (!('sources' in statement) || !/^(?:select|show)/.test(statement.type) || statement.sources.length === 0)
+    return false;
+  return statement.sources.every((one) =>
+    one.type === 'subquery' ? readsOnlyViews(one.statement) : isView(one.match),
+  );
 }
 
 function hasWildcard(expr: Expr): boolean {

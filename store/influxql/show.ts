@@ -139,8 +139,10 @@ function measurementsFor(
 ): Measurement[] {
   const base = databaseOf(context, statement.database);
   const all = only === undefined ? base.policies : [only];
-  if (statement.sources.length === 0) return all.flatMap((policy) => visible(context, policy.measurements()));
-  return statement.sources.flatMap((source) => {
+  const views = [...(context.views?.values() ?? [])].flat();
+  if (statement.sources.length === 0)
+    return all.flatMap((policy) => visible(context, policy.measurements())).concat(views);
+  const stored = statement.sources.flatMap((source) => {
     const database = source.database === undefined ? base : databaseOf(context, source.database);
     const policies =
       source.policy === undefined
@@ -150,6 +152,7 @@ function measurementsFor(
         : [policyOf(context, database, source.policy)];
     return policies.flatMap((policy) => visible(context, matching(policy, source.match)));
   });
+  return stored.concat(views);
 }
 
 function perMeasurement(

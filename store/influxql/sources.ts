@@ -1,8 +1,9 @@
 import { RE2JS } from 're2js';
 import { compareBytes } from '../../core/line-protocol/index.ts';
+import { isView, VIEWS } from '../../core/protocol/index.ts';
 import type { Measurement, RetentionPolicy, Series } from '../engine/index.ts';
 import { cachedFold } from '../engine/index.ts';
-import type { MeasurementSource } from './ast.ts';
+import type { MeasurementSource, Statement } from './ast.ts';
 import { databaseOf, policyOf, type QueryContext } from './context.ts';
 
 export interface Found {
@@ -12,8 +13,24 @@ export interface Found {
 
 /** The measurements that match a source, sorted by name. Throws STORE_NOT_FOUND for a missing database or policy. */
 export function measurementsOf(context: QueryContext, source: MeasurementSource): Measurement[] {
-  const policy = policyOf(context, databaseOf(context, source.database), source.policy);
-  return visible(context, matching(policy, source.match));
+  const database = databaseOf(context, source.database);
+  const policy = policyOf(context, database, source.policy);
+  const view = context.views?.get(database.name)?.find(({ name }) => name === source.match);
+  return view ? [view] : visible(context, matching(policy, source.match));
+}
+
+/** The views that a statement reads. Only SHOW MEASUREMENTS finds one without naming it. */
+export function viewsIn(statement: Statement): { name: string; database: string | undefined }[] {
+  if (!('sources' in statement) || statement.type === 'delete' || statement.type === 'dropSeries') return [];
+  const base = 'database' in statement ? statement.database : undefined;
+  const listed = statement.type === 'showMeasurements' ? Object.values(VIEWS) : [];
+  if (statement.sources.length === 0) return listed.map((name) => ({ name, database: base }));
+  return statement.sources.flatMap((source) => {
+    if (source.type === 'subquery') return viewsIn(source.statement);
+    const { match, database = base } = source;
+    const names = typeof match === 'string' ? [match].filter(isView) : listed.filter((name) => match.test(name));
+    return names.map((name) => ({ name, database }));
+  });
 }
 
 export function visible({ narrow }: QueryContext, measurements: Measurement[]): Measurement[] {

@@ -104,6 +104,10 @@ it('shows no trace of a hidden device on any route of a broker or a store', asyn
   const clauses = ['', 'GROUP BY *', "WHERE device = 'vault'", "WHERE device = 'bench' OR gain > 1"];
   const statements = [
     'SELECT list_device FROM lattice_sensors',
+    ...['value', 'usage'].flatMap((view) =>
+      ['SELECT *', 'SELECT sum(*)', 'SHOW SERIES', 'SHOW FIELD KEYS'].map((what) => `${what} FROM lattice_${view}`),
+    ),
+    "SHOW MEASUREMENTS WHERE label = 'vault'",
     ...fields.flatMap((field) => clauses.map((clause) => `SELECT ${field} FROM /./ ${clause}`)),
     'SELECT mean(temperature) FROM reading WHERE time >= 0 AND time < 5m GROUP BY time(1m), device',
     'SELECT max(x) FROM (SELECT gain * 2 AS x FROM reading GROUP BY device)',

@@ -28,6 +28,12 @@ export interface Price {
 }
 export type PriceKey = Pick<Price, 'quantity' | 'device' | 'metric' | 'from'>;
 
+/** A site's prices, and the zone of their dates and times. */
+export interface Tariff {
+  timeZone: string;
+  prices: Price[];
+}
+
 const ENERGY = { kWh: 1, 'kW.h': 1, Wh: 1e-3, 'W.h': 1e-3, MWh: 1e3 };
 const VOLUME = { 'm³': 1e3, m3: 1e3, L: 1, l: 1, mL: 1e-3, gal: 3.785411784, 'ft³': 28.316846592, ft3: 28.316846592 };
 const SIZES = [ENERGY, VOLUME].map((sizes) => new Map(Object.entries(sizes)));

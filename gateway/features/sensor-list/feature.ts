@@ -1,3 +1,4 @@
+import { deviceKey } from '../../../core/protocol/index.ts';
 import { outputOf } from '../../../core/store-client/index.ts';
 import { openSource } from '../../history/index.ts';
 import type { Feature, Running, Site } from '../../wiring/index.ts';
@@ -6,7 +7,18 @@ import { SensorListWriter } from './index.ts';
 /** The leader, or without consensus the first gateway, stores each sensor's label, unit and quantity, for Grafana. */
 export const sensorList: Feature = { name: 'sensor-list', start };
 
-function start({ config, readings, clock, log, cluster, devices, state, store, copies }: Site): Running | undefined {
+function start({
+  config,
+  readings,
+  clock,
+  log,
+  cluster,
+  devices,
+  state,
+  store,
+  copies,
+  settings,
+}: Site): Running | undefined {
   if (outputOf(config.store).language === undefined) return undefined;
   const { site } = config;
   const { labels, entryIn } = devices;
@@ -16,17 +28,21 @@ function start({ config, readings, clock, log, cluster, devices, state, store, c
   const outputs = [store, ...copies]
     .map((store, at) => ({ store, descriptor: outputOf(config.copies[at - 1] ?? config.store) }))
     .filter(({ descriptor }) => descriptor.language !== undefined);
+  const tariff = () => ({ timeZone: settings.current.timeZone, prices: settings.record.prices ?? [] });
+  const calibrations = (device: string, metric: string) => state.settings.calibrations(deviceKey(site, device), metric);
+  const facts = { site, names, deviceCount, entryIn, labels: known, tariff, calibrations };
   let tenure: AbortController | undefined;
   let writer: SensorListWriter | undefined;
   labels.onChange(() => writer?.wake());
   state.settings.onChange(() => writer?.wake());
+  settings.onRecord(() => writer?.wake());
   const onLeadership = (token: number | undefined): void => {
     tenure?.abort();
     if (token === undefined) return;
     tenure = new AbortController();
     const { source, readers } = openSource({ site, store: config.store, clock });
     for (const reader of readers) tenure.signal.addEventListener('abort', () => reader.close());
-    writer = new SensorListWriter({ site, names, deviceCount, entryIn, labels: known, source, outputs, clock, log });
+    writer = new SensorListWriter({ ...facts, source, outputs, clock, log });
     void labels.load();
     void writer.run(tenure.signal);
   };

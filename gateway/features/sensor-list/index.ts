@@ -1,3 +1,3 @@
 export { sensorPoints } from './points.ts';
-export { sensorsOf } from './sensors.ts';
+export { sensorsOf, withRescaled } from './sensors.ts';
 export { type SensorListOptions, SensorListWriter } from './writer.ts';

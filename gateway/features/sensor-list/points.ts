@@ -1,3 +1,4 @@
+import type { Tariff } from '../../../core/history/index.ts';
 import { MEASUREMENTS, type Point } from '../../../core/protocol/index.ts';
 import type { OutputDescriptor } from '../../../core/store-client/index.ts';
 import { clausesOf, startOf } from './clauses.ts';
@@ -11,7 +12,13 @@ const prefixed = (fields: Point['fields']): Point['fields'] =>
  * One version of a site's sensor list; `since` is its time in Unix seconds. The last point marks it as complete, and dashboards
  * read only the newest complete version. With InfluxQL the list is a single series, so it takes none from the devices' limit.
  */
-export function sensorPoints(site: string, sensors: Sensor[], since: number, output: OutputDescriptor): Point[] {
+export function sensorPoints(
+  site: string,
+  sensors: Sensor[],
+  since: number,
+  output: OutputDescriptor,
+  tariff?: Tariff,
+): Point[] {
   const hasStrings = output.language !== 'metricsql';
   // How long a state holds without a reading. InfluxDB 3 Core refuses queries of more than three days.
   const heldDays = hasStrings && !output.hasRollups ? 2 : 30;
@@ -20,7 +27,10 @@ export function sensorPoints(site: string, sensors: Sensor[], since: number, out
     ({ metric }) => metric,
   );
   const rows = sensors.map(
-    ({ scale, shift, row, unit, isState, isLive, start, ...names }): Pick<Point, 'tags' | 'fields'> => {
+    (
+      { scale, shift, row, unit, isState, isLive, start, symbol, rescaled, ...names },
+      at,
+    ): Pick<Point, 'tags' | 'fields'> => {
       const { device, label, metric, title } = names;
       const [unitText, namesakes] = [start?.text ?? unit, changed.get(metric)];
       const starts = start && {
@@ -35,8 +45,15 @@ export function sensorPoints(site: string, sensors: Sensor[], since: number, out
         device_choice: `${device}~~${label === device ? label : `${label} (${device})`}`,
         metric_choice: `${metric}~~${unitText === '' ? title : `${title} (${unitText})`}`,
       };
+      // For the views of store/influxql/views/, which convert only the quantities.
+      const forViews = output.isEmbedded && {
+        symbol,
+        ...(names.quantity === '-' ? { scale: 1, shift: 0 } : { scale, shift }),
+        ...(rescaled && { rescaled: JSON.stringify(rescaled) }),
+        ...(at === 0 && tariff && { tariff: JSON.stringify(tariff) }),
+      };
       return hasStrings
-        ? { tags: { site }, fields: { ...texts, row, live: Number(isLive), ...starts } }
+        ? { tags: { site }, fields: { ...texts, row, live: Number(isLive), ...starts, ...forViews } }
         : {
             tags: { ...texts, site, row: String(row) },
             fields: { since, scale, shift, live: Number(isLive), ...starts },

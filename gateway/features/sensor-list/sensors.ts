@@ -1,4 +1,6 @@
+import type { Era } from '../../../core/history/index.ts';
 import { type DeviceLabel, fnv1a, metricOf } from '../../../core/protocol/index.ts';
+import type { Span } from '../../../core/time/index.ts';
 import { tagOf } from '../../admin/index.ts';
 import type { DeviceEntry } from '../../devices/registry/index.ts';
 import { isHeldState, metricLabel, own, quantityOf, unitOf } from '../alerts/core/index.ts';
@@ -22,6 +24,10 @@ export interface Sensor {
   quantity: string;
   scale: number;
   shift: number;
+  /** The unit of that column, or else of the stored values. */
+  symbol: string;
+  /** The times at which it had another calibrated scale than now. */
+  rescaled?: Span[];
   /** 0 for the device's main row in that table; otherwise identifies a row of its own. */
   row: number;
   isState: boolean;
@@ -47,6 +53,8 @@ export function sensorsOf(
     // Conversions are linear, so two values determine one. A battery in volts has none.
     const [now, low = 50, high = 100] = [Number(value ?? 50), 50, 100].map((each) => found?.convert(each));
     const door = isState && DOOR.test(metric) ? (metric === 'contact' ? metric : 'door') : '-';
+    const shown = found && now !== undefined && SHOWN.test(found.name) ? found.name : undefined;
+    const isVoltage = found?.name === 'battery' && !shown && !own(entry?.units, metric);
     return {
       device,
       metric,
@@ -54,7 +62,8 @@ export function sensorsOf(
       location: tagOf(set?.location ?? entry?.meta?.area) || '-',
       title: tagOf(metricLabel(metric, entry)),
       unit: metricOf(metric) ? '' : unitOf(undefined, metric, entry),
-      quantity: found && now !== undefined && SHOWN.test(found.name) ? found.name : door,
+      quantity: shown ?? door,
+      symbol: shown ? unitOf(undefined, shown, {}) : isVoltage ? '' : unitOf(undefined, metric, entry),
       scale: (high - low) / 50,
       shift: 2 * low - high,
       isState,
@@ -68,4 +77,16 @@ export function sensorsOf(
     const isMain = quantity !== 'door' && (metric === quantity || byQuantity.get(quantity)?.length === 1);
     return { ...sensor, row: isMain && !own(entry?.settings, metric)?.label ? 0 : fnv1a(metric) };
   });
+}
+
+/** Compares the calibrations of each era with its last. */
+export function withRescaled(sensor: Sensor, eras: Pick<Era, 'fromMs' | 'calibrations'>[]): Sensor {
+  const rescaled = eras.flatMap(({ fromMs: startMs, calibrations: all }) =>
+    all.flatMap(({ fromMs: toMs }, at): Span[] => {
+      const { fromMs = startMs, scale = 1 } = all[at - 1] ?? {};
+      const isSame = Math.abs(scale) === Math.abs(all.at(-1)?.scale ?? 1);
+      return isSame || toMs <= startMs ? [] : [[Math.max(fromMs, startMs), toMs]];
+    }),
+  );
+  return rescaled.length > 0 ? { ...sensor, rescaled } : sensor;
 }

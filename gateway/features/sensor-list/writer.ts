@@ -2,7 +2,7 @@ import { hash } from 'node:crypto';
 import type { Logger } from 'pino';
 import { getOrCreate, inSlices } from '../../../core/collections/index.ts';
 import { messageOf } from '../../../core/errors/index.ts';
-import { ALL_TIME, type Source } from '../../../core/history/index.ts';
+import { ALL_TIME, type Calibration, type Source, type Tariff } from '../../../core/history/index.ts';
 import { type DeviceLabel, isFieldName, isMeshName } from '../../../core/protocol/index.ts';
 import type { OutputDescriptor } from '../../../core/store-client/index.ts';
 import { type Clock, delay } from '../../../core/time/index.ts';
@@ -10,7 +10,7 @@ import type { DeviceEntry } from '../../devices/registry/index.ts';
 import type { TimeSeriesStore } from '../../outputs/index.ts';
 import { isHeldState } from '../alerts/core/index.ts';
 import { sensorPoints } from './points.ts';
-import { sensorsOf } from './sensors.ts';
+import { sensorsOf, withRescaled } from './sensors.ts';
 
 /** `perDevice` slows the checks of a large site. `rewrite` keeps an unchanged list within the store's retention. */
 const INTERVAL_MS = { settle: 2_000, check: 60_000, perDevice: 100, lookup: 3_600_000, rewrite: 6 * 3_600_000 };
@@ -32,6 +32,9 @@ export interface SensorListOptions {
   deviceCount?: () => number;
   entryIn: (site: string, device: string) => DeviceEntry | undefined;
   labels: { isLoaded: boolean; labelOf: (device: string) => DeviceLabel | undefined };
+  /** These two are about the own site. */
+  tariff?: () => Tariff;
+  calibrations?: (device: string, metric: string) => Calibration[];
   source: Pick<Source, 'devices' | 'fields' | 'fieldsOfEach' | 'rows'>;
   outputs: { store: Pick<TimeSeriesStore, 'write'>; descriptor: OutputDescriptor }[];
   clock: Clock;
@@ -84,17 +87,21 @@ export class SensorListWriter {
       for await (const slice of inSlices(devices.slice(0, DEVICES_MAX))) {
         for (const name of slice) {
           const { metrics, analog } = stored?.get(name) ?? {};
-          sensors.push(...sensorsOf(name, entryIn(site, name), stored && labels.labelOf(name), metrics, analog));
+          for (const sensor of sensorsOf(name, entryIn(site, name), stored && labels.labelOf(name), metrics, analog)) {
+            const calibrations = (stored && this.#options.calibrations?.(name, sensor.metric)) ?? [];
+            sensors.push(withRescaled(sensor, [{ ...ALL_TIME, calibrations }]));
+          }
         }
       }
       count += devices.length;
-      const [digest, atMs] = [hash('sha1', JSON.stringify(sensors)), clock.wallMs()];
+      const tariff = stored && this.#options.tariff?.();
+      const [digest, atMs] = [hash('sha1', JSON.stringify([sensors, tariff])), clock.wallMs()];
       const writes = outputs.map(async ({ store, descriptor }, index) => {
         const last = this.#written.get(`${index} ${site}`);
         // Uses wall time, since dashboards and retention find the list by its timestamp, also after a clock step.
         const isCurrent = last?.digest === digest && atMs >= last.atMs && atMs < last.atMs + INTERVAL_MS.rewrite;
         if (isCurrent || (last === undefined && sensors.length === 0)) return;
-        const points = sensorPoints(site, sensors, Math.floor(atMs / 1_000), descriptor);
+        const points = sensorPoints(site, sensors, Math.floor(atMs / 1_000), descriptor, tariff);
         for (let at = 0; at < points.length; at += BATCH_POINTS) {
           const [rejected] = (await store.write(points.slice(at, at + BATCH_POINTS), signal)).rejected;
           if (rejected) log.warn({ reason: rejected.reason }, 'the store rejected a part of the sensor list');

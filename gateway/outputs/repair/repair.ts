@@ -1,5 +1,5 @@
 import { crc32 } from 'node:zlib';
-import { type FencingToken, isDerived, MEASUREMENTS, type Point } from '../../../core/protocol/index.ts';
+import { type FencingToken, isDerived, isView, MEASUREMENTS, type Point } from '../../../core/protocol/index.ts';
 import { equalSpans, quoteIdentifier, type StoreDays } from '../../../core/store-client/index.ts';
 import {
   bucketStart,
@@ -174,7 +174,7 @@ class Repair {
     const { signal } = this.#options;
     const places: Place[] = [];
     for (const measurement of columnIn(await this.#from.query('SHOW MEASUREMENTS', signal), 'name')) {
-      if (isDerived(measurement)) continue;
+      if (isDerived(measurement) || isView(measurement)) continue;
       const source = `${quoteIdentifier(policy)}.${quoteIdentifier(measurement)}`;
       const answer = await this.#from.query(`SHOW FIELD KEYS FROM ${source}`, signal);
       const fields = answer.flatMap(({ values }) =>

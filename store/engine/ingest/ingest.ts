@@ -6,7 +6,7 @@ import {
   type ParsedLine,
   parseLineAt,
 } from '../../../core/line-protocol/index.ts';
-import { textField } from '../../../core/protocol/index.ts';
+import { isView, textField } from '../../../core/protocol/index.ts';
 import type { BodyRows } from '../body-rows.ts';
 import {
   type Catalogue,
@@ -28,6 +28,8 @@ export interface IngestLimits {
   fieldsPerMeasurementMax: number;
   /** Malformed lines reported per request; further ones are skipped without a message. */
   malformedReportedMax: number;
+  /** For data that an earlier version accepted under a view's name. */
+  allowsViewNames?: boolean;
 }
 
 export interface IngestContext {
@@ -156,6 +158,8 @@ class LineApplier implements LineSink {
     if (line.names.length === 0) return this.#drop(invalidTimeField(key.measurement));
     const { policy, catalogue, admission } = this.#context;
     const measurement = policy.measurements.get(key.measurement);
+    if (measurement === undefined && isView(key.measurement) && !this.#context.limits.allowsViewNames)
+      return this.#drop(`"${key.measurement}" is a view, and cannot be written`);
     const conflict = this.#conflict(key.measurement, measurement, line);
     if (conflict !== undefined) return this.#drop(conflict);
     const known = measurement?.seriesByKey.get(key.text);

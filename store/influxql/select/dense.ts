@@ -1,4 +1,5 @@
 import type { CallExpr, RefExpr, SelectStatement, Source } from '../ast.ts';
+import { computedOf } from '../computed.ts';
 import { transformerFor } from '../functions/index.ts';
 import { castTo, isNumericKind } from '../operators.ts';
 import { fieldName, kindOfRef, kindOfResult } from '../plan/index.ts';
@@ -151,10 +152,15 @@ function planSource(source: Source, calls: CallExpr[], options: Options, run: Ru
       );
       if (vector.length < known.length || members.some(({ condition }) => condition !== true)) return undefined;
       for (const { grid, range, shift } of known.length === 0 ? [] : axis.grids) {
-        const parts = partsOf(measurement, vector, rangeWithin(rangeWithin(options, run), range), grid);
+        const within = rangeWithin(rangeWithin(options, run), range);
+        const parts = partsOf(measurement, vector, within, grid);
         const series = members.map((member) => member.series);
-        const found = await batch.reader.step(() =>
-          foldSeries(measurement, series, { calls: vector, grid, parts }, passed, (bytes) => batch.reader.hold(bytes)),
+        const found = await batch.reader.step(
+          () =>
+            computedOf(measurement)?.fold(series, { calls: vector, grid, range: within }) ??
+            foldSeries(measurement, series, { calls: vector, grid, parts }, passed, (bytes) =>
+              batch.reader.hold(bytes),
+            ),
         );
         if (found === undefined) return undefined;
         for (const [at, [call]] of known.entries()) {

@@ -1,8 +1,10 @@
 import { type Field, type Measurement, type Series, toTimeNs, valueAt } from '../../engine/index.ts';
 import type { RefExpr } from '../ast.ts';
+import { computedOf } from '../computed.ts';
 import { kindOfRef } from '../plan/index.ts';
 import { asRemote, type EndPoint } from '../remote.ts';
 import type { FoldRange } from '../vector/index.ts';
+import { FieldReader } from './field-reader.ts';
 import type { SeriesGroup } from './measurement.ts';
 import type { Options, Run } from './options.ts';
 import type { Point } from './points.ts';
@@ -19,6 +21,10 @@ export async function endPoints(
   run: Run,
 ): Promise<Point[] | undefined> {
   const field = ref.cast === 'tag' ? undefined : measurement.fields.get(ref.name);
+  if (computedOf(measurement))
+    return name === 'last' && field && field.type === kindOfRef(ref)
+      ? lastOfView(measurement, groups, options, run)
+      : undefined;
   const isPlain = groups.every(({ series }) => series.length === 1 && series[0]?.condition === true);
   if (field === undefined || kindOfRef(ref) !== field.type || !isPlain || options.beside.length > 0) return undefined;
   const points: Point[] = [];
@@ -34,6 +40,25 @@ export async function endPoints(
     const found = far === undefined ? endOf(measurement, only.series, field, options, isLast) : far[at];
     await run.reader.passed(1);
     if (found !== undefined) points.push({ name: measurement.name, tags: only.tags, ...found, beside: [] });
+  }
+  return points;
+}
+
+/** The last point of each of a view's series; the caller picks each group's. */
+async function lastOfView(
+  view: Measurement,
+  groups: readonly SeriesGroup[],
+  options: Options,
+  run: Run,
+): Promise<Point[] | undefined> {
+  const [computed, members] = [computedOf(view), groups.flatMap(({ series }) => series)];
+  if (!computed?.last || members.some(({ condition }) => condition !== true)) return undefined;
+  const points: Point[] = [];
+  for (const { series, tags } of members) {
+    const found = await computed.last(series, { fromNs: options.fromNs, toNs: options.toNs });
+    await run.reader.passed(1);
+    const besideOf = new FieldReader(view).besideReader(options.beside, series);
+    if (found) points.push({ name: view.name, tags, ...found, beside: besideOf([found.timeNs, found.value]) });
   }
   return points;
 }

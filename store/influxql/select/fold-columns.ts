@@ -1,7 +1,9 @@
 import type { Field, Measurement, Series } from '../../engine/index.ts';
 import type { RefExpr } from '../ast.ts';
+import { computedOf } from '../computed.ts';
 import { kindOfRef, TIME_MIN_NS } from '../plan/index.ts';
 import { asRemote } from '../remote.ts';
+import { BYTES } from '../sizes.ts';
 import {
   type FoldRange,
   foldSeries,
@@ -42,7 +44,8 @@ export async function foldColumns(
 ): Promise<boolean> {
   const calls = requests.flatMap((request) => callOf(measurement, request) ?? []);
   const { interval } = options;
-  const isGridPlain = interval === undefined || isExact(interval);
+  const computed = computedOf(measurement);
+  const isGridPlain = computed !== undefined || interval === undefined || isExact(interval);
   const isPlain = groups.every(({ series }) => series.every(({ condition }) => condition === true));
   if (calls.length < requests.length || options.beside.length > 0 || !isGridPlain || !isPlain) return false;
   const lists = groups.flatMap(({ dimensions, series: members }) => {
@@ -65,7 +68,7 @@ export async function foldColumns(
   const far = asRemote(measurement);
   const steps = [];
   for (const { grid, ...range } of ranges) {
-    const request = { calls, grid, parts: partsOf(measurement, calls, range, grid) };
+    const request = { calls, grid, range, parts: partsOf(measurement, calls, range, grid) };
     const found = await far?.fold(
       lists.map(({ series }) => series),
       request,
@@ -86,8 +89,11 @@ export async function foldColumns(
   for (const [at, { dimensions, tags, series }] of lists.entries()) {
     const place = placeOf(measurement.name, dimensions, tags);
     for (const step of steps) {
-      const windows = step.found?.[at] ?? (await foldSeries(measurement, series, step.request, passed, hold));
+      const windows =
+        step.found?.[at] ??
+        (await (computed?.fold(series, step.request) ?? foldSeries(measurement, series, step.request, passed, hold)));
       if (windows === undefined) return false;
+      if (computed) hold(windows.reduce((sum, { length }) => sum + length * BYTES.result, 0));
       windowsBefore += windows[0]?.length ?? 0;
       folded.push({ place, windows, step });
     }
@@ -96,7 +102,9 @@ export async function foldColumns(
   for (const { place, windows, step } of folded) {
     for (const [call, { fold }] of requests.entries()) {
       for (const outcome of windows[call] as VectorWindow[]) {
-        const startNs = step.starts.get(outcome.window) ?? startOf(outcome.window, step.request.grid, options.fromNs);
+        const startNs =
+          step.starts.get(outcome.window) ??
+          startOf(outcome.window, step.request.grid, (interval ? step.request.range : options).fromNs);
         step.starts.set(outcome.window, startNs);
         fold.put(place, startNs, outcome);
       }
@@ -112,6 +120,11 @@ async function gridsOf(
   { interval, timeZone }: Options,
   range: FoldRange,
 ): Promise<GridRange[] | undefined> {
+  if (interval !== undefined && computedOf(measurement) && (timeZone !== undefined || !isExact(interval))) {
+    // A view cannot fall back on rows, since they may have expired.
+    const fromNs = range.fromNs <= TIME_MIN_NS ? 0n : range.fromNs;
+    return zonedGrids(interval, timeZone ?? 'UTC', { ...range, fromNs }, true);
+  }
   if (interval === undefined || timeZone === undefined) return [{ ...range, grid: interval }];
   if (range.toNs - range.fromNs < LONG_RANGE_NS) return zonedGrids(interval, timeZone, range);
   const filled = { fromNs: range.toNs, toNs: range.fromNs };

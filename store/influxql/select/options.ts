@@ -117,6 +117,6 @@ export function optionsWithin(statement: SelectStatement, outer: Options, contex
   };
 }
 
-function hasCall(expr: Expr): boolean {
+export function hasCall(expr: Expr): boolean {
   return expr.type === 'call' || (expr.type === 'binary' && (hasCall(expr.left) || hasCall(expr.right)));
 }

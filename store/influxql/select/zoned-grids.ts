@@ -15,29 +15,36 @@ const known = new WeakMap<Grid, Map<string, GridRange[] | undefined>>();
 
 /**
  * Splits a range at windows that a DST change resizes, so that each part is a uniform grid and can use columns and rollups.
- * Undefined if windows are too many or overlap.
+ * Undefined if windows are too many or overlap. With `takesOdd`, a window that fits no grid is a part without one.
  */
-export function zonedGrids(interval: Grid, timeZone: string, range: FoldRange): GridRange[] | undefined {
+export function zonedGrids(
+  interval: Grid,
+  timeZone: string,
+  range: FoldRange,
+  takesOdd = false,
+): GridRange[] | undefined {
   const ranges = getOrCreate(known, interval, () => new Map<string, GridRange[] | undefined>());
-  return getOrCreate(ranges, `${timeZone} ${range.fromNs} ${range.toNs}`, () => split(interval, timeZone, range));
+  return getOrCreate(ranges, `${timeZone} ${range.fromNs} ${range.toNs} ${takesOdd}`, () =>
+    split(interval, timeZone, range, takesOdd),
+  );
 }
 
-function split(interval: Grid, timeZone: string, range: FoldRange): GridRange[] | undefined {
+function split(interval: Grid, timeZone: string, range: FoldRange, takesOdd: boolean): GridRange[] | undefined {
   if (range.toNs - range.fromNs > DAYS_MAX * DAY_NS) return undefined;
-  const steady = steadyGrid(interval, timeZone, range);
+  const steady = isExact(interval) ? steadyGrid(interval, timeZone, range) : undefined;
   if (steady !== undefined) return [{ ...range, grid: steady }];
   const windows = { interval, timeZone, ...range };
-  const parts: (FoldRange & { grid: Grid })[] = [];
+  const parts: GridRange[] = [];
   for (let atNs = range.fromNs, count = 0; atNs <= range.toNs; count++) {
     const { startNs, endNs } = windowOf(windows, atNs);
     const last = windowOf(windows, endNs - 1n);
     const isTile = (count === 0 ? startNs <= atNs : startNs === atNs) && endNs > atNs;
-    if (!isTile || last.startNs !== startNs || last.endNs !== endNs || count >= WINDOWS_MAX) return undefined;
-    const grid = gridThrough(startNs, endNs - startNs);
-    if (!isExact(grid)) return undefined;
+    const own = isTile && last.startNs === startNs && last.endNs === endNs && gridThrough(startNs, endNs - startNs);
+    const grid = own && isExact(own) ? own : undefined;
+    if ((grid === undefined && !takesOdd) || endNs <= atNs || count >= WINDOWS_MAX) return undefined;
     const toNs = endNs <= range.toNs ? endNs - 1n : range.toNs;
     const before = parts.at(-1);
-    if (before?.grid.lengthNs === grid.lengthNs) before.toNs = toNs;
+    if (grid && before?.grid?.lengthNs === grid.lengthNs) before.toNs = toNs;
     else parts.push({ fromNs: atNs, toNs, grid });
     atNs = endNs;
   }

@@ -15,6 +15,8 @@ export interface FoldRequest {
   grid: Grid | undefined;
   /** The requested time range, split into contiguous parts that are each read from rollups or from raw readings. */
   parts: readonly Part[];
+  /** Takes the nearest double for an integer beyond 2^53. */
+  isRounded?: boolean;
 }
 
 /** Reports the rows read and the current window count; may yield to other work. */
@@ -27,7 +29,7 @@ export type Passed = (rows: number, level: RollupLevel | undefined, windows: num
 export async function foldSeries(
   measurement: Measurement,
   series: readonly Series[],
-  { calls, grid, parts }: FoldRequest,
+  { calls, grid, parts, isRounded = false }: FoldRequest,
   passed: Passed,
   hold: (bytes: number) => void = () => {},
 ): Promise<VectorWindow[][] | undefined> {
@@ -36,6 +38,7 @@ export async function foldSeries(
     hold(bytes);
     foldBytes += bytes;
   });
+  fold.isRounded = isRounded;
   // `last` across several series needs exact timestamps, which rollups lack.
   const canUseRollups = series.length === 1 || calls.every(({ name }) => name !== 'last');
   const read = canUseRollups ? parts : [wholeOf(parts)];

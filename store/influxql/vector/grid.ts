@@ -13,6 +13,13 @@ export function isExact({ lengthNs }: Grid): boolean {
   return lengthNs <= LENGTH_NS_MAX;
 }
 
+/** The number of a timestamp's window; 0 without a grid. */
+export function windowAt(grid: Grid | undefined, timeNs: bigint): number {
+  if (grid === undefined) return 0;
+  const sinceNs = timeNs - grid.offsetNs;
+  return Number((sinceNs < 0n ? sinceNs - grid.lengthNs + 1n : sinceNs) / grid.lengthNs);
+}
+
 /** Maps timestamps within one era (eight-week time partition) to GROUP BY windows without BigInt arithmetic. */
 export class EraGrid {
   readonly #lengthNs: number;

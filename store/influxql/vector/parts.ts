@@ -1,3 +1,4 @@
+import type { Span } from '../../../core/time/index.ts';
 import type { Measurement, Rollup } from '../../engine/index.ts';
 import type { Grid } from './grid.ts';
 import type { VectorCall } from './vector-fold.ts';
@@ -39,6 +40,16 @@ export function partsOf(
     if (isFit) parts = parts.flatMap((part) => (part.rollup === undefined ? splitBy(part, rollup, bucketNs) : [part]));
   }
   return parts;
+}
+
+/** The hours whose rollups match the readings, so that none of those has expired. */
+export function matchedHours(measurement: Measurement): Span[] {
+  return (
+    measurement
+      .rollups()
+      .find(({ level }) => level === '1h')
+      ?.verified() ?? []
+  );
 }
 
 function splitBy({ fromNs, toNs }: Part, rollup: Rollup, bucketNs: bigint): Part[] {

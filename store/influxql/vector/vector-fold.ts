@@ -21,6 +21,7 @@ export interface VectorWindow extends VectorResult {
 
 /** Columnar aggregation of one group, window by window; about 30 times faster than a call per point. */
 export class VectorFold {
+  isRounded = false;
   readonly #calls: readonly { field: Field; create: () => Fold }[];
   readonly #grid: Grid | undefined;
   readonly #windows = new Map<number, Fold[]>();
@@ -45,7 +46,7 @@ export class VectorFold {
   /** Aggregates a run of points. Returns false if it has integers too large for a double; discard this aggregation then. */
   add(run: Run): boolean {
     const found = this.#calls.map(({ field }) => run.column(field.id));
-    if (found.some((column) => column?.wide !== undefined && column.wide.size > 0)) return false;
+    if (!this.isRounded && found.some((column) => column?.wide !== undefined && column.wide.size > 0)) return false;
     const columns = found.map((column) => column?.values);
     if (columns.every((column) => column === undefined)) return true;
     this.#eachWindow(run, (folds, from, to) => {

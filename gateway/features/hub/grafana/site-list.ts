@@ -27,12 +27,17 @@ export class SiteList implements SiteTask {
   }
 
   /** Rejects if the store fails, or while a change must wait for the site's budget. */
-  async update({ revision, descriptions, quota: { seriesMax } }: DescribedSite, signal: AbortSignal): Promise<void> {
+  async update(site: DescribedSite, signal: AbortSignal): Promise<void> {
+    const [{ revision, descriptions }, { seriesMax }] = [site, site.quota];
     const [last, atMs, { store, descriptor }] = [this.#last, this.#clock.wallMs(), this.#output];
     const isRecent = atMs >= last.atMs && atMs < last.atMs + REWRITE_MS;
     if (isRecent && revision === last.revision) return;
+    // Each version needs a second of its own.
+    if (Math.floor(atMs / 1_000) === Math.floor(last.atMs / 1_000)) return;
     const sensors = siteSensors(this.#site, descriptions()).slice(0, seriesMax);
-    const rows = sensors.map((sensor) => hash('sha1', JSON.stringify(sensor), 'buffer').readUIntBE(0, 6));
+    const tariff = descriptor.isEmbedded && sensors.length > 0 ? site.tariff?.() : undefined;
+    const prices = tariff?.prices.map((price) => [price, tariff.timeZone]) ?? [];
+    const rows = [...sensors, ...prices].map((row) => hash('sha1', JSON.stringify(row), 'buffer').readUIntBE(0, 6));
     const known = new Set(last.rows);
     const changed = rows.filter((row) => !known.has(row)).length;
     if (changed === 0 && rows.length === last.rows.length && (isRecent || rows.length === 0)) {
@@ -41,9 +46,9 @@ export class SiteList implements SiteTask {
     }
     if (this.#written.isSpent || (changed > 0 && this.#changed.isSpent))
       throw new Error('Its labels change more often than its quota allows.');
-    const points = sensorPoints(this.#site, sensors, Math.floor(atMs / 1_000), descriptor);
+    const points = sensorPoints(this.#site, sensors, Math.floor(atMs / 1_000), descriptor, tariff);
     const [rejected] = (await store.write(points, signal)).rejected;
-    this.#written.charge(points.length / (ROWS_MAX.writtenPerDay * seriesMax));
+    this.#written.charge((points.length + prices.length) / (ROWS_MAX.writtenPerDay * seriesMax));
     if (descriptor.language === 'metricsql') this.#changed.charge(changed / (ROWS_MAX.changedPerMonth * seriesMax));
     this.#last = { revision, atMs, rows };
     if (rejected) throw new Error(rejected.reason);

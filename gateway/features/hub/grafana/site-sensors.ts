@@ -3,7 +3,7 @@ import { isFieldName, isMeshName } from '../../../../core/protocol/index.ts';
 import { minuteAt } from '../../../../core/report/index.ts';
 import { tagOf } from '../../../admin/index.ts';
 import { own, unitOf } from '../../alerts/core/index.ts';
-import { sensorsOf } from '../../sensor-list/index.ts';
+import { sensorsOf, withRescaled } from '../../sensor-list/index.ts';
 import { type Descriptions, describeHistory, everyDevice } from '../eras.ts';
 
 type Sensor = ReturnType<typeof sensorsOf>[number];
@@ -29,7 +29,12 @@ export function siteSensors(site: string, descriptions: Descriptions): Sensor[] 
   }
   /** A metric that a device no longer has is still drawn if it is picked for another, so it needs its start too. */
   function sensorsAt(name: string): Sensor[] {
-    const present = sensorsOf(name, view.device(name), view.labelOf(name));
+    const present = sensorsOf(name, view.device(name), view.labelOf(name)).map((each) =>
+      withRescaled(
+        each,
+        view.erasOf?.(name, each.metric) ?? [{ ...ALL_TIME, calibrations: view.calibrations(name, each.metric) }],
+      ),
+    );
     const former = (descriptions.past ?? [])
       .flatMap(({ devices }) => Object.keys(devices.get(name)?.types ?? {}))
       .filter((metric) => !present.some((each) => each.metric === metric));

@@ -1,9 +1,11 @@
+import type { Tariff } from '../../../../core/history/index.ts';
 import type { Descriptions } from '../eras.ts';
 
 export interface DescribedSite {
-  /** Changes when the devices may have. */
+  /** Changes when the devices or prices may have. */
   revision: string;
   descriptions: () => Descriptions;
+  tariff?: () => Tariff;
   quota: { seriesMax: number; valuesPerDayMax: number };
 }
 

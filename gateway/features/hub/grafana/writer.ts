@@ -9,6 +9,8 @@ import { keepMsOf } from '../../../jobs/rollups/index.ts';
 import type { Finding, Site } from '../../../wiring/index.ts';
 import { type ConsumptionJobOptions, openTargets } from '../../consumption/index.ts';
 import type { SiteDirectory } from '../directory.ts';
+import { pricesOver } from '../records/branches.ts';
+import { RecordStore } from '../records/store.ts';
 import { SiteConsumption } from './site-consumption.ts';
 import { SiteList } from './site-list.ts';
 import type { DescribedSite, SiteTask } from './task.ts';
@@ -62,12 +64,13 @@ export class GrafanaWriter {
   }
 
   async #loop(create: (site: string) => SiteTask, signal: AbortSignal): Promise<void> {
-    const [{ clock, config }, failures, tasks] = [this.#site, this.#failures, new Map<string, SiteTask>()];
+    const [{ clock, config, state }, failures, tasks] = [this.#site, this.#failures, new Map<string, SiteTask>()];
     while (!signal.aborted) {
       await delay(clock, config.uplink.intervalMs / 2, signal);
       const { directory, members } = this.#sites();
       for (const member of members) {
-        const [startMs, described] = [clock.monotonicMs(), directory && describe(directory, member)];
+        const records = new RecordStore(state.shared, member.name);
+        const [startMs, described] = [clock.monotonicMs(), directory && describe(directory, member, records)];
         if (described === undefined || signal.aborted) continue;
         const task = getOrCreate(tasks, member.name, () => create(member.name));
         await task.update(described, signal).then(
@@ -82,9 +85,18 @@ export class GrafanaWriter {
 }
 
 /** Undefined until the site has described itself. */
-function describe(directory: SiteDirectory, { name, quota }: HubMember): DescribedSite | undefined {
+function describe(
+  directory: SiteDirectory,
+  { name, quota }: HubMember,
+  records: RecordStore,
+): DescribedSite | undefined {
   const { seriesMax = QUOTA_DEFAULTS.seriesMax, valuesPerDayMax = QUOTA_DEFAULTS.valuesPerDayMax } = quota;
-  const [timeZone, revision] = [directory.timeZone(name), `${seriesMax} ${directory.revision(name)}`];
+  const timeZone = directory.timeZone(name);
   if (timeZone === undefined) return undefined;
-  return { revision, quota: { seriesMax, valuesPerDayMax }, descriptions: () => directory.descriptions(name) };
+  return {
+    revision: `${seriesMax} ${directory.revision(name)} ${records.heads().at(-1)?.rank}`,
+    tariff: () => ({ timeZone, prices: pricesOver(records) ?? [] }),
+    quota: { seriesMax, valuesPerDayMax },
+    descriptions: () => directory.descriptions(name),
+  };
 }

@@ -1,0 +1,22 @@
+import type { Field, Measurement, ScanRange, ScanRow, Series } from '../engine/index.ts';
+import type { EndPoint } from './remote.ts';
+import type { FoldRange, Grid, VectorCall, VectorWindow } from './vector/index.ts';
+
+export interface Aggregation {
+  calls: readonly VectorCall[];
+  grid: Grid | undefined;
+  range: FoldRange;
+}
+
+/** Reads a view, which has no points of its own. */
+export interface Computed<S extends Series = Series> {
+  /** Replaces `Measurement.page`. */
+  page(series: S, fields: readonly Field[], range: ScanRange): Promise<ScanRow[]>;
+  /** Replaces `foldSeries`. Undefined if the functions need the rows. */
+  fold(series: readonly S[], request: Aggregation): Promise<VectorWindow[][] | undefined>;
+  last?(series: S, range: FoldRange): Promise<EndPoint | undefined>;
+}
+
+export type View = Measurement & { computed: Computed };
+
+export const computedOf = (measurement: Measurement): Computed | undefined => (measurement as Partial<View>).computed;

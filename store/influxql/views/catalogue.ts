@@ -1,0 +1,90 @@
+import { getOrCreate } from '../../../core/collections/index.ts';
+import { MEASUREMENTS, ROLLUP_LEVELS, type RollupLevel } from '../../../core/protocol/index.ts';
+import type { Database, Measurement, Series } from '../../engine/index.ts';
+import { type QueryContext, yieldTurn } from '../context.ts';
+import { TIME_MAX_NS, TIME_MIN_NS } from '../plan/index.ts';
+import { type Facts, plainFacts, readList, type SensorList } from './sensor-list.ts';
+import { Stored } from './stored.ts';
+
+/** What the parts of a view share during one statement. */
+export interface ViewContext extends QueryContext {
+  home: Database;
+  warnings: Set<string>;
+  /** Whether the statement has a function, to which missing readings would give a wrong result. */
+  hasCalls: boolean;
+}
+
+export type Level = 'raw' | RollupLevel;
+export type Levels = Partial<Record<Level, Stored>>;
+export type Sensor = Facts & { site: string; levels: Levels };
+
+/** Finding the metrics of a device that the sensor list lacks reads its history, so the result is kept for a while. */
+const UNLISTED = { devicesMax: 5_000, keepMs: 60_000, keepMsPerDevice: 100 };
+const NO_METRIC = /^(?:seq|boot|tq|.*~raw)$/;
+const found = new WeakMap<Series, { metrics: string[]; fields: number; atMs: number }>();
+
+export function measurementAt(home: Database, level: Level, name: string): Measurement | undefined {
+  return (level === 'raw' ? home.defaultPolicy : home.policy(level))?.measurement(name);
+}
+
+/** By site. */
+export async function listsOf(context: ViewContext): Promise<Map<string, SensorList>> {
+  const [lists, measurement] = [new Map(), measurementAt(context.home, 'raw', MEASUREMENTS.sensors)];
+  for (const series of measurement?.series() ?? []) {
+    await yieldTurn(context);
+    lists.set(series.tags.get('site'), await readList(new Stored(context, measurement!, [series]), context.nowNs));
+  }
+  return lists;
+}
+
+/** The sensors that the user may see, of all devices that have readings or rollups. */
+export async function sensorsOf(context: ViewContext): Promise<Sensor[]> {
+  const [{ sees = () => true, warnings }, lists] = [context, await listsOf(context)];
+  const devices = new Map<string, { site: string; device: string; listed: Facts[] | undefined; levels: Levels }>();
+  let unlisted = 0;
+  for (const level of ['raw', ...ROLLUP_LEVELS] as const) {
+    const measurement = measurementAt(context.home, level, MEASUREMENTS.reading);
+    for (const [at, series] of measurement?.series().entries() ?? []) {
+      if (at % 1_000 === 0) await yieldTurn(context);
+      const [site = '', device] = [series.tags.get('site'), series.tags.get('device')];
+      if (device === undefined || !sees(site, device)) continue;
+      const [key, listed] = [`${site}\n${device}`, lists.get(site)?.sensors.get(device)];
+      if (!listed && !devices.has(key) && ++unlisted > UNLISTED.devicesMax) continue;
+      const { levels } = getOrCreate(devices, key, () => ({ site, device, listed, levels: {} as Levels }));
+      levels[level] ??= new Stored(context, measurement!, [], level === 'raw' ? undefined : level);
+      levels[level].series.push(series);
+    }
+  }
+  if (unlisted > UNLISTED.devicesMax)
+    warnings.add(`only ${UNLISTED.devicesMax} of the devices that the sensor list lacks are shown; "reading" has all`);
+  const keepMs = UNLISTED.keepMs + devices.size * UNLISTED.keepMsPerDevice;
+  const sensors: Sensor[] = [];
+  for (const { site, device, listed, levels } of devices.values()) {
+    const own = listed ?? (await metricsOf(levels, context, keepMs)).map((metric) => plainFacts(device, metric));
+    for (const facts of own) if (sees(site, device, facts.metric)) sensors.push({ ...facts, site, levels });
+    if (!listed && own.length > 0)
+      warnings.add('some devices are not in the sensor list, so their labels, states and some quantities are unknown');
+  }
+  return sensors;
+}
+
+async function metricsOf(levels: Levels, { monotonicMs }: ViewContext, keepMs: number): Promise<string[]> {
+  const metrics: string[] = [];
+  for (const stored of [levels.raw, levels['1h'] ?? levels['1m']]) {
+    if (stored === undefined) continue;
+    const [series, { fields }] = [stored.series[0] as Series, stored.measurement];
+    let entry = found.get(series);
+    if (entry?.fields !== fields.size || monotonicMs() > entry.atMs + keepMs) {
+      const suffix = stored === levels.raw ? '' : '_count';
+      const names = [...fields.keys()]
+        .flatMap((name) => (name.endsWith(suffix) ? name.slice(0, name.length - suffix.length) : []))
+        .filter((name) => !NO_METRIC.test(name));
+      const calls = names.map((name) => ['count', name + suffix] as const);
+      const counts = await stored.fold(calls, { fromNs: TIME_MIN_NS, toNs: TIME_MAX_NS });
+      entry = { metrics: names.filter((_, at) => counts[at]?.length), fields: fields.size, atMs: monotonicMs() };
+      found.set(series, entry);
+    }
+    metrics.push(...entry.metrics);
+  }
+  return [...new Set(metrics)];
+}

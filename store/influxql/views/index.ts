@@ -1,0 +1,75 @@
+import { MEASUREMENTS, ROLLUP_LEVELS, VIEWS } from '../../../core/protocol/index.ts';
+import type { Series } from '../../engine/index.ts';
+import type { Statement } from '../ast.ts';
+import type { Computed, View } from '../computed.ts';
+import type { QueryContext } from '../context.ts';
+import type { Reader } from '../reader.ts';
+import { hasCall } from '../select/index.ts';
+import { BYTES } from '../sizes.ts';
+import { viewsIn } from '../sources.ts';
+import { measurementAt, sensorsOf, type ViewContext } from './catalogue.ts';
+import { seriesOf } from './series.ts';
+import { States } from './states.ts';
+import { metersOf, USAGE_FIELDS, Usage } from './usage.ts';
+import { Values } from './values.ts';
+
+/** The views that a statement reads or lists, by database. `reader` holds their memory. */
+export async function openViews(
+  statement: Statement,
+  context: QueryContext,
+  reader: Reader,
+): Promise<Map<string, View[]>> {
+  const views = new Map<string, View[]>();
+  for (const { name, database = context.database ?? '' } of viewsIn(statement)) {
+    const [home, opened] = [context.engine.database(database), views.get(database) ?? []];
+    // A measurement that an earlier version stored under a view's name stays readable.
+    if (!home || home.policies.some((one) => one.measurement(name)) || opened.some((one) => one.name === name))
+      continue;
+    const isList = statement.type === 'showMeasurements';
+    const isCopy = isList && context.mayCopy && statement.sources.length + statement.rows.limit === 0;
+    if (isCopy || (isList && !measurementAt(home, 'raw', MEASUREMENTS.sensors))) continue;
+    const own = { ...context, home, warnings: new Set<string>(), hasCalls: hasCalls(statement) };
+    // SHOW MEASUREMENTS lists those that have any series.
+    const series = isList && !statement.where ? [{ id: 0, key: name, tags: new Map() }] : await seriesIn(name, own);
+    reader.hold(series.length * BYTES.group);
+    views.set(database, [...opened, viewOf(name, series, own)]);
+  }
+  return views;
+}
+
+function hasCalls(statement: Statement): boolean {
+  if (statement.type !== 'select') return false;
+  const { fields, sources } = statement;
+  return (
+    fields.some(({ expr }) => hasCall(expr)) ||
+    sources.some((one) => one.type === 'subquery' && hasCalls(one.statement))
+  );
+}
+
+async function seriesIn(name: string, context: ViewContext): Promise<Series[]> {
+  if (name === VIEWS.usage) return seriesOf(name, await metersOf(context));
+  const all = seriesOf(name, await sensorsOf(context));
+  return name === VIEWS.state ? all.filter(({ sensor }) => sensor.isState) : all;
+}
+
+function viewOf(name: string, series: Series[], context: ViewContext): View {
+  const isUsage = name === VIEWS.usage;
+  const computed: Computed = new (isUsage ? Usage : name === VIEWS.state ? States : Values)(context);
+  const source = isUsage ? MEASUREMENTS.consumption : MEASUREMENTS.reading;
+  return {
+    name,
+    computed,
+    fields: new Map((isUsage ? USAGE_FIELDS : ['value']).map((name, id) => [name, { id, name, type: 'float' }])),
+    series: () => series,
+    find: (key) => series.find((one) => one.key === key),
+    rollups: () => [],
+    page: () => [],
+    runs: () => [],
+    warnings(range) {
+      const levels = (['raw', ...ROLLUP_LEVELS] as const).map((level) => measurementAt(context.home, level, source));
+      // A damage report may name series outside the user's scope.
+      const isDamaged = levels.some((one) => one?.warnings?.(range).length);
+      return [...context.warnings, ...(isDamaged ? ['the store is damaged, so points may be missing'] : [])];
+    },
+  };
+}

@@ -1,0 +1,84 @@
+import { z } from 'zod';
+import { tryParseJson } from '../../../core/bytes/index.ts';
+import { getOrCreate } from '../../../core/collections/index.ts';
+import type { Tariff } from '../../../core/history/index.ts';
+import { metricOf } from '../../../core/protocol/index.ts';
+import type { Span } from '../../../core/time/index.ts';
+import type { Series } from '../../engine/index.ts';
+import { TIME_MAX_NS, TIME_MIN_NS } from '../plan/index.ts';
+import type { Stored } from './stored.ts';
+
+/** A row of the list that gateways store in `lattice_sensors`. */
+export interface Facts
+  extends Record<'device' | 'metric' | 'label' | 'location' | 'title' | 'quantity' | 'unit', string> {
+  isState: boolean;
+  isLive: boolean;
+  /** A value in `unit` is `stored × scale + shift`. */
+  scale: number;
+  shift: number;
+  /** Earlier readings have another unit. */
+  startNs: bigint;
+  /** The times at which a counter had another scale. */
+  rescaled: Span[];
+}
+
+export interface SensorList {
+  /** By device. */
+  sensors: Map<string, Facts[]>;
+  tariff?: Tariff | undefined;
+}
+
+const NS_PER_S = 1_000_000_000n;
+const COLUMNS = 'device metric label location title quantity held live start symbol scale shift rescaled tariff'.split(
+  ' ',
+);
+const PLAIN_QUANTITY = /^(?:temperature|humidity|co2|moisture|power|battery)$/;
+const spansSchema = z.array(z.tuple([z.number(), z.number()])).catch([]);
+
+/** The facts that follow from a sensor's names. */
+export function plainFacts(device: string, metric: string): Facts {
+  const [quantity, unit] = [PLAIN_QUANTITY.test(metric) ? metric : '-', metricOf(metric)?.symbol ?? ''];
+  const names = { device, metric, label: device, location: '-', title: metric, quantity, unit };
+  return { ...names, isState: false, isLive: false, scale: 1, shift: 0, startNs: TIME_MIN_NS, rescaled: [] };
+}
+
+const known = new WeakMap<Series, { endNs: bigint; list: SensorList }>();
+
+/** A site's newest complete list. One from the future, as after a clock step, serves only if there is no other. */
+export async function readList(stored: Stored, nowNs: bigint): Promise<SensorList> {
+  const endUntil = (toNs: bigint) => stored.end('list_version', { fromNs: TIME_MIN_NS, toNs }, true);
+  const endNs = ((await endUntil(nowNs + NS_PER_S)) ?? (await endUntil(TIME_MAX_NS)))?.timeNs;
+  const [list, series]: [SensorList, Series] = [{ sensors: new Map() }, stored.series[0] as Series];
+  const cached = known.get(series);
+  if (endNs === undefined) return list;
+  if (cached?.endNs === endNs) return cached.list;
+  // A list starts on a second, and has a point for each nanosecond.
+  const count = endNs % NS_PER_S;
+  const range = { fromNs: endNs - count, toNs: endNs - 1n, descending: false, rowsMax: Number(count) };
+  const rows = await stored.page(
+    COLUMNS.map((name) => `list_${name}`),
+    range,
+  );
+  for (const [, device, metric, label, location, title, quantity, held, live, start, ...added] of rows) {
+    const [symbol, scale, shift, rescaled, tariff] = added;
+    const [plain, isState] = [plainFacts(String(device), String(metric)), Number(held) > 0];
+    if (tariff) list.tariff = tryParseJson(String(tariff)) as Tariff | undefined;
+    getOrCreate(list.sensors, plain.device, () => []).push({
+      ...plain,
+      label: String(label ?? device),
+      location: String(location ?? '-'),
+      title: String(title ?? metric),
+      // A list of 0.4.0 has no conversions, so a probe in °F must not pass for a temperature.
+      quantity: scale !== null || isState || quantity === metric ? String(quantity) : '-',
+      unit: String(symbol ?? plain.unit),
+      isState,
+      isLive: live === 1,
+      scale: Number(scale ?? 1),
+      shift: Number(shift),
+      startNs: start ? BigInt(Math.ceil(Number(start))) * NS_PER_S : TIME_MIN_NS,
+      rescaled: rescaled ? spansSchema.parse(tryParseJson(String(rescaled))) : [],
+    });
+  }
+  if (rows.length === range.rowsMax) known.set(series, { endNs, list });
+  return list;
+}

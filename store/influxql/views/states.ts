@@ -1,0 +1,73 @@
+import { LatticeError } from '../../../core/errors/index.ts';
+import type { Field, ScanRange, ScanRow } from '../../engine/index.ts';
+import type { Aggregation, Computed } from '../computed.ts';
+import { TIME_MIN_NS } from '../plan/index.ts';
+import { withReader } from '../reader.ts';
+import { type FoldRange, windowAt } from '../vector/index.ts';
+import type { Sensor, ViewContext } from './catalogue.ts';
+import type { SeriesOf } from './series.ts';
+import { type Figure, Summaries } from './summaries.ts';
+import { tiersOf } from './tiers.ts';
+import { Values } from './values.ts';
+
+type Series = SeriesOf<Sensor>;
+
+const FUNCTIONS = ['last', 'min', 'max'] as const;
+/** How long a state holds whose device is gone, or was only imported. */
+const HISTORY_HOLD_NS = 30n * 86_400_000_000_000n;
+
+/** `lattice_state`: a state holds until its next reading, or until now. */
+export class States implements Computed<Series> {
+  readonly #context: ViewContext;
+  readonly #values: Values;
+
+  constructor(context: ViewContext) {
+    this.#context = context;
+    this.#values = new Values(context);
+  }
+
+  page(series: Series, fields: readonly Field[], range: ScanRange): Promise<ScanRow[]> {
+    if (!this.#context.hasCalls) return this.#values.page(series, fields, range);
+    const advice = 'with no condition on "value"; "lattice_value" has its readings';
+    throw new LatticeError('QUERY_UNSUPPORTED', `a held state gives only ${FUNCTIONS.join(', ')}, ${advice}`);
+  }
+
+  last(series: Series, { fromNs, toNs }: FoldRange) {
+    const isEndless = series.sensor.isLive || fromNs < TIME_MIN_NS + HISTORY_HOLD_NS;
+    return this.#values.last(series, { fromNs: isEndless ? TIME_MIN_NS : fromNs - HISTORY_HOLD_NS, toNs });
+  }
+
+  async fold(all: readonly Series[], { calls, grid, range }: Aggregation): Promise<Figure[][] | undefined> {
+    const names = FUNCTIONS.filter((name) => name === 'last' || calls.some((call) => call.name === name));
+    if (!calls.every((call) => names.some((name) => name === call.name))) return undefined;
+    const { nowNs } = this.#context;
+    const [first, last] = [windowAt(grid, range.fromNs), windowAt(grid, range.toNs < nowNs ? range.toNs : nowNs)];
+    return withReader(this.#context, async (reader) => {
+      const summaries = new Summaries(reader);
+      for (const series of all) {
+        const found = await this.#values.summarize([series], names, { grid, range, isFinest: all.length > 1 });
+        const before = await this.#before(series, range.fromNs);
+        const changes = [...(before ? [{ ...before, window: first - 1 }] : []), ...(found[0] ?? [])];
+        changes.sort((a, b) => a.window - b.window);
+        const held: Figure[] = [];
+        // A state also holds at the start of the window in which it ends.
+        for (const [at, { window: from, value, timeNs = 0n }] of changes.entries()) {
+          const limit = series.sensor.isLive ? last : windowAt(grid, timeNs + HISTORY_HOLD_NS);
+          const to = Math.min(changes[at + 1]?.window ?? last, limit);
+          reader.assertRoom(held.length + to - from);
+          for (let window = from + 1; window <= to; window++) held.push({ window, value, timeNs });
+        }
+        for (const [at, name] of names.entries()) summaries.add(name, held.concat(found[at] ?? []));
+      }
+      return calls.map(({ name }) => summaries.results(name).map(({ window, value }) => ({ window, value })));
+    });
+  }
+
+  /** The state at the start of a range. If that cuts a rollup, which the range then omits, it is the state at the rollup's end. */
+  async #before(series: Series, fromNs: bigint) {
+    if (fromNs === TIME_MIN_NS || fromNs > this.#context.nowNs) return undefined;
+    const [tier] = await tiersOf(this.#context, series.sensor, { fromNs, toNs: fromNs }, {});
+    const cut = tier && tier.range.fromNs < fromNs ? await this.#values.last(series, tier.range) : undefined;
+    return cut ?? this.last(series, { fromNs, toNs: fromNs - 1n });
+  }
+}

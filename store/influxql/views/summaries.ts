@@ -1,0 +1,56 @@
+import type { RollupPart } from '../../../core/protocol/index.ts';
+import type { Reader } from '../reader.ts';
+import { BYTES } from '../sizes.ts';
+import type { VectorWindow } from '../vector/index.ts';
+
+/** The parts of a rollup that give each function. */
+export const PARTS = new Map<string, RollupPart[]>([
+  ['count', ['count']],
+  ['sum', ['sum', 'count']],
+  ['mean', ['sum', 'count']],
+  ['min', ['min']],
+  ['max', ['max']],
+  ['spread', ['min', 'max']],
+  ['last', ['last']],
+]);
+
+export type Figure = VectorWindow & { value: number };
+
+/** Combines the partial results of several tiers and sensors, window by window. */
+export class Summaries {
+  readonly #parts: Partial<Record<RollupPart, Map<number, Figure>>> = {};
+  readonly #reader: Reader;
+
+  constructor(reader: Reader) {
+    this.#reader = reader;
+  }
+
+  /** Keeps and changes the figures. Throws QUERY_LIMIT. */
+  add(part: RollupPart, figures: readonly Figure[]): void {
+    this.#parts[part] ??= new Map();
+    const all = this.#parts[part];
+    const { size } = all;
+    for (const figure of figures) {
+      const known = all.get(figure.window);
+      if (known !== undefined && (part === 'sum' || part === 'count')) known.value += figure.value;
+      else if (known === undefined || wins(part, figure, known)) all.set(figure.window, figure);
+    }
+    this.#reader.hold((all.size - size) * BYTES.result);
+  }
+
+  results(name: string): Figure[] {
+    const [first, second] = (PARTS.get(name) ?? []).map((part) => this.#parts[part]);
+    const figures = [...(first?.values() ?? [])];
+    if (name !== 'mean' && name !== 'spread') return figures;
+    return figures.map(({ window, value }) => {
+      const other = Number(second?.get(window)?.value);
+      return { window, value: name === 'mean' ? value / other : other - value };
+    });
+  }
+}
+
+/** Breaks ties as the selectors do. */
+function wins(part: RollupPart, one: Figure, other: Figure): boolean {
+  const [later, greater] = [Number((one.timeNs ?? 0n) - (other.timeNs ?? 0n)), one.value - other.value];
+  return (part === 'last' ? later || greater : (part === 'min' ? -greater : greater) || -later) > 0;
+}

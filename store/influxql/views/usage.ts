@@ -1,0 +1,132 @@
+import { LatticeError } from '../../../core/errors/index.ts';
+import { billOf, type Price, pricesOf, QUARTER_MS } from '../../../core/history/index.ts';
+import { MEASUREMENTS } from '../../../core/protocol/index.ts';
+import type { Field, ScanRange, ScanRow } from '../../engine/index.ts';
+import type { Aggregation, Computed } from '../computed.ts';
+import { PAGE_ROWS, Reader, withReader } from '../reader.ts';
+import { type FoldRange, windowAt } from '../vector/index.ts';
+import { listsOf, measurementAt, type ViewContext } from './catalogue.ts';
+import { type Facts, plainFacts } from './sensor-list.ts';
+import type { SeriesOf } from './series.ts';
+import { Stored } from './stored.ts';
+import { type Figure, Summaries } from './summaries.ts';
+import { fits, msOf } from './tiers.ts';
+
+/** A counter while it is priced in one currency. The first of its `currencies` also has the time without a price. */
+export interface Meter extends Facts {
+  site: string;
+  stored: Stored;
+  currency: string;
+  currencies: string[];
+  prices: Price[];
+  timeZone: string;
+}
+type Series = SeriesOf<Meter>;
+
+const STORED_FIELDS = ['amount', 'exported', 'doubtful', 'unknown'];
+export const USAGE_FIELDS = [...STORED_FIELDS, 'cost'];
+
+export async function metersOf(context: ViewContext): Promise<Meter[]> {
+  const [{ home, sees = () => true }, lists] = [context, await listsOf(context)];
+  const measurement =
+    measurementAt(home, '1h', MEASUREMENTS.consumption) ?? measurementAt(home, 'raw', MEASUREMENTS.consumption);
+  return (measurement?.series() ?? []).flatMap((series) => {
+    const [site = '', device = '', metric = '', unit = ''] = ['site', 'device', 'metric', 'unit'].map((key) =>
+      series.tags.get(key),
+    );
+    if (!sees(site, device, metric)) return [];
+    const { sensors, tariff } = lists.get(site) ?? {};
+    const [{ label = device, location = '-' } = {}] = sensors?.get(device) ?? [];
+    const listed = sensors?.get(device)?.find((each) => each.metric === metric);
+    const facts = { ...(listed ?? plainFacts(device, metric)), site, label, location, unit: unit === '-' ? '' : unit };
+    const [prices, timeZone] = [pricesOf(tariff?.prices ?? [], facts), tariff?.timeZone ?? 'UTC'];
+    const currencies = prices.length > 0 ? [...new Set(prices.map(({ currency }) => currency))].reverse() : ['-'];
+    const stored = new Stored(context, measurement!, [series]);
+    return currencies.map((currency) => ({ ...facts, stored, currency, currencies, prices, timeZone }));
+  });
+}
+
+/** `lattice_usage`: the stored consumption of each quarter hour, at the prices in the sensor list. */
+export class Usage implements Computed<Series> {
+  readonly #context: ViewContext;
+
+  constructor(context: ViewContext) {
+    this.#context = context;
+  }
+
+  async page({ sensor }: Series, fields: readonly Field[], range: ScanRange): Promise<ScanRow[]> {
+    const rows: ScanRow[] = [];
+    for await (const page of this.#quarters(sensor, range, range.descending)) {
+      for (const row of page) {
+        const values = fields.map(({ id }) => (Number.isNaN(row[id + 1]) ? null : (row[id + 1] ?? null)));
+        if (values.length > 0 && values.every((value) => value === null)) continue;
+        if (rows.push([row[0], ...values]) === range.rowsMax) return rows;
+      }
+    }
+    return rows;
+  }
+
+  async fold(series: readonly Series[], request: Aggregation): Promise<Figure[][] | undefined> {
+    const [{ calls, grid }, { warnings }] = [request, this.#context];
+    if (!fits(grid, QUARTER_MS)) warnings.add('consumption is stored by quarter hour, and each counts at its start');
+    if (calls.some(({ name }) => name !== 'sum')) return undefined;
+    return withReader(this.#context, async (reader) => {
+      const results: Figure[][] = [];
+      for (const { field } of calls) {
+        const [summaries, currencies] = [new Summaries(reader), new Set<string>()];
+        for (const { sensor } of series) {
+          const sums = await this.#sums(sensor, field, request);
+          if (field.name === 'cost' && sums.length > 0 && currencies.add(sensor.currency).size > 1)
+            throw new LatticeError('QUERY_UNSUPPORTED', 'these costs are in several currencies; GROUP BY "currency"');
+          summaries.add('sum', sums);
+        }
+        const sums = summaries.results('sum');
+        const known = sums.filter(({ value }) => !Number.isNaN(value));
+        if (known.length < sums.length) warnings.add('a period has no cost if a part of it has no price or no figure');
+        results.push(known);
+      }
+      return results;
+    });
+  }
+
+  async #sums(meter: Meter, { id, name }: Field, { grid, range }: Aggregation): Promise<Figure[]> {
+    if (meter.currencies.length === 1 && (name !== 'cost' || meter.prices.length === 0))
+      return (await meter.stored.fold([['sum', name]], range, grid))[0] as Figure[];
+    const sums: Figure[] = [];
+    for await (const page of this.#quarters(meter, range, false)) {
+      for (const row of page) {
+        const [value, window, last] = [row[id + 1] as number | null, windowAt(grid, row[0]), sums.at(-1)];
+        if (value === null) continue;
+        if (last?.window === window) last.value += value;
+        else sums.push({ window, value });
+      }
+    }
+    return sums;
+  }
+
+  /** Pages of rows with USAGE_FIELDS. A cost is NaN if it is unknown. */
+  async *#quarters(meter: Meter, { fromNs, toNs }: FoldRange, descending: boolean): AsyncGenerator<ScanRow[]> {
+    const { prices, unit, timeZone, rescaled } = meter;
+    const bill = billOf(prices, { unit, kind: 'total' }, timeZone);
+    if (bill.hasOddRates) this.#context.warnings.add('costs are estimates where a rate starts within a quarter hour');
+    const [reader, notes] = [new Reader(this.#context), new Set<string>()];
+    for (;;) {
+      const rows = await meter.stored.page(STORED_FIELDS, { fromNs, toNs, descending, rowsMax: PAGE_ROWS });
+      await reader.passed(rows.length);
+      yield rows.filter((row) => {
+        const [timeNs, net, exported, , unknown] = row;
+        const [fromMs, amount] = [msOf(timeNs), Number(net) + Number(exported)];
+        const toMs = fromMs + QUARTER_MS;
+        bill.onShare(fromMs, toMs, amount, toMs);
+        const [cost, currency] = bill.close({ fromMs, toMs, amount, notes });
+        // An amount in an earlier scale may be in another unit.
+        const isUnknown = unknown || (amount !== 0 && rescaled.some(([from, to]) => from < toMs && fromMs < to));
+        row.push(isUnknown ? Number.NaN : net === null ? null : (cost ?? Number.NaN));
+        return (currency ?? meter.currencies[0]) === meter.currency;
+      });
+      if (rows.length < PAGE_ROWS) return;
+      const [lastNs] = rows.at(-1) as ScanRow;
+      [fromNs, toNs] = descending ? [fromNs, lastNs - 1n] : [lastNs + 1n, toNs];
+    }
+  }
+}

@@ -1,0 +1,125 @@
+import { LatticeError } from '../../../core/errors/index.ts';
+import { ROLLUP_BUCKET_MS, type RollupPart, rollupField } from '../../../core/protocol/index.ts';
+import { HOUR_MS } from '../../../core/time/units.ts';
+import type { Field, ScanRange, ScanRow } from '../../engine/index.ts';
+import type { Aggregation, Computed } from '../computed.ts';
+import { withReader } from '../reader.ts';
+import { rangeWithin } from '../select/index.ts';
+import type { FoldRange, Grid } from '../vector/index.ts';
+import type { Sensor, ViewContext } from './catalogue.ts';
+import type { SeriesOf } from './series.ts';
+import { type Figure, PARTS, Summaries } from './summaries.ts';
+import { bucketsAround, bucketsWithin, nsOf, rangeOf, type Tier, tiersOf } from './tiers.ts';
+
+type Series = SeriesOf<Sensor>;
+type Request = Omit<Aggregation, 'calls'> & { isFinest: boolean };
+
+/** The store takes extremes from its rollups only if there are windows. */
+const LONG_WINDOWS: Grid = { lengthNs: nsOf(1_000 * HOUR_MS), offsetNs: 0n };
+const EXPIRED = 'some readings in this range have expired';
+
+const inUnit = ({ scale, shift }: Sensor, value: unknown, count = 1): number => Number(value) * scale + shift * count;
+const sinceStart = ({ startNs }: Sensor, range: FoldRange) => rangeWithin(range, { ...range, fromNs: startNs });
+const hourOf = (atNs: bigint, range: FoldRange): FoldRange =>
+  rangeWithin(range, rangeOf(bucketsAround({ fromNs: atNs, toNs: atNs }, HOUR_MS)));
+
+/** `lattice_value`: each sensor's readings, and their rollups where they have expired. */
+export class Values implements Computed<Series> {
+  readonly #context: ViewContext;
+
+  constructor(context: ViewContext) {
+    this.#context = context;
+  }
+
+  async page({ sensor }: Series, _: readonly Field[], asked: ScanRange): Promise<ScanRow[]> {
+    const [range, { raw }] = [{ ...asked, ...sinceStart(sensor, asked) }, sensor.levels];
+    const rows = raw?.numeric(sensor.metric) ? await raw.page([sensor.metric], range) : [];
+    if (rows.length === range.rowsMax) range[range.descending ? 'fromNs' : 'toNs'] = (rows.at(-1) as ScanRow)[0];
+    for (const tier of await tiersOf(this.#context, sensor, range, {})) {
+      if (!(await hasRollups(sensor, tier))) continue;
+      const advice = `rollups give only ${[...PARTS.keys()].join(', ')}, with no condition on "value" and with tags only in GROUP BY`;
+      if (this.#context.hasCalls) throw new LatticeError('QUERY_UNSUPPORTED', `${EXPIRED}, and their ${advice}`);
+      this.#context.warnings.add(`${EXPIRED} and are omitted; mean("value") with GROUP BY time covers them`);
+    }
+    return rows.map(([timeNs, value]) => [timeNs, inUnit(sensor, value)]);
+  }
+
+  async last(
+    series: Series,
+    asked: FoldRange,
+    isFinest = false,
+  ): Promise<{ timeNs: bigint; value: number } | undefined> {
+    const { sensor } = series;
+    const [{ levels, metric }, range] = [sensor, sinceStart(sensor, asked)];
+    const newest = await levels.raw?.end(metric, range, true);
+    const after = newest ? { ...range, fromNs: newest.timeNs } : range;
+    for (const tier of (await tiersOf(this.#context, sensor, after, { isFinest })).reverse()) {
+      if (tier.level === 'raw') continue;
+      const end = await levels[tier.level]?.end(
+        rollupField(metric, 'last'),
+        await this.#uncut(sensor, tier, after),
+        true,
+      );
+      if (end === undefined) continue;
+      if (tier.level === '1h' && !isFinest) return this.last(series, hourOf(end.timeNs, range), true);
+      return { timeNs: end.timeNs, value: inUnit(sensor, end.value) };
+    }
+    return newest && { timeNs: newest.timeNs, value: inUnit(sensor, newest.value) };
+  }
+
+  async fold(series: readonly Series[], { calls, grid, range }: Aggregation): Promise<Figure[][] | undefined> {
+    const names = calls.map(({ name }) => name);
+    if (!names.every((name) => PARTS.has(name))) return undefined;
+    // The last of several sensors depends on the times within a rollup.
+    const isFinest = series.length > 1 && names.includes('last');
+    const results = await this.summarize(series, names, { grid, range, isFinest });
+    const timeNs = grid === undefined && names.length === 1 ? results[0]?.[0]?.timeNs : undefined;
+    // A lone selector returns the time of its reading.
+    return timeNs === undefined
+      ? results
+      : this.summarize(series, names, { grid, range: hourOf(timeNs, range), isFinest: true });
+  }
+
+  summarize(series: readonly Series[], names: string[], request: Request): Promise<Figure[][]> {
+    const parts = [...new Set(names.flatMap((name) => PARTS.get(name) ?? []))];
+    return withReader(this.#context, async (reader) => {
+      const summaries = new Summaries(reader);
+      for (const { sensor } of series) await this.#add(summaries, sensor, parts, request);
+      return names.map((name) => summaries.results(name));
+    });
+  }
+
+  async #add(summaries: Summaries, sensor: Sensor, parts: RollupPart[], request: Request): Promise<void> {
+    const [{ grid, isFinest }, { metric, levels }, range] = [request, sensor, sinceStart(sensor, request.range)];
+    for (const tier of await tiersOf(this.#context, sensor, range, request)) {
+      const calls = parts.map((part): [string, string] =>
+        tier.level === 'raw' ? [part, metric] : [part === 'count' ? 'sum' : part, rollupField(metric, part)],
+      );
+      const [within, windows] = [await this.#uncut(sensor, tier, range), grid ?? (isFinest ? undefined : LONG_WINDOWS)];
+      const found = ((await levels[tier.level]?.fold(calls, within, windows, isFinest)) ?? []) as Figure[][];
+      const counts = found[parts.indexOf('count')];
+      for (const [call, figures] of found.entries()) {
+        figures.forEach((figure, at) => {
+          if (grid === undefined) figure.window = 0;
+          if (figures !== counts)
+            figure.value = inUnit(sensor, figure.value, parts[call] === 'sum' ? counts?.[at]?.value : 1);
+        });
+      }
+      for (const [call, figures] of found.entries()) summaries.add(parts[call] as RollupPart, figures);
+    }
+  }
+
+  /** A tier without the rollups that reach beyond the range. Warns if its rollups cannot give exact figures. */
+  async #uncut(sensor: Sensor, tier: Tier, range: FoldRange): Promise<FoldRange> {
+    if (tier.level === 'raw') return tier.range;
+    const bucket = tier.level === '1h' ? 'hour' : 'minute';
+    for (const span of tier.cut)
+      if (await hasRollups(sensor, { ...tier, range: rangeOf(span) }))
+        this.#context.warnings.add(`${EXPIRED}; each whole ${bucket} of the range counts there at its start`);
+    return rangeWithin(tier.range, rangeOf(bucketsWithin(range, ROLLUP_BUCKET_MS[tier.level])));
+  }
+}
+
+async function hasRollups({ levels, metric }: Sensor, { level, range }: Tier): Promise<boolean> {
+  return level !== 'raw' && (await levels[level]?.end(rollupField(metric, 'count'), range, false)) !== undefined;
+}

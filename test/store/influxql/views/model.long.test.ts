@@ -1,0 +1,198 @@
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { seededRandom } from '../../../../core/random/index.ts';
+import { outputOf, storeTargetSchema } from '../../../../core/store-client/index.ts';
+import { systemClock } from '../../../../core/time/index.ts';
+import { DAY_MS, HOUR_MS, MINUTE_MS } from '../../../../core/time/units.ts';
+import type { DeviceEntry } from '../../../../gateway/devices/registry/index.ts';
+import { sensorPoints, sensorsOf } from '../../../../gateway/features/sensor-list/index.ts';
+import { EmbeddedStoreClient } from '../../../../gateway/outputs/embedded-client/store.ts';
+import { TestClock } from '../../../support/in-process/index.ts';
+import { startGroup } from '../../group/stores.ts';
+import { ask, PASSWORD, sendLines, startEmbedded, USERNAME } from '../../servers.ts';
+
+/** Five days after the end of summer time in Berlin. Readings are kept for three days, and minutes for eight. */
+const NOW_MS = Date.UTC(2026, 9, 30, 12, 20);
+const DEVICES = { cold: { temperature: 1, door: true }, hall: { temperature: 1, temp_f: 1 }, twin: { temperature: 1 } };
+const LABEL = `Tom's "$room", a/b`;
+
+beforeAll(() => void TestClock.install(NOW_MS));
+afterAll(() => TestClock.current?.uninstall());
+
+describe.each([1, 3])('on %i stores', (count) => {
+  const random = seededRandom(Number(process.env['SEED'] ?? count));
+  const below = (limit: number): number => Math.floor(random.next() * limit);
+  const pick = <T>(...all: T[]): T => all[below(all.length)] as T;
+  const doors: [atMs: number, value: number][] = [];
+  let [url, urls, clients] = ['', [''], [] as EmbeddedStoreClient[]];
+
+  const run = async (q: string, db = 'lattice') => JSON.parse((await ask(url, { q, db, epoch: 'ms' })).text).results[0];
+  const rows = async (q: string) => (await run(q)).series?.flatMap(({ values }: { values: unknown[] }) => values);
+  const write = async (lines: string[], db = 'lattice') =>
+    expect(await sendLines(url, db, lines.join('\n'), {}, { precision: 'ms' })).toMatchObject({ status: 204 });
+  const listOf = (label: string, atMs: number) => {
+    const sensors = Object.entries(DEVICES).flatMap(([device, metrics]) =>
+      sensorsOf(device, { metrics } as unknown as DeviceEntry, device === 'hall' ? undefined : { label }),
+    );
+    return sensorPoints('home', sensors, atMs / 1_000, outputOf({}));
+  };
+
+  /** The model is a database that stores the view's points, and expires nothing. */
+  async function record(fromMs: number, toMs: number): Promise<void> {
+    const [lines, model] = [[] as string[], [] as string[]];
+    for (const [device, metrics] of Object.entries({ ...DEVICES, unlisted: DEVICES.twin })) {
+      for (
+        let atMs = fromMs + below(9_000);
+        atMs < toMs;
+        atMs += 1 + below(below(99) ? pick(1, 30) * MINUTE_MS : 9 * HOUR_MS)
+      ) {
+        const metric = pick(...Object.keys(metrics));
+        const value = metric === 'door' ? below(2) : below(1e6) / 1_024;
+        const tags = `device=${device},site=home${device === 'twin' && atMs < NOW_MS - 2 * DAY_MS ? pick('', ',via=x') : ''}`;
+        lines.push(`reading,${tags} ${metric}=${metric === 'temp_f' ? value * 1.8 + 32 : value},seq=1i ${atMs}`);
+        if (metric === 'door') doors.push([atMs, value]);
+        else model.push(`lattice_model,device=${device},metric=${metric},quantity=temperature value=${value} ${atMs}`);
+      }
+    }
+    await write(lines);
+    await write(model, 'model');
+  }
+
+  async function rollUp(): Promise<void> {
+    const request = () => ({ database: 'lattice', nowMs: NOW_MS, isTimeDoubtful: false, isExpiringOnly: false });
+    for (const client of clients) await client.rollUp(request, new AbortController().signal);
+  }
+
+  beforeAll(async () => {
+    const servers = count === 1 ? [await startEmbedded()] : (await startGroup(count)).servers;
+    const login = { username: USERNAME, password: PASSWORD };
+    clients = servers.map(
+      ({ url }) => new EmbeddedStoreClient(storeTargetSchema.parse({ url, ...login }), { clock: systemClock }),
+    );
+    urls = servers.map((server) => server.url);
+    url = urls[0]!;
+    await run('CREATE DATABASE model');
+    for (const level of ['1m', '1h'])
+      await run(`CREATE RETENTION POLICY "${level}" ON lattice DURATION INF REPLICATION 1`);
+    await record(NOW_MS - 14 * DAY_MS, NOW_MS - 2 * HOUR_MS);
+    await rollUp();
+    await run(
+      'ALTER RETENTION POLICY autogen ON lattice DURATION 3d; ALTER RETENTION POLICY "1m" ON lattice DURATION 8d',
+    );
+    await rollUp();
+    await record(NOW_MS - 2 * HOUR_MS, NOW_MS);
+    await clients[0]!.write(listOf(LABEL, NOW_MS - MINUTE_MS));
+    return async () => {
+      for (const client of clients) await client.close();
+      await Promise.all(servers.map((server) => server.stop()));
+    };
+  });
+
+  async function compare(rounds: number): Promise<void> {
+    for (let round = 0; round < rounds; round++) {
+      const [days, stepMs] = pick([2.9, 1], [7.9, MINUTE_MS], [15, HOUR_MS], [15, 1]) as [number, number];
+      const [from, to] = [0, 1]
+        .map(() => Math.floor((NOW_MS + HOUR_MS - below(days * DAY_MS)) / stepMs) * stepMs)
+        .sort();
+      const isHourly = stepMs === HOUR_MS;
+      const interval = pick(
+        '',
+        '1h',
+        '2h',
+        '12h',
+        '1d',
+        '90d',
+        ...(isHourly ? [] : ['20m', stepMs === 1 ? '450s' : '3h']),
+      );
+      const zone = pick('UTC', 'Europe/Berlin', isHourly ? 'Asia/Tokyo' : 'Asia/Kathmandu');
+      const call = pick('mean', 'min', 'max', 'sum', 'count', 'spread', 'last');
+      const tags = pick('device, metric', call === 'last' && days > 3 ? 'metric, device' : 'quantity');
+      const second = days > 3 && !interval ? ', count(value)' : '';
+      const q = `SELECT ${call}(value)${second} FROM lattice_value WHERE quantity = 'temperature' AND time >= ${from}ms ${pick(`AND time < ${to}ms`, '')}
+        GROUP BY ${tags}${interval && `, time(${interval}) fill(${pick('null', 'none', 'previous')})`} tz('${zone}')`;
+      const [seen, model] = [await run(q), await run(q.replace('_value', '_model'), 'model')];
+      expect(seen.error ?? model.error, q).toBeUndefined();
+      if (/expired/.test(JSON.stringify(seen.messages))) expect([days, stepMs], q).toEqual([15, 1]);
+      else {
+        const cellsOf = ({ series = [] }): unknown[] =>
+          series.flatMap(({ tags, values }) => [JSON.stringify(tags), values]).flat(2);
+        const wanted = cellsOf(model);
+        const isClose = (cell: unknown, at: number) =>
+          typeof cell === 'number' && Math.abs(cell - Number(wanted[at] ?? Number.NaN)) < 1e-5;
+        expect(
+          cellsOf(seen).map((cell, at) => (isClose(cell, at) ? wanted[at] : cell)),
+          q,
+        ).toEqual(wanted);
+      }
+    }
+  }
+
+  it('aggregates as if nothing had expired, or warns', () => compare(Number(process.env['ROUNDS'] ?? 150 / count)));
+
+  it('refuses what rollups cannot give', async () => {
+    expect((await run('SELECT median(value) FROM lattice_value')).error).toContain('expired');
+    expect((await run('SELECT count(value) FROM lattice_value WHERE value > 5')).error).toContain('expired');
+    expect(JSON.stringify((await run('SELECT value FROM lattice_value LIMIT 1')).messages)).toContain('expired');
+    for (const fields of ['median(value)', 'value, device', 'last(value), device', 'first(value)']) {
+      const q = `SELECT ${fields} FROM lattice_value WHERE metric = 'temperature' AND time > ${NOW_MS}ms - 60h`;
+      expect(await rows(q), q).toEqual((await run(q.replace('_value', '_model'), 'model')).series[0].values);
+    }
+  });
+
+  it('holds a state from before the range until now', async () => {
+    const at = (ms: number) => doors.findLast(([atMs]) => atMs < ms)?.[1] ?? null;
+    for (const [hours, stepMs] of [
+      [350, HOUR_MS],
+      [300, HOUR_MS],
+      [99, 5 * MINUTE_MS],
+      [1, 10_000],
+    ] as const) {
+      const range = `time >= ${NOW_MS - 20 * MINUTE_MS - hours * HOUR_MS}ms AND time < ${NOW_MS}ms`;
+      const seen: [number][] = await rows(
+        `SELECT last(value), max(value) FROM lattice_state WHERE ${range} GROUP BY time(${stepMs}ms)`,
+      );
+      const isOpened = (ms: number) => doors.some(([atMs, value]) => value && atMs >= ms && atMs < ms + stepMs);
+      expect(seen).toEqual(seen.map(([ms]) => [ms, at(ms + stepMs), isOpened(ms) ? 1 : (at(ms) ?? at(ms + stepMs))]));
+    }
+    expect(await rows('SELECT last(value) FROM lattice_state WHERE time > now()')).toEqual([doors.at(-1)]);
+    expect((await run('SELECT mean(value) FROM lattice_state')).error).toContain('held state');
+  });
+
+  it('names each sensor after the newest complete list', async () => {
+    const names = async () =>
+      (
+        await rows(
+          `SHOW TAG VALUES FROM "autogen"."lattice_value" WITH KEY = "sensor" WHERE "quantity"::tag = 'temperature'`,
+        )
+      ).map(([, name]: string[]) => name);
+    const others = ['hall: Temp f', 'hall: Temperature', 'unlisted'];
+    const list = listOf('Barn', NOW_MS);
+    await clients[0]!.write(list.slice(0, -1));
+    expect(await names()).toEqual([`${LABEL} (cold)`, `${LABEL} (twin)`, ...others]);
+    await clients[0]!.write(list.slice(-1));
+    expect(await names()).toEqual(['Barn (cold)', 'Barn (twin)', ...others]);
+  });
+
+  it('shows a view to the query builder, but not to wildcards, repairs or writes', async () => {
+    expect(await rows('SHOW MEASUREMENTS')).toContainEqual(['lattice_state']);
+    expect(await rows('SHOW MEASUREMENTS WITH MEASUREMENT =~ /(?i)VAL/ LIMIT 100')).toEqual([['lattice_value']]);
+    expect(await rows('SHOW FIELD KEYS FROM "autogen"."lattice_value"')).toEqual([['value', 'float']]);
+    expect((await clients[0]!.query('SHOW MEASUREMENTS'))[0]?.values).toEqual([['lattice_sensors'], ['reading']]);
+    for (const q of ['SELECT count(*) FROM /./', 'SHOW SERIES', 'SHOW FIELD KEYS', 'SHOW TAG KEYS FROM /./'])
+      expect(JSON.stringify((await run(q)).series), q).not.toContain('lattice_value');
+    expect(await sendLines(url, 'lattice', 'lattice_value value=1')).toMatchObject({
+      status: 400,
+      text: expect.stringContaining('is a view'),
+    });
+  });
+
+  it('is not misled by a longer retention and an older import', async () => {
+    const headers = { authorization: `Basic ${btoa(`${USERNAME}:${PASSWORD}`)}` };
+    for (const each of urls) expect((await fetch(`${each}/store/compact`, { method: 'POST', headers })).ok).toBe(true);
+    await run('ALTER RETENTION POLICY autogen ON lattice DURATION INF');
+    expect(await rows('SELECT count(seq) FROM reading WHERE time < now() - 4d')).toBeUndefined();
+    await record(NOW_MS - 15 * DAY_MS, NOW_MS - 14.2 * DAY_MS);
+    await compare(15);
+    await rollUp();
+    await compare(15);
+  });
+});

@@ -1,0 +1,80 @@
+import { expect, it, onTestFinished } from 'vitest';
+import { seededRandom } from '../../../../core/random/index.ts';
+import { MINUTE_MS } from '../../../../core/time/units.ts';
+import { connect } from '../../../server/served-node.ts';
+import { eventually } from '../../../support/eventually.ts';
+import { startSite, TestNode } from '../../../support/in-process/index.ts';
+
+async function query({ endpoints: { store, username: u, password: p } }: TestNode, q: string) {
+  const response = await fetch(`${store.url}/query?${new URLSearchParams({ db: store.db, u, p, q })}`);
+  return JSON.parse(await response.text()).results[0];
+}
+
+it('gives the consumption and costs of an export, at a site and at its hub', async () => {
+  const settings = { gateway: { uplink: { intervalMs: 2_000 } } };
+  // Summer time begins on 29 March.
+  const { node: shop, clock } = await startSite({ at: '2054-03-31T12:00Z', settings });
+  const [hub, random] = [await TestNode.prepare(), seededRandom(81)];
+  onTestFinished(() => hub.destroy());
+  hub.configure(settings);
+  await hub.up();
+  await shop.cli('site set --time-zone Europe/Berlin --yes');
+  const client = await connect(shop, shop.endpoints);
+  for (let at = 0; at < 170; at++) {
+    const reading = { ts: Date.UTC(2054, 2, 26) + at * 43 * MINUTE_MS, energy: 100 + at + 3 * random.next() };
+    await client.publishAsync('mesh/v1/home/room/state', JSON.stringify(reading), { qos: 1 });
+  }
+  await client.endAsync();
+  await eventually(() => shop.cli('metric set room energy --kind net'));
+  await shop.cli('hub connect --history', (await hub.json('hub invite shop')).token);
+
+  const RANGE = "time >= '2054-03-27' AND time < '2054-03-31'";
+  const costsAt = (node: TestNode, sensor: string, waitMs = 2_000) =>
+    eventually(async () => {
+      await clock.advance(waitMs, { stepMs: 1_000 });
+      const text = await shop.cli('data consumption --cost --every 1d --from 2054-03-27 --to 2054-03-31 --json');
+      const days = text
+        .trim()
+        .split('\n')
+        .map((line) => JSON.parse(line));
+      const { series } = await query(
+        node,
+        `SELECT sum(amount), sum(cost) FROM lattice_usage WHERE sensor = '${sensor}' AND ${RANGE} GROUP BY time(1d), currency fill(none) tz('Europe/Berlin')`,
+      );
+      expect(series.flatMap(({ values }: { values: unknown[] }) => values)).toEqual(
+        days.map(({ consumption, cost }) => [
+          expect.any(String),
+          expect.closeTo(consumption, 4),
+          cost ? expect.closeTo(cost, 4) : null,
+        ]),
+      );
+      return days.map(({ currency }) => currency ?? '-').join(' ');
+    });
+
+  await shop.cli('price set electricity 0.30 --currency EUR --from 2054-03-28 --rate 22:30-06:00=0.10');
+  await shop.cli('jobs run consumption');
+  expect(await costsAt(shop, 'room: Energy')).toBe('- EUR EUR EUR');
+  await costsAt(hub, 'room: Energy', 5 * MINUTE_MS);
+  const total = `SELECT sum(cost) FROM lattice_usage WHERE ${RANGE}`;
+  expect(await query(shop, total)).toEqual({ statement_id: 0, messages: [expect.anything()] });
+
+  await shop.cli('price set room:energy 0.50 --currency USD --from 2054-03-30');
+  for (const node of [shop, hub]) expect(await costsAt(node, 'room: Energy')).toBe('- EUR EUR USD');
+  expect((await query(shop, total)).error).toContain('several currencies');
+
+  await shop.cli('device rename room dairy');
+  await shop.cli('device set dairy --label Milk');
+  await shop.cli('jobs run consumption');
+  expect(await costsAt(shop, 'Milk: Energy')).toBe('- EUR EUR USD');
+
+  await shop.cli('metric set dairy energy --scale 2');
+  expect(await costsAt(shop, 'Milk: Energy')).toBe('- - - -');
+
+  await shop.cli('device remove dairy --yes');
+  await eventually(async () => {
+    await clock.advance(2_000, { stepMs: 1_000 });
+    expect((await query(shop, 'SELECT count(value) FROM lattice_value GROUP BY device, live')).series).toMatchObject([
+      { tags: { device: 'dairy', live: 'false' }, values: [[expect.any(String), 170]] },
+    ]);
+  });
+});
