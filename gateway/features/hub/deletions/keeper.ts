@@ -1,4 +1,5 @@
 import { hash as digest } from 'node:crypto';
+import { getOrCreate, type Serial, serial } from '../../../../core/collections/index.ts';
 import { codeOf, LatticeError, messageOf } from '../../../../core/errors/index.ts';
 import { assertRoom, freeBytesOf, keepBytesFor } from '../../../../core/files/index.ts';
 import { msOf } from '../../../../core/history/index.ts';
@@ -43,7 +44,7 @@ export class Keeper {
   readonly #records: Records;
   readonly #vault: Vault;
   readonly #signal: AbortSignal;
-  readonly #queues = new Map<string, Promise<unknown>>();
+  readonly #queues = new Map<string, Serial>();
 
   constructor(site: Site, records: Records, vault: Vault, signal: AbortSignal) {
     [this.#site, this.#records, this.#vault, this.#signal] = [site, records, vault, signal];
@@ -274,15 +275,12 @@ export class Keeper {
   }
 
   #inTurn<T>({ site }: Sender, work: () => Promise<T>): Promise<T> {
-    const done = Promise.resolve(this.#queues.get(site)).then(work);
+    const done = getOrCreate(this.#queues, site, serial)(work);
     const note = (error: unknown) => {
       const reason = `A deletion by ${site} waits until the hub can keep a copy: ${printable(messageOf(error))}`;
       this.faults.set(site, { code: codeOf(error), reason, atMs: this.#site.clock.monotonicMs() });
     };
-    this.#queues.set(
-      site,
-      done.then(() => this.faults.delete(site), note),
-    );
+    done.then(() => this.faults.delete(site), note);
     return done;
   }
 }

@@ -1,3 +1,4 @@
+import { serial } from '../../../../core/collections/index.ts';
 import { LatticeError } from '../../../../core/errors/index.ts';
 import type { Receipt } from '../../../../core/hub/readings.ts';
 import type { Point } from '../../../../core/protocol/index.ts';
@@ -20,7 +21,7 @@ export class HubOutputs {
   readonly #clock: Clock;
   readonly #firstEpoch: number;
   #group: { points: Point[]; written: Promise<Written> } | undefined;
-  #lastGroup: Promise<unknown> = Promise.resolve();
+  readonly #inTurn = serial();
   #check: { atMs: number; state: Promise<{ epoch: number; flushMs: number; checkedMs: number }> } | undefined;
 
   /** `firstEpoch` must be random, so that a restart or another node has other epochs. */
@@ -40,12 +41,11 @@ export class HubOutputs {
   async writeGrouped(points: readonly Point[]): Promise<Written> {
     if (this.#group === undefined) {
       const all: Point[] = [];
-      const written = this.#lastGroup.then(() => {
+      const written = this.#inTurn(() => {
         this.#group = undefined;
         return this.write(all);
       });
       this.#group = { points: all, written };
-      this.#lastGroup = written.catch(() => {});
     }
     const start = this.#group.points.push(...points) - points.length;
     const result = await this.#group.written;

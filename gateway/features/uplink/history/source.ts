@@ -1,3 +1,4 @@
+import { serial } from '../../../../core/collections/index.ts';
 import { messageOf } from '../../../../core/errors/index.ts';
 import { ALL_TIME } from '../../../../core/history/index.ts';
 import { DIFFERS } from '../../../../core/hub/history.ts';
@@ -68,7 +69,7 @@ export class HistorySource implements Source {
   readonly #early: Span[] = [];
   #term = new AbortController();
   #woken = new AbortController();
-  #running: Promise<void> = Promise.resolve();
+  readonly #terms = serial();
 
   constructor(site: Site, context: SourceContext) {
     this.#site = site;
@@ -97,7 +98,7 @@ export class HistorySource implements Source {
     this.#site.readings.retimer.onMoved = undefined;
     for (const stop of this.#stops) stop();
     this.#onLeadership(false);
-    await Promise.all([this.#archive.close(), this.#running]);
+    await Promise.all([this.#archive.close(), this.#terms.idle()]);
   }
 
   async next(bytesMax: number): Promise<Outgoing | undefined> {
@@ -208,7 +209,7 @@ export class HistorySource implements Source {
     this.outbox.withdraw(this.#term.signal.reason);
     this.#term = new AbortController();
     const { signal } = this.#term;
-    if (isLeader) this.#running = this.#running.then(() => this.#lead(signal));
+    if (isLeader) void this.#terms(() => this.#lead(signal));
   }
 
   async #lead(signal: AbortSignal): Promise<void> {

@@ -1,4 +1,5 @@
 import { tryParseJson } from '../../../../core/bytes/index.ts';
+import { serial } from '../../../../core/collections/index.ts';
 import { messageOf } from '../../../../core/errors/index.ts';
 import { readProtectedFile, writeProtectedFile } from '../../../../core/files/index.ts';
 import { pointForHub } from '../../../../core/hub/device-name.ts';
@@ -39,7 +40,7 @@ export class ReadingsSource implements Source {
   readonly #backlog: Backlog;
   readonly #sender: ReadingsSender;
   readonly #takeovers: Takeovers;
-  #queue: Promise<unknown> = Promise.resolve();
+  readonly #inTurn = serial();
   #recheckedGap: Span | undefined;
   #rejected: { count: number; shownUntilMs: number };
   /** Until this time, the hub counts as up to date. */
@@ -162,11 +163,5 @@ export class ReadingsSource implements Source {
       log.error({ reason: messageOf(error) }, 'failed to save the progress of sending to the hub');
       return 0;
     });
-  }
-
-  #inTurn<T>(work: () => Promise<T>): Promise<T> {
-    const done = this.#queue.then(work);
-    this.#queue = done.catch(() => {});
-    return done;
   }
 }
