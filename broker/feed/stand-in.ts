@@ -3,7 +3,7 @@ import { z } from 'zod';
 import { tryParseJson } from '../../core/bytes/index.ts';
 import { serial } from '../../core/collections/index.ts';
 import { codeOf, messageOf } from '../../core/errors/index.ts';
-import { loadMirrored, writeMirrored } from '../../core/files/index.ts';
+import { stateFile } from '../../core/files/index.ts';
 import {
   clockEraSchema,
   extendLineage,
@@ -40,6 +40,7 @@ const progressSchema = z.object({
 });
 /** The site's cursors in one copy. Once final, it outlasts the copy, for gateways that were offline. */
 type Progress = z.infer<typeof progressSchema>;
+const progressFile = (path: string) => stateFile(path, z.array(progressSchema));
 
 interface Served {
   copy: Copy;
@@ -156,8 +157,7 @@ export class StandIn {
   async #update(): Promise<void> {
     const { path, copies, log } = this.#options;
     // Without the file, the gateways commit their cursors again.
-    const parse = (bytes: Buffer): Progress[] | undefined => tryParseJson(bytes, z.array(progressSchema));
-    this.#progress ??= (await loadMirrored(path, parse).catch(() => [])) ?? [];
+    this.#progress ??= (await progressFile(path).load()) ?? [];
     const held = copies.list();
     const versionOf = ({ end, state }: Copy): string => `${end} ${state}`;
     const changed = held.filter((copy) => this.#opened.get(copy) !== versionOf(copy));
@@ -214,7 +214,7 @@ export class StandIn {
   async #save(): Promise<void> {
     const finished = this.#finished();
     for (const [progress] of finished) progress.isFinal = true;
-    await writeMirrored(this.#options.path, JSON.stringify(this.#progress));
+    await progressFile(this.#options.path).save(this.#progress ?? []);
     for (const [progress, { copy }] of finished) {
       this.#served.delete(progress);
       copy.done(USER, false);

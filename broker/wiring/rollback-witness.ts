@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { z } from 'zod';
 import { tryParseJson } from '../../core/bytes/index.ts';
 import { serial } from '../../core/collections/serial.ts';
-import { loadMirrored, writeMirrored } from '../../core/files/index.ts';
+import { stateFile } from '../../core/files/index.ts';
 import { AgeMarks, type Cluster } from '../federation/index.ts';
 import type { BrokerFederationPort } from './federation-port.ts';
 import type { BrokerContext, BrokerPart } from './part.ts';
@@ -13,7 +13,6 @@ const SETTLE_MS = 120_000;
 const SAVE_MS = 15 * 60_000;
 const RUNS_MAX = 128;
 const PEERS_MAX = 512;
-const PLAIN = { isPlain: true };
 
 const position = z.int().min(0);
 const runId = z.string().max(32);
@@ -37,7 +36,7 @@ export function createRollbackWitness(
   cluster: Cluster,
   onRollback: (peer: string, copyEnd: number) => void,
 ): BrokerPart {
-  const path = join(config.dataDir, 'witness.json');
+  const file = stateFile(join(config.dataDir, 'witness.json'), fileSchema, { isPlain: true });
   const foundEnd = store.log.nextPosition;
   const [ages, inTurn] = [new AgeMarks(SETTLE_MS), serial()];
   let runs: z.infer<typeof fileSchema>['runs'] = [];
@@ -51,7 +50,7 @@ export function createRollbackWitness(
     inTurn(async () => {
       savedMs = clock.monotonicMs();
       const text = JSON.stringify({ runs, rolledBackUntil: port.rolledBackUntil, peers: [...peers] });
-      if (runs.length > 0 && text !== savedText) await writeMirrored(path, text, PLAIN);
+      if (runs.length > 0 && text !== savedText) await file.save(text);
       savedText = text;
     }).catch(() => {});
   const beginRun = (from: number): void => {
@@ -101,7 +100,7 @@ export function createRollbackWitness(
 
   return {
     async start() {
-      const saved = await loadMirrored(path, (bytes) => tryParseJson(bytes, fileSchema), PLAIN).catch(() => undefined);
+      const saved = await file.load();
       peers = new Map(saved?.peers);
       if (saved && !store.isJournalNew) {
         runs = saved.runs.map(({ id, from }) => ({ id, from: Math.min(from, foundEnd) }));

@@ -11,11 +11,12 @@ import {
   makePrivateDirectory,
   readMirrored,
   unknownVersion,
+  versioned,
   writeMirrored,
 } from '../files/index.ts';
 import type { Clock, Timer } from '../time/index.ts';
 
-export const ACCOUNTS_FILE = 'accounts.json';
+export const ACCOUNTS_FILE = versioned('accounts.json');
 const FOLLOWER_FOLDER = /^((gateway|store)(-\d+)?|console|node)$/;
 const RETRY_MS = 5_000;
 /** Payloads in base64, by topic. */

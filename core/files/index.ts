@@ -60,3 +60,4 @@ export {
 } from './protected-file.ts';
 export { serviceFolder, serviceOwnerOf } from './service-folder.ts';
 export { assertRoom, FREE_BYTES_MIN, freeBytesOf, isSameDisk, keepBytesFor } from './space.ts';
+export { checkStateFiles, type StateFile, stateFile, versioned } from './state-file.ts';

@@ -5,13 +5,21 @@ import { SystemClockWatch, type SystemClockWatchOptions } from '../../core/clock
 import type { TimeKind } from '../../core/clock-sync/mesh-time/index.ts';
 import { serial } from '../../core/collections/index.ts';
 import { LatticeError, messageOf } from '../../core/errors/index.ts';
+import { type StateFile, stateFile, versioned } from '../../core/files/index.ts';
 import type { ClockStatus, TimeTarget } from '../../core/protocol/index.ts';
 import type { Random } from '../../core/random/index.ts';
 import type { Clock, ClockStep, TimeDoubt, Timer } from '../../core/time/index.ts';
 import type { Consensus } from '../cluster/bootstrap/index.ts';
 import type { GatewayIdentity } from '../cluster/transport/index.ts';
 import type { ClockConfig } from './config.ts';
-import { CLOCK_NODE_DEFAULTS, type ClockEffect, type ClockEvent, ClockNode, type SavedClock } from './core/index.ts';
+import {
+  CLOCK_NODE_DEFAULTS,
+  type ClockEffect,
+  type ClockEvent,
+  ClockNode,
+  type SavedClock,
+  savedClockSchema,
+} from './core/index.ts';
 import { MqttResponder, noDeviceTimeCounts, UdpResponder } from './devices/index.ts';
 import { type ClockCarrier, clockCarrier, type TimeTopics } from './messages/index.ts';
 import { ClockNotes } from './notes.ts';
@@ -19,7 +27,8 @@ import { NtpServer } from './ntp/index.ts';
 import { GatewayProbes, type ProbePeer, randomToken } from './probe/index.ts';
 import { referenceOf, type TimeReference } from './reference/index.ts';
 import { type Role, RoleWatch } from './role.ts';
-import { readSavedClock, writeSavedClock } from './saved-clock-file.ts';
+
+const FILE = versioned('clock.json');
 
 export interface ClockServiceOptions {
   config: ClockConfig;
@@ -62,7 +71,7 @@ export class ClockService {
   savedMs: number | undefined;
   readonly #options: ClockServiceOptions;
   readonly #boot = randomToken();
-  readonly #path: string;
+  readonly #file: StateFile<SavedClock>;
   readonly #carrier: ClockCarrier;
   readonly #probes: GatewayProbes;
   readonly #reference: TimeReference | undefined;
@@ -82,7 +91,7 @@ export class ClockService {
   constructor(options: ClockServiceOptions) {
     const { config, agreement, own, siteKey, previousSiteKeys, dataDir, topics, clock, random, log } = options;
     this.#options = options;
-    this.#path = join(dataDir, 'clock.json');
+    this.#file = stateFile(join(dataDir, FILE), savedClockSchema, { isPlain: true });
     const { transport } = agreement;
     this.#carrier = clockCarrier({ own, siteKey, transport, topics });
     const ways = { transport, topics, listen: config.probe ?? agreement.listen };
@@ -107,7 +116,7 @@ export class ClockService {
   /** Rejects with PORT_TAKEN or PORT_UNUSABLE. */
   async start(): Promise<void> {
     const { clock } = this.#options;
-    const saved = await readSavedClock(this.#path);
+    const saved = await this.#file.load();
     this.savedMs = saved?.lastMs;
     this.#node = this.#newNode(saved);
     this.#system.start();
@@ -328,7 +337,7 @@ export class ClockService {
 
   #save(saved: SavedClock): void {
     const { log } = this.#options;
-    void this.#saving(() => writeSavedClock(this.#path, saved)).catch((error: unknown) =>
+    void this.#saving(() => this.#file.save(`${JSON.stringify(saved)}\n`)).catch((error: unknown) =>
       log.warn({ reason: messageOf(error) }, 'failed to save the clock state'),
     );
   }

@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { repeat, type Timer } from '../../core/time/index.ts';
 import type { GatewayConfig } from '../config.ts';
-import { BufferHold, type GatewayProgress, ProgressSaver } from '../pipeline/checkpoint/index.ts';
+import { BufferHold, type GatewayProgress, PROGRESS_FILE, ProgressSaver } from '../pipeline/checkpoint/index.ts';
 import { PACES } from './paces.ts';
 import type { Readings, ReadingsOptions } from './readings.ts';
 
@@ -9,7 +9,7 @@ const PROGRESS_CHECK_MS = 1_000;
 /** A restart replays so few records at once, so they justify a checkpoint only at this interval. */
 const QUIET = { records: 5_000, intervalMs: 60_000 };
 
-export const progressFileOf = ({ dataDir }: GatewayConfig): string => join(dataDir, 'progress.json');
+export const progressFileOf = ({ dataDir }: GatewayConfig): string => join(dataDir, PROGRESS_FILE);
 
 /** Decides when to save the pipeline's progress, from which a restart resumes. */
 export class Checkpoints {

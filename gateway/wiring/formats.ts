@@ -1,23 +1,19 @@
 import { join } from 'node:path';
-import { checkJsonVersion } from '../../core/files/index.ts';
+import { checkStateFiles } from '../../core/files/index.ts';
 import { checkLogFormat } from '../../core/wal/index.ts';
 import { checkRaftFormat } from '../cluster/consensus/index.ts';
 import { unknownCommandFormat, unknownSnapshotFormat } from '../cluster/coordination/state/index.ts';
 import { checkStateFormat } from '../cluster/crdt/index.ts';
 import type { GatewayConfig } from '../config.ts';
-import { PROGRESS_VERSIONS } from '../pipeline/checkpoint/index.ts';
 import { unknownLetterFormat } from '../pipeline/dead-letters/index.ts';
 import { unknownProvisionalFormat } from '../pipeline/retime/index.ts';
 import { unknownMirroredFormat } from '../pipeline/shards/index.ts';
 import { bufferDirectoryOf } from './buffer-maintenance.ts';
-import { progressFileOf } from './checkpoints.ts';
 
 /** Checks a gateway's data before anything is written; the buffer's records are checked as it opens. Rejects with FORMAT_UNSUPPORTED. */
 export async function checkGatewayFormats(config: GatewayConfig): Promise<void> {
   const at = (name: string): string => join(config.dataDir, name);
-  await checkJsonVersion(progressFileOf(config), PROGRESS_VERSIONS);
-  for (const name of ['accounts.json', 'clock.json', 'engine-progress.json', 'shards.json', 'taken-over.json'])
-    await checkJsonVersion(at(name));
+  await checkStateFiles(config.dataDir);
   await checkLogFormat(bufferDirectoryOf(config));
   await checkLogFormat(at('dead-letters'), unknownLetterFormat);
   await checkLogFormat(at('provisional'), unknownProvisionalFormat);

@@ -1,5 +1,6 @@
 import { join } from 'node:path';
 import { codeOf, messageOf } from '../../core/errors/index.ts';
+import { versioned } from '../../core/files/index.ts';
 import type { ShardMap, ShardsStatus } from '../../core/protocol/index.ts';
 import type { Timer } from '../../core/time/index.ts';
 import type { SharedState } from '../cluster/crdt/index.ts';
@@ -21,6 +22,8 @@ import {
 import type { ClusterParts } from './cluster.ts';
 import type { GatewayDeps } from './deps.ts';
 import type { Readings } from './readings.ts';
+
+const MAP_FILE = versioned('shards.json');
 
 export interface ShardPartsOptions {
   config: GatewayConfig;
@@ -53,7 +56,7 @@ export class ShardParts {
   static async open(options: ShardPartsOptions): Promise<ShardParts | undefined> {
     const { agreement } = options.cluster;
     if (agreement === undefined) return undefined;
-    const mapFile = join(options.config.dataDir, 'shards.json');
+    const mapFile = join(options.config.dataDir, MAP_FILE);
     return new ShardParts(options, agreement, mapFile, await loadMap(mapFile));
   }
 

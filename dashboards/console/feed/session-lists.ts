@@ -5,7 +5,7 @@ import { z } from 'zod';
 import { mergeSessions, type SessionEntry, sessionListSchema } from '../../../core/auth/index.ts';
 import { getOrCreate, serial } from '../../../core/collections/index.ts';
 import { codeOf, messageOf } from '../../../core/errors/index.ts';
-import { loadMirrored, makePrivateDirectory, writeMirrored } from '../../../core/files/index.ts';
+import { makePrivateDirectory, stateFile } from '../../../core/files/index.ts';
 import { USERS } from '../../../core/operations/users.ts';
 import { type Clock, type Timer, waitAtMost } from '../../../core/time/index.ts';
 import type { GatewayClient } from './gateways.ts';
@@ -50,8 +50,7 @@ export class SessionLists {
   async start(): Promise<void> {
     const { dataDir, log } = this.#options;
     if (dataDir === undefined) return;
-    const parse = (bytes: Buffer) => fileSchema.parse(JSON.parse(String(bytes)));
-    const saved = await loadMirrored(join(dataDir, FILE), parse, { log }).catch(this.#warn);
+    const saved = await stateFile(join(dataDir, FILE), fileSchema, { log }).load();
     for (const [username, sessions, isPending] of saved?.users ?? []) {
       Object.assign(this.#copyOf(username), { sessions, isPending });
       this.#schedule(username);
@@ -146,7 +145,7 @@ export class SessionLists {
     if (dataDir === undefined) return;
     await makePrivateDirectory(dataDir);
     const rows = [...this.#copies].map(([username, { sessions, isPending }]) => [username, sessions, isPending]);
-    await writeMirrored(join(dataDir, FILE), JSON.stringify({ version: 1, users: rows }));
+    await stateFile(join(dataDir, FILE), fileSchema).save(JSON.stringify({ version: 1, users: rows }));
   }
 
   #copyOf(username: string): Copy {
@@ -155,5 +154,5 @@ export class SessionLists {
   }
 
   readonly #warn = (error: unknown): undefined =>
-    void this.#options.log.warn({ file: FILE, reason: messageOf(error) }, 'failed to read or save sessions');
+    void this.#options.log.warn({ file: FILE, reason: messageOf(error) }, 'failed to save sessions');
 }

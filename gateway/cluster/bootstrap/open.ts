@@ -1,8 +1,8 @@
 import { join } from 'node:path';
 import { z } from 'zod';
-import { tryParseJson } from '../../../core/bytes/index.ts';
+import { serial } from '../../../core/collections/index.ts';
 import { messageOf } from '../../../core/errors/index.ts';
-import { loadMirrored, recordDamage, writeMirrored } from '../../../core/files/index.ts';
+import { recordDamage, stateFile, versioned } from '../../../core/files/index.ts';
 import { type Coordinator, openEtcdCoordinator, openZooKeeperCoordinator } from '../coordination/index.ts';
 import type { ConsensusConfig, ExternalConsensusConfig } from './config.ts';
 import { ExternalConsensus } from './external-consensus.ts';
@@ -13,6 +13,8 @@ import { progressSchema, RollbackDetector } from './rollback-detector.ts';
 import { withSavedSettings } from './saved-settings.ts';
 import { readSeed, removeSeed } from './seed.ts';
 import type { Consensus, ConsensusOptions } from './types.ts';
+
+const PROGRESS_FILE = versioned('engine-progress.json');
 
 export async function openConsensus(config: ConsensusConfig, options: ConsensusOptions): Promise<Consensus> {
   const agreement =
@@ -25,25 +27,22 @@ export async function openConsensus(config: ConsensusConfig, options: ConsensusO
 
 async function openGuarded(config: ExternalConsensusConfig, options: ConsensusOptions): Promise<Coordinator> {
   const { dataDir, name, log } = options;
-  const file = join(dataDir, 'engine-progress.json');
+  const file = join(dataDir, PROGRESS_FILE);
   // Progress that was saved for another engine, prefix or gateway name does not apply.
   const scope = `${config.driver} ${config.driver === 'etcd' ? config.prefix : config.path} ${name}`;
   const schema = progressSchema.extend({ scope: z.literal(scope) });
-  const saved = await loadMirrored(file, (bytes) => tryParseJson(bytes, schema), { log }).catch(
-    (error: unknown) => void log.warn({ file, reason: messageOf(error) }, 'failed to read the saved KV revision'),
-  );
+  const state = stateFile(file, schema.optional().catch(undefined), { log });
+  const saved = await state.load();
   const engine = await openEngine(config, options);
-  let saving = Promise.resolve();
+  const inTurn = serial();
   const detector = new RollbackDetector(engine, {
     ...options,
     driver: config.driver,
     saved,
-    save(progress) {
-      saving = saving
-        .then(() => writeMirrored(file, JSON.stringify({ version: 1, scope, ...progress })))
-        .catch((error: unknown) => log.warn({ file, reason: messageOf(error) }, 'failed to save the KV revision'));
-      return saving;
-    },
+    save: (progress) =>
+      inTurn(() => state.save(JSON.stringify({ version: 1, scope, ...progress }))).catch((error: unknown) =>
+        log.warn({ file, reason: messageOf(error) }, 'failed to save the KV revision'),
+      ),
     async onLoss(description, floor) {
       const lost = `${description} Any links to boards are revoked.`;
       log.error({ code: 'COORDINATION_ROLLED_BACK' }, lost);

@@ -1,16 +1,14 @@
 import { join } from 'node:path';
 import { z } from 'zod';
-import { tryParseJson } from '../../../core/bytes/index.ts';
 import { io } from '../../../core/command/io.ts';
 import { messageOf } from '../../../core/errors/index.ts';
-import { loadMirrored, machineBoot, writeMirrored } from '../../../core/files/index.ts';
+import { machineBoot, type StateFile, stateFile } from '../../../core/files/index.ts';
 import { lastNtpSyncMs } from '../../../core/process/index.ts';
 import { aborted, DISAGREEMENT_MS, delay } from '../../../core/time/index.ts';
 import type { Site } from '../../wiring/index.ts';
 import { type AlertService, downtimeEvents, downtimeOf } from './index.ts';
 
 const CHECK_MS = 2_000;
-const PLAIN = { isPlain: true };
 const lastRunSchema = z.object({ atMs: z.number(), isStopped: z.boolean(), boot: z.string(), process: z.string() });
 /** A gateway restarts within its process when the site's nodes or keys change, which is not an outage. */
 const processId = (): string => `${io().pid}-${performance.timeOrigin}`;
@@ -21,7 +19,7 @@ const processId = (): string => `${io().pid}-${performance.timeOrigin}`;
  */
 export class DowntimeWatch {
   readonly #site: Site;
-  readonly #path: string;
+  readonly #file: StateFile<z.infer<typeof lastRunSchema>>;
   readonly #startedMs: number;
   readonly #previous: Promise<z.infer<typeof lastRunSchema> | undefined>;
   readonly #seenMs: number[];
@@ -30,11 +28,9 @@ export class DowntimeWatch {
     const { config, deps, state } = site;
     this.#site = site;
     this.#seenMs = Array.from(state.devices.lastSeen(config.site), ([, atMs]) => atMs);
-    this.#path = join(config.dataDir, 'last-run.json');
+    this.#file = stateFile(join(config.dataDir, 'last-run.json'), lastRunSchema, { isPlain: true });
     this.#startedMs = deps.clock.monotonicMs();
-    this.#previous = loadMirrored(this.#path, (bytes) => tryParseJson(bytes, lastRunSchema), PLAIN).catch(
-      () => undefined,
-    );
+    this.#previous = this.#file.load();
   }
 
   /** `lastRanMs` is undefined on the first start. */
@@ -96,9 +92,8 @@ export class DowntimeWatch {
   }
 
   async #save(boot: string, isStopped: boolean): Promise<void> {
-    const text = JSON.stringify({ atMs: Math.floor(this.#site.clock.wallMs()), isStopped, boot, process: processId() });
-    await writeMirrored(this.#path, text, PLAIN).catch((error: unknown) =>
-      this.#site.deps.log.debug({ reason: messageOf(error) }, 'failed to record the run'),
-    );
+    await this.#file
+      .save({ atMs: Math.floor(this.#site.clock.wallMs()), isStopped, boot, process: processId() })
+      .catch((error: unknown) => this.#site.deps.log.debug({ reason: messageOf(error) }, 'failed to record the run'));
   }
 }

@@ -1,4 +1,5 @@
 import type { Logger } from 'pino';
+import { z } from 'zod';
 import { codeOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
 import { type Clock, delay } from '../../../core/time/index.ts';
 import type { Coordinator, KeyValue } from '../../cluster/coordination/index.ts';
@@ -12,12 +13,10 @@ const PROBE_TIMEOUT_MS = 3_000;
 const ALONE_AFTER_MS = 6_000;
 const CONFLICTS = { max: 20, waitMs: 50 };
 
+const keyValues = z.array(z.custom<KeyValue>());
 /** A gateway's copy of the alert keys on its own disk. `base` is present while the copy has changes to merge. */
-export interface SavedAlerts {
-  version: 1;
-  records: KeyValue[];
-  base?: KeyValue[] | undefined;
-}
+export const savedSchema = z.object({ version: z.literal(1), records: keyValues, base: keyValues.optional() });
+export type SavedAlerts = z.infer<typeof savedSchema>;
 
 export interface FallbackOptions {
   gateway: string;

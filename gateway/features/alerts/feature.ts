@@ -1,8 +1,7 @@
 import { statfs } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { Logger } from 'pino';
-import { codeOf, messageOf } from '../../../core/errors/index.ts';
-import { loadMirrored, writeMirrored } from '../../../core/files/index.ts';
+import { codeOf } from '../../../core/errors/index.ts';
+import { stateFile } from '../../../core/files/index.ts';
 import { HEALTH_INTERVAL_MS, SHARD_COUNT } from '../../../core/protocol/index.ts';
 import { Alerts } from '../../analytics/anomalies/index.ts';
 import { restartLagMs } from '../../devices/live-state/index.ts';
@@ -10,7 +9,8 @@ import type { EditEvent } from '../../edits/index.ts';
 import { isCaughtUp } from '../../pipeline/accounting/index.ts';
 import type { Feature, Running, Site } from '../../wiring/index.ts';
 import { DowntimeWatch } from './downtime-file.ts';
-import { AlertService, type AlertServiceOptions, clockFindings, fillAlertMetrics } from './index.ts';
+import { savedSchema } from './fallback.ts';
+import { AlertService, clockFindings, fillAlertMetrics } from './index.ts';
 import { alertRoutes } from './routes.ts';
 
 const LOW_WEAR_FACTOR = 10;
@@ -129,7 +129,7 @@ function createService(site: Site, anomalies: Alerts): AlertService | undefined 
     random: deps.random.fork('alerts'),
     log: deps.log,
     isDiskUnwritable: () => readings.isDiskUnwritable,
-    disk: alertFile(join(config.dataDir, 'alerts.json'), deps.log),
+    disk: stateFile(join(config.dataDir, 'alerts.json'), savedSchema, { log: deps.log }),
     devices: { entries: site.devices.scan, lastSeen: (name) => state.devices.lastSeen(name) },
     entryOf: site.devices.entry,
     labels: site.devices.labels,
@@ -174,22 +174,6 @@ function createService(site: Site, anomalies: Alerts): AlertService | undefined 
       };
     },
   });
-}
-
-/** An unreadable file is ignored, since the KV store has the original. */
-function alertFile(path: string, log: Logger): AlertServiceOptions['disk'] {
-  return {
-    save: (text) => writeMirrored(path, text),
-    load: async () => {
-      try {
-        const saved = await loadMirrored(path, (content) => JSON.parse(content.toString()));
-        return saved?.version === 1 && Array.isArray(saved.records) ? saved : undefined;
-      } catch (error) {
-        log.warn({ path, reason: messageOf(error) }, 'ignoring an unreadable file');
-        return undefined;
-      }
-    },
-  };
 }
 
 /** The disk's usage in percent, computed as `df` does. */

@@ -1,7 +1,7 @@
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { messageOf } from '../../../core/errors/index.ts';
-import { loadMirrored, writeMirrored } from '../../../core/files/index.ts';
+import { stateFile } from '../../../core/files/index.ts';
 import { decodeMessage, deviceKey, filterMatches, MESH_ROOT, valuesOf } from '../../../core/protocol/index.ts';
 import type { Feature, Running, Site } from '../../wiring/index.ts';
 import { AutomationService, Engine, MeshEffects, RuleBook, type Saved, Tap } from './index.ts';
@@ -15,7 +15,7 @@ async function start(site: Site): Promise<Running> {
   const { agreement, author, timeTrust } = cluster;
   if (agreement === undefined || author === undefined)
     return { routes: (app) => automationRoutes(app, site, undefined) };
-  const path = join(config.dataDir, 'automations.json');
+  const file = stateFile(join(config.dataDir, 'automations.json'), { parse: (json) => json as Saved }, { log });
   const { labels } = devices;
   const directory = { ...devices, locationOf: labels.locationOf };
   /** Reads a switch's state from a message that bypassed the pipeline. Its other values are ignored, as they are not calibrated. */
@@ -62,7 +62,7 @@ async function start(site: Site): Promise<Running> {
       entry: (device) => effects.outages.apply(directory.entry(device)),
     },
     effects,
-    save: (saved) => writeMirrored(path, JSON.stringify(saved)),
+    save: file.save,
     onNewRules: (rules) => {
       tap.seed(rules);
       if (rules.some(({ locations }) => locations.length > 0)) void labels.load().then(() => tap.seed(rules));
@@ -74,11 +74,7 @@ async function start(site: Site): Promise<Running> {
     log,
   });
   const tap: Tap = new Tap({ site: config.site, clock, directory, engine, liveOf: devices.live });
-  const saved = await loadMirrored(path, (bytes) => JSON.parse(bytes.toString()) as Saved, { log }).catch(
-    (error: unknown) =>
-      void log.error({ file: path, reason: messageOf(error) }, 'failed to read the state of automations'),
-  );
-  engine.start(saved);
+  engine.start(await file.load());
   const book = new RuleBook({
     group: agreement.coordinator,
     author,

@@ -1,7 +1,6 @@
 import { statfs } from 'node:fs/promises';
 import { join } from 'node:path';
-import { tryParseJson } from '../../../core/bytes/index.ts';
-import { loadMirrored, writeMirrored } from '../../../core/files/index.ts';
+import { stateFile } from '../../../core/files/index.ts';
 import { outputOf } from '../../../core/store-client/index.ts';
 import { DAY_MS } from '../../../core/time/units.ts';
 import type { Site } from '../../wiring/index.ts';
@@ -9,7 +8,6 @@ import { type DiskHistory, diskHistorySchema, fullInDays, withSample } from './f
 
 /** A file of the store expires as a whole, up to a quarter of the retention period late. */
 const EXPIRY_FACTOR = 1.25;
-const PLAIN = { isPlain: true };
 
 /** Forecasts when this node's disk is full, whatever fills it. */
 export class DiskWatch {
@@ -24,9 +22,9 @@ export class DiskWatch {
   /** Call regularly; it saves one sample a day. */
   async check(): Promise<void> {
     const { config, clock } = this.#site;
-    const [path, atMs] = [join(config.dataDir, 'disk-use.json'), Math.floor(clock.wallMs())];
-    const load = () => loadMirrored(path, (bytes) => tryParseJson(bytes, diskHistorySchema), PLAIN);
-    this.#history ??= (await load().catch(() => undefined)) ?? { samples: [] };
+    const file = stateFile(join(config.dataDir, 'disk-use.json'), diskHistorySchema, { isPlain: true });
+    const atMs = Math.floor(clock.wallMs());
+    this.#history ??= (await file.load()) ?? { samples: [] };
     const { blocks, bavail, bsize } = await statfs(config.dataDir);
     const roomBytes = Math.max(0, bavail * bsize - config.buffer.freeBytesMin);
     this.fullInDays = fullInDays(this.#history, roomBytes, atMs);
@@ -35,7 +33,7 @@ export class DiskWatch {
     // Counts the store at its peak, since it shrinks whenever a file expires and then grows back.
     const usedBytes = (blocks - bavail) * bsize + peakBytes - bytes;
     this.#history = withSample({ ...this.#history, levelsAtMs }, { atMs, usedBytes, storeBytes: peakBytes });
-    await writeMirrored(path, JSON.stringify(this.#history), PLAIN);
+    await file.save(this.#history);
   }
 
   /** This node's share of an embedded store with a retention, from the job `store-usage`, whose records expire with the readings. */

@@ -1,11 +1,11 @@
 import { z } from 'zod';
 import { codeOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
-import { loadMirrored, type MirrorOptions, writeMirrored } from '../../../core/files/index.ts';
+import { loadMirrored, type MirrorOptions, versioned, writeMirrored } from '../../../core/files/index.ts';
 import { spansSchema } from '../../jobs/rollups/index.ts';
 import { type DedupIndex, dedupSnapshotSchema, deliverySnapshotSchema } from '../accounting/index.ts';
 import { progressBelow, replicationProgressSchema } from '../replication/index.ts';
 
-export const PROGRESS_VERSIONS = [1, 2, 3];
+export const PROGRESS_FILE = versioned('progress.json', [1, 2, 3]);
 
 const count = z.int().min(0);
 

@@ -3,11 +3,13 @@ import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { z } from 'zod';
 import { asBuffer, tryParseJson } from '../../../core/bytes/index.ts';
-import { readProtectedFile, unknownVersion } from '../../../core/files/index.ts';
+import { readProtectedFile, unknownVersion, versioned } from '../../../core/files/index.ts';
 import { identityOf, parseMeshTopic } from '../../../core/protocol/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
 import { openLog } from '../../../core/wal/index.ts';
 import type { DedupIndex } from '../accounting/index.ts';
+
+const TAKEN_OVER_FILE = versioned('taken-over.json');
 
 /*
  * Older versions, in which gateways did not fetch from the brokers' journals, kept a standby log: copies of the messages of other
@@ -31,7 +33,7 @@ export interface StandbyMigrationOptions {
 /** Moves a standby log into the buffer and deletes it. After a failure the log stays for the next start. */
 export async function migrateStandbyLog(options: StandbyMigrationOptions): Promise<void> {
   const { dataDir, clock, dedupIndex, owns, take } = options;
-  const [directory, takenOverFile] = [join(dataDir, 'standby'), join(dataDir, 'taken-over.json')];
+  const [directory, takenOverFile] = [join(dataDir, 'standby'), join(dataDir, TAKEN_OVER_FILE)];
   if (!existsSync(directory)) return;
   const takenOver = new Map(tryParseJson(await readProtectedFile(takenOverFile).catch(() => '[]'), takenOverSchema));
   const takeRecord = async (position: number, bytes: Buffer): Promise<void> => {

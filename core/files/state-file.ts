@@ -1,0 +1,38 @@
+import { join } from 'node:path';
+import { messageOf } from '../errors/index.ts';
+import { checkJsonVersion } from './format.ts';
+import { loadMirrored, type MirrorOptions, writeMirrored } from './mirrored-file.ts';
+
+/** A mirrored JSON file, for state that its process can start without. Calls on one path must not overlap. */
+export interface StateFile<T> {
+  /** Undefined if the file is missing, or is unreadable or invalid, which is logged. */
+  load(): Promise<T | undefined>;
+  /** Takes the state, or its JSON. */
+  save(state: T | string): Promise<void>;
+}
+
+export function stateFile<T>(
+  path: string,
+  schema: { parse(json: unknown): T },
+  options: MirrorOptions = {},
+): StateFile<T> {
+  const warn = (error: unknown): undefined =>
+    void options.log?.warn({ file: path, reason: messageOf(error) }, 'ignoring an unreadable file');
+  return {
+    load: () => loadMirrored(path, (bytes) => schema.parse(JSON.parse(String(bytes))), options).catch(warn),
+    save: (state) => writeMirrored(path, typeof state === 'string' ? state : JSON.stringify(state), options),
+  };
+}
+
+const versionsByName = new Map<string, readonly number[]>();
+
+/** Names a file whose later versions `checkStateFiles` refuses. Call it at the top level of a statically imported module. */
+export function versioned(name: string, known: readonly number[] = [1]): string {
+  versionsByName.set(name, known);
+  return name;
+}
+
+/** Only reads. Rejects with FORMAT_UNSUPPORTED. */
+export async function checkStateFiles(directory: string): Promise<void> {
+  for (const [name, known] of versionsByName) await checkJsonVersion(join(directory, name), known);
+}

@@ -1,0 +1,28 @@
+import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect, it } from 'vitest';
+import { cleanup, startBroker } from '../../broker/support/harness.ts';
+import { gatewayAt } from '../lone-gateway.ts';
+
+function folderWith(files: Record<string, string>): string {
+  const dataDir = mkdtempSync(join(tmpdir(), 'lattice-formats-'));
+  cleanup(async () => rmSync(dataDir, { recursive: true }));
+  for (const [name, text] of Object.entries(files)) writeFileSync(join(dataDir, `${name}.json`), text);
+  return dataDir;
+}
+const start = async (dataDir: string) => gatewayAt((await startBroker()).port, undefined, { dataDir });
+
+it.each(['accounts', 'clock', 'engine-progress', 'progress', 'shards', 'taken-over'])(
+  'refuses a later %s.json before it writes',
+  async (name) => {
+    const dataDir = folderWith({ [name]: '{"version":9}' });
+    await expect(start(dataDir)).rejects.toMatchObject({ code: 'FORMAT_UNSUPPORTED' });
+    expect(readdirSync(dataDir)).toEqual([`${name}.json`]);
+  },
+);
+
+it('starts with damaged state files, and with a later copy of the alerts', async () => {
+  const dataDir = folderWith({ alerts: '{"version":9}', automations: '{', clock: '{', 'last-run': '[]' });
+  await expect(start(dataDir)).resolves.toHaveProperty('url');
+});
