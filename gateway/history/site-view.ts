@@ -5,7 +5,8 @@ import type { Clock } from '../../core/time/index.ts';
 import type { DeviceEntry } from '../devices/registry/index.ts';
 import type { Records } from './records.ts';
 
-export interface ExportApi extends Pick<ExportSite, 'sees' | 'erasOf'> {
+/** Everything that gives a site's stored readings their meaning. */
+export interface SiteView extends Pick<ExportSite, 'sees' | 'erasOf'> {
   site: string;
   timeZone: string;
   store: StoreConfig;
@@ -19,10 +20,6 @@ export interface ExportApi extends Pick<ExportSite, 'sees' | 'erasOf'> {
   /** Reasons why the site's stored readings may be incomplete. */
   warnings?: string[];
   clock: Clock;
-}
-
-/** Everything that gives a site's stored readings their meaning. */
-export interface SiteView extends ExportApi {
   labelOf(device: string): DeviceLabel | undefined;
   /** Only for a connected site. */
   records?: Records;

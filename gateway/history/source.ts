@@ -7,11 +7,11 @@ import {
   MetricsQlReader,
   type ReadScan,
 } from '../../core/store-client/index.ts';
-import type { ExportApi } from './site-view.ts';
+import type { SiteView } from './site-view.ts';
 
 const QUERY_TIMEOUT_MS = 120_000;
 
-type StoreAccess = Pick<ExportApi, 'site' | 'store' | 'clock'>;
+type StoreAccess = Pick<SiteView, 'site' | 'store' | 'clock'>;
 
 /** The caller closes the readers. */
 export function openSource({ site, store, clock }: StoreAccess): {

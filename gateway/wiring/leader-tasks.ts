@@ -1,5 +1,6 @@
 import { hostname } from 'node:os';
 import type { Registry } from 'prom-client';
+import { codeOf } from '../../core/errors/index.ts';
 import type { GatewayStatus, JobsView } from '../../core/protocol/index.ts';
 import { outputOf } from '../../core/store-client/index.ts';
 import type { Clock, TimeTrust } from '../../core/time/index.ts';
@@ -180,6 +181,16 @@ export class LeaderTasks {
     const { agreement } = this.#options;
     const [{ leader }, records] = await Promise.all([agreement.status(), readJobRecords(agreement.coordinator)]);
     return jobsView(this.#runner.jobs, records, leader);
+  }
+
+  /** Runs a job now if this gateway leads and has it, and returns whether it did. */
+  tryRun(name: string, onBusy?: () => void): boolean {
+    try {
+      return Boolean(this.runNow(name));
+    } catch (error) {
+      if (codeOf(error) === 'JOB_RUNNING') onBusy?.();
+      return false;
+    }
   }
 
   /** Throws JOB_UNKNOWN, JOB_RUNNING, or JOBS_ELSEWHERE if this gateway is not the leader. */

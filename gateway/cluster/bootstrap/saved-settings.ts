@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { messageOf } from '../../../core/errors/index.ts';
-import { loadMirrored, writeMirrored } from '../../../core/files/index.ts';
+import { stateFile } from '../../../core/files/index.ts';
 import { type Coordinator, type Followed, follow } from '../coordination/index.ts';
 import type { ConsensusOptions } from './types.ts';
 
@@ -14,19 +14,17 @@ type Copies = Map<string, Awaited<ReturnType<Coordinator['range']>>>;
  * while etcd or ZooKeeper is unreachable, as a Raft member can from its log.
  */
 export async function withSavedSettings(engine: Coordinator, options: ConsensusOptions): Promise<Coordinator> {
-  const file = join(options.dataDir, 'kv-copy.json');
-  const warn = (error: unknown): undefined =>
-    void options.log.warn({ file, reason: messageOf(error) }, 'failed to use the saved settings');
-  const parse = (bytes: Buffer): Copies => new Map(JSON.parse(bytes.toString()).copies);
-  const copies: Copies = (await loadMirrored(file, parse, options).catch(warn)) ?? new Map();
+  const parse = (json: unknown): Copies => new Map(Object(json).copies);
+  const file = stateFile(join(options.dataDir, 'kv-copy.json'), { parse }, options);
+  const copies: Copies = (await file.load()) ?? new Map();
   const closed = new AbortController();
   let [saving, isUnsaved] = [Promise.resolve(), false];
   const save = async (): Promise<void> => {
     if (!isUnsaved) return;
     isUnsaved = false;
-    await writeMirrored(file, JSON.stringify({ version: 1, copies: [...copies] })).catch((error: unknown) => {
+    await file.save(JSON.stringify({ version: 1, copies: [...copies] })).catch((error: unknown) => {
       isUnsaved = true;
-      warn(error);
+      options.log.warn({ reason: messageOf(error) }, 'failed to save the settings');
     });
   };
   for (const prefix of PREFIXES.concat(options.savedPrefixes ?? [])) {

@@ -1,4 +1,3 @@
-import { codeOf } from '../../../core/errors/index.ts';
 import { bulkWork } from '../../../core/process/index.ts';
 import { deviceKey } from '../../../core/protocol/index.ts';
 import { OnDemandTimer } from '../../../core/time/index.ts';
@@ -37,13 +36,7 @@ function start({ config, deps: { clock }, cluster, decoding, devices, state }: S
   });
   let isAfterChange = false;
   const changed: OnDemandTimer = new OnDemandTimer(clock, SETTLE_MS, () => {
-    try {
-      cluster.leaderTasks?.runNow(NAME);
-      isAfterChange = true;
-    } catch (error) {
-      // Any other error means that this gateway is not the leader.
-      if (codeOf(error) === 'JOB_RUNNING') changed.arm();
-    }
+    if (cluster.leaderTasks?.tryRun(NAME, () => changed.arm())) isAfterChange = true;
   });
   settings.onChange(() => changed.arm());
   cluster.settings.onChange(({ timeZone }) => {
@@ -61,6 +54,8 @@ function start({ config, deps: { clock }, cluster, decoding, devices, state }: S
   });
   return {
     onEdit(event) {
+      // Otherwise the leader's scheduled runs find the new readings.
+      if (event.kind === 'import') cluster.leaderTasks?.tryRun(NAME);
       if (event.kind !== 'history') return;
       job.noteEdited(event.devices);
       changed.arm();

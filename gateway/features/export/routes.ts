@@ -15,14 +15,14 @@ import { EXPORT } from '../../../core/operations/export.ts';
 import { bulkWork } from '../../../core/process/index.ts';
 import { describeError } from '../../api/errors.ts';
 import { router } from '../../api/router.ts';
-import { type ExportApi, factsOf, openSource } from '../../history/index.ts';
+import { factsOf, openSource, type SiteView } from '../../history/index.ts';
 import { openStored } from '../consumption/index.ts';
 
 /** Each export holds one page of readings. Further requests are refused. */
 const EXPORTS_MAX = 32;
 
 /** Finds the site that a request names. Throws SITE_NOT_FOUND if it is unknown or outside the scope. */
-export type SiteLookup = (name: string | undefined, scope?: Scope, sees?: ExportApi['sees']) => Promise<ExportApi>;
+export type SiteLookup = (name: string | undefined, scope?: Scope, sees?: SiteView['sees']) => Promise<SiteView>;
 
 export function exportRoutes(app: FastifyInstance, lookUp: SiteLookup): void {
   const running = quotasOf(app).of('exports', EXPORTS_MAX);
@@ -36,7 +36,7 @@ export function exportRoutes(app: FastifyInstance, lookUp: SiteLookup): void {
 }
 
 /** Failures are events too, since most of them come after the response has begun. */
-async function* linesOf(request: ExportRequest, open: () => Promise<ExportApi>): AsyncGenerator<string> {
+async function* linesOf(request: ExportRequest, open: () => Promise<SiteView>): AsyncGenerator<string> {
   bulkWork.running++;
   try {
     for await (const event of eventsOf(request, await open())) yield eventLine(event);
@@ -47,7 +47,7 @@ async function* linesOf(request: ExportRequest, open: () => Promise<ExportApi>):
   }
 }
 
-async function* eventsOf(request: ExportRequest, api: ExportApi): AsyncGenerator<ExportEvent> {
+async function* eventsOf(request: ExportRequest, api: SiteView): AsyncGenerator<ExportEvent> {
   const { calibrations, erasOf, clock, sees } = api;
   const { timeZone } = api.asOf?.(timeRangeOf(request, api.timeZone, clock.wallMs()).toMs - 1) ?? api;
   const { source, readers } = openSource(api);

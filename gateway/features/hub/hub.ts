@@ -5,16 +5,28 @@ import { codeOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
 import { hubKeyOf } from '../../../core/hub/cipher.ts';
 import { SECTION, type Section } from '../../../core/hub/sections.ts';
 import { openNoisePins, type Site } from '../../wiring/index.ts';
+import { deletionsReceiver } from './deletions/deletions.ts';
 import { serveRequest } from './endpoint.ts';
+import { historyReceivers } from './history/receiver.ts';
 import { Lineage } from './lineage/lineage.ts';
 import { Members } from './members.ts';
+import { readingsReceivers } from './readings/receiver.ts';
 import type { Receiver, ReceiverContext, ReceiverFactory, Sender } from './receiver.ts';
-import { RECEIVERS } from './receivers.ts';
+import { recordsReceiver } from './records/receiver.ts';
 import { Sessions } from './sessions.ts';
-import type { StateReceiver } from './state.ts';
+import { StateReceiver } from './state.ts';
 
 const BODIES_BYTES_MAX = 128 * 1024 * 1024;
 const LOG_INTERVAL_MS = 10_000;
+
+/** The receivers start in this order, and stop in reverse. */
+const RECEIVERS: readonly ReceiverFactory[] = [
+  readingsReceivers,
+  (site, context) => new StateReceiver(site, context),
+  historyReceivers,
+  recordsReceiver,
+  deletionsReceiver,
+];
 
 /** The hub's side of one node. */
 export class Hub implements ReceiverContext {

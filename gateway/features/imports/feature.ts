@@ -13,16 +13,7 @@ const IMPORT_MS_MAX = 240_000;
 /** Files of history that an operator uploads, one at a time. The code for that is loaded on first use. */
 export const dataImport: Feature = { name: 'import', start };
 
-function start({
-  config: { site, store, buffer },
-  admin,
-  clock,
-  cluster,
-  decoding,
-  devices,
-  features,
-  fleet,
-}: Site): Running {
+function start({ config: { site, store, buffer }, admin, clock, decoding, devices, features, fleet }: Site): Running {
   let running: AbortController | undefined;
   const run = async (upload: Upload, signal: AbortSignal) => {
     const { assertImportFits, remotesOf, retentionNote, StoreRemote } = await import('./store-remote.ts');
@@ -34,11 +25,6 @@ function start({
     };
     const result = await importUpload(upload, write, signal);
     if (!upload.dryRun) await features.emit({ kind: 'import' });
-    try {
-      if (!upload.dryRun) cluster.leaderTasks?.runNow('consumption');
-    } catch {
-      // Only the leader runs jobs. Its scheduled runs find the new readings too.
-    }
     const note = await Promise.race([retentionNote(remote, store.database), aborted(signal)]).catch(() => {});
     return { ...result, notes: result.notes.concat(note ?? []) };
   };

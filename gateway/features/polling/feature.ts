@@ -3,7 +3,7 @@ import { quotasOf } from '../../../core/net/http/index.ts';
 import { POLLING } from '../../../core/operations/adding.ts';
 import { adminAccess, router } from '../../api/index.ts';
 import type { Feature, Running, Site } from '../../wiring/index.ts';
-import type { PollingService } from './index.ts';
+import type { PollingService } from './service.ts';
 
 const PREVIEWS_MAX = 4;
 
@@ -17,7 +17,7 @@ function start(site: Site): Running {
   let isRequested = false;
   let isStopped = false;
   const load = async (): Promise<void> => {
-    const { PollingService } = await import('./index.ts');
+    const { PollingService } = await import('./service.ts');
     if (isStopped || service !== undefined) return;
     service = new PollingService({
       site: config.site,

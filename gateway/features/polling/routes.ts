@@ -12,7 +12,7 @@ import { valuesOf } from '../../../core/protocol/index.ts';
 import { editDevices } from '../../admin/index.ts';
 import { adminAccess, auditedRequest } from '../../api/index.ts';
 import type { Site } from '../../wiring/index.ts';
-import type { PollingService } from './index.ts';
+import type { PollingService } from './service.ts';
 
 type Input = { [Part in 'params' | 'body']: Output<typeof POLLING.add, Part> };
 

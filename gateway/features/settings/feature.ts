@@ -1,6 +1,6 @@
 import { statfs } from 'node:fs/promises';
 import type { ZodError } from 'zod';
-import { codeOf, LatticeError } from '../../../core/errors/index.ts';
+import { LatticeError } from '../../../core/errors/index.ts';
 import { SETTING_LABELS } from '../../../core/operations/settings.text.ts';
 import { type NodeUsage, SETTINGS, type SettingName, type SettingsChange } from '../../../core/operations/settings.ts';
 import { createReader, hasPolicies, outputOf } from '../../../core/store-client/index.ts';
@@ -21,12 +21,7 @@ export const siteSettings: Feature = { name: 'settings', start };
 function start(site: Site): Running {
   const { config, settings, cluster, deps } = site;
   const apply: OnDemandTimer = new OnDemandTimer(deps.clock, APPLY_AFTER_MS, () => {
-    try {
-      cluster.leaderTasks?.runNow('retention');
-    } catch (error) {
-      // Any other error means that this gateway does not run the job.
-      if (codeOf(error) === 'JOB_RUNNING') apply.arm();
-    }
+    cluster.leaderTasks?.tryRun('retention', () => apply.arm());
   });
   settings.onChange((before) => {
     if (before.retentionDays !== settings.current.retentionDays) apply.arm();

@@ -6,12 +6,23 @@ import { outputOf } from '../../../core/store-client/index.ts';
 import { openNoisePins, type Site } from '../../wiring/index.ts';
 import { historyDocOf, PLAN } from './history/doc.ts';
 import type { HistorySource } from './history/source.ts';
+import { historySources } from './history/source.ts';
 import { Claimant } from './identity/claimant.ts';
 import { firstIdentityOf, placeOf } from './identity/place.ts';
 import type { ReadingsSource } from './readings/source.ts';
+import { readingsSources } from './readings/source.ts';
+import { recordsSource } from './records/source.ts';
 import { SendLoop } from './send-loop.ts';
 import type { Source, SourceContext, SourceFactory } from './source.ts';
-import { SOURCES } from './sources.ts';
+import { StateSource } from './state/source.ts';
+
+/** The sources start in this order. Each request asks them in the order of their kinds. */
+const SOURCES: readonly SourceFactory[] = [
+  (site, context) => new StateSource(site, context),
+  readingsSources,
+  historySources,
+  recordsSource,
+];
 
 /** The site's side of one node. */
 export class Uplink implements SourceContext {

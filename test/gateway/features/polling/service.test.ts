@@ -3,7 +3,7 @@ import { expect, it } from 'vitest';
 import { AccountDirectory } from '../../../../core/auth/index.ts';
 import { BrokerConnector } from '../../../../core/net/mqtt/index.ts';
 import { VirtualClock } from '../../../../core/time/index.ts';
-import { PollingService } from '../../../../gateway/features/polling/index.ts';
+import { PollingService } from '../../../../gateway/features/polling/service.ts';
 
 it('has a timer only while a device is to be polled, and reports settings that it cannot use', () => {
   const [clock, accounts] = [new VirtualClock(), new AccountDirectory([])];

@@ -1,1 +1,0 @@
-export { type PollingOptions, PollingService } from './service.ts';
