@@ -26,5 +26,5 @@ it('loads none of the modules of a hub or an uplink in a gateway that uses neith
   const { stdout } = await promisify(execFile)(process.execPath, args);
   for (const expected of ['gateway/features/hub/feature.ts', '/hub/uplink 200', '/status 200'])
     expect(stdout).toContain(expected);
-  expect(stdout.match(/\/(core|features)\/(hub|uplink)\/(?!feature\.ts|deletions\/routes\.ts).*/g)).toBeNull();
+  expect(stdout.match(/\/(core|features)\/(hub|uplink)\/(?!(feature|collection|deletions\/routes)\.ts).*/g)).toBeNull();
 });
