@@ -2,10 +2,13 @@ import { cpSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, type MockInstance, vi } from 'vitest';
+import { callSite } from '../../../cli/clients/gateway-api.ts';
+import { DEVICES } from '../../../core/operations/devices.ts';
 import type { ReadOptions } from '../../../gateway/cluster/coordination/index.ts';
 import type { Declaration } from '../../../gateway/collections/index.ts';
 import { refsOf } from '../../../gateway/collections/names.ts';
 import { COLLECTIONS } from '../../../gateway/features/collections.ts';
+import { notesOf } from '../../../gateway/features/notes/feature.ts';
 import { Site } from '../../../gateway/wiring/index.ts';
 import { eventually } from '../../support/eventually.ts';
 import { TestNode, TestSite } from '../../support/in-process/index.ts';
@@ -129,6 +132,15 @@ describe.each([
   );
 });
 
+it("shows a removed device's notes in its record, but not on the next device of its name", async () => {
+  for (const command of ['device add k', 'note add k Defrosted', 'device remove k --yes']) await node.cli(command);
+  expect(await node.cli('note list k')).toContain('Defrosted');
+  await callSite({ data: node.dataDir }, DEVICES.add, { params: { site: 'home', device: 'k' }, body: {} });
+  await node.cli('note add k Fitted');
+  expect((await node.cli('note list k')).match(/Defrosted|Fitted/g)).toEqual(['Fitted']);
+  expect(await notesOf(gatewayOf(node))?.list({ device: 'k' })).toHaveLength(2);
+});
+
 describe('after a restore', () => {
   beforeAll(async () => {
     const file = join(folder, 'backup');
@@ -153,17 +165,24 @@ describe('after a power cut right after a change, a follower without a quorum', 
     await eventually(async () =>
       expect(JSON.stringify(await node.json('node list')).match(/"voter"/g)).toHaveLength(2),
     );
+    await node.cli('site set --time-zone Asia/Tokyo');
     for (const declaration of COLLECTIONS) {
       await write(declaration, about(declaration, 'j'));
-      cpSync(raftFolder(), join(folder, declaration.name), { recursive: true });
+      cpSync(raftFolder(), join(folder, declaration.name), {
+        recursive: true,
+        filter: (path) => !/\/lock-\d/.test(path),
+      });
     }
     await Promise.all(site.nodes.map((one) => one.interrupt()));
   });
   each('has the $name', async (declaration) => {
-    await node.interrupt();
+    // Without a quorum, a stop waits for its last requests to time out.
+    await Promise.all([node.interrupt(), site.clock.advance(6_000, { stepMs: 250 })]);
     rmSync(raftFolder(), { recursive: true });
     cpSync(join(folder, declaration.name), raftFolder(), { recursive: true });
     await node.up();
     expect(await read(declaration, { consistency: 'serializable' })).toEqual(about(declaration, 'j'));
+    // The settings are the first thing that a gateway reads.
+    expect(gatewayOf(node).settings.record.formerZones).toHaveLength(1);
   });
 });

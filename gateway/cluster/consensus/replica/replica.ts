@@ -292,6 +292,8 @@ export class Replica {
 
   #read({ id, query, consistency, deadlineMs }: Read, nowMs: number): void {
     if (consistency === 'serializable') {
+      // If this is the first event after a start, the committed entries are not applied yet.
+      this.#drain(nowMs);
       this.#requests.readNow(id, query);
     } else if (consistency === 'lease' && this.#hasLease(nowMs)) {
       // Wait until the commit index is applied here: followers may be ahead of a leader with a slow disk, and clients may have
