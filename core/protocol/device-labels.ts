@@ -22,5 +22,9 @@ export const deviceLabelsSchema = z.object({
     .array(z.tuple([z.string(), z.string()]))
     .optional()
     .describe('Own names, with the present ones.'),
+  replaced: z
+    .array(z.tuple([z.string(), z.number()]))
+    .optional()
+    .describe('Sensors that were merged into their successors, with the time in ms.'),
 });
 export type DeviceLabels = z.infer<typeof deviceLabelsSchema>;

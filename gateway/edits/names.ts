@@ -16,6 +16,7 @@ export class DeviceNames {
   #names = new Map<string, string>();
   #sources = new Set<string>();
   #present = new Map<string, string>();
+  #replaced = new Map<string, number>();
   #merged = new Map<string, { own: string; atMs: number }[]>();
 
   constructor(log: { readonly edits: readonly Edit[] }) {
@@ -33,6 +34,12 @@ export class DeviceNames {
     this.#refresh();
     const rank = ([own, name]: [string, string]): number => Number(this.#present.get(name) !== own);
     return [...this.#names].filter(([own, name]) => own !== name).sort((one, other) => rank(one) - rank(other));
+  }
+
+  /** The sensors that kept their names when others replaced them, with the time of the merge. */
+  get replaced(): ReadonlyMap<string, number> {
+    this.#refresh();
+    return this.#replaced;
   }
 
   /** The present name of the device that last left this name; undefined if none has, or if a later move has reused it. */
@@ -114,9 +121,11 @@ export class DeviceNames {
     // Release 0.3.0 could give one name to two devices. The later one holds it.
     this.#present = new Map(given.flatMap(([own, name]) => (this.#names.get(own) === name ? [[name, own]] : [])));
     this.#sources = new Set(this.#moves.map(({ from }) => from));
-    this.#merged = new Map();
+    [this.#merged, this.#replaced] = [new Map(), new Map()];
     const holders = new Map<string, string>();
-    for (const { kind, from, to, names, atMs } of this.#moves) {
+    for (const { kind, from, to, names, atMs, untilMs } of this.#moves) {
+      this.#replaced.delete(to);
+      if (untilMs !== undefined) this.#replaced.set(from, atMs);
       const earlier = (name: string) => this.#merged.get(name) ?? [];
       const all = (name: string) => [...earlier(name), { own: holders.get(name) ?? name, atMs }];
       this.#merged.set(to, kind === 'merge' ? [from, to].flatMap(all) : earlier(from)).delete(from);

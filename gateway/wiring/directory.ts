@@ -41,7 +41,8 @@ export function deviceDirectory(
     for (const { row, lastSeenMs, input } of unshared)
       if (input === undefined || !fleet.state) yield { site: row.site, device: row.device, lastSeenMs };
   }
-  const isCurrent = ({ device, lastSeenMs }: Listed): boolean =>
+  const isCurrent = ({ site, device, lastSeenMs }: Listed): boolean =>
+    !(lastSeenMs === undefined && site === ownSite && fleet.names.replaced.has(device)) &&
     !isRetired(device, fleet.names.ownName(device), lastSeenMs);
   function* scan(): Generator<DeviceEntry | undefined> {
     const all: Listed[] = [];

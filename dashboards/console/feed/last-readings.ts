@@ -28,7 +28,10 @@ export function followLastReadings(options: LastReadingsOptions): Timer & { read
   const { clock } = options;
   let dueMs = Number.NEGATIVE_INFINITY;
   let pauseMs = PAUSE_MS_MIN;
+  let { renamed } = options.devices;
   const attempt = async (): Promise<void> => {
+    // A device has no values under its new name yet.
+    if (renamed !== options.devices.renamed) [renamed, dueMs, pauseMs] = [options.devices.renamed, 0, PAUSE_MS_MIN];
     if (clock.monotonicMs() < dueMs || !(await restore(options).catch(() => false))) return;
     dueMs = clock.monotonicMs() + Math.max(pauseMs, options.devices.size * PAUSE_MS_PER_DEVICE);
     pauseMs = Math.min(2 * pauseMs, PAUSE_MS_MAX);
@@ -48,6 +51,7 @@ async function restore({ site, directory, gateways, devices, clock }: LastReadin
   const { removals } = devices;
   const { ok, body } = await gateways.open(DEVICES.list, { query: { all: true } });
   if (!ok) return false;
+  const ownNames = new Map([...devices.renamed].reverse().map(([own, name]) => [name, own]));
   // Each line holds whole elements of the array.
   for await (const line of splitLines(body as AsyncIterable<Uint8Array>)) {
     const slice = DEVICES.list.response.parse(JSON.parse(`[${line.slice(1, line.endsWith(']') ? -1 : undefined)}]`));
@@ -55,7 +59,8 @@ async function restore({ site, directory, gateways, devices, clock }: LastReadin
     if (devices.removals !== removals) return false;
     const now = { wallMs: clock.wallMs(), monotonicMs: clock.monotonicMs() };
     for (const entry of slice) {
-      if (entry.site !== site || isProbe(entry.device) || directory.records.get(entry.device)?.isRemoved) continue;
+      const login = directory.records.get(ownNames.get(entry.device) ?? entry.device);
+      if (entry.site !== site || isProbe(entry.device) || login?.isRemoved) continue;
       // Skips a device with neither a reading nor an input decoder: its state arrives in retained MQTT messages.
       if (entry.lastSeenMs === undefined && entry.input === undefined) continue;
       devices.restore(entry, now);

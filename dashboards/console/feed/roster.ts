@@ -79,8 +79,9 @@ export class DeviceRoster {
       .read(DEVICES.labels, { query: { revision: this.#revision } })
       .catch(() => undefined);
     this.#isPolling = false;
-    const { revision, labels, renamed = [] } = response ?? {};
+    const { revision, labels, renamed = [], replaced = [] } = response ?? {};
     if (revision !== undefined) this.#rename(new Map(renamed));
+    if (revision !== undefined) this.#options.devices.replaced = new Map(replaced);
     const before = this.#labels;
     if (revision !== undefined && labels !== undefined) [this.#revision, this.#labels] = [revision, new Map(labels)];
     for (const name of new Set([...before.keys(), ...this.#labels.keys()])) this.#describe(name);
@@ -90,6 +91,7 @@ export class DeviceRoster {
     const { devices } = this.#options;
     const owns = [...new Set([...devices.renamed.keys(), ...renamed.keys()])];
     const changed = owns.filter((own) => devices.nameOf(own) !== (renamed.get(own) ?? own));
+    if (changed.length === 0) return;
     for (const own of changed) devices.remove(devices.nameOf(own));
     devices.renamed = renamed;
     for (const own of changed) this.#describe(devices.nameOf(own));

@@ -82,6 +82,8 @@ export class DeviceTable {
   isLoading = false;
   /** The present names of renamed devices, by the names in their topics and accounts. */
   renamed: ReadonlyMap<string, string> = new Map();
+  /** When sensors were replaced, in wall ms. Each is left out until a later reading. */
+  replaced: ReadonlyMap<string, number> = new Map();
   readonly #devices = new Map<string, Device>();
   #rate = new RateMeter();
   readonly #max: number;
@@ -284,7 +286,7 @@ export class DeviceTable {
   ): DeviceList {
     const words = query.toLowerCase().split(/\s+/).filter(Boolean);
     const chosen = ids === undefined ? undefined : new Set(ids.split(','));
-    const retired = this.#retired();
+    const retired = this.#retired(now);
     const states = show === 'not-online' ? ['silent', 'offline'] : [show];
     const matches = this.#inOrder(sort, order, now).filter(
       (device) =>
@@ -305,7 +307,7 @@ export class DeviceTable {
   }
 
   counts(now: Instant, sees?: Sees): Overview['devices'] {
-    const retired = this.#retired();
+    const retired = this.#retired(now);
     const counts: Overview['devices'] = { total: 0, online: 0, silent: 0, offline: 0, forgotten: this.#forgotten };
     for (const device of this.#devices.values()) {
       if (isHub(device) || retired.has(device.id) || sees?.(device.id) === false) continue;
@@ -357,9 +359,13 @@ export class DeviceTable {
     return device;
   }
 
-  #retired(): Set<string> {
-    const found = [...this.renamed].filter(([own, id]) => isRetired(id, own, this.#devices.get(id)?.seen?.wallMs));
-    return new Set(found.map(([, id]) => id));
+  #retired({ wallMs }: Instant): Set<string> {
+    const seenMs = (id: string): number | undefined => this.#devices.get(id)?.seen?.wallMs;
+    return new Set([
+      ...[...this.renamed].flatMap(([own, id]) => (isRetired(id, own, seenMs(id)) ? id : [])),
+      // A merge that a wrong clock has dated in the future must not hide a sensor that reports.
+      ...[...this.replaced].flatMap(([id, atMs]) => ((seenMs(id) ?? 0) <= (atMs > wallMs ? 0 : atMs) ? id : [])),
+    ]);
   }
 
   #notePrefixes(id: string): void {

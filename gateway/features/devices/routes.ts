@@ -151,6 +151,12 @@ export function deviceRoutes(
   route(DEVICES.labels, async ({ query, sees }) => {
     const log = auditLogOf(api);
     const labels = log ? await readLabels(log, query.revision) : { revision: 0, labels: [] };
+    // A login that is newer than the merge belongs to another sensor of that name.
+    const replaced = [...names.replaced].filter(([device, atMs]) => {
+      const login = authenticator.directory.records.get(names.ownName(device));
+      return sees?.(device) !== false && !(login?.isRemoved === false && login.updatedMs > atMs);
+    });
+    if (replaced.length > 0) Object.assign(labels, { replaced });
     if (sees) {
       const renamed = names.renamed.filter(([, device]) => sees(device));
       return { ...labels, labels: labels.labels?.filter(([device]) => sees(device)), renamed };
