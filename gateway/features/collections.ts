@@ -1,6 +1,8 @@
 import { LABELS } from '../admin/index.ts';
 import type { Declaration } from '../collections/index.ts';
 import { SITE_SETTINGS } from '../settings/index.ts';
+import { ALERT_RULES, AWAY, CONTACTS, HEARTBEAT } from './alerts/collection.ts';
+import { AUTOMATION_RULES } from './automations/collection.ts';
 import { BOARD_RECORDS } from './boards/boards.ts';
 import { MEMBERS } from './hub/collection.ts';
 import { NOTE_RECORDS } from './notes/notes.ts';
@@ -13,6 +15,11 @@ import { INVITATIONS } from './users/invitations.ts';
 /** Everything that users define. Records follow a rename in this order. */
 export const COLLECTIONS: readonly Declaration[] = [
   LABELS,
+  AUTOMATION_RULES,
+  AWAY,
+  ALERT_RULES,
+  CONTACTS,
+  HEARTBEAT,
   SITE_SETTINGS,
   BOARD_RECORDS,
   NOTE_RECORDS,

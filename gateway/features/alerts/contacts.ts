@@ -4,24 +4,24 @@ import { LatticeError } from '../../../core/errors/index.ts';
 import { ALERTS } from '../../../core/operations/alerts.ts';
 import type { AlertContact, AlertContactRequest, AlertDestination } from '../../../core/protocol/alert-rules.ts';
 import type { Coordinator } from '../../cluster/coordination/index.ts';
+import type { Collection } from '../../collections/index.ts';
 import { SETTING_KEYS } from '../../settings/index.ts';
 import { decryptDestinations, describeDestinations, encryptDestinations } from './channels/index.ts';
 import { contactsOf, type Rule } from './core/index.ts';
 import type { Mirror } from './mirror.ts';
-import { type ContactRecord, contactKey, contactTarget, type Target } from './records.ts';
-import type { RuleBook } from './rule-book.ts';
+import { type ContactRecord, contactTarget, type Target } from './records.ts';
 
 const CONTACTS_MAX = 200;
 
 /** Named destinations. Rules refer to them by name, so a replaced one applies to all rules, and to queued notifications. */
 export class Contacts {
-  readonly #book: RuleBook;
+  readonly #records: Collection<ContactRecord>;
   readonly #mirror: Mirror;
   readonly #keys: SiteKeyRing;
   readonly #group: Coordinator;
 
-  constructor(book: RuleBook, mirror: Mirror, keys: SiteKeyRing, group: Coordinator) {
-    [this.#book, this.#mirror, this.#keys, this.#group] = [book, mirror, keys, group];
+  constructor(records: Collection<ContactRecord>, mirror: Mirror, keys: SiteKeyRing, group: Coordinator) {
+    [this.#records, this.#mirror, this.#keys, this.#group] = [records, mirror, keys, group];
   }
 
   list(): AlertContact[] {
@@ -52,18 +52,20 @@ export class Contacts {
   }
 
   /** Throws ALERT_CONTACT_UNKNOWN. */
-  check(name: string): Promise<void> {
-    return this.#book.checkContacts({ contacts: [name] });
+  async check(...names: string[]): Promise<void> {
+    for (const name of names)
+      if ((await this.#records.get(name)) === undefined)
+        throw new LatticeError('ALERT_CONTACT_UNKNOWN', `There is no contact ${name}.`);
   }
 
   /** Throws ALERT_CONTACT_CONFLICT. */
   async add({ name, destination, replace }: AlertContactRequest, by: string): Promise<AlertContact> {
     const shown = { name, label: describeDestinations([destination])[0]?.label ?? '' };
-    await this.#book.update(contactKey(name), { act: ALERTS.addContact.audit, details: { ...shown, by } }, (known) => {
+    await this.#records.change(name, { act: ALERTS.addContact.audit, details: { ...shown, by } }, (known) => {
       if (known !== undefined && !replace) conflict(`The contact ${name} exists.`);
       if (known === undefined && this.#mirror.contacts.size >= CONTACTS_MAX)
         conflict(`A site can have at most ${CONTACTS_MAX} contacts.`);
-      return { ...shown, secret: encryptDestinations([destination], this.#keys) } satisfies ContactRecord;
+      return { ...shown, secret: encryptDestinations([destination], this.#keys) };
     });
     return this.#viewOf(shown);
   }
@@ -73,9 +75,10 @@ export class Contacts {
     await this.check(name);
     if ((await this.#group.get(SETTING_KEYS.value('notify')))?.value === JSON.stringify(name))
       conflict(`${name} hears of the site's problems. Choose another contact in the site's settings first.`);
-    await this.#book.update(contactKey(name), { act: ALERTS.removeContact.audit, details: { name, by } }, () => {
+    await this.#records.change(name, { act: ALERTS.removeContact.audit, details: { name, by } }, () => {
       const rules = this.#rulesOf(name);
       if (rules.length > 0) conflict(`These rules still notify ${name}: ${rules.join(', ')}.`);
+      return undefined;
     });
   }
 

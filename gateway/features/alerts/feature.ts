@@ -34,6 +34,7 @@ export const alerts: Feature<Running & { service: AlertService | undefined }> = 
       anomalies.forget(shards);
       engine?.watcher.forget(shards);
     });
+    for (const each of service?.collections.all ?? []) site.collections.add(each);
     engine?.start();
     return {
       service,
@@ -70,12 +71,9 @@ export const alerts: Feature<Running & { service: AlertService | undefined }> = 
   },
 };
 
-async function followEdit(event: EditEvent, site: string, service: AlertService | undefined, { detector }: Alerts) {
+function followEdit(event: EditEvent, site: string, service: AlertService | undefined, { detector }: Alerts) {
   const watcher = service?.engine.watcher;
-  if (event.kind === 'move') {
-    const { from, to, by, kind } = event.move;
-    await service?.moveDevice(from, to, by, kind === 'merge');
-  } else if (event.kind === 'moveSeen') {
+  if (event.kind === 'moveSeen') {
     const { from, to, untilMs } = event.move;
     watcher?.drop(from);
     detector?.move(site, from, untilMs === undefined ? to : undefined);

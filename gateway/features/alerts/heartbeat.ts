@@ -4,14 +4,13 @@ import { LatticeError, messageOf } from '../../../core/errors/index.ts';
 import type { HeartbeatCalls, HeartbeatRequest, HeartbeatView } from '../../../core/protocol/heartbeat.ts';
 import type { Clock } from '../../../core/time/index.ts';
 import { callUrl, decryptDestinations, describeDestinations, encryptDestinations } from './channels/index.ts';
+import type { HeartbeatSetting } from './collection.ts';
 import type { Report } from './core/index.ts';
 import type { Mirror } from './mirror.ts';
 import { HEARTBEAT_KEY } from './records.ts';
 
 const RETRY_MS = 10_000;
 const HINTS = { 404: 'the service does not know this URL, or its monitor is paused', 429: 'use a longer interval' };
-
-type Setting = Pick<HeartbeatView, 'host' | 'intervalMs' | 'idleMs'> & { secret: string };
 
 export interface HeartbeatOptions {
   gateway: string;
@@ -41,7 +40,7 @@ export class Heartbeat {
     return this.#options.mirror.records.has(HEARTBEAT_KEY);
   }
 
-  settingOf({ url, intervalMs, idleMs }: HeartbeatRequest): Setting {
+  settingOf({ url, intervalMs, idleMs }: HeartbeatRequest): HeartbeatSetting {
     const destinations = [{ channel: 'webhook', url } as const];
     const host = describeDestinations(destinations)[0]?.label.split(' ').at(-1) ?? '';
     return { host, intervalMs, idleMs, secret: encryptDestinations(destinations, this.#options.keys) };
@@ -114,10 +113,10 @@ export class Heartbeat {
     return nowMs - this.#stored.atMs > idleMs ? 'no reading has been stored lately' : undefined;
   }
 
-  #setting(): Setting {
+  #setting(): HeartbeatSetting {
     const record = this.#options.mirror.records.get(HEARTBEAT_KEY);
     if (record === undefined) throw new LatticeError('ALERT_RULE_UNKNOWN', 'No heartbeat URL is set.');
-    return JSON.parse(record.value) as Setting;
+    return JSON.parse(record.value) as HeartbeatSetting;
   }
 }
 

@@ -1,6 +1,6 @@
 import type { SiteKeyRing } from '../../../core/auth/index.ts';
 import { getOrCreate, inSlices } from '../../../core/collections/index.ts';
-import { fnv1a, SHARD_COUNT } from '../../../core/protocol/index.ts';
+import { SHARD_COUNT } from '../../../core/protocol/index.ts';
 import type { Detector } from '../../analytics/anomalies/index.ts';
 import type { Operation } from '../../cluster/coordination/index.ts';
 import type { DeviceEntry } from '../../devices/registry/index.ts';
@@ -19,6 +19,7 @@ import {
   type Rule,
   type SiteView,
   samplesIn,
+  selectionOf,
   selects,
   subjectOf,
 } from './core/index.ts';
@@ -108,7 +109,7 @@ export class NoData {
     return changes.flatMap(({ rule, was: [field], is }): [Rule, Observation][] => {
       if (field === undefined || is.length > 0) return [];
       if (gains.some((gain) => gain.rule.condition.kind === rule.condition.kind && gain.is.includes(field))) return [];
-      const noData = { cause: 'moved', selection: fnv1a(rule.device) } as const;
+      const noData = { cause: 'moved', selection: selectionOf(rule) } as const;
       return [[rule, { device: missingKey(rule, device, field), level: 'breach', atMs, noData }]];
     });
   }
@@ -279,7 +280,7 @@ export class NoData {
     const found = this.#silence(rule, device);
     if (noData.cause === 'moved') {
       if (found !== undefined) return { level: 'clear' };
-      return noData.selection !== fnv1a(rule.device) || (ack && scan.coverage !== 'none') ? dropped : undefined;
+      return noData.selection !== selectionOf(rule) || (ack && scan.coverage !== 'none') ? dropped : undefined;
     }
     if (found === undefined || required(device.entry, found.fields).length === 0) return dropped;
     const isHeard = Math.abs(device.seenMs - sinceMs) > 1_000 && device.reporting.skippedMs === undefined;

@@ -1,4 +1,3 @@
-import { isDeepStrictEqual } from 'node:util';
 import type { z } from 'zod';
 import type { SiteKeyRing } from '../../../core/auth/index.ts';
 import { LatticeError, messageOf } from '../../../core/errors/index.ts';
@@ -14,29 +13,23 @@ import {
 } from '../../../core/protocol/alert-rules.ts';
 import { ACK_FOR_MS } from '../../../core/protocol/alert-selection.ts';
 import type { Clock } from '../../../core/time/index.ts';
-import { type Act, type AuditAuthor, auditedTransaction } from '../../cluster/audit-log/index.ts';
-import type { Coordinator, Operation } from '../../cluster/coordination/index.ts';
+import type { Act } from '../../cluster/audit-log/index.ts';
+import type { Collection } from '../../collections/index.ts';
 import { decryptDestinations, describeDestinations, encryptDestinations } from './channels/index.ts';
 import {
   type Audience,
-  contactsOf,
   isAboutDevices,
   isAboutSites,
   isInForce,
   type Machines,
-  matches,
-  movedSelector,
-  movedWhen,
   type RuleRecord,
   ruleOf,
-  selectorText,
   settingsOf,
   storedWhen,
   withParts,
   writtenWhen,
 } from './core/index.ts';
 import type { Mirror } from './mirror.ts';
-import { awayKey, contactKey, put, ruleKey } from './records.ts';
 
 const SILENCES_MAX = 100;
 const DESTINATIONS_MAX = 8;
@@ -48,9 +41,8 @@ type Policy = Audience & Pick<RuleRecord, 'label' | 'severity' | 'repeatMs' | 'a
 type Silence = { device: string; between?: string };
 
 export interface RuleBookOptions {
-  group: Coordinator;
+  rules: Collection<RuleRecord>;
   mirror: Mirror;
-  author: AuditAuthor;
   keys: SiteKeyRing;
   clock: Clock;
   machines?: Machines | undefined;
@@ -158,43 +150,11 @@ export class RuleBook {
     });
   }
 
-  /** Makes the rules and their silences treat `to` as they treated `from`. Their alerts on other devices continue. */
-  async moveDevice(from: string, to: string, by: string, isMerge: boolean): Promise<void> {
-    const moved = (record: RuleRecord): RuleRecord => {
-      const { when, selector } = ruleOf(record);
-      const follow = <T extends Silence>(silence: T): T[] =>
-        !isMerge && matches(silence.device, from) && !matches(silence.device, to)
-          ? [silence, { ...silence, device: to }]
-          : [silence];
-      const silences = record.silences.flatMap(follow);
-      const recurring = record.recurringSilences && { recurringSilences: record.recurringSilences.flatMap(follow) };
-      const device = selectorText(movedSelector(selector, from, to, isMerge));
-      const until = record.until && { until: movedWhen(record.until, from, to) };
-      return { ...record, ...until, ...recurring, when: storedWhen(movedWhen(when, from, to)), device, silences };
-    };
-    const away = await this.#options.group.get(awayKey(from));
-    if (away !== undefined) {
-      const moves = isMerge ? [] : [put(awayKey(to), JSON.parse(away.value))];
-      await this.commit({ act: ALERTS.away.audit, details: { from, to, by } }, [
-        ...moves,
-        { op: 'delete', range: { key: away.key } },
-      ]);
-    }
-    const { keyValues } = await this.#options.group.range({ prefix: ruleKey('') });
-    for (const { value } of keyValues) {
-      const record = JSON.parse(value) as RuleRecord;
-      if (!isAboutDevices(ruleOf(record).condition) || isDeepStrictEqual(moved(record), record)) continue;
-      await this.#change(
-        record.name,
-        { act: ALERTS.edit.audit, details: { from, to, by } },
-        (known) => known && moved(known),
-      );
-    }
-  }
-
   /** Throws ALERT_RULE_UNKNOWN, as do the methods below. */
   async remove(name: string, by: string): Promise<void> {
-    await this.#change(name, { act: ALERTS.remove.audit, details: { by } }, (known) => void existing(name, known));
+    const act = { act: ALERTS.remove.audit, details: { by } };
+    // A rule that cannot be read has a revision too.
+    await this.#change(name, act, (_, { revision }) => void existing(name, revision || undefined));
   }
 
   /** `devices` replaces the request's pattern. */
@@ -249,13 +209,6 @@ export class RuleBook {
     return isAboutNodes ? withParts(device, this.#options.machines) : [device];
   }
 
-  /** Throws ALERT_CONTACT_UNKNOWN. */
-  async checkContacts(audience: Audience): Promise<void> {
-    for (const name of contactsOf(audience))
-      if ((await this.#options.group.get(contactKey(name))) === undefined)
-        throw new LatticeError('ALERT_CONTACT_UNKNOWN', `There is no contact ${name}.`);
-  }
-
   noteTest(name: string, by: string): Promise<RuleRecord> {
     return this.#change(name, { act: ALERTS.test.audit, details: { by } }, (known) => existing(name, known));
   }
@@ -269,6 +222,7 @@ export class RuleBook {
       name: request.name,
       id,
       ...settings,
+      selection: known?.device === settings.device ? known.selection : undefined,
       destinations: describeDestinations(request.destinations),
       secret: encryptDestinations(request.destinations, keys),
       silences: known?.silences ?? [],
@@ -288,40 +242,12 @@ export class RuleBook {
     }
   }
 
-  /** Commits writes outside the rules together with their audit log entry. */
-  async commit(act: Act, operations: Operation[]): Promise<void> {
-    const { group, mirror, author, clock } = this.#options;
-    const result = await auditedTransaction({ group, clock, author }, act, { compare: [], operations });
-    if (result.succeeded && operations.length > 0) await mirror.reach(result.revision);
-  }
-
   #change<T extends RuleRecord | undefined>(
     name: string,
     { act, details }: Act,
-    next: (known: RuleRecord | undefined) => T,
+    next: (known: RuleRecord | undefined, draft: { revision: number }) => T,
   ): Promise<T> {
-    return this.update(ruleKey(name), { act, details: { name, ...details } }, next);
-  }
-
-  /** Replaces a record by compare-and-swap, or deletes it if `next` returns nothing. `next` may add to `writes`. */
-  async update<Known, T>(
-    key: string,
-    act: Act,
-    next: (known: Known | undefined, writes: Operation[], revision: number) => T | Promise<T>,
-  ): Promise<T> {
-    const { group, mirror, author, clock } = this.#options;
-    for (;;) {
-      const stored = await group.get(key);
-      const [writes, revision] = [[] as Operation[], stored?.modRevision ?? 0];
-      const record = await next(stored && (JSON.parse(stored.value) as Known), writes, revision);
-      const result = await auditedTransaction({ group, clock, author }, act, {
-        compare: [{ key, target: 'modRevision', op: '=', value: revision }],
-        operations: [...writes, record === undefined ? { op: 'delete', range: { key } } : put(key, record)],
-      });
-      if (!result.succeeded) continue;
-      await mirror.reach(result.revision);
-      return record;
-    }
+    return this.#options.rules.change(name, { act, details: { name, ...details } }, next);
   }
 }
 

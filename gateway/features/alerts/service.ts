@@ -1,3 +1,4 @@
+import { z } from 'zod';
 import type { Sees } from '../../../core/auth/index.ts';
 import { inSlices } from '../../../core/collections/index.ts';
 import { LatticeError, messageOf } from '../../../core/errors/index.ts';
@@ -18,12 +19,15 @@ import { randomDigits } from '../../../core/random/index.ts';
 import type { Limit } from '../../../core/report/index.ts';
 import type { UnitSystem } from '../../../core/units/index.ts';
 import type { AuditAuthor } from '../../cluster/audit-log/index.ts';
+import { Collections } from '../../collections/index.ts';
 import type { DeviceEntry } from '../../devices/registry/index.ts';
+import { ALERT_RULES, AWAY, CONTACTS, HEARTBEAT } from './collection.ts';
 import { Contacts } from './contacts.ts';
 import {
   type Alert,
   acknowledge,
   clarifiedWhen,
+  contactsOf,
   keyOf,
   matches,
   type Rule,
@@ -40,16 +44,7 @@ import { Engine, type EngineOptions } from './engine.ts';
 import { firesOnAnyCheck, metricAlerts } from './metric-alerts.ts';
 import { movedEvents } from './moves.ts';
 import { plainWords } from './plain-words.ts';
-import {
-  type AwayRecord,
-  awayKey,
-  type EventRecord,
-  HEAD_KEY,
-  HEARTBEAT_KEY,
-  put,
-  stateWrites,
-  targetsOf,
-} from './records.ts';
+import { type EventRecord, HEAD_KEY, stateWrites, targetsOf } from './records.ts';
 import { existing, plain, RuleBook, type RuleChange, type RuleRequest } from './rule-book.ts';
 import { Scoped } from './scoped.ts';
 import { activeAlerts, activeText, deliveriesOf, type HistoryQuery, historyOf, ruleView } from './views.ts';
@@ -63,6 +58,8 @@ const CACHED_MS_PER_DEVICE = 3;
 const ALONE = 'This gateway notifies on its own, and shows only the alerts that it knows.';
 const UNCONFIRMED = ' The rule is unconfirmed: it may have been changed or removed on another node.';
 
+const HEAD = { name: 'alert sequence', prefix: HEAD_KEY, schema: z.unknown(), auditsUnchanged: true };
+
 type Sources = WarningSources & { count: number };
 
 export interface AlertServiceOptions extends EngineOptions {
@@ -73,6 +70,8 @@ export interface AlertServiceOptions extends EngineOptions {
 export class AlertService {
   readonly engine: Engine;
   readonly contacts: Contacts;
+  /** A change through these resolves once this gateway's mirror has it. */
+  readonly collections: Collections;
   readonly #options: AlertServiceOptions;
   readonly #book: RuleBook;
   #checked: { version: number; untilMs: number; warnings: Promise<Map<string, string[]>> } | undefined;
@@ -81,8 +80,16 @@ export class AlertService {
     this.#options = options;
     this.engine = new Engine(options);
     const { mirror } = this.engine;
-    this.#book = new RuleBook({ ...options, group: options.agreement.coordinator, mirror, newId: () => this.#newId() });
-    this.contacts = new Contacts(this.#book, mirror, options.keys, options.agreement.coordinator);
+    const group = options.agreement.coordinator;
+    const deps = { ...options, group, onCommit: (revision: number) => mirror.reach(revision) };
+    this.collections = new Collections([AWAY, ALERT_RULES], deps);
+    this.#book = new RuleBook({
+      ...options,
+      rules: this.collections.of(ALERT_RULES),
+      mirror,
+      newId: () => this.#newId(),
+    });
+    this.contacts = new Contacts(this.collections.of(CONTACTS), mirror, options.keys, group);
   }
 
   /** Throws COORDINATION_UNAVAILABLE just after a start without a quorum, as do `rules` and `history`. */
@@ -153,13 +160,13 @@ export class AlertService {
   }
 
   async add(request: RuleRequest, by: string): Promise<AlertRule> {
-    await this.#book.checkContacts(request);
+    await this.contacts.check(...contactsOf(request));
     const until = request.until && this.#clarified(request.until);
     return this.#started(await this.#book.add({ ...request, when: this.#clarified(request.when), until }, by));
   }
 
   async edit(name: string, change: RuleChange, by: string): Promise<AlertRule> {
-    await this.#book.checkContacts(change);
+    await this.contacts.check(...contactsOf(change));
     const clarified = { ...change };
     for (const key of ['when', 'until'] as const) {
       const text = change[key];
@@ -168,18 +175,13 @@ export class AlertService {
     return this.#started(await this.#book.edit(name, clarified, by));
   }
 
-  /** Call when a device of this site is renamed or merged into another. */
-  moveDevice(from: string, to: string, by: string, isMerge = false): Promise<void> {
-    return this.#book.moveDevice(from, to, by, isMerge);
-  }
-
   /** Throws DEVICE_UNKNOWN. */
   async setAway(device: string, isAway: boolean, by: string): Promise<{ device: string; isAway: boolean }> {
     if (isAway && !this.#hasReported(this.#options.entryOf(device)))
       throw new LatticeError('DEVICE_UNKNOWN', `No device named ${device} has reported.`);
-    const record: AwayRecord = { sinceMs: Math.floor(this.#options.clock.wallMs()) };
+    const record = { sinceMs: Math.floor(this.#options.clock.wallMs()) };
     const act = { act: ALERTS.away.audit, details: { device, isAway, by } };
-    await this.#book.update(awayKey(device), act, () => (isAway ? record : undefined));
+    await this.collections.of(AWAY).change(device, act, () => (isAway ? record : undefined));
     return { device, isAway };
   }
 
@@ -213,7 +215,7 @@ export class AlertService {
     let result: AckResult = { when: '', devices: [] };
     // Swaps the head as the leader does, so that an acknowledgement and an escalation cannot overwrite each other.
     const act = { act: ALERTS.ack.audit, details: plain({ name, ...request, by }) };
-    await this.#book.update(HEAD_KEY, act, async (_, writes, revision) => {
+    await this.collections.of(HEAD).change('', act, async (_, { writes, revision }) => {
       await mirror.reach(revision);
       if (this.engine.isAlone || mirror.revision < revision)
         throw new LatticeError('COORDINATION_UNAVAILABLE', 'The acknowledgement cannot be saved yet.');
@@ -270,23 +272,21 @@ export class AlertService {
   async setHeartbeat(request: HeartbeatRequest, by: string): ReturnType<AlertService['heartbeat']> {
     const setting = this.engine.heartbeat.settingOf(request);
     const { secret: _secret, ...shown } = setting;
-    await this.#book.commit({ act: ALERTS.setHeartbeat.audit, details: { ...shown, by } }, [
-      put(HEARTBEAT_KEY, setting),
-    ]);
+    const act = { act: ALERTS.setHeartbeat.audit, details: { ...shown, by } };
+    await this.collections.of(HEARTBEAT).change('', act, () => setting);
     return this.heartbeat();
   }
 
   /** Throws ALERT_RULE_UNKNOWN if there is no heartbeat, as does `testHeartbeat`. */
   async removeHeartbeat(by: string): Promise<void> {
     const details = { host: await this.#heartbeatHost(), by };
-    await this.#book.commit({ act: ALERTS.removeHeartbeat.audit, details }, [
-      { op: 'delete', range: { key: HEARTBEAT_KEY } },
-    ]);
+    await this.collections.of(HEARTBEAT).change('', { act: ALERTS.removeHeartbeat.audit, details }, () => undefined);
   }
 
   async testHeartbeat(by: string): Promise<AlertTestResult> {
     const destination = await this.#heartbeatHost();
-    await this.#book.commit({ act: ALERTS.testHeartbeat.audit, details: { host: destination, by } }, []);
+    const act = { act: ALERTS.testHeartbeat.audit, details: { host: destination, by } };
+    await this.collections.of(HEARTBEAT).change('', act, (known) => known);
     const reason = await this.engine.heartbeat.call(this.engine.signal).then(() => undefined, messageOf);
     return { results: [{ destination, ok: reason === undefined, reason }] };
   }

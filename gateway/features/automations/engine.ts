@@ -3,6 +3,7 @@ import type { Logger } from 'pino';
 import { messageOf } from '../../../core/errors/index.ts';
 import { type Clock, type ClockStep, delay, type Span, type Timer } from '../../../core/time/index.ts';
 import type { Transport } from '../../cluster/transport/index.ts';
+import { fromStored } from './collection.ts';
 import { Actor, logged, type Round } from './core/actor.ts';
 import type { Directory } from './core/condition.ts';
 import type { Override } from './core/controller.ts';
@@ -11,7 +12,6 @@ import { Inputs } from './core/inputs.ts';
 import { type Action, keyOf, type Now, type Rule, type Sample, type Target } from './core/rule.ts';
 import { type Output, type Snapshot, Table } from './core/table.ts';
 import type { Outages } from './outages.ts';
-import { fromStored } from './rule-book.ts';
 
 const CHANNEL = 'automations';
 const STOPPED = 'Lattice was stopped';

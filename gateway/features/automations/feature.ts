@@ -82,6 +82,7 @@ async function start(site: Site): Promise<Running> {
     log,
     onRules: (rules) => engine.setRules(rules),
   });
+  site.collections.add(book.collection);
   const stopped = new AbortController();
   const following = book.follow(stopped.signal);
   const unsubscribe = timeTrust.onStep((step) => engine.onStep(step));
@@ -114,8 +115,7 @@ async function start(site: Site): Promise<Running> {
     routes: (app) => automationRoutes(app, site, service),
     observeNewest: (batch, index) => tap.note(batch, index),
     hasRules: () => engine.isInUse,
-    async onEdit(event) {
-      if (event.kind === 'move') await service.moveDevice(event.move.from, event.move.to, event.move.kind === 'merge');
+    onEdit(event) {
       if (event.kind === 'delete') tap.correct(event.entry, event.isDeleted);
     },
     findings: () => service.problems(),

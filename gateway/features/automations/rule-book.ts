@@ -1,13 +1,12 @@
 import type { Logger } from 'pino';
 import { repeat, type Timer } from '../../../core/time/index.ts';
-import { type Act, type AuditLogOptions, auditedTransaction } from '../../cluster/audit-log/index.ts';
+import type { Act, AuditLogOptions } from '../../cluster/audit-log/index.ts';
 import { type Coordinator, follow } from '../../cluster/coordination/index.ts';
-import { thresholdOf } from './core/condition.ts';
+import { Collection } from '../../collections/index.ts';
+import { refuse } from './actions.ts';
+import { AUTOMATION_RULES, HEAD_KEY, movedRule, type Switches } from './collection.ts';
 import type { Rule } from './core/rule.ts';
 
-const PREFIX = 'lattice/automations/v1/rules/';
-/** Written with every change, so that two rules cannot pass their conflict checks at the same time. */
-const HEAD_KEY = 'lattice/automations/v1/head';
 /** A watch stays silent while its gateway is cut off, so only a read shows that the rules are current. */
 const CONFIRM_MS = 5_000;
 
@@ -20,12 +19,19 @@ export interface RuleBookOptions extends AuditLogOptions {
 
 /** The automations in the KV store. Each change commits in one transaction with its audit entry. */
 export class RuleBook {
+  readonly collection: Collection<Rule>;
+  /** Lets a rule take over the successor of its switch. */
+  switches: Switches | undefined;
   readonly #options: RuleBookOptions;
   #revision = -1;
   #version: string | undefined;
 
   constructor(options: RuleBookOptions) {
     this.#options = options;
+    this.collection = new Collection<Rule>(
+      { ...AUTOMATION_RULES, moved: (rule, move, all) => movedRule(rule, move, all, this.switches) },
+      { ...options, onCommit: () => this.rules() },
+    );
   }
 
   async follow(signal: AbortSignal): Promise<void> {
@@ -44,46 +50,22 @@ export class RuleBook {
 
   /** `next` gets all rules, and returns the new value of the named one; undefined removes it. */
   async change(name: string, { act, details }: Act, next: (rules: Rule[]) => Rule | undefined): Promise<void> {
-    const key = PREFIX + name;
-    for (let isDone = false; !isDone; ) {
-      const head = await this.#options.group.get(HEAD_KEY);
-      const rule = next(await this.rules());
-      ({ succeeded: isDone } = await auditedTransaction(
-        this.#options,
-        { act, details: { name, ...details } },
-        {
-          compare: [{ key: HEAD_KEY, target: 'modRevision', op: '=', value: head?.modRevision ?? 0 }],
-          operations: [
-            rule === undefined ? { op: 'delete', range: { key } } : { op: 'put', key, value: toStored(rule) },
-            { op: 'put', key: HEAD_KEY, value: name },
-          ],
-        },
-      ));
-    }
-    await this.rules();
+    const event = { act, details: { name, ...details } };
+    await this.collection.change(name, event, async (_, draft) => next([...(await draft.all()).values()]));
   }
 
   async rules(signal?: AbortSignal): Promise<Rule[]> {
     const before = this.#revision;
-    const { keyValues, revision } = await this.#options.group.range({ prefix: PREFIX }, signal && { signal });
-    const rules = keyValues.map(({ value }) => fromStored(JSON.parse(value)));
+    const { records, damaged, revision } = await this.collection.read(signal && { signal });
+    // The engine would take a damaged rule for a removed one. This way it keeps its saved rules, and reports them.
+    if (damaged.length > 0) refuse(`The automation ${damaged[0]} cannot be read.`);
+    const rules = [...records.values()];
     // Skips a read that a concurrent one has overtaken. Any other lower revision comes from a restored engine.
     if (revision >= this.#revision || before === this.#revision) {
-      const version = keyValues.map(({ modRevision, value }) => modRevision + value).join();
+      const version = JSON.stringify(rules);
       this.#options.onRules(version === this.#version ? undefined : rules);
       [this.#revision, this.#version] = [revision, version];
     }
     return rules;
   }
-}
-
-/** A 0.3.0 gateway would misread the newer conditions. It gets one on a metric that no device has, and so keeps the safe state. */
-function toStored(rule: Rule): string {
-  const isNewer =
-    rule.until ?? rule.staleMsByInput ?? thresholdOf(rule)?.inputs.some(({ metric }) => metric === 'battery low');
-  return JSON.stringify(isNewer ? { ...rule, when: '"needs a newer Lattice" > 0', newerWhen: rule.when } : rule);
-}
-
-export function fromStored({ newerWhen, ...rule }: Rule & { newerWhen?: string }): Rule {
-  return newerWhen === undefined ? rule : { ...rule, when: newerWhen };
 }

@@ -18,7 +18,6 @@ import { isProtected, keyOf, type Request, type Rule, switchKey, type Target } f
 import { OUTPUTS_MAX } from './core/table.ts';
 import { dryRun } from './dry-run.ts';
 import type { Effects, Engine } from './engine.ts';
-import { movedRule } from './moves.ts';
 import { type ReplayOptions, replay } from './replay.ts';
 import type { RuleBook } from './rule-book.ts';
 import { outputsOf, switchOf } from './switches.ts';
@@ -29,7 +28,6 @@ const OVERRIDE_MS = { once: 10_000, default: 3_600_000 };
 /** How long a request waits for its effect. */
 const SETTLE_MS = { poll: 25, confirm: 2_000, max: 5_000 };
 const SWITCHES_LISTED_MAX = 1_000;
-const FORMER_NAMES_MAX = 50;
 const UNCONFIRMED = 'This node has no quorum, and uses its saved copy, which may have been changed or removed.';
 
 export interface AutomationServiceOptions {
@@ -53,6 +51,10 @@ export class AutomationService {
 
   constructor(options: AutomationServiceOptions) {
     this.#options = options;
+    options.book.switches = {
+      directory: options.directory,
+      targetOf: (rule, device, channel) => this.#targetOf(device, channel, rule.createdBy, rule.deviceTimerMs),
+    };
   }
 
   view(): api.AutomationsView {
@@ -254,24 +256,6 @@ export class AutomationService {
       problem:
         isOn === undefined || view.reported === state ? undefined : `${view.switch} has not confirmed the command`,
     };
-  }
-
-  /** Makes the rules follow a renamed or merged device. Idempotent. */
-  async moveDevice(from: string, to: string, isMerge = false): Promise<void> {
-    const { book, directory } = this.#options;
-    const targetOf = (rule: Rule, channel: string | undefined): Target =>
-      this.#targetOf(to, channel, rule.createdBy, rule.deviceTimerMs);
-    const move = { from, to, isMerge, directory, targetOf };
-    const all = await book.rules();
-    for (const rule of all) {
-      const isSame = JSON.stringify(movedRule(rule, all, move)) === JSON.stringify(rule);
-      if (isSame && inputsFrom(rule, from, directory).length === 0) continue;
-      await book.change(rule.name, { act: 'automation.move', details: { from, to } }, (rules) => {
-        const known = rules.find(({ name }) => name === rule.name);
-        const formerNames = [...new Set([...(known?.formerNames ?? []), from])].slice(-FORMER_NAMES_MAX);
-        return known && { ...movedRule(known, rules, move), moved: { from, to }, formerNames };
-      });
-    }
   }
 
   #targetOf(device: string, channel: string | undefined, by?: string, timerMs?: number): Target {

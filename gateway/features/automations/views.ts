@@ -1,5 +1,6 @@
 import { span } from '../../../core/protocol/automation-text.ts';
 import type { Automation, SwitchView } from '../../../core/protocol/automations.ts';
+import { fnv1a } from '../../../core/protocol/index.ts';
 import { actionText } from './actions.ts';
 import { unknownText } from './core/condition.ts';
 import { keyOf, onOff, type Rule, switchKey, switchName, type Target } from './core/rule.ts';
@@ -50,7 +51,8 @@ export function switchView(engine: Engine, target: Target): SwitchView {
 }
 
 /** A device's rename keeps the id, but an edit that began before it would restore the old name. */
-export const revisionOf = ({ id, formerNames = [] }: Rule): string => `${id}.${formerNames.length}`;
+export const revisionOf = ({ id, formerNames = [], locations }: Rule): string =>
+  `${id}.${formerNames.length}${locations.length > 0 ? `.${fnv1a(locations.join())}` : ''}`;
 
 export function ruleView(engine: Engine, rule: Rule, warnings: string[]): Automation {
   const { id, moved, formerNames, holdsStates, target, onEnter, onLeave, ...settings } = rule;

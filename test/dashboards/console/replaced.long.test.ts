@@ -16,7 +16,9 @@ it.each(sweep([1], [1, 3]))('shows only the successor of a replaced sensor, with
     const shown = async () => {
       await clock.advance(250);
       const { rows } = (await session.send('GET', '/api/devices')).body;
-      return Object.fromEntries(rows.map((row: { id: string; values: { level: number } }) => [row.id, row.values.level]));
+      return Object.fromEntries(
+        rows.map((row: { id: string; values: { level: number } }) => [row.id, row.values.level]),
+      );
     };
     await expect.poll(shown, { interval: 1 }).toStrictEqual(levels);
     const { overview } = (await session.send('GET', '/api/mesh')).body;

@@ -37,11 +37,21 @@ export {
   type Rule,
   type RuleRecord,
   ruleOf,
+  selectionOf,
   settingsOf,
   severityOf,
 } from './rule.ts';
 export { type DeviceRules, RuleIndex } from './rule-index.ts';
-export { matches, movedSelector, parseSelector, type Selector, selectorText, selects } from './selector.ts';
+export {
+  matches,
+  movedLocations,
+  movedSelector,
+  parseSelector,
+  type Selector,
+  selectedRefs,
+  selectorText,
+  selects,
+} from './selector.ts';
 export { isInForce, isSilenced, isSilencedThroughout } from './silences.ts';
 export { isAboutSites } from './silent-sites.ts';
 export {

@@ -1,5 +1,5 @@
 import { renameDevice } from '../../../../core/expression/index.ts';
-import type { AlertRule, AlertRuleRequest } from '../../../../core/protocol/index.ts';
+import { type AlertRule, type AlertRuleRequest, fnv1a } from '../../../../core/protocol/index.ts';
 import { type Condition, parseCondition, storedWhen, writtenWhen } from './condition.ts';
 import { FLAP_WINDOW_MS } from './flapping.ts';
 import { takesHysteresis } from './hysteresis.ts';
@@ -14,6 +14,8 @@ export interface RuleRecord extends Omit<AlertRule, 'warnings' | 'isUnconfirmed'
   id: string;
   /** The rule's destinations, encrypted because read-only users can read the KV store. */
   secret: string;
+  /** The hash of `device` as a user last chose it, if a rename has changed it since. */
+  selection?: number | undefined;
 }
 
 /** Its `when` is as the user wrote it. */
@@ -109,6 +111,8 @@ export function movedWhen(when: string, from: string, to: string): string {
   const isFormula = condition.kind === 'threshold' && !condition.isSimple;
   return isFormula ? withAny(when, (formula) => renameDevice(formula, from, to)) : when;
 }
+
+export const selectionOf = ({ selection, device }: RuleRecord): number => selection ?? fnv1a(device);
 
 export function isAboutDevices({ kind }: Condition): boolean {
   return kind === 'threshold' || kind === 'anomaly' || kind === 'silent';

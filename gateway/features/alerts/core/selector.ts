@@ -1,4 +1,6 @@
 import { locationKey } from '../../../../core/protocol/index.ts';
+import type { NameChange, Ref } from '../../../collections/index.ts';
+import type { Condition } from './condition.ts';
 
 /*
  * The devices that a rule covers, as one comma-separated text: patterns, `!exclusions` and percent-encoded `@locations`, such as
@@ -45,6 +47,24 @@ export function movedSelector(selector: Selector, from: string, to: string, isMe
   const isExcluded = !wasCovered && selector.devices.some((pattern) => matches(pattern, from));
   const exclude = isExcluded && isCovered && !isMerge ? [...selector.exclude, to] : selector.exclude;
   return { ...selector, devices, exclude };
+}
+
+export function movedLocations<T extends Selector>(selector: T, { from, to, keepsFrom }: NameChange): T {
+  const moved = (each: string) => (locationKey(each) !== locationKey(from) ? each : keepsFrom ? [each, to] : to);
+  return { ...selector, locations: [...new Set(selector.locations.flatMap(moved))] };
+}
+
+/** Each combination of device, location and metric that a condition reads. A quantity is no metric's name. */
+export function selectedRefs({ devices, locations }: Selector, condition: Condition): Ref[] {
+  const places = locations.length > 0 ? locations : [undefined];
+  const selected = (metric?: string): Ref[] =>
+    devices.flatMap((device) => places.map((location) => ({ device, location, metric })));
+  if (condition.kind !== 'threshold') return selected(condition.kind === 'anomaly' ? condition.metric : undefined);
+  const refs = condition.inputs.flatMap(({ device, metric: name, isQuantity }) => {
+    const metric = isQuantity ? undefined : name;
+    return device === undefined ? selected(metric) : { device, metric };
+  });
+  return condition.inputs.every(({ device }) => device) ? [...refs, ...selected()] : refs;
 }
 
 /** `*` matches any characters. Linear, unlike a regular expression with many wildcards. */

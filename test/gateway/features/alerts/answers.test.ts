@@ -214,7 +214,7 @@ it('notifies after a recurring silence, and counts the escalation from then, des
   site.stepClock(Date.parse('2031-01-01T06:00:00+05:30') - site.clock.wallMs());
   await site.add(ESCALATING);
   await site.settle(site.service.silence('rule', { between: '06:00-06:01', device: 'old' }, 'ada'));
-  await site.settle(site.service.moveDevice('old', 'freezer', 'ada'));
+  await site.moveDevice('old', 'freezer');
   await site.settle(site.service.unsilence('rule', 'ada'));
   await report(0, 55 * S);
   await ack();

@@ -125,7 +125,7 @@ describe('a combined condition', () => {
     await site.add({ when: 'temperature > temperature@outside + 5', device: 'barn' });
     await report({ temperature: 20 });
     await report({ temperature: 10 }, 2 * S, 'outside');
-    await site.settle(site.service.moveDevice('outside', 'yard', 'ada'));
+    await site.moveDevice('outside', 'yard');
     await report({ temperature: 19 }, 2 * S, 'yard');
     expect(site.states).toEqual(['firing', 'resolved']);
     expect(site.sent[0]?.summary).toContain('Temperature is 20 °C, Temperature of outside is 10 °C');
@@ -156,7 +156,7 @@ describe('until', () => {
       until: device === 'barn' ? 'level > 5' : 'level@old > 5',
       device: 'barn',
     });
-    await site.settle(site.service.moveDevice('old', 'tank', 'ada'));
+    await site.moveDevice('old', 'tank');
     await report({ temperature: 31 });
     await report({ level: 1 }, 2 * S, device);
     await report({ temperature: 20 });
@@ -433,7 +433,7 @@ describe('a selection', () => {
   it('covers a renamed device, and keeps the other alerts', async () => {
     await site.add({ when: FROST, device: 'b*' });
     await report({ temperature: 0 });
-    await site.settle(site.service.moveDevice('byre', 'stable', 'ada'));
+    await site.moveDevice('byre', 'stable');
     await report({ temperature: 0 }, 2 * S, 'stable');
     expect(site.sent).toMatchObject([
       { state: 'firing', device: 'barn' },
@@ -556,7 +556,7 @@ describe('after an edit', () => {
     ];
     site.devices.set('shed', { ...site.devices.get('barn')!, device: 'shed' }).delete('barn');
     await site.pass(3 * S);
-    await site.settle(site.service.moveDevice('barn', 'shed', 'ada'));
+    await site.moveDevice('barn', 'shed');
     await report({ temperature: 36 }, 40 * S, 'shed');
     expect((await site.service.view()).active).toMatchObject([{ device: 'shed', state: 'firing' }]);
     await report({ temperature: 20 }, 2 * S, 'shed');

@@ -110,6 +110,10 @@ export class Site {
     return this.sent.map(({ state, summary }) => `${state}: ${summary}`);
   }
 
+  moveDevice(from: string, to: string): Promise<void> {
+    return this.settle(this.service.collections.move({ kind: 'device', from, to, by: 'ada' }));
+  }
+
   get states(): string[] {
     return this.sent.map(({ state }) => state);
   }
@@ -252,7 +256,7 @@ export class Site {
       get: (_, key: 'get' | 'put' | 'transaction' | 'watch') => {
         if (key === 'watch') return watch;
         const isRefused = cutOff.has(name) || (this.fullDisks.has(name) && (key === 'put' || key === 'transaction'));
-        return isRefused ? (...given: object[]) => timeOut(given.at(-1)) : group[key].bind(group);
+        return isRefused ? (...given: object[]) => timeOut(given.at(-1)) : group[key]?.bind(group);
       },
     });
     const listen =

@@ -2,6 +2,7 @@ import fc from 'fast-check';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import type { FieldRow, Scan } from '../../../../core/history/source.ts';
 import { automationRequestSchema } from '../../../../core/protocol/automations.ts';
+import { followName } from '../../../../gateway/collections/index.ts';
 import { Site } from './site.ts';
 
 let site: Site;
@@ -9,6 +10,27 @@ beforeEach(async () => {
   site = await Site.start(1);
 });
 afterEach(() => site.stop());
+
+test("a location's rename leaves the switch on, and refuses an edit that began before it", async () => {
+  const { revision } = await site.add({ devices: [], locations: ['tunnel'] });
+  const rename = { kind: 'location', from: 'Tunnel', to: 'Dome', by: 'ada' } as const;
+  const report = (temperature: number) => {
+    site.send('bed-1', { temperature });
+    return site.pass(3_000);
+  };
+  await report(35);
+  await site.settle(followName(site.book.collection, { ...rename, keepsFrom: true }));
+  // Within the hysteresis, where a rule that starts afresh would be off.
+  await report(29.9);
+  site.bedsLocation = 'Dome';
+  await report(29.9);
+  await site.settle(followName(site.book.collection, rename));
+  await report(29.9);
+  expect([site.toggles, site.service.view().automations[0]?.locations]).toEqual([[true], ['Dome']]);
+  await report(20);
+  expect(site.toggles).toEqual([true, false]);
+  await expect(site.add({ revision })).rejects.toThrow('changed meanwhile');
+});
 
 describe('an edit', () => {
   test('keeps the actions, and is refused after another change', async () => {
@@ -23,7 +45,7 @@ describe('an edit', () => {
 
   test("is refused after its sensor's rename", async () => {
     const { revision } = await site.add({});
-    await site.settle(site.service.moveDevice('greenhouse', 'tunnel'));
+    await site.moveDevice('greenhouse', 'tunnel');
     await expect(site.add({ revision })).rejects.toThrow('changed meanwhile');
   });
 

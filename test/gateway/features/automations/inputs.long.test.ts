@@ -91,14 +91,14 @@ describe('until', () => {
   test('stays on through a rename between its limits', async () => {
     await start({ until: 'temperature < 20' });
     for (const temperature of [35, 28]) await site.hold(temperature);
-    await site.settle(site.service.moveDevice('greenhouse', 'tunnel'));
+    await site.moveDevice('greenhouse', 'tunnel');
     await site.pass(2_000);
     expect(site.toggles).toEqual([true]);
   });
 
   test('follows a rename, with the age limit of its input', async () => {
     await start({ until: 'level@tank < 10', staleMsByInput: { 'level@tank': 5_000 } });
-    await site.settle(site.service.moveDevice('tank', 'butt'));
+    await site.moveDevice('tank', 'butt');
     site.send('butt', { level: 50 });
     await site.hold(35, 7_000);
     expect([site.toggles, fan()?.reason]).toEqual([[true, false], 'no fresh reading of level@butt: safe state']);
@@ -167,11 +167,11 @@ describe('a dead sensor', () => {
     await start({ devices: ['bed-*'] });
     site.send('bed-1', { temperature: 35 });
     await site.pass(500);
-    await site.settle(site.service.moveDevice('bed-1', 'bed-2'));
+    await site.moveDevice('bed-1', 'bed-2');
     site.devices.delete('bed-1');
     site.send('bed-2', { temperature: 20 });
     await site.pass(500);
-    await site.settle(site.service.moveDevice('bed-2', 'bed-3'));
+    await site.moveDevice('bed-2', 'bed-3');
     await site.pass(500);
     expect(site.toggles).toEqual([true, false]);
   });

@@ -442,7 +442,7 @@ describe('rules', () => {
     await site.hold(35);
     site.names.set('plug', 'plug-replaced').set('spare', to);
     site.describe(to, { state: true }, 'zigbee2mqtt');
-    await site.settle(site.service.moveDevice(from, to, true));
+    await site.moveDevice(from, to, true);
     await site.hold(35, 20_000);
     expect([site.isOn, [...site.others]]).toEqual([false, [['zigbee2mqtt/spare/set', true]]]);
     expect([fan()?.switch, fan()?.warnings, site.service.problems()]).toEqual([`${to}:state`, [], []]);
@@ -454,7 +454,7 @@ describe('rules', () => {
     site.describe('spare', { relay: false }, 'tasmota');
     await site.add({ name: 'other', switch: 'spare' });
     site.names.set('plug', 'plug-replaced');
-    await site.settle(site.service.moveDevice('plug', 'spare', true));
+    await site.moveDevice('plug', 'spare', true);
     expect(site.service.view().automations.map(({ warnings }) => warnings)).toEqual([
       [expect.stringMatching(/still drives the switch that spare replaced/)],
       [],
@@ -465,8 +465,7 @@ describe('rules', () => {
     await start({});
     await site.hold(35);
     site.names.set('plug', 'plug-renamed');
-    for (const name of ['greenhouse', 'plug', 'plug'])
-      await site.settle(site.service.moveDevice(name, `${name}-renamed`));
+    for (const name of ['greenhouse', 'plug', 'plug']) await site.moveDevice(name, `${name}-renamed`);
     await site.pass(2_000);
     expect(fan()).toMatchObject({ devices: ['greenhouse-renamed'], switch: 'plug-renamed:relay' });
     expect(site.toggles).toEqual([true]);

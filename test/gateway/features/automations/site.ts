@@ -6,6 +6,7 @@ import type { MetricValue } from '../../../../core/protocol/index.ts';
 import { type Clock, type Timer, VirtualClock } from '../../../../core/time/index.ts';
 import { beginAuditLog } from '../../../../gateway/cluster/audit-log/index.ts';
 import type { Transport } from '../../../../gateway/cluster/transport/index.ts';
+import { followName } from '../../../../gateway/collections/index.ts';
 import { type DeviceEntry, DeviceRegistry } from '../../../../gateway/devices/registry/index.ts';
 import { actionText } from '../../../../gateway/features/automations/actions.ts';
 import {
@@ -42,6 +43,7 @@ export class Site {
   readonly clock = new VirtualClock(Date.parse('2027-01-15T12:00:00Z'));
   readonly store = new MemoryStore(this.clock);
   readonly group = new MemoryCoordinator(this.store);
+  bedsLocation = 'Tunnel';
   readonly nodes = new Map<string, Node>();
   readonly devices = new Map<string, DeviceEntry>();
   /** Every command that left a gateway on the plug's side of the network. */
@@ -93,6 +95,10 @@ export class Site {
 
   get book(): RuleBook {
     return (this.nodes.values().next().value as Node).book;
+  }
+
+  moveDevice(from: string, to: string, isMerge = false): Promise<void> {
+    return this.settle(followName(this.book.collection, { kind: 'device', from, to, by: 'ada', isMerge }));
   }
 
   get actors(): string[] {
@@ -259,7 +265,7 @@ export class Site {
     const directory = {
       entry: (device: string) => node.outages.apply(this.devices.get(device)),
       names: () => [...this.devices.keys()],
-      locationOf: (device: string) => (device.startsWith('bed') ? 'Tunnel' : undefined),
+      locationOf: (device: string) => (device.startsWith('bed') ? this.bedsLocation : undefined),
       ownName: (device: string) =>
         [...this.names].find(([, name]) => name === device)?.[0] ?? device.replace('-renamed', ''),
       nameOf: (own: string) => this.names.get(own) ?? own,

@@ -1,0 +1,101 @@
+import { isDeepStrictEqual } from 'node:util';
+import { z } from 'zod';
+import { ALERTS } from '../../../core/operations/alerts.ts';
+import type { Declaration, NameChange } from '../../collections/index.ts';
+import {
+  contactsOf,
+  isAboutDevices,
+  matches,
+  movedLocations,
+  movedSelector,
+  movedWhen,
+  type RuleRecord,
+  ruleOf,
+  selectedRefs,
+  selectionOf,
+  selectorText,
+  settingsOf,
+  storedWhen,
+} from './core/index.ts';
+import { type AwayRecord, awayKey, type ContactRecord, contactKey, HEARTBEAT_KEY, ruleKey } from './records.ts';
+
+/** A rule's record includes its silences. */
+export const ALERT_RULES: Declaration<RuleRecord> = {
+  name: 'alert rule',
+  prefix: ruleKey(''),
+  schema: z.custom<RuleRecord>((record) => Array.isArray(ruleOf(record as RuleRecord).silences)),
+  auditsUnchanged: true,
+  refs(record) {
+    const { condition, selector } = ruleOf(record);
+    const contacts = contactsOf(record).map((contact) => ({ contact }));
+    return isAboutDevices(condition) ? [...selectedRefs(selector, condition), ...contacts] : contacts;
+  },
+  moved: movedRule,
+  moveAct: ALERTS.edit.audit,
+  moveDetails: (after, _, change) =>
+    after && change?.kind === 'location' ? { locations: ruleOf(after).selector.locations } : {},
+  example: ({ device, metric, location, contact }) => ({
+    ...settingsOf({ when: `${metric} > 5`, device, locations: [location] }),
+    name: 'example',
+    id: '1',
+    createdBy: 'ada',
+    createdAtMs: 0,
+    secret: '',
+    destinations: [],
+    contacts: [contact],
+    silences: [],
+  }),
+};
+
+export const CONTACTS: Declaration<ContactRecord> = {
+  name: 'contact',
+  prefix: contactKey(''),
+  schema: z.object({ name: z.string(), label: z.string(), secret: z.string() }),
+};
+
+export const AWAY: Declaration<AwayRecord> = {
+  name: 'device that is put away',
+  prefix: awayKey(''),
+  schema: z.object({ sinceMs: z.number() }),
+  auditsUnchanged: true,
+  isKeyedByDevice: true,
+  moveAct: ALERTS.away.audit,
+  merged: (_, own) => own,
+  removed: () => undefined,
+  reused: () => undefined,
+};
+
+const heartbeatSchema = z.object({ host: z.string(), intervalMs: z.number(), idleMs: z.number(), secret: z.string() });
+export type HeartbeatSetting = z.output<typeof heartbeatSchema>;
+
+export const HEARTBEAT: Declaration<HeartbeatSetting> = {
+  name: 'heartbeat',
+  prefix: HEARTBEAT_KEY,
+  schema: heartbeatSchema,
+  auditsUnchanged: true,
+};
+
+/** The rule and its silences treat `to` as they treated `from`. It keeps its id, so its alerts continue. */
+function movedRule(record: RuleRecord, change: NameChange): RuleRecord {
+  const { kind, from, to, site, isMerge } = change;
+  const { when, selector, condition } = ruleOf(record);
+  if (site !== undefined || !isAboutDevices(condition)) return record;
+  const device = selectorText(
+    kind === 'location' ? movedLocations(selector, change) : movedSelector(selector, from, to, isMerge),
+  );
+  const rule = device === record.device ? record : { ...record, device, selection: selectionOf(record) };
+  if (kind === 'location') return rule;
+  const follow = <T extends { device: string }>(silence: T, _: number, all: T[]): T[] => {
+    if (isMerge || !matches(silence.device, from) || matches(silence.device, to)) return [silence];
+    const moved = { ...silence, device: to };
+    if (silence.device === from) return [moved];
+    return all.some((each) => isDeepStrictEqual(each, moved)) ? [silence] : [silence, moved];
+  };
+  return {
+    ...rule,
+    when: storedWhen(movedWhen(when, from, to)),
+    until: rule.until && movedWhen(rule.until, from, to),
+    silences: rule.silences.flatMap(follow),
+    recurringSilences: rule.recurringSilences?.flatMap(follow),
+  };
+}

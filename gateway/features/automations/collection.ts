@@ -1,0 +1,101 @@
+import { z } from 'zod';
+import { automationRequestSchema } from '../../../core/protocol/automations.ts';
+import type { Declaration, NameChange } from '../../collections/index.ts';
+import { movedLocations, movedSelector, movedWhen, selectedRefs } from '../alerts/core/index.ts';
+import { conflictOf } from './checks.ts';
+import { type Directory, inputsFrom, thresholdOf } from './core/condition.ts';
+import type { Rule, Target } from './core/rule.ts';
+
+const FORMER_NAMES_MAX = 50;
+/** Written with every change, so that two rules cannot pass their conflict checks at the same time. */
+export const HEAD_KEY = 'lattice/automations/v1/head';
+
+/** A running gateway's devices. */
+export interface Switches {
+  directory: Directory & { ownName(device: string): string };
+  /** Resolves an output of a device as the rule's switch. Throws if it has none. */
+  targetOf: (rule: Rule, device: string, channel: string | undefined) => Target;
+}
+
+export const AUTOMATION_RULES: Declaration<Rule> = {
+  name: 'automation',
+  prefix: 'lattice/automations/v1/rules/',
+  head: HEAD_KEY,
+  schema: z.custom<Rule>((rule) => Array.isArray((rule as Rule).onEnter)),
+  encode: toStored,
+  decode: (value) => fromStored(JSON.parse(value)),
+  refs(rule) {
+    const threshold = thresholdOf(rule);
+    const commanded = [rule.target, ...rule.onEnter, ...rule.onLeave].filter((part) => part && 'device' in part);
+    return [...(threshold ? selectedRefs(rule, threshold) : []), ...(commanded as { device: string }[])];
+  },
+  moved: movedRule,
+  moveAct: 'automation.move',
+  example: ({ device, metric, location }) => ({
+    ...automationRequestSchema.parse({ name: 'example', when: `${metric} > 5`, devices: [device] }),
+    id: '1',
+    createdBy: 'ada',
+    isPaused: false,
+    locations: [location],
+    onEnter: [],
+    onLeave: [],
+  }),
+};
+
+/** A 0.3.0 gateway would misread the newer conditions. It gets one on a metric that no device has, and so keeps the safe state. */
+function toStored(rule: Rule): string {
+  const isNewer =
+    rule.until ?? rule.staleMsByInput ?? thresholdOf(rule)?.inputs.some(({ metric }) => metric === 'battery low');
+  return JSON.stringify(isNewer ? { ...rule, when: '"needs a newer Lattice" > 0', newerWhen: rule.when } : rule);
+}
+
+export function fromStored({ newerWhen, ...rule }: Rule & { newerWhen?: string }): Rule {
+  return newerWhen === undefined ? rule : { ...rule, when: newerWhen };
+}
+
+/** The rule keeps its id, and so its switch keeps its state and timers. */
+export function movedRule(rule: Rule, move: NameChange, rules: Rule[], switches?: Switches): Rule {
+  const { kind, from, to, site, isMerge } = move;
+  if (site !== undefined) return rule;
+  if (kind === 'location') return movedLocations(rule, move);
+  const renamed = <T extends object>(part: T): T =>
+    'device' in part && part.device === from ? { ...part, device: to } : part;
+  const target = rule.target && renamed(rule.target);
+  const { devices, exclude } = movedSelector(rule, from, to, isMerge);
+  const movedInput = ([name, ms]: [string, number]): [string, number] => [
+    name.endsWith(`@${from}`) ? name.slice(0, -from.length) + to : name,
+    ms,
+  ];
+  const next = {
+    ...rule,
+    devices: [...new Set(devices)],
+    exclude,
+    when: rule.when && movedWhen(rule.when, from, to),
+    until: rule.until && movedWhen(rule.until, from, to),
+    staleMsByInput: rule.staleMsByInput && Object.fromEntries(Object.entries(rule.staleMsByInput).map(movedInput)),
+    target: switches && target?.device === to ? presentTarget(rule, target, rules, switches) : target,
+    onEnter: rule.onEnter.map(renamed),
+    onLeave: rule.onLeave.map(renamed),
+  };
+  // The device's location may have moved to its new name already.
+  const locationOf = () => switches?.directory.locationOf(from) ?? switches?.directory.locationOf(to);
+  const isRead = inputsFrom(rule, from, { locationOf }).length > 0;
+  if (!isRead && JSON.stringify(next) === JSON.stringify(rule)) return rule;
+  const formerNames = [...new Set([...(rule.formerNames ?? []), from])].slice(-FORMER_NAMES_MAX);
+  return { ...next, moved: { from, to }, formerNames };
+}
+
+function presentTarget(rule: Rule, target: Target, rules: Rule[], { directory, targetOf }: Switches): Target {
+  if (target.ownName === directory.ownName(target.device)) return target;
+  // The switch was replaced. Its successor may run other firmware, with another name for its only output.
+  const others = rules.filter(({ name }) => name !== rule.name);
+  for (const channel of /^(relay|state)$/.test(target.output) ? [target.output, undefined] : [target.output]) {
+    try {
+      const next = targetOf(rule, target.device, channel);
+      return conflictOf({ ...rule, target: next }, others, directory) === undefined ? next : target;
+    } catch {
+      // `list` warns of a rule that still drives the old switch.
+    }
+  }
+  return target;
+}
