@@ -4,3 +4,4 @@ export type { CollectionDeps, Declaration, NameChange, Ref } from './declaration
 export { recordIn } from './declaration.ts';
 export { followName, movedScope, releaseName, scopeRefs } from './names.ts';
 export { engineOptions, restoredEntry } from './restore.ts';
+export { type RestorePolicy, withFields } from './restore-policy.ts';

@@ -18,11 +18,7 @@ import {
 } from '../../../core/local-mesh/index.ts';
 import { writeSeed } from '../../../gateway/cluster/bootstrap/index.ts';
 import type { KeyValue } from '../../../gateway/cluster/coordination/index.ts';
-import { restoredEntry } from '../../../gateway/collections/index.ts';
-import { withoutAcks } from '../../../gateway/features/alerts/index.ts';
-import { COLLECTIONS } from '../../../gateway/features/collections.ts';
-import { type HubChoices, withHubChoices } from '../../../gateway/features/hub/restore.ts';
-import { withBackupsPaused } from '../../../gateway/jobs/backups/index.ts';
+import { restored } from '../../../gateway/features/restore.ts';
 import { DEPS } from '../../clients/site.ts';
 import type { BackupRecord } from './archive.ts';
 import { restoreSequences } from './restore-sequences.ts';
@@ -40,7 +36,7 @@ const decoded = (data: string): Buffer => Buffer.from(data, 'base64');
 export async function rebuildFolder(
   dataDir: string,
   records: AsyncIterable<BackupRecord>,
-  options: HubChoices & { singleNode: boolean },
+  options: { singleNode: boolean },
 ): Promise<void> {
   const write = async (name: string, data: Buffer): Promise<void> => {
     await makePrivateDirectory(dirname(join(dataDir, name)));
@@ -56,13 +52,7 @@ export async function rebuildFolder(
       await write(`gateway-1/artifacts/${record.hash}`, decoded(record.data));
     if (record.type === 'retained') retained.push(decoded(record.data));
     if (record.type === 'state') state.push(decoded(record.data));
-    if (record.type === 'key')
-      keys.push(
-        ...restoredEntry(COLLECTIONS, { ...record, leaseId: '' }, 'restore')
-          .map(withoutAcks)
-          .map(withBackupsPaused)
-          .flatMap((entry) => withHubChoices(entry, options)),
-      );
+    if (record.type === 'key') keys.push(...restored({ ...record, leaseId: '' }, options));
     if (record.type === 'revision') revision = record.revision;
   }
   await write('gateway-1/state/checkpoint', Buffer.concat(state));

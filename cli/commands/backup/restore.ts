@@ -16,7 +16,7 @@ import {
 } from '../../../core/files/index.ts';
 import { guardSpace, RESTORE_FOLDER, readCounts } from '../../../core/local-mesh/index.ts';
 import { isRemoteAddress } from '../../../core/operations/backup-remote.ts';
-import type { HubChoices } from '../../../gateway/features/hub/restore.ts';
+import { RESTORE_POLICIES } from '../../../gateway/features/restore.ts';
 import { DRIVE_FOLDER, readRecoveryKey, remoteFolderOf } from '../../../gateway/jobs/backups/index.ts';
 import { keyToRead } from '../encryption/encryption.ts';
 import { replacingEmptySite } from '../serve/replace-site.ts';
@@ -33,12 +33,12 @@ import { keysIn, prefixOf } from './snapshots/repository.ts';
 import { folderTarget, type Target } from './snapshots/target.ts';
 import { Summary } from './summary.ts';
 
-export interface RestoreOptions extends HubChoices, ReadOptions {
+/** The features read their own options from it too. */
+export interface RestoreOptions extends ReadOptions {
   list?: boolean;
   recoveryKey?: boolean;
   unverified?: boolean;
   snapshot?: number;
-  keepSites?: boolean;
   data: string;
   dryRun: boolean;
   singleNode: boolean;
@@ -144,7 +144,7 @@ async function restoreSite(
   if (options.dryRun) {
     return print(summary, `The backup is ${summary.missing?.length ? 'incomplete' : 'intact'}. It holds ${contents}.`);
   }
-  assertSitesChosen(summary, options);
+  const advice = RESTORE_POLICIES.flatMap((policy) => policy.review?.(summary, options) ?? []);
   if (summary.wasEncrypted && key === undefined)
     io().stderr.write(
       'Warning: the original data folder was encrypted. To encrypt this one, start it with --encryption-key-file.\n',
@@ -157,28 +157,8 @@ async function restoreSite(
   const expiry = summary.retentionDays
     ? `Once started, it deletes readings older than ${summary.retentionDays} days. To keep them, first set a higher gateway.retention.readingsDays in its settings.yaml.\n`
     : '';
-  const hub =
-    summary.hasHub && !options.disconnectHub
-      ? 'Once started, it sends its readings and deletions to its hub, unless the original still runs. For a trial copy, restore with --disconnect-hub instead.\n'
-      : '';
-  const paused = summary.hasSchedule
-    ? 'Unless this is a trial copy, continue its scheduled snapshots once it runs: lattice backups --resume\n'
-    : '';
-  const text = `Restored ${contents}.\n${expiry}${hub}${paused}Automations added since the backup are gone; check that their switches are off.\nStart it with: lattice ${command} --data ${dataDir}`;
+  const text = `Restored ${contents}.\n${expiry}${advice.join('\n')}\nStart it with: lattice ${command} --data ${dataDir}`;
   return print({ ...summary, dataDir }, text);
-}
-
-/** A backup cannot know which sites were revoked after it. */
-function assertSitesChosen({ hubSites = [], createdAt }: Summary, { keepSites, revokeSite }: RestoreOptions): void {
-  const names = hubSites.join(', ') || 'none';
-  const unknown = revokeSite?.find((name) => !hubSites.includes(name));
-  if (unknown !== undefined)
-    throw new LatticeError('USAGE', `${unknown} is not among the backup's connected sites: ${names}.`);
-  if (hubSites.length === 0 || keepSites || revokeSite) return;
-  throw new LatticeError(
-    'REFUSED_FOR_SAFETY',
-    `The backup lets these sites send to this hub: ${names}. Name those that were revoked or replaced since ${createdAt} with --revoke-site, or add --keep-sites if none was.`,
-  );
 }
 
 const fillFolder: typeof fillEmptyFolder = (dataDir, fill) =>

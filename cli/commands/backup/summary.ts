@@ -1,11 +1,8 @@
 import { io } from '../../../core/command/io.ts';
 import { count } from '../../../core/command/output.ts';
 import { replaceLine } from '../../../core/command/terminal.ts';
-import { HUB_KEYS } from '../../../core/operations/hub.ts';
 import { MEASUREMENTS } from '../../../core/protocol/index.ts';
-import { alertRuleKey } from '../../../gateway/features/alerts/index.ts';
-import { memberIn } from '../../../gateway/features/hub/restore.ts';
-import { schedulesSnapshots } from '../../../gateway/jobs/backups/index.ts';
+import { policyOf, RESTORE_POLICIES } from '../../../gateway/features/restore.ts';
 import { SETTING_KEYS } from '../../../gateway/settings/index.ts';
 import type { BackupRecord } from './archive.ts';
 
@@ -26,15 +23,13 @@ export class Summary {
   /** Undefined if readings do not expire. */
   retentionDays: number | undefined;
   keys = 0;
-  alertRules = 0;
   retained = 0;
-  /** The sites that may send to this hub. Undefined if there are none. */
-  hubSites: string[] | undefined;
-  hasHub: true | undefined;
-  /** The site has scheduled snapshots, which a restore pauses. */
-  hasSchedule: true | undefined;
   readonly files: string[] = [];
   #defaultPolicy: { name: string; durationS: number } | undefined;
+
+  constructor() {
+    for (const { facts } of RESTORE_POLICIES) Object.assign(this, facts);
+  }
 
   /** `onPoints` gets the number of lines of points so far. */
   async *track(records: AsyncIterable<BackupRecord>, onPoints?: (lines: number) => void): AsyncGenerator<BackupRecord> {
@@ -68,9 +63,8 @@ export class Summary {
   toString(): string {
     const about = this.snapshot && this.readings ? 'about ' : '';
     const readings = this.externalStore === undefined ? `${about}${count(this.readings)} readings, ` : '';
-    const rules =
-      this.alertRules === 0 ? '' : `, ${count(this.alertRules)} alert ${this.alertRules === 1 ? 'rule' : 'rules'}`;
-    return `${readings}${count(this.keys)} KV keys${rules} and ${count(this.retained)} retained messages`;
+    const keys = [`${count(this.keys)} KV keys`, ...RESTORE_POLICIES.flatMap((each) => each.contents?.(this) ?? [])];
+    return `${readings}${keys.join(', ')} and ${count(this.retained)} retained messages`;
   }
 
   #add(record: BackupRecord): void {
@@ -83,14 +77,10 @@ export class Summary {
       this.missing = [...new Set(this.missing).add(`parts of the artifact ${record.artifact}`)];
     if (record.type === 'file') this.files.push(record.name);
     if (record.type === 'key' && !record.key.startsWith('lattice/')) this.keys++;
-    if (record.type === 'key' && record.key.startsWith(alertRuleKey(''))) this.alertRules++;
+    if (record.type === 'key') policyOf(record.key)?.summarize?.(record, this);
     // The restored site also applies it to an external store, which may have been given a longer one since.
     if (record.type === 'key' && record.key === SETTING_KEYS.value('retentionDays') && this.externalStore)
       this.retentionDays = Number(record.value) || undefined;
-    if (record.type === 'key' && record.key === HUB_KEYS.uplink) this.hasHub = true;
-    if (record.type === 'key' && schedulesSnapshots(record)) this.hasSchedule = true;
-    const member = record.type === 'key' ? memberIn(record) : undefined;
-    if (member?.state === 'connected') this.hubSites = [...(this.hubSites ?? []), member.name];
     if (record.type === 'retained') this.retained++;
     if (record.type === 'database') this.#defaultPolicy = record.policies.find(({ isDefault }) => isDefault);
     // Counts only the default retention policy; the others hold rollups of the same readings.

@@ -12,6 +12,7 @@ import { existsMirrored, readMirrored, syncDirectory, writeMirrored } from '../.
 import { loadSecrets, rotatedKeys, saveEngines, saveSecrets, updateKeys } from '../../../core/local-mesh/index.ts';
 import type { OfflineKv } from '../../../gateway/cluster/bootstrap/index.ts';
 import { StateStore } from '../../../gateway/cluster/crdt/index.ts';
+import { RESTORE_POLICIES } from '../../../gateway/features/restore.ts';
 import { markSeparated } from '../../../server/engines/separated.ts';
 import { createSite } from '../../../server/enrol.ts';
 import { ownRecord } from '../../../server/folder.ts';
@@ -21,10 +22,8 @@ import { partId, removedParts } from '../../../server/roster.ts';
 import { DEPS } from '../../clients/site.ts';
 import { reencrypted, separateKeys } from './separate-keys.ts';
 
-/** The CRDT collections that tie this site's history to a hub. */
-const COLLECTIONS = ['hub-history', 'hub-takeovers'];
 /** Credentials, caches under the former keys, and progress in the former cluster; with their mirrors. */
-const PART_FILES = /^(ledger\.key|(accounts|alerts|sessions|shards|kv-copy|engine-progress|uplink-progress)\.json)/;
+const PART_FILES = /^(ledger\.key|(accounts|sessions|shards|kv-copy|engine-progress)\.json)/;
 const SITE_FILES = /^(config|(operator\.key|mesh\.json)(\.mirror)?)$/;
 const deps = { ...DEPS, log: pino({ level: 'silent' }) };
 
@@ -39,9 +38,11 @@ export async function separateFolder(setup: NodeSetup, kv: OfflineKv, keepStore:
   await markSeparated(dataDir, keepStore);
   await reencryptAccounts({ ...setup, secrets });
   await dropCollections(join(gatewayDir, 'state'));
-  const automations = join(gatewayDir, 'automations.json');
-  if (existsMirrored(automations))
-    await writeMirrored(automations, reencrypted(String(readMirrored(automations)), secrets));
+  for (const { secretFiles = [], droppedFiles = [] } of RESTORE_POLICIES) {
+    for (const file of secretFiles.map((name) => join(gatewayDir, name)))
+      if (existsMirrored(file)) await writeMirrored(file, reencrypted(String(readMirrored(file)), secrets));
+    for (const name of droppedFiles) await removeFrom(gatewayDir, new RegExp(`^${name}`));
+  }
 
   for (const role of ['gateway', 'store', 'console'] as const)
     await removeFrom(join(dataDir, partId(own, role)), PART_FILES);
@@ -77,7 +78,7 @@ async function dropCollections(directory: string): Promise<void> {
   const newReplica = () => refuse(`${directory} is damaged. Copy the folder again while its site is stopped.`);
   const [stampMs, turn] = [() => Math.round(deps.clock.wallMs()), async () => {}];
   const store = await StateStore.open({ directory, newReplica, stampMs, turn, log: deps.log }, deps);
-  for (const collection of COLLECTIONS)
+  for (const collection of RESTORE_POLICIES.flatMap(({ droppedState = [] }) => droppedState))
     for (const doc of [...store.state.docs(collection)])
       for (const { leaf } of [...doc.leaves()]) store.state.write({ collection, key: doc.key, leaf }, undefined);
   await store.checkpoint(store.state.vector(), turn).finally(() => store.close());

@@ -1,7 +1,6 @@
 import { decryptSecret, encryptSecret, SECRET_PURPOSES, type SiteKeyRing } from '../../../core/auth/index.ts';
-import { HUB_KEYS } from '../../../core/operations/hub.ts';
 import { systemClock as clock } from '../../../core/time/index.ts';
-import { CLUSTER_KEYS, releaseFor } from '../../../gateway/admin/index.ts';
+import { CLUSTER_KEYS } from '../../../gateway/admin/index.ts';
 import {
   auditedTransaction,
   authorKey,
@@ -12,11 +11,7 @@ import {
 } from '../../../gateway/cluster/audit-log/index.ts';
 import type { OfflineKv } from '../../../gateway/cluster/bootstrap/index.ts';
 import type { KeyValue } from '../../../gateway/cluster/coordination/index.ts';
-import { restoredEntry } from '../../../gateway/collections/index.ts';
-import { HEARTBEAT_KEY } from '../../../gateway/features/alerts/index.ts';
-import { COLLECTIONS } from '../../../gateway/features/collections.ts';
-
-export const BACKUPS_KEY = 'lattice/backups';
+import { separated } from '../../../gateway/features/restore.ts';
 
 /** Moves the KV store from the previous site keys to the present one, without the original's members and credentials. */
 export async function separateKeys(kv: OfflineKv, keys: SiteKeyRing): Promise<void> {
@@ -26,25 +21,15 @@ export async function separateKeys(kv: OfflineKv, keys: SiteKeyRing): Promise<vo
     if (key === authorKey(ROOT_AUTHOR)) await auditedTransaction(log, { act: 'site.separate', details: {} });
     else await revokeAuditAuthor(log, key.slice(authorKey('').length));
   }
-  const kept = kv
-    .entries()
-    .filter(isKept)
-    .flatMap((entry) => restoredEntry(COLLECTIONS, entry, 'separate'));
-  await kv.reseed(kept.map((entry) => ({ ...entry, value: ownValue(entry, keys) })));
+  const kept = kv.entries().flatMap((entry) => (isKept(entry) ? separated(entry, keys) : []));
+  const ownValue = ({ key, value }: KeyValue) =>
+    /^lattice\/(?!ledger\/)/.test(key) ? reencrypted(value, keys) : value;
+  await kv.reseed(kept.map((entry) => ({ ...entry, value: ownValue(entry) })));
 }
 
+/** The store stays, and so does the progress of its rollups. */
 function isKept({ key, leaseId }: KeyValue): boolean {
-  if (leaseId !== '' || [HUB_KEYS.uplink, HEARTBEAT_KEY].includes(key) || key.startsWith(BACKUPS_KEY)) return false;
-  // The store stays, and so does the progress of its rollups.
-  return !CLUSTER_KEYS.test(key) || key.startsWith('lattice/rollups/');
-}
-
-function ownValue({ key, value }: KeyValue, keys: SiteKeyRing): string {
-  const changed = (fields: object): string => JSON.stringify({ ...JSON.parse(value), ...fields });
-  if (key.startsWith(HUB_KEYS.members)) return changed({ state: 'revoked' });
-  if (key.startsWith('lattice/fleet/releases/artifacts/'))
-    return changed({ release: releaseFor(keys, JSON.parse(value).release, undefined) });
-  return /^lattice\/(?!ledger\/)/.test(key) ? reencrypted(value, keys) : value;
+  return leaseId === '' && (!CLUSTER_KEYS.test(key) || key.startsWith('lattice/rollups/'));
 }
 
 /** Encrypts each secret in the text with the present key. Only a real secret decrypts, so no record's layout need be known. */

@@ -15,10 +15,9 @@ import {
   settleNetwork,
   siteEngines,
 } from '../../../core/local-mesh/index.ts';
-import { HUB_KEYS } from '../../../core/operations/hub.ts';
 import { systemClock } from '../../../core/time/index.ts';
 import { type OfflineKv, openOfflineKv } from '../../../gateway/cluster/bootstrap/index.ts';
-import { HEARTBEAT_KEY } from '../../../gateway/features/alerts/index.ts';
+import { RESTORE_POLICIES } from '../../../gateway/features/restore.ts';
 import { SETTING_KEYS } from '../../../gateway/settings/index.ts';
 import { ownRecord, readState } from '../../../server/folder.ts';
 import { type NodeSetup, STORE_COPIES } from '../../../server/plan.ts';
@@ -28,7 +27,6 @@ import { activeNodes, partId } from '../../../server/roster.ts';
 import { confirm } from '../../clients/edits.ts';
 import { inDataFolder, SEPARATION_MARK } from '../up/lifecycle.ts';
 import { separateFolder } from './separate-folder.ts';
-import { BACKUPS_KEY } from './separate-keys.ts';
 
 type Options = { data: string; json: boolean; yes: boolean; keepStore: boolean; encryptionKeyFile?: string };
 
@@ -88,15 +86,13 @@ async function openWhole({ dataDir, state, settings }: NodeSetup, { keepStore }:
 function describe({ dataDir, state, settings }: NodeSetup, kv: OfflineKv, { keepStore }: Options) {
   const has = (prefix: string): boolean => kv.entries().some(({ key }) => key.startsWith(prefix));
   const [command, engines] = [pasteableCommand(dataDir), siteEngines(settings)];
+  const notes = RESTORE_POLICIES.flatMap(({ prefix, separation }) => (separation && has(prefix) ? separation : []));
   const changes = [
     'The site key, the certificate authority and the passwords of operator and reader are new.',
     'Device logins, sessions, invitations, join tokens and links to boards no longer work here.',
-    has(HUB_KEYS.uplink) && 'It is disconnected from its hub.',
-    has(HUB_KEYS.members) && 'The sites that it invited as a hub are revoked here.',
     activeNodes(state.nodes).length > 1 && 'The other nodes are removed.',
     state.floating && 'It has no floating address.',
-    has(HEARTBEAT_KEY) && 'The heartbeat is off.',
-    has(BACKUPS_KEY) && 'Scheduled backups are off.',
+    ...notes.map(({ change }) => change),
     coordinatorIn(engines) && 'It uses Raft instead of etcd or ZooKeeper.',
     engines.store && !keepStore && 'It uses the embedded store. The readings in the external store stay there.',
   ];
@@ -108,8 +104,7 @@ function describe({ dataDir, state, settings }: NodeSetup, kv: OfflineKv, { keep
     `It still has the original's readings, which \`hub connect --history\` or \`hub backfill\` would store again under the new name. To delete them here first: ${deletion}`,
     `To use a hub, invite this site there under a new name, and run: ${command('hub connect TOKEN')}`,
     "Check the users, their passwords, contacts and polled devices, which are still the original's.",
-    has(HEARTBEAT_KEY) && `Give it its own heartbeat: ${command('alert heartbeat set URL')}`,
-    has(BACKUPS_KEY) && `Give it its own backups: ${command('backups --schedule daily --folder DIR')}`,
+    ...notes.map(({ next }) => next && `${next[0]}: ${command(next[1])}`),
     existsSync(join(dataDir, 'backups')) && `Delete ${join(dataDir, 'backups')}: it holds the original's keys.`,
     has(SETTING_KEYS.value('publicUrl')) && `Replace the original's URL: ${command('site set --public-url URL')}`,
     state.floating && "Remove the original's floating address from this machine's keepalived.",

@@ -7,7 +7,6 @@ export { firesOnAnyCheck, metricAlerts } from './metric-alerts.ts';
 export { fillAlertMetrics } from './metrics.ts';
 export { movedEvents } from './moves.ts';
 export { deviceLabel } from './plain-words.ts';
-export { HEARTBEAT_KEY, ruleKey as alertRuleKey, withoutAcks } from './records.ts';
 export { notifySaved } from './saved-destinations.ts';
 export { AlertService, type AlertServiceOptions } from './service.ts';
 export { PROBLEMS_PREFIX, problemEvent } from './site-notices.ts';

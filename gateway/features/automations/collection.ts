@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import { automationRequestSchema } from '../../../core/protocol/automations.ts';
-import type { Declaration, NameChange } from '../../collections/index.ts';
+import type { Declaration, NameChange, RestorePolicy } from '../../collections/index.ts';
 import { movedLocations, movedSelector, movedWhen, selectedRefs } from '../alerts/core/index.ts';
 import { conflictOf } from './checks.ts';
 import { type Directory, inputsFrom, thresholdOf } from './core/condition.ts';
@@ -40,6 +40,12 @@ export const AUTOMATION_RULES: Declaration<Rule> = {
     onEnter: [],
     onLeave: [],
   }),
+};
+
+export const automationsRestore: RestorePolicy = {
+  prefix: AUTOMATION_RULES.prefix,
+  review: () => 'Automations added since the backup are gone; check that their switches are off.',
+  secretFiles: ['automations.json'],
 };
 
 /** A 0.3.0 gateway would misread the newer conditions. It gets one on a metric that no device has, and so keeps the safe state. */

@@ -1,21 +1,32 @@
 import { tryParseJson } from '../../../core/bytes/index.ts';
+import { LatticeError } from '../../../core/errors/index.ts';
 import { HUB_KEYS, type HubMember } from '../../../core/operations/hub.ts';
+import { type RestorePolicy, withFields } from '../../collections/index.ts';
 
-type Entry = { key: string; value: string };
-
-export function memberIn({ key, value }: Entry): HubMember | undefined {
-  return key.startsWith(HUB_KEYS.members) ? tryParseJson<HubMember>(value) : undefined;
-}
-
-export interface HubChoices {
-  revokeSite?: string[];
-  disconnectHub?: boolean;
-}
-
-/** Applies the operator's choices to a backup's key. An unused token expires, since it may have been used or revoked since. */
-export function withHubChoices<E extends Entry>(entry: E, { revokeSite, disconnectHub }: HubChoices): E[] {
-  const member = memberIn(entry);
-  if (member === undefined) return disconnectHub && entry.key === HUB_KEYS.uplink ? [] : [entry];
-  const state = revokeSite?.includes(member.name) ? 'revoked' : member.state;
-  return [{ ...entry, value: JSON.stringify({ ...member, state, expiresMs: 0 }) }];
-}
+/** `hubSites` may send to this hub. A backup cannot know which of them were revoked after it. */
+export const hubRestore: RestorePolicy<{ hubSites?: string[] }, { revokeSite?: string[]; keepSites?: boolean }> = {
+  prefix: HUB_KEYS.members,
+  summarize({ value }, facts) {
+    const member = tryParseJson<HubMember>(value);
+    if (member?.state === 'connected') facts.hubSites = [...(facts.hubSites ?? []), member.name];
+  },
+  review({ hubSites = [], createdAt }, { keepSites, revokeSite }) {
+    const names = hubSites.join(', ') || 'none';
+    const unknown = revokeSite?.find((name) => !hubSites.includes(name));
+    if (unknown !== undefined)
+      throw new LatticeError('USAGE', `${unknown} is not among the backup's connected sites: ${names}.`);
+    if (hubSites.length === 0 || keepSites || revokeSite) return undefined;
+    throw new LatticeError(
+      'REFUSED_FOR_SAFETY',
+      `The backup lets these sites send to this hub: ${names}. Name those that were revoked or replaced since ${createdAt} with --revoke-site, or add --keep-sites if none was.`,
+    );
+  },
+  restored(entry, { revokeSite }) {
+    const member = tryParseJson<HubMember>(entry.value);
+    if (member === undefined) return entry;
+    // An unused token expires, since it may have been used or revoked since.
+    return withFields(entry, { state: revokeSite?.includes(member.name) ? 'revoked' : member.state, expiresMs: 0 });
+  },
+  separated: (entry) => withFields(entry, { state: 'revoked' }),
+  separation: { change: 'The sites that it invited as a hub are revoked here.' },
+};

@@ -6,4 +6,4 @@ export { openRemote, remoteFolderOf } from './rclone.ts';
 export { checkedHostKeys } from './rclone-config.ts';
 export { HOST_KEY_MARK, readRecoveryKey } from './recovery.ts';
 export { ScheduledBackups } from './scheduled-backups.ts';
-export { schedulesSnapshots, withBackupsPaused } from './setting.ts';
+export { KEY as BACKUPS_KEY, schedulesSnapshots } from './setting.ts';

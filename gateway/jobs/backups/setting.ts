@@ -42,9 +42,3 @@ export const secretsOf = (setting: Setting | undefined, keys: SiteKeyRing) =>
 
 export const schedulesSnapshots = ({ key, value }: Pick<KeyValue, 'key' | 'value'>): boolean =>
   key === SNAPSHOTS_KEY && tryParseJson(value, snapshotsSchema)?.folder !== undefined;
-
-/** For a restore. The result may be a trial copy, which must not add to the original's snapshots or thin them out. */
-export function withBackupsPaused(entry: KeyValue): KeyValue {
-  if (!schedulesSnapshots(entry)) return entry;
-  return { ...entry, value: JSON.stringify({ ...tryParseJson(entry.value, snapshotsSchema), isRestored: true }) };
-}

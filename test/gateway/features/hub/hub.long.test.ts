@@ -11,7 +11,7 @@ import { systemClock } from '../../../../core/time/index.ts';
 import type { Coordinator } from '../../../../gateway/cluster/coordination/index.ts';
 import { hub as hubFeature } from '../../../../gateway/features/hub/feature.ts';
 import type { Receiver } from '../../../../gateway/features/hub/receiver.ts';
-import { withHubChoices } from '../../../../gateway/features/hub/restore.ts';
+import { restored } from '../../../../gateway/features/restore.ts';
 import { cleanup, SITE } from '../../../broker/support/harness.ts';
 import { eventually } from '../../../support/eventually.ts';
 import { startHub, startNode, type TestNode } from '../../../support/hub.ts';
@@ -119,7 +119,7 @@ it('admits one site for a token, also after the KV store returns to an older sta
     );
   };
   await expect(clientOf(token, 'one', { secret: 'mistyped' }).enrol()).rejects.toThrow('does not know');
-  await kvOf(hub).put(key, withHubChoices({ key, value: JSON.stringify(unused) }, {})[0]!.value);
+  await kvOf(hub).put(key, restored({ ...(await kvOf(hub).get(key))!, value: JSON.stringify(unused) }, {})[0]!.value);
   await expect(clientOf(token).enrol()).rejects.toThrow('expired');
   await rollBack(0);
   const race = await Promise.allSettled(['one', 'two'].map((each) => clientOf(token, each).enrol()));

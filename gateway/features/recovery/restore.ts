@@ -1,0 +1,17 @@
+import { type RestorePolicy, withFields } from '../../collections/index.ts';
+import { BACKUPS_KEY, schedulesSnapshots } from '../../jobs/backups/index.ts';
+
+/** A restore pauses the schedule: a trial copy must not add to the original's snapshots or thin them out. */
+export const backupsRestore: RestorePolicy<{ hasSchedule?: true | undefined }> = {
+  prefix: BACKUPS_KEY,
+  summarize: (entry, facts) => (facts.hasSchedule ||= schedulesSnapshots(entry) || undefined),
+  review: ({ hasSchedule }) =>
+    hasSchedule &&
+    'Unless this is a trial copy, continue its scheduled snapshots once it runs: lattice backups --resume',
+  restored: (entry) => (schedulesSnapshots(entry) ? withFields(entry, { isRestored: true }) : entry),
+  separated: () => [],
+  separation: {
+    change: 'Scheduled backups are off.',
+    next: ['Give it its own backups', 'backups --schedule daily --folder DIR'],
+  },
+};
