@@ -1,5 +1,6 @@
 import type { Builder } from '@grafana/grafana-foundation-sdk/cog';
 import {
+  CustomVariableBuilder,
   type Dashboard,
   DashboardBuilder,
   DashboardCursorSync,
@@ -8,13 +9,11 @@ import {
   DatasourceVariableBuilder,
   type Panel,
   QueryVariableBuilder,
-  VariableHide,
   VariableRefresh,
   VariableSort,
 } from '@grafana/grafana-foundation-sdk/dashboard';
-import { MEASUREMENTS } from '../../core/protocol/index.ts';
 import { DATA_SOURCES, selectedDataSource } from './data-source.ts';
-import type { Dialect, HiddenVariable, QueryVariable, Scope } from './dialects/dialect.ts';
+import { ALL, type Dialect, type Picker, type Scope } from './dialects/dialect.ts';
 
 /** The uid prefix and title suffix per query language, so that both sets of dashboards can be installed in one Grafana. */
 const SETS = {
@@ -74,42 +73,37 @@ export function board(dialect: Dialect, spec: BoardSpec): Dashboard {
   return dashboard;
 }
 
-function variablesOf(dialect: Dialect, { measurement, scope, panels }: BoardSpec) {
+const choice = (value: string, text = value) => ({ selected: true, text, value });
+
+function variablesOf(dialect: Dialect, spec: BoardSpec) {
   const { type, uid, name } = DATA_SOURCES[dialect.language];
-  const choice = (value: string, text = value) => ({ selected: true, text, value });
-  const variable = (name: string, { query, regex }: QueryVariable): QueryVariableBuilder =>
-    new QueryVariableBuilder(name)
-      .label(name.charAt(0).toUpperCase() + name.slice(1))
-      .datasource(selectedDataSource(dialect.language))
-      .query(query)
-      .definition(query)
-      .regex(regex ?? '')
-      // Refreshes on every change of the time range, so that a new device is found without a reload.
-      .refresh(VariableRefresh.OnTimeRangeChanged)
-      .sort(VariableSort.AlphabeticalCaseInsensitiveAsc);
-  const databases = dialect.databases(measurement);
-  const pickers = [
-    new DatasourceVariableBuilder('datasource').label('Data source').type(type).current(choice(uid, name)),
-    ...(databases === undefined ? [] : [variable('db', databases).label('Database').current(choice('lattice'))]),
-    variable('site', dialect.tagValues(measurement, 'site', [])),
-  ];
-  if (measurement !== MEASUREMENTS.reading) return pickers;
-  const hidden = ({ name, usual = '', ...query }: HiddenVariable) => {
-    const built = variable(name, query).current(choice(usual)).hide(VariableHide.HideVariable);
-    return { build: () => ({ ...built.includeAll(usual === '$__all').build(), skipUrlSync: true }) };
-  };
-  const { before, after } = dialect.readingVariables(scope);
-  const device = scope.filter((tag) => tag === 'device');
-  const labelled = '(?<value>.*?)(?:~~(?<text>.*))?';
-  // A metric's label belongs to one device, so the picker for all devices shows names.
-  const metrics = device.length > 0 ? dialect.listed('metric_choice', device, labelled) : dialect.listed('metric', []);
-  const held = { name: 'held', ...dialect.listed('held', [...device, 'metric']) };
-  const queries = JSON.stringify(panels.map((panel) => panel.build()));
+  const pickers = dialect.pickers(spec).map((picker) => {
+    const { name, label = name.charAt(0).toUpperCase() + name.slice(1), description = '' } = picker;
+    return variableOf(dialect, picker).label(label).description(description);
+  });
   return [
+    new DatasourceVariableBuilder('datasource').label('Data source').type(type).current(choice(uid, name)),
     ...pickers,
-    ...before.map(hidden),
-    ...device.map((name) => variable(name, dialect.listed('device_choice', [], labelled))),
-    variable('metric', metrics).current(choice('temperature')),
-    ...[held, ...after].filter(({ name }) => new RegExp(`\\$\\{?${name}\\b`).test(queries)).map(hidden),
   ];
+}
+
+function variableOf({ language }: Dialect, picker: Picker) {
+  if ('choices' in picker) {
+    const choices = Object.entries(picker.choices);
+    const [[text, value] = ['', '']] = choices;
+    return new CustomVariableBuilder(picker.name)
+      .values(choices.map((each) => each.join(' : ')).join(','))
+      .current(choice(value, text));
+  }
+  const { name, query, regex = '', usual } = picker;
+  const variable = new QueryVariableBuilder(name)
+    .datasource(selectedDataSource(language))
+    .query(query)
+    .definition(query)
+    .regex(regex)
+    // Refreshes on every change of the time range, so that a new device is found without a reload.
+    .refresh(VariableRefresh.OnTimeRangeChanged)
+    .sort(VariableSort.AlphabeticalCaseInsensitiveAsc);
+  if (usual === ALL) return variable.includeAll(true).allValue('.*').current(choice(ALL, 'All'));
+  return usual === undefined ? variable : variable.current(choice(usual));
 }

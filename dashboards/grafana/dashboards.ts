@@ -4,11 +4,16 @@ import { device } from './boards/device.ts';
 import { fleet } from './boards/fleet.ts';
 import { brokers, gateways } from './boards/nodes.ts';
 import { time } from './boards/time.ts';
-import { influxql } from './dialects/influxql.ts';
+import type { Dialect } from './dialects/dialect.ts';
+import { embedded } from './dialects/embedded.ts';
+import { influxdb } from './dialects/influxdb.ts';
 import { metricsql } from './dialects/metricsql.ts';
 
-const BOARDS = [fleet, device, daily, gateways, brokers, time];
+const setOf = (readings: Dialect, health = readings): readonly Dashboard[] => [
+  ...[fleet, device, daily].map((board) => board(readings)),
+  ...[gateways, brokers, time].map((board) => board(health)),
+];
 
-export const DASHBOARDS: readonly Dashboard[] = BOARDS.map((board) => board(influxql));
-
-export const VICTORIAMETRICS_DASHBOARDS: readonly Dashboard[] = BOARDS.map((board) => board(metricsql));
+export const DASHBOARDS = setOf(embedded, influxdb);
+export const INFLUXDB_DASHBOARDS = setOf(influxdb);
+export const VICTORIAMETRICS_DASHBOARDS = setOf(metricsql);

@@ -1,15 +1,22 @@
 /** Grafana's data source for each query language. Dashboards and links refer to the uids, so never change them. */
 export const DATA_SOURCES = {
-  influxql: { type: 'influxdb', uid: 'lattice-store', name: 'Lattice', folder: 'generated' },
-  metricsql: {
-    type: 'prometheus',
-    uid: 'lattice-victoriametrics',
-    name: 'Lattice (VictoriaMetrics)',
-    folder: 'generated/victoriametrics',
-  },
+  influxql: { type: 'influxdb', uid: 'lattice-store', name: 'Lattice' },
+  metricsql: { type: 'prometheus', uid: 'lattice-victoriametrics', name: 'Lattice (VictoriaMetrics)' },
 } as const;
 
 export type Language = keyof typeof DATA_SOURCES;
+
+/**
+ * Each set of dashboards. Users provision `generated` for any InfluxQL store, and Grafana also reads its subfolders. The embedded store's
+ * set has the same uids, so it is outside.
+ */
+export const FOLDERS = {
+  embedded: 'generated-embedded',
+  influxql: 'generated',
+  metricsql: 'generated/victoriametrics',
+} as const;
+
+export type DashboardSet = keyof typeof FOLDERS;
 
 /** The shortest query interval. Health is reported every 5 s, so a shorter one would only show gaps. */
 export const INTERVAL_MIN = '10s';

@@ -1,19 +1,19 @@
 import type { Dashboard } from '@grafana/grafana-foundation-sdk/dashboard';
-import { DASHBOARDS, VICTORIAMETRICS_DASHBOARDS } from './dashboards.ts';
-import { DATA_SOURCES, type Language } from './data-source.ts';
+import { DASHBOARDS, INFLUXDB_DASHBOARDS, VICTORIAMETRICS_DASHBOARDS } from './dashboards.ts';
+import { FOLDERS } from './data-source.ts';
 import { provisioningFiles } from './provision.ts';
 
 /** Every generated file, by its path below dashboards/grafana/. */
 export function generatedFiles(): Record<string, string> {
   return {
-    ...filesOf('influxql', DASHBOARDS),
-    ...filesOf('metricsql', VICTORIAMETRICS_DASHBOARDS),
+    ...filesOf(FOLDERS.embedded, DASHBOARDS),
+    ...filesOf(FOLDERS.influxql, INFLUXDB_DASHBOARDS),
+    ...filesOf(FOLDERS.metricsql, VICTORIAMETRICS_DASHBOARDS),
     ...provisioningFiles(),
   };
 }
 
-function filesOf(language: Language, dashboards: readonly Dashboard[]): Record<string, string> {
-  const { folder } = DATA_SOURCES[language];
+function filesOf(folder: string, dashboards: readonly Dashboard[]): Record<string, string> {
   return Object.fromEntries(
     dashboards.map((each) => [`${folder}/${each.uid}.json`, `${JSON.stringify(each, null, 2)}\n`]),
   );

@@ -22,17 +22,17 @@ export function nodePanels<Field extends string>(dialect: Dialect, measurement: 
     min: 0,
     width: 12,
     gapMs: GAP_MS.health,
-    targets: fields.map((field) =>
+    targets: fields.flatMap((field) =>
       dialect.series(aggregate, { ...of(field), ...(fields.length > 1 && { name: field }) }),
     ),
   });
   return {
     // Looks only at the last minute; over the whole range, a node that is down would keep showing its last value.
     last: (title, field, width, unit = 'none') =>
-      stat({ title, unit, width, targets: [dialect.total('last', of(field))] }).timeFrom('1m'),
+      stat({ title, unit, width, targets: dialect.total('last', of(field)) }).timeFrom('1m'),
     level: (title, fields, options = {}) => chart({ title, ...lines('mean', fields), ...options }),
     rate: (title, fields, options = {}) => chart({ title, unit: 'suffix:/s', ...lines('rate', fields), ...options }),
     states: (title, field, states, options = {}) =>
-      timeline({ title, states, width: 12, targets: [dialect.series('max', of(field))], ...options }),
+      timeline({ title, states, width: 12, targets: dialect.series('max', of(field)), ...options }),
   };
 }

@@ -19,7 +19,7 @@ import { PanelBuilder as StateTimelinePanel } from '@grafana/grafana-foundation-
 import { PanelBuilder as TablePanel } from '@grafana/grafana-foundation-sdk/table';
 import { PanelBuilder as TimeSeriesPanel } from '@grafana/grafana-foundation-sdk/timeseries';
 import { DAY_MS } from '../../core/time/units.ts';
-import { refIdOf, type TableQuery, type Target } from './dialects/dialect.ts';
+import { type Dialect, type PanelQuery, refIdOf, type Selection, type Target } from './dialects/dialect.ts';
 import { metricOverrides } from './units.ts';
 
 /**
@@ -32,11 +32,8 @@ export const GAP_MS = { readings: 9_000_000, health: 30_000 } as const;
 const POINTS_MAX = 500;
 
 /** Sizes are in units of Grafana's 24-column grid. */
-export interface PanelSpec {
+export interface PanelSpec extends PanelQuery {
   title: string;
-  description?: string;
-  targets: Target[];
-  transformations?: TableQuery['transformations'];
   /** Grafana's unit id. Default: a plain number, never abbreviated. */
   unit?: string;
   decimals?: number;
@@ -48,6 +45,11 @@ export interface PanelSpec {
 
 const CHART_HEIGHT = 8;
 const STAT_HEIGHT = 4;
+
+/** Removes the unit from the name of a series that has none. */
+const NO_UNIT = { id: 'renameByRegex', options: { regex: '(.*) \\(-\\)', renamePattern: '$1' } };
+
+export const WEIGHT = 'Each reading has the same weight in a mean, whereas `lattice data export` weighs by time.';
 
 type AnyPanel = TimeSeriesPanel | StatPanel | StateTimelinePanel | TablePanel;
 
@@ -61,6 +63,7 @@ function described<T extends AnyPanel>(panel: T, spec: PanelSpec, height = CHART
     .targets(spec.targets.map(queryOf));
   if (spec.description !== undefined) panel.description(spec.description);
   if (spec.transformations !== undefined) panel.transformations(spec.transformations);
+  if (spec.targets.some(({ alias }) => String(alias).endsWith('($tag_unit)'))) panel.withTransformation(NO_UNIT);
   if (spec.decimals !== undefined) panel.decimals(spec.decimals);
   if (spec.hasMetricUnits === true) panel.overrides([...metricOverrides(), CONTACT]);
   return panel;
@@ -96,20 +99,16 @@ export function chart(spec: ChartSpec): TimeSeriesPanel {
 }
 
 /** Marks each value, since the line also spans a short outage. */
-export function meanChart(spec: Omit<ChartSpec, 'gapMs'>): TimeSeriesPanel {
-  const description =
-    "Each reading has the same weight in an interval's mean, whereas `lattice data export` weighs by time. The first and last intervals are approximate. A line spans up to 2.5 hours without readings.";
+export function meanChart({ caveat }: Dialect, spec: Omit<ChartSpec, 'gapMs'>): TimeSeriesPanel {
+  const description = `${spec.description ?? caveat} ${WEIGHT} The first and last intervals are approximate. A line spans up to 2.5 hours without readings.`;
   return chart({ ...spec, description, gapMs: GAP_MS.readings })
     .showPoints(VisibilityMode.Always)
-    .pointSize(3)
-    .withOverride({
-      matcher: { id: 'byValue', options: { reducer: 'allIsNull' } },
-      properties: [{ id: 'custom.hideFrom', value: { legend: true, tooltip: true, viz: true } }],
-    });
+    .pointSize(3);
 }
 
 export function readingRateChart(spec: Omit<ChartSpec, 'gapMs'>): TimeSeriesPanel {
-  const description = `${spec.description} The first and last intervals are incomplete.`;
+  const description =
+    `Readings with $metric. A dip means that a device was offline or could not publish. The first and last intervals are incomplete. ${spec.description ?? ''}`.trim();
   return chart({ ...spec, description, gapMs: GAP_MS.readings, min: 0 }).interval('1m');
 }
 
@@ -152,10 +151,13 @@ const CONTACT = {
   properties: [{ id: 'mappings', value: mappingsOf(twoStates('Open', 'Closed')) }],
 };
 
-export function stateTimeline(spec: PanelSpec): StateTimelinePanel {
-  const description =
-    'The last value of each interval, so a brief change may not show. A state holds until the next reading, also from up to 30 days before the range.';
-  return timeline({ ...spec, description, states: twoStates('off', 'on') })
+export function stateTimeline(
+  dialect: Dialect,
+  selection: Selection,
+  spec: Omit<PanelSpec, 'targets'>,
+): StateTimelinePanel {
+  const description = `The last value of each interval, so a brief change may not show. A state holds until the next reading, also from up to ${dialect.heldDays} days before the range.`;
+  return timeline({ ...spec, targets: dialect.states(selection), description, states: twoStates('off', 'on') })
     .withOverride(CONTACT)
     .noValue('Pick a state, such as a door contact');
 }
@@ -169,7 +171,7 @@ export function timeline(spec: PanelSpec & { states: readonly StateSpec[] }): St
     .legend(legend());
 }
 
-export function table(spec: PanelSpec & TableQuery): TablePanel {
+export function table(spec: PanelSpec): TablePanel {
   // Grafana formats text that looks like a number, such as the device `101`, unless its unit is `string`.
   const text = { matcher: { id: 'byType', options: 'string' }, properties: [{ id: 'unit', value: 'string' }] };
   return described(new TablePanel(), spec).withOverride(text);

@@ -16,9 +16,9 @@ export function interpolate(text: string, values: Readonly<Record<string, string
   return text.replace(
     /\$(\w+)|\$\{(\w+)(?::([\w:]+))?\}/g,
     (whole, bare?: string, braced?: string, format?: string) => {
-      const value = values[`${braced}:${format}`] ?? values[bare ?? braced ?? ''];
-      if (value === undefined) return whole;
-      return format === 'regex' ? value.replace(/[\\^$*+?.()|[\]{}/]/g, '\\$&') : value;
+      const value = values[bare ?? braced ?? ''];
+      const formatted = format === 'regex' ? value?.replace(/[\\^$*+?.()|[\]{}/]/g, '\\$&') : value;
+      return values[`${braced}:${format}`] ?? formatted ?? whole;
     },
   );
 }

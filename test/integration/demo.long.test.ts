@@ -415,8 +415,8 @@ describeWithPeers('the console of a running mesh', ['chromium'], () => {
 
 /** Panels that are empty on a healthy mesh. */
 const OF_FAULTS = ['Unavailable sensors'];
-/** Queries for states, counters and other names of a quantity, which this mesh's devices need not have. */
-const OF_OTHER_DEVICES = /^SELECT ("last"|mean\(\*\)) FROM|"lattice_consumption"/;
+/** Queries for states, counters and quantities that this mesh's devices need not have. */
+const OF_OTHER_DEVICES = /"kind" = 'state'|"lattice_usage"|"quantity" = '(?!temperature|humidity)/;
 
 describe('the Grafana dashboards', () => {
   it('find data for every panel in the store of a running mesh', async () => {

@@ -59,6 +59,7 @@ test('ships the data files and licenses, and neither tests nor TypeScript source
     exclude: ['node_modules', 'test', 'dist', 'scripts'],
   });
   expect(data).toContain('dashboards/grafana/generated/lattice-fleet.json');
+  expect(data).toContain('dashboards/grafana/generated-embedded/lattice-fleet.json');
   const assets = JSON.parse(readFileSync(join(installed, 'dist/console-assets.json'), 'utf8'));
   const bundled = assets.map(([path]: [string]) => `dashboards/console/web${path}`);
   expect(data.filter((file) => !existsSync(join(installed, file)) && !bundled.includes(file))).toEqual([]);

@@ -7,6 +7,8 @@ import { hostOf, isLoopback, withHost } from '../../../core/net/index.ts';
 import { outputOf } from '../../../core/store-client/index.ts';
 import {
   DATA_SOURCES,
+  type DashboardSet,
+  FOLDERS,
   INTERVAL_MIN,
   type Language,
   METRICSQL_PARAMETERS,
@@ -36,9 +38,12 @@ export function languageOf({ store }: Endpoints): Language {
   throw new LatticeError('USAGE', 'The dashboards need the embedded store, InfluxDB or VictoriaMetrics.');
 }
 
+export const setOf = (endpoints: Endpoints): DashboardSet =>
+  outputOf(endpoints.store).isEmbedded ? 'embedded' : languageOf(endpoints);
+
 /** Reads the pre-generated dashboard JSON, since the Grafana SDK that builds it is not installed with Lattice. */
-export function dashboardsOf(language: Language): { uid: string; title: string }[] {
-  const folder = new URL(`../../../dashboards/grafana/${DATA_SOURCES[language].folder}/`, import.meta.url);
+export function dashboardsOf(set: DashboardSet): { uid: string; title: string }[] {
+  const folder = new URL(`../../../dashboards/grafana/${FOLDERS[set]}/`, import.meta.url);
   const names = readdirSync(folder).filter((name) => name.endsWith('.json'));
   return names.sort().map((name) => JSON.parse(readFileSync(new URL(name, folder), 'utf8')));
 }

@@ -19,6 +19,7 @@ import {
   languageOf,
   type StoreAccess,
   type StoreOptions,
+  setOf,
   settingsOf,
   storeUrlsOf,
 } from './data-source.ts';
@@ -116,7 +117,10 @@ function publicFiles(endpoints: Endpoints, access: StoreAccess, login: Login | u
     'package/lattice.yaml': yaml(providers(MOUNTED_DASHBOARDS)),
     'package/lattice.conf': `${HEADER}[Service]\nEnvironmentFile=/etc/grafana/lattice.env\n`,
     ...Object.fromEntries(
-      dashboardsOf(language).map((each) => [`dashboards/${each.uid}.json`, `${JSON.stringify(each, null, 2)}\n`]),
+      dashboardsOf(setOf(endpoints)).map((each) => [
+        `dashboards/${each.uid}.json`,
+        `${JSON.stringify(each, null, 2)}\n`,
+      ]),
     ),
   };
 }

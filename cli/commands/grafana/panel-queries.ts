@@ -1,9 +1,9 @@
 import type { Dashboard, Panel } from '@grafana/grafana-foundation-sdk/dashboard';
 import { oneLine } from '../../../core/command/output.ts';
 import type { Endpoints } from '../../../core/local-mesh/index.ts';
-import { PROBE_DEVICE_PREFIX } from '../../../core/protocol/index.ts';
+import { MEASUREMENTS, PROBE_DEVICE_PREFIX } from '../../../core/protocol/index.ts';
 import { replacer } from '../../../dashboards/grafana/templates.ts';
-import { dashboardsOf, languageOf } from './data-source.ts';
+import { dashboardsOf, setOf } from './data-source.ts';
 
 /**
  * Runs the Device dashboard's queries, which have most of the forms that the others use, and describes the first that fails. They select
@@ -13,17 +13,16 @@ export async function panelFault(
   endpoints: Endpoints,
   nowMs: number,
   run: (query: string) => Promise<string | undefined>,
+  set = setOf(endpoints),
 ): Promise<string | undefined> {
-  const language = languageOf(endpoints);
-  const { panels = [], templating } = dashboardsOf(language).find(({ uid }) => uid.endsWith('-device')) as Dashboard;
+  const { panels = [], templating } = dashboardsOf(set).find(({ uid }) => uid.endsWith('-device')) as Dashboard;
   const picks = { db: endpoints.store.db, site: endpoints.site, device: PROBE_DEVICE_PREFIX, metric: 'temperature' };
-  // Empty policies are the default one, which every store has.
   const replaced = replacer(
-    { ...picks, minutes: '', hours: '', raw: '', held: '', start: '', changed: '', elapsed: '', version: '1' },
+    { ...picks, label: PROBE_DEVICE_PREFIX, state: 'contact', resolution: MEASUREMENTS.reading },
     { nowMs: Math.round(nowMs) },
   );
   // With MetricsQL, variables are calls of Grafana's own, not queries.
-  const variables = language === 'influxql' ? (templating?.list ?? []).filter(({ type }) => type === 'query') : [];
+  const variables = set !== 'metricsql' ? (templating?.list ?? []).filter(({ type }) => type === 'query') : [];
   const parts = [
     ...(panels as Panel[]).map(({ title = '', targets }) => ({
       name: `panel "${replaced(title)}"`,

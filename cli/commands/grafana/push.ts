@@ -10,7 +10,7 @@ import { FOLDER_TITLE } from '../../../dashboards/grafana/data-source.ts';
 import type { Audited } from '../device/lock-out.ts';
 import { withAccounts } from './accounts.ts';
 import { GrafanaApi } from './api.ts';
-import { dashboardsOf, homePath, languageOf, type StoreOptions } from './data-source.ts';
+import { dashboardsOf, homePath, languageOf, type StoreOptions, setOf } from './data-source.ts';
 import { panelFault } from './panel-queries.ts';
 import { type Change, isNetworkFault, type PushedDataSource, pushDataSource } from './push-data-source.ts';
 
@@ -35,19 +35,30 @@ export async function grafanaPush(options: PushOptions, audited: Audited): Promi
   const language = languageOf(endpoints);
   return withAccounts(options, { endpoints, audited }, async (accounts) => {
     const { fault, ...dataSource } = await pushDataSource({ grafana, endpoints, accounts, options });
-    const dashboards = await pushDashboards(grafana, dashboardsOf(language));
+    const set = (await readsInfluxDb(grafana)) ? language : setOf(endpoints);
+    const dashboards = await pushDashboards(grafana, dashboardsOf(set));
     if (fault !== undefined) throw noStore(dataSource, fault);
-    const failure = await panelFault(endpoints, systemClock.wallMs(), (query) =>
-      grafana.queryFault(
-        dataSource.uid,
-        language === 'influxql' ? { query, rawQuery: true } : { expr: query, instant: true },
-      ),
+    const failure = await panelFault(
+      endpoints,
+      systemClock.wallMs(),
+      (query) =>
+        grafana.queryFault(
+          dataSource.uid,
+          language === 'influxql' ? { query, rawQuery: true } : { expr: query, instant: true },
+        ),
+      set,
     );
     if (failure !== undefined)
       throw new LatticeError('GRAFANA_PANEL_FAILED', `The dashboards are in place, but ${failure}.`);
     const link = `${grafana.url}${homePath(language)}${options.name === undefined ? '' : `?var-datasource=${dataSource.uid}`}`;
     return { json: { link, dataSource, dashboards }, text: summary(dataSource, dashboards, link) };
   });
+}
+
+/** Whether any site has pushed an InfluxDB data source. Sites share the dashboards, which then cannot use the embedded store's views. */
+async function readsInfluxDb(grafana: GrafanaApi): Promise<boolean> {
+  const pushed = z.object({ jsonData: z.object({ lattice: z.object({ driver: z.literal('influx') }) }) });
+  return (await grafana.get('/api/datasources', z.array(z.unknown()))).some((each) => pushed.safeParse(each).success);
 }
 
 async function pushDashboards(grafana: GrafanaApi, dashboards: ReturnType<typeof dashboardsOf>) {

@@ -1,7 +1,7 @@
 import type { Dashboard } from '@grafana/grafana-foundation-sdk/dashboard';
 import { MEASUREMENTS, METRICS } from '../../../core/protocol/index.ts';
 import { board } from '../board.ts';
-import { type Dialect, organize, PICKED } from '../dialects/dialect.ts';
+import { type Dialect, organize, PICKED, type Target } from '../dialects/dialect.ts';
 import { DAYS_MAX, dailyChart, table } from '../panels.ts';
 import { formatOf } from '../units.ts';
 
@@ -11,11 +11,8 @@ export function daily(dialect: Dialect): Dashboard {
   const extreme = (word: string, aggregate: 'min' | 'max') =>
     dailyChart({
       title: `${word} ${PICKED} per day`,
-      ...(dialect.language === 'influxql' && {
-        description:
-          'In a time zone that is offset by 30 or 45 minutes, a range with over 9 million readings uses only finished hours, each on the day on which it starts.',
-      }),
-      targets: [dialect.daily(aggregate, { ...readings, field: PICKED, name: PICKED })],
+      description: dialect.caveat,
+      targets: dialect.daily(aggregate, { ...readings, field: PICKED, name: PICKED }),
       hasMetricUnits: true,
       width: 12,
     });
@@ -27,8 +24,18 @@ export function daily(dialect: Dialect): Dashboard {
         'As in `lattice data consumption`, up to an hour behind. A net meter shows import minus export, and its export. The range may cut its first and last day. See also "Days in doubt".',
       targets: [dialect.consumption('amount', isEnergy), dialect.consumption('exported', isEnergy)],
       ...(isEnergy && formatOf(METRICS.energy)),
-      width: isEnergy ? 24 : 12,
+      width: isEnergy && !dialect.cost ? 24 : 12,
     }).axisSoftMin(0);
+  const cost = (target: Target) =>
+    dailyChart({
+      title: 'Cost per day',
+      description: 'As in `lattice data consumption --cost`, for the counters that have a price.',
+      targets: [target],
+      decimals: 2,
+      width: 12,
+    })
+      .axisSoftMin(0)
+      .noValue('No counter with a price');
   return board(dialect, {
     name: 'daily',
     description: 'Consumption, lows and highs per day and device.',
@@ -37,6 +44,7 @@ export function daily(dialect: Dialect): Dashboard {
     isDaily: true,
     panels: [
       consumption('Energy per day', true),
+      ...(dialect.cost ? [cost(dialect.cost)] : []),
       consumption('Water, gas and other counters per day', false),
       table({
         title: 'Days in doubt',

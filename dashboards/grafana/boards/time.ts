@@ -16,9 +16,9 @@ export function time(dialect: Dialect): Dashboard {
     gapMs: GAP_MS.health,
     description: 'Maximum clock error of each gateway. Exceeding the threshold raises an alarm.',
     targets: [
-      dialect.series('max', { ...health, field: 'timeUncertaintyMs', by: 'node' }),
+      ...dialect.series('max', { ...health, field: 'timeUncertaintyMs', by: 'node' }),
       // If the gateways' thresholds differ, the strictest is drawn.
-      dialect.series('min', { ...health, field: 'timeUncertaintyMsMax', name: 'alarm threshold' }),
+      ...dialect.series('min', { ...health, field: 'timeUncertaintyMsMax', name: 'alarm threshold' }),
     ],
   });
   return board(dialect, {

@@ -1,16 +1,29 @@
 import { readFileSync } from 'node:fs';
-import type { Panel } from '@grafana/grafana-foundation-sdk/dashboard';
+import type { Dashboard, Panel } from '@grafana/grafana-foundation-sdk/dashboard';
 import { describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
 import { METRICS } from '../../../core/protocol/index.ts';
-import { DASHBOARDS, generatedFiles, VICTORIAMETRICS_DASHBOARDS } from '../../../dashboards/grafana/index.ts';
+import {
+  DASHBOARDS,
+  generatedFiles,
+  INFLUXDB_DASHBOARDS,
+  VICTORIAMETRICS_DASHBOARDS,
+} from '../../../dashboards/grafana/index.ts';
 import { replacer } from '../../../dashboards/grafana/templates.ts';
 import { queriesOf } from '../support/check-panels.ts';
 import { shown } from '../support/grafana-view.ts';
 import { influx3Fault } from '../support/influx3-rules.ts';
+import { type BuilderQuery, statementOf } from '../support/query-builder.ts';
 
 const FOLDER = new URL('../../../dashboards/grafana/', import.meta.url);
-const ALL = [...DASHBOARDS, ...VICTORIAMETRICS_DASHBOARDS];
+const ALL = [...DASHBOARDS, ...INFLUXDB_DASHBOARDS, ...VICTORIAMETRICS_DASHBOARDS];
+
+const targetsOf = ({ panels = [], templating, annotations }: Dashboard) =>
+  [
+    ...(panels as Panel[]).flatMap(({ targets = [] }) => targets),
+    ...(templating?.list ?? []).filter(({ type }) => type === 'query'),
+    ...(annotations?.list ?? []).map(({ target }) => target),
+  ] as unknown as (BuilderQuery & { query?: string; expr?: string; rawQuery?: boolean })[];
 
 describe('the generated files of Grafana', () => {
   it.each(Object.entries(generatedFiles()))('%s is up to date (npm run dashboards)', (name, content) => {
@@ -40,8 +53,8 @@ describe('the generated files of Grafana', () => {
   it('replaces every variable, and selects the provisioned data source by default', () => {
     const provisioned = parse(readFileSync(new URL('provisioning/datasources/lattice.yaml', FOLDER), 'utf8'));
     const uid: unknown = provisioned.datasources[0].uid;
-    for (const dashboard of DASHBOARDS) {
-      const values = { site: 'home', device: 'sim-001', metric: 'temperature' };
+    for (const dashboard of [...DASHBOARDS, ...INFLUXDB_DASHBOARDS]) {
+      const values = { site: 'home', device: 'sim-001', metric: 'temperature', state: 'contact', policy: '1h' };
       const queries = queriesOf(dashboard, values, { nowMs: 1_800_000_000_000 });
       expect(queries.length).toBeGreaterThan(0);
       for (const { statement } of queries) expect(statement).not.toMatch(/\$(?!\/)/);
@@ -52,23 +65,40 @@ describe('the generated files of Grafana', () => {
   it('has only panels, variables and annotations that InfluxDB 3 answers', () => {
     // Its only retention policy is named after the database.
     const replaced = replacer(
-      { site: 'home', device: 'd', metric: 'co2', minutes: '', hours: '', raw: 'sync', version: '1' },
+      { site: 'home', device: 'd', metric: 'co2', state: 'contact', policy: '', resolution: 'reading' },
       { nowMs: 1e12 },
     );
-    const queries = DASHBOARDS.flatMap(({ panels = [], templating, annotations }) => [
-      ...(panels as Panel[]).flatMap(({ targets = [] }) => targets),
-      ...(templating?.list ?? []).filter(({ type }) => type === 'query'),
-      ...(annotations?.list ?? []).map(({ target }) => target),
-    ]).map((target) => replaced((target as { query: string }).query));
+    const queries = INFLUXDB_DASHBOARDS.flatMap(targetsOf).map(({ query = '' }) => replaced(query));
     expect(queries.length).toBeGreaterThan(100);
     expect(queries.flatMap((query) => (influx3Fault(query) ? `${influx3Fault(query)}: ${query}` : []))).toEqual([]);
+  });
+
+  it('has no query over 300 characters, no comment and no hidden variable', () => {
+    const queries = ALL.flatMap(targetsOf).map((each) =>
+      each.rawQuery === false ? statementOf(each) : (each.query ?? each.expr),
+    );
+    expect(queries.filter((query) => !query || query.length > 300 || /\/\*|--/.test(query))).toEqual([]);
+    expect(ALL.flatMap(({ templating }) => templating?.list ?? []).filter(({ hide }) => hide)).toEqual([]);
+  });
+
+  it('opens every chart of the views in the query builder, whose statement equals the text', () => {
+    const panels = DASHBOARDS.slice(0, 3).flatMap(({ panels }) => panels as Panel[]);
+    for (const { targets = [] } of panels.filter(({ type }) => type.includes('time')))
+      for (const target of targets) expect(target).toMatchObject({ rawQuery: false });
+    for (const target of ALL.flatMap(targetsOf).filter(({ rawQuery }) => rawQuery === false))
+      expect(statementOf(target).replace(/WHERE \((.*)\) AND/, 'WHERE $1 AND')).toBe(target.query);
   });
 
   it('sends every query to the data source variable', () => {
     for (const { panels = [], annotations, templating } of ALL) {
       const [picker, ...variables] = templating?.list ?? [];
       const targets = (panels as Panel[]).flatMap(({ targets = [] }) => targets);
-      for (const each of [...panels, ...targets, ...variables, ...(annotations?.list ?? [])]) {
+      for (const each of [
+        ...panels,
+        ...targets,
+        ...variables.filter(({ type }) => type === 'query'),
+        ...(annotations?.list ?? []),
+      ]) {
         expect(each).toMatchObject({ datasource: { type: picker?.query, uid: `\${${picker?.name}}` } });
       }
     }
@@ -89,7 +119,7 @@ describe('units', () => {
 
   it('leave text in tables as it is', () => {
     const tables = panels.filter(({ type }) => type === 'table');
-    expect(tables).toHaveLength(8);
+    expect(tables).toHaveLength(12);
     for (const table of tables)
       for (const text of ['101', '007', '12e3']) expect(shown(table, 'device', text), table.title).toBe(text);
   });

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { DASHBOARDS, VICTORIAMETRICS_DASHBOARDS } from '../../../dashboards/grafana/index.ts';
+import { DASHBOARDS, INFLUXDB_DASHBOARDS, VICTORIAMETRICS_DASHBOARDS } from '../../../dashboards/grafana/index.ts';
 import { releasedDashboards, releases } from '../../compatibility/releases.ts';
 import { describeWithPeers, isInstalled } from '../../support/peers.ts';
 import { sweep } from '../../support/tier.ts';
@@ -7,6 +7,7 @@ import { DashboardView, gapsOf, type Line, type Range, shown } from '../support/
 import { PANEL_CHECKS } from '../support/panel-checks.ts';
 import {
   DAY,
+  type Driver,
   type Exported,
   FAST,
   HEALTH_SITE,
@@ -78,6 +79,9 @@ const RELEASED = releasedDashboards('0.3.0');
 /** Unlike those of 0.3.0, their panels have the definitions in PANEL_CHECKS. */
 const LATER_RELEASES = releases('dashboards.json.gz').slice(1);
 
+const SETS = { embedded: DASHBOARDS, influx: INFLUXDB_DASHBOARDS, victoriametrics: VICTORIAMETRICS_DASHBOARDS };
+const [MINUTES, HOURS] = ['"1m".reading', '"1h".reading'];
+
 const known = ({ values }: Line): unknown[] => values.filter((value) => value !== null);
 
 const [embedded, influx, victoria] = [
@@ -98,8 +102,9 @@ describeWithPeers('dashboards over VictoriaMetrics', ['victoria-metrics'], () =>
 
 function suite(site: SeededSite): void {
   const isMetricsQl = site.driver === 'victoriametrics';
-  const current = isMetricsQl ? VICTORIAMETRICS_DASHBOARDS : DASHBOARDS;
+  const current = SETS[site.driver];
   const names = current.map(({ uid = '' }) => uid.replace(/.*-/, ''));
+  let sensors: Line['tags'][] = [];
   let days: Exported[];
   let consumption: Exported[];
 
@@ -120,13 +125,21 @@ function suite(site: SeededSite): void {
     picks: Record<string, string>,
     dashboards = current,
   ): Promise<void> {
-    const view = await open(name, range, picks, dashboards);
+    const set = (Object.keys(SETS) as Driver[]).find((driver) => SETS[driver] === dashboards) ?? '0.4.0';
+    const view = await open(
+      name,
+      range,
+      { ...(range.toMs === HISTORY.toMs && { resolution: MINUTES }), ...picks },
+      dashboards,
+    );
     for (const [variable, value] of Object.entries(picks)) expect(view.choices[variable]).toContain(value);
-    const { readings, rolledUpMs } = site;
+    const visible = (rows: Exported[]) =>
+      rows.filter(({ device }) => device !== 'attic' || view.value('resolution') !== 'reading');
+    const figures = { readings: visible(site.readings), days: visible(days), rolledUpMs: site.rolledUpMs, consumption };
     for (const { title = '' } of view.panels) {
       const check = PANEL_CHECKS[name]?.[title];
       if (check === undefined) throw new Error(`"${title}" of ${name} has no entry in PANEL_CHECKS`);
-      await check({ view, title, range, isMetricsQl, readings, rolledUpMs, days, consumption }).catch((error) => {
+      await check({ view, title, range, isMetricsQl, set, sensors, ...figures }).catch((error) => {
         throw Object.assign(error, { message: `"${title}" for ${Object.values(picks)}: ${error.message}` });
       });
     }
@@ -144,9 +157,20 @@ function suite(site: SeededSite): void {
   beforeAll(async () => {
     await site.start();
     days = await site.exported('export --every 1d --metric temperature');
-    consumption = await site.exported('consumption --from 40d');
+    // With --cost, the notes are also about prices.
+    const priced = await site.exported('consumption --cost --from 40d');
+    consumption = (await site.exported('consumption --from 40d')).map((row, at) => ({
+      ...row,
+      cost: priced[at]!.cost,
+    }));
     const listed = expect.arrayContaining(['101 (plug)', FAST, SLOW, 'attic', 'logger']);
-    await site.until(async () => expect((await open('device', last(HOUR))).texts['device']).toEqual(listed));
+    await site.until(async () =>
+      expect((await open('device', last(HOUR), {}, releasedDashboards('0.4.0'))).texts['device']).toEqual(listed),
+    );
+    if (site.driver === 'embedded')
+      sensors = (await site.query(`SELECT count("value") FROM "lattice_value" WHERE "site" = 'home' GROUP BY *`)).map(
+        ({ tags = {} }) => tags,
+      );
   });
 
   it('has no dashboard without checks', () => expect(names).toEqual([...Object.keys(PANEL_CHECKS), ...NODE_BOARDS]));
@@ -229,8 +253,10 @@ function suite(site: SeededSite): void {
         ['device', '$metric'],
       ] as const)
         for (const device of spanMs < 30 * DAY ? [SLOW] : [SLOW, 'attic']) {
-          const view = await open(name, last(spanMs), { device });
-          const line = (await view.lines(title)).find(({ tags }) => (tags['device'] ?? device) === device)!;
+          const view = await open(name, last(spanMs), { device, ...(device === 'attic' && { resolution: HOURS }) });
+          const line = (await view.lines(title)).find(
+            ({ tags }) => (tags['device'] ?? tags['sensor']?.split(':')[0] ?? device) === device,
+          )!;
           expect(known(line).length).toBeGreaterThan(1);
           expect(gapsOf(view.panel(title), line)).toHaveLength(device === SLOW ? 0 : 1);
         }
@@ -240,22 +266,32 @@ function suite(site: SeededSite): void {
   it('lists current values by location and label, with the age of the oldest', async () => {
     const view = await open('fleet', last(HOUR));
     const rows = await view.rows('Current values');
-    const probe = { location: 'Cellar', label: 'Icebox', device: 'freezer', measured: expect.any(Number) };
-    expect(rows.filter(({ location }) => location !== '-')).toEqual([
-      {
-        location: 'Barn',
-        label: '101',
-        sensor: '-',
-        device: 'plug',
-        measured: NOW_MS - 5 * HOUR,
-        co2: 400,
-        moisture: 30,
-        power: 0,
-      },
-      { ...probe, sensor: 'DS18B20-1 temperature', temperature: -20 },
-      { ...probe, sensor: 'DS18B20-2 temperature', temperature: -21 },
-    ]);
-    expect(rows.filter((row) => !('measured' in row)).map(({ device }) => device)).toEqual(['silent']);
+    const plug = { device: 'plug', measured: NOW_MS - 5 * HOUR, co2: 400, moisture: 30, power: 0 };
+    const probes = (names: (probe: string) => object) =>
+      [1, 2].map((at) => ({
+        ...names(`DS18B20-${at}`),
+        location: 'Cellar',
+        device: 'freezer',
+        measured: expect.any(Number),
+        temperature: -19 - at,
+      }));
+    const expected = {
+      embedded: [
+        { ...plug, location: 'Barn', sensor: '101' },
+        ...probes((name) => ({ sensor: `Icebox: ${name} temperature` })),
+      ],
+      victoriametrics: [
+        { ...plug, location: 'Barn', label: '101', sensor: '-' },
+        ...probes((name) => ({ label: 'Icebox', sensor: `${name}.temperature` })),
+      ],
+      influx: [plug],
+    };
+    expect(rows.filter(({ device }) => device === 'plug' || device === 'freezer')).toEqual(expected[site.driver]);
+    if (site.driver !== 'influx') expect(rows.map(({ device }) => device)).toContain('silent');
+    else
+      expect(
+        await (await open('fleet', last(HOUR), { metric: 'DS18B20-2.temperature' })).rows('Current values'),
+      ).toContainEqual(expect.objectContaining({ device: 'freezer', 'DS18B20-2.temperature': -21 }));
     expect(rows.find(({ device }) => device === 'door')).toMatchObject({
       measured: NOW_MS - 8 * HOUR,
       contact: 1,
@@ -267,54 +303,61 @@ function suite(site: SeededSite): void {
       '21.0 °C',
       'Closed',
       'on',
-      '88 %',
+      site.driver === 'embedded' ? '88 %' : '88.0',
     ]);
   });
 
-  it('names devices and metrics by their labels, and opens on a metric that the device has', async () => {
-    const tank = await open('device', last(HOUR), { device: 'tank' });
-    expect(tank.texts['device']).toEqual([
-      '101 (plug)',
-      'attic',
-      'door',
-      'grid',
-      'heater',
-      SLOW,
-      FAST,
-      'Icebox (freezer)',
-      'logger',
-      'meter',
-      'oven',
-      'silent',
-      'tank',
-      'well',
-    ]);
-    expect(tank.texts['metric']).toEqual(['Level (L)']);
-    expect(await tank.stats('Maximum')).toEqual({ 'Level (L)': '700' });
-    expect((await tank.drawn('$metric'))[0]?.name).toBe('mean: Level (L)');
-    const hub = await open('device', last(HOUR), { metric: 'pressure' });
-    expect(hub.choices['metric']?.toSorted()).toEqual(['error_count', 'humidity', 'pressure', 'temperature']);
-    expect(await hub.stats('Minimum')).toEqual({ 'Air pressure': '1013.0 hPa' });
-    const legend = (await (await open('fleet', last(HOUR))).drawn('Temperature')).map(({ name }) => name);
-    expect(legend).toEqual(
-      expect.arrayContaining([FAST, isMetricsQl ? 'Icebox: DS18B20-1 temperature' : 'freezer: DS18B20-1.temperature']),
-    );
-  });
+  if (site.driver !== 'influx')
+    it('names devices and metrics by their labels, and opens on a metric that the device has', async () => {
+      const tank = await open('device', last(HOUR), { device: 'tank' });
+      expect(tank.choices['device']?.toSorted().join(' ')).toBe(
+        `attic door freezer grid heater ${SLOW} ${FAST} logger meter oven plug silent tank well`,
+      );
+      expect(tank.texts['metric']).toEqual([isMetricsQl ? 'Level (L)' : 'probe']);
+      expect(await tank.stats('Maximum')).toEqual({ [isMetricsQl ? 'probe' : 'Level (L)']: '700' });
+      const hub = await open('device', last(HOUR), { metric: 'pressure' });
+      expect(hub.choices['metric']?.toSorted()).toEqual(['error_count', 'humidity', 'pressure', 'temperature']);
+      expect(await hub.stats('Minimum')).toEqual(
+        isMetricsQl ? { pressure: '1013.0 hPa' } : { 'Air pressure (hPa)': '1013' },
+      );
+      const fleet = await open('fleet', last(DAY), { metric: 'power' });
+      const legend = async (title: string) => (await fleet.drawn(title)).map(({ name }) => name);
+      expect(await legend('$metric by device')).toEqual([isMetricsQl ? '101: power' : '101 (W)']);
+      expect(await legend('Temperature')).toContain(
+        isMetricsQl ? 'freezer: DS18B20-1.temperature' : 'Icebox: DS18B20-1 temperature',
+      );
+    });
 
   it('shows the age of the last value', async () => {
     const stats = async (device: string, metric: string, spanMs: number) =>
       (await open('device', last(spanMs), { device, metric })).stats('Last');
-    expect(await stats('silent', 'temperature', 7 * DAY)).toEqual({ Temperature: '7.0 °C', measured: '3 days ago' });
-    expect(await stats('door', 'contact', 6 * HOUR)).toEqual({ Contact: 'Closed', measured: '8 hours ago' });
+    const value = site.driver === 'embedded' ? { 'Temperature (°C)': '7' } : { temperature: '7.0 °C' };
+    expect(await stats('silent', 'temperature', 7 * DAY)).toEqual({ ...value, measured: '3 days ago' });
+    expect(await stats('door', 'contact', 6 * HOUR)).toEqual({ contact: 'Closed', measured: '8 hours ago' });
   });
 
   if (!isMetricsQl) {
+    it("shows the exported figures in InfluxDB's dashboards, at each resolution", async () => {
+      await compare('fleet', RANGES['6 hours'], { metric: 'temperature' }, INFLUXDB_DASHBOARDS);
+      await compare('device', RANGES['an expired day'], { device: 'attic', resolution: MINUTES }, INFLUXDB_DASHBOARDS);
+      const month = { fromMs: HISTORY.toMs - 30 * DAY, toMs: HISTORY.toMs };
+      await compare('device', month, { device: 'attic', resolution: HOURS }, INFLUXDB_DASHBOARDS);
+      await compare(
+        'daily',
+        { fromMs: midnight(30), toMs: midnight(2) - 1 },
+        { resolution: MINUTES },
+        INFLUXDB_DASHBOARDS,
+      );
+    });
+
     it('offers the devices and fields of a site without a sensor list', async () => {
       const view = await open('device', last(HOUR), { site: 'zoo' });
       expect(view.texts['device']).toEqual([FAST]);
-      expect(view.choices['metric']?.filter((name) => /^(?:tq|seq|mode|probe)/.test(name))).toEqual(['probe']);
-      expect(await view.stats('Maximum')).toEqual({ temperature: '99.0 °C' });
-      expect(await (await open('fleet', last(HOUR), { site: 'zoo' })).drawn('$metric by device')).toHaveLength(1);
+      expect(view.choices['metric']?.filter((name) => /^(?:tq|seq|mode|pressure)/.test(name))).toEqual(['pressure']);
+      expect((await view.drawn('Maximum'))[0]?.values).toEqual([99]);
+      const fleet = await open('fleet', last(HOUR), { site: 'zoo' });
+      for (const title of ['$metric by device', 'Temperature']) expect(await fleet.drawn(title)).toHaveLength(1);
+      expect(await fleet.drawn('State by device')).toEqual([]);
     });
 
     it('keeps the sensor list out of statements that select by tag in all measurements', async () => {
@@ -336,6 +379,7 @@ function suite(site: SeededSite): void {
   else
     it('needs no rollup policies, as on InfluxDB 2 and 3', async () => {
       await site.dropRollups();
+      site.readings = site.readings.filter(({ device }) => device !== 'attic');
       await compare('device', IMPORT, { device: 'logger', metric: 'temperature' });
       await compare('fleet', last(6 * HOUR), { metric: 'temperature' });
     });

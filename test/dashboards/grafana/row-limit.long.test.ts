@@ -3,12 +3,14 @@ import { ownLogin } from '../../../core/auth/index.ts';
 import { systemClock as clock } from '../../../core/time/index.ts';
 import { DASHBOARDS } from '../../../dashboards/grafana/index.ts';
 import { EmbeddedStoreClient, storeTargetSchema } from '../../../gateway/outputs/index.ts';
+import { releasedDashboards } from '../../compatibility/releases.ts';
 import { SITE_KEY, startEmbedded, type TestServer } from '../../store/servers.ts';
 import { eventually } from '../../support/eventually.ts';
 import { DashboardView } from '../support/grafana-view.ts';
 
 const DAY_MS = 86_400_000;
 const READINGS = 20 * 720;
+const DEVICES = 4;
 const LOGIN = ownLogin({ siteKey: SITE_KEY }, 'gateway', 'gateway-1');
 const toMs = (Math.floor(Date.now() / DAY_MS) - 1) * DAY_MS;
 let server: TestServer;
@@ -28,7 +30,9 @@ beforeAll(async () => {
     clock,
   });
   await store.write(
-    Array.from({ length: READINGS }, (_, at) => point('cold', (at + 1) * 120_000, { temperature: at % 7 })),
+    Array.from({ length: READINGS }, (_, at) =>
+      point(`cold-${at % DEVICES}`, (at + 1) * 120_000, { temperature: at % 7 }),
+    ),
   );
   for (const level of ['1m', '1h'])
     await store.query(`CREATE RETENTION POLICY "${level}" ON lattice DURATION INF REPLICATION 1`);
@@ -44,12 +48,18 @@ afterAll(async () => {
   await server?.stop();
 });
 
+const TOKYO = { name: 'Asia/Tokyo', offsetMs: 9 * 3_600_000 };
+const KOLKATA = { name: 'Asia/Kolkata', offsetMs: 5.5 * 3_600_000 };
+const RELEASED = releasedDashboards('0.4.0').filter(({ uid }) => !uid?.includes('-vm-'));
+
 it.each([
-  [30, { name: 'Asia/Tokyo', offsetMs: 9 * 3_600_000 }],
-  [365, { name: 'Asia/Kolkata', offsetMs: 5.5 * 3_600_000 }],
-])('loads %i days in %j from hour rollups', async (days, zone) => {
+  [30, TOKYO, 'current', DASHBOARDS],
+  [365, KOLKATA, 'current', DASHBOARDS],
+  [30, TOKYO, 'released', RELEASED],
+  [365, KOLKATA, 'released', RELEASED],
+])('loads %i days in %j, in the %s dashboards', async (days, zone, _, dashboards) => {
   const lines = new Map<string | undefined, unknown[]>();
-  for (const dashboard of DASHBOARDS) {
+  for (const dashboard of dashboards) {
     const view = await DashboardView.open(
       dashboard,
       { url: server.url, ...LOGIN },
@@ -63,6 +73,8 @@ it.each([
         (await view.load(panel)).flat().flatMap(({ values }) => values),
       );
   }
-  expect(lines.get('Highest $metric per day')).toEqual(Array(21).fill(6));
-  expect(lines.get('$metric range by device')).toEqual([0, expect.closeTo(3, 1), 6]);
+  expect(lines.get('Highest $metric per day')).toEqual(Array(21 * DEVICES).fill(6));
+  expect(lines.get('$metric range by device')?.toSorted()).toEqual(
+    [0, expect.closeTo(3, 1), 6].flatMap((each) => Array(DEVICES).fill(each)),
+  );
 });

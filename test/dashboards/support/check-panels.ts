@@ -57,8 +57,8 @@ export async function checkPanels(query: RunQuery, options: CheckOptions): Promi
       const labels = { dashboard: dashboard.title ?? '', panel: `$${variable.name}`, refId: '', statement };
       const { result, series } = await run(query, labels);
       const choices = [...choicesOf(textsOf(series), variable.regex).keys()];
-      // Skips the results of hidden variables unless they fail: they probe which data the store has, and may be empty.
-      if (!variable.hide || result.fault !== undefined) results.push({ ...result, values: choices.length });
+      if (variable.allValue) values[`${variable.name}:regex`] = variable.allValue;
+      results.push({ ...result, values: choices.length });
       const preferred = [options.choices?.[variable.name], String(variable.current?.value)];
       values[variable.name] = preferred.find((choice) => choices.includes(choice ?? '')) ?? choices[0] ?? '';
     }

@@ -8,6 +8,7 @@ import { INTERVAL_MIN, METRICSQL_PARAMETERS } from '../../../dashboards/grafana/
 import { refIdOf } from '../../../dashboards/grafana/dialects/dialect.ts';
 import { interpolate } from '../../../dashboards/grafana/templates.ts';
 import { choicesOf, textsOf } from './check-panels.ts';
+import { type BuilderQuery, statementOf } from './query-builder.ts';
 
 /* Loads a dashboard as Grafana's InfluxDB and Prometheus data sources do, according to their source code. */
 
@@ -59,6 +60,7 @@ export interface Line {
 
 interface Target {
   query?: string;
+  rawQuery?: boolean;
   alias?: string;
   expr?: string;
   legendFormat?: string;
@@ -89,16 +91,21 @@ export class DashboardView {
   static async open(dashboard: Dashboard, store: Store, range: Range, picks: Record<string, string> = {}, zone = ZONE) {
     const view = new DashboardView(dashboard, store, range);
     view.#zone = zone;
-    for (const { type, name, query, regex, current } of dashboard.templating?.list ?? []) {
-      if (type !== 'query') continue;
-      const texts = choicesOf(await view.#variable(String(query)), regex);
+    for (const { type, name, query, regex, current, allValue } of dashboard.templating?.list ?? []) {
+      if (type === 'datasource') continue;
+      const texts =
+        type === 'custom'
+          ? choicesOf(String(query).split(','), '/(?<text>.+) : (?<value>.+)/')
+          : choicesOf(await view.variable(String(query)), regex);
       const choices = [...texts.keys()];
       view.choices[name] = choices;
       view.texts[name] = [...texts.values()];
       const value = choices.find((choice) => choice === (picks[name] ?? current?.value)) ?? choices[0] ?? '';
       // The Prometheus data source formats "All" as an escaped alternation.
       const all = `(${choices.map((choice) => choice.replace(/[$^*{}[\]+?.()|]/g, '\\\\$&')).join('|')})`;
-      view.#values[name] = current?.value === '$__all' ? all : value;
+      const isAll = (picks[name] ?? current?.value) === '$__all';
+      view.#values[name] = isAll ? all : value;
+      if (isAll && allValue) view.#values[`${name}:regex`] = allValue;
       view.#values[`${name}:text`] = texts.get(value) ?? '';
     }
     return view;
@@ -106,6 +113,10 @@ export class DashboardView {
 
   value(variable: string): string {
     return this.#values[variable] ?? '';
+  }
+
+  filled(text: string): string {
+    return this.#expand(text, this.#range).text;
   }
 
   intervalMs({ maxDataPoints, interval }: Panel): number {
@@ -200,7 +211,7 @@ export class DashboardView {
     );
   }
 
-  async #variable(query: string): Promise<string[]> {
+  async variable(query: string): Promise<string[]> {
     const text = this.#expand(query, this.#range).text;
     const [, expr] = /^query_result\((.+)\)$/.exec(text) ?? [];
     if (expr !== undefined)
@@ -232,7 +243,8 @@ export class DashboardView {
   }
 
   async #run(target: Target, range: Range, points?: number, intervalMin?: string): Promise<Line[]> {
-    const { text, stepMs } = this.#expand(target.query ?? target.expr ?? '', range, points, intervalMin);
+    const query = target.rawQuery === false ? statementOf(target as BuilderQuery) : target.query;
+    const { text, stepMs } = this.#expand(query ?? target.expr ?? '', range, points, intervalMin);
     if (target.query !== undefined) {
       return (await this.#influx(text)).flatMap(({ tags = {}, columns, values }) => {
         const aliases = Object.fromEntries(Object.entries(tags).map(([key, value]) => [`tag_${key}`, value]));

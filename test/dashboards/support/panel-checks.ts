@@ -1,6 +1,6 @@
 import { expect } from 'vitest';
 import type { DashboardView, Line, Range } from './grafana-view.ts';
-import { DAY, type Exported, HOUR, MINUTE, NOW_MS } from './seeded-site.ts';
+import { DAY, type Driver, type Exported, HOUR, MINUTE, NOW_MS } from './seeded-site.ts';
 
 /* For each panel of readings, the figures that it must show, from the output of `data export` and `data consumption`. */
 
@@ -9,6 +9,10 @@ export interface Case {
   title: string;
   range: Range;
   isMetricsQl: boolean;
+  /** The store that the dashboards are for, unless they are those of 0.4.0. */
+  set: Driver | '0.4.0';
+  /** The tags of each series of the view `lattice_value`. */
+  sensors: Line['tags'][];
   readings: Exported[];
   rolledUpMs: number;
   /** `data export --every 1d` and `data consumption`. */
@@ -31,17 +35,21 @@ const sensorOf = ({ device, metric }: Exported): string => `${device} ${metric}`
 const pointsOf = ({ times, values }: Line) =>
   times.flatMap((ms, at) => (values[at] === null ? [] : [[ms, Number(values[at])] as const]));
 const isState = ({ view }: Case): boolean => STATES.includes(view.value('metric'));
-const picked = ({ view, readings }: Case, rows = readings) =>
-  rows.filter(({ device, metric }) => metric === view.value('metric') && device === (view.value('device') || device));
+const picked = ({ view, readings }: Case, rows = readings, name = view.value('metric')) =>
+  rows.filter(({ device, metric }) => metric === name && device === (view.value('device') || device));
 const deviceOf = ({ view }: Case, { tags }: Line): string => tags['device'] ?? view.value('device');
+const isPlain = ({ set }: Case): boolean => set === 'influx' || set === 'victoriametrics';
+const heldFromMs = ({ set, range }: Case): number => range.fromMs - (set === 'influx' ? 2 : 30) * DAY;
 
 /** A figure that is not the command line's must be defined in the panel's description. */
 const says = ({ view, title }: Case, text: string): void => expect(view.panel(title).description).toContain(text);
 
 /** The readings of a column of the current values, in its unit. */
-function ofQuantity({ readings }: Case, name: string): Exported[] {
-  return readings.flatMap((row) => {
-    if (row.device === 'oven') return name === 'temperature' ? { ...row, value: (row.value - 32) / 1.8 } : [];
+function ofQuantity(each: Case, name: string): Exported[] {
+  if (each.set === 'influx') return each.readings.filter(({ metric }) => metric === name);
+  return each.readings.flatMap((row) => {
+    if (row.device === 'oven' && !isPlain(each))
+      return name === 'temperature' ? { ...row, value: (row.value - 32) / 1.8 } : [];
     return row.metric.split('.').at(-1) === name ? row : [];
   });
 }
@@ -74,22 +82,26 @@ function expectLines(
 
 const quantity = (name: string) => async (each: Case) => {
   says(each, 'Each reading has the same weight');
-  const lines = (await each.view.drawn(each.title)).map((line): [string, Line] => [
-    `${line.tags['device']} ${line.tags['metric'] ?? /: (\S+)/.exec(line.name)?.[1] ?? name}`,
-    line,
-  ]);
+  if (isPlain(each)) says(each, 'pick other probes');
+  const lines = (await each.view.drawn(each.title)).map((line): [string, Line] => {
+    const tags =
+      each.sensors.find(({ sensor, quantity }) => sensor === line.tags['sensor'] && quantity === name) ?? line.tags;
+    return [`${tags['device']} ${tags['metric'] ?? /: (\S+)/.exec(line.name)?.[1] ?? name}`, line];
+  });
   expectLines(each, lines, Map.groupBy(ofQuantity(each, name), sensorOf), (rows) => REDUCERS.mean(valuesOf(rows)));
 };
 
 async function history(each: Case): Promise<void> {
   says(each, 'Each reading has the same weight');
   const queries = await each.view.load(each.view.panel(each.title));
-  for (const [at, lines] of queries.entries()) {
+  // On InfluxDB, each line has a query for raw readings and one for rollups.
+  for (const [at, pair] of Map.groupBy(queries, (_, at) => (each.set === 'influx' ? Math.floor(at / 2) : at))) {
+    const lines = pair.flat();
     const reduce = (rows: Exported[]) => Object.values(REDUCERS)[at]!(valuesOf(rows));
     expectLines(
       each,
       lines.map((line) => [deviceOf(each, line), line]),
-      byDevice(isState(each) ? [] : picked(each)),
+      byDevice(isState(each) && !isPlain(each) ? [] : picked(each)),
       reduce,
     );
   }
@@ -103,7 +115,9 @@ async function rates(each: Case, rows: Exported[]): Promise<void> {
       deviceOf(each, line),
       { ...line, values: line.values.map((value) => value || null) },
     ]);
-  expectLines(each, lines, byDevice(rows), (all) => new Set(all.map(({ ts }) => ts)).size / minutes);
+  if (each.set === 'influx') says(each, 'Expired readings are not counted');
+  const counted = rows.filter(({ device }) => each.set !== 'influx' || device !== 'attic');
+  expectLines(each, lines, byDevice(counted), (all) => new Set(all.map(({ ts }) => ts)).size / minutes);
 }
 
 async function states(each: Case): Promise<void> {
@@ -111,7 +125,9 @@ async function states(each: Case): Promise<void> {
   const { view, title, range } = each;
   const stepMs = view.intervalMs(view.panel(title));
   const lines = await view.drawn(title);
-  const groups = byDevice(isState(each) ? within(picked(each), { ...range, fromMs: 0 }) : []);
+  const state = view.value('state') || view.value('metric');
+  const held = within(picked(each, each.readings, state), { ...range, fromMs: heldFromMs(each) });
+  const groups = byDevice(STATES.includes(state) ? held : []);
   expect(lines.map((line) => deviceOf(each, line)).sort()).toEqual([...groups.keys()].sort());
   for (const line of lines) {
     expect(line.times).toEqual(line.times.toSorted((one, other) => one - other));
@@ -132,19 +148,26 @@ const total = (reduce: (values: number[]) => number) => async (each: Case) => {
   );
 };
 
-async function expectDays(each: Case, rows: Exported[], column: 'min' | 'max' | 'consumption'): Promise<void> {
+async function expectDays(each: Case, rows: Exported[], column: 'min' | 'max' | 'consumption' | 'cost'): Promise<void> {
   // Today has readings beyond the range.
-  const isPast = (ms: number): boolean => column === 'consumption' || ms + DAY <= NOW_MS;
+  const isPast = (ms: number): boolean => column === 'consumption' || column === 'cost' || ms + DAY <= NOW_MS;
   const shown = (await each.view.drawn(each.title)).flatMap((line) =>
     pointsOf(line).flatMap(([ms, value]) =>
-      isPast(ms) ? [[`${line.tags['device']} ${ms}${line.name.endsWith('exported') ? ' exported' : ''}`, value]] : [],
+      isPast(ms)
+        ? [
+            [
+              `${line.tags['device'] ?? line.name.split(':')[0]} ${ms}${line.name.endsWith('exported') ? ' exported' : ''}`,
+              value,
+            ],
+          ]
+        : [],
     ),
   );
   const expected = within(rows, each.range)
     .filter(({ ts }) => isPast(ts))
     .flatMap((row) => [
       [`${row.device} ${row.ts}`, row[column]],
-      [`${row.device} ${row.ts} exported`, row.export],
+      [`${row.device} ${row.ts} exported`, column === 'cost' ? undefined : row.export],
     ])
     .flatMap(([key, value]) => (typeof value === 'number' ? [[key, expect.closeTo(value, 4)]] : []));
   expect(expected.length).toBeGreaterThan(0);
@@ -155,11 +178,12 @@ async function expectDays(each: Case, rows: Exported[], column: 'min' | 'max' | 
 export const PANEL_CHECKS: Record<string, Record<string, (each: Case) => Promise<void>>> = {
   fleet: {
     async 'Current values'(each) {
-      says(each, 'past 24 hours, or 30 days for doors');
+      const days = isPlain(each) ? 2 : 30;
+      says(each, each.set === '0.4.0' ? 'past 24 hours, or 30 days for doors' : `past ${days} days`);
       // The values of hub.1 change while the test runs.
       const rows = (await each.view.rows(each.title)).filter(({ device }) => device !== 'hub.1');
       for (const name of ['temperature', 'humidity', 'co2', 'moisture', 'power', 'contact', 'battery']) {
-        const fromMs = NOW_MS - (name === 'contact' && each.isMetricsQl ? 30 : 1) * DAY;
+        const fromMs = NOW_MS - (each.set !== '0.4.0' || (name === 'contact' && each.isMetricsQl) ? days : 1) * DAY;
         const recent = ofQuantity(each, name).filter(({ ts, device }) => ts > fromMs && device !== 'hub.1');
         const latest = [...Map.groupBy(recent, sensorOf).values()].map((all) => all.at(-1)!);
         const texts = (all: unknown[][]) =>
@@ -183,6 +207,7 @@ export const PANEL_CHECKS: Record<string, Record<string, (each: Case) => Promise
       expect(names).toEqual(range.toMs === NOW_MS ? ['gateway-1'] : []);
     },
     'Readings per minute by device'(each) {
+      if (each.set !== '0.4.0') return rates(each, picked(each));
       says(each, 'Of imported and expired readings');
       const isLong = !each.isMetricsQl && each.range.toMs - each.range.fromMs > 14 * DAY;
       if (isLong) says(each, 'in ranges over two weeks');
@@ -197,8 +222,9 @@ export const PANEL_CHECKS: Record<string, Record<string, (each: Case) => Promise
     'Relative humidity': quantity('humidity'),
     '$metric by device': history,
     async '$metric range by device'(each) {
-      says(each, `Each ${each.isMetricsQl ? 'reading' : 'interval'} has the same weight`);
-      if (!each.isMetricsQl) says(each, 'first and last intervals are approximate');
+      const isByReading = each.isMetricsQl || each.set !== '0.4.0';
+      says(each, `Each ${isByReading ? 'reading' : 'interval'} has the same weight`);
+      if (!isByReading) says(each, 'first and last intervals are approximate');
       // An interval's mean is halfway between those of its readings and of its rollups, which lack the unfinished hour.
       const isHourly = each.view.intervalMs(each.view.panel(each.title)) >= HOUR;
       const rolledUpMs = isHourly ? Math.min(each.rolledUpMs, Math.floor(each.range.toMs / HOUR) * HOUR) : 0;
@@ -206,11 +232,13 @@ export const PANEL_CHECKS: Record<string, Record<string, (each: Case) => Promise
         const parts = [rows, rows.filter(({ ts }) => ts < rolledUpMs)].filter(({ length }) => length > 0);
         return REDUCERS.mean(parts.map(valuesOf).map(REDUCERS.mean));
       };
-      const columns = ['lowest', 'mean', 'highest'].map((word) => `${word}: ${each.view.value('metric')}`);
+      const columns = ['lowest', 'mean', 'highest'].map((word) =>
+        each.set === 'embedded' ? word : `${word}: ${each.view.value('metric')}`,
+      );
       const shown = (await each.view.rows(each.title)).map((row) => [row['device'], columns.map((name) => row[name])]);
       const expected = [...byDevice(within(picked(each), each.range))].map(([device, rows]) => {
         const values = valuesOf(rows);
-        const means = each.isMetricsQl ? values : [...byInterval(each, rows, 0).values()].map(meanOf);
+        const means = isByReading ? values : [...byInterval(each, rows, 0).values()].map(meanOf);
         return [device, [REDUCERS.min(values), near(REDUCERS.mean(means)), REDUCERS.max(values)]];
       });
       expect(Object.fromEntries(shown)).toEqual(Object.fromEntries(expected));
@@ -219,7 +247,10 @@ export const PANEL_CHECKS: Record<string, Record<string, (each: Case) => Promise
   },
   device: {
     async Last(each) {
-      const row = within(picked(each), isState(each) ? { ...each.range, fromMs: 0 } : each.range).at(-1);
+      const row = within(
+        picked(each),
+        isState(each) || each.set !== '0.4.0' ? { ...each.range, fromMs: heldFromMs(each) } : each.range,
+      ).at(-1);
       const [value, time] = await each.view.drawn(each.title);
       expect(value?.values).toEqual(row && [row.value]);
       // A rollup has the time of its start.
@@ -261,6 +292,7 @@ export const PANEL_CHECKS: Record<string, Record<string, (each: Case) => Promise
         each.consumption.filter(({ unit }) => unit === 'kWh'),
         'consumption',
       ),
+    'Cost per day': (each) => expectDays(each, each.consumption, 'cost'),
     'Water, gas and other counters per day': (each) =>
       expectDays(
         each,

@@ -156,7 +156,7 @@ function points(): Point[] {
 
 /** A row of `lattice data export` or `lattice data consumption`. */
 export type Exported = Record<'device' | 'metric' | 'unit' | 'note', string> &
-  Record<'ts' | 'value' | 'min' | 'max' | 'consumption' | 'export', number>;
+  Record<'ts' | 'value' | 'min' | 'max' | 'consumption' | 'export' | 'cost', number>;
 export type Driver = 'embedded' | 'influx' | 'victoriametrics';
 
 /** A running `lattice serve` with several firmwares, imports, a calibration, a rename and glitches. */
@@ -229,6 +229,7 @@ export class SeededSite {
       this.readings = await this.exported(`export --to ${new Date(NOW_MS + HOUR).toISOString()}`);
       expect(this.readings.findLast(({ device, metric }) => device === 'tank' && metric === 'probe')?.value).toBe(700);
     });
+    await this.run('price set meter:energy 0.30 --currency EUR --from 2020-01-01 --rate 22:00-06:00=0.10');
     await this.run('device set plug --label 101 --location Barn');
   }
 

@@ -26,9 +26,9 @@ it('passes on InfluxDB 3', async () => {
 });
 
 it.each([
-  [{}, 'FROM (SELECT', 'panel "Last"'],
+  [{}, 'lattice_value', 'panel "Last"'],
   [INFLUX3, 'ORDER BY time DESC', 'panel "Latest readings"'],
-  [INFLUX3, 'metric_choice', 'variable "metric"'],
+  [INFLUX3, 'SHOW FIELD KEYS', 'variable "metric"'],
 ])('with the store %j that refuses %s, names the %s', async (settings, refused, name) => {
   const { fault } = await check(settings, (query) => (query.includes(refused) ? 'not implemented' : undefined));
   expect(fault).toBe(`the Device dashboard's ${name} fails: not implemented`);

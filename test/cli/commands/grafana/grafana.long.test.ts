@@ -58,6 +58,9 @@ function exported(dir: string) {
   };
 }
 
+const pushedFleet = (grafana: MockGrafana): string => JSON.stringify(grafana.dashboards.get('lattice-fleet'));
+const exportedFleet = (): string => readFileSync(join(laptop.folder, 'out/dashboards/lattice-fleet.json'), 'utf8');
+
 async function expectReadOnly(grafana: MockGrafana, source: DataSource): Promise<void> {
   await expect.poll(async () => (await grafana.query(source)).status).toBe(200);
   expect((await grafana.query(source, 'DROP MEASUREMENT reading')).body).toMatch(
@@ -123,6 +126,21 @@ describe('lattice grafana, with the embedded store and TLS required', () => {
     await expectReadOnly(grafana, source());
   });
 
+  it('uses the views, unless a site with InfluxDB shares the dashboards', async () => {
+    const grafana = await startGrafana();
+    expect(await push(grafana)).toMatchObject(OK);
+    expect(pushedFleet(grafana)).toContain('lattice_value');
+    const jsonData = { lattice: { driver: 'influx' } };
+    grafana.dataSources.set('barn', {
+      ...grafana.dataSources.get('lattice-store')!,
+      uid: 'barn',
+      name: 'Barn',
+      jsonData,
+    });
+    expect(await push(grafana)).toMatchObject(OK);
+    expect(pushedFleet(grafana)).not.toContain('lattice_value');
+  });
+
   it('says so if Grafana cannot reach the store', async () => {
     const grafana = await startGrafana();
     grafana.reachable.clear();
@@ -137,7 +155,7 @@ describe('lattice grafana, with the embedded store and TLS required', () => {
     grafana.refuse = (query) => (query.includes('GROUP BY time') ? 'not implemented' : undefined);
     expect(await push(grafana)).toMatchObject({
       code: 1,
-      stderr: expect.stringContaining('panel "Minimum" fails: not implemented.'),
+      stderr: expect.stringContaining('panel "State" fails: not implemented.'),
     });
   });
 
@@ -147,6 +165,7 @@ describe('lattice grafana, with the embedded store and TLS required', () => {
     const first = exported('out');
     await expectReadOnly(grafana, first.source);
     expect(first.dashboards).toHaveLength(6);
+    expect(exportedFleet()).toContain('lattice_value');
     expect(first.service).toMatchObject({ network_mode: 'host', environment: { GF_SERVER_HTTP_ADDR: '127.0.0.1' } });
     for (const name of readdirSync(join(laptop.folder, 'out'), { recursive: true, encoding: 'utf8' })) {
       const path = join(laptop.folder, 'out', name);
@@ -190,6 +209,7 @@ describeWithPeers('lattice grafana, with InfluxDB', ['influxd'], () => {
     expect(await push(grafana)).toMatchObject(OK);
     expect((await push(grafana)).stdout).toContain('Lattice, unchanged');
     expect(await lattice('grafana export out')).toMatchObject(OK);
+    expect(pushedFleet(grafana) + exportedFleet()).not.toContain('lattice_value');
     for (const source of [grafana.dataSources.get('lattice-store')!, exported('out').source])
       await expectReadOnly(grafana, source);
   });

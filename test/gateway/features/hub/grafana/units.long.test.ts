@@ -2,7 +2,11 @@ import { describe, expect, it } from 'vitest';
 import { outputOf, storeTargetSchema } from '../../../../../core/store-client/index.ts';
 import { systemClock as clock } from '../../../../../core/time/index.ts';
 import { HOUR_MS } from '../../../../../core/time/units.ts';
-import { DASHBOARDS, VICTORIAMETRICS_DASHBOARDS } from '../../../../../dashboards/grafana/index.ts';
+import {
+  DASHBOARDS,
+  INFLUXDB_DASHBOARDS,
+  VICTORIAMETRICS_DASHBOARDS,
+} from '../../../../../dashboards/grafana/index.ts';
 import { SiteList } from '../../../../../gateway/features/hub/grafana/site-list.ts';
 import { createStore } from '../../../../../gateway/outputs/index.ts';
 import { cleanup } from '../../../../broker/support/harness.ts';
@@ -13,6 +17,7 @@ import { describeWithPeers } from '../../../../support/peers.ts';
 import { TestHub } from '../directory-fixture.ts';
 
 const TITLE = 'shows a sensor from its change of unit, and the others in full';
+const AS_STORED = 'shows the values of a sensor whose unit has changed as stored, and never as a temperature';
 const probe = (unit: string) => ({
   state: 'online',
   staleAfterMs: 1,
@@ -65,29 +70,37 @@ async function check(server: { url: string; stop(): Promise<unknown> }, driver: 
   );
   const open = (name: string, device = 'cold', toMs = nowMs) =>
     DashboardView.open(
-      (isVictoria ? VICTORIAMETRICS_DASHBOARDS : DASHBOARDS).find(({ uid }) => uid?.endsWith(name))!,
+      (isVictoria ? VICTORIAMETRICS_DASHBOARDS : driver === 'influx' ? INFLUXDB_DASHBOARDS : DASHBOARDS).find(
+        ({ uid }) => uid?.endsWith(name),
+      )!,
       login,
       { fromMs: nowMs - 48 * HOUR_MS, toMs },
       { device },
     );
   await eventually(async () => {
     if (isVictoria) await (await fetch(`${server.url}/internal/force_flush`)).text();
-    expect((await open('device')).value('metric:text')).toContain('°C');
+    expect((await open('device')).value('metric')).toBe('probe');
   });
   const shown = async (view: DashboardView, title: string) =>
     new Set((await view.drawn(title)).flatMap(({ values }) => values.filter(Boolean)));
   const [fleet, device, daily] = [await open('fleet'), await open('device'), await open('daily')];
+  if (isVictoria) expect(device.value('metric:text')).toMatch(/\(°C since .{16} UTC\)$/);
+  if (driver !== 'embedded') {
+    expect(await device.stats('Maximum')).toEqual({ probe: '39' });
+    expect(await shown(fleet, 'Temperature')).toEqual(new Set());
+    expect((await fleet.rows('Current values')).filter((row) => 'temperature' in row)).toEqual([]);
+    return;
+  }
   for (const title of ['Temperature', '$metric by device'])
     expect(await shown(fleet, title), title).toEqual(new Set([4, 6, 20, 21]));
-  expect((await fleet.rows('Current values')).flatMap((row) => row['temperature'] ?? [])).toEqual([4, 20]);
+  expect((await fleet.rows('Current values')).flatMap((row) => row['temperature'] ?? [])).toEqual([4, 21, 20]);
   const ranges = (await fleet.rows('$metric range by device')).map((row) =>
-    ['device', 'lowest: probe', 'mean: probe', 'highest: probe'].map((column) => row[column]).join(' '),
+    ['device', 'lowest', 'mean', 'highest'].map((column) => row[column]).join(' '),
   );
   expect(ranges.sort()).toEqual(['cold 4 5 6', 'gone 21 21 21', 'hall 20 20 20']);
   for (const title of ['Lowest $metric per day', 'Highest $metric per day'])
     expect((await shown(daily, title)).difference(new Set([4, 6])), title).toEqual(new Set([20, 21]));
 
-  expect(device.value('metric:text')).toMatch(/\(°C since .{16} UTC\)$/);
   const panels = { Minimum: [4], Maximum: [6], $metric: [4, 6], 'Latest readings': [4, 6] };
   for (const [title, values] of Object.entries(panels))
     expect(await shown(device, title), title).toEqual(new Set(values));
@@ -98,7 +111,7 @@ async function check(server: { url: string; stop(): Promise<unknown> }, driver: 
 }
 
 describeWithPeers('on InfluxDB', ['influxd'], () => {
-  it(TITLE, async () => check(await startInfluxd(), 'influx'));
+  it(AS_STORED, async () => check(await startInfluxd(), 'influx'));
 });
 
 describe('on the embedded store', () => {
@@ -106,5 +119,5 @@ describe('on the embedded store', () => {
 });
 
 describeWithPeers('on VictoriaMetrics', ['victoria-metrics'], () => {
-  it(TITLE, async () => check(await startVictoriaMetrics(), 'victoriametrics'));
+  it(AS_STORED, async () => check(await startVictoriaMetrics(), 'victoriametrics'));
 });

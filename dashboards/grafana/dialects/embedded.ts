@@ -1,0 +1,102 @@
+import { ALERT_MEASUREMENT, ALL, CURRENT, type Dialect, MERGE, organize, PICKED, type Selection } from './dialect.ts';
+import { influxdb } from './influxdb.ts';
+import * as ql from './influxql.ts';
+
+const VALUES = { measurement: 'lattice_value', field: 'value' };
+const SITE = ql.matching(['site']);
+const DAYS = 30;
+const ROW = ['location', 'sensor', 'device'];
+
+const picked = ({ scope }: Selection): ql.Select => ({ ...VALUES, filters: ql.matching([...scope, 'metric']) });
+const ofQuantity = (name: string): ql.Select => ({ ...VALUES, filters: [...SITE, ['quantity', '=', name]] });
+
+function lines(call: string, selection: Selection, kind?: 'number' | 'state'): ql.Select {
+  const { by, name = PICKED } = selection;
+  const select = { ...picked(selection), calls: [call] };
+  if (kind) select.filters.push(['kind', '=', kind]);
+  // `sensor` is unique only within a quantity, and a metric's name may stand for several.
+  const tags = by ? ['sensor', 'device'] : ['title'];
+  // Grafana picks a state's words by the metric that ends its name.
+  if (kind === 'state') return { ...select, by: tags, alias: by ? `$tag_sensor: ${PICKED}` : PICKED };
+  const alias = name.replace(PICKED, `$tag_${tags[0]}`);
+  return call === 'count'
+    ? { ...select, by: tags, alias }
+    : { ...select, by: [...tags, 'unit'], alias: `${alias} ($tag_unit)` };
+}
+
+const dailySums = (field: string, suffix: string, ...filters: ql.Select['filters']): ql.Select => ({
+  ...ql.PER_DAY,
+  measurement: 'lattice_usage',
+  field,
+  calls: ['sum'],
+  filters: [...SITE, ...filters],
+  by: ['sensor', field === 'cost' ? 'currency' : 'unit'],
+  alias: `$tag_sensor${suffix}`,
+});
+
+/** For the dashboards of readings, on the embedded store's views. */
+export const embedded: Dialect = {
+  ...influxdb,
+  caveat: 'Where raw readings have expired, the figures come from whole minutes or hours.',
+  heldDays: DAYS,
+  series: (aggregate, selection) => [ql.target({ ...lines(aggregate, selection, 'number'), ...ql.PER_INTERVAL })],
+  total: (aggregate, selection) => [ql.target(lines(aggregate, selection))],
+  daily: (aggregate, selection) => [ql.target({ ...lines(aggregate, selection), ...ql.PER_DAY })],
+  consumption(field, isEnergy) {
+    const suffix = `${field === 'exported' ? ', exported' : ''}${isEnergy ? '' : ' ($tag_unit)'}`;
+    return ql.target(dailySums(field, suffix, ['unit', isEnergy ? '=' : '!=', 'kWh']));
+  },
+  cost: ql.target(dailySums('cost', ' ($tag_currency)')),
+  flaggedDays: (flag, name) => ql.nonzeroDays(dailySums(flag, `: ${name}`)),
+  quantity: (name) => ({
+    targets: [
+      ql.target({ ...ofQuantity(name), ...ql.PER_INTERVAL, calls: ['mean'], by: ['sensor'], alias: '$tag_sensor' }),
+    ],
+  }),
+  last: (selection) => ({
+    targets: (['number', 'state'] as const).map((kind) =>
+      ql.target(lines('last', selection, kind), { when: ql.rangeAndBefore(DAYS) }),
+    ),
+    timeField: 'Time',
+  }),
+  states: (selection) => [
+    ql.target({ ...lines('last', selection, 'state'), ...ql.PER_INTERVAL, measurement: 'lattice_state' }),
+  ],
+  lastValues: {
+    targets: CURRENT.map((name) =>
+      ql.target(
+        { ...ofQuantity(name), by: ROW },
+        { columns: `last("value") AS "${name}"`, when: ql.recent(`${DAYS}d`) },
+      ),
+    ),
+    transformations: [MERGE],
+    keys: ROW,
+    columns: CURRENT,
+    isConverted: true,
+    description: `The last values of the past ${DAYS} days.`,
+  },
+  readingRate: (selection) => ({ targets: [ql.target({ ...lines('count', selection), ...ql.PER_MINUTE })] }),
+  rangeByDevice: (selection) => ({
+    targets: [ql.target({ ...picked(selection), calls: ['min', 'mean', 'max'], by: ['sensor', 'device', 'unit'] })],
+    transformations: [
+      // Grafana returns tags in a random order.
+      { id: 'organize', options: { indexByName: { sensor: 0, min: 1, mean: 2, max: 3, unit: 4, device: 5 } } },
+      organize(['Time'], { min: 'lowest', max: 'highest' }),
+    ],
+  }),
+  latestReadings: (selection) => ({
+    targets: [ql.target({ ...picked(selection), by: ['unit'], newest: 50, alias: '$metric ($tag_unit)' })],
+    description: 'Raw readings; empty where they have expired.',
+  }),
+  pickers({ scope }) {
+    const view = VALUES.measurement;
+    const devices = [
+      { ...ql.tagValues(view, 'label', ['site']), usual: ALL },
+      ql.tagValues(view, 'device', ['site', 'label']),
+    ];
+    const metric = { ...ql.tagValues(view, 'metric', scope), usual: 'temperature' };
+    return [ql.tagValues(view, 'site', []), ...(scope.includes('device') ? devices : []), metric];
+  },
+  // An account with a scope may not read alerts. A pattern gives it no markers, whereas the name would give it an error.
+  alerts: (state, scope) => ql.alertsFrom(`/^${ALERT_MEASUREMENT}$/`, state, scope),
+};
