@@ -10,7 +10,7 @@ export const BENCHMARKS: Record<string, string> = {
   fairness: 'latency of readings and alerts beside a flooding client',
   fleet: 'stored rate, CPU and memory for large fleets',
   footprint: 'memory, CPU and disk writes of a small site',
-  grafana: "the dashboards' queries, against InfluxDB",
+  grafana: "the dashboards' queries, against the last release or InfluxDB",
   hub: 'cost of a hub and its sites',
   ingest: 'readings per second, against Mosquitto, Node-RED and InfluxDB',
   log: 'appends, reads and recovery of the write-ahead log',

@@ -1,156 +1,139 @@
-import { tmpdir } from 'node:os';
-import { setTimeout as sleep } from 'node:timers/promises';
-import { basicAuthHeader } from '../../core/auth/index.ts';
-import { messageOf } from '../../core/errors/index.ts';
+import { homedir, tmpdir } from 'node:os';
+import { join } from 'node:path';
+import type { Dashboard } from '@grafana/grafana-foundation-sdk/dashboard';
 import { ROLLUP_LEVELS } from '../../core/protocol/index.ts';
-import { DASHBOARDS } from '../../dashboards/grafana/dashboards.ts';
-import { cpuMs } from './broker/proc.ts';
-import { median } from './figures.ts';
-import { type Requests, requestsOf } from './grafana/requests.ts';
-import { DAY_MS, daysOf, HOUR_MS, type Lines } from './grafana/site.ts';
-import { startLattice } from './ingest/lattice.ts';
-import { FLAG, readOptions, runIn, TEXT, wholeNumber } from './program.ts';
-import { AUTHORIZATION, DATABASE, startInfluxd } from './store/contenders.ts';
+import { DAY_MS, HOUR_MS } from '../../core/time/units.ts';
+import { DASHBOARDS, INFLUXDB_DASHBOARDS } from '../../dashboards/grafana/dashboards.ts';
+import { releasedDashboards } from '../compatibility/releases.ts';
+import { BUSINESS, type Database } from './aged/history.ts';
+import { databaseOf, progress, Sites, untilIdle } from './aged/sites.ts';
+import { ask, type Load, load } from './grafana/load.ts';
+import { daysOf, type Lines, readingsOf } from './grafana/site.ts';
+import { checkCases, FLAG, readOptions, runIn, TEXT, TEXTS, wholeNumber } from './program.ts';
+import { startInfluxd } from './store/contenders.ts';
 import { figureOf, type OwnFigure, tellFigures } from './tell.ts';
 
 const SPANS_MS = { '1 hour': HOUR_MS, '30 days': 30 * DAY_MS, '1 year': 365 * DAY_MS };
+type Span = keyof typeof SPANS_MS;
 const LINES_PER_WRITE = 20_000;
-const ROUNDS_MAX = 9;
-/** A case starts no further round after this long. */
-const CASE_MS = 3_000;
-/** A load from influxd is cut short after this long, or after twice Lattice's time if that is longer. */
-const PEER_MS_MAX = 10_000;
-const IDLE_CPU_MS_PER_S = 60;
 /** The benchmark writes the points of these jobs itself. */
-const JOBS = { rollups: 'off', retention: 'off', consumption: 'off' };
+const SETTINGS = { gateway: { jobs: { rollups: 'off', retention: 'off', consumption: 'off' } } };
 
 const HELP = `npm run bench:grafana [-- OPTIONS]
 
-Loads each Grafana dashboard over an hour, 30 days and a year, from \`lattice serve\` with its default limits and from Debian's
-influxd: the variables in turn, then all panels and annotations at once. No Grafana server runs. Both stores get the same year of
-hourly readings and health (every 10 s in the last hour), hour rollups, a day of minute rollups, consumption, labels and the sensor list.
-Prints the median of up to ${ROUNDS_MAX} loads. Exit code 1 when a dashboard fails or is slower than on influxd, 2 when it cannot run.
+Sends the queries of Grafana's dashboards to \`lattice serve\` with its default limits. No Grafana server runs. Prints the median of
+up to nine loads. Exit code 1 when a dashboard fails or misses its goal, 2 when it cannot run.
 
-  --quick       20 devices and 5 meters
-  --devices N   devices besides the meters (default: 200; 2000 takes about ten times as long)
+  --case NAME   repeatable (default: all but influxd)
+                  site      Fleet over 30 days and a year of hourly readings and rollups; at most a fifth of release 0.4.0's time
+                  aged      the same on a copy of the year of \`bench aged\`; 0.4.0's Fleet runs on the current store
+                  large     Fleet over a year of hourly readings from ten times the devices, without rollups
+                  influxd   every dashboard, against InfluxDB's dashboards on Debian's influxd
+  --devices N   devices besides 50 meters (default: 200)
+  --cache DIR   as in \`bench aged\`; a missing year is built first (default: ~/.cache/lattice-bench)
+  --quick       20 devices and 5 meters, and no case aged
   --json        ends in one line of figures
   --help        this text`;
 
-const options = readOptions(HELP, { quick: FLAG, devices: TEXT });
+const cache = { ...TEXT, default: join(homedir(), '.cache/lattice-bench') };
+const options = readOptions(HELP, { quick: FLAG, case: TEXTS, devices: TEXT, cache });
 const sensors = wholeNumber('devices', options.devices, options.quick ? 20 : 200);
 const meters = options.quick ? 5 : 50;
 const endMs = Math.floor(Date.now() / HOUR_MS) * HOUR_MS;
+const figures: OwnFigure[] = [];
+const rangeOf = (span: Span) => ({ fromMs: endMs - SPANS_MS[span], toMs: endMs });
+const fleetOf = (all: readonly Dashboard[]) => all.find(({ uid }) => uid === 'lattice-fleet') as Dashboard;
 
-interface Target {
-  name: string;
-  pid: number;
-  url: string;
-  db: string;
-  authorization: string;
-}
+const CASES: Record<string, (sites: Sites, folder: string) => Promise<unknown>> = {
+  async site(sites) {
+    const [own, release] = [
+      await sites.start('empty', undefined, SETTINGS),
+      await sites.start('release', undefined, SETTINGS),
+    ];
+    await fill([own, release], daysOf({ sensors, meters, endMs }));
+    await compareFleets('site', databaseOf(own), databaseOf(release), sensors);
+    return Promise.all([own.destroy(), release.destroy()]);
+  },
+  async aged(sites) {
+    const node = await sites.open('aged');
+    await compareFleets('aged', databaseOf(node), databaseOf(node), BUSINESS.sensors);
+    return node.destroy();
+  },
+  async large(sites) {
+    const [node, devices] = [await sites.start('empty', undefined, SETTINGS), 10 * sensors];
+    await fill([node], readingsOf(devices, endMs));
+    const own = await load(databaseOf(node), fleetOf(DASHBOARDS), rangeOf('1 year'));
+    record(`${devices} devices: Fleet, 1 year`, own, 'loads', own.lines === devices);
+    return node.destroy();
+  },
+  async influxd(sites, folder) {
+    const [node, influxd] = [await sites.start('empty', undefined, SETTINGS), await startInfluxd(folder)];
+    await fill([node, influxd], daysOf({ sensors, meters, endMs }));
+    for (const [at, dashboard] of DASHBOARDS.entries())
+      for (const span of Object.keys(SPANS_MS) as Span[]) {
+        const own = await load(databaseOf(node), dashboard, rangeOf(span));
+        const peer = await load(databaseOf(influxd), INFLUXDB_DASHBOARDS[at] as Dashboard, rangeOf(span));
+        record(
+          `${dashboard.title}, ${span}`,
+          own,
+          `at most influxd's ${peer.ms} (${details(peer)})`,
+          own.ms <= peer.ms,
+        );
+      }
+    return Promise.all([node.destroy(), influxd.stop()]);
+  },
+};
 
-type Load = Record<'ms' | 'cpuMs' | 'rows', number>;
-
+checkCases(options.case, Object.keys(CASES));
 await runIn(tmpdir(), 'bench-grafana', async (folder) => {
-  const node = await startLattice('serve', {
-    folder,
-    settings: { gateway: { jobs: JOBS } },
-  });
-  const influxd = await startInfluxd(folder);
-  const authorization = basicAuthHeader(node.endpoints.username, node.endpoints.password);
-  const own = { ...node.endpoints.store, name: 'Lattice', pid: node.pids[0] as number, authorization };
-  const peer = { ...influxd, db: DATABASE, authorization: AUTHORIZATION };
-  process.stderr.write('Writing the points\n');
-  await fill([own, peer]);
-  const figures: OwnFigure[] = [];
-  for (const dashboard of DASHBOARDS) {
-    for (const [span, spanMs] of Object.entries(SPANS_MS)) {
-      const requests = await requestsOf(dashboard, { fromMs: endMs - spanMs, toMs: endMs }, (q) => ask(peer, q));
-      const title = `${dashboard.title}, ${span}`;
-      const failed = (error: unknown): OwnFigure => figureOf(title, 0, 'ms', messageOf(error), false);
-      const figure = await compare(title, own, peer, requests).catch(failed);
-      process.stderr.write(`${title}: ${figure.value} ms, ${figure.goal}\n`);
-      figures.push(figure);
-    }
+  const sites = new Sites(options.cache, folder, 365);
+  for (const name of options.case ?? ['site', ...(options.quick ? [] : ['aged']), 'large']) {
+    progress(`Preparing the case "${name}"`);
+    await CASES[name]?.(sites, folder);
   }
-  await Promise.all([node.stop(), influxd.stop()]);
   tellFigures('grafana', figures, options.json, { devices: sensors, meters });
 });
 
-/** Writes the site, and waits until the stores have finished their background work on it. */
-async function fill(targets: readonly Target[]): Promise<void> {
-  for (const target of targets) {
+function details({ firstMs, rows, lines, fault }: Load): string {
+  return fault === undefined ? `first ${firstMs} ms, ${rows} rows, ${lines} lines` : `failed: ${fault}`;
+}
+
+function record(title: string, own: Load, goal: string, isMet: boolean): void {
+  const text = `(${details(own)}) ${goal}`;
+  progress(`${title}: ${own.ms} ms ${text}`);
+  figures.push(figureOf(title, own.ms, 'ms', text, isMet && own.fault === undefined));
+}
+
+async function compareFleets(name: string, current: Database, release: Database, linesMin: number): Promise<void> {
+  for (const span of ['30 days', '1 year'] as const) {
+    const own = await load(current, fleetOf(DASHBOARDS), rangeOf(span));
+    const old = await load(release, fleetOf(releasedDashboards('0.4.0')), rangeOf(span));
+    const goal = `at most a fifth of 0.4.0's ${old.ms} (${details(old)})`;
+    record(`${name}: Fleet, ${span}`, own, goal, own.ms <= old.ms / 5 && own.lines >= linesMin);
+  }
+}
+
+/** Writes the days, and waits until the stores have finished their background work on them. */
+async function fill(servers: Parameters<typeof databaseOf>[0][], days: Iterable<Partial<Lines>>): Promise<void> {
+  const databases = servers.map(databaseOf);
+  for (const database of databases)
     for (const level of ROLLUP_LEVELS)
-      await ask(target, `CREATE RETENTION POLICY "${level}" ON ${target.db} DURATION INF REPLICATION 1`);
-  }
-  for (const day of daysOf({ sensors, meters, endMs })) await Promise.all(targets.map((target) => write(target, day)));
-  await idle(targets);
+      await ask(database, `CREATE RETENTION POLICY "${level}" ON ${database.db} DURATION INF REPLICATION 1`);
+  for (const day of days) await Promise.all(databases.map((database) => write(database, day)));
+  progress('Waiting until the stores are idle');
+  await Promise.all(servers.map(untilIdle));
 }
 
-async function idle(targets: readonly Target[]): Promise<void> {
-  const totalMs = (): number => targets.reduce((sum, { pid }) => sum + cpuMs(pid), 0);
-  for (let beforeMs = 0, seconds = 0; totalMs() - beforeMs > IDLE_CPU_MS_PER_S && seconds < sensors / 5; seconds++) {
-    beforeMs = totalMs();
-    await sleep(1_000);
-  }
-}
-
-async function write({ name, url, db, authorization }: Target, day: Lines): Promise<void> {
+async function write({ url, db, authorization }: Database, day: Partial<Lines>): Promise<void> {
   for (const [policy, lines] of Object.entries(day)) {
     for (let at = 0; at < lines.length; at += LINES_PER_WRITE) {
-      const body = lines.slice(at, at + LINES_PER_WRITE).join('\n');
-      const response = await fetch(`${url}/write?db=${db}&rp=${policy}`, {
+      const request = {
         method: 'POST',
         headers: { authorization },
-        body,
-      });
-      if (response.status !== 204) throw new Error(`${name} refused a write: ${await response.text()}`);
+        body: lines.slice(at, at + LINES_PER_WRITE).join('\n'),
+      };
+      const response = await fetch(`${url}/write?db=${db}&rp=${policy}`, request);
+      if (response.status !== 204) throw new Error(`${url} refused a write: ${await response.text()}`);
     }
   }
-}
-
-async function ask({ url, db, authorization }: Target, q: string, signal: AbortSignal | null = null): Promise<string> {
-  const body = new URLSearchParams({ q });
-  return (
-    await fetch(`${url}/query?db=${db}&epoch=ms`, { method: 'POST', headers: { authorization }, body, signal })
-  ).text();
-}
-
-async function compare(title: string, own: Target, peer: Target, requests: Requests): Promise<OwnFigure> {
-  const [ours, theirs]: [Load[], Load[]] = [[], []];
-  for (const untilMs = performance.now() + CASE_MS; ours.length < ROUNDS_MAX && performance.now() < untilMs; ) {
-    const one = await load(own, requests);
-    const cutMs = Math.round(Math.max(PEER_MS_MAX, 2 * one.ms));
-    const signal = AbortSignal.timeout(cutMs);
-    ours.push(one);
-    try {
-      theirs.push(await load(peer, requests, signal));
-    } catch (error) {
-      if (!signal.aborted) throw error;
-      await idle([peer]);
-      return figureOf(title, Math.round(one.ms), 'ms', `at most influxd's, which is over ${cutMs} (${one.rows} rows)`);
-    }
-  }
-  const both = (key: keyof Load): number[] =>
-    [ours, theirs].map((loads) => Math.round(median(loads.map((one) => one[key]))));
-  const [ms = 0, peerMs = 0] = both('ms');
-  const detail = `CPU ${both('cpuMs').join(' vs ')} ms, ${both('rows').join(' vs ')} rows`;
-  return figureOf(title, ms, 'ms', `at most influxd's ${peerMs} (${detail})`, ms <= peerMs);
-}
-
-/** Throws if a query fails. */
-async function load(target: Target, { variables, panels }: Requests, signal?: AbortSignal): Promise<Load> {
-  const [startMs, startCpuMs] = [performance.now(), cpuMs(target.pid)];
-  const texts: string[] = [];
-  for (const q of variables) texts.push(await ask(target, q, signal));
-  texts.push(...(await Promise.all(panels.map((q) => ask(target, q, signal)))));
-  const spent = { ms: performance.now() - startMs, cpuMs: cpuMs(target.pid) - startCpuMs, rows: 0 };
-  for (const [at, text] of texts.entries()) {
-    const response = JSON.parse(text);
-    for (const { error, series = [] } of response.results ?? [response]) {
-      if (error !== undefined) throw new Error(`${target.name} failed: ${error}`);
-      if (at >= variables.length) for (const { values = [] } of series) spent.rows += values.length;
-    }
-  }
-  return spent;
 }

@@ -84,11 +84,12 @@ export class Sites {
     return node;
   }
 
-  async start(name: SiteName, from?: string): Promise<TestMesh> {
+  async start(name: SiteName, from?: string, settings?: object): Promise<TestMesh> {
     const node = await TestMesh.prepare(this.#folder);
     if (from !== undefined) cpSync(from, node.dataDir, COPY);
     // Its scheduled runs would take minutes from the other measurements.
     if (name === 'release') node.configure({ gateway: { jobs: { consumption: '0 0 29 2 *' } } });
+    if (settings) node.configure(settings);
     const entry = join(name === 'release' ? this.#release() : ROOT, 'bin/lattice.js');
     await Object.assign(node, { command: 'serve', entry, env: { TZ: 'UTC' } }).up();
     process.prependListener('exit', () => void node.interrupt());

@@ -57,6 +57,22 @@ export function* daysOf({ sensors, meters, endMs }: Site): Generator<Lines> {
   }
 }
 
+/** A year of hourly readings alone, which is quick enough to write for thousands of devices. */
+export function* readingsOf(devices: number, endMs: number): Generator<Partial<Lines>> {
+  const fields = Array.from({ length: 101 }, (_, at) => `temperature=${(160 + at) / 10},humidity=${(550 - at) / 10}`);
+  for (let dayMs = endMs - 365 * DAY_MS; dayMs < endMs; dayMs += DAY_MS) {
+    const times = Array.from({ length: 24 }, (_, hour) => `${dayMs + hour * HOUR_MS}000000`);
+    const linesOf = (at: number): string =>
+      times
+        .map(
+          (time, hour) =>
+            `${MEASUREMENTS.reading},device=climate-${at},site=${SITE} ${fields[(dayMs / HOUR_MS + hour + at) % fields.length]} ${time}`,
+        )
+        .join('\n');
+    yield { '': Array.from({ length: devices }, (_, at) => linesOf(at)) };
+  }
+}
+
 function addReadings(lines: Lines, key: string, metrics: Metrics, times: readonly number[], hasMinutes: boolean): void {
   const entries = Object.entries(metrics);
   for (const atMs of times)
