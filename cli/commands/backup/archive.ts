@@ -72,7 +72,7 @@ export function archiveOf(records: AsyncIterable<BackupRecord>): AsyncIterable<B
     for await (const record of records) yield line(record);
     yield `${JSON.stringify({ sha256: hash.digest('hex') })}\n`;
   }
-  // The callback can ignore errors, because pipeline() also passes them to whoever reads the result.
+  // The callback can ignore errors, because pipeline() also passes them to the returned stream.
   return pipeline(lines, createGzip(CHUNKS), () => {});
 }
 

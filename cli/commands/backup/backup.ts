@@ -8,9 +8,10 @@ import { findKeyNote } from '../../../core/files/index.ts';
 import { type Endpoints, guardSpace, loadEndpoints } from '../../../core/local-mesh/index.ts';
 import { type StoreRemote, withStores } from '../store/remote.ts';
 import { archiveOf, type BackupRecord, whileRoom, writeArchive } from './archive.ts';
+import { betweenEdits } from './between-edits.ts';
 import { progressOf } from './progress.ts';
 import { exportStore } from './readings.ts';
-import { adviceFor, awaitReadings, externalStoreOf, type KeyOptions, keyToWrite, siteRecords } from './site-records.ts';
+import { adviceFor, externalStoreOf, type KeyOptions, keyToWrite, siteRecords } from './site-records.ts';
 import { Summary } from './summary.ts';
 
 interface BackupOptions extends KeyOptions {
@@ -18,6 +19,8 @@ interface BackupOptions extends KeyOptions {
   force: boolean;
   progress?: boolean;
 }
+
+type Save = (records: AsyncIterable<BackupRecord>) => Promise<void>;
 
 /** This many lines take minutes on a Pi. */
 const LARGE_SITE_LINES = 5_000_000;
@@ -34,11 +37,13 @@ export async function backup(path: string, options: BackupOptions): Promise<numb
   const key = keyToWrite(options);
   const endpoints = loadEndpoints(resolve(options.data));
   const guard = await guardSpace(options.data, dirname(file));
-  const { summary, missing } = await exportSite(endpoints, options, (records) =>
+  const save: Save = (records) =>
     writeArchive(file, whileRoom(records, guard), key).catch((cause: unknown) => {
       if (cause instanceof LatticeError) throw cause;
       throw new LatticeError('BACKUP_FAILED', `${file} was not written: ${messageOf(cause)}.`, { cause });
-    }),
+    });
+  const { summary, missing } = await betweenEdits(endpoints, (...attempt) =>
+    exportSite(endpoints, options, save, ...attempt),
   );
   const { size } = statSync(file);
   const text = `Backed up the site ${summary.site} to ${file} (${bytes(size)}): ${summary}.\n${adviceFor('file', endpoints, key)}`;
@@ -50,18 +55,19 @@ export async function backup(path: string, options: BackupOptions): Promise<numb
 
 /** For the console's download, which the gateway encrypts. An incomplete backup gives only a warning. */
 export async function backupToStdout(options: BackupOptions): Promise<number> {
-  await exportSite(loadEndpoints(resolve(options.data)), options, (records) =>
-    pipeline(archiveOf(records), io().stdout, { end: false }),
-  );
+  const endpoints = loadEndpoints(resolve(options.data));
+  const save: Save = (records) => pipeline(archiveOf(records), io().stdout, { end: false });
+  await betweenEdits(endpoints, (...attempt) => exportSite(endpoints, options, save, ...attempt), 1);
   return EXIT.ok;
 }
 
 async function exportSite(
   endpoints: Endpoints,
   options: BackupOptions,
-  save: (records: AsyncIterable<BackupRecord>) => Promise<void>,
+  save: Save,
+  missing: Set<string>,
+  verify: () => Promise<void>,
 ) {
-  const missing = await awaitReadings(endpoints);
   const summary = new Summary();
   const wasEncrypted = findKeyNote(resolve(options.data)) && true;
   const write = async (stores: readonly StoreRemote[]): Promise<void> => {
@@ -69,9 +75,18 @@ async function exportSite(
     if (total >= LARGE_SITE_LINES && !options.json)
       io().stderr.write('On a site this large, `lattice backup --snapshot FOLDER` is much faster and smaller.\n');
     async function* records(): AsyncGenerator<BackupRecord> {
-      for await (const record of siteRecords(endpoints, missing))
-        yield record.type === 'site' ? { ...record, wasEncrypted, missing: [...missing] } : record;
+      let site: Extract<BackupRecord, { type: 'site' }> | undefined;
+      for await (const record of siteRecords(endpoints, missing)) {
+        if (record.type !== 'site') yield record;
+        else {
+          site = { ...record, wasEncrypted, missing: [...missing] };
+          yield site;
+        }
+      }
       if (store !== undefined) yield* exportStore(endpoints, store);
+      await verify();
+      // A reader takes the last of these records.
+      if (site && missing.size !== site.missing?.length) yield { ...site, missing: [...missing] };
     }
     await save(summary.track(records(), (lines) => progress(lines, total)));
   };

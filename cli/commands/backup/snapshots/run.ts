@@ -18,7 +18,9 @@ export interface Source {
   place: string;
   isEncrypted?: boolean;
   records: AsyncIterable<BackupRecord>;
-  /** Complete once the records are read. */
+  /** Rejects if the records and the stores, once copied, may disagree. */
+  verify?: () => Promise<void>;
+  /** Complete after `verify`. */
   missing: Iterable<string>;
   stores: readonly SourceStore[];
   clock: Clock;
@@ -57,6 +59,7 @@ export function runSnapshot(target: Target, key: EncryptionKey | undefined, sour
         rereadTo,
         damaged: lacking(old),
       };
+      await source.verify?.();
       manifest.missing.push(...source.missing);
       const sizes = await target.list();
       if (!refsOf(manifest).every((ref) => repository.has(ref, sizes)))

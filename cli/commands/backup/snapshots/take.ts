@@ -11,14 +11,8 @@ import { systemClock } from '../../../../core/time/index.ts';
 import { guardDrive, isUnmounted, lacksDrive, whyUnwritable } from '../../../../gateway/jobs/backups/index.ts';
 import type { StoreListing } from '../../../../store/http/snapshot.ts';
 import { type StoreRemote, withStores } from '../../store/remote.ts';
-import {
-  adviceFor,
-  awaitReadings,
-  externalStoreOf,
-  type KeyOptions,
-  keyToWrite,
-  siteRecords,
-} from '../site-records.ts';
+import { betweenEdits } from '../between-edits.ts';
+import { adviceFor, externalStoreOf, type KeyOptions, keyToWrite, siteRecords } from '../site-records.ts';
 import { Summary } from '../summary.ts';
 import type { SourceStore } from './copy.ts';
 import { machineId } from './lock.ts';
@@ -75,24 +69,23 @@ export async function takeSnapshot(
 ): Promise<number> {
   const dataDir = resolve(options.data);
   const endpoints = loadEndpoints(dataDir);
-  const [summary, missing] = [new Summary(), await awaitReadings(endpoints)];
-  const records = summary.track(siteRecords(endpoints, missing));
   const source = {
     site: endpoints.site,
     place: `${machineId()}:${dataDir}`,
     isEncrypted: findKeyNote(dataDir) !== undefined,
-    records,
-    missing,
     clock: systemClock,
   };
-  const run = (stores: readonly StoreRemote[]) =>
-    runSnapshot(
-      target,
-      key,
-      { ...source, stores: stores.filter(({ isOffline }) => !isOffline).map(sourceOf) },
-      options,
-    );
-  const { manifest, ...outcome } = await (externalStoreOf(endpoints) ? run([]) : withStores(dataDir, 'backup', run))
+  const run = (remotes: readonly StoreRemote[]) =>
+    betweenEdits(endpoints, async (missing, verify) => {
+      const summary = new Summary();
+      const records = summary.track(siteRecords(endpoints, missing));
+      const stores = remotes.filter(({ isOffline }) => !isOffline).map(sourceOf);
+      return { summary, ...(await runSnapshot(target, key, { ...source, records, missing, verify, stores }, options)) };
+    });
+  const { manifest, summary, ...outcome } = await (externalStoreOf(endpoints)
+    ? run([])
+    : withStores(dataDir, 'backup', run)
+  )
     .catch(failed(target.title))
     .finally(() => replaceLine(io().stderr));
   summary.addSnapshot(manifest);

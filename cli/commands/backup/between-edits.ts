@@ -1,0 +1,42 @@
+import { io } from '../../../core/command/io.ts';
+import { replaceLine } from '../../../core/command/terminal.ts';
+import { printWarning } from '../../../core/data-files/index.ts';
+import { LatticeError } from '../../../core/errors/index.ts';
+import { findAtGateways } from '../../../core/gateway-client/index.ts';
+import type { Endpoints } from '../../../core/local-mesh/index.ts';
+import { EDITS, type EditView } from '../../../core/operations/edits.ts';
+import { systemClock as clock, delay } from '../../../core/time/index.ts';
+import { awaitReadings, externalStoreOf } from './site-records.ts';
+
+const WAIT_MS = { poll: 250, max: 600_000 };
+const isRunning = ({ state }: EditView): boolean => state === 'running';
+const markOf = (edits: EditView[]): string => edits.map(({ id, state }) => `${id} ${state}`).join();
+
+/**
+ * Repeats a backup that a deletion, rename or merge overlapped, since its state and its readings would disagree. `copy` calls `verify`
+ * after its last read, before it commits. In the last attempt, `verify` adds to `missing` instead of rejecting.
+ */
+export async function betweenEdits<T>(
+  endpoints: Endpoints,
+  copy: (missing: Set<string>, verify: () => Promise<void>) => Promise<T>,
+  attempts = 3,
+): Promise<T> {
+  const list = async () => (!externalStoreOf(endpoints) && (await findAtGateways(endpoints, EDITS.list))?.edits) || [];
+  const missing = await awaitReadings(endpoints);
+  let before = await list();
+  if (before.some(isRunning)) replaceLine(io().stderr, 'Waiting for a deletion, rename or merge to finish');
+  const endMs = clock.monotonicMs() + WAIT_MS.max;
+  while (before.some(isRunning) && clock.monotonicMs() < endMs) before = await delay(clock, WAIT_MS.poll).then(list);
+  replaceLine(io().stderr);
+  const overlap = new LatticeError('BACKUP_FAILED', 'a deletion, rename or merge ran meanwhile; starting again');
+  const verify = async (): Promise<void> => {
+    if (!before.some(isRunning) && markOf(await list()) === markOf(before)) return;
+    if (attempts > 1) throw overlap;
+    missing.add('part of a deletion, rename or merge that ran meanwhile');
+  };
+  return copy(missing, verify).catch((error: unknown) => {
+    if (error !== overlap) throw error;
+    printWarning(overlap.message);
+    return betweenEdits(endpoints, copy, attempts - 1);
+  });
+}
