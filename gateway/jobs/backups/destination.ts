@@ -30,14 +30,15 @@ export async function changeDestination(
 
   const snapshots = { ...old?.snapshots, folder: kind === 'snapshots' ? folder : undefined };
   const saved = secretsOf(old, keys);
+  const predatesRotation = saved && !(resume && isRemote) && !secretsOf(old, { siteKey: keys.siteKey });
   if (remote || newKey) {
-    const predatesRotation = saved && !resume && !secretsOf(old, { siteKey: keys.siteKey });
     const recoveryKey =
       newKey || predatesRotation ? newRecoveryKey() : (saved?.recoveryKey ?? firstRecoveryKey(keys.siteKey));
     const tested = remote && { login: remote, hostKeys: await testRemote(remote, readRecoveryKey(recoveryKey)) };
     snapshots.secret = encryptSecret('backups', { ...(isRemote && saved), ...tested, recoveryKey }, keys);
     snapshots.needsSheet = true;
-  } else if (saved?.login && !isRemote)
+  } else if (predatesRotation && !isRemote) snapshots.secret = undefined;
+  else if (saved?.login && !isRemote)
     snapshots.secret = encryptSecret('backups', { recoveryKey: saved.recoveryKey }, keys);
   else if (saved && resume) snapshots.secret = encryptSecret('backups', saved, keys);
   // A new key has its own folder on a remote, so even a trial copy may write there.

@@ -1,3 +1,4 @@
+import { messageOf } from '../../../core/errors/index.ts';
 import { MEASUREMENTS } from '../../../core/protocol/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
 import type { TimeSeriesStore } from '../../outputs/index.ts';
@@ -5,18 +6,25 @@ import type { TimeSeriesStore } from '../../outputs/index.ts';
 const MONTH_MS = 30 * 86_400_000;
 const CACHE_MS = 86_400_000;
 
-/** Whether the store has a reading, or a rollup, from a month ago. A no reads no data, and a yes is cached. Never rejects. */
+/**
+ * Whether the store has a reading, or a rollup, from a month ago. A no reads no data; a yes reads the start of each series, and is
+ * cached. A store that fails or is slow counts as a yes, which is not cached.
+ */
 export function monthOfReadings(store: Pick<TimeSeriesStore, 'query'>, clock: Clock): () => Promise<boolean> {
   let knownUntilMs = Number.NEGATIVE_INFINITY;
-  const hasOld = async (policy: string): Promise<boolean> => {
+  const hasOld = async (policy: string): Promise<boolean | undefined> => {
     const before = `time < ${Math.floor(clock.wallMs() - MONTH_MS)}ms`;
     const statement = `SELECT * FROM ${policy}"${MEASUREMENTS.reading}" WHERE ${before} LIMIT 1`;
-    return (await store.query(statement, AbortSignal.timeout(5_000)).catch(() => [])).length > 0;
+    return store.query(statement, AbortSignal.timeout(5_000)).then(
+      (series) => series.length > 0,
+      (error) => (/(database|retention policy) not found/.test(messageOf(error)) ? false : undefined),
+    );
   };
   return async () => {
     if (clock.monotonicMs() < knownUntilMs) return true;
-    const isOld = (await hasOld('"1h".')) || (await hasOld(''));
+    let isOld = await hasOld('"1h".');
+    if (isOld === false) isOld = await hasOld('');
     if (isOld) knownUntilMs = clock.monotonicMs() + CACHE_MS;
-    return isOld;
+    return isOld ?? true;
   };
 }

@@ -21,7 +21,11 @@ export const firstRecoveryKey = (siteKey: string): string => newRecoveryKey(hash
 
 /** Accepts any case and spacing. Throws USAGE for a typing error. */
 export function readRecoveryKey(typed: string): EncryptionKey {
-  const digits = typed.toUpperCase().replace(/[\s-]/g, '').replaceAll('O', '0').replace(/[IL]/g, '1');
+  const digits = typed
+    .toUpperCase()
+    .replace(/[\s\p{Dash}\p{Cf}]/gu, '')
+    .replaceAll('O', '0')
+    .replace(/[IL]/g, '1');
   if (digits !== withCheck(digits.slice(0, DIGITS.random)))
     throw new LatticeError('USAGE', 'The recovery key has a typing error. It is 8 groups of 4 letters and digits.');
   return new EncryptionKey(hashOf('key', digits), 'the recovery sheet');

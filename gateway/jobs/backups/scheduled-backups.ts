@@ -117,9 +117,10 @@ export class ScheduledBackups {
     return listDrives(this.#options.meshDir);
   }
 
+  /** For a download. A key from before a rotation is not used, since it would reveal the new site key. */
   async recoveryKey(): Promise<string> {
-    const { keys } = this.#options;
-    return secretsOf(await this.#read(), keys)?.recoveryKey ?? firstRecoveryKey(keys.siteKey);
+    const { siteKey } = this.#options.keys;
+    return secretsOf(await this.#read(), { siteKey })?.recoveryKey ?? firstRecoveryKey(siteKey);
   }
 
   /** Throws USAGE without a remote. */
@@ -172,7 +173,7 @@ export class ScheduledBackups {
     return setting.snapshots.isRestored === true && kindOf(setting) === 'snapshots' && !isOwn;
   }
 
-  /** Whoever has the old site key may have the remote's secrets too, and would find the new site key in the next backup. */
+  /** The old site key decrypts the remote's secrets, which would reveal the new site key in the next backup. */
   #predatesRotation(setting: Setting): boolean {
     const { keys } = this.#options;
     return (

@@ -6,7 +6,7 @@ import { expect, it, onTestFinished, vi } from 'vitest';
 import { encryptSecret, type SiteKeyRing } from '../../../core/auth/index.ts';
 import { seededRandom } from '../../../core/random/index.ts';
 import { repeat, type Timer, VirtualClock } from '../../../core/time/index.ts';
-import { ScheduledBackups } from '../../../gateway/jobs/backups/index.ts';
+import { monthOfReadings, ScheduledBackups } from '../../../gateway/jobs/backups/index.ts';
 import { cronSchedule } from '../../../gateway/jobs/scheduler/index.ts';
 import { scratchFolder } from '../../core/wal/support.ts';
 import { TestDisk } from '../../support/in-process/disk.ts';
@@ -244,6 +244,25 @@ it.for([
   expect((await own.view()).problem).toBeUndefined();
   const { password, recoveryKey } = await own.sheet();
   expect([password, recoveryKey === 'old']).toEqual(['secret', choice === 'resume']);
+});
+
+it.for([false, true])('drops a recovery key from before a rotation, also for a folder (resume: %s)', async (resume) => {
+  const { clock, group, folder, start } = await bench();
+  const own = start('g1', { siteKey: 'n'.repeat(32), previousSiteKeys: [{ ...KEYS, replacedMs: clock.wallMs() }] });
+  await own.change({ folder, schedule: 'off' });
+  const secret = encryptSecret('backups', { login: resume ? undefined : {}, recoveryKey: 'old' }, KEYS);
+  await group.put('lattice/backups/snapshots', JSON.stringify({ secret, folder }));
+  expect.soft(await own.recoveryKey()).not.toBe('old');
+  await own.change({ folder, resume });
+  expect(await own.recoveryKey()).not.toBe('old');
+});
+
+it('assumes a month of readings only while the store does not respond', async () => {
+  const query = vi.fn().mockRejectedValue(new DOMException('timed out', 'TimeoutError'));
+  const needsCopy = monthOfReadings({ query }, new VirtualClock());
+  expect(await needsCopy()).toBe(true);
+  query.mockResolvedValue([]).mockRejectedValueOnce(new Error('retention policy not found: 1h'));
+  expect(await needsCopy()).toBe(false);
 });
 
 it('replaces the recovery key of downloads without a remote', async () => {
