@@ -17,7 +17,7 @@ export function pasteableCommand(dataDir: string, { argv, env, cwd }: Invocation
   const onPath = folders.map((folder) => join(folder, 'lattice')).find((file) => existsSync(file));
   const shellPath = (path: string): string => {
     const below = relative(shellDir, path);
-    return quote(below.startsWith('..') ? path : `./${below}`);
+    return shellQuote(below.startsWith('..') ? path : `./${below}`);
   };
   const program = argv[1] ?? '';
   const isOnPath = onPath !== undefined && existsSync(program) && realpathSync(onPath) === realpathSync(program);
@@ -29,6 +29,6 @@ export function pasteableCommand(dataDir: string, { argv, env, cwd }: Invocation
   return (args) => `${lattice} ${args}${data}`;
 }
 
-function quote(word: string): string {
+export function shellQuote(word: string): string {
   return /^[\w@+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
 }

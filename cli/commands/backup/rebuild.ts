@@ -46,7 +46,9 @@ export async function rebuildFolder(
   const state: Buffer[] = [];
   const keys: KeyValue[] = [];
   let revision = 0;
+  let hasExternalStore = false;
   for await (const record of records) {
+    if (record.type === 'site') hasExternalStore = record.externalStore !== undefined;
     if (record.type === 'file') await write(record.name, decoded(record.data));
     if (record.type === 'chunk' && record.data !== undefined)
       await write(`gateway-1/artifacts/${record.hash}`, decoded(record.data));
@@ -68,7 +70,7 @@ export async function rebuildFolder(
     // Automations do not trust a restored `online` until the device is heard after this time.
     await writeFileAtomic(join(dataDir, id, 'restored'), String(Math.round(DEPS.clock.wallMs())));
   }
-  await restoreSequences(dataDir, gateways);
+  await restoreSequences(dataDir, gateways, hasExternalStore);
   // Restores the retained messages to every broker, so that each knows the revoked passwords before it accepts a client.
   for (const { id } of brokers) await restoreRetained(dataDir, id, retained);
 }

@@ -3,6 +3,7 @@ import { mkdir, rename, rm, rmdir } from 'node:fs/promises';
 import { basename, join, resolve } from 'node:path';
 import { io } from '../../../core/command/io.ts';
 import { count, printResult } from '../../../core/command/output.ts';
+import { shellQuote } from '../../../core/command/pasteable-command.ts';
 import { readPassword } from '../../../core/command/prompter.ts';
 import { replaceLine } from '../../../core/command/terminal.ts';
 import { useEncryption } from '../../../core/encryption/index.ts';
@@ -157,7 +158,7 @@ async function restoreSite(
   const expiry = summary.retentionDays
     ? `Once started, it deletes readings older than ${summary.retentionDays} days. To keep them, first set a higher gateway.retention.readingsDays in its settings.yaml.\n`
     : '';
-  const text = `Restored ${contents}.\n${expiry}${advice.join('\n')}\nStart it with: lattice ${command} --data ${dataDir}`;
+  const text = `Restored ${contents}.\n${expiry}${advice.join('\n')}\nStart it with: lattice ${command} --data ${shellQuote(dataDir)}`;
   return print({ ...summary, dataDir }, text);
 }
 

@@ -95,9 +95,19 @@ export class BootDedupIndex {
   }
 
   /** Notes the ascending ranges that a backup holds, and the numbers before them. */
-  noteRestored(ranges: IntervalSet['ranges']): void {
+  noteRestored(ranges: IntervalSet['ranges'], newestMs?: number): void {
     for (const [from, to] of ranges.slice(-RANGES_MAX))
       this.#addPlain(this.#max() === 0 || this.#isJump(from) ? 1 : from, to);
+    if (newestMs !== undefined) this.run.note({ tsMs: newestMs, timeQuality: 'none', metrics: {} }, this.#max());
+  }
+
+  /** Whether a reading can belong to this restored boot: its number is new, or it is old enough to be a retry. */
+  isContinuedBy(seq: number, tsMs = Number.POSITIVE_INFINITY): boolean {
+    return !this.#plain?.has(seq) || (seq > 1 && tsMs <= (this.run.marks?.newest[0] ?? 0));
+  }
+
+  get hasTaken(): boolean {
+    return this.#taken.size > 0;
   }
 
   #addPlain(from: number, to: number): void {

@@ -12,6 +12,8 @@ const CLOSED_BOOTS_PER_DEVICE_MAX = 64;
 const TRACKED_MAX = 2 * DEVICES_MAX;
 /** One eviction passes over at most this many devices with buffered or missing readings. */
 const SPARED_MAX = 16;
+/** Stands for a device's latest boot after a restore, if its store keeps no `boot`. No device can send this name. */
+export const UNKNOWN_BOOT = '?';
 
 /**
  * Tracks sequence numbers by device and boot, to detect duplicates and gaps. For each shard:
@@ -57,8 +59,10 @@ export class DedupIndex {
   }
 
   /** Records the reading as received and buffered. Returns false for a duplicate. */
-  take(key: ReadingKey): boolean {
-    return this.bootOf(key)?.take(key.seq) ?? false;
+  take(key: ReadingKey & { tsMs?: number }): boolean {
+    const boot = this.bootOf(key);
+    if (boot?.hasTaken === false) this.adoptUnknown(deviceKey(key.site, key.device), boot, key.seq, key.tsMs);
+    return boot?.take(key.seq) ?? false;
   }
 
   settle(key: ReadingKey, fate: 'stored' | 'rejected'): void {
@@ -115,12 +119,22 @@ export class DedupIndex {
   adoptRestored(key: ReadingKey, presentName: string): void {
     if (this.#find(key) !== undefined) return;
     const boots = this.#get(deviceKey(key.site, presentName))?.boots;
-    const restored = boots?.get(key.boot);
+    const name = boots?.get(UNKNOWN_BOOT)?.isContinuedBy(key.seq) ? UNKNOWN_BOOT : key.boot;
+    const restored = boots?.get(name);
     if (restored === undefined || restored.count().taken > 0) return;
-    boots?.delete(key.boot);
-    this.bootOf(key)?.merge(restored.fates(key.boot));
+    boots?.delete(name);
+    this.bootOf(key)?.merge({ ...restored.fates(name), run: undefined });
     // Keeps `noteRenamed` from taking the numbers since the backup as received.
     this.bootOf(key)?.run.noteSeen(key.seq);
+  }
+
+  /** Gives the numbers of UNKNOWN_BOOT to a device's first boot since the restore, if its first reading continues them. */
+  adoptUnknown(key: string, boot: BootDedupIndex, seq: number, tsMs?: number): void {
+    const boots = this.#get(key)?.boots;
+    const restored = boots?.get(UNKNOWN_BOOT);
+    if (boots?.size !== 2 || !restored?.isContinuedBy(seq, tsMs)) return;
+    boots.delete(UNKNOWN_BOOT);
+    boot.merge({ ...restored.fates(UNKNOWN_BOOT), run: undefined });
   }
 
   /** Declares every missing or lost reading dropped, once an operator has accepted the loss. */

@@ -4,6 +4,7 @@ export {
   dedupSnapshotSchema,
   deviceFatesSchema,
   type ReadingKey,
+  UNKNOWN_BOOT,
 } from './dedup-index.ts';
 export { Delivery, deliverySnapshotSchema, lostJournalSchema } from './delivery.ts';
 export { IntervalSet } from './interval-set.ts';

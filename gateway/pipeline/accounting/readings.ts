@@ -18,6 +18,7 @@ export function takeReading({ dedupIndex, tally }: Account, batch: ReadingBatch,
     return true;
   }
   const boot = dedupIndex.bootAt(device, batch.strings[batch.boot[index] as number] as string);
+  if (boot?.hasTaken === false) dedupIndex.adoptUnknown(device.key, boot, seq, batch.tsMs[index]);
   return boot === undefined || boot.take(seq) || !boot.has(seq);
 }
 

@@ -6,12 +6,15 @@ import { pino } from 'pino';
 import { expect, it, onTestFinished } from 'vitest';
 import { shimConfigSchema } from '../../../../firmware-shim/config.ts';
 import { startShim } from '../../../../firmware-shim/shim.ts';
+import { startInfluxd } from '../../../dashboards/support/influxd.ts';
+import { startCrashableVictoria } from '../../../gateway/outputs/victoria/server.ts';
 import { eventually } from '../../../support/eventually.ts';
 import { TestNode } from '../../../support/in-process/index.ts';
 import { lattice } from '../../../support/mesh.ts';
+import { describeWithPeers } from '../../../support/peers.ts';
 
-async function start() {
-  const node = await TestNode.start();
+async function start(...args: string[]) {
+  const node = await TestNode.start(...args);
   const folder = mkdtempSync(join(tmpdir(), 'lattice-sequences-'));
   onTestFinished(() => node.destroy().finally(() => rmSync(folder, { recursive: true })));
   const restore = async (name: string): Promise<void> => {
@@ -83,4 +86,50 @@ it('reports a hole in the backup and the losses of a renamed device, but no decl
   await reports(9, 0);
   await send('old', 7);
   await reports(10, 4);
+});
+
+describeWithPeers('with an external store', ['influxd', 'victoria-metrics'], () => {
+  it.for([
+    ['InfluxDB', startInfluxd],
+    ['VictoriaMetrics', startCrashableVictoria],
+  ] as const)('counts as missing only the readings that %s lacks', async ([, startStore]) => {
+    const store = await startStore();
+    onTestFinished(() => store.stop());
+    const { node, folder, restore } = await start('--store', store.url);
+    const startMs = Date.now() - 60_000;
+    const send = async (device: string, boot: number, ...numbers: number[]): Promise<void> => {
+      for (const seq of numbers) {
+        const reading = { boot: `b${boot}`, seq, ts: startMs + 100 * boot + seq, v: 1 };
+        await node.cli(`pub mesh/v1/home/${device}/state`, JSON.stringify(reading));
+      }
+    };
+    const missingAt = (storePoints: number) =>
+      eventually(
+        async () => {
+          const status = JSON.parse((await lattice('status', '--json', '--data', node.dataDir)).stdout);
+          expect(status.storePoints).toBe(storePoints);
+          return status.account.missing;
+        },
+        45_000,
+        500,
+      );
+    await send('pi', 0, 1, 2);
+    await node.cli('backup', join(folder, 'file'));
+    await node.cli('pub mesh/v1/home/pi/gap {"boot":"b1","fromSeq":4,"toSeq":5,"cause":"BUFFER_FULL"}');
+    await send('pi', 1, 1, 3, 6);
+    for (const device of ['retrying', 'rebooted']) await send(device, 1, 1, 2, 3);
+    expect(await missingAt(11)).toBe(1);
+    await restore('file');
+    await send('pi', 1, 11);
+    await send('retrying', 1, 3, 4);
+    await send('rebooted', 2, 3);
+    // The Pi's 2 and 7 to 10, and the first two of the new boot.
+    expect(await missingAt(14)).toBe(7);
+
+    await node.interrupt();
+    await store.stop();
+    const offline = await lattice('restore', join(folder, 'file'), '--data', join(folder, 'new site'));
+    expect(offline).toMatchObject({ code: 0, stderr: expect.stringContaining('the store was not read') });
+    expect(offline.stdout).toContain(`lattice serve --data '${folder}/new site'`);
+  });
 });
