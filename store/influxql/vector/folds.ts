@@ -15,6 +15,17 @@ export interface Fold {
 /** The columns of a field in rollups; see core/protocol/rollups.ts. */
 export type RolledUp = Readonly<Record<RollupPart, Float64Array>>;
 
+/** The parts of a rollup that give each function. */
+export const PARTS = new Map<string, RollupPart[]>([
+  ['count', ['count']],
+  ['sum', ['sum', 'count']],
+  ['mean', ['sum', 'count']],
+  ['min', ['min']],
+  ['max', ['max']],
+  ['spread', ['min', 'max']],
+  ['last', ['last']],
+]);
+
 export interface VectorResult {
   value: FieldValue;
   timeNs?: bigint;

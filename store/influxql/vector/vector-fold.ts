@@ -1,7 +1,7 @@
 import { ROLLUP_PARTS, rollupField } from '../../../core/protocol/index.ts';
 import type { Field, Measurement, Run } from '../../engine/index.ts';
 import { BYTES } from '../sizes.ts';
-import { type Fold, foldsFor, type RolledUp, type VectorResult } from './folds.ts';
+import { type Fold, foldsFor, PARTS, type RolledUp, type VectorResult } from './folds.ts';
 import { EraGrid, type Grid } from './grid.ts';
 
 /** The memory of an aggregator that buffers no values. */
@@ -22,7 +22,7 @@ export interface VectorWindow extends VectorResult {
 /** Columnar aggregation of one group, window by window; about 30 times faster than a call per point. */
 export class VectorFold {
   isRounded = false;
-  readonly #calls: readonly { field: Field; create: () => Fold }[];
+  readonly #calls: readonly { name: string; field: Field; create: () => Fold }[];
   readonly #grid: Grid | undefined;
   readonly #windows = new Map<number, Fold[]>();
   readonly #hold: (bytes: number) => void;
@@ -33,6 +33,7 @@ export class VectorFold {
   constructor(calls: readonly VectorCall[], grid: Grid | undefined, hold: (bytes: number) => void = () => {}) {
     this.#hold = hold;
     this.#calls = calls.map(({ name, field, size }) => ({
+      name,
       field,
       create: foldsFor(name, field.type, size) as () => Fold,
     }));
@@ -64,8 +65,9 @@ export class VectorFold {
 
   /** Like `add`, for rollups. Each bucket must lie within one window, and every fold must support rollups. */
   addRollups(run: Run, { fields }: Pick<Measurement, 'fields'>): void {
-    const parts = this.#calls.map(({ field }): RolledUp | undefined => {
-      const columns = ROLLUP_PARTS.map((part) => {
+    const parts = this.#calls.map(({ name, field }): RolledUp | undefined => {
+      // Only these columns are decoded.
+      const columns = (PARTS.get(name) ?? ROLLUP_PARTS).map((part) => {
         const rolledUp = fields.get(rollupField(field.name, part));
         return [part, rolledUp && run.column(rolledUp.id)?.values] as const;
       });

@@ -4,7 +4,10 @@ import type { QueryContext } from '../context.ts';
 import { Reader } from '../reader.ts';
 import { asRemote, type EndPoint } from '../remote.ts';
 import { endOf } from '../select/index.ts';
-import { type FoldRange, foldSeries, type Grid, partsOf, type VectorWindow } from '../vector/index.ts';
+import { type FoldRange, foldSeries, type Grid, type Part, partsOf, type VectorWindow } from '../vector/index.ts';
+
+/** The mean time between the readings of a sparse series. */
+const SPARSE_NS = 20e9;
 
 /** Some series of a measurement, read in the same way from this store or from a group. A missing field or a text has no numbers. */
 export class Stored {
@@ -43,7 +46,7 @@ export class Stored {
       if (found === undefined) {
         const whole = { ...range, descending: false, rowsMax: Number.POSITIVE_INFINITY };
         await measurement.fetch?.(series, [...new Set(typed.map(({ field }) => field))], whole);
-        const parts = isTimed ? [range] : partsOf(measurement, typed, range, grid);
+        const parts = isTimed ? [range] : partsOf(measurement, typed, range, grid).map((part) => this.#fastest(part));
         const request = { calls, grid, parts, isRounded: true };
         found = await foldSeries(measurement, series, request, passed, (bytes) => reader.hold(bytes));
         for (const one of series) measurement.release?.(one);
@@ -52,6 +55,16 @@ export class Stored {
     } finally {
       reader.close();
     }
+  }
+
+  /** The minutes of a sparse series are computed from its readings, so reading those is faster. */
+  #fastest(part: Part): Part {
+    const { rollup, ...range } = part;
+    const isSparse = (descending: boolean): boolean => {
+      const [run] = this.measurement.runs(this.series[0] as Series, { ...range, descending });
+      return !run || run.timesNs[run.to - 1]! - run.timesNs[run.from]! >= (run.to - run.from - 1) * SPARSE_NS;
+    };
+    return rollup?.level === '1m' && isSparse(false) && isSparse(true) ? range : part;
   }
 
   async end(name: string, range: FoldRange, isLast: boolean): Promise<EndPoint | undefined> {

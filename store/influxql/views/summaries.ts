@@ -1,18 +1,7 @@
 import type { RollupPart } from '../../../core/protocol/index.ts';
 import type { Reader } from '../reader.ts';
 import { BYTES } from '../sizes.ts';
-import type { VectorWindow } from '../vector/index.ts';
-
-/** The parts of a rollup that give each function. */
-export const PARTS = new Map<string, RollupPart[]>([
-  ['count', ['count']],
-  ['sum', ['sum', 'count']],
-  ['mean', ['sum', 'count']],
-  ['min', ['min']],
-  ['max', ['max']],
-  ['spread', ['min', 'max']],
-  ['last', ['last']],
-]);
+import { PARTS, type VectorWindow } from '../vector/index.ts';
 
 export type Figure = VectorWindow & { value: number };
 

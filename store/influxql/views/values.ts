@@ -5,10 +5,10 @@ import type { Field, ScanRange, ScanRow } from '../../engine/index.ts';
 import type { Aggregation, Computed } from '../computed.ts';
 import { withReader } from '../reader.ts';
 import { rangeWithin } from '../select/index.ts';
-import type { FoldRange, Grid } from '../vector/index.ts';
+import { type FoldRange, type Grid, PARTS } from '../vector/index.ts';
 import type { Sensor, ViewContext } from './catalogue.ts';
 import type { SeriesOf } from './series.ts';
-import { type Figure, PARTS, Summaries } from './summaries.ts';
+import { type Figure, Summaries } from './summaries.ts';
 import { bucketsAround, bucketsWithin, nsOf, rangeOf, type Tier, tiersOf } from './tiers.ts';
 
 type Series = SeriesOf<Sensor>;
@@ -84,14 +84,23 @@ export class Values implements Computed<Series> {
     const parts = [...new Set(names.flatMap((name) => PARTS.get(name) ?? []))];
     return withReader(this.#context, async (reader) => {
       const summaries = new Summaries(reader);
-      for (const { sensor } of series) await this.#add(summaries, sensor, parts, request);
+      for (const { sensor } of series) {
+        const { grid, isFinest } = request;
+        const range = sinceStart(sensor, request.range);
+        const tiers = await filled(sensor, await tiersOf(this.#context, sensor, range, request));
+        const isPlain = sensor.scale === 1 && sensor.shift === 0 && tiers.every(({ level }) => level === 'raw');
+        // Most lines of a chart have nothing to combine.
+        if (isPlain && grid && series.length === 1 && sensor.levels.raw)
+          return (await sensor.levels.raw.fold(names.map((name) => [name, sensor.metric]), range, grid, isFinest)) as Figure[][];
+        await this.#add(summaries, sensor, parts, { ...request, range, tiers });
+      }
       return names.map((name) => summaries.results(name));
     });
   }
 
-  async #add(summaries: Summaries, sensor: Sensor, parts: RollupPart[], request: Request): Promise<void> {
-    const [{ grid, isFinest }, { metric, levels }, range] = [request, sensor, sinceStart(sensor, request.range)];
-    for (const tier of await tiersOf(this.#context, sensor, range, request)) {
+  async #add(summaries: Summaries, sensor: Sensor, parts: RollupPart[], request: Request & { tiers: Tier[] }): Promise<void> {
+    const [{ grid, isFinest, range, tiers }, { metric, levels }] = [request, sensor];
+    for (const tier of tiers) {
       const calls = parts.map((part): [string, string] =>
         tier.level === 'raw' ? [part, metric] : [part === 'count' ? 'sum' : part, rollupField(metric, part)],
       );
@@ -118,6 +127,13 @@ export class Values implements Computed<Series> {
         this.#context.warnings.add(`${EXPIRED}; each whole ${bucket} of the range counts there at its start`);
     return rangeWithin(tier.range, rangeOf(bucketsWithin(range, ROLLUP_BUCKET_MS[tier.level])));
   }
+}
+
+/** Omits the tiers of rollups that have none. */
+async function filled(sensor: Sensor, tiers: Tier[]): Promise<Tier[]> {
+  const kept: Tier[] = [];
+  for (const tier of tiers) if (tier.level === 'raw' || (await hasRollups(sensor, tier))) kept.push(tier);
+  return kept;
 }
 
 async function hasRollups({ levels, metric }: Sensor, { level, range }: Tier): Promise<boolean> {
