@@ -91,14 +91,24 @@ export class Values implements Computed<Series> {
         const isPlain = sensor.scale === 1 && sensor.shift === 0 && tiers.every(({ level }) => level === 'raw');
         // Most lines of a chart have nothing to combine.
         if (isPlain && grid && series.length === 1 && sensor.levels.raw)
-          return (await sensor.levels.raw.fold(names.map((name) => [name, sensor.metric]), range, grid, isFinest)) as Figure[][];
+          return (await sensor.levels.raw.fold(
+            names.map((name) => [name, sensor.metric]),
+            range,
+            grid,
+            isFinest,
+          )) as Figure[][];
         await this.#add(summaries, sensor, parts, { ...request, range, tiers });
       }
       return names.map((name) => summaries.results(name));
     });
   }
 
-  async #add(summaries: Summaries, sensor: Sensor, parts: RollupPart[], request: Request & { tiers: Tier[] }): Promise<void> {
+  async #add(
+    summaries: Summaries,
+    sensor: Sensor,
+    parts: RollupPart[],
+    request: Request & { tiers: Tier[] },
+  ): Promise<void> {
     const [{ grid, isFinest, range, tiers }, { metric, levels }] = [request, sensor];
     for (const tier of tiers) {
       const calls = parts.map((part): [string, string] =>

@@ -185,6 +185,18 @@ describe.each([1, 3])('on %i stores', (count) => {
     });
   });
 
+  it('reads booleans and huge integers, and takes no conversion for granted in a list of 0.4.0', async () => {
+    await run('CREATE DATABASE old');
+    const rows = Object.entries({ big: '-', on: '-', temp_f: 'temperature' }).map(
+      ([metric, quantity]) => `list_device="a",list_metric="${metric}",list_quantity="${quantity}"`,
+    );
+    const list = [...rows, 'list_version=0'].map((fields, at) => `lattice_sensors,site=home ${fields} ${at}`);
+    await sendLines(url, 'old', [...list, `reading,device=a,site=home big=${2n ** 60n}i,on=t,temp_f=70 1`].join('\n'));
+    expect((await run('SELECT mean(value) FROM lattice_value GROUP BY metric, quantity', 'old')).series).toMatchObject(
+      [2 ** 60, 1, 70].map((value) => ({ tags: { quantity: '-' }, values: [[0, value]] })),
+    );
+  });
+
   it('is not misled by a longer retention and an older import', async () => {
     const headers = { authorization: `Basic ${btoa(`${USERNAME}:${PASSWORD}`)}` };
     for (const each of urls) expect((await fetch(`${each}/store/compact`, { method: 'POST', headers })).ok).toBe(true);
