@@ -1,12 +1,13 @@
 import { expect, it, onTestFinished } from 'vitest';
 import { connectToBroker } from '../../../cli/clients/mqtt.ts';
+import { eventually } from '../../support/eventually.ts';
 import { startSite } from '../../support/in-process/index.ts';
 import { sweep } from '../../support/tier.ts';
 import { logIn } from '../support/session.ts';
 
 it.each(sweep([1], [1, 3]))('shows only the successor of a replaced sensor, with %d nodes', async (count) => {
   const { node, nodes, clock } = await startSite({ nodes: count });
-  const client = await connectToBroker(node.endpoints, node.broker(0));
+  let client = await connectToBroker(node.endpoints, node.broker(0));
   onTestFinished(() => client.endAsync(true));
   const send = (topic: string, payload: string, retain = false) =>
     client.publishAsync(`mesh/v1/home/${topic}`, payload, { qos: 1, retain });
@@ -35,15 +36,16 @@ it.each(sweep([1], [1, 3]))('shows only the successor of a replaced sensor, with
   await node.cli('device merge well well2 --interleave --yes --keep old');
   for (const device of ['tank', 'well']) await send(`${device}/availability`, 'offline', true);
   await expectShown({ tank2: 2, well: 4 });
-  expect(await viewer.cli('status')).not.toMatch(/tank|well/);
+  expect(await eventually(() => viewer.cli('status'))).not.toMatch(/tank|well/);
 
   await node.cli('device remove well-replaced --yes');
+  await client.endAsync();
   await viewer.interrupt();
   await viewer.up();
   session = await logIn(viewer);
   await expectShown({ tank2: 2, well: 4 });
 
-  if (!client.connected) await new Promise((resolve) => client.once('connect', resolve).reconnect());
+  client = await connectToBroker(node.endpoints, node.broker(0));
   await send('tank/availability', 'online', true);
   await send('tank/state', '{"level":5}');
   await expectShown({ tank: 5, tank2: 2, well: 4 });
