@@ -1,6 +1,8 @@
 import { hash } from 'node:crypto';
 import { z } from 'zod';
+import { ALL_TIME } from '../history/index.ts';
 import { priceSchema } from '../operations/prices.ts';
+import type { Span } from '../time/index.ts';
 import { stateSectionSchema } from './state.ts';
 
 /*
@@ -15,6 +17,12 @@ const text = z
 const [texts, timeMs] = [z.array(text), z.number().min(-9e12).max(9e12)];
 const [label, flag, number] = [text.optional(), z.boolean().optional(), z.number().nullish()];
 const input = z.object({ metric: text, device: label, isQuantity: flag });
+const period = {
+  fromMs: z.number().default(ALL_TIME.fromMs),
+  toMs: z.number().default(ALL_TIME.toMs),
+  by: label,
+  endedBy: label,
+};
 const entry = <Act extends z.ZodType, Details extends z.ZodRawShape>(act: Act, details: Details) =>
   z.object({ sequence: z.int(), atMs: timeMs, author: text, act, details: z.object({ by: label, ...details }) });
 const desired = z.object({
@@ -39,6 +47,7 @@ export const RECORDS = {
       count: z.int(),
       sinceMs: timeMs,
       atMs: timeMs,
+      metric: label,
       isMissing: flag,
       ack: z.object({ by: label, comment: label }).optional(),
     }),
@@ -73,6 +82,9 @@ export const RECORDS = {
   ]),
   move: z.object({ from: text, to: text, atMs: timeMs, names: z.array(z.tuple([text, text])) }),
   rule: z.object({
+    ...period,
+    /** The audit log does not prove that this version applied throughout. */
+    isUnproven: flag,
     name: text,
     label,
     /** Of two rules with the same limit, a record names the later. */
@@ -81,13 +93,34 @@ export const RECORDS = {
     /** Only those that make the rule fire by themselves. */
     checks: z.array(z.object({ inputs: z.array(input), operator: z.enum(['<', '<=', '>', '>=']), limit: z.number() })),
   }),
-  place: z.object({ device: text, location: text }),
+  /** The name and location that a device had in a period. */
+  place: z.object({ ...period, device: text, name: label, location: label }),
+  silence: z.object({
+    ...period,
+    rule: text,
+    device: text,
+    between: label,
+    days: texts.max(7).optional(),
+    reason: label,
+  }),
   note: z.object({ id: text, device: text, atMs: timeMs, text, by: text, createdAtMs: timeMs }),
   price: priceSchema,
-  about: z.object({ site: text, checkMs: z.number().max(86_400_000) }),
+  about: z.object({
+    site: text,
+    checkMs: z.number().max(86_400_000),
+    unknown: z.array(z.tuple([z.number(), z.number()])).optional(),
+  }),
 };
 export type Kind = keyof typeof RECORDS;
 export type Recorded<K extends Kind> = z.output<(typeof RECORDS)[K]>;
+
+/** All that decides which limits applied to a device at a time. Rules and silences have the devices' names of their time. */
+export interface Past<Version = Recorded<'rule'>> {
+  rules: Version[];
+  places: Recorded<'place'>[];
+  silences: Recorded<'silence'>[];
+  unknown: Span[];
+}
 
 export const keyOf = (kind: string, id: string): string => `${kind}/${hash('sha256', id, 'base64url').slice(0, 12)}`;
 

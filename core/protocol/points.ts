@@ -23,6 +23,8 @@ export const MEASUREMENTS = {
   linkGap: 'link_gap',
   /** Firings and recoveries of alert rules. */
   alert: 'alert',
+  /** Alert events and acknowledgements, for monthly records. */
+  alertLog: 'lattice_alert_log',
   /** Devices' labels and locations, for Grafana. */
   label: 'device_label',
   /** Each sensor's label, unit and quantity, for Grafana. */

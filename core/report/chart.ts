@@ -15,6 +15,9 @@ export function chartOf({ bands, limits, gaps, days }: Section, { fromMs, toMs, 
   const box = (span: TimeRange, min: number, max: number) =>
     `M${x(span.fromMs)} ${y(min)}H${x(span.toMs)}V${y(max)}H${x(span.fromMs)}Z`;
   const level = (value: number): string => `M${left} ${y(value)}H${right}`;
+  const dashes = limits.flatMap(
+    ({ value, during }) => during?.map(([from, to]) => `M${x(from)} ${y(value)}H${x(to)}`) ?? level(value),
+  );
   // Each band reaches to the one before it, so that a jump is drawn as a line.
   const trace = bands.map((band, at) => {
     const before = bands[at - 1]?.toMs === band.fromMs ? bands[at - 1]! : band;
@@ -24,7 +27,7 @@ export function chartOf({ bands, limits, gaps, days }: Section, { fromMs, toMs, 
 <path stroke="#ddd" d="${ticks.map(level).join('')}${days.map((day) => `M${x(day.fromMs)} ${top}V${bottom}`).join('')}"/>
 <path fill="#bbb" stroke="#bbb" d="${gaps.map((gap) => box(gap, low, high)).join('')}"/>
 <path fill="#14579e" stroke="#14579e" d="${trace.join('')}"/>
-<path stroke="#b3261e" stroke-dasharray="6 4" d="${limits.map(({ value }) => level(value)).join('')}"/>
+<path stroke="#b3261e" stroke-dasharray="6 4" d="${dashes.join('')}"/>
 ${ticks.map((tick) => `<text x="${left - 5}" y="${y(tick)}" dy="3" text-anchor="end">${tick}</text>`).join('')}
 ${days.map((day, at) => `<text x="${x((day.fromMs + Math.min(day.toMs, toMs)) / 2)}" y="165">${at + 1}</text>`).join('')}
 ${notes.entries.map(({ atMs }, at) => `<text x="${x(atMs)}" y="12">[${at + 1}]</text>`).join('')}

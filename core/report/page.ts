@@ -7,10 +7,10 @@ import { minuteAt, monthName } from './calendar.ts';
 import { chartOf } from './chart.ts';
 import type { CheckedLimit, Log, Report, Section } from './types.ts';
 
-const SIDES: Record<string, string> = { '>': 'Above', '>=': 'At or above', '<': 'Below', '<=': 'At or below' };
+export const SIDES: Record<string, string> = { '>': 'Above', '>=': 'At or above', '<': 'Below', '<=': 'At or below' };
 const METHOD =
   'Means are weighted by time; ≈ marks an estimate. An excursion lasts from the first reading beyond a limit to the first one ' +
-  'within it, and is cut at the ends of the month; next to a gap, its true length is unknown. A gap is a pause of over 5 minutes and 3.5 times the usual one, or ' +
+  'within it, and is cut where the month or the limit begins or ends; next to a gap, its true length is unknown. A gap is a pause of over 5 minutes and 3.5 times the usual one, or ' +
   'an unusual one of over 2 hours; it starts when the next reading was due. Lattice made this record from stored readings. It is not a certificate.';
 
 export const REPORT_STYLE = `
@@ -54,6 +54,7 @@ export function reportHtml(report: Report, toolbar = ''): string {
 ${tag('title', reportTitle(report))}<style>${REPORT_STYLE}</style>${toolbar}<main>${tag('h1', reportTitle(report))}
 ${tag('p', `${facts} Created ${minuteAt(createdAtMs, timeZone)}.`)}${report.warnings.map(caveat).join('')}
 ${report.sections.map((section) => sectionHtml(section, report)).join('\n')}
+${report.rules ? logHtml('Limit changes and silences', report.rules, timeZone) : ''}
 ${logHtml('Alerts and acknowledgements', report.alerts, timeZone)}
 ${logHtml('Calibrations and deletions', report.changes, timeZone)}
 ${logHtml('Notes', { ...report.notes, entries: notes }, timeZone)}
@@ -63,18 +64,22 @@ ${logHtml('Notes', { ...report.notes, entries: notes }, timeZone)}
 /** The findings in a few lines, for an e-mail or a terminal. */
 export function reportSummary(report: Report): string[] {
   const lines = report.sections.map((section) =>
-    [`${section.label}.`, findingsOf(section), ...section.caveats].join(' '),
+    [`${section.label}.`, findingsOf(section, report), ...section.caveats].join(' '),
   );
   return [reportTitle(report), ...report.warnings, ...lines];
 }
 
-function findingsOf({ limits, gaps, unit, bands }: Section): string {
+function findingsOf({ limits, gaps, unit, bands, unknownLimits }: Section, { timeZone }: Report): string {
   if (bands.length === 0) return 'There are no readings, so excursions are unknown.';
   const gapMs = gaps.reduce((sum, gap) => sum + gap.toMs - gap.fromMs, 0);
   const beyond = limits.map((limit) => {
+    if (unknownLimits && limit.rule !== undefined && limit.count === 0)
+      return `${limitText(limit, unit)}: none while this limit is known to have applied.`;
     const isEstimated = limit.excursions.some((each) => each.isEstimated);
     return `${limitText(limit, unit)}: ${counted(limit.count, 'excursion', limit.totalMs, isEstimated)}.`;
   });
+  if (unknownLimits)
+    beyond.push(`The rules' limits are unknown ${spansText(unknownLimits, timeZone)}, so excursions may be missing.`);
   return `${beyond.join(' ') || 'No limits were checked.'} Readings: ${counted(gaps.length, 'gap', gapMs)}.`;
 }
 
@@ -104,8 +109,8 @@ function sectionHtml(section: Section, report: Report): string {
     gapMs > 0 ? durationText(gapMs) : '',
   ]);
   const excursions = limits.map((limit) => {
-    const parts = limit.during?.map((ends) => `from ${ends.map((ms) => timeText(ms, timeZone)).join(' until ')}`);
-    const ofRule = parts ? `was checked ${parts.join(' and ')}, as that` : 'is the present one';
+    const whole = report.rules ? 'applied throughout, as that' : 'is the present one';
+    const ofRule = limit.during ? `was checked ${spansText(limit.during, timeZone)}, as that` : whole;
     const origin =
       limit.rule === undefined ? 'was given for this record' : `${ofRule} of the alert rule “${limit.rule}”`;
     const rows = limit.excursions.map((each) => [
@@ -113,10 +118,10 @@ function sectionHtml(section: Section, report: Report): string {
       `${number(each.peak)} ${unit}`,
     ]);
     return `${tag('h3', limitText(limit, unit))}${tag('p', `This limit ${origin}.`, ' class="small"')}
-${table(['From', 'Until', 'Duration', 'Peak'], rows) || tag('p', section.bands.length > 0 ? 'No stored reading is beyond it.' : 'Unknown.')}
+${table(['From', 'Until', 'Duration', 'Peak'], rows) || tag('p', section.bands.length > 0 ? `No stored reading${limit.during ? ' of that time' : ''} is beyond it.` : 'Unknown.')}
 ${rows.length < limit.count ? caveat(`Only the first ${rows.length} of ${limit.count} are listed.`) : ''}`;
   });
-  return `<section>${tag('h2', unit ? `${label} (${unit})` : label)}<p>${tag('b', findingsOf(section))}</p>
+  return `<section>${tag('h2', unit ? `${label} (${unit})` : label)}<p>${tag('b', findingsOf(section, report))}</p>
 ${section.caveats.map(caveat).join('')}${chartOf(section, report)}
 ${table(['Day', 'Min', 'Mean', 'Max', 'Readings', 'Gaps'], days)}${excursions.join('')}
 <h3>Gaps</h3>${table(['From', 'Until', 'Duration'], gaps) || section.caveats.map(caveat).join('') || '<p>None.</p>'}</section>`;
@@ -134,6 +139,9 @@ function table(headings: string[], rows: string[][]): string {
     ? ''
     : `<table><thead>${row(headings, 'th')}</thead>${rows.map((each) => row(each)).join('')}</table>`;
 }
+
+const spansText = (spans: number[][], timeZone: string): string =>
+  spans.map((ends) => `from ${ends.map((ms) => timeText(ms, timeZone)).join(' until ')}`).join(' and ');
 
 /** Adds the offset around a daylight-saving change, where a local time can occur twice. */
 function timeText(timeMs: number, timeZone: string): string {

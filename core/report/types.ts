@@ -8,7 +8,7 @@ export interface Limit {
   value: number;
   /** Absent for a limit that was given with the request. */
   rule?: string;
-  /** At a hub, after the site was reinstalled or restored: the parts of the month in which it applies. */
+  /** The parts of the month in which it applied; absent if it did throughout. */
   during?: [fromMs: number, toMs: number][];
 }
 
@@ -30,6 +30,8 @@ export interface Section {
   unit: string;
   days: Day[];
   limits: CheckedLimit[];
+  /** Times with readings for which the rules' limits are unknown. */
+  unknownLimits?: [fromMs: number, toMs: number][];
   gaps: TimeRange[];
   /** The range of values in each hour, split at gaps. */
   bands: Band[];
@@ -53,5 +55,7 @@ export interface Report extends TimeRange, Record<'alerts' | 'changes' | 'notes'
   timeZone: string;
   createdAtMs: number;
   sections: Section[];
+  /** Changes of limits, and silences. Absent from a 0.4.0 node. */
+  rules?: Log;
   warnings: string[];
 }

@@ -1,6 +1,7 @@
 import type { TimeRange } from '../../core/history/index.ts';
+import type { Past } from '../../core/hub/records.ts';
 import type { Note } from '../../core/operations/notes.ts';
-import type { Limit, LogEntry } from '../../core/report/index.ts';
+import type { LogEntry } from '../../core/report/index.ts';
 import type { Span } from '../../core/time/index.ts';
 import type { DisplayUnit } from '../../core/units/index.ts';
 
@@ -14,6 +15,8 @@ export interface Subject extends TimeRange {
   namesAt(atMs: number): string[];
   /** The name in the device's topics. */
   ownName: string;
+  /** Decides about an acknowledgement that names no single device. */
+  wasFiring?(rule: string, atMs: number): boolean;
 }
 
 export type DeviceMonth = Omit<Subject, 'site' | 'ownName' | 'namesAt'> & { device: string };
@@ -30,7 +33,8 @@ type History = {
 
 /** What a record needs besides readings, from the own site or a connected one. */
 export interface Records {
-  limits(query: TimeRange & { device: string; metric: string }): Promise<Limit[]>;
+  /** Each with the part of the month that it speaks for, and the device's name in it. */
+  pasts(query: TimeRange & { device: string }): (Past & typeof query)[];
   notes(query: { device: string; fromMs?: number | undefined; toMs?: number | undefined }): Promise<Note[]>;
   history(subject: DeviceMonth): Promise<History>;
 }

@@ -33,7 +33,11 @@ export class GroupClient implements FencedStore {
     return this.#any((member) => member.write(points, signal), signal);
   }
 
-  writeFenced(fence: FencingToken, points: readonly Point[], options: FencedWriteOptions = {}): Promise<WriteResult> {
+  writeFenced(
+    fence: FencingToken | undefined,
+    points: readonly Point[],
+    options: FencedWriteOptions = {},
+  ): Promise<WriteResult> {
     return this.#any((member) => member.writeFenced(fence, points, options), options.signal);
   }
 

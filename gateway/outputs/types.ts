@@ -88,7 +88,11 @@ export type Rewrites = 'overwrites' | 'keeps-both' | 'unknown';
 
 export interface FencedStore extends TimeSeriesStore {
   /** Like write(), but stores nothing and rejects with FENCED once the store has seen a higher fencing token for `fence.scope`. */
-  writeFenced(fence: FencingToken, points: readonly Point[], options?: FencedWriteOptions): Promise<WriteResult>;
+  writeFenced(
+    fence: FencingToken | undefined,
+    points: readonly Point[],
+    options?: FencedWriteOptions,
+  ): Promise<WriteResult>;
 
   /** The store's size and write count. Rejects with STORE_UNREACHABLE, or QUERY_UNSUPPORTED if it is not the embedded store. */
   usage(signal?: AbortSignal): Promise<StoreUsage>;

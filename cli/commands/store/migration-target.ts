@@ -1,5 +1,5 @@
 import { msOf } from '../../../core/history/index.ts';
-import { type Point, ROLLUP_LEVELS, TIME_QUALITIES } from '../../../core/protocol/index.ts';
+import { MEASUREMENTS, type Point, ROLLUP_LEVELS, TIME_QUALITIES } from '../../../core/protocol/index.ts';
 import {
   createReader,
   hasPolicies,
@@ -91,7 +91,8 @@ function withoutPolicies(config: StoreConfig): MigrationTarget {
     async open({ name, isDefault }) {
       const level = ROLLUP_LEVELS.find((each) => each === name);
       if (!isDefault && level === undefined) return undefined;
-      const nameOf = ({ measurement }: Point): string => (level && !isDefault ? rollupMeasurement(level) : measurement);
+      const nameOf = ({ measurement }: Point): string =>
+        level && !isDefault && measurement !== MEASUREMENTS.alertLog ? rollupMeasurement(level) : measurement;
       return {
         keepMs: (await reader?.retentionMs()) ?? Number.POSITIVE_INFINITY,
         async copy(points) {

@@ -1,8 +1,11 @@
 import type { TimeRange } from '../../../core/history/index.ts';
+import type { Past, Recorded } from '../../../core/hub/records.ts';
 import { ALERT_HISTORY_MAX } from '../../../core/protocol/index.ts';
 import type { LogEntry } from '../../../core/report/index.ts';
+import type { DeviceNames } from '../../edits/index.ts';
 import { isAboutSites } from './core/index.ts';
 import type { Mirror } from './mirror.ts';
+import { presentName } from './moves.ts';
 import type { EventRecord } from './records.ts';
 
 /** Older events may have been trimmed. One that awaits delivery outlives newer ones, so the last gap counts. */
@@ -16,19 +19,47 @@ export function completeSinceMs({ events, head }: Pick<Mirror, 'events' | 'head'
   return first?.queuedMs ?? 0;
 }
 
-/** The events of a device's alerts that were active in a range. `events` are those that the user sees. */
-export function deviceLog(mirror: Pick<Mirror, 'rules'>, events: EventRecord[], query: TimeRange & { device: string }) {
-  const entries = events.flatMap(({ notification, isReminder, isSilenced }): LogEntry[] => {
-    const { rule, devices, count, state, ack, atMs } = notification;
-    if (isAboutSites(notification.when)) return [];
-    const isNamed = devices.includes(query.device);
+/** `copiedMs` marks an event that was made from an `alert` point, and has its device's name of that time. */
+export type Archived = Recorded<'event'> & { copiedMs?: number };
+
+export const isRecorded = ({ isReminder, notification: { devices, when, ack } }: EventRecord): boolean =>
+  devices.length > 0 && !isAboutSites(when) && (ack !== undefined || !isReminder);
+
+/** The last version of a rule that began by a time, or else its first. */
+export const versionAt = <T extends Recorded<'rule'>>(rules: T[], name: string, atMs: number): T | undefined =>
+  rules.findLast((each) => each.name === name && each.fromMs <= atMs) ?? rules.find((each) => each.name === name);
+
+/** The events of a range that may concern a device. Those that name it get its present name, and the others none. */
+export function eventsOf(events: Archived[], names: DeviceNames, query: TimeRange & { device: string }): Archived[] {
+  return events.flatMap(({ notification: sent, ...event }) => {
+    if (sent.atMs < query.fromMs || sent.atMs >= query.toMs) return [];
+    const devices = sent.devices
+      .map((name) => presentName(names, name, event.copiedMs ?? sent.atMs))
+      .filter((name) => name === query.device);
     // A large group names only its first devices, in order.
-    if (!isNamed && !(count > devices.length && query.device > (devices.at(-1) ?? query.device))) return [];
-    if ((isReminder && !ack) || atMs < query.fromMs || notification.sinceMs >= query.toMs) return [];
-    const event = ack ? 'acknowledged' : state !== 'firing' ? 'ended' : isSilenced ? 'began while silenced' : 'began';
-    const doubt = isNamed ? '' : ` for ${count} devices, which may include this one`;
-    const text = `“${mirror.rules.get(rule)?.label ?? rule}” ${notification.isMissing ? '(no data) ' : ''}${event}${doubt}${ack?.comment ? `: ${ack.comment}` : ''}`;
-    return [{ atMs, text, by: ack?.by }];
+    const mayInclude =
+      sent.count > sent.devices.length &&
+      (names.moveOnto(query.device, sent.atMs)?.from ?? query.device) > (sent.devices.at(-1) ?? '');
+    return devices.length > 0 || mayInclude ? { ...event, notification: { ...sent, devices } } : [];
   });
+}
+
+/** Words the result of `eventsOf`, in which an event may occur twice. */
+export function deviceLog(rules: Past['rules'], events: Archived[]): LogEntry[] {
+  const alike = Map.groupBy(events, ({ notification: sent }) => `${sent.rule} ${sent.state} ${sent.atMs} ${!sent.ack}`);
+  const distinct = [...alike.values()].flatMap((all) => {
+    const whole = new Map(all.filter(({ copiedMs }) => !copiedMs).map((event) => [event.sequence, event]));
+    return whole.size > 0 ? [...whole.values()] : all.slice(0, 1);
+  });
+  const entries = distinct
+    .sort((a, b) => a.sequence - b.sequence)
+    .map(({ notification, isSilenced, copiedMs }) => {
+      const { rule, devices, count, state, ack, atMs } = notification;
+      const event = ack ? 'acknowledged' : state !== 'firing' ? 'ended' : isSilenced ? 'began while silenced' : 'began';
+      const doubt =
+        devices.length > 0 ? '' : ` for ${copiedMs ? 'several' : count} devices, which may include this one`;
+      const text = `“${versionAt(rules, rule, atMs)?.label ?? rule}” ${notification.isMissing ? '(no data) ' : ''}${event}${doubt}${ack?.comment ? `: ${ack.comment}` : ''}`;
+      return { atMs, text: copiedMs ? `${text} (cause not kept)` : text, by: ack?.by };
+    });
   return entries.sort((a, b) => a.atMs - b.atMs);
 }

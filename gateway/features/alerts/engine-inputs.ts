@@ -15,6 +15,7 @@ import type { Directory } from './directory.ts';
 import type { FallbackOptions } from './fallback.ts';
 import type { HeartbeatOptions } from './heartbeat.ts';
 import type { NoDataOptions } from './no-data.ts';
+import type { EventArchive } from './past/archive.ts';
 import type { TargetsOptions } from './targets.ts';
 import type { WatcherOptions } from './watcher.ts';
 
@@ -28,6 +29,8 @@ export interface EngineInputs
   machines?: SiteView['machines'];
   sites?: SiteView['sites'];
   storage: HeartbeatOptions['storage'];
+  /** Absent if the store cannot return texts. */
+  archive?: EventArchive | undefined;
   keys: SiteKeyRing;
   agreement: Pick<Consensus, 'coordinator' | 'onLeadership' | 'onMembers'> & {
     transport: Pick<Transport, 'send' | 'onFrame' | 'isUp'>;

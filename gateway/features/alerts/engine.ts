@@ -17,6 +17,7 @@ import { Loops } from './loops.ts';
 import { Mirror } from './mirror.ts';
 import { NoData } from './no-data.ts';
 import { Overflow } from './overflow.ts';
+import { isArchiveDue } from './past/archive.ts';
 import type { Head } from './records.ts';
 import { Reports } from './reports.ts';
 import { Role } from './role.ts';
@@ -28,7 +29,7 @@ import { Targets } from './targets.ts';
 import { activeAlerts, deliveriesOf } from './views.ts';
 import { Watcher } from './watcher.ts';
 
-const INTERVAL_MS = { flush: 100, report: 1_000, round: 250, probe: 2_000, save: 5_000 };
+const INTERVAL_MS = { flush: 100, report: 1_000, round: 250, probe: 2_000, save: 5_000, archive: 10_000 };
 /** For this long after a rename, a location that disappears is just following its device. */
 const RENAME_MS = 3_600_000;
 const ANNOUNCED = { max: 1_000, perCommit: 50 };
@@ -148,6 +149,7 @@ export class Engine {
       directory,
       names: options.names,
       stores: stores.length,
+      hasArchive: options.archive !== undefined,
       nowMs: () => clock.wallMs(),
       onUntracked: overflow.note.bind(overflow),
       isMine: (rule, device) => role.isMine(rule, device),
@@ -207,7 +209,7 @@ export class Engine {
   }
 
   start(): void {
-    const { agreement, clock, trust } = this.#options;
+    const { agreement, archive, clock, trust } = this.#options;
     const { signal, excursions, heartbeat } = this;
     this.#rounds.start();
     this.#views.start();
@@ -221,6 +223,7 @@ export class Engine {
       agreement.onLeadership((token) => {
         this.#role.isLeader = token !== undefined;
         if (!this.isAlone) this.#renewTenure();
+        this.#loops.wake();
       }),
     ];
     const isInUse = (): boolean => this.#isInUse();
@@ -234,6 +237,7 @@ export class Engine {
       this.#isReporting &&= isNeeded;
       return isNeeded;
     };
+    const canArchive = (): boolean => !!archive && this.#role.isLeader && !this.isAlone && isArchiveDue(this.mirror);
     const hasOverflow = (): boolean => this.#overflow.isBusy;
     const [fallback, loops] = [this.#fallback, this.#loops];
     let rounds = 0;
@@ -267,6 +271,9 @@ export class Engine {
         INTERVAL_MS.report,
         () => heartbeat.isSet,
         () => heartbeat.tick(signal),
+      ),
+      loops.every(INTERVAL_MS.archive, canArchive, async () =>
+        this.commitEvents([], [await archive!.save(this.mirror, Math.floor(clock.wallMs()), signal)]),
       ),
       this.#options.alongside?.(this) ?? Promise.resolve(),
     ];

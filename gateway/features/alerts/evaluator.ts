@@ -25,6 +25,7 @@ import {
 import { isStillFiring } from './expiry.ts';
 import type { Mirror, RuleState } from './mirror.ts';
 import { movedAlerts, past } from './moves.ts';
+import { archivedOf } from './past/archive.ts';
 import {
   contactTarget,
   type EventRecord,
@@ -39,6 +40,8 @@ import {
 
 /** Limit on undelivered events, which are kept even beyond the history's limit. Above it, the oldest is dropped. */
 const QUEUE_MAX = 5_000;
+/** Limit on events that await the archive. Above it, the oldest is dropped. */
+const UNARCHIVED_MAX = 10_000;
 /** Up to this many of the oldest are kept because their alerts still fire. */
 const SPARED_MAX = 500;
 /**
@@ -64,6 +67,7 @@ export interface EvaluatorOptions {
   names: DeviceNames;
   /** The number of stores to which alert history is written. */
   stores: number;
+  hasArchive?: boolean;
   nowMs: () => number;
   onUntracked: (rule: Rule, observation: Observation, nowMs: number) => void;
   /** Whether this gateway runs an alert's timers. Without a quorum, another reachable gateway may do that. */
@@ -203,12 +207,17 @@ export class Evaluator {
     let excess = queue.size - QUEUE_MAX;
     let spared = 0;
     let old = events.size - ALERT_HISTORY_MAX;
+    const archived = this.#options.hasArchive ? archivedOf(this.#options.mirror).sequence : Number.POSITIVE_INFINITY;
     for (const [key, event] of events) {
       const { targets } = event;
       if (old-- <= 0 || operations.length === PER_COMMIT.trimmed) break;
       if (targets.length > 0) {
         if (excess <= 0 || (spared < SPARED_MAX && isStillFiring(event, this.#options.mirror) && ++spared)) continue;
         excess--;
+      } else if (event.sequence >= archived) {
+        // The last archived event stays too, to show that none after it is missing.
+        if (events.size - operations.length <= UNARCHIVED_MAX) continue;
+        head.dropped++;
       }
       head.dropped += targets.length;
       operations.push({ op: 'delete', range: { key } });

@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { codeOf } from '../../../core/errors/index.ts';
 import { stateFile } from '../../../core/files/index.ts';
 import { HEALTH_INTERVAL_MS, SHARD_COUNT } from '../../../core/protocol/index.ts';
+import { outputOf } from '../../../core/store-client/index.ts';
 import { Alerts } from '../../analytics/anomalies/index.ts';
 import { restartLagMs } from '../../devices/live-state/index.ts';
 import type { EditEvent } from '../../edits/index.ts';
@@ -11,6 +12,7 @@ import type { Feature, Running, Site } from '../../wiring/index.ts';
 import { DowntimeWatch } from './downtime-file.ts';
 import { savedSchema } from './fallback.ts';
 import { AlertService, clockFindings, fillAlertMetrics } from './index.ts';
+import { EventArchive } from './past/archive.ts';
 import { alertRoutes } from './routes.ts';
 
 const LOW_WEAR_FACTOR = 10;
@@ -122,6 +124,7 @@ function createService(site: Site, anomalies: Alerts): AlertService | undefined 
     agreement,
     author,
     publish: site.broker.publish,
+    archive: outputOf(config.store).language === 'influxql' ? new EventArchive(site) : undefined,
     stores: [site.store, ...site.copies],
     clock,
     random: deps.random.fork('alerts'),

@@ -1,11 +1,10 @@
 export { listBatteries } from './batteries.ts';
 export { SITE_PROBLEM, sendMail } from './channels/index.ts';
-export { completeSinceMs, deviceLog } from './device-log.ts';
+export { completeSinceMs, deviceLog, eventsOf, isRecorded } from './device-log.ts';
 export { downtimeEvents, downtimeOf } from './downtime.ts';
 export { clockFindings, noDataFindings } from './findings.ts';
-export { firesOnAnyCheck, metricAlerts } from './metric-alerts.ts';
+export { checksOn } from './metric-alerts.ts';
 export { fillAlertMetrics } from './metrics.ts';
-export { movedEvents } from './moves.ts';
 export { deviceLabel } from './plain-words.ts';
 export { notifySaved } from './saved-destinations.ts';
 export { AlertService, type AlertServiceOptions } from './service.ts';

@@ -2,7 +2,7 @@ import type { Logger } from 'pino';
 import { codeOf, messageOf } from '../../../core/errors/index.ts';
 import { type Clock, delay } from '../../../core/time/index.ts';
 
-const PASSING = ['COORDINATION_UNAVAILABLE', 'COORDINATION_TIMEOUT', 'FENCED'];
+const PASSING = ['COORDINATION_UNAVAILABLE', 'COORDINATION_TIMEOUT', 'FENCED', 'STORE_UNREACHABLE'];
 
 interface LoopsOptions {
   clock: Clock;

@@ -1,11 +1,41 @@
+import type { Recorded } from '../../../core/hub/records.ts';
 import type { MetricAlerts } from '../../../core/operations/alerts.ts';
-import { quantityOf, selects } from './core/index.ts';
+import { quantityOf, type Rule, selects } from './core/index.ts';
 import type { Directory } from './directory.ts';
 import type { Mirror } from './mirror.ts';
 import type { EventRecord } from './records.ts';
 import { activeAlerts } from './views.ts';
 
-export const firesOnAnyCheck = (when: string): boolean => !/\b(?:and|not)\b|&&|!(?!=)/i.test(when);
+type LimitCheck = Recorded<'rule'>['checks'][number];
+type Check = Pick<LimitCheck, 'inputs'> & { operator: string; limit?: unknown };
+
+const isFixed = (check: Check): check is LimitCheck => typeof check.limit === 'number' && /^[<>]/.test(check.operator);
+const checksOf = (condition: Rule['condition']): Check[] => (condition.kind === 'threshold' ? condition.checks : []);
+
+/** The fixed limits that make a rule fire by themselves. */
+export const limitChecks = ({ when, condition }: Pick<Rule, 'when' | 'condition'>): LimitCheck[] =>
+  /\b(?:and|not)\b|&&|!(?!=)/i.test(when) ? [] : checksOf(condition).filter(isFixed);
+
+/** The checks that read a device's metric. A fixed limit has its `value` in the metric's own unit. */
+export function checksOn(
+  checks: Check[],
+  { device, metric, isCovered }: { device: string; metric: string; isCovered: boolean },
+  entry: ReturnType<Directory['entryOf']>,
+): { operator: string; value?: number }[] {
+  const quantity = quantityOf(metric, entry);
+  return checks.flatMap((check) => {
+    const input = check.inputs.find(
+      (each) =>
+        each.metric === (each.isQuantity ? quantity?.name : metric) &&
+        (each.device === undefined ? isCovered : each.device === device),
+    );
+    if (input === undefined) return [];
+    if (!isFixed(check)) return { operator: check.operator };
+    // A limit on a quantity is in the quantity's unit. Conversions are linear, so two values give the inverse.
+    const [zero = 0, thousand = 1_000] = input.isQuantity ? [0, 1_000].map((each) => quantity?.convert(each)) : [];
+    return { ...check, value: Number((((check.limit - zero) * 1_000) / (thousand - zero)).toPrecision(9)) };
+  });
+}
 
 /** The fixed limits that rules set for a device's metric, in the metric's own unit, and the firings that are still in the history. */
 export function metricAlerts(
@@ -14,28 +44,14 @@ export function metricAlerts(
   events: EventRecord[],
   nowMs: number,
 ): MetricAlerts {
-  const quantity = quantityOf(metric, directory.entryOf(device));
+  const entry = directory.entryOf(device);
   const thresholds: MetricAlerts['thresholds'] = [];
   const watching = new Set<string>();
   for (const { name: rule, label, condition, selector } of mirror.rules.values()) {
     const isCovered = selects(selector, device, directory.locationOf(device));
-    for (const { inputs, operator, limit } of condition.kind === 'threshold' ? condition.checks : []) {
-      const input = inputs.find(
-        (each) =>
-          each.metric === (each.isQuantity ? quantity?.name : metric) &&
-          (each.device === undefined ? isCovered : each.device === device),
-      );
-      if (input === undefined) continue;
+    for (const { operator, value } of checksOn(checksOf(condition), { device, metric, isCovered }, entry)) {
       watching.add(rule);
-      if (typeof limit !== 'number' || !/^[<>]/.test(operator)) continue;
-      // A limit on a quantity is in the quantity's unit. Conversions are linear, so two values give the inverse.
-      const [zero = 0, thousand = 1_000] = input.isQuantity ? [0, 1_000].map((each) => quantity?.convert(each)) : [];
-      thresholds.push({
-        rule,
-        label,
-        operator,
-        value: Number((((limit - zero) * 1_000) / (thousand - zero)).toPrecision(9)),
-      });
+      if (value !== undefined) thresholds.push({ rule, label, operator, value });
     }
   }
   const ended = events

@@ -31,13 +31,16 @@ export function movedAlerts(before: Alerts, names: DeviceNames, nowMs: number): 
   return [alerts, ended];
 }
 
+/** The present name of the device that had a name at a time. */
+export const presentName = (names: DeviceNames, name: string, atMs: number): string =>
+  // The second needs no time, and so also covers a rename under a wrong clock: an original name that nobody else has taken.
+  names.moveSince(name, atMs)?.to ?? (names.isRenamed(name) ? undefined : names.nameOf(name)) ?? name;
+
 /** The alert history with the devices' present names. The stored events stay as they were sent. */
 export function movedEvents({ events }: Mirror, names: DeviceNames): EventRecord[] {
-  // Needs no time, and so also covers a rename under a wrong clock: a device's original name that nobody else has taken.
-  const vacated = (name: string): string | undefined => (names.isRenamed(name) ? undefined : names.nameOf(name));
   return Array.from(events.values(), ({ notification: sent, ...event }) => {
     if (isAboutSites(sent.when)) return { ...event, notification: sent };
-    const devices = sent.devices.map((name) => names.moveSince(name, sent.atMs)?.to ?? vacated(name) ?? name);
+    const devices = sent.devices.map((name) => presentName(names, name, sent.atMs));
     const device = devices[sent.devices.indexOf(sent.device)] ?? sent.device;
     const summary = sent.summary.replace(/^[\w.-]+/, (word) => (word === sent.device ? device : word));
     return { ...event, notification: { ...sent, device, devices, summary } };

@@ -14,6 +14,7 @@ import {
 /* The keys and values in the KV store. docs/design/alerts.md has the table. */
 
 export const PREFIX = 'lattice/alerts/v1/';
+export const ARCHIVE_KEY = `${PREFIX}archive`;
 export const HEAD_KEY = `${PREFIX}head`;
 export const HEARTBEAT_KEY = `${PREFIX}heartbeat`;
 /** A rule's alerts are spread over this many KV values, so that each fits the size limit and all fit in one transaction. */

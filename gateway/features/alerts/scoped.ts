@@ -34,7 +34,7 @@ export class Scoped {
         (site) => this.#sees.site?.(site) && selects(rule.selector, site),
       );
     const covers = ({ selector, condition }: Rule, device: string): boolean =>
-      selects(selector, device, this.#site.directory.locationOf(device)) && this.#reads(condition, device);
+      selects(selector, device, this.#site.directory.locationOf(device)) && this.reads(condition, device);
     return rule === undefined ? [] : this.#devices.filter((device) => covers(rule, device));
   }
 
@@ -45,8 +45,8 @@ export class Scoped {
     const known = this.#site.mirror.rules.get(rule);
     if (isAboutSites(when ?? known?.when)) return this.#sees.site?.(device) === true;
     if (!this.#sees(device, metric) || (device === 'site' && !this.#devices.includes(device))) return false;
-    if (known !== undefined && !this.#reads(known.condition, device)) return false;
-    return when === undefined || when === known?.when ? known !== undefined : this.#reads(parseCondition(when), device);
+    if (known !== undefined && !this.reads(known.condition, device)) return false;
+    return when === undefined || when === known?.when ? known !== undefined : this.reads(parseCondition(when), device);
   }
 
   /** Replaces the rule's patterns, which may name hidden devices, by the user's devices. */
@@ -78,14 +78,14 @@ export class Scoped {
   }
 
   /** Whether the user sees every value that the condition reads for a device. An alert on one field is checked by that field. */
-  #reads(condition: Condition, subject: string): boolean {
+  reads(condition: Condition, subject: string, nameOf = (name: string) => name): boolean {
     const { entryOf } = this.#site.directory;
     const hiddenOf = (device: string): string[] =>
       Object.keys(entryOf(device)?.metrics ?? {}).filter((field) => !this.#sees(device, field));
     if (condition.kind === 'anomaly') return hiddenOf(subject).every((field) => field !== (condition.metric ?? field));
     if (condition.kind !== 'threshold') return condition.kind === 'silent';
     return condition.inputs.every((input) => {
-      const { device = subject, metric, isQuantity } = input;
+      const [{ metric, isQuantity }, device] = [input, input.device === undefined ? subject : nameOf(input.device)];
       if (!this.#sees(device, isQuantity ? undefined : metric)) return false;
       return (
         !isQuantity ||

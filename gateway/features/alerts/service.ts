@@ -16,11 +16,13 @@ import {
   isProbe,
 } from '../../../core/protocol/index.ts';
 import { randomDigits } from '../../../core/random/index.ts';
-import type { Limit } from '../../../core/report/index.ts';
+import { minus } from '../../../core/time/index.ts';
 import type { UnitSystem } from '../../../core/units/index.ts';
 import type { AuditAuthor } from '../../cluster/audit-log/index.ts';
+import type { Coordinator } from '../../cluster/coordination/index.ts';
 import { Collections } from '../../collections/index.ts';
 import type { DeviceEntry } from '../../devices/registry/index.ts';
+import type { Edit } from '../../edits/index.ts';
 import { ALERT_RULES, AWAY, CONTACTS, HEARTBEAT } from './collection.ts';
 import { Contacts } from './contacts.ts';
 import {
@@ -39,10 +41,12 @@ import {
   writtenWhen,
 } from './core/index.ts';
 import { currentOf } from './current.ts';
-import { completeSinceMs, deviceLog } from './device-log.ts';
+import { type Archived, completeSinceMs, eventsOf, isRecorded, versionAt } from './device-log.ts';
 import { Engine, type EngineOptions } from './engine.ts';
-import { firesOnAnyCheck, metricAlerts } from './metric-alerts.ts';
-import { movedEvents } from './moves.ts';
+import { metricAlerts } from './metric-alerts.ts';
+import { movedEvents, presentName } from './moves.ts';
+import type { Version } from './past/replay.ts';
+import { RuleLog } from './past/rule-log.ts';
 import { plainWords } from './plain-words.ts';
 import { type EventRecord, HEAD_KEY, stateWrites, targetsOf } from './records.ts';
 import { existing, plain, RuleBook, type RuleChange, type RuleRequest } from './rule-book.ts';
@@ -73,6 +77,7 @@ export class AlertService {
   /** A change through these resolves once this gateway's mirror has it. */
   readonly collections: Collections;
   readonly #options: AlertServiceOptions;
+  readonly #ruleLog = new RuleLog();
   readonly #book: RuleBook;
   #checked: { version: number; untilMs: number; warnings: Promise<Map<string, string[]>> } | undefined;
 
@@ -144,19 +149,29 @@ export class AlertService {
     return { thresholds: all.thresholds.filter(isShown), firings: all.firings.filter(isShown) };
   }
 
-  /** The distinct limits that make a rule fire by themselves, each with the rule's label. */
-  async limitsOf(query: { device: string; metric: string }, sees?: Sees): Promise<Limit[]> {
-    const limits = new Map<string, Limit>();
-    for (const { rule, operator, value } of (await this.ofMetric(query, sees)).thresholds) {
-      const { when = '', label = rule } = this.engine.mirror.rules.get(rule) ?? {};
-      if (firesOnAnyCheck(when)) limits.set(operator + value, { operator, value, rule: label });
-    }
-    return [...limits.values()];
+  /** The rules, silences and locations of all times. Needs a quorum. */
+  async past(edits: readonly Edit[], group: Pick<Coordinator, 'range'> = this.#options.agreement.coordinator) {
+    await this.#loaded();
+    return this.#ruleLog.past(group, [...this.engine.mirror.rules.values()], edits, this.#options.clock.wallMs());
   }
 
-  async ofDevice(query: TimeRange & { device: string }, sees?: Sees) {
-    const entries = deviceLog(this.engine.mirror, await this.#events(this.#scoped(sees)), query);
-    return { entries, sinceMs: completeSinceMs(this.engine.mirror) };
+  /** The past and a device's events, as a user sees them. Events may be missing in the `gaps`. */
+  async ofDevice(query: TimeRange & { device: string }, edits: readonly Edit[], sees?: Sees) {
+    const [past, scoped, { mirror }] = [await this.past(edits), this.#scoped(sees), this.engine];
+    const { archive, names, clock } = this.#options;
+    const pick = (events: Archived[]): Archived[] => eventsOf(events, names, query);
+    const [recent, sinceMs] = [pick([...mirror.events.values()].filter(isRecorded)), completeSinceMs(mirror)];
+    const older = sinceMs > 0 ? await archive?.read(query, Math.floor(clock.wallMs()), pick) : undefined;
+    const isSeen = (rule?: Version): boolean =>
+      !scoped ||
+      (!!rule && scoped.reads(rule.condition, query.device, (name) => presentName(names, name, rule.fromMs)));
+    const events = recent.concat(older?.events ?? []).filter(({ notification: sent, copiedMs }) => {
+      if (!sees) return true;
+      const versions = [sent.sinceMs, sent.atMs].map((ms) => versionAt(past.rules, sent.rule, ms));
+      // A copied event does not say which metric it was about.
+      return !copiedMs && sent.devices.length > 0 && sees(query.device, sent.metric) && versions.every(isSeen);
+    });
+    return { ...past, rules: past.rules.filter(isSeen), events, gaps: minus([[0, sinceMs]], older?.complete ?? []) };
   }
 
   async add(request: RuleRequest, by: string): Promise<AlertRule> {

@@ -24,7 +24,7 @@ import type { ImportPiece } from './bodies.ts';
 /** Limit on converted series. Beyond it, a tag probably has a unique value per point, which would exhaust the series cardinality. */
 export const SERIES_MAX = 50_000;
 const OWN_KEY = `(?:${Object.values(MEASUREMENTS).join('|')}|rollup_1[mh])(?=[^ \\n]*,site=)(?=[^ \\n]*,(?:device|node)=),`;
-const FOREIGN_LINE = new RegExp(`^(?!${OWN_KEY}|${MEASUREMENTS.sensors},site=)`, 'm');
+const FOREIGN_LINE = new RegExp(`^(?!${OWN_KEY}|(?:${MEASUREMENTS.sensors}|${MEASUREMENTS.alertLog}),site=)`, 'm');
 /** Names that a converted metric may not use: the gateways' own fields and tags, and the `_text` suffix of text fields. */
 const RESERVED = /^(?:time|seq|boot|tq|site|device)$|_text$/;
 

@@ -30,9 +30,11 @@ export async function changesOf(lines: AsyncIterable<string> | string[], subject
     if (failed) failed.text += ' (this request failed, and may have had no effect)';
     const text =
       act === 'data.delete' ? deletionText(entry, subject) : atMs < subject.toMs && changeText(entry, subject);
-    const { by = author, name, device = '', comment } = details as Record<string, string>;
+    const { by = author, name = '', device = '*', comment } = details as Record<string, string>;
     if (text) found.set(sequence, { atMs, text, by });
-    if (act === 'alert.ack' && atMs >= subject.fromMs && atMs < subject.toMs && subject.namesAt(atMs).includes(device))
+    if (act !== 'alert.ack' || atMs < subject.fromMs || atMs >= subject.toMs) continue;
+    const isMeant = !device.includes('*') || subject.wasFiring?.(name, atMs);
+    if (isMeant && subject.namesAt(atMs).some((each) => matchesPattern(device, each)))
       acks.push({ atMs, by, text: `“${name}” acknowledged${comment ? `: ${comment}` : ''}` });
   }
   return { entries: [...found.values()], acks, sinceMs };

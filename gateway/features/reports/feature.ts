@@ -1,34 +1,19 @@
-import type { Scope, Sees } from '../../../core/auth/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
-import {
-  clipped,
-  counterOf,
-  HEADER_FIELDS,
-  hasReadings,
-  nearNames,
-  type Source,
-  sourceWithin,
-  type TimeRange,
-  timeRangeOf,
-} from '../../../core/history/index.ts';
 import { quotasOf } from '../../../core/net/http/index.ts';
-import { REPORTS, type ReportRequest } from '../../../core/operations/reports.ts';
-import { isRawField, rolesOf } from '../../../core/protocol/index.ts';
-import { metricLabel } from '../../../core/protocol/words.ts';
-import { addMonths, type Limit, monthAt, type Report, sectionOf } from '../../../core/report/index.ts';
-import { displayUnit, markedUnit } from '../../../core/units/index.ts';
-import { router } from '../../api/index.ts';
-import { auditLogLines } from '../../cluster/audit-log/index.ts';
-import { factsOf, openSource, type Records, type SiteView } from '../../history/index.ts';
-import type { Feature, Site } from '../../wiring/index.ts';
+import { REPORTS, type ReportMail } from '../../../core/operations/reports.ts';
+import { reportFileName, reportHtml, reportSummary, reportTitle } from '../../../core/report/index.ts';
+import { actorOf, adminAccess, auditLogOf, router } from '../../api/index.ts';
+import { follow } from '../../cluster/coordination/index.ts';
+import { type Job, JobRunner } from '../../jobs/scheduler/index.ts';
+import type { Feature, Running, Site } from '../../wiring/index.ts';
 import { alerts } from '../alerts/feature.ts';
-import { siteViewOf } from '../export/site-view.ts';
-import { notesOf } from '../notes/feature.ts';
-import { changesOf, logsOf, namingOf } from './index.ts';
+import { sendMail } from '../alerts/index.ts';
+import { MAILS_KEY, mailsIn, ReportMails } from './index.ts';
+import { reportOf } from './report.ts';
 
+const NAME = 'report-mails';
 /** As for exports, each holds one page of readings. */
 const RUNNING_MAX = 32;
-const SECTIONS_MAX = 12;
 
 /** A device's record of one month. */
 export const report: Feature = {
@@ -44,133 +29,81 @@ export const report: Feature = {
   }),
 };
 
-/** Throws USAGE, SETTINGS_NOT_LOADED, or the error of the store or the KV store. */
-export async function reportOf(site: Site, request: ReportRequest, scope?: Scope, sees?: Sees): Promise<Report> {
-  const { config, clock, devices, settings } = site;
-  if (settings.state === 'unloaded') throw new LatticeError('SETTINGS_NOT_LOADED', 'The time zone is not known yet.');
-  const view = await siteViewOf(site, request.site, scope, sees);
-  const isOwn = view.site === config.site;
-  const nowMs = Math.floor(clock.wallMs());
-  const { device, month = addMonths(monthAt(nowMs, view.timeZone), -1) } = request;
-  const then = { ...view, ...view.asOf?.(timeRangeOf({ from: month }, view.timeZone, nowMs).fromMs, device) };
-  const { timeZone } = then;
-  const whole = timeRangeOf({ from: month, to: addMonths(month, 1) }, timeZone, nowMs);
-  if (whole.fromMs >= nowMs) refuse(`The month ${month} has not begun.`);
-  const range = { device, fromMs: whole.fromMs, toMs: Math.min(whole.toMs, nowMs) };
-  await devices.labels.load();
-  const { label = device, location } = then.labelOf(device) ?? view.labelOf(device) ?? {};
-  const isMoving = site.fleet.edits.unfinished.some((edit) => edit.kind !== 'delete' && edit.to === device);
-  const { source, readers } = openSource(view);
-  try {
-    const metrics = await partsOf(then, source, { ...request, units: request.units ?? settings.current.units }, range);
-    const records = view.records ?? ownRecords(site, sees);
-    const sections: Report['sections'] = [];
-    for (const metric of metrics) {
-      const ofRules = await records.limits({ ...range, ...metric, metric: metric.field });
-      const limits = limitsOf(request, metric.unit.store, ofRules);
-      sections.push(await sectionOf({ ...range, ...metric, limits }, { source: metric.source, timeZone, nowMs }));
-    }
-    // A deletion may also have named a hidden device's metric.
-    const otherMetric = request.metric
-      ? undefined
-      : (name: string) => `readings of ${view.sees ? 'another metric' : name}`;
-    const { caveat, ...logs } = await logsOf(records, { ...range, timeZone, metrics, otherMetric });
-    const warnings = [view, ...readers].flatMap(({ warnings = [] }) => [...warnings]);
-    if (caveat) warnings.push(caveat);
-    if (isOwn && isMoving) warnings.push('This history is still being renamed or merged, so readings may be missing.');
-    if (nowMs < whole.toMs) warnings.push('The month is not over yet.');
-    return {
-      site: view.site,
-      ...(!isOwn && { hub: config.site }),
-      ...range,
-      label,
-      location,
-      month,
-      timeZone,
-      createdAtMs: nowMs,
-      sections,
-      ...logs,
-      warnings,
-    };
-  } finally {
-    for (const reader of readers) reader.close();
+/** E-mails records each month. The job has its own runner, so that a site without such e-mails has no timer. */
+export const reportMails: Feature = { name: NAME, start };
+
+function start(site: Site): Running {
+  const { config, clock, log, cluster } = site;
+  const [audit, { agreement }, stopping] = [auditLogOf(site.admin), cluster, new AbortController()];
+  const deps = {
+    random: site.deps.random.fork(NAME),
+    stopped: stopping.signal,
+    timeZone: (name?: string) => (name && site.connected?.directory?.timeZone(name)) || site.settings.current.timeZone,
+  };
+  const mails = audit && new ReportMails({ ...audit, ...deps, clock, send: (mail) => send(site, mail) });
+  const all = (): ReportMails => adminAccess(config).required(mails, 'agreement');
+  const job: Job = { name: NAME, schedule: '5 * * * *', run: ({ signal }) => all().sendDue(signal) };
+  let known: ReportMail[] = [];
+  let runner: JobRunner | undefined;
+  if (agreement !== undefined) {
+    const { coordinator, driver } = agreement;
+    const lead = { scope: `${config.site}/${NAME}/${driver}`, onLeadership: agreement.onLeadership.bind(agreement) };
+    void follow({ group: coordinator, clock, log }, { key: MAILS_KEY }, stopping.signal, {
+      unloaded: 'wait',
+      saved: 'wait',
+      async current({ records }) {
+        known = mailsIn(records.get(MAILS_KEY)?.value);
+        if (known.length === 0) {
+          await runner?.stop();
+          runner = undefined;
+        } else
+          runner ??= new JobRunner({ ...site.deps, ...deps, ...lead, coordinator, gateway: config.id, jobs: [job] });
+        runner?.start();
+      },
+    });
   }
-}
-
-/** Each metric, once for each of its eras with readings in the range, since a section has one unit. */
-async function partsOf(view: SiteView, source: Source, request: ReportRequest, range: TimeRange) {
-  const [{ device }, parts] = [request, [] as (Metric & Partial<TimeRange> & { source: Source })[]];
-  for (const metric of await metricsOf(view, source, request)) {
-    const [{ field }, eras] = [metric, [] as TimeRange[]];
-    for (const era of view.erasOf?.(device, field) ?? [])
-      if (await hasReadings(source, { ...clipped(range, era), device, field })) eras.push(era);
-    if (eras.length === 0) parts.push({ ...metric, source });
-    for (const [at, era] of eras.entries()) {
-      const then = { ...view, ...view.asOf?.(clipped(range, era).fromMs, device) };
-      const [own = metric] = await metricsOf(then, source, { ...request, metric: field });
-      const [fromMs, toMs] = [(at === 0 ? range : era).fromMs, eras[at + 1]?.fromMs ?? range.toMs];
-      parts.push({ ...own, fromMs, toMs, source: sourceWithin(source, era) });
-    }
-  }
-  return parts;
-}
-type Metric = Awaited<ReturnType<typeof metricsOf>>[number];
-
-/** The named metric, or else the device's measurements, temperatures first. A hidden device is refused like an unknown one. */
-async function metricsOf(view: SiteView, source: Source, { device, metric, min, max, units }: ReportRequest) {
-  const { sees, setting } = view;
-  const numeric = [...(await source.fields(device))].flatMap(([field, isNumeric]) =>
-    isNumeric && !HEADER_FIELDS.has(field) && !isRawField(field) && sees?.(device, field) !== false ? field : [],
-  );
-  if (numeric.length === 0)
-    refuse(`No readings of ${device} are stored.${sees ? '' : nearNames(device, await source.devices())}`);
-  const entry = view.device(device);
-  const describe = (_device: string, field: string) => factsOf(field, entry, setting(device, field));
-  const roles = rolesOf({ ...Object.fromEntries(numeric.map((field) => [field, 0])), ...entry?.metrics }, entry?.roles);
-  const isMeasured = (field: string): boolean =>
-    !['state', 'diagnostic'].includes(roles[field] ?? '') && !counterOf({ describe }, device, field);
-  const fields = numeric.filter((field) => (metric === undefined ? isMeasured(field) : field === metric)).sort();
-  const choice = `Choose one metric of ${device} with --metric: ${numeric.join(', ')}.`;
-  if (fields.length === 0 || fields.length > SECTIONS_MAX) refuse(choice);
-  if (fields.length > 1 && (min ?? max) !== undefined) refuse(`A limit belongs to one metric. ${choice}`);
-  return fields
-    .sort((a, b) => Number(/temp/i.test(b)) - Number(/temp/i.test(a)))
-    .map((field) => ({
-      field,
-      label: setting(device, field)?.label ?? metricLabel(field),
-      unit: displayUnit(units ?? 'metric', field, markedUnit(field, entry) ?? describe(device, field).unit),
-    }));
-}
-
-/** A given limit replaces those of the rules on its side. */
-function limitsOf({ min, max }: ReportRequest, store: (typed: number) => number, ofRules: Limit[] = []): Limit[] {
-  if (min !== undefined && max !== undefined && min >= max) refuse('The lower limit must be below the upper limit.');
-  return Object.entries({ '>': max, '<': min }).flatMap(([operator, given]) =>
-    given === undefined ? ofRules.filter((each) => each.operator[0] === operator) : { operator, value: store(given) },
-  );
-}
-
-function ownRecords(site: Site, sees?: Sees): Records {
-  const [service, group] = [site.features.get(alerts)?.service, site.cluster.agreement?.coordinator];
   return {
-    limits: async ({ device, metric }) => service?.limitsOf({ device, metric }, sees) ?? [],
-    notes: async (query) => notesOf(site)?.list(query) ?? [],
-    async history(subject) {
-      const naming = namingOf(subject.device, site.fleet.names, site.fleet.edits.edits);
-      const changes = await changesOf(group ? auditLogLines(group) : [], {
-        ...subject,
-        ...naming,
-        site: site.config.site,
+    routes(app) {
+      const route = router(app);
+      route(REPORTS.mails, () => all().list());
+      route(REPORTS.removeMail, ({ params }, request) => all().remove(params.id, actorOf(request)));
+      route(REPORTS.addMail, async ({ body: { contact, ...subject } }, request) => {
+        if (subject.site === config.site) delete subject.site;
+        // Refuses an e-mail that could never be sent.
+        await reportOf(site, subject);
+        addressOf(site, contact);
+        // Given limits keep their meaning when the site's units change.
+        await all().add(contact, { units: site.settings.current.units ?? 'metric', ...subject }, actorOf(request));
       });
-      const { entries: events = [], sinceMs = 0 } = (await service?.ofDevice(subject, sees)) ?? {};
-      // The audit log does not say whether a rule read a hidden device.
-      const acks = changes.acks.filter(({ atMs }) => !sees && atMs < sinceMs);
-      // The audit log begins with the site, before which there were no alerts either.
-      return { ...changes, acks, events, gaps: [[0, Math.max(changes.sinceMs, sinceMs)]] };
+    },
+    findings: () => [
+      ...(runner?.problems ?? []),
+      ...known.flatMap(({ subject, contact, error }) =>
+        error
+          ? {
+              code: 'REPORT_NOT_SENT' as const,
+              reason: `The record of ${subject.site ? `${subject.site}/` : ''}${subject.device} did not reach ${contact}: ${error}`,
+            }
+          : [],
+      ),
+    ],
+    stop() {
+      stopping.abort();
+      return runner?.stop();
     },
   };
 }
 
-function refuse(reason: string): never {
-  throw new LatticeError('USAGE', reason);
+function addressOf(site: Site, contact: string) {
+  const destination = site.features.get(alerts)?.service?.contacts.destinationOf(contact);
+  if (destination?.channel === 'email') return destination;
+  throw new LatticeError('USAGE', `There is no contact named ${contact} with an e-mail address.`);
+}
+
+async function send(site: Site, { id, contact, subject, nextMonth: month }: ReportMail): Promise<string | undefined> {
+  const report = await reportOf(site, { ...subject, month });
+  const text = [...reportSummary(report), 'Open the attached page to read or print the whole record.\n'].join('\n\n');
+  const attachments = [{ filename: reportFileName(report), content: reportHtml(report) }];
+  const message = { subject: reportTitle(report), date: new Date(report.createdAtMs), text, attachments };
+  return sendMail(addressOf(site, contact), `${id}-${month}`, message);
 }

@@ -39,7 +39,7 @@ export async function logsOf(records: Records, subject: DeviceMonth) {
     .filter(({ atMs, by }) => !events.some((event) => event.by === by && Math.abs(event.atMs - atMs) < SAME_ACK_MS));
   const alerts = older.concat(events).sort((a, b) => a.atMs - b.atMs);
   return {
-    alerts: log('alert history', alerts, gaps),
+    alerts: log('full alert history', alerts, gaps),
     changes: log('audit log', changes, [[0, sinceMs]]),
     notes: log('', notes, []),
     caveat,

@@ -106,7 +106,11 @@ export class EmbeddedStoreClient implements FencedStore, RepairSide {
     return { rejected };
   }
 
-  writeFenced(fence: FencingToken, points: readonly Point[], options: FencedWriteOptions = {}): Promise<WriteResult> {
+  writeFenced(
+    fence: FencingToken | undefined,
+    points: readonly Point[],
+    options: FencedWriteOptions = {},
+  ): Promise<WriteResult> {
     return this.writeTo(points, { ...options, fence });
   }
 

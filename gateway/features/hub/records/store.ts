@@ -21,7 +21,7 @@ import type { Branch } from '../receiver.ts';
 const COLLECTION = 'hub-records';
 const KEPT = /^(?:event|act|move)\//;
 /** The items whose change or removal can be undone, and those whose addition can, since it too alters a past figure. */
-const UNDOABLE = { changed: /^(?:price|rule|place|note)\//, added: /^(?:price|rule)\// };
+const UNDOABLE = { changed: /^(?:price|rule|place|silence|note)\//, added: /^(?:price|rule|place|silence)\// };
 const BYTES = { leaf: 200, branch: 50_000 };
 /** A full site loses its oldest events, but none that arrived within this time, so that a flood erases nothing. */
 const PROTECTED_MS = 400 * 86_400_000;

@@ -1,26 +1,39 @@
-import { type Limit, minuteAt } from '../../../../core/report/index.ts';
-import { minus, type Span, union } from '../../../../core/time/index.ts';
+import { ALL_TIME } from '../../../../core/history/index.ts';
+import { minuteAt } from '../../../../core/report/index.ts';
+import { minus } from '../../../../core/time/index.ts';
 import type { Records, SiteView } from '../../../history/index.ts';
-import { type AlertService, deviceLog, metricAlerts, movedEvents } from '../../alerts/index.ts';
-import { changesOf, namingOf } from '../../reports/index.ts';
+import { deviceLog, eventsOf } from '../../alerts/index.ts';
+import { changesOf, namingOf, rulesOf } from '../../reports/index.ts';
 import { branchesOf, pricesOver, within } from './branches.ts';
 import type { Head, RecordStore } from './store.ts';
 
-type Mirror = AlertService['engine']['mirror'];
-
-/** Each is checked against every reading of the month. */
-const LIMITS_MAX = 100;
-
 /** A connected site's records, computed by the code that the site itself runs. */
 export function recordsOf(store: RecordStore, view: SiteView): Records & Required<Pick<SiteView, 'prices'>> {
-  /** As much of the site's mirror as that code reads. */
-  const mirrorOf = (head: Head, events: object[] = []): Mirror => {
-    const sorted = store.list(head, 'items', 'rule').sort((a, b) => a.rank - b.rank);
-    const rules = new Map(
-      sorted.map((rule) => [rule.name, { ...rule, condition: { kind: 'threshold', checks: rule.checks } }]),
-    );
-    return { rules, events: new Map(events.entries()), alertsOf: () => [] } as unknown as Mirror;
-  };
+  /** An earlier build stored its items without periods. */
+  const listOf = <K extends 'rule' | 'place' | 'silence'>(head: Head, kind: K) =>
+    store
+      .list(head, 'items', kind)
+      .map((item) => ({ ...ALL_TIME, ...item }))
+      .sort((a, b) => a.fromMs - b.fromMs);
+
+  const pasts: Records['pasts'] = (query) =>
+    branchesOf(store).flatMap((branch) => {
+      const [rules, places, silences] = [listOf(branch, 'rule'), listOf(branch, 'place'), listOf(branch, 'silence')];
+      // After an undo, the items have the names from before the move.
+      const undone = new Set(
+        store.list(branch, 'items', 'move').flatMap(({ from, to }) => (store.hasMoved(from, to) ? [] : to)),
+      );
+      for (const { device } of places) undone.delete(device);
+      const later = branch.edits.filter(({ atMs, from }) => atMs > (branch.whole?.lastMs ?? 0) && !undone.has(from));
+      const device = [...later.map(({ from }) => from), query.device].find(
+        (each) => branch.nameOf(each) === query.device,
+      );
+      const spans = within([[query.fromMs, query.toMs]], branch.during);
+      if (spans.length === 0 || device === undefined) return [];
+
+      const unknown = (!device.includes('..') && store.list(branch, 'items', 'about')[0]?.unknown) || spans;
+      return spans.map(([fromMs, toMs]) => ({ rules, places, silences, unknown, device, fromMs, toMs }));
+    });
 
   function shortfall(): string | undefined {
     const [head, what] = [store.heads().at(-1), 'alert events, limits, notes and prices'];
@@ -37,30 +50,7 @@ export function recordsOf(store: RecordStore, view: SiteView): Records & Require
       return pricesOver(store);
     },
 
-    async limits({ device, metric, fromMs, toMs }) {
-      const [limits, month] = [new Map<string, Limit & { during: Span[] }>(), [[fromMs, toMs]] as Span[]];
-      for (const branch of branchesOf(store)) {
-        const spans = within(month, branch.during);
-        const later = branch.edits.filter(({ atMs }) => atMs > (branch.whole?.lastMs ?? 0));
-        const name = [...later.map(({ from }) => from), device].find((each) => branch.nameOf(each) === device);
-        if (spans.length === 0 || name === undefined) continue;
-        const location = store.list(branch, 'items', 'place').find((place) => place.device === name)?.location;
-        const then = view.asOf?.(spans[0]?.[0] ?? fromMs, device) ?? view;
-        const directory = { entryOf: () => then.device(device), locationOf: () => location };
-        const { thresholds } = metricAlerts({ mirror: mirrorOf(branch), directory }, { device: name, metric }, [], 0);
-        for (const { operator, value, rule, label = rule } of thresholds)
-          limits.set(operator + value, {
-            operator,
-            value,
-            rule: label,
-            during: union(limits.get(operator + value)?.during ?? [], spans),
-          });
-      }
-      if (limits.size > LIMITS_MAX) view.warnings?.push(`Only the first ${LIMITS_MAX} limits were checked.`);
-      return [...limits.values()]
-        .slice(0, LIMITS_MAX)
-        .map(({ during, ...limit }) => (minus(month, during).length > 0 ? { ...limit, during } : limit));
-    },
+    pasts,
 
     async notes({ device, fromMs = -Infinity, toMs = Infinity }) {
       const all = branchesOf(store).flatMap((branch) =>
@@ -76,7 +66,7 @@ export function recordsOf(store: RecordStore, view: SiteView): Records & Require
     },
 
     async history(subject) {
-      const branches = branchesOf(store);
+      const [branches, { covered }] = [branchesOf(store), rulesOf(pasts(subject), subject)];
       const parts = await Promise.all(
         branches.map(async (branch) => {
           const acts = store.list(branch, 'kept', 'act').sort((a, b) => a.sequence - b.sequence);
@@ -84,16 +74,12 @@ export function recordsOf(store: RecordStore, view: SiteView): Records & Require
             site: store.list(branch, 'items', 'about')[0]?.site ?? '',
             ...namingOf(subject.device, branch.names, branch.edits),
           };
-          const sent = store.list(branch, 'kept', 'event').sort((a, b) => a.sequence - b.sequence);
-          const mirror = mirrorOf(
-            branch,
-            sent.map((event) => ({ ...event, notification: { ...event.notification, summary: '' } })),
-          );
+          const sent = covered(eventsOf(store.list(branch, 'kept', 'event'), branch.names, subject));
           const changes = await changesOf(
             acts.map((act) => JSON.stringify(act)),
             { ...subject, ...naming },
           );
-          return { ...changes, events: deviceLog(mirror, movedEvents(mirror, branch.names), subject) };
+          return { ...changes, events: deviceLog(listOf(branch, 'rule'), sent) };
         }),
       );
       const gaps = minus(

@@ -1,22 +1,24 @@
 import { tryParseJson } from '../../../../core/bytes/index.ts';
-import { type Price, priceId } from '../../../../core/history/index.ts';
-import { type Cursor, type Kind, keyOf, RECORDS, START } from '../../../../core/hub/records.ts';
+import { ALL_TIME, type Price, priceId } from '../../../../core/history/index.ts';
+import { type Cursor, type Kind, keyOf, type Past, RECORDS, START } from '../../../../core/hub/records.ts';
 import type { Note } from '../../../../core/operations/notes.ts';
+import { union } from '../../../../core/time/index.ts';
 import { type AuditEntry, auditLogLines } from '../../../cluster/audit-log/index.ts';
 import type { Coordinator } from '../../../cluster/coordination/index.ts';
 import type { Site } from '../../../wiring/index.ts';
-import { isAboutSites } from '../../alerts/core/index.ts';
-import { type AlertService, firesOnAnyCheck } from '../../alerts/index.ts';
+import { type AlertService, isRecorded } from '../../alerts/index.ts';
 import { deletedRange } from '../../reports/index.ts';
 
 /** Keeps a long audit log from holding up a request. */
 const SCANNED_MAX = 1_000;
+/** Limit on ended versions of rules, locations and silences. The hub reports the time of older ones as unknown. */
+const ENDED_MAX = 5_000;
 
 /** Each item's JSON by key. */
 export function itemsOf(
   site: Site,
-  { mirror, directory }: AlertService['engine'],
-  more: { notes: Note[]; prices: Price[]; checkMs: number },
+  { mirror }: AlertService['engine'],
+  more: { notes: Note[]; prices: Price[]; checkMs: number; past: Past },
 ) {
   const items = new Map<string, string>();
   const add = (kind: Kind, value: object, id?: string): void => {
@@ -24,24 +26,19 @@ export function itemsOf(
     const json = JSON.stringify(RECORDS[kind].safeParse(value).data ?? {});
     items.set(keyOf(kind, id ?? json), json);
   };
-  add('about', { site: site.config.site, checkMs: more.checkMs }, '');
+  const { rules, places, silences, unknown } = more.past;
+  const ends = [...rules, ...places, ...silences].flatMap(({ fromMs, toMs }) =>
+    fromMs > 0 && toMs < ALL_TIME.toMs ? toMs : [],
+  );
+  const sinceMs = ends.sort((a, b) => b - a)[ENDED_MAX] ?? 0;
+  add('about', { site: site.config.site, checkMs: more.checkMs, unknown: union(unknown, [[0, sinceMs]]) }, '');
+  for (const [kind, all] of Object.entries({ rule: rules, place: places, silence: silences }))
+    for (const each of all) if (each.toMs > sinceMs) add(kind as Kind, each);
   for (const note of more.notes) add('note', note, note.id);
   for (const price of more.prices) add('price', price, priceId(price));
   for (const edit of site.fleet.edits.edits) if (edit.kind !== 'delete') add('move', edit);
-  for (const event of mirror.events.values()) {
-    const { when, ack, devices, id, atMs } = event.notification;
-    if (devices.length > 0 && !isAboutSites(when) && (ack || !event.isReminder)) add('event', event, id + atMs);
-  }
-  for (const [rank, { condition, ...rule }] of [...mirror.rules.values()].entries()) {
-    const all = condition.kind === 'threshold' && firesOnAnyCheck(rule.when) ? condition.checks : [];
-    const checks = all.filter(({ operator, limit }) => typeof limit === 'number' && /^[<>]/.test(operator));
-    add('rule', { ...rule, checks, rank }, rule.name);
-  }
-  const hasPlaces = [...mirror.rules.values()].some(({ selector }) => selector.locations.length > 0);
-  for (const { device } of hasPlaces ? site.devices.ofAllSites() : []) {
-    const location = directory.locationOf(device);
-    if (location) add('place', { device, location }, device);
-  }
+  for (const event of mirror.events.values())
+    if (isRecorded(event)) add('event', event, event.notification.id + event.notification.atMs);
   return items;
 }
 

@@ -1,6 +1,6 @@
 import { decodeJson } from '../../../../core/bytes/index.ts';
 import { codeOf } from '../../../../core/errors/index.ts';
-import { type Cursor, cursorSchema } from '../../../../core/hub/records.ts';
+import { type Cursor, cursorSchema, type Past } from '../../../../core/hub/records.ts';
 import { SECTION } from '../../../../core/hub/sections.ts';
 import { digestOf, hashOf } from '../../../../core/hub/state.ts';
 import { StateSender } from '../../../../core/hub/state-sender.ts';
@@ -30,26 +30,29 @@ export function recordsSource(site: Site): Source {
   /** Undefined until the hub has said what it has. */
   let cursor: Cursor | undefined;
   let notes = { version: '', all: [] as Note[] };
+  let replayed: { version: string; past: Past } | undefined;
   const stop = cluster.agreement?.onLeadership((token) => {
     [isLeader, cursor] = [token !== undefined, undefined];
   });
 
   /** Undefined while anything is unknown, which must not be sent as nothing. */
   async function read(bytesMax: number) {
-    const [log, engine, prices] = [
+    const [log, service, prices] = [
       auditLogOf(site.admin),
-      site.features.get(alerts)?.service?.engine,
+      site.features.get(alerts)?.service,
       await readPrices(settings),
     ];
-    if (!log || !engine?.mirror.revision || !prices || site.state.shared.isCatchingUp) return undefined;
+    if (!log || !service?.engine.mirror.revision || !prices || site.state.shared.isCatchingUp) return undefined;
     const range: Coordinator['range'] = (keys, options) =>
       log.group.range(keys, { ...options, timeoutMs: READ_TIMEOUT_MS });
     const audit = cursor && (await actsAfter({ range }, cursor, settings.current.timeZone, bytesMax));
     // Each change of a note is audited.
     if (!audit || notes.version !== String(audit.to))
       notes = { version: String(audit?.to), all: await new Notes(log).all() };
-    await site.devices.labels.load();
-    const items = itemsOf(site, engine, { notes: notes.all, prices, checkMs });
+    const [{ engine }, { edits, names }] = [service, site.fleet];
+    const version = `${notes.version} ${engine.mirror.rulesVersion} ${names.revision}`;
+    if (replayed?.version !== version) replayed = { version, past: await service.past(edits.edits, { range }) };
+    const items = itemsOf(site, engine, { notes: notes.all, prices, checkMs, past: replayed.past });
     const digest = digestOf(Array.from(items, ([key, json]) => hashOf(key, json))).readUInt32BE();
     const sinceMs = completeSinceMs(engine.mirror);
     return { items, audit, end: { digest, cursor: audit?.to[0], sequence: engine.mirror.head.sequence, sinceMs } };

@@ -34,8 +34,6 @@ export default (farm: Farm): void => {
       { width: 1280, units: 'metric', limit: '8 °C', peak: '9.5 °C' },
       { width: 360, units: 'us', limit: '46.4 °F', peak: '49.1 °F' },
     ] as const)('prints last month at $width px in $units units', async ({ width, units, limit, peak }) => {
-      await addRule('record-warm', 'Too warm', 'temperature > 8', device);
-      await addRule('record-band', 'Band', 'temperature > 30 and temperature < 50', device);
       const { id } = await farm.call(NOTES.add, {
         body: { device, at: String(excursion.fromMs), text: 'Door <left> open' },
       });
@@ -56,6 +54,7 @@ export default (farm: Farm): void => {
       const page = await farm.open(`/devices/${device}`, { width, user });
       await page.getByRole('button', { name: 'Monthly record' }).click();
       await page.getByLabel('Lower limit').fill('-0,7');
+      await page.getByLabel('Upper limit').fill(String(Number.parseFloat(limit)));
       await page.getByRole('button', { name: 'Open record' }).click();
       await page.getByRole('heading', { name: `Cold room: record for ${monthName(lastMonth)}` }).waitFor();
       const shown = await page.locator('main').innerText();

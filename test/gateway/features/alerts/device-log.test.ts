@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest';
-import { completeSinceMs, deviceLog } from '../../../../gateway/features/alerts/device-log.ts';
+import { DeviceNames } from '../../../../gateway/edits/index.ts';
+import { completeSinceMs, deviceLog, eventsOf } from '../../../../gateway/features/alerts/device-log.ts';
 import type { EventRecord } from '../../../../gateway/features/alerts/records.ts';
 
 function logOf(...sequences: number[]) {
@@ -16,7 +17,10 @@ function logOf(...sequences: number[]) {
   });
   const mirror = { events: new Map(events.map((event) => [String(event.sequence), event])), rules: new Map() };
   const head = { sequence: sequences.at(-1) ?? 0 };
-  const entries = deviceLog(mirror, events, { device: 'room', fromMs: 2, toMs: 3 });
+  const entries = deviceLog(
+    [],
+    eventsOf(events, new DeviceNames({ edits: [] }), { device: 'room', fromMs: 2, toMs: 3 }),
+  );
   return { entries, sinceMs: completeSinceMs({ ...mirror, head } as never) };
 }
 

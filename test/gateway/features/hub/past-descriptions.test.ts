@@ -8,7 +8,7 @@ import { describeHistory } from '../../../../gateway/features/hub/eras.ts';
 import { hub as hubFeature } from '../../../../gateway/features/hub/feature.ts';
 import { SiteConsumption } from '../../../../gateway/features/hub/grafana/site-consumption.ts';
 import type { StateReceiver } from '../../../../gateway/features/hub/state.ts';
-import { reportOf } from '../../../../gateway/features/reports/feature.ts';
+import { reportOf } from '../../../../gateway/features/reports/report.ts';
 import { cleanup } from '../../../broker/support/harness.ts';
 import { PASSWORD, startEmbedded, USERNAME } from '../../../store/servers.ts';
 import { startHub } from '../../../support/hub.ts';

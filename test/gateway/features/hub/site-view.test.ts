@@ -8,7 +8,7 @@ import { reportFileName, reportHtml } from '../../../../core/report/index.ts';
 import { systemClock } from '../../../../core/time/index.ts';
 import { alerts } from '../../../../gateway/features/alerts/feature.ts';
 import { siteViewOf } from '../../../../gateway/features/export/site-view.ts';
-import { reportOf } from '../../../../gateway/features/reports/feature.ts';
+import { reportOf } from '../../../../gateway/features/reports/report.ts';
 import { cleanup, SITE } from '../../../broker/support/harness.ts';
 import { PASSWORD, startEmbedded, USERNAME } from '../../../store/servers.ts';
 import { eventually } from '../../../support/eventually.ts';
@@ -77,7 +77,16 @@ it('keeps the figures of a hub and of a site with the same device name apart', a
   });
   expect(JSON.stringify(await consumption('shop', ['gas']))).toMatch(/No stored counter.*shop has yet to send 7/);
 
-  vi.spyOn(features.get(alerts)!.service!, 'limitsOf').mockResolvedValue([{ operator: '>', value: 2, rule: 'warm' }]);
+  const checks = [{ inputs: [{ metric: 'temperature' }], operator: '>', limit: 2 }];
+  const rules = [
+    { name: 'warm', fromMs: 0, toMs: 9e12, selector: { devices: ['*'], exclude: [], locations: [] }, checks },
+  ];
+  vi.spyOn(features.get(alerts)!.service!, 'past').mockResolvedValue({
+    rules,
+    places: [],
+    silences: [],
+    unknown: [],
+  } as never);
   const request = { device: 'room', metric: 'temperature', month: new Date(START_MS).toISOString().slice(0, 7) };
   const [own, remote] = [await reportOf(hub.site, request), await reportOf(hub.site, { ...request, site: 'shop' })];
   expect(own).toMatchObject({ label: 'room', sections: [{ limits: [{ rule: 'warm', count: 0 }] }] });

@@ -21,7 +21,7 @@ it.each(IS_FULL ? CASES : CASES.slice(0, 1))(
     const [{ hub }, shop] = [estate, await estate.install()];
     async function figures() {
       const of = '--site shop --device meter';
-      const { alerts, notes, sections } = await hub.json(`data report ${of} --month 2030-03 --metric energy`);
+      const { alerts, notes, rules } = await hub.json(`data report ${of} --month 2030-03 --metric energy`);
       const { cost } = await hub.json(`data consumption ${of} --cost --every 1d --from 2030-03-02 --to 2030-03-03`);
       const rollups = await queryStore(
         hub.endpoints,
@@ -31,7 +31,7 @@ it.each(IS_FULL ? CASES : CASES.slice(0, 1))(
         cost,
         rows: await rowsOf(hub, 'shop'),
         hours: rollups.map(({ tags, values }) => [tags?.['device'], values[0]?.[1]]),
-        limits: sections[0]?.limits,
+        limits: rules.entries,
         notes: notes.entries,
         alerts: alerts.entries,
       };
@@ -59,7 +59,7 @@ it.each(IS_FULL ? CASES : CASES.slice(0, 1))(
     await shop.cli('price set meter:energy 9 --currency EUR --from 2030-03-01');
     await shop.cli('alert remove low');
     await shop.cli('note remove', (await shop.json('note list meter'))[0].id);
-    await shows({ cost: expect.closeTo(900, 1), limits: [], notes: [] });
+    await shows({ cost: expect.closeTo(900, 1), limits: [{}, {}], notes: [] });
     for (const edit of edits) await shop.cli(edit);
     await estate.untilOk('shop');
     expect(await rowsOf(hub, 'shop')).toEqual(await rowsOf(shop));

@@ -41,11 +41,26 @@ it('makes the same record and the same costs at a site and at its hub', async ()
   }
   async function figures(node: TestNode, device: string) {
     const of = `--device ${device}${node === hub ? ' --site shop' : ''}`;
-    const { sections, alerts, changes, notes, warnings, label } = await node.json(`data report ${of} --month 2054-01`);
+    const { sections, alerts, changes, notes, warnings, label, rules, location, toMs } = await node.json(
+      `data report ${of} --month 2054-01`,
+    );
     const costs = await node.cli(`data consumption ${of} --cost --every 1d --from 2054-01-29 --to 2054-01-31`);
     // The rest of today depends on the time of the request.
-    const [{ limits, days }] = sections;
-    return { limits, days: days.slice(0, 30), alerts, changes, notes, warnings, label, costs };
+    const [{ unknownLimits, days }] = sections;
+    const limits = JSON.parse(JSON.stringify(sections[0].limits).replaceAll(toMs, '0'));
+    return {
+      limits,
+      unknownLimits,
+      rules,
+      location,
+      days: days.slice(0, 30),
+      alerts,
+      changes,
+      notes,
+      warnings,
+      label,
+      costs,
+    };
   }
   const equal = (device: string) =>
     eventually(async () => {
@@ -110,9 +125,12 @@ it('makes the same record and the same costs at a site and at its hub', async ()
   await shop.cli('data delete --device room --metric temperature --below 1 --yes');
   await shop.cli('device rename room dairy');
   await alarm('Again');
+  await shop.cli('alert silence warm --for 1h --reason Cleaning');
+  await shop.cli('alert edit warm --when', 'temperature > 12');
   await hub.up();
   const second = await equal('dairy');
-  expect([second.limits.length, second.alerts.entries.length, second.changes.entries.length]).toEqual([2, 6, 2]);
+  expect([second.limits.length, second.alerts.entries.length, second.changes.entries.length]).toEqual([3, 6, 2]);
+  expect(second.rules.entries).toHaveLength(5);
 
   await hub.interrupt();
   rmSync(hub.dataDir, { recursive: true });

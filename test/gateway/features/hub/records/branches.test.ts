@@ -2,11 +2,12 @@ import { expect, it } from 'vitest';
 import { billOf, pricesOf } from '../../../../../core/history/costs/index.ts';
 import { recordsSectionSchema } from '../../../../../core/hub/records.ts';
 import { digestOf, hashOf, LAST_KEY } from '../../../../../core/hub/state.ts';
+import { displayUnit } from '../../../../../core/units/index.ts';
 import { State } from '../../../../../gateway/cluster/crdt/core/index.ts';
 import type { Branch } from '../../../../../gateway/features/hub/receiver.ts';
 import { RecordStore } from '../../../../../gateway/features/hub/records/store.ts';
 import { recordsOf } from '../../../../../gateway/features/hub/records/view.ts';
-import { logsOf } from '../../../../../gateway/features/reports/index.ts';
+import { logsOf, rulesOf } from '../../../../../gateway/features/reports/index.ts';
 
 const day = (date: number): number => Date.UTC(2026, 0, date);
 const MONTH = { fromMs: day(1), toMs: day(31) };
@@ -63,7 +64,8 @@ function startHub(bytesMax = 1e6) {
     const [events, notes] = [logs.alerts, logs.notes].map(({ entries }) =>
       entries.map(({ atMs }) => new Date(atMs).getUTCDate()),
     );
-    const limits = await records.limits({ ...MONTH, device, metric: 'temperature' });
+    const metric = { ...MONTH, field: 'temperature', label: '', unit: displayUnit('metric', 'temperature', 'Cel') };
+    const { limits } = rulesOf(records.pasts({ ...MONTH, device }), MONTH).limitsOf(metric, undefined);
     return { events, notes, limits, cost: bill.close({ amount: 30, notes: new Set() } as never)[0], logs };
   }
   return { store, clock, send, read };

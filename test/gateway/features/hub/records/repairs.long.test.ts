@@ -1,4 +1,5 @@
 import { expect, it } from 'vitest';
+import type { Limit } from '../../../../../core/report/index.ts';
 import { eventually } from '../../../../support/eventually.ts';
 import type { TestNode } from '../../../../support/in-process/index.ts';
 import { Estate, type Row } from '../lineage/estate.ts';
@@ -9,11 +10,20 @@ it('keeps a past cost and record through a restore and a reinstallation, and fil
   async function figures(node: TestNode, device = 'meter') {
     const of = `--device ${device}${node === estate.hub ? ' --site shop' : ''}`;
     const past = await node.json(`data report ${of} --month 2030-02 --metric energy`);
-    const { alerts, sections } = await node.json(`data report ${of} --month 2030-03 --metric energy`);
+    const { alerts, sections, toMs } = await node.json(`data report ${of} --month 2030-03 --metric energy`);
     const { cost } = await node.json(`data consumption ${of} --cost --every 1mo --from 2030-02-01 --to 2030-02-28`);
-    const [{ limits, days }] = past.sections;
-    const kept = { cost, limits, days, notes: past.notes, warnings: past.warnings, alerts: alerts.entries };
-    return { kept, isSplit: sections[0].limits.some((limit: object) => 'during' in limit) };
+    const [{ unknownLimits, days }] = past.sections;
+    const limits = sections[0].limits.map(({ value, during }: Limit) => ({ value, fromMs: during?.[0]?.[0] }));
+    const kept = {
+      cost,
+      limits,
+      unknownLimits,
+      days,
+      notes: past.notes,
+      warnings: past.warnings,
+      alerts: alerts.entries,
+    };
+    return { kept, isSplit: sections[0].limits.some(({ during }: Limit) => during?.[0]?.[1] !== toMs) };
   }
   async function expectAtHub(expected: object, device?: string) {
     await estate.untilOk('shop');

@@ -1,0 +1,97 @@
+import { tryParseJson } from '../../../../core/bytes/index.ts';
+import { messageOf } from '../../../../core/errors/index.ts';
+import type { TimeRange } from '../../../../core/history/index.ts';
+import { ALERT_HISTORY_MAX, MEASUREMENTS, type Point } from '../../../../core/protocol/index.ts';
+import { hasPolicies } from '../../../../core/store-client/index.ts';
+import { minus, type Span } from '../../../../core/time/index.ts';
+import { DAY_MS } from '../../../../core/time/units.ts';
+import type { Operation } from '../../../cluster/coordination/index.ts';
+import { asFencedStore, influxRollupStore, type QuerySeries } from '../../../outputs/index.ts';
+import type { Site } from '../../../wiring/index.ts';
+import { type Archived, completeSinceMs, isRecorded } from '../device-log.ts';
+import type { Mirror } from '../mirror.ts';
+import { ARCHIVE_KEY, put } from '../records.ts';
+
+const PAGE_ROWS = 5_000;
+
+type Host = Pick<Site, 'config' | 'store' | 'clock'>;
+
+/** How far the history has been archived. */
+export const archivedOf = ({ records }: Mirror): { sequence: number; atMs: number } =>
+  tryParseJson(records.get(ARCHIVE_KEY)?.value ?? 'null') ?? { sequence: 0, atMs: 0 };
+export const isArchiveDue = (mirror: Mirror): boolean =>
+  mirror.head.sequence - archivedOf(mirror).sequence >= ALERT_HISTORY_MAX / 2;
+
+/** Keeps alert events beside the hour rollups. A point with `completeSinceMs` says that none is missing up to its own time. */
+export class EventArchive {
+  readonly #site: Host;
+
+  constructor(site: Host) {
+    this.#site = site;
+  }
+
+  /** Stores the new events. Resolves with the write that lets the KV store drop them. Idempotent. */
+  async save(mirror: Mirror, nowMs: number, signal: AbortSignal): Promise<Operation> {
+    const [done, sinceMs, { sequence }] = [archivedOf(mirror), Math.floor(completeSinceMs(mirror)), mirror.head];
+    const events = [...mirror.events.values()].filter((event) => event.sequence > done.sequence && isRecorded(event));
+    const write = async (some: Archived[]): Promise<boolean> => {
+      const points = some.map((one) =>
+        this.#point({ event: JSON.stringify(one) }, one.notification.atMs, one.sequence),
+      );
+      const { rejected } = await this.#write(points, signal);
+      return rejected.every(({ reason }) => reason.includes('beyond retention'));
+    };
+    // Of the events that 0.4.0 dropped, only the `alert` points are left, and these expire with the raw readings.
+    const [lost, table] = [{ fromMs: done.atMs, toMs: sinceMs + 1 }, `"${MEASUREMENTS.alert}"`];
+    let count = 0;
+    for await (const rows of this.#pages('"rule", "device", "state", "active"', [table], lost, signal)) {
+      const copies = (rows as [number, string, string, string][]).map(([atMs, rule, device, state]) => {
+        const notification = { rule, state, devices: device === 'site' ? [] : [device], count: 1, atMs, sinceMs: atMs };
+        return { sequence: 999_999 - (count++ % PAGE_ROWS), notification, copiedMs: nowMs };
+      });
+      await write(copies);
+    }
+    const { RECORDS } = await import('../../../../core/hub/records.ts');
+    const valid = events.flatMap((event) => RECORDS.event.safeParse(event).data ?? []);
+    if ((await write(valid)) && valid.length === events.length)
+      await this.#write([this.#point({ completeSinceMs: Math.max(sinceMs, done.atMs) }, nowMs, 0)], signal);
+    return put(ARCHIVE_KEY, { sequence, atMs: nowMs });
+  }
+
+  /** The events of a range that `pick` returns, and the periods of which none is missing. Rejects with the store's error. */
+  async read(range: TimeRange, nowMs: number, pick: (page: Archived[]) => Archived[]) {
+    const [events, complete, { store, retention }] = [[] as Archived[], [] as Span[], this.#site.config];
+    const tables = (hasPolicies(store) ? ['', '"1h".'] : ['']).map((policy) => `${policy}"${MEASUREMENTS.alertLog}"`);
+    for await (const rows of this.#pages('"completeSinceMs"', tables, { fromMs: 0, toMs: nowMs + 1 }))
+      complete.push(...rows.map(([toMs, fromMs]): Span => [Number(fromMs), Number(toMs)]));
+    for await (const rows of this.#pages('"event"', tables, range))
+      events.push(...pick(rows.map(([, json]) => JSON.parse(String(json)))));
+    return { events, complete: minus(complete, [[0, nowMs - (retention.hoursDays ?? Infinity) * DAY_MS]]) };
+  }
+
+  async #write(points: Point[], signal: AbortSignal) {
+    const { config, store, clock } = this.#site;
+    const influx = influxRollupStore(config.store, { clock });
+    const client = config.jobs.rollups === 'off' ? undefined : (influx ?? asFencedStore(store));
+    const written = client?.writeFenced(undefined, points, { policy: '1h', signal }) ?? store.write(points, signal);
+    return written.finally(() => influx?.close());
+  }
+
+  #point(fields: Point['fields'], atMs: number, sequence: number): Point {
+    const timeNs = BigInt(Math.floor(atMs)) * 1_000_000n + BigInt(sequence % 1_000_000);
+    return { measurement: MEASUREMENTS.alertLog, tags: { site: this.#site.config.site }, fields, timeNs };
+  }
+
+  async *#pages(columns: string, tables: string[], { fromMs, toMs }: TimeRange, signal?: AbortSignal) {
+    const where = `"site" = '${this.#site.config.site}' AND time >= ${fromMs}000000 AND time < ${toMs}000000`;
+    const orNone = (error: unknown): QuerySeries[] | Promise<never> =>
+      /retention policy not found/.test(messageOf(error)) ? [] : Promise.reject(error);
+    for (const table of fromMs < toMs ? tables : [])
+      for (let [offset, length] = [0, PAGE_ROWS]; length === PAGE_ROWS; offset += length) {
+        const statement = `SELECT ${columns} FROM ${table} WHERE ${where} LIMIT ${PAGE_ROWS} OFFSET ${offset}`;
+        const rows = (await this.#site.store.query(statement, signal).catch(orNone))[0]?.values ?? [];
+        length = rows.length;
+        if (length > 0) yield rows;
+      }
+  }
+}

@@ -1,0 +1,135 @@
+import { getOrCreate } from '../../../../core/collections/index.ts';
+import { ALL_TIME, clipped } from '../../../../core/history/index.ts';
+import type { Past, Recorded } from '../../../../core/hub/records.ts';
+import type { Span } from '../../../../core/time/index.ts';
+import type { Move } from '../../../edits/index.ts';
+import {
+  isAboutDevices,
+  matches,
+  movedSelector,
+  movedWhen,
+  parseSelector,
+  type Rule,
+  type RuleRecord,
+  ruleOf,
+  type Selector,
+  selectorText,
+  settingsOf,
+} from '../core/index.ts';
+import { limitChecks } from '../metric-alerts.ts';
+
+/*
+ * Rebuilds the earlier rules, silences and locations. Every release has committed each change together with its audit entry, so
+ * the log also covers the time before an upgrade, and changes made by an older node.
+ */
+
+type Texts = Record<'name' | 'when' | 'until' | 'label' | 'device' | 'location' | 'between' | 'reason' | 'by', string>;
+export type Details = Partial<Texts & Selector & { days: string[]; untilMs: number; hysteresis: number }>;
+export type Change = { atMs: number; act: string; details: Details };
+export type Version = Recorded<'rule'> & Pick<Rule, 'when' | 'until' | 'condition'>;
+type Terms = Pick<Version, 'when' | 'until' | 'label' | 'selector'>;
+
+const OPEN = ALL_TIME.toMs;
+const textOf = ({ when, selector }: Terms): string => `${when.replace(/\s/g, '')} ${selectorText(selector)}`;
+
+/** `present`: the stored rules, against which the result is checked. */
+export function replay(changes: Change[], moves: Move[], present: Rule[], unknown: Span[]): Past<Version> {
+  const [versions, silences] = [[] as Version[], [] as Past['silences']];
+  const [rules, places] = [new Map<string, Version>(), new Map<string, Omit<Recorded<'place'>, 'device'>[]>()];
+  let [atMs, by, silenced] = [0, undefined as string | undefined, [] as Past['silences']];
+
+  const end = (period?: object): unknown => period && Object.assign(period, { toMs: atMs, endedBy: by });
+  const begun = () => ({ fromMs: atMs, toMs: OPEN, by });
+  const placesOf = (name: string) => getOrCreate(places, name, () => [{ name, fromMs: ALL_TIME.fromMs, toMs: OPEN }]);
+  const locationOf = (name: string) => places.get(name)?.at(-1)?.location;
+  function place(name: string, location: string | undefined): void {
+    end(placesOf(name).at(-1));
+    placesOf(name).push({ name, location, ...begun() });
+  }
+  function silence(added: Past['silences'][number]): void {
+    for (const list of [silences, silenced]) list.push(added);
+  }
+  function setRule(name: string, terms: Terms): void {
+    const [known, { when, until, label, selector }] = [rules.get(name), terms];
+    if (known && textOf(known) === textOf(terms) && known.label === label && known.until === until) return;
+    const { condition } = ruleOf({ when, until, device: '*' } as RuleRecord);
+    const [checks, rank] = [limitChecks({ when, condition }), versions.length];
+    end(known);
+    versions.push({ name, when, until, label, selector, condition, checks, rank, ...begun() });
+    rules.set(name, versions[rank]!);
+  }
+
+  function move({ kind, from, to, untilMs, firstMs }: Move): void {
+    const isMerge = kind === 'merge';
+    for (const [name, rule] of rules) {
+      const [when = '', until] = [rule.when, rule.until].map((text) => text && movedWhen(text, from, to));
+      if (isAboutDevices(rule.condition))
+        setRule(name, { ...rule, when, until, selector: movedSelector(rule.selector, from, to, isMerge) });
+    }
+    for (const each of silenced)
+      if (!isMerge && matches(each.device, from) && !matches(each.device, to))
+        silence({ ...each, device: to, fromMs: atMs });
+    const location = isMerge ? (locationOf(to) ?? locationOf(from)) : (locationOf(from) ?? locationOf(to));
+    const [old, successor] = isMerge && untilMs === undefined ? [to, from] : [from, to];
+    // A new sensor's own limits count too, from its first reading or else from when the log first names it.
+    const mentions = [...placesOf(to).slice(1), ...versions.filter(({ selector }) => selector.devices.includes(to))];
+    const fromMs = successor === from ? firstMs : Math.min(...mentions.map((each) => each.fromMs));
+    const added = placesOf(successor).map((each) => clipped(each, { fromMs, toMs: atMs }));
+    places.set(to, [...added.filter((each) => isMerge && each.fromMs < each.toMs), ...placesOf(old)]);
+    place(to, location);
+    places.set(from, [{ name: from, ...begun() }]);
+  }
+
+  function apply({ act, details }: Change): void {
+    const { name = '', device, between, location } = details;
+    const [known, devices] = [rules.get(name), details.devices ?? (device === undefined ? undefined : [device])];
+    if (!act.startsWith('alert.')) {
+      for (const each of devices ?? []) if (locationOf(each) !== location) place(each, location);
+    } else if (act === 'alert.add') setRule(name, { when: '', ...details, selector: parseSelector(device ?? '*') });
+    else if (known === undefined) unknown.push([ALL_TIME.fromMs, atMs]);
+    else if (act === 'alert.edit') {
+      const { when, until, label, ...lists } = { ...known, ...known.selector, ...details };
+      if (lists.devices.length === 0) lists.devices = [settingsOf({ when }).device];
+      const kept = (typeof details.hysteresis === 'number' ? details.until : until) ?? undefined;
+      setRule(name, { when, until: kept, label: label || undefined, selector: parseSelector(selectorText(lists)) });
+    } else {
+      const isRemoved = act === 'alert.remove';
+      if (isRemoved && rules.delete(name)) end(known);
+      for (const each of silenced.filter(({ rule }) => rule === name))
+        if (isRemoved || (each.between === between && devices?.includes(each.device) !== false)) end(each);
+      const { days, reason, untilMs: toMs = OPEN } = details;
+      for (const each of act === 'alert.silence' ? (devices ?? ['*']) : [])
+        silence({ rule: name, device: each, between, days, reason, ...begun(), toMs });
+    }
+  }
+
+  for (const step of [...moves, ...changes].sort((a, b) => a.atMs - b.atMs)) {
+    [atMs, by] = [step.atMs, 'act' in step ? step.details.by : step.by];
+    silenced = silenced.filter(({ toMs }) => toMs > atMs);
+    try {
+      if ('act' in step) apply(step);
+      else move(step);
+    } catch {
+      // Such as a condition that only a newer release can parse.
+      const name = 'act' in step && step.details.name;
+      const next = changes.find(
+        (each) => each.atMs > atMs && each.details.name === name && (each.details.when || each.act === 'alert.remove'),
+      );
+      unknown.push([atMs, next?.atMs ?? OPEN]);
+    }
+  }
+  // A rule that differs from the log was changed at an unknown time.
+  for (const name of new Set([...rules.keys(), ...present.map((rule) => rule.name)])) {
+    const [logged, stored] = [rules.get(name), present.find((rule) => rule.name === name)];
+    if (logged && stored && textOf(logged) === textOf(stored)) continue;
+    [atMs, by] = [Math.max(logged?.fromMs ?? 0, stored?.createdAtMs ?? 0), undefined];
+    if (stored) setRule(name, stored);
+    for (const version of [logged, rules.get(name)]) if (version) version.isUnproven = true;
+  }
+  return {
+    rules: versions.filter(({ condition }) => isAboutDevices(condition)),
+    places: [...places].flatMap(([device, all]) => all.map((each) => ({ ...each, device }))),
+    silences,
+    unknown,
+  };
+}

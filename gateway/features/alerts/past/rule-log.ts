@@ -1,0 +1,70 @@
+import { tryParseJson } from '../../../../core/bytes/index.ts';
+import { serial } from '../../../../core/collections/index.ts';
+import { ALL_TIME } from '../../../../core/history/index.ts';
+import type { Span } from '../../../../core/time/index.ts';
+import { type AuditEntry, auditLogLines } from '../../../cluster/audit-log/index.ts';
+import type { Coordinator } from '../../../cluster/coordination/index.ts';
+import type { Edit } from '../../../edits/index.ts';
+import { CLOCK_STEP_MS, type Rule } from '../core/index.ts';
+import { type Details, replay } from './replay.ts';
+
+type Entry = { sequence: number; atMs: number; change: { act: string; details: Details } | false };
+const REPLAYED = /^(?:alert\.(?:add|edit|remove|silence|unsilence)|device\.set)$/;
+
+/** Reads the changes of rules and locations from the audit log, each once. */
+export class RuleLog {
+  readonly #inTurn = serial();
+  #entries: Entry[] = [];
+  #hash: string | undefined;
+
+  /** Rejects with the KV store's error. */
+  past(group: Pick<Coordinator, 'range'>, present: Rule[], edits: readonly Edit[], nowMs: number) {
+    return this.#inTurn(async () => {
+      await this.#catchUp(group);
+      const [entries, unknown] = [this.#entries, [] as Span[]];
+      const trusted = inOrder(entries.filter(({ atMs }) => atMs < nowMs + CLOCK_STEP_MS));
+      let next = 0;
+      const changes = entries.flatMap((entry, at) => {
+        const between: Span = [trusted[next - 1]?.atMs ?? ALL_TIME.fromMs, trusted[next]?.atMs ?? ALL_TIME.toMs];
+        if (entry === trusted[next]) next++;
+        const atMs = Math.min(Math.max(entry.atMs, between[0]), between[1], nowMs + CLOCK_STEP_MS);
+        const isMistimed = entry.change && Math.abs(atMs - entry.atMs) > CLOCK_STEP_MS;
+        if (isMistimed || entries[at - 1]?.sequence !== entry.sequence - 1) unknown.push(between);
+        return entry.change ? { ...entry.change, atMs } : [];
+      });
+      if (entries.length === 0) unknown.push([ALL_TIME.fromMs, ALL_TIME.toMs]);
+      const moves = edits.filter((edit) => edit.kind !== 'delete');
+      return replay(changes, moves, present, unknown);
+    });
+  }
+
+  async #catchUp(group: Pick<Coordinator, 'range'>): Promise<void> {
+    let isAnchored = this.#entries.length === 0;
+    for await (const line of auditLogLines(group, this.#entries.at(-1)?.sequence)) {
+      const entry = tryParseJson<AuditEntry>(line);
+      if (entry?.details === undefined) continue;
+      const { sequence, atMs, act, details, hash } = entry;
+      if (isAnchored) this.#entries.push({ sequence, atMs, change: REPLAYED.test(act) && { act, details } });
+      else if (hash !== this.#hash) break;
+      [isAnchored, this.#hash] = [true, hash];
+    }
+    if (isAnchored) return;
+    // The KV store was rolled back.
+    this.#entries = [];
+    await this.#catchUp(group);
+  }
+}
+
+/** The longest subsequence whose times never fall. The other entries were dated by a wrong clock. */
+function inOrder(entries: Entry[]): Entry[] {
+  const [tails, before] = [[] as Entry[], new Map<Entry, Entry | undefined>()];
+  let last: Entry | undefined;
+  for (const entry of entries) {
+    const at = tails.findLastIndex(({ atMs }) => atMs <= entry.atMs) + 1;
+    if (at === tails.length) last = entry;
+    before.set(entry, tails[at - 1]);
+    tails[at] = entry;
+  }
+  for (let at = tails.length; last; last = before.get(last)) tails[--at] = last;
+  return tails;
+}

@@ -1,0 +1,120 @@
+import { clipped, type TimeRange } from '../../../core/history/index.ts';
+import type { Recorded } from '../../../core/hub/records.ts';
+import { type Limit, type LogEntry, SIDES } from '../../../core/report/index.ts';
+import { minus, type Span, union } from '../../../core/time/index.ts';
+import type { DisplayUnit } from '../../../core/units/index.ts';
+import type { DeviceEntry } from '../../devices/registry/index.ts';
+import type { Records } from '../../history/index.ts';
+import { matches, selects } from '../alerts/core/index.ts';
+import { checksOn } from '../alerts/index.ts';
+
+/** For one device and month. Beyond them the limits count as unknown, since their product is a record's cost. */
+const READ_MAX = { places: 100, versions: 10_000, limits: 100, silences: 1_000 };
+
+type Period = TimeRange & { by?: string | undefined; endedBy?: string | undefined };
+type Metric = TimeRange & { field: string; label: string; unit: DisplayUnit };
+
+const spanOf = ({ fromMs, toMs }: TimeRange): Span => [fromMs, toMs];
+const spansOf = (periods: TimeRange[]): Span[] => union([], periods.map(spanOf), Number.POSITIVE_INFINITY);
+
+/** The parts of periods that lie in another. Each end keeps the user who caused it. */
+function during<T extends Period>(periods: T[], other: Period): T[] {
+  return periods
+    .filter(({ fromMs, toMs }) => Math.max(fromMs, other.fromMs) < Math.min(toMs, other.toMs))
+    .map((each) => ({
+      ...each,
+      ...clipped(each, other),
+      by: (each.fromMs < other.fromMs ? other : each).by,
+      endedBy: (each.toMs > other.toMs ? other : each).endedBy,
+    }));
+}
+
+/** The rules as they applied to one device in a month. A hub has one past for each period of a restored or reinstalled site. */
+export function rulesOf(pasts: ReturnType<Records['pasts']>, month: TimeRange) {
+  const unknown = minus([spanOf(month)], spansOf(pasts));
+  const limited = <T>(all: T[], max: number): T[] => {
+    if (all.length > max) unknown.push(spanOf(month));
+    return all.slice(0, max);
+  };
+  const places = pasts.flatMap((past) => {
+    const { device, fromMs, toMs } = past;
+    unknown.push(...past.unknown.map(([from, to]): Span => [Math.max(from, fromMs), Math.min(to, toMs)]));
+    const own = past.places.filter((place) => place.device === device);
+    return during(own.length > 0 ? own : ([{ device, fromMs, toMs }] as typeof own), past).map((place) => ({
+      ...place,
+      past,
+    }));
+  });
+  places.sort((a, b) => a.fromMs - b.fromMs);
+  const all = limited(places, READ_MAX.places).flatMap(({ past, ...place }) => {
+    const device = place.name ?? place.device;
+    const silences = during(past.silences, place).filter((silence) => matches(silence.device, device));
+    const shared = { device, silences: limited(silences, READ_MAX.silences) };
+    return during(past.rules, place).map((rule) => {
+      return { ...rule, ...shared, isCovered: selects(rule.selector, device, place.location) };
+    });
+  });
+  const versions = limited(all, READ_MAX.versions).sort((a, b) => a.rank - b.rank);
+
+  return {
+    /** Where the device was at the end; undefined if that is unknown. */
+    place: unknown.some(([fromMs, toMs]) => fromMs < toMs && toMs >= month.toMs) ? undefined : places.at(-1),
+
+    /** Omits the events of unnamed devices if their rule did not cover this one. */
+    covered: (events: Recorded<'event'>[]) =>
+      events.filter(
+        ({ notification: { devices, rule, sinceMs, atMs } }) =>
+          devices.length > 0 ||
+          versions.some((each) => each.name === rule && each.isCovered && each.fromMs <= atMs && sinceMs < each.toMs),
+      ),
+
+    limitsOf(metric: Metric, entry: DeviceEntry | undefined) {
+      const found = during(versions, metric).flatMap((version) =>
+        checksOn(version.checks, { ...version, metric: metric.field }, entry).flatMap(({ operator, value }) =>
+          value === undefined ? [] : { ...version, operator, value, rule: version.label ?? version.name },
+        ),
+      );
+      const groups = limited([...Map.groupBy(found, (each) => each.operator + each.value).values()], READ_MAX.limits);
+      const limits = groups.map((periods): Limit => {
+        const [{ operator, value, rule }, spans] = [periods.at(-1)!, spansOf(periods)];
+        return { operator, value, rule, ...(minus([spanOf(metric)], spans).length > 0 && { during: spans }) };
+      });
+      const changes = edgesOf(groups.flat(), metric, ({ operator, value, rule }) => {
+        const limit = `${SIDES[operator]?.toLowerCase()} ${metric.unit.field(value)} ${metric.unit.symbol}`.trim();
+        return ['applies', 'no longer applies'].map(
+          (verb) => `${metric.label} ${limit}: the limit of “${rule}” ${verb}`,
+        );
+      }).filter(({ atMs }) => atMs > metric.fromMs);
+      return { limits, changes, unknown: union(unknown, spansOf(found.filter(({ isUnproven }) => isUnproven))) };
+    },
+
+    silences(): LogEntry[] {
+      const found = versions.flatMap(({ name, label = name, silences, ...version }) =>
+        during(version.isCovered ? silences.filter(({ rule }) => rule === name) : [], version).map((each) => ({
+          ...each,
+          label,
+        })),
+      );
+      return edgesOf(found, month, ({ label, between, days, reason }) => {
+        const times = between ? ` ${between} ${days ? `on ${days.join(', ')}` : 'daily'}` : '';
+        return [
+          `“${label}” is silenced${times}${reason ? `: ${reason}` : ''}`,
+          `A silence of “${label}”${times} ended`,
+        ];
+      });
+    },
+  };
+}
+
+/** An entry for each start and end. Periods with the same words are joined, so a change that alters nothing is not listed. */
+function edgesOf<T extends Period>(all: T[], range: TimeRange, wordsOf: (period: T) => string[]): LogEntry[] {
+  return [...Map.groupBy(all, (each) => wordsOf(each)[0]).values()].flatMap((periods) => {
+    const [began = '', ended = ''] = wordsOf(periods[0]!);
+    return spansOf(periods)
+      .flatMap(([fromMs, toMs]) => [
+        { atMs: fromMs, text: began, by: periods.find((each) => each.fromMs === fromMs)?.by },
+        { atMs: toMs, text: ended, by: periods.find((each) => each.toMs === toMs)?.endedBy },
+      ])
+      .filter(({ atMs }) => atMs < range.toMs);
+  });
+}

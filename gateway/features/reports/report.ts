@@ -1,0 +1,187 @@
+import type { Scope, Sees } from '../../../core/auth/index.ts';
+import { LatticeError } from '../../../core/errors/index.ts';
+import {
+  clipped,
+  counterOf,
+  HEADER_FIELDS,
+  hasReadings,
+  nearNames,
+  type Source,
+  sourceWithin,
+  type TimeRange,
+  timeRangeOf,
+} from '../../../core/history/index.ts';
+import type { ReportRequest } from '../../../core/operations/reports.ts';
+import { isRawField, rolesOf } from '../../../core/protocol/index.ts';
+import { metricLabel } from '../../../core/protocol/words.ts';
+import { addMonths, type Limit, monthAt, type Report, sectionOf } from '../../../core/report/index.ts';
+import { union } from '../../../core/time/index.ts';
+import { displayUnit, markedUnit } from '../../../core/units/index.ts';
+import { auditLogLines } from '../../cluster/audit-log/index.ts';
+import { factsOf, openSource, type Records, type SiteView } from '../../history/index.ts';
+import type { Site } from '../../wiring/index.ts';
+import { alerts } from '../alerts/feature.ts';
+import { deviceLog } from '../alerts/index.ts';
+import { siteViewOf } from '../export/site-view.ts';
+import { notesOf } from '../notes/feature.ts';
+import { changesOf, logsOf, namingOf } from './index.ts';
+import { rulesOf } from './limits.ts';
+
+const UNKNOWN = 'The alert rules are unknown for some of these readings. To check them, give your own limits.';
+const SECTIONS_MAX = 12;
+
+/** Throws USAGE, SETTINGS_NOT_LOADED, or the error of the store or the KV store. */
+export async function reportOf(site: Site, request: ReportRequest, scope?: Scope, sees?: Sees): Promise<Report> {
+  const { config, clock, devices, settings } = site;
+  if (settings.state === 'unloaded') throw new LatticeError('SETTINGS_NOT_LOADED', 'The time zone is not known yet.');
+  const view = await siteViewOf(site, request.site, scope, sees);
+  const isOwn = view.site === config.site;
+  const nowMs = Math.floor(clock.wallMs());
+  const { device, month = addMonths(monthAt(nowMs, view.timeZone), -1) } = request;
+  const then = { ...view, ...view.asOf?.(timeRangeOf({ from: month }, view.timeZone, nowMs).fromMs, device) };
+  const { timeZone } = then;
+  const whole = timeRangeOf({ from: month, to: addMonths(month, 1) }, timeZone, nowMs);
+  if (whole.fromMs >= nowMs) refuse(`The month ${month} has not begun.`);
+  const range = { device, fromMs: whole.fromMs, toMs: Math.min(whole.toMs, nowMs) };
+  await devices.labels.load();
+  const { label = device, location } = then.labelOf(device) ?? view.labelOf(device) ?? {};
+  const isMoving = site.fleet.edits.unfinished.some((edit) => edit.kind !== 'delete' && edit.to === device);
+  const { source, readers } = openSource(view);
+  try {
+    const metrics = await partsOf(then, source, { ...request, units: request.units ?? settings.current.units }, range);
+    const records = view.records ?? (await ownRecords(site, range, sees));
+    const rules = rulesOf(records.pasts(range), range);
+    const entries = rules.silences();
+    const sections: Report['sections'] = [];
+    for (const metric of metrics) {
+      const series = { ...range, ...metric };
+      const ofRules = rules.limitsOf(series, (view.asOf?.(series.fromMs, device) ?? view).device(device));
+      const limits = limitsOf(request, metric.unit.store, ofRules.limits);
+      const section = await sectionOf({ ...series, limits }, { source: metric.source, timeZone, nowMs });
+      const isGiven = request.min !== undefined && request.max !== undefined;
+      // Only time with readings matters, so a site's first month has no such warning.
+      const unknownLimits = ofRules.unknown.filter(
+        ([from, to]) => !isGiven && section.bands.some((band) => band.fromMs < to && band.toMs > from),
+      );
+      sections.push({ ...section, ...(unknownLimits.length > 0 && { unknownLimits }) });
+      entries.push(...ofRules.changes);
+    }
+    const doubt = sections.some((each) => each.unknownLimits) ? UNKNOWN : undefined;
+    // A deletion may also have named a hidden device's metric.
+    const otherMetric = request.metric
+      ? undefined
+      : (name: string) => `readings of ${view.sees ? 'another metric' : name}`;
+    const { caveat, ...logs } = await logsOf(records, { ...range, timeZone, metrics, otherMetric });
+    const warnings = [view, ...readers].flatMap(({ warnings = [] }) => [...warnings]);
+    if (doubt && (request.min ?? request.max) === undefined) warnings.push(doubt);
+    if (caveat) warnings.push(caveat);
+    if (isOwn && isMoving) warnings.push('This history is still being renamed or merged, so readings may be missing.');
+    if (nowMs < whole.toMs) warnings.push('The month is not over yet.');
+    return {
+      site: view.site,
+      ...(!isOwn && { hub: config.site }),
+      ...range,
+      label,
+      // An earlier location may be outside the user's scope.
+      location: rules.place && !view.sees ? rules.place.location : location,
+      month,
+      timeZone,
+      createdAtMs: nowMs,
+      sections,
+      ...logs,
+      rules: {
+        entries: entries.sort((a, b) => a.atMs - b.atMs),
+        caveat: caveat ?? (doubt && 'This list may be incomplete.'),
+      },
+      warnings,
+    };
+  } finally {
+    for (const reader of readers) reader.close();
+  }
+}
+
+/** Each metric, once for each of its eras with readings in the range, since a section has one unit. */
+async function partsOf(view: SiteView, source: Source, request: ReportRequest, range: TimeRange) {
+  const [{ device }, parts] = [request, [] as (Metric & Partial<TimeRange> & { source: Source })[]];
+  for (const metric of await metricsOf(view, source, request)) {
+    const [{ field }, eras] = [metric, [] as TimeRange[]];
+    for (const era of view.erasOf?.(device, field) ?? [])
+      if (await hasReadings(source, { ...clipped(range, era), device, field })) eras.push(era);
+    if (eras.length === 0) parts.push({ ...metric, source });
+    for (const [at, era] of eras.entries()) {
+      const then = { ...view, ...view.asOf?.(clipped(range, era).fromMs, device) };
+      const [own = metric] = await metricsOf(then, source, { ...request, metric: field });
+      const [fromMs, toMs] = [(at === 0 ? range : era).fromMs, eras[at + 1]?.fromMs ?? range.toMs];
+      parts.push({ ...own, fromMs, toMs, source: sourceWithin(source, era) });
+    }
+  }
+  return parts;
+}
+type Metric = Awaited<ReturnType<typeof metricsOf>>[number];
+
+/** The named metric, or else the device's measurements, temperatures first. A hidden device is refused like an unknown one. */
+async function metricsOf(view: SiteView, source: Source, { device, metric, min, max, units }: ReportRequest) {
+  const { sees, setting } = view;
+  const numeric = [...(await source.fields(device))].flatMap(([field, isNumeric]) =>
+    isNumeric && !HEADER_FIELDS.has(field) && !isRawField(field) && sees?.(device, field) !== false ? field : [],
+  );
+  if (numeric.length === 0)
+    refuse(`No readings of ${device} are stored.${sees ? '' : nearNames(device, await source.devices())}`);
+  const entry = view.device(device);
+  const describe = (_device: string, field: string) => factsOf(field, entry, setting(device, field));
+  const roles = rolesOf({ ...Object.fromEntries(numeric.map((field) => [field, 0])), ...entry?.metrics }, entry?.roles);
+  const isMeasured = (field: string): boolean =>
+    !['state', 'diagnostic'].includes(roles[field] ?? '') && !counterOf({ describe }, device, field);
+  const fields = numeric.filter((field) => (metric === undefined ? isMeasured(field) : field === metric)).sort();
+  const choice = `Choose one metric of ${device} with --metric: ${numeric.join(', ')}.`;
+  if (fields.length === 0 || fields.length > SECTIONS_MAX) refuse(choice);
+  if (fields.length > 1 && (min ?? max) !== undefined) refuse(`A limit belongs to one metric. ${choice}`);
+  return fields
+    .sort((a, b) => Number(/temp/i.test(b)) - Number(/temp/i.test(a)))
+    .map((field) => ({
+      field,
+      label: setting(device, field)?.label ?? metricLabel(field),
+      unit: displayUnit(units ?? 'metric', field, markedUnit(field, entry) ?? describe(device, field).unit),
+    }));
+}
+
+/** A given limit replaces those of the rules on its side. */
+function limitsOf({ min, max }: ReportRequest, store: (typed: number) => number, ofRules: Limit[] = []): Limit[] {
+  if (min !== undefined && max !== undefined && min >= max) refuse('The lower limit must be below the upper limit.');
+  return Object.entries({ '>': max, '<': min }).flatMap(([operator, given]) =>
+    given === undefined ? ofRules.filter((each) => each.operator[0] === operator) : { operator, value: store(given) },
+  );
+}
+
+async function ownRecords(site: Site, range: TimeRange & { device: string }, sees?: Sees): Promise<Records> {
+  const [service, group] = [site.features.get(alerts)?.service, site.cluster.agreement?.coordinator];
+  const past = await service?.ofDevice(range, site.fleet.edits.edits, sees);
+  const pasts = past ? [{ ...past, ...range }] : [];
+  const events = rulesOf(pasts, range).covered(past?.events ?? []);
+  const named = events
+    .flatMap(({ notification: sent }) => (sent.devices.length > 0 ? sent : []))
+    .sort((a, b) => a.atMs - b.atMs);
+  return {
+    pasts: () => pasts,
+    notes: async (query) => notesOf(site)?.list(query) ?? [],
+    async history(subject) {
+      const naming = namingOf(subject.device, site.fleet.names, site.fleet.edits.edits);
+      const changes = await changesOf(group ? auditLogLines(group) : [], {
+        ...subject,
+        ...naming,
+        site: site.config.site,
+        wasFiring: (rule, atMs) =>
+          named.findLast((sent) => sent.rule === rule && sent.atMs <= atMs)?.state === 'firing',
+      });
+      // The audit log does not say whether a rule read a hidden device.
+      const acks = sees ? [] : changes.acks;
+      // The audit log begins with the site, before which there were no alerts either.
+      const gaps = union([[0, changes.sinceMs]], past?.gaps ?? []);
+      return { ...changes, acks, events: deviceLog(past?.rules ?? [], events), gaps };
+    },
+  };
+}
+
+function refuse(reason: string): never {
+  throw new LatticeError('USAGE', reason);
+}

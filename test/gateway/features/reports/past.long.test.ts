@@ -1,0 +1,234 @@
+import { rmSync } from 'node:fs';
+import { expect, it, onTestFinished, vi } from 'vitest';
+import { queryStore } from '../../../../cli/clients/store-query.ts';
+import { seededRandom } from '../../../../core/random/index.ts';
+import { type Report, reportHtml } from '../../../../core/report/index.ts';
+import { isSilenced } from '../../../../gateway/features/alerts/core/index.ts';
+import { alerts } from '../../../../gateway/features/alerts/feature.ts';
+import { EventArchive } from '../../../../gateway/features/alerts/past/archive.ts';
+import { ARCHIVE_KEY, put } from '../../../../gateway/features/alerts/records.ts';
+import { reportOf } from '../../../../gateway/features/reports/report.ts';
+import { connect } from '../../../server/served-node.ts';
+import { eventually } from '../../../support/eventually.ts';
+import { startSite } from '../../../support/in-process/index.ts';
+import { IS_FULL } from '../../../support/tier.ts';
+
+const FEBRUARY_MS = Date.UTC(2054, 1);
+
+async function start() {
+  const started = vi.spyOn(alerts, 'start');
+  onTestFinished(() => void vi.restoreAllMocks());
+  const { node, clock } = await startSite({ at: FEBRUARY_MS - 1_800_000 });
+  await node.cli('site set --time-zone UTC --yes');
+  const site = () => started.mock.lastCall![0];
+  const service = () => site().features.get(alerts)!.service!;
+  const pass = (ms: number) => clock.advance(ms, { stepMs: Math.max(500, ms / 20) });
+  const until = (check: () => unknown) => eventually(() => pass(2_000).then(check));
+  async function publish(device: string, ...readings: object[]) {
+    const client = await connect(node, node.endpoints);
+    for (const each of readings)
+      await client.publishAsync(`mesh/v1/home/${device}/state`, JSON.stringify(each), { qos: 1 });
+    await client.endAsync();
+    await pass(4_000);
+  }
+  async function record(device: string, more = {}, sees?: (device: string) => boolean): Promise<Report> {
+    const report = await reportOf(site(), { device, month: '2054-01', ...more }, undefined, sees);
+    return { ...report, device: '', label: '', createdAtMs: 0 };
+  }
+  async function edit(command: string) {
+    await node.cli(command);
+    await until(() => expect(site().fleet.edits.unfinished).toEqual([]));
+  }
+  async function flood(count: number) {
+    for (let at = 0; at < count; at += 100) {
+      const atMs = Math.floor(clock.wallMs());
+      const sent = {
+        rule: 'other',
+        when: 'silent',
+        state: 'firing',
+        devices: ['shed'],
+        count: 1,
+        atMs,
+        sinceMs: atMs,
+        summary: '',
+        ack: { atMs },
+      };
+      const events = Array.from({ length: 100 }, (_, n) => ({
+        notification: { ...sent, id: `${atMs} ${at + n}` },
+        isReminder: true,
+        targets: [],
+      }));
+      await eventually(() => service().engine.commitEvents(events as never));
+    }
+  }
+  const trimmed = () => until(() => expect(service().engine.mirror.events.size).toBe(1_000));
+  const endMonth = () => pass(FEBRUARY_MS + 600_000 - clock.wallMs());
+  return { node, clock, site, service, pass, until, publish, record, edit, flood, trimmed, endMonth };
+}
+
+it.each(IS_FULL ? [1, 2, 3, 4, 5, 6] : [2])(
+  'has the limits and silences that were in force, whatever changes later (seed %i)',
+  async (seed) => {
+    const { node, clock, site, service, pass, publish, record, edit, endMonth } = await start();
+    const random = seededRandom(seed);
+    const pick = <T>(...all: T[]): T => all[Math.floor(random.next() * all.length)]!;
+    const sensors = ['cold-a', 'hall-b'].map((own) => ({ own, name: own }));
+    let count = 0;
+    async function change() {
+      const [rule, sensor, place] = [pick('one', 'two'), pick(...sensors), pick('Dairy', 'Hall')];
+      const name = `${pick('cold', 'hall')}-${count++}`;
+      const when = `${pick('', 'any ')}temperature ${pick('>', '<')} ${pick(3, 5, 7)}`;
+      const selector = pick(
+        `--device ${sensor.name}`,
+        '--device cold-*',
+        `--device * --location ${place}`,
+        '--device *',
+      );
+      const add = () => node.cli(`alert add ${rule} --replace ${selector} --when`, when);
+      if (!service().engine.mirror.rules.has(rule)) return add();
+      return pick<() => Promise<unknown>>(
+        add,
+        () => node.cli(`alert edit ${rule} --when`, when),
+        () => node.cli(`alert edit ${rule} ${selector}`),
+        () => node.cli(`alert remove ${rule}`),
+        () => node.cli(`alert silence ${rule} --for ${pick('20s', '9h')} --device ${pick('*', sensor.name)}`),
+        () => service().unsilence(rule, 'cook'),
+        () => node.cli(`device set ${sensor.name} --location ${place}`),
+        async () => {
+          const change = {
+            kind: 'location',
+            from: place,
+            to: place === 'Hall' ? 'Dairy' : 'Hall',
+            by: 'cook',
+          } as const;
+          for (const keepsFrom of [true, false]) await site().collections.move({ ...change, keepsFrom });
+        },
+        async () => {
+          await edit(`device rename ${sensor.name} ${name}`);
+          sensor.name = name;
+        },
+      )();
+    }
+    /** What the running rules applied after each change. */
+    const model = sensors.map(() => [] as { atMs: number; limits: string[]; silenced: [string, boolean][] }[]);
+    for (let step = 0; step < 40; step++) {
+      if (step % 5 === 0) for (const { own } of sensors) await publish(own, { temperature: 10 * random.next() });
+      await change();
+      await pass(1_000);
+      for (const [at, { name: device }] of sensors.entries()) {
+        const [{ thresholds }, atMs] = [
+          await service().ofMetric({ device, metric: 'temperature' }),
+          site().clock.wallMs(),
+        ];
+        model[at]!.push({
+          atMs,
+          limits: [...new Set(thresholds.map(({ operator, value }) => operator + value))].sort(),
+          silenced: thresholds.map(({ rule }) => [
+            rule,
+            isSilenced(service().engine.mirror.rules.get(rule)!, device, atMs),
+          ]),
+        });
+      }
+      await pass(500);
+    }
+    expect(clock.wallMs()).toBeLessThan(FEBRUARY_MS);
+    await endMonth();
+    const records = () => Promise.all(sensors.map(({ name }) => record(name)));
+    const before = await records();
+    for (const [
+      at,
+      {
+        sections: [section],
+        rules,
+      },
+    ] of before.entries()) {
+      expect(section!.unknownLimits).toBeUndefined();
+      for (const { atMs, limits, silenced } of model[at]!) {
+        const applied = section!.limits.filter(({ during }) => during?.some(([from, to]) => from <= atMs && atMs < to));
+        expect(applied.map(({ operator, value }) => operator + value).sort()).toEqual(limits);
+        const listed = rules!.entries.filter((each) => each.atMs <= atMs && each.text.includes('silence'));
+        for (const [rule, is] of silenced)
+          expect(listed.findLast(({ text }) => text.includes(`“${rule}”`))?.text.endsWith('silenced') ?? false).toBe(
+            is,
+          );
+      }
+    }
+    for (let step = 0; step < 20; step++) await change();
+    expect(await records()).toEqual(before);
+  },
+  240_000,
+);
+
+async function withAlarm() {
+  const all = await start();
+  const { node, publish, until } = all;
+  await publish('room', { ts: Date.UTC(2054, 0, 10), temperature: 20 }, { temperature: 2 });
+  await node.cli('device set room --location Dairy');
+  await node.cli('alert add warm --location Dairy --label Warm --when', 'temperature > 5');
+  await node.cli('alert add frost --when', 'temperature < 0');
+  await publish('room', { temperature: 8 });
+  await until(() => node.cli('alert ack warm --comment Door'));
+  await all.pass(1_000);
+  await publish('room', { temperature: 2 });
+  await until(async () => expect((await all.record('room')).alerts.entries).toHaveLength(3));
+  await node.cli('alert silence warm --for 1m --reason Cleaning');
+  return all;
+}
+
+it('keeps a month through a raised limit, 5,000 alerts and a restore', async () => {
+  const { node, service, pass, until, record, flood, trimmed, endMonth } = await withAlarm();
+  await node.cli('alert add secret --device room --when', 'temperature > 30 or temperature@safe > 1');
+  await endMonth();
+  const before = await record('room');
+  expect(reportHtml(before)).toMatch(/1 excursion.*limits are unknown from 2054-01-01.*silenced: Cleaning/s);
+  expect(reportHtml(before)).not.toContain('no excursions found');
+  expect((await record('room', { min: 0, max: 5 })).sections[0]?.limits).toMatchObject([{ count: 2 }, { count: 0 }]);
+  await node.cli('alert edit warm --label Hot --when', 'temperature > 10');
+  await node.cli('alert remove secret');
+
+  const down = vi.spyOn(EventArchive.prototype, 'save').mockRejectedValue(new Error('down'));
+  await flood(1_200);
+  await pass(2_000);
+  expect(service().engine.mirror.events.size).toBeGreaterThan(1_200);
+  down.mockRestore();
+  await flood(3_800);
+  await trimmed();
+  expect(await record('room')).toEqual(before);
+  const scoped = await record('room', {}, (device) => device === 'room');
+  expect(scoped.alerts.entries.map(({ text }) => text)).toContain('“Warm” acknowledged: Door');
+  expect(JSON.stringify(scoped)).not.toContain('secret');
+
+  const file = `${node.dataDir}.backup`;
+  onTestFinished(() => rmSync(file, { force: true }));
+  await node.cli('backup', file);
+  await node.interrupt();
+  rmSync(node.dataDir, { recursive: true });
+  await node.cli('restore', file);
+  await node.up();
+  await until(async () => expect(await record('room')).toEqual(before));
+}, 240_000);
+
+it('keeps the events that 0.4.0 dropped, after their raw points are gone and the sensor is replaced', async () => {
+  const { node, site, publish, until, record, edit, flood, trimmed, endMonth } = await withAlarm();
+  await endMonth();
+  const old = vi.spyOn(EventArchive.prototype, 'save').mockResolvedValue(put(ARCHIVE_KEY, { sequence: 500, atMs: 0 }));
+  await flood(1_100);
+  await trimmed();
+  expect((await record('room')).alerts.entries).toEqual([]);
+  old.mockRestore();
+  await until(async () =>
+    expect((await record('room')).alerts.entries.slice(0, 3).map(({ text }) => text)).toEqual([
+      '“Warm” began (cause not kept)',
+      '“warm” acknowledged: Door',
+      '“Warm” ended (cause not kept)',
+    ]),
+  );
+  const before = await record('room');
+  expect(before.alerts.caveat).toContain('only to 2054-02-01');
+  expect(await queryStore(node.endpoints, 'SELECT count(event) FROM "1h".lattice_alert_log')).toHaveLength(1);
+  await site().store.query('DELETE FROM "alert"');
+  await publish('probe', { temperature: 2 });
+  await edit('device merge room probe --keep new --yes');
+  const { alerts: events, rules, location } = before;
+  expect(await record('probe')).toMatchObject({ alerts: events, rules, location });
+}, 240_000);
