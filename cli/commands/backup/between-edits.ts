@@ -3,14 +3,29 @@ import { replaceLine } from '../../../core/command/terminal.ts';
 import { printWarning } from '../../../core/data-files/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { findAtGateways } from '../../../core/gateway-client/index.ts';
+import { TOKENS } from '../../../core/hub/history.ts';
 import type { Endpoints } from '../../../core/local-mesh/index.ts';
 import { EDITS, type EditView } from '../../../core/operations/edits.ts';
+import { HUB } from '../../../core/operations/hub.ts';
 import { systemClock as clock, delay } from '../../../core/time/index.ts';
-import { awaitReadings, externalStoreOf } from './site-records.ts';
+import { queryStore } from '../../clients/store-query.ts';
+import { atAnyGateway, awaitReadings, externalStoreOf } from './site-records.ts';
 
 const WAIT_MS = { poll: 250, max: 600_000 };
 const isRunning = ({ state }: EditView): boolean => state === 'running';
-const markOf = (edits: EditView[]): string => edits.map(({ id, state }) => `${id} ${state}`).join();
+const markOf = (edits: { id: string; state: string }[]): string =>
+  edits.map(({ id, state }) => `${id} ${state}`).join();
+
+/** Changes when a hub starts, finishes or undoes a site's edit. The site repeats an edit that is unfinished throughout. */
+async function hubMarkOf(endpoints: Endpoints): Promise<string> {
+  if (externalStoreOf(endpoints)) return '';
+  const found = await atAnyGateway(endpoints, (at) => findAtGateways(endpoints, HUB.deletions, { at }));
+  // Records are only in the state, and corrections are routine on a large hub.
+  const edits = found?.deletions.filter((one) => one.state !== 'kept' || !['records', 'correction'].includes(one.kind));
+  if (!edits?.length) return '';
+  const finished = await queryStore(endpoints, `SELECT count("edit") FROM "${TOKENS}"`).catch(() => []);
+  return `${markOf(edits)} ${finished[0]?.values[0]?.[1]}`;
+}
 
 /**
  * Repeats a backup that a deletion, rename or merge overlapped, since its state and its readings would disagree. `copy` calls `verify`
@@ -28,9 +43,11 @@ export async function betweenEdits<T>(
   const endMs = clock.monotonicMs() + WAIT_MS.max;
   while (before.some(isRunning) && clock.monotonicMs() < endMs) before = await delay(clock, WAIT_MS.poll).then(list);
   replaceLine(io().stderr);
+  const hubMark = await hubMarkOf(endpoints);
   const overlap = new LatticeError('BACKUP_FAILED', 'a deletion, rename or merge ran meanwhile; starting again');
   const verify = async (): Promise<void> => {
-    if (!before.some(isRunning) && markOf(await list()) === markOf(before)) return;
+    const isSame = markOf(await list()) === markOf(before) && (await hubMarkOf(endpoints)) === hubMark;
+    if (isSame && !before.some(isRunning)) return;
     if (attempts > 1) throw overlap;
     missing.add('part of a deletion, rename or merge that ran meanwhile');
   };

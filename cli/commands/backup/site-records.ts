@@ -39,7 +39,8 @@ export async function* siteRecords(endpoints: Endpoints, missing: Set<string>): 
     hasNodes: endpoints.nodes !== undefined,
     ...(external && { externalStore: storeTitle(external) }),
   };
-  for await (const line of splitLines(await openSnapshot(endpoints))) {
+  const { body } = await atAnyGateway(endpoints, (at) => openAtGateways(endpoints, ADMIN.snapshot, { at }));
+  for await (const line of splitLines(body as AsyncIterable<Uint8Array>)) {
     const record = snapshotRecordSchema.parse(JSON.parse(line));
     if (record.type === 'chunk' && record.data === undefined) missing.add(`parts of the artifact ${record.artifact}`);
     yield record;
@@ -58,12 +59,12 @@ export function adviceFor(kind: 'file' | 'snapshot', endpoints: Endpoints, key: 
   return readings + advice;
 }
 
-/** Streams a snapshot from the first gateway that can take one. */
-async function openSnapshot(endpoints: Endpoints): Promise<AsyncIterable<Uint8Array>> {
+/** Also tries the next gateway after a refusal, such as that of `admin.localOnly`. */
+export async function atAnyGateway<T>(endpoints: Endpoints, call: (at: Endpoints['gateways'][number]) => Promise<T>) {
   const errors: unknown[] = [];
   for (const at of endpoints.gateways) {
     try {
-      return (await openAtGateways(endpoints, ADMIN.snapshot, { at })).body as AsyncIterable<Uint8Array>;
+      return await call(at);
     } catch (error) {
       errors.push(error);
     }

@@ -6,13 +6,12 @@ import { StoreRemote } from '../../../../cli/commands/store/remote.ts';
 import { callGateways } from '../../../../core/gateway-client/index.ts';
 import { EDITS } from '../../../../core/operations/edits.ts';
 import { scratchFolder } from '../../../core/wal/support.ts';
+import { Estate, rowsOf } from '../../../gateway/features/hub/lineage/estate.ts';
 import { eventually } from '../../../support/eventually.ts';
 import { TestNode } from '../../../support/in-process/index.ts';
 
 /** Each of the next attempts of a backup meets one edit, after it has copied the state. */
-async function start() {
-  const node = await TestNode.start();
-  onTestFinished(() => node.destroy());
+function editsDuringBackup() {
   const edits: (() => Promise<unknown>)[] = [];
   const { open } = StoreRemote.prototype;
   const spy = vi.spyOn(StoreRemote.prototype, 'open').mockImplementation(async function (this: StoreRemote, ...args) {
@@ -20,6 +19,12 @@ async function start() {
     return open.apply(this, args);
   });
   onTestFinished(() => spy.mockRestore());
+  return edits;
+}
+
+async function start() {
+  const [node, edits] = [await TestNode.start(), editsDuringBackup()];
+  onTestFinished(() => node.destroy());
   const publish = async (total: number) => {
     await node.cli(`pub mesh/v1/home/probe/state {"v":${total}}`);
     return eventually(async () => {
@@ -41,6 +46,25 @@ it.for(['backup', 'backup --snapshot'])('restores all of a rename that ran durin
   await node.cli('restore', path);
   await node.up();
   expect(await publish(2)).toEqual(['cellar']);
+});
+
+it("lets a restored hub undo a site's deletion that arrived during its backup", async () => {
+  const estate = await Estate.start();
+  const [{ hub }, shop] = [estate, await estate.invite(await estate.install(), 'shop')];
+  const holds = (count: number) => eventually(async () => expect(await rowsOf(hub, 'shop')).toHaveLength(count));
+  await estate.publish(shop, 'meter', 1);
+  await holds(1);
+  editsDuringBackup().push(async () => {
+    await shop.cli('data delete --device meter --value 1 --yes');
+    await holds(0);
+    await estate.untilOk('shop');
+  });
+  await estate.restore(await estate.backUp(hub), hub, '--keep-sites');
+  await estate.untilOk('shop');
+  await holds(0);
+  expect((await hub.json('hub deletions')).deletions).toMatchObject([{ kind: 'delete', readings: 1 }]);
+  await hub.cli('hub undo --site shop --since 1d');
+  await holds(1);
 });
 
 it('keeps a backup, as incomplete, if every attempt meets an edit', async () => {
