@@ -7,21 +7,20 @@ import {
 } from '../../../core/store-client/index.ts';
 import { DAY_MS } from '../../../core/time/index.ts';
 import { literal } from '../../../gateway/edits/index.ts';
-import { UNKNOWN_BOOT } from '../../../gateway/pipeline/accounting/index.ts';
+import { type Restored, UNKNOWN_BOOT } from '../../../gateway/pipeline/accounting/index.ts';
 import { DEPS } from '../../clients/site.ts';
 
 /** Only a device's newest rows are read, so that the cost does not grow with its history. */
 export const ROWS_MAX = 10_000;
 
-export type Range = [boot: string, from: number, to: number];
+export type Range = [boot: string, from: number, to: number, atMs?: number];
 export interface Sequences {
   device: string;
   /** Newest first. */
   readings: Range[];
   gaps: Range[];
   hasDeletions?: boolean;
-  /** The time of the newest reading, if its boot is unknown. */
-  newestMs?: number;
+  timing?: Restored;
 }
 
 /** Rejects with the store's errors, and with QUERY_UNSUPPORTED if it is write-only. */
@@ -45,15 +44,12 @@ async function* fromInflux(reader: EngineReader, site: string): AsyncGenerator<S
     const newest = `${where} AND "device" = ${literal(device)} ORDER BY time DESC LIMIT ${ROWS_MAX}`;
     const ranges = async (fields: string, measurement: string) =>
       (await rows(`SELECT "boot", ${fields} FROM "${measurement}" ${newest}`)).flatMap(
-        ([, boot, from, to = from]): Range[] => (boot ? [[String(boot), Number(from), Number(to)]] : []),
+        ([atMs, boot, from, to = from]): Range[] =>
+          boot ? [[String(boot), Number(from), Number(to), Number(atMs)]] : [],
       );
     const gaps = await ranges('"fromSeq", "toSeq"', MEASUREMENTS.gap);
-    yield {
-      device,
-      readings: await ranges('"seq"', MEASUREMENTS.reading),
-      gaps,
-      hasDeletions: edited.includes(device),
-    };
+    const readings = await ranges('"seq"', MEASUREMENTS.reading);
+    yield { device, readings, gaps, hasDeletions: edited.includes(device), timing: { newestMs: readings[0]?.[3] } };
   }
 }
 
@@ -73,6 +69,10 @@ async function* fromVictoria(reader: MetricsQlReader, site: string): AsyncGenera
       return [UNKNOWN_BOOT, Math.min(...numbers), Math.max(...numbers)];
     };
     const gaps = [...Map.groupBy(ends, ({ timeMs }) => timeMs).values()].map(rangeOf);
-    yield { device, readings: rows.map((row) => rangeOf([row])), gaps, newestMs };
+    const steps = rows.slice(1).map(({ timeMs, value }, at) => {
+      return (rows[at]!.timeMs - timeMs) / (Number(rows[at]!.value) - Number(value) || 1);
+    });
+    const stepMs = steps.sort((a, b) => a - b)[(steps.length - 1) >> 1] || 0;
+    yield { device, readings: rows.map((row) => rangeOf([row])), gaps, timing: { newestMs, stepMs } };
   }
 }

@@ -37,7 +37,7 @@ export async function restoreSequences(
     for (const { id } of gateways) await seedProgress(join(dataDir, id, 'progress.json'), index);
 }
 
-function noteStored(index: DedupIndex, site: string, { device, readings, gaps, hasDeletions, newestMs }: Sequences) {
+function noteStored(index: DedupIndex, site: string, { device, readings, gaps, hasDeletions, timing }: Sequences) {
   const isValid = ([, from, to]: Range): boolean => from > 0 && from <= to && [from, to].every(Number.isSafeInteger);
   const boots = new Map<string, IntervalSet>();
   for (const [boot, seq] of readings.filter(isValid).reverse())
@@ -45,7 +45,7 @@ function noteStored(index: DedupIndex, site: string, { device, readings, gaps, h
   for (const [boot, from, to] of gaps.filter(isValid)) boots.get(boot)?.addRange(from, to);
   // A hole stays open, since the device may have been sending its backlog, unless a deletion may have made it.
   for (const [boot, { ranges }] of boots)
-    index.bootOf({ site, device, boot })?.noteRestored(hasDeletions ? ranges.slice(-1) : ranges, newestMs);
+    index.bootOf({ site, device, boot })?.noteRestored(hasDeletions ? ranges.slice(-1) : ranges, timing);
 }
 
 async function* embeddedSequences(dataDir: string, site: string): AsyncGenerator<Sequences> {

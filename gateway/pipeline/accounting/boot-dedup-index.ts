@@ -29,6 +29,10 @@ export const bootFatesSchema = z.object({
 });
 export type BootFates = z.infer<typeof bootFatesSchema>;
 
+/** From an external store: the time of the device's newest reading and, if its boot is unknown, the median time per number. */
+const restoredSchema = z.object({ newestMs: z.number().optional(), stepMs: z.number().optional() });
+export type Restored = z.infer<typeof restoredSchema>;
+
 /** A device boot's checkpointed state. Older checkpoints lack `stored` and the later fields, which are derived from the buffer. */
 export const bootSnapshotSchema = z.object({
   boot: z.string(),
@@ -46,6 +50,7 @@ export const bootSnapshotSchema = z.object({
   rejectedBelow: z.int().default(0),
   bufferedBelow: z.int().default(0),
   run: runMarksSchema.optional(),
+  restored: restoredSchema.optional(),
 });
 export type BootSnapshot = z.infer<typeof bootSnapshotSchema>;
 
@@ -68,6 +73,7 @@ export class BootDedupIndex {
   readonly run = new SequenceRun();
   /** The device may have been evicted before, so the numbers below its first one are not missing. */
   mayResume = false;
+  restored: Restored | undefined;
   #taken = new IntervalSet();
   #dropped = new IntervalSet();
   #stored = new IntervalSet();
@@ -95,15 +101,19 @@ export class BootDedupIndex {
   }
 
   /** Notes the ascending ranges that a backup holds, and the numbers before them. */
-  noteRestored(ranges: IntervalSet['ranges'], newestMs?: number): void {
+  noteRestored(ranges: IntervalSet['ranges'], timing: Restored = {}): void {
     for (const [from, to] of ranges.slice(-RANGES_MAX))
       this.#addPlain(this.#max() === 0 || this.#isJump(from) ? 1 : from, to);
-    if (newestMs !== undefined) this.run.note({ tsMs: newestMs, timeQuality: 'none', metrics: {} }, this.#max());
+    this.restored = timing;
   }
 
-  /** Whether a reading can belong to this restored boot: its number is new, or it is old enough to be a retry. */
+  /** Whether a reading belongs to this restored boot: it is old enough to be a retry, or too early for a new boot to reach its number. */
   isContinuedBy(seq: number, tsMs = Number.POSITIVE_INFINITY): boolean {
-    return !this.#plain?.has(seq) || (seq > 1 && tsMs <= (this.run.marks?.newest[0] ?? 0));
+    const { newestMs, stepMs } = this.restored ?? {};
+    if (newestMs === undefined || this.hasTaken) return false;
+    if (seq <= this.#max()) return seq > 1 && tsMs <= newestMs;
+    // About halfway between this boot's `seq - max` steps and a new boot's `seq`.
+    return stepMs === undefined || tsMs - newestMs < (seq - 1 - this.#max() / 2) * stepMs;
   }
 
   get hasTaken(): boolean {
@@ -284,6 +294,7 @@ export class BootDedupIndex {
       storedBelow: stored,
       rejectedBelow: rejected,
       bufferedBelow: this.#bufferedBelow,
+      restored: this.restored,
     };
   }
 
@@ -307,6 +318,7 @@ export class BootDedupIndex {
     dedupIndex.#bufferedBelow = snapshot.bufferedBelow;
     dedupIndex.run.merge(snapshot.run);
     dedupIndex.#skipped = snapshot.skipped;
+    dedupIndex.restored = snapshot.restored;
     return dedupIndex;
   }
 

@@ -30,6 +30,8 @@ export class DedupIndex {
     folded: noTotals(),
     version: 0,
   }));
+  /** The device of each restored boot, or null if several have a boot of that name. */
+  readonly #restoredUnder = new Map<string, string | null>();
   #duplicates = 0;
   /** Totals loaded from an older checkpoint format, which had no shards or per-number outcomes. */
   #earlier = noTotals();
@@ -118,23 +120,33 @@ export class DedupIndex {
   /** A restore knows a renamed device only by its present name. Moves its restored numbers to the name in its topics. */
   adoptRestored(key: ReadingKey, presentName: string): void {
     if (this.#find(key) !== undefined) return;
-    const boots = this.#get(deviceKey(key.site, presentName))?.boots;
-    const name = boots?.get(UNKNOWN_BOOT)?.isContinuedBy(key.seq) ? UNKNOWN_BOOT : key.boot;
-    const restored = boots?.get(name);
-    if (restored === undefined || restored.count().taken > 0) return;
-    boots?.delete(name);
-    this.bootOf(key)?.merge({ ...restored.fates(name), run: undefined });
+    const boots = this.#get(deviceKey(key.site, presentName))?.boots ?? this.#bootsUnderOtherName(key.boot, key.seq);
+    const isFirst = !this.#devices.has(deviceKey(key.site, key.device));
+    const restored = boots?.get(key.boot);
+    if (restored?.count().taken === 0) {
+      boots?.delete(key.boot);
+      this.bootOf(key)?.merge({ ...restored.fates(key.boot), run: undefined });
+    } else if (!isFirst || ![...(boots?.values() ?? [])].some((boot) => boot.restored)) return;
     // Keeps `noteRenamed` from taking the numbers since the backup as received.
     this.bootOf(key)?.run.noteSeen(key.seq);
   }
 
-  /** Gives the numbers of UNKNOWN_BOOT to a device's first boot since the restore, if its first reading continues them. */
+  /** Gives a device's first boot since the restore the numbers that it continues: those of UNKNOWN_BOOT, or of another name. */
   adoptUnknown(key: string, boot: BootDedupIndex, seq: number, tsMs?: number): void {
-    const boots = this.#get(key)?.boots;
-    const restored = boots?.get(UNKNOWN_BOOT);
-    if (boots?.size !== 2 || !restored?.isContinuedBy(seq, tsMs)) return;
-    boots.delete(UNKNOWN_BOOT);
-    boot.merge({ ...restored.fates(UNKNOWN_BOOT), run: undefined });
+    const own = this.#get(key)?.boots;
+    if (boot.restored || own?.size !== (own?.has(UNKNOWN_BOOT) ? 2 : 1)) return;
+    const [name = ''] = own.keys();
+    const boots = name === UNKNOWN_BOOT ? own : this.#bootsUnderOtherName(name, seq, tsMs);
+    const restored = boots?.get(name);
+    if (!restored?.isContinuedBy(seq, tsMs)) return;
+    boots?.delete(name);
+    boot.merge({ ...restored.fates(name), run: undefined });
+  }
+
+  /** An external store keeps a rename that the backup lacks, so only the boot identifies the device. */
+  #bootsUnderOtherName(name: string, seq: number, tsMs?: number): DeviceEntry['boots'] | undefined {
+    const boots = this.#get(this.#restoredUnder.get(name) ?? '')?.boots;
+    return boots?.get(name)?.isContinuedBy(seq, tsMs) ? boots : undefined;
   }
 
   /** Declares every missing or lost reading dropped, once an operator has accepted the loss. */
@@ -264,6 +276,8 @@ export class DedupIndex {
     for (const { key, boots, closed } of devices) {
       const entry = dedupIndex.#addDevice(key);
       for (const boot of boots) entry.boots.set(boot.boot, BootDedupIndex.restore(boot));
+      for (const { boot, restored } of boots)
+        if (restored) dedupIndex.#restoredUnder.set(boot, dedupIndex.#restoredUnder.has(boot) ? null : key);
       for (const boot of closed) entry.closed.add(boot);
     }
     return dedupIndex;

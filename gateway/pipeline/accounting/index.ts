@@ -1,4 +1,5 @@
 export { ownAccount, shardAccounts, wholeAccount } from './accounts.ts';
+export type { Restored } from './boot-dedup-index.ts';
 export {
   DedupIndex,
   dedupSnapshotSchema,

@@ -92,7 +92,7 @@ describeWithPeers('with an external store', ['influxd', 'victoria-metrics'], () 
   it.for([
     ['InfluxDB', startInfluxd],
     ['VictoriaMetrics', startCrashableVictoria],
-  ] as const)('counts as missing only the readings that %s lacks', async ([, startStore]) => {
+  ] as const)('counts as missing only the readings that %s lacks', async ([engine, startStore]) => {
     const store = await startStore();
     onTestFinished(() => store.stop());
     const { node, folder, restore } = await start('--store', store.url);
@@ -117,14 +117,18 @@ describeWithPeers('with an external store', ['influxd', 'victoria-metrics'], () 
     await node.cli('backup', join(folder, 'file'));
     await node.cli('pub mesh/v1/home/pi/gap {"boot":"b1","fromSeq":4,"toSeq":5,"cause":"BUFFER_FULL"}');
     await send('pi', 1, 1, 3, 6);
-    for (const device of ['retrying', 'rebooted']) await send(device, 1, 1, 2, 3);
-    expect(await missingAt(11)).toBe(1);
+    for (const device of ['retrying', 'rebooted', 'level']) await send(device, 1, 1, 2, 3);
+    await send('old', 3, 1, 2, 3);
+    expect(await missingAt(17)).toBe(1);
+    if (engine === 'InfluxDB') await node.cli('device rename old new');
     await restore('file');
     await send('pi', 1, 11);
     await send('retrying', 1, 3, 4);
     await send('rebooted', 2, 3);
-    // The Pi's 2 and 7 to 10, and the first two of the new boot.
-    expect(await missingAt(14)).toBe(7);
+    await send('level', 2, 4);
+    await send('old', 3, 4);
+    // The Pi's 2 and 7 to 10, and the first two and three of the new boots.
+    expect(await missingAt(22)).toBe(10);
 
     await node.interrupt();
     await store.stop();
