@@ -5,6 +5,9 @@ import { CHARTED, type Dialect, PICKED } from '../dialects/dialect.ts';
 import { meanChart, ON_OFF, readingRateChart, stat, stateTimeline, table, WEIGHT } from '../panels.ts';
 import { formatOf } from '../units.ts';
 
+/** Keeps a large fleet's result small: an interval is three hours for 30 days, and a day for a year. */
+const POINTS_MAX = 250;
+
 const scope = ['site'] as const;
 const devices = { measurement: MEASUREMENTS.reading, field: PICKED, scope, by: 'device' } as const;
 const picked = { ...devices, name: PICKED };
@@ -43,7 +46,6 @@ function currentValues({ lastValues: { targets, transformations, keys, columns, 
 }
 
 export function fleet(dialect: Dialect): Dashboard {
-  // Intervals of at least a minute keep a large fleet's result small.
   const charts = [
     ...CHARTED.map((name) =>
       meanChart(dialect, {
@@ -66,8 +68,7 @@ export function fleet(dialect: Dialect): Dashboard {
       hasMetricUnits: true,
       width: 12,
     }),
-    stateTimeline(dialect, picked, { title: 'State by device', width: 24 }),
-  ].map((panel) => panel.interval('1m'));
+  ].map((panel) => panel.interval('1m').maxDataPoints(POINTS_MAX));
   return board(dialect, {
     name: 'fleet',
     description: 'Current values, history and reading rates of all devices of a site.',
@@ -87,8 +88,9 @@ export function fleet(dialect: Dialect): Dashboard {
         ...dialect.readingRate(devices),
         stacked: true,
         width: 20,
-      }),
+      }).maxDataPoints(POINTS_MAX),
       ...charts,
+      stateTimeline(dialect, picked, { title: 'State by device', width: 24 }).interval('1m'),
     ],
   });
 }
