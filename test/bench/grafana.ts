@@ -26,7 +26,7 @@ up to nine loads. Exit code 1 when a dashboard fails or misses its goal, 2 when 
 
   --case NAME   repeatable (default: all but influxd)
                   site      Fleet over 30 days and a year of hourly readings and rollups; at most a fifth of release 0.4.0's time
-                  aged      the same on a copy of the year of \`bench aged\`; 0.4.0's Fleet runs on the current store
+                  aged      the same on copies of the sites of \`bench aged\`; 0.4.0's has only a month, so its Fleet reads the year from the current store
                   large     Fleet over a year of hourly readings from ten times the devices, without rollups
                   influxd   every dashboard, against InfluxDB's dashboards on Debian's influxd
   --devices N   devices besides 50 meters (default: 200)
@@ -51,12 +51,15 @@ const CASES: Record<string, (sites: Sites, folder: string) => Promise<unknown>> 
       await sites.start('release', undefined, SETTINGS),
     ];
     await fill([own, release], daysOf({ sensors, meters, endMs }));
-    await compareFleets('site', databaseOf(own), databaseOf(release), sensors);
+    for (const span of ['30 days', '1 year'] as const)
+      await compareFleets('site', span, databaseOf(own), databaseOf(release), sensors);
     return Promise.all([own.destroy(), release.destroy()]);
   },
   async aged(sites) {
-    const node = await sites.open('aged');
-    await compareFleets('aged', databaseOf(node), databaseOf(node), BUSINESS.sensors);
+    const [node, release] = [await sites.open('aged'), await sites.open('release', ['rollups'])];
+    await compareFleets('aged', '30 days', databaseOf(node), databaseOf(release), BUSINESS.sensors);
+    await release.destroy();
+    await compareFleets('aged, both on this store', '1 year', databaseOf(node), databaseOf(node), BUSINESS.sensors);
     return node.destroy();
   },
   async large(sites) {
@@ -104,13 +107,17 @@ function record(title: string, own: Load, goal: string, isMet: boolean): void {
   figures.push(figureOf(title, own.ms, 'ms', text, isMet && own.fault === undefined));
 }
 
-async function compareFleets(name: string, current: Database, release: Database, linesMin: number): Promise<void> {
-  for (const span of ['30 days', '1 year'] as const) {
-    const own = await load(current, fleetOf(DASHBOARDS), rangeOf(span));
-    const old = await load(release, fleetOf(releasedDashboards('0.4.0')), rangeOf(span));
-    const goal = `at most a fifth of 0.4.0's ${old.ms} (${details(old)})`;
-    record(`${name}: Fleet, ${span}`, own, goal, own.ms <= old.ms / 5 && own.lines >= linesMin);
-  }
+async function compareFleets(
+  name: string,
+  span: Span,
+  current: Database,
+  release: Database,
+  linesMin: number,
+): Promise<void> {
+  const own = await load(current, fleetOf(DASHBOARDS), rangeOf(span));
+  const old = await load(release, fleetOf(releasedDashboards('0.4.0')), rangeOf(span));
+  const goal = `at most a fifth of 0.4.0's ${old.ms} (${details(old)})`;
+  record(`${name}: Fleet, ${span}`, own, goal, own.ms <= old.ms / 5 && own.lines >= linesMin);
 }
 
 /** Writes the days, and waits until the stores have finished their background work on them. */

@@ -42,9 +42,8 @@ export async function untilIdle({ pid }: { pid: number }): Promise<void> {
 }
 
 /** Resolves once the rollups and the consumption are complete, and the node is idle. */
-export async function settle(node: TestMesh): Promise<void> {
-  for (const job of ['rollups', 'consumption'])
-    await eventually(() => command(node, `jobs run ${job} --wait --timeout-s 14400`), 30_000);
+export async function settle(node: TestMesh, jobs = ['rollups', 'consumption']): Promise<void> {
+  for (const job of jobs) await eventually(() => command(node, `jobs run ${job} --wait --timeout-s 14400`), 30_000);
   // The store would summarize its past days within ten minutes.
   const { url, db, authorization } = databaseOf(node);
   await (await fetch(`${url}/store/days?db=${db}`, { headers: { authorization } })).text();
@@ -75,12 +74,12 @@ export class Sites {
   }
 
   /** A node whose history reaches up to now. */
-  async open(name: SiteName): Promise<TestMesh> {
+  async open(name: SiteName, jobs?: string[]): Promise<TestMesh> {
     const devices = { empty: undefined, aged: BUSINESS, release: BUSINESS, pair: PAIR, tenfold: PAIR }[name];
     if (devices && !existsSync(join(this.#cache, name))) await this.#build(name, devices);
     const node = await this.start(name, devices && join(this.#cache, name));
     if (devices) await writeHistory([databaseOf(node)], devices, this.endS, thisMinuteS());
-    await settle(node);
+    await settle(node, jobs);
     return node;
   }
 

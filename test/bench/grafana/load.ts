@@ -34,7 +34,7 @@ export async function load(database: Database, dashboard: Dashboard, range: Rang
     texts = await Promise.all(panels.map((q) => ask(database, q)));
     times.push(Math.round(performance.now() - startMs));
   }
-  const result: Load = { ms: median(times), firstMs: times[0] as number, rows: 0, lines: 0 };
+  const result: Load = { ms: Math.round(median(times)), firstMs: times[0] as number, rows: 0, lines: 0 };
   for (const text of texts) {
     const response = JSON.parse(text);
     for (const { error, series = [] } of response.results ?? [response]) {
