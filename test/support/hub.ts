@@ -9,6 +9,7 @@ import type { SourceFactory } from '../../gateway/features/uplink/source.ts';
 import type { Feature, Site } from '../../gateway/wiring/index.ts';
 import { SITE_KEY, startBroker } from '../broker/support/harness.ts';
 import { gatewayAt, OPERATOR } from '../gateway/lone-gateway.ts';
+import { eventually } from './eventually.ts';
 
 interface NodeOptions {
   /** With either list, the node runs no other features. Default: the product's lists and features. */
@@ -39,6 +40,8 @@ export async function startNode({ sources, receivers, config }: NodeOptions = {}
     uplink: { intervalMs: 200 },
     ...config,
   });
+  // A gateway serves requests before its Raft member has started.
+  await eventually(() => site.cluster.agreement?.coordinator.get('ready'));
   async function call<Op extends Operation>(op: Op, body?: Input<Op, 'body'>, name = '') {
     const authorization = `Basic ${btoa(`${OPERATOR.username}:${OPERATOR.password}`)}`;
     const response = await fetch(gateway.url + op.path.replace(/:\w+/, name), {
