@@ -32,6 +32,7 @@ import { addInputCommands } from './commands/input/command.ts';
 import { addJobsCommands } from './commands/jobs/command.ts';
 import { addKeyCommands } from './commands/key/command.ts';
 import { addKvCommands } from './commands/kv/command.ts';
+import { addLocationCommands } from './commands/location/command.ts';
 import { addLockCommand } from './commands/lock/command.ts';
 import { addLoginCommands } from './commands/login/command.ts';
 import { addMetricCommands } from './commands/metric/command.ts';
@@ -121,6 +122,7 @@ export function createProgram(entry: string): Command {
   addSiteCommands(program);
   addHubCommands(program);
   addPriceCommands(program);
+  addLocationCommands(program);
   addNodeCommands(program);
   addTokenCommands(program);
   addConfigCommands(program);

@@ -1,10 +1,12 @@
 import { resolve } from 'node:path';
 import { LatticeError, messageOf } from '../../core/errors/index.ts';
-import { callGateways } from '../../core/gateway-client/index.ts';
+import { callGateways, type Input } from '../../core/gateway-client/index.ts';
 import { gatewayWarnings } from '../../core/gateway-client/warnings.ts';
 import { type Endpoints, loadEndpoints } from '../../core/local-mesh/index.ts';
 import { DEVICES } from '../../core/operations/devices.ts';
 import { EDITS } from '../../core/operations/edits.ts';
+import { QUICK_READ } from '../../core/operations/gateway.ts';
+import { USES } from '../../core/operations/uses.ts';
 
 /** The edit log of the first gateway that responds; undefined if none does. */
 export function listedEdits(endpoints: Endpoints) {
@@ -55,6 +57,14 @@ export async function reuseName({ data }: { data: string }, site: string, device
   } catch (error) {
     gatewayWarnings.report?.(`The new device takes over ${what}; check them. ${messageOf(error)}`);
   }
+}
+
+/** Warns of what a change would leave with nothing. The change must also work without a gateway, or with an older one. */
+export async function warnOfUses({ data }: { data: string }, query: Input<typeof USES.find, 'query'>): Promise<void> {
+  const endpoints = loadEndpoints(resolve(data));
+  const requests = endpoints.gateways.map((at) => callGateways(endpoints, USES.find, { at, query, ...QUICK_READ }));
+  const found = await Promise.any(requests).catch(() => undefined);
+  if (found?.warning) gatewayWarnings.report?.(found.warning);
 }
 
 export function ownNameIn(renamed: ReadonlyMap<string, string>, name: string): string {

@@ -209,3 +209,12 @@ function expression(scope: Scope): ExpressionNode {
   };
   return convert(scope.gobbleExpression() as unknown as Parsed);
 }
+
+export function referencesOf(formula: string): readonly Reference[] {
+  try {
+    return parseExpression(formula).references;
+  } catch {
+    // A forgotten formula, or a later version's, may read any device, so only the pattern `*` covers it.
+    return [{ device: '?', metric: '?' }];
+  }
+}

@@ -24,6 +24,7 @@ import { SITES } from './sites.ts';
 import { SSO } from './sso.ts';
 import { ARTIFACTS, ROLLOUTS } from './updates.ts';
 import { USERS } from './users.ts';
+import { USES } from './uses.ts';
 
 // All operations. Commands import only their own area's file, so that they do not build every schema.
 const AREAS = [
@@ -43,6 +44,7 @@ const AREAS = [
   BOARDS,
   NOTES,
   USERS,
+  USES,
   ARTIFACTS,
   ROLLOUTS,
   BACKUPS,

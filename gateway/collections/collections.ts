@@ -43,9 +43,9 @@ export class Collections {
     );
   }
 
-  /** Every record that names something. */
+  /** Every record that depends on a name. One that is keyed by a device only describes it. */
   async uses(): Promise<Use[]> {
-    const naming = this.all.filter(({ declaration }) => declaration.refs || declaration.isKeyedByDevice);
+    const naming = this.all.filter(({ declaration }) => declaration.refs && !declaration.isKeyedByDevice);
     const found = naming.map(async (collection) => {
       const [{ declaration }, { records }] = [collection, await collection.read()];
       return [...records].map(([id, record]) => ({ declaration, id, record, refs: refsOf(declaration, record, id) }));

@@ -5,7 +5,12 @@ import type { Act, AuditAuthor } from '../cluster/audit-log/index.ts';
 import type { Coordinator } from '../cluster/coordination/index.ts';
 
 /** What a record names. `device` may be a pattern, and `site` is a connected site. */
-export type Ref = { [Kind in 'site' | 'device' | 'metric' | 'location' | 'contact']?: string | undefined };
+export type Ref = { [Kind in 'site' | 'device' | 'metric' | 'location' | 'contact']?: string | undefined } & {
+  /** Patterns that `device` omits, a quantity that stands for its metrics, and the name of one item of a list. */
+  exclude?: string[] | undefined;
+  anyOf?: string | undefined;
+  part?: string | undefined;
+};
 
 export interface NameChange {
   kind: 'device' | 'location';
@@ -67,7 +72,7 @@ export interface Declaration<T = unknown> {
   /** A change that leaves the record as it was is written and audited too. */
   auditsUnchanged?: boolean;
   /** For the contract test, if it cannot derive a record from the schema. The id is `example`, or the device. */
-  example?(names: Record<Exclude<keyof Ref, 'site'>, string>): T;
+  example?(names: Record<'device' | 'metric' | 'location' | 'contact', string>): T;
 }
 
 /** Undefined if the value is missing or damaged. */

@@ -11,7 +11,9 @@ const deviceIn = (id: string): string => id.split('/')[0] as string;
 export function refsOf<T>({ refs, isKeyedByDevice }: Declaration<T>, record: T, id: string): Ref[] {
   const own = isKeyedByDevice ? deviceIn(id) : undefined;
   return (refs?.(record, id) ?? [{}])
-    .map(({ site, device = own, metric, location, contact }) => ({ site, device, metric, location, contact }))
+    .map(({ site, device = own, metric, location, contact, exclude, anyOf, part }) => {
+      return { site, device, metric, location, contact, exclude, anyOf, part };
+    })
     .filter((ref) => Object.values(ref).some(Boolean));
 }
 

@@ -28,6 +28,7 @@ import { sso } from './sso/feature.ts';
 import { updates } from './updates/feature.ts';
 import { uplink } from './uplink/feature.ts';
 import { users } from './users/feature.ts';
+import { uses } from './uses/feature.ts';
 
 /** A gateway starts its features in this order, and stops them in reverse. */
 export const FEATURES: readonly Feature[] = [
@@ -46,6 +47,7 @@ export const FEATURES: readonly Feature[] = [
   notes,
   sso,
   users,
+  uses,
   recovery,
   prometheus,
   scopeFacts,

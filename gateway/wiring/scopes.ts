@@ -1,6 +1,6 @@
 import type { ScopeFacts } from '../../core/auth/index.ts';
 import { LatticeError } from '../../core/errors/index.ts';
-import { parseExpression, type Reference } from '../../core/expression/index.ts';
+import { referencesOf } from '../../core/expression/index.ts';
 import type { LabelMirror } from '../admin/index.ts';
 import type { DeviceNames } from '../edits/index.ts';
 import type { MetricSettings } from '../metrics/index.ts';
@@ -53,14 +53,5 @@ export class Scopes {
         referencesOf(formula).map((input) => [input.device ? present(input.device) : owner, input.metric]),
       ]);
     });
-  }
-}
-
-function referencesOf(formula: string): readonly Reference[] {
-  try {
-    return parseExpression(formula).references;
-  } catch {
-    // A forgotten formula, or a later version's, may read any device, so only the pattern `*` covers it.
-    return [{ device: '?', metric: '?' }];
   }
 }

@@ -1,6 +1,7 @@
 import { printResult, table } from '../../../core/command/output.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { ALERTS } from '../../../core/operations/alerts.ts';
+import { warnOfUses } from '../../clients/device-names.ts';
 import { callSite } from '../../clients/gateway-api.ts';
 import type { Options } from './alerts.ts';
 import { type DestinationOptions, destinationsOf } from './destinations.ts';
@@ -23,6 +24,7 @@ export async function listContacts(options: Options): Promise<number> {
 }
 
 export async function removeContact(options: Named): Promise<number> {
+  await warnOfUses(options, { contact: options.name, remove: 'true' });
   await callSite(options, ALERTS.removeContact, { params: { name: options.name } });
   return printResult(options.json, { removed: options.name }, ({ removed }) => `Removed the contact ${removed}.`);
 }

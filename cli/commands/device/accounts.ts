@@ -5,7 +5,7 @@ import { type Convention, type HttpKindName, isHttpKind } from '../../../core/in
 import { DEVICES } from '../../../core/operations/devices.ts';
 import { kindGrants } from '../../../gateway/admin/device-kinds.ts';
 import { AccountAdmin, type AccountOptions, confirmRemoval, validGrants } from '../../clients/account-admin.ts';
-import { ownName, ownNameIn, renamedDevices, reuseName } from '../../clients/device-names.ts';
+import { ownName, ownNameIn, renamedDevices, reuseName, warnOfUses } from '../../clients/device-names.ts';
 import { type AclOptions, auditedGrants, changeAcl, grantLines } from './acl.ts';
 import { type CertificateOptions, type DeviceCertificate, requestCertificate } from './certificate.ts';
 import { writeCertificateFiles } from './certificate-files.ts';
@@ -80,6 +80,7 @@ export function deviceRemove(
       throw new LatticeError('ACCOUNT_NOT_FOUND', `${device} is now named ${renamed.get(own)}.`);
     // Skips the existence check if the device has a record, even a removed one, so that an interrupted removal can be repeated.
     if (admin.directory.records.get(own)?.role !== 'device') await assertDevice(admin, device);
+    await warnOfUses(options, { devices: device, remove: 'true' });
     await confirmRemoval(device, options.yes);
     await audited(options.data, { act: DEVICES.remove.audit, details: { site, device } }, () =>
       removeDevice(admin, own),

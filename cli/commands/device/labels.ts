@@ -9,6 +9,7 @@ import { ALERTS } from '../../../core/operations/alerts.ts';
 import { DEVICES } from '../../../core/operations/devices.ts';
 import { type DeviceLabel, deviceLabelSchema } from '../../../core/protocol/index.ts';
 import type { AccountOptions } from '../../clients/account-admin.ts';
+import { warnOfUses } from '../../clients/device-names.ts';
 
 export async function deviceSet(device: string, options: AccountOptions & DeviceLabel): Promise<number> {
   const set = await setLabel(device, options);
@@ -32,7 +33,7 @@ export async function setAway(
   return printResult(options.json, await callGateways(endpoints, ALERTS.away, call), text);
 }
 
-export function setLabel(device: string, options: AccountOptions & DeviceLabel): Promise<DeviceLabel> {
+export async function setLabel(device: string, options: AccountOptions & DeviceLabel): Promise<DeviceLabel> {
   assertName(device);
   const { label, location } = options;
   if ((label ?? location) === undefined)
@@ -41,6 +42,7 @@ export function setLabel(device: string, options: AccountOptions & DeviceLabel):
   if (issue !== undefined) throw new LatticeError('USAGE', `--${issue.path.join()} ${issue.message}.`);
   const endpoints = loadEndpoints(resolve(options.data));
   const params = { site: endpoints.site, device };
+  if (location !== undefined) await warnOfUses(options, { devices: device, moveTo: location });
   return callGateways(endpoints, DEVICES.label, { params, body: { label, location } });
 }
 

@@ -5,7 +5,7 @@ import { matchesPattern, nearNames } from '../../../core/history/index.ts';
 import { hearsPassersBy } from '../../../core/inputs/index.ts';
 import { DEVICES } from '../../../core/operations/devices.ts';
 import type { AccountAdmin, AccountOptions } from '../../clients/account-admin.ts';
-import { ownNameIn, renamedDevices } from '../../clients/device-names.ts';
+import { ownNameIn, renamedDevices, warnOfUses } from '../../clients/device-names.ts';
 import { confirm } from '../../clients/edits.ts';
 import { devicesOf } from './list.ts';
 import type { Audited } from './lock-out.ts';
@@ -32,6 +32,7 @@ export async function removeMatching(
     throw new LatticeError('ACCOUNT_NOT_FOUND', `No device matches ${JSON.stringify(pattern)}.${hint}`);
   }
   io().stderr.write(`${pattern} matches ${devices.length}: ${devices.join(', ')}\n`);
+  await warnOfUses({ data }, { devices: pattern, remove: 'true' });
   await confirm('Remove them and close their connections?', yes);
   const isBulk = devices.length > SINGLY_MAX;
   const nameBytes = devices.reduce((most, name) => Math.max(most, name.length + 1), 0);

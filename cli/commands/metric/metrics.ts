@@ -11,6 +11,7 @@ import {
   type SetRequest,
 } from '../../../core/operations/metrics.ts';
 import { deviceId } from '../../../core/protocol/index.ts';
+import { warnOfUses } from '../../clients/device-names.ts';
 import { callSite } from '../../clients/gateway-api.ts';
 import { settingText } from '../../views/metric-setting.ts';
 import { shortened } from '../../views/value-rows.ts';
@@ -70,6 +71,7 @@ export async function addMetric(device: string, metric: string, options: Options
 }
 
 export async function removeMetric(device: string, metric: string, options: Options): Promise<number> {
+  await warnOfUses(options, { devices: deviceId(device), metric, remove: 'true' });
   const removed = await callSite(options, METRIC_SETTINGS.remove, {
     params: paramsOf(device, options),
     body: { metric },

@@ -13,8 +13,8 @@ const FIELDS: [field: RegExp, names: RegExp][] = [
 const NAMES_MAX = 200;
 const STORED = /\/(data|device-metrics|metrics|rename|merge)\b/;
 const OWN = /^POST \/(devices\/:site\/:device(\/polling.*)?|inputs\/add)$/;
-/** These routes take logins or probes. The name lookup has its warning in the body. */
-const SILENT = /\/v1\/(admin|store|coordination)|\/name$/;
+/** These routes take logins or probes. The two lookups have their warnings in the body. */
+const SILENT = /\/v1\/(admin|store|coordination)|\/(name|uses)$/;
 
 /** The names and patterns in a part of a request, as `DEVICE` or `SITE/DEVICE`. */
 function namesIn(value: unknown, field = ''): string[] {

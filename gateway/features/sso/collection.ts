@@ -9,7 +9,7 @@ export const SIGN_ON: Declaration<SsoSettings> = {
   schema: ssoSettingsSchema,
   encode: (settings, keys) => encryptSecret('sso', settings, keys as SiteKeyRing),
   decode: (value, keys) => decryptSecret('sso', value, keys as SiteKeyRing),
-  refs: ({ groups }) => groups.flatMap(({ scope }) => scopeRefs(scope)),
+  refs: ({ groups }) => groups.flatMap(({ group, scope }) => scopeRefs(scope).map((ref) => ({ ...ref, part: group }))),
   moved: (settings, change) => ({
     ...settings,
     groups: settings.groups.map((group) => ({ ...group, scope: movedScope(group.scope, change) })),

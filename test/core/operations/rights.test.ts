@@ -160,6 +160,9 @@ GET /settings reader console
 POST /settings admin console site.set
 POST /settings/preview operator console
 GET /settings/node reader console
+GET /uses operator console
+GET /locations operator console
+POST /locations/rename admin console location.rename
 GET /prices reader console
 POST /prices admin console price.set
 POST /prices/remove admin console price.remove

@@ -7,4 +7,5 @@ export { Badge, Card, Empty, ErrorMessage, Facts, Loaded, Page, type Tone } from
 export { labelIn, MetricField, Picker, useDeviceRows } from './pickers.tsx';
 export { type Column, Pager, Table } from './table.tsx';
 export { UnitsField } from './units-field.tsx';
+export { UsedBy } from './used-by.tsx';
 export { Ago, Spark, Time, Value } from './value.tsx';

@@ -55,14 +55,14 @@ export function movedLocations<T extends Selector>(selector: T, { from, to, keep
 }
 
 /** Each combination of device, location and metric that a condition reads. A quantity is no metric's name. */
-export function selectedRefs({ devices, locations }: Selector, condition: Condition): Ref[] {
+export function selectedRefs({ devices, exclude, locations }: Selector, condition: Condition): Ref[] {
   const places = locations.length > 0 ? locations : [undefined];
-  const selected = (metric?: string): Ref[] =>
-    devices.flatMap((device) => places.map((location) => ({ device, location, metric })));
+  const selected = (metric?: string, anyOf?: string): Ref[] =>
+    devices.flatMap((device) => places.map((location) => ({ device, exclude, location, metric, anyOf })));
   if (condition.kind !== 'threshold') return selected(condition.kind === 'anomaly' ? condition.metric : undefined);
   const refs = condition.inputs.flatMap(({ device, metric: name, isQuantity }) => {
-    const metric = isQuantity ? undefined : name;
-    return device === undefined ? selected(metric) : { device, metric };
+    const [metric, anyOf] = isQuantity ? [undefined, name] : [name];
+    return device === undefined ? selected(metric, anyOf) : { device, metric, anyOf };
   });
   return condition.inputs.every(({ device }) => device) ? [...refs, ...selected()] : refs;
 }

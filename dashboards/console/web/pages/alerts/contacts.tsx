@@ -2,7 +2,7 @@ import { useState } from 'preact/hooks';
 import { ALERTS } from '../../../../../core/operations/alerts.ts';
 import type { AlertContact } from '../../../../../core/protocol/alert-rules.ts';
 import { gateway } from '../../api.ts';
-import { Card, Empty, FormDialog, Table, TextField } from '../../components/index.ts';
+import { Card, Empty, FormDialog, Table, TextField, UsedBy } from '../../components/index.ts';
 import { FieldError, nameFor } from '../../input.ts';
 import { useIsOperator } from '../../session.ts';
 import { DestinationFields, destinationsOf, NO_DESTINATIONS } from './destinations.tsx';
@@ -62,6 +62,7 @@ export function Contacts({ contacts, onChange }: { contacts: AlertContact[]; onC
         >
           {dialog === 'New contact' && <TextField label="Name" required value={name} onInput={setName} />}
           {dialog !== 'Remove' && <DestinationFields form={form} onChange={setForm} />}
+          {dialog !== 'New contact' && <UsedBy contact={name} remove={String(dialog === 'Remove')} />}
         </FormDialog>
       )}
     </Card>

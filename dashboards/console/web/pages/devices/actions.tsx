@@ -2,7 +2,7 @@ import { useState } from 'preact/hooks';
 import { type Credentials, DEVICES } from '../../../../../core/operations/devices.ts';
 import type { DeviceRow } from '../../../model/types.ts';
 import { type DeviceParams, gateway } from '../../api.ts';
-import { Dialog, FormDialog } from '../../components/index.ts';
+import { Dialog, FormDialog, UsedBy } from '../../components/index.ts';
 import { navigate } from '../../router.ts';
 import { AwayButton } from '../alerts/away.tsx';
 import { DeleteDataDialog, MoveDialog } from '../explore/edit-history.tsx';
@@ -58,6 +58,7 @@ export function DeviceActions(props: ActionProps & { hasLogin: boolean; isPolled
                 ? 'Its passwords and certificates are revoked, and its connections are closed. Its history and shadow are kept.'
                 : 'Its history is kept. It comes back if the account that publishes for it sends another reading.'}
           </p>
+          <UsedBy devices={name} remove="true" />
         </FormDialog>
       )}
       {rotated && open === undefined && (

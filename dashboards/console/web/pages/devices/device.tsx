@@ -1,7 +1,7 @@
 import { DEVICES } from '../../../../../core/operations/devices.ts';
 import type { NumberKind } from '../../../../../core/protocol/index.ts';
 import { chartRolesOf } from '../../../model/metric-order.ts';
-import { Ago, Card, Empty, ErrorMessage, Facts, Page } from '../../components/index.ts';
+import { Ago, Card, Empty, ErrorMessage, Facts, Page, UsedBy } from '../../components/index.ts';
 import { duration, exactDuration } from '../../format.ts';
 import { useGateway } from '../../hooks.ts';
 import { useDevices } from '../../live.ts';
@@ -110,6 +110,7 @@ export function DevicePage({ site, name }: { site: string; name: string }) {
               ['Interval', row?.intervalMs ? duration(row.intervalMs) : '–'],
             ]}
           />
+          {isOperator && <UsedBy key={row?.area} devices={name} />}
           {poll && <p>{`Read every ${exactDuration(poll.everyMs)} from ${poll.source}`}</p>}
           {Object.keys(values).length > 0 && (
             <Values {...row} values={values} units={units} labels={labels} states={states} />

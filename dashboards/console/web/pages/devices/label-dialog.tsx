@@ -3,7 +3,7 @@ import { DEVICES } from '../../../../../core/operations/devices.ts';
 import { distinctLocations } from '../../../../../core/protocol/locations.ts';
 import type { DeviceRow } from '../../../model/types.ts';
 import { gateway } from '../../api.ts';
-import { FormDialog, TextField } from '../../components/index.ts';
+import { FormDialog, TextField, UsedBy } from '../../components/index.ts';
 import { LocationField } from '../../components/locations.tsx';
 
 interface Props {
@@ -54,6 +54,7 @@ export function LabelDialog({ site, rows, onSaved, onClose }: Props) {
         placeholder={isMixed ? 'Each keeps its own' : 'None: pick one, or type a new one'}
         onInput={setLocation}
       />
+      {location !== undefined && <UsedBy devices={rows.map(({ id }) => id).join(' ')} moveTo={location} />}
     </FormDialog>
   );
 }

@@ -4,7 +4,7 @@ import { METRIC_SETTINGS } from '../../../../../core/operations/metrics.ts';
 import { statedKindOf } from '../../../../../core/protocol/number-kinds.ts';
 import type { Conversion } from '../../../../../core/units/display.ts';
 import { ApiError, type DeviceParams, gateway } from '../../api.ts';
-import { Card, FormDialog, Loaded, SelectField, Table, TextField, Time } from '../../components/index.ts';
+import { Card, FormDialog, Loaded, SelectField, Table, TextField, Time, UsedBy } from '../../components/index.ts';
 import { count, exactDuration, metricLabel, withUnit } from '../../format.ts';
 import { useResource } from '../../hooks.ts';
 import { FieldError, numberOf } from '../../input.ts';
@@ -154,6 +154,7 @@ export function MetricsCard({ params, name, metrics, states, imported, onSaved }
           onClose={dialog.onClose}
         >
           <p>The metric is no longer computed. Its stored values stay.</p>
+          <UsedBy devices={name} metric={open.view?.metric} remove="true" />
         </FormDialog>
       )}
     </Card>
@@ -257,6 +258,7 @@ function AdjustDialog(props: {
           onChange={setKind}
         />
       )}
+      <UsedBy devices={String(props.params.device)} metric={metric} />
     </FormDialog>
   );
 }

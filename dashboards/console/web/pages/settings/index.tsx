@@ -13,6 +13,7 @@ import { eachGateway } from '../cluster/each-gateway.ts';
 import { ReportMails } from '../records/report-mails.tsx';
 import { UplinkCard } from '../sites/uplink.tsx';
 import { SettingsForm } from './form.tsx';
+import { Locations } from './locations.tsx';
 import { Prices } from './prices.tsx';
 
 const REFRESH_MS = 15_000;
@@ -27,6 +28,7 @@ const COLUMNS = [
 export function SettingsPage() {
   const [isOperator, isScoped] = [useIsOperator(), useIsScoped()];
   const [isEditing, setIsEditing] = useState(false);
+  const [renames, setRenames] = useState(0);
   const view = useGateway(SETTINGS.get, {}, REFRESH_MS);
   const mails = useGateway(REPORTS.mails, isOperator ? {} : undefined);
   const gateways = useOverview()?.gateways;
@@ -58,7 +60,8 @@ export function SettingsPage() {
       </Card>
       <Prices />
       <ReportMails mails={mails.data} onChange={mails.reload} />
-      {isOperator && <Users />}
+      {isOperator && <Locations onRenamed={() => setRenames(renames + 1)} />}
+      {isOperator && <Users key={renames} />}
       {!isScoped && <Backups />}
       {!isScoped && <UplinkCard />}
       {!isScoped && (

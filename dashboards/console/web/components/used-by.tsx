@@ -1,0 +1,15 @@
+import type { Input } from '../../../../core/gateway-client/index.ts';
+import { USES } from '../../../../core/operations/uses.ts';
+import { useGateway } from '../hooks.ts';
+
+/** For operators. With `remove` or `moveTo`, it warns of what the change would leave with nothing. */
+export function UsedBy(query: Input<typeof USES.find, 'query'>) {
+  const { data, error } = useGateway(USES.find, { query });
+  if (error) return <p class="hint">Lattice could not check what uses this.</p>;
+  if (!data?.warning) return data?.usedBy[0] ? <p class="hint">Used by {data.usedBy.join(', ')}.</p> : null;
+  return (
+    <p class="fault" role="status">
+      {data.warning}
+    </p>
+  );
+}

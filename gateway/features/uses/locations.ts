@@ -1,0 +1,168 @@
+import { type AccountDirectory, changedRecord, sameAccess, scopeViewOf } from '../../../core/auth/index.ts';
+import { getOrCreate } from '../../../core/collections/index.ts';
+import { LatticeError } from '../../../core/errors/index.ts';
+import type { Output } from '../../../core/gateway-client/index.ts';
+import { nearNames } from '../../../core/history/index.ts';
+import { renameSchema, USES } from '../../../core/operations/uses.ts';
+import { locationKey } from '../../../core/protocol/index.ts';
+import { delay } from '../../../core/time/index.ts';
+import { changeAccount, editDevices, LABELS } from '../../admin/index.ts';
+import { adminAccess } from '../../api/index.ts';
+import { movedScope, type NameChange } from '../../collections/index.ts';
+import type { Site } from '../../wiring/index.ts';
+import { type Dependent, dependentsOf, namesOf, sentence } from './dependents.ts';
+
+/*
+ * Labels, rules and accounts cannot change in one transaction, so a rename has three passes: everything that lists the old name
+ * also gets the new one, the devices move, and the old name is dropped. Wherever it stops, each rule and user has the same devices.
+ */
+
+/** One rename at a time: two that are each safe, such as to the same name, could together widen a scope. */
+export const RENAMING = {
+  name: 'rename',
+  prefix: 'lattice/locations/v1/rename',
+  head: 'lattice/locations/v1/head',
+  schema: renameSchema,
+};
+/** Keeps a transaction within etcd's limit of 128 operations. */
+const BATCH_MAX = 100;
+/** Gateways learn of labels, rules and accounts separately, so each pass gets this long to reach them. */
+const SETTLE = { ms: 2_000, attemptsMax: 15 };
+
+type Rename = Output<typeof USES.rename, 'body'>;
+
+/** `labelled` includes removed devices, whose history a scope shows. No rule or scope applies to a `declared` location. */
+const emptyPlace = (name: string) => ({
+  name,
+  labelled: [] as string[],
+  declared: [] as string[],
+  usedBy: new Set<Dependent>(),
+});
+type Place = ReturnType<typeof emptyPlace>;
+
+/** By `locationKey`. */
+export async function placesOf(site: Site, accounts: AccountDirectory): Promise<Map<string, Place>> {
+  const places = new Map<string, Place>();
+  const at = (name?: string) => (name ? getOrCreate(places, locationKey(name), () => emptyPlace(name)) : undefined);
+  const { records } = await site.collections.of(LABELS).read();
+  for (const [device, { location }] of records) at(location)?.labelled.push(device);
+  for (const { device, meta } of site.devices.entries())
+    if (!records.get(device)?.location) at(meta?.area?.trim())?.declared.push(device);
+  for (const each of await dependentsOf(site, accounts))
+    for (const { location } of each.refs) at(location)?.usedBy.add(each);
+  return places;
+}
+
+function planOf(places: Map<string, Place>, { from, to, merge }: Rename, isResumed: boolean) {
+  if (!isResumed && !places.has(locationKey(from))) {
+    const near = nearNames(
+      from,
+      Array.from(places.values(), ({ name }) => name),
+      false,
+    );
+    throw new LatticeError('USAGE', `There is no location ${from}.${near}`);
+  }
+  const [old = emptyPlace(from), next = emptyPlace(to)] = [from, to].map((name) => places.get(locationKey(name)));
+  const all = [...new Set([...old.usedBy, ...next.usedBy])];
+  const gaining = all.filter((each) => [old, next].some(({ labelled, usedBy }) => labelled[0] && !usedBy.has(each)));
+  const needsMerge = gaining.length > 0 || (!isResumed && old !== next && places.has(locationKey(to)));
+  const declared = merge || all.length === 0 ? old.declared : [];
+  const own = `Devices that report ${from} themselves (${old.declared.length}) move only in a merge, which may add them to`;
+  const warning =
+    (needsMerge ? `${to} is already in use. ${sentence('A merge may add devices to', gaining)}` : '') +
+    (old.declared[0] ? sentence(own, all) : '');
+  return {
+    moving: [...old.labelled, ...declared],
+    declared,
+    usedBy: namesOf([...old.usedBy]),
+    needsMerge,
+    warning: warning.trim(),
+  };
+}
+
+/** Throws USAGE or REFUSED_FOR_SAFETY before it changes anything. After any other error, repeat it. */
+export async function renameLocation(site: Site, rename: Rename, actor: Record<string, string>) {
+  const [{ collections, clock, config, devices }, { from, to, merge, dryRun }] = [site, rename];
+  const [accounts, labels] = [adminAccess(config).accountSite(), collections.of(LABELS)];
+  const live = site.authenticator.directory;
+  const readAccounts = () => editDevices(accounts, clock, async ({ directory }) => directory);
+  const actOf = (details: object) => ({ act: USES.rename.audit, details: { from, to, ...details, ...actor } });
+  const isOld = (location = ''): boolean => location !== to && locationKey(location) === locationKey(from);
+
+  const { moving, declared, ...plan } = await collections.of(RENAMING).transact(async (draft) => {
+    const open = (await draft.all()).get('');
+    if (open && (locationKey(open.from) !== locationKey(from) || open.to !== to))
+      throw new LatticeError(
+        'REFUSED_FOR_SAFETY',
+        `First finish renaming ${open.from} to ${open.to}, by repeating it.`,
+      );
+    const plan = planOf(await placesOf(site, await readAccounts()), rename, open !== undefined);
+    if (dryRun) return plan;
+    if (plan.needsMerge && !merge)
+      throw new LatticeError('REFUSED_FOR_SAFETY', `${plan.warning} Choose another name, or confirm with --merge.`);
+    draft.act = actOf({ merge, state: 'started', usedBy: plan.usedBy.slice(0, BATCH_MAX) });
+    draft.set('', { from, to });
+    return plan;
+  });
+  const result = { from, to, devices: moving.filter((each) => devices.has(each)).length, ...plan };
+  if (dryRun) return result;
+
+  const moveDependents = async (keepsFrom: boolean): Promise<void> => {
+    const change: NameChange = { kind: 'location', from, to, by: actor['by'] ?? '', keepsFrom };
+    await collections.move(change, (declaration) => declaration !== LABELS);
+    const directory = await readAccounts();
+    for (const { username, role, scope, passwordHash } of directory.users.values()) {
+      if (!scope?.locations.some(isOld)) continue;
+      // With the lowest newer version, a concurrent removal or new password wins at every login.
+      const updatedMs = directory.updatedMs(username) + 1;
+      const moved = { role, passwordHash, scope: movedScope(scope, change), isRemoved: false, updatedMs };
+      const record = changedRecord(username, directory.records.get(username), moved);
+      if (live.updatedMs(username) < updatedMs) await changeAccount(accounts, username, record);
+      const latest = live.records.get(username);
+      if (
+        !latest ||
+        latest.updatedMs < updatedMs ||
+        (latest.updatedMs === updatedMs && sameAccess(live.users.get(username), moved))
+      )
+        continue;
+      // A broker retains the last record that it got, even an older one.
+      await changeAccount(accounts, username, latest);
+      throw new LatticeError('PUBLISH_REFUSED', `The user ${username} has just changed. Repeat the rename.`);
+    }
+  };
+  const moveDevices = async (unlabelled: Set<string>): Promise<void> => {
+    const left = [...(await labels.read()).records]
+      .flatMap(([device, { location }]) => (isOld(location) ? device : []))
+      .concat([...unlabelled]);
+    while (left.length > 0) {
+      const batch = left.splice(0, BATCH_MAX);
+      await labels.transact(async (draft) => {
+        const found = await Promise.all(batch.map(async (device) => [device, await draft.get(device)] as const));
+        const moved = found.filter(([device, label]) =>
+          label?.location ? isOld(label.location) : unlabelled.has(device),
+        );
+        for (const [device, label] of moved) draft.set(device, { ...label, location: to });
+        // Records of past months read the devices' earlier locations from these entries.
+        draft.act = { act: 'device.set', details: { devices: moved.map(([name]) => name), location: to, ...actor } };
+      });
+    }
+  };
+  const areBrokersBehind = () =>
+    locationKey(from) !== locationKey(to) && scopeViewOf(live, { locations: [from], devices: [] })?.located[0];
+
+  await moveDependents(true);
+  await delay(clock, SETTLE.ms);
+  // A later pass also moves a device that was given the old name meanwhile.
+  for (let attempt = 0; attempt === 0 || areBrokersBehind(); attempt++) {
+    if (attempt === SETTLE.attemptsMax)
+      throw new LatticeError('UNREACHABLE', 'The brokers still have the old name. Repeat the rename.');
+    await moveDevices(new Set(declared));
+    await delay(clock, SETTLE.ms);
+  }
+  await moveDevices(new Set());
+  await moveDependents(false);
+  await collections
+    .of(RENAMING)
+    .change('', actOf({ state: 'done' }), (open) => (open?.from === from && open.to === to ? undefined : open));
+  return result;
+}

@@ -1,0 +1,43 @@
+import { expect, it, onTestFinished } from 'vitest';
+import { addDevices } from '../../gateway/features/uses/site.ts';
+import { startSite } from '../../support/in-process/index.ts';
+import { describeWithPeers } from '../../support/peers.ts';
+import { launchBrowser } from '../support/browser.ts';
+import { consoleUrlOf, loginLinkOf } from '../support/session.ts';
+
+describeWithPeers('locations in the console', ['chromium'], () => {
+  it('warns before a move or removal, and merges only after a confirmation', async () => {
+    const browser = await launchBrowser();
+    onTestFinished(browser.close);
+    const { node } = await startSite();
+    await addDevices(node, { fridge: { location: 'Cellar' }, vent: { location: 'Barn' } });
+    await node.cli('user add ada --role staff --location Cellar');
+    const page = await browser.context.newPage();
+    await page.setViewportSize({ width: 375, height: 740 });
+    const click = (name: string) => page.getByRole('button', { name, exact: true }).click();
+    const shows = (text: string) => page.getByText(text).waitFor();
+    await page.goto(loginLinkOf(node));
+    await page.goto(`${consoleUrlOf(node)}/devices/fridge`);
+    await shows('Used by user ada.');
+    await click('Remove');
+    await shows('Left with nothing by this change: user ada.');
+    await click('Cancel');
+    await click('Label and location');
+    await page.getByLabel('Location', { exact: true }).fill('Barn');
+    await shows('Left with nothing by this change: user ada.');
+
+    await page.goto(`${consoleUrlOf(node)}/settings`);
+    await click('Rename Cellar');
+    await page.getByLabel('New name').fill('Barn');
+    await click('Rename');
+    await shows('A merge may add devices to: user ada.');
+    await click('Rename');
+    await shows('Choose another name, or confirm the merge.');
+    await page.getByLabel('Merge them').check();
+    await click('Rename');
+    await page.locator('tr', { hasText: /^ada.*Barn/ }).waitFor();
+    expect(await node.json('location list')).toEqual({
+      locations: [{ name: 'Barn', devices: 2, usedBy: ['user ada'] }],
+    });
+  });
+});
