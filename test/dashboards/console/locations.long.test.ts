@@ -26,6 +26,7 @@ describeWithPeers('locations in the console', ['chromium'], () => {
     await page.getByLabel('Location', { exact: true }).fill('Barn');
     await shows('Left with nothing by this change: user ada.');
 
+    expect(await page.getByRole('dialog').evaluate((box) => box.scrollWidth - box.clientWidth)).toBe(0);
     await page.goto(`${consoleUrlOf(node)}/settings`);
     await click('Rename Cellar');
     await page.getByLabel('New name').fill('Barn');
