@@ -47,14 +47,15 @@ export class StoreState {
   readonly #limits: IngestLimits & SeriesLimits;
   #idleCountedMs = Number.NEGATIVE_INFINITY;
   /** No limits, for data that the store already accepted once. */
-  readonly #unbounded: Pick<IngestContext, 'limits' | 'admission'>;
+  readonly #unbounded: Pick<IngestContext, 'limits' | 'admission' | 'allowsViewNames'>;
 
   constructor(limits: IngestLimits & SeriesLimits & { cacheBytesMax: number }) {
     this.points = new Points(limits.cacheBytesMax);
     this.#admission = new SeriesAdmission(limits);
     this.#limits = limits;
     this.#unbounded = {
-      limits: { ...limits, fieldsPerMeasurementMax: Number.POSITIVE_INFINITY, allowsViewNames: true },
+      limits: { ...limits, fieldsPerMeasurementMax: Number.POSITIVE_INFINITY },
+      allowsViewNames: true,
       admission: { refuse: () => undefined },
     };
   }
@@ -65,7 +66,9 @@ export class StoreState {
     if (fencedBy !== undefined) return nothingOf(request, fencedBy);
     this.#admission.at(nowMs);
     this.#countIdle(nowMs);
-    const bounds = request.isOld ? this.#unbounded : { limits: this.#limits, admission: this.#admission };
+    const bounds = request.isOld
+      ? this.#unbounded
+      : { limits: this.#limits, admission: this.#admission, allowsViewNames: request.fence !== undefined };
     return this.#ingest(request, nowMs, { ...bounds, expiryNs, isRedundant, isInTurns: true, requiresUtf8: true });
   }
 

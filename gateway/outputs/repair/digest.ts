@@ -1,3 +1,4 @@
+import { isView } from '../../../core/protocol/index.ts';
 import { quoteIdentifier } from '../../../core/store-client/index.ts';
 import type { ExactSeries } from './side.ts';
 
@@ -47,7 +48,7 @@ export function digestStatement(
       : [count];
   });
   return (
-    `SELECT ${calls.join(', ')} FROM ${quoteIdentifier(policy)}.${quoteIdentifier(measurement)} ` +
+    `SELECT ${calls.join(', ')} FROM ${sourceOf(policy, measurement)} ` +
     `WHERE time >= ${fromMs}ms AND time < ${toMs}ms GROUP BY time(${windowMs}ms), "${GROUP}" fill(none)`
   );
 }
@@ -101,9 +102,14 @@ export function pointsStatement(
 ): string {
   const quoted = devices.map((device) => `"${GROUP}" = '${device.replace(/['\\]/g, '\\$&')}'`);
   return (
-    `SELECT * FROM ${quoteIdentifier(policy)}.${quoteIdentifier(measurement)} ` +
+    `SELECT * FROM ${sourceOf(policy, measurement)} ` +
     `WHERE time >= ${fromMs}ms AND time < ${toMs}ms${quoted.length === 0 ? '' : ` AND (${quoted.join(' OR ')})`} GROUP BY *`
   );
 }
 
 export const groupOf = (tags: Readonly<Record<string, string>>): string => tags[GROUP] ?? '';
+
+/** A pattern matches only a stored measurement, never the view of the same name. */
+export function sourceOf(policy: string, measurement: string): string {
+  return `${quoteIdentifier(policy)}.${isView(measurement) ? `/^${measurement}$/` : quoteIdentifier(measurement)}`;
+}

@@ -1,6 +1,6 @@
 import { crc32 } from 'node:zlib';
-import { type FencingToken, isDerived, isView, MEASUREMENTS, type Point } from '../../../core/protocol/index.ts';
-import { equalSpans, quoteIdentifier, type StoreDays } from '../../../core/store-client/index.ts';
+import { type FencingToken, isDerived, MEASUREMENTS, type Point } from '../../../core/protocol/index.ts';
+import { equalSpans, type StoreDays } from '../../../core/store-client/index.ts';
 import {
   bucketStart,
   type Clock,
@@ -24,6 +24,7 @@ import {
   type RepairField,
   type RepairPlace,
   type Stretch,
+  sourceOf,
 } from './digest.ts';
 import { type RepairPolicy, settlePolicies } from './policies.ts';
 import type { ExactSeries, RepairSide } from './side.ts';
@@ -174,8 +175,8 @@ class Repair {
     const { signal } = this.#options;
     const places: Place[] = [];
     for (const measurement of columnIn(await this.#from.query('SHOW MEASUREMENTS', signal), 'name')) {
-      if (isDerived(measurement) || isView(measurement)) continue;
-      const source = `${quoteIdentifier(policy)}.${quoteIdentifier(measurement)}`;
+      if (isDerived(measurement)) continue;
+      const source = sourceOf(policy, measurement);
       const answer = await this.#from.query(`SHOW FIELD KEYS FROM ${source}`, signal);
       const fields = answer.flatMap(({ values }) =>
         values.map(([name, type]): RepairField => ({ name: String(name), type: type as RepairField['type'] })),
@@ -186,7 +187,7 @@ class Repair {
   }
 
   async #boundsOf({ policy, measurement }: RepairPlace, [fromMs, toMs]: Stretch): Promise<Stretch | undefined> {
-    const source = `${quoteIdentifier(policy)}.${quoteIdentifier(measurement)}`;
+    const source = sourceOf(policy, measurement);
     const ends: bigint[] = [];
     for (const order of ['ASC', 'DESC']) {
       const time = `time >= ${Math.floor(fromMs)}ms AND time < ${toMs}ms`;

@@ -28,11 +28,11 @@ export interface IngestLimits {
   fieldsPerMeasurementMax: number;
   /** Malformed lines reported per request; further ones are skipped without a message. */
   malformedReportedMax: number;
-  /** For data that an earlier version accepted under a view's name. */
-  allowsViewNames?: boolean;
 }
 
 export interface IngestContext {
+  /** For a replay or repair of data that an earlier version accepted under a view's name. */
+  allowsViewNames?: boolean;
   catalogue: Catalogue;
   policy: PolicyRecord;
   limits: IngestLimits;
@@ -158,7 +158,7 @@ class LineApplier implements LineSink {
     if (line.names.length === 0) return this.#drop(invalidTimeField(key.measurement));
     const { policy, catalogue, admission } = this.#context;
     const measurement = policy.measurements.get(key.measurement);
-    if (measurement === undefined && isView(key.measurement) && !this.#context.limits.allowsViewNames)
+    if (measurement === undefined && isView(key.measurement) && !this.#context.allowsViewNames)
       return this.#drop(`"${key.measurement}" is a view, and cannot be written`);
     const conflict = this.#conflict(key.measurement, measurement, line);
     if (conflict !== undefined) return this.#drop(conflict);

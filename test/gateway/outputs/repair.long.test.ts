@@ -84,6 +84,15 @@ function suite(name: string, start: () => Promise<TestServer>): void {
       expect(await run()).toMatchObject({ differed: 0, copied: 0 });
     });
 
+    it('copies a measurement that has the name of a view', async () => {
+      await run();
+      const [tags, timeNs] = [{ site: 'home', device: 'd 0' }, BigInt(START_S) * 1_000_000_000n];
+      const point = { measurement: 'lattice_value', tags, fields: { value: 7 }, timeNs };
+      await sides[0]!.writeTo([point], { fence: { scope: 'test', token: 1 } });
+      expect(await run()).toMatchObject({ copied: 1, refused: 0 });
+      expect((await sides[1]!.query('SELECT value FROM lattice_value'))[0]?.values).toEqual([[START_S * 1_000, 7]]);
+    });
+
     it('shares the work with a repair from the other end, and reports its days', async () => {
       let progress: object | undefined;
       const firstCopied = async (isOldestFirst: boolean): Promise<number> => {
