@@ -5,12 +5,14 @@ import { tagOf } from '../../../admin/index.ts';
 import { own, unitOf } from '../../alerts/core/index.ts';
 import { sensorsOf, withRescaled } from '../../sensor-list/index.ts';
 import { type Descriptions, describeHistory, everyDevice } from '../eras.ts';
+import { describeDevices } from '../site-view.ts';
 
 type Sensor = ReturnType<typeof sensorsOf>[number];
 
 /** A dashboard has one unit and one conversion for a sensor, so a sensor starts at its last change of unit. */
 export function siteSensors(site: string, descriptions: Descriptions): Sensor[] {
   const view = describeHistory(site, descriptions);
+  const past = (descriptions.past ?? []).map(({ devices }) => describeDevices(site, devices));
   function withStart(sensor: Sensor): Sensor {
     const { device, metric } = sensor;
     const eras = (view.erasOf?.(device, metric) ?? []).flatMap(({ fromMs, toMs, facts }) => {
@@ -27,7 +29,7 @@ export function siteSensors(site: string, descriptions: Descriptions): Sensor[] 
     const text = `${tagOf(unit) || 'no unit'} since ${minuteAt(other.toMs, 'UTC')} UTC`;
     return { ...sensor, start: { seconds: Math.ceil(other.toMs / 1_000), text } };
   }
-  /** A metric that a device no longer has is still drawn if it is picked for another, so it needs its start too. */
+  /** A metric that a device no longer has is described by the last branch that had it. */
   function sensorsAt(name: string): Sensor[] {
     const present = sensorsOf(name, view.device(name), view.labelOf(name)).map((each) =>
       withRescaled(
@@ -35,13 +37,12 @@ export function siteSensors(site: string, descriptions: Descriptions): Sensor[] 
         view.erasOf?.(name, each.metric) ?? [{ ...ALL_TIME, calibrations: view.calibrations(name, each.metric) }],
       ),
     );
-    const former = (descriptions.past ?? [])
-      .flatMap(({ devices }) => Object.keys(devices.get(name)?.types ?? {}))
-      .filter((metric) => !present.some((each) => each.metric === metric));
-    const ended = sensorsOf(name, undefined, view.labelOf(name), former).map((each) =>
-      withStart({ ...each, label: present[0]?.label ?? each.label, quantity: '-' }),
-    );
-    return [...present.map(withStart), ...ended.filter(({ start }) => start)];
+    const byMetric = new Map(present.map((each) => [each.metric, each]));
+    for (const each of past.flatMap((branch) => sensorsOf(name, branch.device(name), view.labelOf(name)))) {
+      const { label, location } = present[0] ?? each;
+      if (!byMetric.has(each.metric)) byMetric.set(each.metric, { ...each, label, location, isLive: false });
+    }
+    return [...byMetric.values()].map(withStart);
   }
   // Names become parts of the dashboards' queries, so only those that a local device could have are listed.
   const names = [...everyDevice(descriptions).keys()].filter(isMeshName).sort();

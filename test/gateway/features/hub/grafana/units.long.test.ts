@@ -8,6 +8,7 @@ import {
   VICTORIAMETRICS_DASHBOARDS,
 } from '../../../../../dashboards/grafana/index.ts';
 import { SiteList } from '../../../../../gateway/features/hub/grafana/site-list.ts';
+import { siteSensors } from '../../../../../gateway/features/hub/grafana/site-sensors.ts';
 import { createStore } from '../../../../../gateway/outputs/index.ts';
 import { cleanup } from '../../../../broker/support/harness.ts';
 import { DashboardView } from '../../../../dashboards/support/grafana-view.ts';
@@ -109,6 +110,17 @@ async function check(server: { url: string; stop(): Promise<unknown> }, driver: 
   for (const view of [await open('device', 'mute'), await open('device', 'cold', nowMs - 20 * HOUR_MS)])
     for (const title of ['Last', ...Object.keys(panels)]) expect(await shown(view, title), title).toEqual(new Set());
 }
+
+it('lists a metric that only an ended branch had, in its unit', () => {
+  const hub = new TestHub();
+  hub.report('shop', { 'device/cold': probe('°F') });
+  hub.directory.enter('shop', { id: '2', installation: '2', others: [[0, HOUR_MS]] });
+  hub.report('shop', { 'device/cold': { ...probe(''), types: { humidity: 'number' }, units: {} } });
+  expect(siteSensors('shop', hub.directory.descriptions('shop'))).toMatchObject([
+    { metric: 'humidity', isLive: true },
+    { metric: 'probe', isLive: false, quantity: 'temperature', scale: expect.closeTo(5 / 9) },
+  ]);
+});
 
 describeWithPeers('on InfluxDB', ['influxd'], () => {
   it(AS_STORED, async () => check(await startInfluxd(), 'influx'));
