@@ -17,6 +17,15 @@ export interface Computed<S extends Series = Series> {
   last?(series: S, range: FoldRange): Promise<EndPoint | undefined>;
 }
 
-export type View = Measurement & { computed: Computed };
+/** What a statement reads from a view. */
+export interface Selected {
+  /** The series that each result combines. */
+  groups: Series[][];
+  /** The functions that are applied to fields. */
+  calls: { name: string; field: string }[];
+  fromNs: bigint;
+}
+
+export type View = Measurement & { computed: Computed; caveats(selected: Selected): string[] };
 
 export const computedOf = (measurement: Measurement): Computed | undefined => (measurement as Partial<View>).computed;

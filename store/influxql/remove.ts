@@ -1,5 +1,5 @@
 import { LatticeError } from '../../core/errors/index.ts';
-import { MEASUREMENTS } from '../../core/protocol/index.ts';
+import { isView, MEASUREMENTS } from '../../core/protocol/index.ts';
 import type { Expr, MeasurementSource } from './ast.ts';
 import { databaseOf, type QueryContext } from './context.ts';
 import { countDeleted } from './count-deleted.ts';
@@ -15,6 +15,9 @@ interface Removal {
 
 /** DELETE, with an optional time range, and DROP SERIES. Both cover every policy of the request's database. */
 export async function removePoints(statement: Removal, context: QueryContext): Promise<void> {
+  for (const { match } of statement.sources)
+    if (isView(match) && !databaseOf(context, undefined).policies.some((policy) => policy.measurement(match)))
+      throw new LatticeError('QUERY_UNSUPPORTED', `"${match}" is a view; delete from "${MEASUREMENTS.reading}"`);
   const hasReadings = seriesByMeasurement(statement, context, databaseOf(context, undefined).defaultPolicy).some(
     ({ measurement }) => measurement.name === MEASUREMENTS.reading,
   );

@@ -1,10 +1,12 @@
-import type { SelectStatement } from '../ast.ts';
+import type { Expr, SelectStatement } from '../ast.ts';
+import { computedOf, type Selected, type View } from '../computed.ts';
 import { measurementsOf } from '../sources.ts';
 import { bindCondition } from './condition.ts';
 import { FieldReader } from './field-reader.ts';
 import { type Options, optionsWithin, type Run } from './options.ts';
+import { candidatesOf } from './tag-index.ts';
 
-/** Warnings about known damage in the series and time range that a statement reads. */
+/** Warnings about known damage, and a view's caveats, for the series and time range that a statement reads. */
 export function warningsOf(statement: SelectStatement, options: Options, run: Run): string[] {
   return statement.sources.flatMap((source) => {
     if (source.type === 'subquery') {
@@ -16,10 +18,25 @@ export function warningsOf(statement: SelectStatement, options: Options, run: Ru
     if (measurements.length === 0)
       return run.context.engine.damage.losses().flatMap(({ text, extents }) => (extents === undefined ? [text] : []));
     return measurements.flatMap((measurement) => {
+      if (computedOf(measurement)) return viewWarnings(measurement as View, statement, options);
       if (measurement.warnings === undefined || measurement.warnings(range).length === 0) return [];
       const fields = new FieldReader(measurement);
       const series = measurement.series().filter((one) => bindCondition(options.condition, one, fields) !== false);
       return measurement.warnings(range, series);
     });
   });
+}
+
+function viewWarnings(view: View, statement: SelectStatement, { condition, groupBy, fromNs, toNs }: Options): string[] {
+  const fields = new FieldReader(view);
+  const series = candidatesOf(view, condition, fields).filter((one) => bindCondition(condition, one, fields) !== false);
+  const groups = [...Map.groupBy(series, ({ tags }) => groupBy.map((key) => tags.get(key)).join('\n')).values()];
+  const calls = statement.fields.flatMap(({ expr }) => callsIn(expr));
+  return [...(view.warnings?.({ fromNs, toNs }) ?? []), ...view.caveats({ groups, calls, fromNs })];
+}
+
+function callsIn(expr: Expr): Selected['calls'] {
+  if (expr.type === 'binary') return [expr.left, expr.right].flatMap(callsIn);
+  if (expr.type !== 'call') return [];
+  return expr.args.flatMap((arg) => (arg.type === 'ref' ? { name: expr.name, field: arg.name } : callsIn(arg)));
 }

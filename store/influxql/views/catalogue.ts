@@ -12,16 +12,26 @@ export interface ViewContext extends QueryContext {
   warnings: Set<string>;
   /** Whether the statement has a function, to which missing readings would give a wrong result. */
   hasCalls: boolean;
+  /** Set when a figure comes from the rollups of expired readings. */
+  hasExpired?: boolean;
+  /** Filled by `sensorsOf`. */
+  devices: Map<string, { site: string; device: string; listed: Facts[] | undefined; levels: Levels }>;
 }
 
 export type Level = 'raw' | RollupLevel;
 export type Levels = Partial<Record<Level, Stored>>;
-export type Sensor = Facts & { site: string; levels: Levels };
+export type Sensor = Facts & { levels: Levels };
+
+const keyOf = (site: string, device: string): string => `${site}\n${device}`;
+
+export function withLevels({ devices }: ViewContext, facts: Facts): Sensor {
+  return { levels: devices.get(keyOf(facts.site, facts.device))?.levels ?? {}, ...facts };
+}
 
 /** Finding the metrics of a device that the sensor list lacks reads its history, so the result is kept for a while. */
 const UNLISTED = { devicesMax: 5_000, keepMs: 60_000, keepMsPerDevice: 100 };
 const NO_METRIC = /^(?:seq|boot|tq|.*~raw)$/;
-const found = new WeakMap<Series, { metrics: string[]; fields: number; atMs: number }>();
+const found = new WeakMap<Series, { sensors: Facts[]; fields: number; atMs: number }>();
 
 export function measurementAt(home: Database, level: Level, name: string): Measurement | undefined {
   return (level === 'raw' ? home.defaultPolicy : home.policy(level))?.measurement(name);
@@ -38,9 +48,8 @@ export async function listsOf(context: ViewContext): Promise<Map<string, SensorL
 }
 
 /** The sensors that the user may see, of all devices that have readings or rollups. */
-export async function sensorsOf(context: ViewContext): Promise<Sensor[]> {
-  const [{ sees = () => true, warnings }, lists] = [context, await listsOf(context)];
-  const devices = new Map<string, { site: string; device: string; listed: Facts[] | undefined; levels: Levels }>();
+export async function sensorsOf(context: ViewContext): Promise<Facts[]> {
+  const [{ sees = () => true, warnings, devices }, lists] = [context, await listsOf(context)];
   let unlisted = 0;
   for (const level of ['raw', ...ROLLUP_LEVELS] as const) {
     const measurement = measurementAt(context.home, level, MEASUREMENTS.reading);
@@ -48,7 +57,7 @@ export async function sensorsOf(context: ViewContext): Promise<Sensor[]> {
       if (at % 1_000 === 0) await yieldTurn(context);
       const [site = '', device] = [series.tags.get('site'), series.tags.get('device')];
       if (device === undefined || !sees(site, device)) continue;
-      const [key, listed] = [`${site}\n${device}`, lists.get(site)?.sensors.get(device)];
+      const [key, listed] = [keyOf(site, device), lists.get(site)?.sensors.get(device)];
       if (!listed && !devices.has(key) && ++unlisted > UNLISTED.devicesMax) continue;
       const { levels } = getOrCreate(devices, key, () => ({ site, device, listed, levels: {} as Levels }));
       levels[level] ??= new Stored(context, measurement!, [], level === 'raw' ? undefined : level);
@@ -58,18 +67,16 @@ export async function sensorsOf(context: ViewContext): Promise<Sensor[]> {
   if (unlisted > UNLISTED.devicesMax)
     warnings.add(`only ${UNLISTED.devicesMax} of the devices that the sensor list lacks are shown; "reading" has all`);
   const keepMs = UNLISTED.keepMs + devices.size * UNLISTED.keepMsPerDevice;
-  const sensors: Sensor[] = [];
+  const sensors: Facts[] = [];
   for (const { site, device, listed, levels } of devices.values()) {
-    const own = listed ?? (await metricsOf(levels, context, keepMs)).map((metric) => plainFacts(device, metric));
-    for (const facts of own) if (sees(site, device, facts.metric)) sensors.push({ ...facts, site, levels });
-    if (!listed && own.length > 0)
-      warnings.add('some devices are not in the sensor list, so their labels, states and some quantities are unknown');
+    for (const facts of listed ?? (await findSensors(levels, context, keepMs)))
+      if (sees(site, device, facts.metric)) sensors.push(facts);
   }
   return sensors;
 }
 
-async function metricsOf(levels: Levels, { monotonicMs }: ViewContext, keepMs: number): Promise<string[]> {
-  const metrics: string[] = [];
+async function findSensors(levels: Levels, { monotonicMs }: ViewContext, keepMs: number): Promise<Facts[]> {
+  const byMetric = new Map<string, Facts>();
   for (const stored of [levels.raw, levels['1h'] ?? levels['1m']]) {
     if (stored === undefined) continue;
     const [series, { fields }] = [stored.series[0] as Series, stored.measurement];
@@ -81,10 +88,12 @@ async function metricsOf(levels: Levels, { monotonicMs }: ViewContext, keepMs: n
         .filter((name) => !NO_METRIC.test(name));
       const calls = names.map((name) => ['count', name + suffix] as const);
       const counts = await stored.fold(calls, { fromNs: TIME_MIN_NS, toNs: TIME_MAX_NS });
-      entry = { metrics: names.filter((_, at) => counts[at]?.length), fields: fields.size, atMs: monotonicMs() };
+      const [site = '', device = ''] = [series.tags.get('site'), series.tags.get('device')];
+      const sensors = names.flatMap((name, at) => (counts[at]?.length ? plainFacts(site, device, name) : []));
+      entry = { sensors, fields: fields.size, atMs: monotonicMs() };
       found.set(series, entry);
     }
-    metrics.push(...entry.metrics);
+    for (const facts of entry.sensors) byMetric.set(facts.metric, facts);
   }
-  return [...new Set(metrics)];
+  return [...byMetric.values()];
 }

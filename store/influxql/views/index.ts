@@ -5,10 +5,11 @@ import type { Computed, View } from '../computed.ts';
 import type { QueryContext } from '../context.ts';
 import type { Reader } from '../reader.ts';
 import { hasCall } from '../select/index.ts';
-import { BYTES } from '../sizes.ts';
 import { viewsIn } from '../sources.ts';
 import { measurementAt, sensorsOf, type ViewContext } from './catalogue.ts';
-import { seriesOf } from './series.ts';
+import { caveatsOf } from './caveats.ts';
+import type { Facts } from './sensor-list.ts';
+import { type SeriesOf, seriesOf } from './series.ts';
 import { States } from './states.ts';
 import { metersOf, USAGE_FIELDS, Usage } from './usage.ts';
 import { Values } from './values.ts';
@@ -28,10 +29,10 @@ export async function openViews(
     const isList = statement.type === 'showMeasurements';
     const isCopy = isList && context.mayCopy && statement.sources.length + statement.rows.limit === 0;
     if (isCopy || (isList && !measurementAt(home, 'raw', MEASUREMENTS.sensors))) continue;
-    const own = { ...context, home, warnings: new Set<string>(), hasCalls: hasCalls(statement) };
+    const own = { ...context, home, warnings: new Set<string>(), devices: new Map(), hasCalls: hasCalls(statement) };
     // SHOW MEASUREMENTS lists those that have any series.
-    const series = isList && !statement.where ? [{ id: 0, key: name, tags: new Map() }] : await seriesIn(name, own);
-    reader.hold(series.length * BYTES.group);
+    const series =
+      isList && !statement.where ? [{ id: 0, key: name, tags: new Map() }] : await seriesIn(name, own, reader);
     views.set(database, [...opened, viewOf(name, series, own)]);
   }
   return views;
@@ -46,9 +47,9 @@ function hasCalls(statement: Statement): boolean {
   );
 }
 
-async function seriesIn(name: string, context: ViewContext): Promise<Series[]> {
-  if (name === VIEWS.usage) return seriesOf(name, await metersOf(context));
-  const all = seriesOf(name, await sensorsOf(context));
+async function seriesIn(name: string, context: ViewContext, reader: Reader): Promise<Series[]> {
+  if (name === VIEWS.usage) return seriesOf(name, await metersOf(context), reader);
+  const all = (await seriesOf(name, await sensorsOf(context), reader)) as SeriesOf<Facts>[];
   return name === VIEWS.state ? all.filter(({ sensor }) => sensor.isState) : all;
 }
 
@@ -59,6 +60,7 @@ function viewOf(name: string, series: Series[], context: ViewContext): View {
   return {
     name,
     computed,
+    caveats: (selected) => caveatsOf(selected, context),
     fields: new Map((isUsage ? USAGE_FIELDS : ['value']).map((name, id) => [name, { id, name, type: 'float' }])),
     series: () => series,
     find: (key) => series.find((one) => one.key === key),

@@ -10,9 +10,10 @@ import type { Stored } from './stored.ts';
 
 /** A row of the list that gateways store in `lattice_sensors`. */
 export interface Facts
-  extends Record<'device' | 'metric' | 'label' | 'location' | 'title' | 'quantity' | 'unit', string> {
+  extends Record<'site' | 'device' | 'metric' | 'label' | 'location' | 'title' | 'quantity' | 'unit', string> {
   isState: boolean;
   isLive: boolean;
+  isListed?: boolean;
   /** A value in `unit` is `stored × scale + shift`. */
   scale: number;
   shift: number;
@@ -36,9 +37,9 @@ const PLAIN_QUANTITY = /^(?:temperature|humidity|co2|moisture|power|battery)$/;
 const spansSchema = z.array(z.tuple([z.number(), z.number()])).catch([]);
 
 /** The facts that follow from a sensor's names. */
-export function plainFacts(device: string, metric: string): Facts {
+export function plainFacts(site: string, device: string, metric: string): Facts {
   const [quantity, unit] = [PLAIN_QUANTITY.test(metric) ? metric : '-', metricOf(metric)?.symbol ?? ''];
-  const names = { device, metric, label: device, location: '-', title: metric, quantity, unit };
+  const names = { site, device, metric, label: device, location: '-', title: metric, quantity, unit };
   return { ...names, isState: false, isLive: false, scale: 1, shift: 0, startNs: TIME_MIN_NS, rescaled: [] };
 }
 
@@ -59,9 +60,10 @@ export async function readList(stored: Stored, nowNs: bigint): Promise<SensorLis
     COLUMNS.map((name) => `list_${name}`),
     range,
   );
+  const site = series.tags.get('site') ?? '';
   for (const [, device, metric, label, location, title, quantity, held, live, start, ...added] of rows) {
     const [symbol, scale, shift, rescaled, tariff] = added;
-    const [plain, isState] = [plainFacts(String(device), String(metric)), Number(held) > 0];
+    const [plain, isState] = [plainFacts(site, String(device), String(metric)), Number(held) > 0];
     if (tariff) list.tariff = tryParseJson(String(tariff)) as Tariff | undefined;
     getOrCreate(list.sensors, plain.device, () => []).push({
       ...plain,
@@ -72,6 +74,7 @@ export async function readList(stored: Stored, nowNs: bigint): Promise<SensorLis
       quantity: scale !== null || isState || quantity === metric ? String(quantity) : '-',
       unit: String(symbol ?? plain.unit),
       isState,
+      isListed: true,
       isLive: live === 1,
       scale: Number(scale ?? 1),
       shift: Number(shift),

@@ -1,15 +1,49 @@
+import { inSlices } from '../../../core/collections/index.ts';
 import { formatSeriesKey } from '../../../core/line-protocol/index.ts';
 import type { Series } from '../../engine/index.ts';
+import type { Reader } from '../reader.ts';
+import { BYTES } from '../sizes.ts';
 import type { Facts } from './sensor-list.ts';
 
-type Described = Facts & { site: string; currency?: string };
+type Described = Facts & { currency?: string };
 export type SeriesOf<T> = Series & { sensor: T };
 
+/** The panels of a dashboard share their series, until the garbage collector takes them. */
+let recent: WeakRef<{ view: string; sensors: readonly Described[]; series: Promise<Series[]> }>[] = [];
+const RECENT_MAX = 8;
+/** Keeps an entry for as long as a statement reads its series. */
+const inUse = new WeakMap<Series[], object>();
+
 /** A series for each sensor. Pass only those that the user may see, since a name shows whether others resemble it. */
-export function seriesOf<T extends Described>(view: string, sensors: readonly T[]): SeriesOf<T>[] {
-  const names = displayNames(sensors);
-  return sensors.map((sensor, id) => {
-    const tags = new Map<string, string>(sensor.currency === undefined ? [] : [['currency', sensor.currency]])
+export async function seriesOf(view: string, sensors: readonly Described[], reader: Reader): Promise<Series[]> {
+  const isSame = (others: readonly Described[]) =>
+    others.length === sensors.length && others.every((one, at) => one === sensors[at]);
+  const known = recent.map((each) => each.deref()).find((each) => each?.view === view && isSame(each.sensors));
+  if (known) return known.series;
+  reader.hold(sensors.length * BYTES.group);
+  const entry = { view, sensors, series: build(view, sensors) };
+  recent = [new WeakRef(entry), ...recent].slice(0, RECENT_MAX);
+  inUse.set(await entry.series, entry);
+  return entry.series;
+}
+
+async function build(view: string, sensors: readonly Described[]): Promise<Series[]> {
+  const [names, all] = [displayNames(sensors), [] as Series[]];
+  for await (const slice of inSlices(sensors))
+    for (const sensor of slice) all.push(new SensorSeries(view, all.length, sensor, names[all.length] as string));
+  return all;
+}
+
+class SensorSeries implements Series {
+  readonly id: number;
+  readonly tags: Map<string, string>;
+  readonly sensor: Described;
+  readonly #view: string;
+  #key: string | undefined;
+
+  constructor(view: string, id: number, sensor: Described, name: string) {
+    [this.#view, this.id, this.sensor] = [view, id, sensor];
+    this.tags = new Map<string, string>(sensor.currency === undefined ? [] : [['currency', sensor.currency]])
       .set('device', sensor.device)
       .set('kind', sensor.isState ? 'state' : 'number')
       .set('label', sensor.label)
@@ -17,19 +51,16 @@ export function seriesOf<T extends Described>(view: string, sensors: readonly T[
       .set('location', sensor.location)
       .set('metric', sensor.metric)
       .set('quantity', sensor.quantity)
-      .set('sensor', names[id] as string)
+      .set('sensor', name)
       .set('site', sensor.site || '-')
       .set('title', sensor.title)
       .set('unit', sensor.unit || '-');
-    return {
-      id,
-      tags,
-      sensor,
-      get key() {
-        return formatSeriesKey({ measurement: view, tags });
-      },
-    };
-  });
+  }
+
+  get key(): string {
+    this.#key ??= formatSeriesKey({ measurement: this.#view, tags: this.tags });
+    return this.#key;
+  }
 }
 
 /** Names that are unique within a quantity, and no longer than that requires. */
@@ -43,6 +74,7 @@ function displayNames(sensors: readonly Described[]): string[] {
   for (let isChanged = true; isChanged; ) {
     isChanged = false;
     for (const some of Map.groupBy(named, ({ sensor, name }) => `${sensor.quantity}\n${name}`).values()) {
+      if (some.length === 1) continue;
       const tag = DISTINCTIONS.find((key) => some.some(({ sensor }) => sensor[key] !== some[0]?.sensor[key]));
       if (tag === undefined) continue;
       for (const one of some) one.name += ` (${one.sensor[tag]})`;

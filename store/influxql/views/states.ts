@@ -4,13 +4,14 @@ import type { Aggregation, Computed } from '../computed.ts';
 import { TIME_MIN_NS } from '../plan/index.ts';
 import { withReader } from '../reader.ts';
 import { type FoldRange, windowAt } from '../vector/index.ts';
-import type { Sensor, ViewContext } from './catalogue.ts';
+import { type ViewContext, withLevels } from './catalogue.ts';
+import type { Facts } from './sensor-list.ts';
 import type { SeriesOf } from './series.ts';
 import { type Figure, Summaries } from './summaries.ts';
 import { tiersOf } from './tiers.ts';
 import { Values } from './values.ts';
 
-type Series = SeriesOf<Sensor>;
+type Series = SeriesOf<Facts>;
 
 const FUNCTIONS = ['last', 'min', 'max'] as const;
 /** How long a state holds whose device is gone, or was only imported. */
@@ -66,7 +67,7 @@ export class States implements Computed<Series> {
   /** The state at the start of a range. If that cuts a rollup, which the range then omits, it is the state at the rollup's end. */
   async #before(series: Series, fromNs: bigint) {
     if (fromNs === TIME_MIN_NS || fromNs > this.#context.nowNs) return undefined;
-    const [tier] = await tiersOf(this.#context, series.sensor, { fromNs, toNs: fromNs }, {});
+    const [tier] = await tiersOf(this.#context, withLevels(this.#context, series.sensor), { fromNs, toNs: fromNs }, {});
     const cut = tier && tier.range.fromNs < fromNs ? await this.#values.last(series, tier.range) : undefined;
     return cut ?? this.last(series, { fromNs, toNs: fromNs - 1n });
   }

@@ -3,6 +3,7 @@ import { billOf, type Price, pricesOf, QUARTER_MS } from '../../../core/history/
 import { MEASUREMENTS } from '../../../core/protocol/index.ts';
 import type { Field, ScanRange, ScanRow } from '../../engine/index.ts';
 import type { Aggregation, Computed } from '../computed.ts';
+import { TIME_MIN_NS } from '../plan/index.ts';
 import { PAGE_ROWS, Reader, withReader } from '../reader.ts';
 import { type FoldRange, windowAt } from '../vector/index.ts';
 import { listsOf, measurementAt, type ViewContext } from './catalogue.ts';
@@ -14,7 +15,6 @@ import { fits, msOf } from './tiers.ts';
 
 /** A counter while it is priced in one currency. The first of its `currencies` also has the time without a price. */
 export interface Meter extends Facts {
-  site: string;
   stored: Stored;
   currency: string;
   currencies: string[];
@@ -24,6 +24,7 @@ export interface Meter extends Facts {
 type Series = SeriesOf<Meter>;
 
 const STORED_FIELDS = ['amount', 'exported', 'doubtful', 'unknown'];
+const UNPRICED = 'some consumption has no price or no figure, and is omitted from the costs';
 export const USAGE_FIELDS = [...STORED_FIELDS, 'cost'];
 
 export async function metersOf(context: ViewContext): Promise<Meter[]> {
@@ -38,11 +39,20 @@ export async function metersOf(context: ViewContext): Promise<Meter[]> {
     const { sensors, tariff } = lists.get(site) ?? {};
     const [{ label = device, location = '-' } = {}] = sensors?.get(device) ?? [];
     const listed = sensors?.get(device)?.find((each) => each.metric === metric);
-    const facts = { ...(listed ?? plainFacts(device, metric)), site, label, location, unit: unit === '-' ? '' : unit };
+    const facts = { ...(listed ?? plainFacts(site, device, metric)), label, location, unit: unit === '-' ? '' : unit };
     const [prices, timeZone] = [pricesOf(tariff?.prices ?? [], facts), tariff?.timeZone ?? 'UTC'];
     const currencies = prices.length > 0 ? [...new Set(prices.map(({ currency }) => currency))].reverse() : ['-'];
     const stored = new Stored(context, measurement!, [series]);
-    return currencies.map((currency) => ({ ...facts, stored, currency, currencies, prices, timeZone }));
+    // Each unit has its own series, so no amounts are omitted.
+    return currencies.map((currency) => ({
+      ...facts,
+      startNs: TIME_MIN_NS,
+      stored,
+      currency,
+      currencies,
+      prices,
+      timeZone,
+    }));
   });
 }
 
@@ -56,8 +66,10 @@ export class Usage implements Computed<Series> {
 
   async page({ sensor }: Series, fields: readonly Field[], range: ScanRange): Promise<ScanRow[]> {
     const rows: ScanRow[] = [];
+    const hasCosts = sensor.prices.length > 0 && fields.some(({ name }) => name === 'cost');
     for await (const page of this.#quarters(sensor, range, range.descending)) {
       for (const row of page) {
+        if (hasCosts && Number.isNaN(row.at(-1))) this.#context.warnings.add(UNPRICED);
         const values = fields.map(({ id }) => (Number.isNaN(row[id + 1]) ? null : (row[id + 1] ?? null)));
         if (values.length > 0 && values.every((value) => value === null)) continue;
         if (rows.push([row[0], ...values]) === range.rowsMax) return rows;

@@ -6,12 +6,13 @@ import type { Aggregation, Computed } from '../computed.ts';
 import { withReader } from '../reader.ts';
 import { rangeWithin } from '../select/index.ts';
 import { type FoldRange, type Grid, PARTS } from '../vector/index.ts';
-import type { Sensor, ViewContext } from './catalogue.ts';
+import { type Sensor, type ViewContext, withLevels } from './catalogue.ts';
+import type { Facts } from './sensor-list.ts';
 import type { SeriesOf } from './series.ts';
 import { type Figure, Summaries } from './summaries.ts';
 import { bucketsAround, bucketsWithin, nsOf, rangeOf, type Tier, tiersOf } from './tiers.ts';
 
-type Series = SeriesOf<Sensor>;
+type Series = SeriesOf<Facts>;
 type Request = Omit<Aggregation, 'calls'> & { isFinest: boolean };
 
 /** The store takes extremes from its rollups only if there are windows. */
@@ -31,7 +32,8 @@ export class Values implements Computed<Series> {
     this.#context = context;
   }
 
-  async page({ sensor }: Series, _: readonly Field[], asked: ScanRange): Promise<ScanRow[]> {
+  async page(series: Series, _: readonly Field[], asked: ScanRange): Promise<ScanRow[]> {
+    const sensor = withLevels(this.#context, series.sensor);
     const [range, { raw }] = [{ ...asked, ...sinceStart(sensor, asked) }, sensor.levels];
     const rows = raw?.numeric(sensor.metric) ? await raw.page([sensor.metric], range) : [];
     if (rows.length === range.rowsMax) range[range.descending ? 'fromNs' : 'toNs'] = (rows.at(-1) as ScanRow)[0];
@@ -49,7 +51,7 @@ export class Values implements Computed<Series> {
     asked: FoldRange,
     isFinest = false,
   ): Promise<{ timeNs: bigint; value: number } | undefined> {
-    const { sensor } = series;
+    const sensor = withLevels(this.#context, series.sensor);
     const [{ levels, metric }, range] = [sensor, sinceStart(sensor, asked)];
     const newest = await levels.raw?.end(metric, range, true);
     const after = newest ? { ...range, fromNs: newest.timeNs } : range;
@@ -61,6 +63,7 @@ export class Values implements Computed<Series> {
         true,
       );
       if (end === undefined) continue;
+      this.#context.hasExpired = true;
       if (tier.level === '1h' && !isFinest) return this.last(series, hourOf(end.timeNs, range), true);
       return { timeNs: end.timeNs, value: inUnit(sensor, end.value) };
     }
@@ -84,7 +87,8 @@ export class Values implements Computed<Series> {
     const parts = [...new Set(names.flatMap((name) => PARTS.get(name) ?? []))];
     return withReader(this.#context, async (reader) => {
       const summaries = new Summaries(reader);
-      for (const { sensor } of series) {
+      for (const one of series) {
+        const sensor = withLevels(this.#context, one.sensor);
         const { grid, isFinest } = request;
         const range = sinceStart(sensor, request.range);
         const tiers = await filled(sensor, await tiersOf(this.#context, sensor, range, request));
@@ -111,6 +115,7 @@ export class Values implements Computed<Series> {
   ): Promise<void> {
     const [{ grid, isFinest, range, tiers }, { metric, levels }] = [request, sensor];
     for (const tier of tiers) {
+      this.#context.hasExpired ||= tier.level !== 'raw';
       const calls = parts.map((part): [string, string] =>
         tier.level === 'raw' ? [part, metric] : [part === 'count' ? 'sum' : part, rollupField(metric, part)],
       );

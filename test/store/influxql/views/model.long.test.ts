@@ -138,6 +138,19 @@ describe.each([1, 3])('on %i stores', (count) => {
     }
   });
 
+  it('warns about the selected sensors only', async () => {
+    const warnings = async (call: string, rest: string) =>
+      (await run(`SELECT ${call}(value) FROM lattice_value WHERE ${rest}`)).messages?.map(Object.values).join();
+    expect(await warnings('mean', "device = 'hall'")).toBeUndefined();
+    expect(await warnings('mean', "device = 'unlisted'")).toContain('not in the sensor list');
+    expect(await warnings('mean', "device = 'cold'")).toContain('GROUP BY "unit"');
+    expect(await warnings('mean', "device = 'cold' GROUP BY unit")).toBeUndefined();
+    expect(await warnings('count', "device = 'cold'")).toBeUndefined();
+    expect(await warnings('last', "device = 'hall'")).toBeUndefined();
+    for (const rest of ['GROUP BY time(1d)', "AND time < '2026-10-20'"])
+      expect(await warnings('last', `device = 'hall' ${rest}`)).toContain('which of several');
+  });
+
   it('holds a state from before the range until now', async () => {
     const at = (ms: number) => doors.findLast(([atMs]) => atMs < ms)?.[1] ?? null;
     for (const [hours, stepMs] of [
@@ -179,6 +192,7 @@ describe.each([1, 3])('on %i stores', (count) => {
     expect((await clients[0]!.query('SHOW MEASUREMENTS'))[0]?.values).toEqual([['lattice_sensors'], ['reading']]);
     for (const q of ['SELECT count(*) FROM /./', 'SHOW SERIES', 'SHOW FIELD KEYS', 'SHOW TAG KEYS FROM /./'])
       expect(JSON.stringify((await run(q)).series), q).not.toContain('lattice_value');
+    expect((await run('DELETE FROM lattice_value')).error).toContain('is a view');
     expect(await sendLines(url, 'lattice', 'lattice_value value=1')).toMatchObject({
       status: 400,
       text: expect.stringContaining('is a view'),
@@ -195,6 +209,16 @@ describe.each([1, 3])('on %i stores', (count) => {
     expect((await run('SELECT mean(value) FROM lattice_value GROUP BY metric, quantity', 'old')).series).toMatchObject(
       [2 ** 60, 1, 70].map((value) => ({ tags: { quantity: '-' }, values: [[0, value]] })),
     );
+  });
+
+  it('warns that it omits the readings in an earlier unit', async () => {
+    await run('CREATE DATABASE hub');
+    const list = ['list_device="a",list_metric="t",list_start=5 0', 'list_version=0 1'];
+    await sendLines(url, 'hub', list.map((row) => `lattice_sensors,site=shop ${row}`).join('\n'));
+    await write(['reading,device=a,site=shop t=70 1000', 'reading,device=a,site=shop t=20 9000'], 'hub');
+    const q = 'SELECT max(value) FROM lattice_value';
+    expect((await run(q, 'hub')).messages).toMatchObject([{ text: expect.stringContaining('change of unit') }]);
+    expect((await run(`${q} WHERE time >= 5s`, 'hub')).messages).toBeUndefined();
   });
 
   it('is not misled by a longer retention and an older import', async () => {
