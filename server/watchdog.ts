@@ -1,10 +1,10 @@
 import { spawnSync } from 'node:child_process';
 import { notifyServiceManager, type ServiceManagerOptions } from '../core/process/service-manager.ts';
-import { systemClock as clock } from '../core/time/index.ts';
+import { systemClock as clock, HOUR_MS } from '../core/time/index.ts';
 import type { Parts } from './parts.ts';
 
 /** The longest that a migration may block the main thread. A start that does not block it has no limit. */
-const STARTUP_MS = 3_600_000;
+const STARTUP_MS = HOUR_MS;
 /** An older systemd-notify may exit before systemd has attributed its ping to the service. See systemd-notify(1). */
 const SYSTEMD_VERSION_MIN = 246;
 

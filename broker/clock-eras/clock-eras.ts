@@ -3,6 +3,7 @@ import {
   type Clock,
   type ClockStep,
   DISAGREEMENT_MS,
+  HOUR_MS,
   repeat,
   type Timer,
   type TimeTrust,
@@ -22,7 +23,7 @@ export interface ClockErasOptions {
 const ERAS_MAX = 16;
 const NTP_CHECK_MS = 10_000;
 /** NTP clients poll at least every 35 minutes. */
-const NTP_AGE_MS_MAX = 3_600_000;
+const NTP_AGE_MS_MAX = HOUR_MS;
 /** How long before the broker's start a device may have taken readings that it timestamps later, once it knows the time. */
 const HEAD_START_MS_MAX = 600_000;
 

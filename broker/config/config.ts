@@ -6,7 +6,7 @@ import { inputsSchema } from '../../core/inputs/index.ts';
 import { keyPinSchema } from '../../core/net/links/index.ts';
 import { DEVICES_MAX } from '../../core/process/index.ts';
 import { BROKER_URLS_MAX, brokerUrlSchema, isMeshName } from '../../core/protocol/index.ts';
-import { HLC_AHEAD_MS_MAX, HOUR_MS } from '../../core/time/index.ts';
+import { DAY_MS, HLC_AHEAD_MS_MAX } from '../../core/time/index.ts';
 import { tlsSchema } from '../../core/tls/index.ts';
 import { type LinkAddress, type LinkPeer, linkAddressSchema, linkTlsSchema } from '../federation/index.ts';
 import { aclRuleSchema } from './acl.ts';
@@ -66,7 +66,7 @@ const limitsSchema = z.strictObject({
   sessionExpiryMs: z
     .int()
     .min(1_000)
-    .default(7 * 24 * HOUR_MS)
+    .default(7 * DAY_MS)
     .describe(
       'Offline time after which a persistent session expires. MQTT 5 clients may ask for less; for others, a broker restart resets the timer.',
     ),
@@ -112,7 +112,7 @@ const limitsSchema = z.strictObject({
   tombstoneAgeMsMax: z
     .int()
     .min(0)
-    .default(24 * HOUR_MS)
+    .default(DAY_MS)
     .describe('How long a tombstone stops peers from restoring a deleted retained message.'),
 });
 
@@ -163,7 +163,7 @@ const linksSchema = z.strictObject({
   backlogAgeMsMax: z
     .int()
     .min(1_000)
-    .default(7 * 24 * HOUR_MS)
+    .default(7 * DAY_MS)
     .describe('How long messages are kept for an offline broker.'),
 });
 

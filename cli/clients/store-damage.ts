@@ -1,11 +1,11 @@
 import { LatticeError } from '../../core/errors/index.ts';
 import type { Endpoints } from '../../core/local-mesh/index.ts';
 import { HttpClient, outputOf, readStoreDamage } from '../../core/store-client/index.ts';
-import { systemClock } from '../../core/time/index.ts';
+import { HOUR_MS, systemClock } from '../../core/time/index.ts';
 
 const READ_TIMEOUT_MS = 5_000;
 /** Accepting a loss rewrites the damaged file, which may be large. */
-const ACCEPT_TIMEOUT_MS = 3_600_000;
+const ACCEPT_TIMEOUT_MS = HOUR_MS;
 
 export async function storeDamage(endpoints: Endpoints): Promise<string[]> {
   return (await eachStore(endpoints, READ_TIMEOUT_MS, (http) => readStoreDamage(http))).flat();

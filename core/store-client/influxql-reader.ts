@@ -2,7 +2,7 @@ import { z } from 'zod';
 import { tryParseJson } from '../bytes/index.ts';
 import { LatticeError } from '../errors/index.ts';
 import { isMeshName, MEASUREMENTS, ROLLUP_PARTS, type RollupLevel, rollupField } from '../protocol/index.ts';
-import { minus } from '../time/index.ts';
+import { HOUR_MS, minus } from '../time/index.ts';
 import { agreedDays, type Days, type DaysQuery, readDays } from './days.ts';
 import { outputOf } from './descriptors.ts';
 import { quoteIdentifier } from './escape.ts';
@@ -43,7 +43,7 @@ export async function countReadings(days: Days, query: (text: string) => Promise
   return counts;
 }
 
-const UNIT_MS: Record<string, number> = { h: 3_600_000, m: 60_000, s: 1_000 };
+const UNIT_MS: Record<string, number> = { h: HOUR_MS, m: 60_000, s: 1_000 };
 /** A longer query is posted, because servers limit the length of a URL. */
 const URL_QUERY_MAX = 4_000;
 const DAYS_TIMEOUT_MS = 5_000;

@@ -1,5 +1,6 @@
 import type { MetricValue } from '../../core/protocol/index.ts';
 import type { Random } from '../../core/random/index.ts';
+import { HOUR_MS } from '../../core/time/index.ts';
 import { type Episode, EpisodeTrack, episodes } from '../episodes.ts';
 import type { Fault } from './schema.ts';
 
@@ -28,7 +29,6 @@ interface Track {
   held: MetricValue | undefined;
 }
 
-const MS_PER_HOUR = 3_600_000;
 const DECIMALS = 1e6;
 
 /** Injects one device's faults. Stateful: time must not go backwards. */
@@ -91,7 +91,7 @@ export class DeviceFaults {
         add(metrics, fault.metric, held as number);
         return 'once';
       case 'drift':
-        add(metrics, fault.metric, (fault.perHour * (elapsedMs - episode.fromMs)) / MS_PER_HOUR);
+        add(metrics, fault.metric, (fault.perHour * (elapsedMs - episode.fromMs)) / HOUR_MS);
         return 'once';
       case 'battery-death': {
         const left = (episode.toMs - elapsedMs) / (episode.toMs - episode.fromMs);

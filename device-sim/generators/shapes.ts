@@ -1,6 +1,6 @@
 import type { Random } from '../../core/random/index.ts';
+import { HOUR_MS } from '../../core/time/index.ts';
 
-const MS_PER_HOUR = 3_600_000;
 const HOURS_PER_DAY = 24;
 
 /** A daily cosine around the mean, peaking at peakHour. */
@@ -9,7 +9,7 @@ export function diurnal(shape: { mean: number; amplitude: number; peakHour: numb
 }
 
 export function hoursOf(elapsedMs: number): number {
-  return elapsedMs / MS_PER_HOUR;
+  return elapsedMs / HOUR_MS;
 }
 
 export interface WalkShape {

@@ -2,14 +2,14 @@ import type { Logger } from 'pino';
 import { oneLine } from '../../core/command/output.ts';
 import { messageOf } from '../../core/errors/index.ts';
 import { MEASUREMENTS, type Point } from '../../core/protocol/index.ts';
-import { type Clock, delay } from '../../core/time/index.ts';
+import { type Clock, delay, HOUR_MS } from '../../core/time/index.ts';
 import { type Coordinator, type Followed, follow } from '../cluster/coordination/index.ts';
 import type { FleetState } from '../devices/live-state/index.ts';
 import type { TimeSeriesStore } from '../outputs/index.ts';
 import { LABELS_PREFIX, labelIn } from './device-labels.ts';
 
 /** `settle` gathers a burst of changes, and gives each version of a label a second of its own. */
-const INTERVAL_MS = { settle: 2_000, retry: 30_000, rewrite: 3_600_000 };
+const INTERVAL_MS = { settle: 2_000, retry: 30_000, rewrite: HOUR_MS };
 const BATCH_POINTS = 1_000;
 
 export interface LabelPointsOptions {

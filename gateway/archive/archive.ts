@@ -9,8 +9,7 @@ import {
   type StoreConfig,
   type StoreDeps,
 } from '../../core/store-client/index.ts';
-import type { Span } from '../../core/time/index.ts';
-import { DAY_MS, HOUR_MS } from '../../core/time/units.ts';
+import { DAY_MS, HOUR_MS, type Span } from '../../core/time/index.ts';
 import { literal, sourceOf } from '../edits/index.ts';
 import { EmbeddedStoreClient, pointsOf } from '../outputs/index.ts';
 

@@ -1,6 +1,6 @@
 export { Calibration, forEachOutOfRange } from './calibration.ts';
 export { FormulaStage, type FormulaState } from './formula-stage.ts';
-export { FormulaTasks, type FormulaTasksOptions } from './formula-tasks.ts';
+export { FormulaTasks } from './formula-tasks.ts';
 export { compileFormula, corrected, type Formula, FormulaBook, resultOf } from './formulas.ts';
 export { type Input, Samples } from './samples.ts';
-export { CLEAR_ALL, type DeviceChange, METRIC_COLLECTION, MetricSettings, type Period } from './settings.ts';
+export { CLEAR_ALL, METRIC_COLLECTION, MetricSettings } from './settings.ts';

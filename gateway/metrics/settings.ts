@@ -6,7 +6,7 @@ import {
   type MetricSetting,
   metricSettingSchema,
 } from '../../core/protocol/index.ts';
-import { type Clock, delay } from '../../core/time/index.ts';
+import { type Clock, DAY_MS, delay } from '../../core/time/index.ts';
 import type { SharedState } from '../cluster/crdt/index.ts';
 
 /*
@@ -25,7 +25,7 @@ const SKEW_MS = { alone: 10, shared: 250 };
 const AHEAD_MS_MAX = 5_000;
 const TIMEOUT_MS = { disk: 10_000, peers: 5_000 };
 /** A cleared option is remembered this long, for messages that are read late. */
-const CLEARED_AGE_MS_MAX = 30 * 86_400_000;
+const CLEARED_AGE_MS_MAX = 30 * DAY_MS;
 
 /** A device's settings by metric, for the receive times from `fromMs` to before `untilMs`. Any change replaces the object, and empties its range. */
 export interface Period {

@@ -1,7 +1,8 @@
 import { type Driver, hasPolicies, outputOf, type StoreConfig, type StoreDeps } from '../../core/store-client/index.ts';
 import { EmbeddedStoreClient } from './embedded-client/store.ts';
 import { GroupClient, memberClients } from './group-client.ts';
-import { InfluxBucket, InfluxStore } from './influx/index.ts';
+import { InfluxBucket } from './influx/bucket.ts';
+import { InfluxStore } from './influx/store.ts';
 import { LineProtocolStore } from './line-protocol-client/store.ts';
 import { PostgresStore } from './postgres/store.ts';
 import type { RepairSide } from './repair/index.ts';

@@ -1,4 +1,4 @@
-import { bucketStart, HOUR_MS } from '../../core/time/index.ts';
+import { bucketStart, DAY_MS, HOUR_MS } from '../../core/time/index.ts';
 import type { Site } from './site.ts';
 
 /*
@@ -17,7 +17,7 @@ export function noteLateWrite({ config, state: { shared }, clock }: Site, oldest
   const last = shared.state.leaf(place)?.value as Note | undefined;
   // The earlier note is kept until repair, which runs at least hourly, has seen it.
   const keptMs = last && last.untilMs > nowMs - 2 * HOUR_MS ? last.fromMs : oldestMs;
-  const fromMs = bucketStart(Math.min(oldestMs, keptMs), 24 * HOUR_MS);
+  const fromMs = bucketStart(Math.min(oldestMs, keptMs), DAY_MS);
   const untilMs = bucketStart(nowMs, HOUR_MS) + HOUR_MS;
   if (last?.fromMs !== fromMs || last.untilMs !== untilMs) shared.write(place, { fromMs, untilMs });
 }

@@ -1,5 +1,5 @@
 import type { Logger } from 'pino';
-import type { Clock, Timer } from '../../../core/time/index.ts';
+import { type Clock, DAY_MS, type Timer } from '../../../core/time/index.ts';
 import type { BrokerConfig } from '../../config/config.ts';
 import type { BrokerStore } from '../../persistence/journal/index.ts';
 import type { BrokerRecord, Session, Will } from '../../persistence/state/index.ts';
@@ -21,7 +21,7 @@ interface DelayedWill {
 }
 
 /** Longer delays are split into timers of this length: a timer overflows after 24 days, and an expiry interval can be 136 years. */
-const TIMER_MS_MAX = 86_400_000;
+const TIMER_MS_MAX = DAY_MS;
 /** An expired session is kept for this long after another broker last fetched a part of it during migration. */
 const MIGRATION_GRACE_MS = 60_000;
 

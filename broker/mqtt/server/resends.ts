@@ -1,9 +1,9 @@
 import { hash } from 'node:crypto';
-import type { Clock } from '../../../core/time/index.ts';
+import { type Clock, HOUR_MS } from '../../../core/time/index.ts';
 import type { Connection } from './connection.ts';
 
 /** Arrivals are thinned out at the limit, to at most `gapIdsMax` packet ids apart. All are forgotten `ms` after the last fault. */
-const MEMORY = { messagesMax: 100_000, gapIdsMax: 256, ms: 3_600_000 };
+const MEMORY = { messagesMax: 100_000, gapIdsMax: 256, ms: HOUR_MS };
 /** A client resends first [MQTT-4.6.0-1], so it has finished when its messages have been unknown for this long. */
 const UNKNOWN_MS = 10_000;
 /** A larger change of the wall clock is a correction, which also applies to earlier receive times. */

@@ -18,7 +18,6 @@ export {
   identityOf,
   lesserQos,
   type Message,
-  type MessageMarks,
   ownBytes,
   ownMessage,
   type Qos,
@@ -28,7 +27,7 @@ export {
   type VolatileMessage,
   volatileMessage,
 } from './message.ts';
-export { type LocalMessage, messagesOf } from './messages-of.ts';
+export { messagesOf } from './messages-of.ts';
 export {
   encodeMoved,
   type MovedDelivery,
@@ -37,7 +36,7 @@ export {
   type SessionImage,
   sessionImageSchema,
 } from './moved.ts';
-export { OutboundQueue, type QueueLimits } from './outbound-queue.ts';
+export { OutboundQueue } from './outbound-queue.ts';
 export {
   MQTT5_MARK,
   NO_SHARD,
@@ -61,7 +60,7 @@ export { type Retained, RetainedStore, retainedMessage } from './retained-store.
 export { BRIDGE_SESSION_PREFIX, Session } from './session.ts';
 export { accountOf, clientIdOf, sessionKey } from './session-key.ts';
 export { wantsRetained } from './session-subscriptions.ts';
-export { ShareGroup, ShareGroups, type ShareMember } from './share-groups.ts';
+export { ShareGroups } from './share-groups.ts';
 export { type SnapshotFrame, SnapshotLoader, snapshotFrames } from './snapshot.ts';
 export { BrokerState, type StateLimits } from './state.ts';
 export { parseShardFilter, type Receiver, SubscriptionIndex } from './subscription-index.ts';

@@ -1,19 +1,13 @@
 import { InvalidArgumentError, Option } from 'commander';
 import { meshOptions, whole } from '../../../core/command/options.ts';
 import { ALERT_SEVERITIES, WEEKDAYS } from '../../../core/protocol/alert-selection.ts';
-import { durationMs } from '../../arguments/duration.ts';
+import { durationOf } from '../../arguments/duration.ts';
 import type { Command } from '../../arguments/lattice-command.ts';
 import { addContactCommands } from './contact-command.ts';
 import { destinationOptions } from './destination-options.ts';
 import { addHeartbeatCommands } from './heartbeat-command.ts';
 
 const load = () => import('./alerts.ts');
-
-function durationOf(text: string): number {
-  const ms = durationMs(text);
-  if (Number.isNaN(ms)) throw new InvalidArgumentError('Expected a duration such as 30s, 5m, 2h or 1d.');
-  return ms;
-}
 
 const expiryOf = (text: string): number => (text === '' || text === 'never' ? 0 : durationOf(text));
 

@@ -1,18 +1,12 @@
 import { Argument, InvalidArgumentError, Option } from 'commander';
 import { meshOptions, whole } from '../../../core/command/options.ts';
-import { durationMs } from '../../arguments/duration.ts';
+import { durationOf } from '../../arguments/duration.ts';
 import type { Command } from '../../arguments/lattice-command.ts';
 
 const load = () => import('./automations.ts');
 const gather = (value: string, before: string[] | undefined): string[] => [...(before ?? []), value];
 const examples = (...lines: string[]): string =>
   `\nExamples:\n${lines.map((line) => `  $ lattice ${line}`).join('\n')}`;
-
-function durationOf(text: string): number {
-  const ms = durationMs(text);
-  if (Number.isNaN(ms)) throw new InvalidArgumentError('Expected a duration such as 30s, 5m, 2h or 1d.');
-  return ms;
-}
 
 function amountOf(text: string): number {
   if (!/^(\d+\.?\d*|\.\d+)$/.test(text)) throw new InvalidArgumentError('Expected a number such as 0.5.');

@@ -8,14 +8,14 @@ import { makePrivateDirectory } from '../../../core/files/index.ts';
 import { guardSpace, loadSettings, settleNetwork } from '../../../core/local-mesh/index.ts';
 import { isLoopback } from '../../../core/net/index.ts';
 import type { RestoreRequest, Restorer, RestoreState } from '../../../core/operations/recovery.ts';
-import { systemClock as clock, type Timer } from '../../../core/time/index.ts';
+import { systemClock as clock, DAY_MS, type Timer } from '../../../core/time/index.ts';
 import { ownRecord } from '../../../server/folder.ts';
 import type { NodeSetup } from '../../../server/plan.ts';
 import { type NodeChoice, prepareNode } from '../../../server/prepare.ts';
 import { refuse } from '../../../server/refuse.ts';
 import { commitStagedSite, STAGING_FOLDER } from '../up/staged-site.ts';
 
-const UPLOAD_KEPT_MS = 86_400_000;
+const UPLOAD_KEPT_MS = DAY_MS;
 
 /** Restores a backup beside the running, empty site, and then has `serve` restart with it. */
 export class ConsoleRestore implements Restorer {

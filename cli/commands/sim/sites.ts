@@ -6,12 +6,12 @@ import { type Credential, credentialOf, parseToken } from '../../../core/hub/tok
 import { HUB } from '../../../core/operations/hub.ts';
 import { SITES } from '../../../core/operations/sites.ts';
 import { seededRandom } from '../../../core/random/index.ts';
-import { systemClock as clock } from '../../../core/time/index.ts';
+import { systemClock as clock, HOUR_MS } from '../../../core/time/index.ts';
 import { runSites } from '../../../device-sim/sites/index.ts';
 import { callSite } from '../../clients/gateway-api.ts';
 
 const CALLS_AT_ONCE = 8;
-const LIMITS = { devicesMax: 500, intervalMsMin: 1_000, intervalMsMax: 3_600_000 };
+const LIMITS = { devicesMax: 500, intervalMsMin: 1_000, intervalMsMax: HOUR_MS };
 
 interface Options {
   data: string;

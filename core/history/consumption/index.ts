@@ -12,7 +12,6 @@ import { type Consumption, countTotals, type TotalOptions, type TotalPages, usag
 import { WINDOW } from './window.ts';
 
 export type { Calibration, Consumption, OnShare } from './totals.ts';
-export { WINDOW } from './window.ts';
 
 /** Each reading becomes several objects. Those of a larger page would outlive V8's young generation, which triples the CPU time. */
 const PAGE_READINGS = 400;

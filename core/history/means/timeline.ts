@@ -1,5 +1,4 @@
-import { bucketStart, DAY_MS } from '../../time/index.ts';
-import { MINUTE_MS } from '../../time/units.ts';
+import { bucketStart, DAY_MS, MINUTE_MS } from '../../time/index.ts';
 import type { Summary } from '../aggregate.ts';
 import { ALL_TIME, type TimeRange } from '../selection.ts';
 import { isUneven } from './holds.ts';

@@ -1,3 +1,2 @@
 export { type Bus, openBus } from './bus.ts';
 export { Failure } from './failure.ts';
-export type { ReadResult } from './poll.ts';

@@ -1,11 +1,11 @@
-import { type Clock, waitAtMost } from '../../../core/time/index.ts';
+import { type Clock, DAY_MS, waitAtMost } from '../../../core/time/index.ts';
 import type { DeviceTable } from '../model/devices.ts';
 import type { StoreReader } from './store.ts';
 
 /** Time ranges to query in turn: the first covers a sparkline; the second suits devices that report less often. */
 const RANGES = [
   { spanMs: 480_000, bucketMs: 1_000 },
-  { spanMs: 86_400_000, bucketMs: 60_000 },
+  { spanMs: DAY_MS, bucketMs: 60_000 },
 ];
 const BUCKETS_MIN = 3;
 /** How long a request waits for the store. Sparklines that load later reach the page through its event stream. */

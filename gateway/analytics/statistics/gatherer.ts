@@ -1,7 +1,7 @@
 import type { Logger } from 'pino';
 import { codeOf, messageOf } from '../../../core/errors/index.ts';
 import { deviceName } from '../../../core/protocol/index.ts';
-import { type Clock, repeat, type Timer } from '../../../core/time/index.ts';
+import { type Clock, HOUR_MS, repeat, type Timer } from '../../../core/time/index.ts';
 import type { SharedState } from '../../cluster/crdt/index.ts';
 import { Column, DeviceRow, FLAGS, type Layout, type ReadingBatch, type Shape } from '../../series/index.ts';
 import { encodeChanges } from './changes.ts';
@@ -33,13 +33,13 @@ import { type Window, windowOf } from './windows.ts';
 export const FLUSH_INTERVAL_MS = 5_000;
 const COMPACT_INTERVAL_MS = 60_000;
 /** If a shard's newest counted receive time is this far ahead of a new one, mesh time was set back, and the new time replaces it. */
-const SET_BACK_MS = 3_600_000;
+const SET_BACK_MS = HOUR_MS;
 /** An idle gateway still flushes this often, so that the saved buffer position of its statistics does not expire. */
-const IDLE_FLUSH_MS = 3_600_000;
+const IDLE_FLUSH_MS = HOUR_MS;
 /** With readings, such a gateway skips every other flush, since each syncs several logs. */
 const LONE_FLUSH_MS = 1.5 * FLUSH_INTERVAL_MS;
 /** How long after a restart the brokers may still send readings again. */
-const REREADS_MS = 3_600_000;
+const REREADS_MS = HOUR_MS;
 const LATE_MS = 60_000;
 /** Limit on metrics across all sites. It exceeds the default `state.metricNamesMax`, so no device can crowd out another's. */
 const SERIES_MAX = 5_000;

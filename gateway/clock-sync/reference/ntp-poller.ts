@@ -3,6 +3,7 @@ import { once } from 'node:events';
 import { messageOf } from '../../../core/errors/index.ts';
 import type { Random } from '../../../core/random/index.ts';
 import { type BackoffBounds, backoffMs, type Clock, type Timer } from '../../../core/time/index.ts';
+import { formatAddress } from '../../cluster/transport/index.ts';
 import type { Association } from '../ntp/index.ts';
 
 /** Delay before reopening the socket after an error. It also limits how often an unreachable server is polled. */
@@ -73,7 +74,7 @@ export class NtpPoller {
       socket.connect(server.port, address);
       await once(socket, 'connect');
       if (this.#socket !== socket) return;
-      this.#address = addressOf(address, server.port);
+      this.#address = formatAddress({ host: address, port: server.port });
     } catch (error) {
       if (this.#state !== 'started') return;
       this.#options.association.missed();
@@ -148,8 +149,4 @@ export class NtpPoller {
     socket?.on('error', () => {});
     socket?.close();
   }
-}
-
-function addressOf(address: string, port: number): string {
-  return address.includes(':') ? `[${address}]:${port}` : `${address}:${port}`;
 }

@@ -1,4 +1,4 @@
-import type { Clock } from '../../../core/time/index.ts';
+import { type Clock, DAY_MS, HOUR_MS } from '../../../core/time/index.ts';
 import type { Discipline } from './discipline.ts';
 import type { RunCommand } from './run-command.ts';
 
@@ -14,8 +14,8 @@ const UNIT_MS: Record<string, number> = {
   ms: 1,
   s: 1_000,
   min: 60_000,
-  h: 3_600_000,
-  d: 86_400_000,
+  h: HOUR_MS,
+  d: DAY_MS,
 };
 
 /**

@@ -1,6 +1,6 @@
 import type { Logger } from 'pino';
 import { codeOf, messageOf } from '../../../core/errors/index.ts';
-import { type Clock, repeat, type Timer } from '../../../core/time/index.ts';
+import { type Clock, HOUR_MS, repeat, type Timer } from '../../../core/time/index.ts';
 import type { Catalogue } from './catalogue.ts';
 import type { ChunkFiles } from './chunk-files.ts';
 import type { ChunkExchange } from './exchange.ts';
@@ -24,7 +24,7 @@ export interface ChunkReconcilerOptions {
 
 const POLL_MS = 10_000;
 /** Grace period for unreferenced chunks, which allows for a slow or resumed upload. */
-const ORPHAN_MS = 3_600_000;
+const ORPHAN_MS = HOUR_MS;
 
 /** Fetches the chunks assigned to this gateway, and eventually deletes all others. */
 export class ChunkReconciler {

@@ -1,4 +1,5 @@
 import { hearsPassersBy } from '../../../core/inputs/index.ts';
+import { DAY_MS, HOUR_MS } from '../../../core/time/index.ts';
 import type { SharedState } from '../../cluster/crdt/index.ts';
 import {
   ACCOUNT_LEAF,
@@ -10,7 +11,6 @@ import {
   SEEN_LEAF,
 } from './places.ts';
 
-const [HOUR_MS, DAY_MS] = [3_600_000, 86_400_000];
 const VISIT_MS_MAX = HOUR_MS;
 /** A passer-by has been silent this long, and for a multiple of its visit, so that an alert for a real sensor opens first. */
 const SILENCE = { msMin: 3 * HOUR_MS, visits: 24 };

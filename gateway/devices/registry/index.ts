@@ -1,7 +1,7 @@
 export { liveValue } from '../../series/index.ts';
 export { DecodedPublisher } from './decoded-publisher.ts';
 export { DeviceRegistry, type RegistryListener } from './device-registry.ts';
-export { Discovery, type DiscoveryOptions } from './discovery.ts';
+export { Discovery } from './discovery.ts';
 export { inputProblems } from './input-problems.ts';
 export { STEP_SPREAD_MS, shiftLastSeenOnSteps } from './last-seen-shift.ts';
 export { CHANGE, type DeviceEntry, type LiveDevice } from './live-device.ts';

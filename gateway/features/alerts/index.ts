@@ -7,7 +7,7 @@ export { checksOn } from './metric-alerts.ts';
 export { fillAlertMetrics } from './metrics.ts';
 export { deviceLabel } from './plain-words.ts';
 export { notifySaved } from './saved-destinations.ts';
-export { AlertService, type AlertServiceOptions } from './service.ts';
+export { AlertService } from './service.ts';
 export { PROBLEMS_PREFIX, problemEvent } from './site-notices.ts';
 export { activeAlerts, activeText } from './views.ts';
 export { deviceWarnings } from './warnings.ts';

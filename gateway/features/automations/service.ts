@@ -6,7 +6,7 @@ import { AUTOMATIONS } from '../../../core/operations/automations.ts';
 import type * as api from '../../../core/protocol/automations.ts';
 import { AUTOMATIONS_MAX } from '../../../core/protocol/automations.ts';
 import type { GatewayStatus } from '../../../core/protocol/index.ts';
-import { type Clock, delay } from '../../../core/time/index.ts';
+import { type Clock, delay, HOUR_MS } from '../../../core/time/index.ts';
 import type { DeviceEntry } from '../../devices/registry/index.ts';
 import { clarifiedWhen, hysteresisWarnings, parseSelector, selectorText } from '../alerts/core/index.ts';
 import { deviceWarnings } from '../alerts/index.ts';
@@ -24,7 +24,7 @@ import { outputsOf, switchOf } from './switches.ts';
 import { AGE_MS_MAX, type Tap } from './tap.ts';
 import { problemOf, revisionOf, ruleView, switchView } from './views.ts';
 
-const OVERRIDE_MS = { once: 10_000, default: 3_600_000 };
+const OVERRIDE_MS = { once: 10_000, default: HOUR_MS };
 /** How long a request waits for its effect. */
 const SETTLE_MS = { poll: 25, confirm: 2_000, max: 5_000 };
 const SWITCHES_LISTED_MAX = 1_000;

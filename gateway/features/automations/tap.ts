@@ -1,6 +1,6 @@
 import { DEVICES_MAX } from '../../../core/process/index.ts';
 import { isProbe, shardOf } from '../../../core/protocol/index.ts';
-import type { Clock, Timer } from '../../../core/time/index.ts';
+import { type Clock, DAY_MS, type Timer } from '../../../core/time/index.ts';
 import { type DeviceEntry, type LiveDevice, liveValue } from '../../devices/registry/index.ts';
 import type { IsDeleted } from '../../edits/index.ts';
 import { FLAGS, type ReadingBatch, type Shape, takenMsOf } from '../../series/index.ts';
@@ -18,7 +18,7 @@ const LATE = { afterMs: 3_000, holdMs: 1_000, gainMs: 200 };
 const CACHE = { devicesMax: Math.max(100_000, 2 * DEVICES_MAX), ageMsMax: 10_000 };
 const LAGGING_MAX = 20;
 /** The age of a value whose receive time is not known: more than any rule accepts. */
-const UNKNOWN_AGE_MS = 31 * 86_400_000;
+const UNKNOWN_AGE_MS = 31 * DAY_MS;
 
 interface Watched {
   isUsed: (metric: string) => boolean;

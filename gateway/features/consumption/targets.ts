@@ -10,7 +10,7 @@ import {
   type WatchRequest,
   type WatchResponse,
 } from '../../../core/store-client/index.ts';
-import { bucketStart, delay } from '../../../core/time/index.ts';
+import { bucketStart, DAY_MS, delay } from '../../../core/time/index.ts';
 import { tagOf } from '../../admin/index.ts';
 import { literal, sourceOf } from '../../edits/index.ts';
 import {
@@ -34,7 +34,7 @@ export const AMOUNTS: Table = {
   // Every time zone's days start on a quarter hour.
   slotMs: 900_000,
 };
-export const INPUTS: Table = { measurement: MEASUREMENTS.consumptionInput, fields: ['checksum'], slotMs: 86_400_000 };
+export const INPUTS: Table = { measurement: MEASUREMENTS.consumptionInput, fields: ['checksum'], slotMs: DAY_MS };
 
 export type Tags = Record<'device' | 'metric' | 'site' | 'unit', string>;
 /** Values by the start of their slot. */

@@ -3,7 +3,7 @@ import { offsetText } from '../../../core/hub/state-clock.ts';
 import type { HubMember } from '../../../core/operations/hub.ts';
 import type { SiteContacts, SiteDetail, SiteFigures, SiteSummary } from '../../../core/operations/sites.ts';
 import { ALERT_SEVERITIES } from '../../../core/protocol/alert-selection.ts';
-import type { Clock } from '../../../core/time/index.ts';
+import { type Clock, DAY_MS } from '../../../core/time/index.ts';
 import type { UnitSystem } from '../../../core/units/index.ts';
 import type { Descriptions } from './eras.ts';
 import type { NodeState, NodeStates } from './node-states.ts';
@@ -14,7 +14,7 @@ import type { Branch, ReceiverContext } from './receiver.ts';
 const HEARTBEAT_MS = 240_000;
 /** A node is silent after this many heartbeat intervals, which leaves time to retry a failed request. */
 const SILENT_HEARTBEATS = 1.5;
-const DROP_SHOWN_MS = 30 * 86_400_000;
+const DROP_SHOWN_MS = 30 * DAY_MS;
 
 export interface DirectoryOptions {
   nodes: NodeStates;

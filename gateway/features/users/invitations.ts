@@ -3,10 +3,10 @@ import { z } from 'zod';
 import { type AccountDirectory, generatePassword } from '../../../core/auth/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { type ListedUser, USERS } from '../../../core/operations/users.ts';
-import type { Clock } from '../../../core/time/index.ts';
+import { type Clock, DAY_MS } from '../../../core/time/index.ts';
 import { type Collection, type Declaration, movedScope, scopeRefs } from '../../collections/index.ts';
 
-const VALID_MS = 7 * 86_400_000;
+const VALID_MS = 7 * DAY_MS;
 const INVITATIONS_MAX = 200;
 
 const schema = z.object({

@@ -1,10 +1,10 @@
 import { messageOf } from '../../../core/errors/index.ts';
 import { MEASUREMENTS } from '../../../core/protocol/index.ts';
-import type { Clock } from '../../../core/time/index.ts';
+import { type Clock, DAY_MS } from '../../../core/time/index.ts';
 import type { TimeSeriesStore } from '../../outputs/index.ts';
 
-const MONTH_MS = 30 * 86_400_000;
-const CACHE_MS = 86_400_000;
+const MONTH_MS = 30 * DAY_MS;
+const CACHE_MS = DAY_MS;
 
 /**
  * Whether the store has a reading, or a rollup, from a month ago. A no reads no data; a yes reads the start of each series, and is

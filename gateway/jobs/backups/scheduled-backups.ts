@@ -5,7 +5,7 @@ import { type ErrorCode, LatticeError, messageOf } from '../../../core/errors/in
 import { addressOf, isRemoteAddress, parseAddress } from '../../../core/operations/backup-remote.ts';
 import type { Backups, BackupsChange, BackupsView, Drive, RecoverySheet } from '../../../core/operations/backups.ts';
 import { type Random, randomDigits } from '../../../core/random/index.ts';
-import type { Clock, Timer } from '../../../core/time/index.ts';
+import { type Clock, DAY_MS, HOUR_MS, type Timer } from '../../../core/time/index.ts';
 import { type Coordinator, type Followed, follow } from '../../cluster/coordination/index.ts';
 import { cronSchedule, isCronExpression, type Schedule } from '../scheduler/index.ts';
 import type { Run, WriteBackup } from './command.ts';
@@ -21,10 +21,10 @@ const PRESETS = new Map([
   ['weekly', '0 3 * * 0'],
 ]);
 /** The wait after a start, for the node's other services; it doubles with each failure. */
-const RETRY_MS = { min: 10_000, max: 3_600_000 };
+const RETRY_MS = { min: 10_000, max: HOUR_MS };
 const OVERDUE_MS = 15 * 60_000;
 /** Allows for a monthly schedule. */
-const COPY_AGE_MS_MAX = 32 * 86_400_000;
+const COPY_AGE_MS_MAX = 32 * DAY_MS;
 const LARGE_FILE_BYTES = 50_000_000;
 const ROTATED =
   'Backups are paused since the site key was rotated, because the old recovery key would reveal the new site key. Run `lattice backups --new-key` and print a new sheet. If no key has leaked, `lattice backups --resume` keeps your sheet.';

@@ -4,12 +4,12 @@ import {
   type Clock,
   delay,
   inBuckets,
+  MINUTE_MS,
   newest,
   type Span,
   union,
   without,
 } from '../../../core/time/index.ts';
-import { MINUTE_MS } from '../../../core/time/units.ts';
 import type { Coordinator } from '../../cluster/coordination/index.ts';
 import { type FencedStore, type Policy, readPolicies } from '../../outputs/index.ts';
 import type { JobContext } from '../scheduler/index.ts';

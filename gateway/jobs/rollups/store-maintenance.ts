@@ -1,8 +1,7 @@
 import { serial } from '../../../core/collections/index.ts';
 import { codeOf, messageOf } from '../../../core/errors/index.ts';
 import type { RollupOutcome } from '../../../core/store-client/index.ts';
-import { delay, type Span, type TimeTrust } from '../../../core/time/index.ts';
-import { DAY_MS } from '../../../core/time/units.ts';
+import { DAY_MS, delay, HOUR_MS, type Span, type TimeTrust } from '../../../core/time/index.ts';
 import { type Policy, type RollupMember, readPolicies, settlePolicy } from '../../outputs/index.ts';
 import type { Job, JobContext } from '../scheduler/index.ts';
 import { keepMsOf, type RetentionConfig } from './config.ts';
@@ -15,7 +14,7 @@ const FOR_EVER = Number.POSITIVE_INFINITY;
  * For a store that does not compute its own rollups, the hourly retention job first rolls up the readings that expire within this
  * time.
  */
-const EXPIRING_MS = 3 * 3_600_000;
+const EXPIRING_MS = 3 * HOUR_MS;
 const MESH_TIME_WAIT_MS = 20_000;
 const MESH_TIME_POLL_MS = 200;
 

@@ -1,5 +1,4 @@
-import { bucketStart, type Span, union } from '../../../core/time/index.ts';
-import { MINUTE_MS } from '../../../core/time/units.ts';
+import { bucketStart, MINUTE_MS, type Span, union } from '../../../core/time/index.ts';
 
 /** Minutes collected before they are merged into spans. */
 const RECENT_MAX = 4_096;

@@ -1,7 +1,6 @@
 import { codeOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
 import type { GatewayStatus } from '../../../core/protocol/index.ts';
-import type { Clock } from '../../../core/time/index.ts';
-import { HOUR_MS } from '../../../core/time/units.ts';
+import { type Clock, DAY_MS, HOUR_MS } from '../../../core/time/index.ts';
 import { repair, type StorePair } from '../../outputs/index.ts';
 import type { Job, JobContext } from './types.ts';
 
@@ -21,7 +20,7 @@ export interface StoreRepairsOptions {
 
 type RepairStatus = NonNullable<GatewayStatus['repairs']>[number];
 
-const ALL_AGAIN_MS = 24 * HOUR_MS;
+const ALL_AGAIN_MS = DAY_MS;
 /** Data newer than this is not compared, since it may still be in flight to either TSDB. */
 const SETTLED_MS = 2 * 60_000;
 /** Overlap with the previous comparison, to catch late data. */

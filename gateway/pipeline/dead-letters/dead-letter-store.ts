@@ -3,7 +3,7 @@ import { z } from 'zod';
 import { tryParseJson } from '../../../core/bytes/index.ts';
 import { Quota } from '../../../core/collections/index.ts';
 import { jsonFields, recordDamage, unknownJsonKind } from '../../../core/files/index.ts';
-import type { Clock } from '../../../core/time/index.ts';
+import { type Clock, DAY_MS } from '../../../core/time/index.ts';
 import { type DurableLog, openLog } from '../../../core/wal/index.ts';
 import { IntervalSet } from '../accounting/index.ts';
 import { decodeRecord, type Readable, recordText, unknownRecordFormat } from '../buffer/index.ts';
@@ -49,7 +49,7 @@ const BYTES_MAX = 80 * 1024 * 1024;
  * Accounts share this part of the log for their recent letters, so that one account's flood does not evict the others' before an
  * operator can replay them. The rest covers the quota's reserve, framing and the segment that is dropped.
  */
-const RECENT = { part: 0.8, ageMs: 86_400_000 };
+const RECENT = { part: 0.8, ageMs: DAY_MS };
 const SEGMENT_BYTES = 1024 * 1024;
 const READ_BYTES = 256 * 1024;
 

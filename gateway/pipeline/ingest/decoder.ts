@@ -10,7 +10,8 @@ import type { Arrival, Decoded, DecodedMessage, DecoderOptions, Slice } from './
 import type { Fetched, ShardProgress } from './fetched.ts';
 import { GeneralDecoder, TIE_BREAKS } from './general-decoder.ts';
 import { NameResolver } from './name-resolver.ts';
-import { Plans, Scanner } from './plans/index.ts';
+import { Plans } from './plans/plans.ts';
+import { Scanner } from './plans/template.ts';
 
 const SLICE_CAPACITY = 512;
 const NO_HISTORY = new RuleHistory();

@@ -4,4 +4,4 @@ export type { Amendment } from './letters.ts';
 export type { RetimeTarget } from './move.ts';
 export { eraKey, ProvisionalLog, unknownProvisionalFormat } from './provisional-log.ts';
 export { removePoints } from './remove-points.ts';
-export { Retimer, type RetimerOptions } from './retimer.ts';
+export { Retimer } from './retimer.ts';

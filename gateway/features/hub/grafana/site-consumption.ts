@@ -1,6 +1,5 @@
 import { counterOf } from '../../../../core/history/index.ts';
-import type { Clock } from '../../../../core/time/index.ts';
-import { DAY_MS } from '../../../../core/time/units.ts';
+import { type Clock, DAY_MS } from '../../../../core/time/index.ts';
 import { factsOf } from '../../../history/index.ts';
 import { ConsumptionJob, type ConsumptionJobOptions, type Target } from '../../consumption/index.ts';
 import { describeHistory } from '../eras.ts';

@@ -10,8 +10,7 @@ import {
 } from '../../../../core/history/index.ts';
 import { MEASUREMENTS, type Point, ROLLUP_BUCKET_MS, type RollupLevel } from '../../../../core/protocol/index.ts';
 import { outputOf, type StoreConfig, type StoreDeps } from '../../../../core/store-client/index.ts';
-import { inBuckets, type Span } from '../../../../core/time/index.ts';
-import { DAY_MS, HOUR_MS } from '../../../../core/time/units.ts';
+import { DAY_MS, HOUR_MS, inBuckets, type Span } from '../../../../core/time/index.ts';
 import { Archive, clauseOf, type Series } from '../../../archive/archive.ts';
 import { type Edit, editedStores, levelsIn } from '../../../edits/index.ts';
 import { EmbeddedStoreClient } from '../../../outputs/index.ts';

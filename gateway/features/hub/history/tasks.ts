@@ -14,8 +14,7 @@ import {
 } from '../../../../core/hub/history.ts';
 import { isMeshName, type Point, READING_LIMITS } from '../../../../core/protocol/index.ts';
 import { outputOf, type StoreConfig } from '../../../../core/store-client/index.ts';
-import { type Clock, delay, minus, type Span } from '../../../../core/time/index.ts';
-import { DAY_MS } from '../../../../core/time/units.ts';
+import { type Clock, DAY_MS, delay, minus, type Span } from '../../../../core/time/index.ts';
 import { Archive, PAGE_VALUES } from '../../../archive/archive.ts';
 import type { TimeSeriesStore } from '../../../outputs/index.ts';
 import type { Ownership } from '../lineage/lineage.ts';

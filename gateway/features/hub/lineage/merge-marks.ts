@@ -2,8 +2,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { msOf } from '../../../../core/history/index.ts';
 import { fingerprintOf, keyOf, tokenOf } from '../../../../core/hub/history.ts';
 import type { Point } from '../../../../core/protocol/index.ts';
-import { inBuckets, minus, type Span, union } from '../../../../core/time/index.ts';
-import { HOUR_MS } from '../../../../core/time/units.ts';
+import { HOUR_MS, inBuckets, minus, type Span, union } from '../../../../core/time/index.ts';
 import type { Archive } from '../../../archive/archive.ts';
 
 /* A merge leaves a mark for each reading that it moves. Any other reading of its target may be the target's own. */

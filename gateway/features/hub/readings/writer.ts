@@ -3,7 +3,7 @@ import { LatticeError, messageOf } from '../../../../core/errors/index.ts';
 import { msOf } from '../../../../core/history/index.ts';
 import { printable, type Receipt } from '../../../../core/hub/readings.ts';
 import type { Point } from '../../../../core/protocol/index.ts';
-import type { Clock } from '../../../../core/time/index.ts';
+import { type Clock, HOUR_MS } from '../../../../core/time/index.ts';
 import type { Sender } from '../receiver.ts';
 import type { Guard } from './guard.ts';
 import type { HubOutputs } from './outputs.ts';
@@ -31,7 +31,7 @@ export interface WriteOptions {
 export type StoredListener = (from: Sender, points: readonly Point[]) => unknown;
 
 /** Only small, recent batches share a write. A store may reject old points, and finding those must not delay other sites. */
-const GROUPED = { pointsMax: 1_000, ageMsMax: 3_600_000 };
+const GROUPED = { pointsMax: 1_000, ageMsMax: HOUR_MS };
 /** The charge, in values, for a stored reading that is compared with late ones. */
 const READ_COST = 0.1;
 

@@ -6,7 +6,7 @@ import { pointForHub } from '../../../../core/hub/device-name.ts';
 import type { ReadingCounts } from '../../../../core/hub/readings.ts';
 import { SECTION } from '../../../../core/hub/sections.ts';
 import { MEASUREMENTS, type Point, type StampedReading } from '../../../../core/protocol/index.ts';
-import type { Span } from '../../../../core/time/index.ts';
+import { DAY_MS, type Span } from '../../../../core/time/index.ts';
 import type { ReadingBatch } from '../../../series/index.ts';
 import type { Finding, Site } from '../../../wiring/index.ts';
 import type { HistorySource } from '../history/source.ts';
@@ -17,7 +17,7 @@ import { Takeovers } from './takeovers.ts';
 
 /** A large site needs several requests in every interval; only readings older than this are from an outage. */
 const LATE_INTERVALS = 5;
-const REJECTION_SHOWN_MS = 86_400_000;
+const REJECTION_SHOWN_MS = DAY_MS;
 
 /** The sources of the `live` and `backlog` sections. */
 export async function readingsSources(site: Site, context: SourceContext): Promise<Source[]> {

@@ -6,7 +6,7 @@ import { seededRandom } from '../../../../core/random/index.ts';
 import { DedupIndex } from '../../../../gateway/pipeline/accounting/index.ts';
 import { Decoder } from '../../../../gateway/pipeline/ingest/decoder.ts';
 import { keyOf, type ShardProgress } from '../../../../gateway/pipeline/ingest/index.ts';
-import { PLAN_LIMITS } from '../../../../gateway/pipeline/ingest/plans/index.ts';
+import { PLAN_LIMITS } from '../../../../gateway/pipeline/ingest/plans/plans.ts';
 import { type ReadingBatch, SeriesTable } from '../../../../gateway/series/index.ts';
 import { feedMessagesOf } from '../../../core/protocol/feed-messages-of.ts';
 import { sweep } from '../../../support/tier.ts';

@@ -1,2 +1,0 @@
-export { InfluxBucket } from './bucket.ts';
-export { InfluxStore } from './store.ts';

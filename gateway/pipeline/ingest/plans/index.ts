@@ -1,2 +1,0 @@
-export { PLAN_LIMITS, Plans } from './plans.ts';
-export { Scanner } from './template.ts';
