@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest';
-import { type Scan, type Source, sourceWithin } from '../../../../core/history/index.ts';
+import { type Source, sourceWithin } from '../../../../core/history/index.ts';
+import type { Scan } from '../../../../core/history/source.ts';
 import { SECTION } from '../../../../core/hub/sections.ts';
 import { LAST_KEY } from '../../../../core/hub/state.ts';
 import { type Span, systemClock } from '../../../../core/time/index.ts';
