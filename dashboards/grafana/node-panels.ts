@@ -11,7 +11,7 @@ export interface NodePanels<Field extends string> {
   last(title: string, field: Field, width: number, unit?: string): Builder<Panel>;
   level(title: string, fields: Field[], options?: Partial<ChartSpec>): Builder<Panel>;
   /** Counters as per-second rates, ignoring resets. */
-  rate(title: string, fields: Field[], options?: Partial<PanelSpec>): Builder<Panel>;
+  rate(title: string, fields: Field[], options?: Partial<ChartSpec>): Builder<Panel>;
   /** An enumerated field, as a state timeline. */
   states(title: string, field: Field, states: readonly StateSpec[], options?: Partial<PanelSpec>): Builder<Panel>;
 }

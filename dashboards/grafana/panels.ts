@@ -37,7 +37,7 @@ export interface PanelSpec extends PanelQuery {
   /** Grafana's unit id. Default: a plain number, never abbreviated. */
   unit?: string;
   decimals?: number;
-  /** Takes each series' unit from the metric that ends its name. */
+  /** For a panel of readings: whether a series takes its unit from the metric that ends its name. */
   hasMetricUnits?: boolean;
   width: number;
   height?: number;
@@ -65,7 +65,7 @@ function described<T extends AnyPanel>(panel: T, spec: PanelSpec, height = CHART
   if (spec.transformations !== undefined) panel.transformations(spec.transformations);
   if (spec.targets.some(({ alias }) => String(alias).endsWith('($tag_unit)'))) panel.withTransformation(NO_UNIT);
   if (spec.decimals !== undefined) panel.decimals(spec.decimals);
-  if (spec.hasMetricUnits === true) panel.overrides([...metricOverrides(), CONTACT]);
+  if (spec.hasMetricUnits !== undefined) panel.overrides([...(spec.hasMetricUnits ? metricOverrides() : []), CONTACT]);
   return panel;
 }
 

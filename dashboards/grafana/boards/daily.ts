@@ -13,7 +13,7 @@ export function daily(dialect: Dialect): Dashboard {
       title: `${word} ${PICKED} per day`,
       description: dialect.caveat,
       targets: dialect.daily(aggregate, { ...readings, field: PICKED, name: PICKED }),
-      hasMetricUnits: true,
+      hasMetricUnits: !dialect.hasUnits,
       width: 12,
     });
   // Not stacked, since a device may have several counters of one thing.

@@ -16,7 +16,7 @@ const LINES = [
 
 export function device(dialect: Dialect): Dashboard {
   const value = (spec: Omit<PanelSpec, 'width'>, fields?: string) =>
-    stat({ description: dialect.caveat, ...spec, hasMetricUnits: true, width: 6 }, fields).textMode(
+    stat({ description: dialect.caveat, ...spec, hasMetricUnits: !dialect.hasUnits, width: 6 }, fields).textMode(
       BigValueTextMode.ValueAndName,
     );
   const { targets, timeField } = dialect.last(picked);
@@ -24,7 +24,7 @@ export function device(dialect: Dialect): Dashboard {
   const history = meanChart(dialect, {
     title: PICKED,
     targets: LINES.flatMap(([aggregate, word]) => dialect.series(aggregate, { ...picked, name: `${word}: ${PICKED}` })),
-    hasMetricUnits: true,
+    hasMetricUnits: !dialect.hasUnits,
     width: 24,
     height: 10,
   }).noValue('No measurements. A state is drawn above.');
@@ -56,7 +56,12 @@ export function device(dialect: Dialect): Dashboard {
         ...dialect.readingRate({ ...picked, name: 'readings' }),
         width: 12,
       }),
-      table({ title: 'Latest readings', ...dialect.latestReadings(picked), hasMetricUnits: true, width: 12 }),
+      table({
+        title: 'Latest readings',
+        ...dialect.latestReadings(picked),
+        hasMetricUnits: !dialect.hasUnits,
+        width: 12,
+      }),
       ...(unavailable === undefined
         ? []
         : [

@@ -11,12 +11,13 @@ const POINTS_MAX = 250;
 const scope = ['site'] as const;
 const devices = { measurement: MEASUREMENTS.reading, field: PICKED, scope, by: 'device' } as const;
 const picked = { ...devices, name: PICKED };
-const PERCENT_OR_VOLTS = [
-  { id: 'unit', value: 'none' },
-  { id: 'decimals', value: 1 },
-];
+const PERCENT = Object.entries(formatOf(METRICS.battery)).map(([id, value]) => ({ id, value }));
 
-function currentValues({ lastValues: { targets, transformations, keys, columns, description, isConverted } }: Dialect) {
+function currentValues({
+  lastValues: { targets, transformations, keys, columns, description },
+  hasUnits,
+  only,
+}: Dialect) {
   // A row shows the age of its oldest value, so that one dead sensor of a device does not look fresh.
   const age = { field: 'Time', reducer: 'min', name: 'measured' };
   const values = [age, ...columns.map((field) => ({ field, reducer: 'lastNotNull', name: field }))];
@@ -27,7 +28,7 @@ function currentValues({ lastValues: { targets, transformations, keys, columns, 
   const names = Object.fromEntries(values.map(({ field, reducer, name }) => [`${field} (${reducer})`, name]));
   const indexByName = Object.fromEntries([...keys, ...Object.keys(names)].map((name, index) => [name, index]));
   const panel = table({
-    title: 'Current values',
+    title: `Current values${only ? ' (only metrics named after a column)' : ''}`,
     description: `${description} The time range does not apply. "measured" is the age of the oldest value in the row.`,
     targets,
     transformations: [
@@ -42,14 +43,14 @@ function currentValues({ lastValues: { targets, transformations, keys, columns, 
   })
     .overrideByName(age.name, [{ id: 'unit', value: 'dateTimeFromNow' }])
     .overrideByName('door', ON_OFF);
-  return isConverted ? panel : panel.overrideByName('battery', PERCENT_OR_VOLTS);
+  return hasUnits ? panel.overrideByName('battery', PERCENT) : panel;
 }
 
 export function fleet(dialect: Dialect): Dashboard {
   const charts = [
     ...CHARTED.map((name) =>
       meanChart(dialect, {
-        title: METRICS[name].label,
+        title: METRICS[name].label + (dialect.only ? ` (only ${dialect.only(name)})` : ''),
         ...dialect.quantity(name),
         ...formatOf(METRICS[name]),
         width: 12,
@@ -58,14 +59,14 @@ export function fleet(dialect: Dialect): Dashboard {
     meanChart(dialect, {
       title: `${PICKED} by device`,
       targets: dialect.series('mean', picked),
-      hasMetricUnits: true,
+      hasMetricUnits: !dialect.hasUnits,
       width: 12,
     }).noValue('No measurements. States are drawn below.'),
     table({
       title: `${PICKED} range by device`,
       description: `${dialect.caveat} ${WEIGHT}`,
       ...dialect.rangeByDevice(picked),
-      hasMetricUnits: true,
+      hasMetricUnits: !dialect.hasUnits,
       width: 12,
     }),
   ].map((panel) => panel.interval('1m').maxDataPoints(POINTS_MAX));
@@ -84,7 +85,7 @@ export function fleet(dialect: Dialect): Dashboard {
         height: 8,
       }).noValue('0'),
       readingRateChart({
-        title: 'Readings per minute by device',
+        title: `Readings per minute by device (only those with ${PICKED})`,
         ...dialect.readingRate(devices),
         stacked: true,
         width: 20,

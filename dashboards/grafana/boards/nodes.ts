@@ -32,10 +32,13 @@ export function gateways(dialect: Dialect): Dashboard {
     panels: [
       gatewayPanels.last('Uptime', 'uptimeS', 6, 's'),
       gatewayPanels.last('Shards', 'shards', 6),
-      gatewayPanels.last('Devices', 'devices', 6),
+      gatewayPanels.last('Devices per gateway', 'devices', 6),
       gatewayPanels.last('Missing readings', 'missingTotal', 6),
       gatewayPanels.rate('Received per second', ['receivedTotal']),
-      gatewayPanels.rate('Stored per second', ['storedTotal']),
+      gatewayPanels.rate('Stored per second', ['storedTotal'], {
+        stacked: true,
+        description: "Stacked, so the top line is the site's total.",
+      }),
       gatewayPanels.level('End-to-end latency', ['storedP50Ms', 'storedP99Ms'], {
         unit: 'ms',
         description: 'From device timestamp to storage: p50 and p99 over the last minute.',

@@ -48,6 +48,8 @@ export interface Dialect {
   language: Language;
   /** Limits of the figures of readings, for the panels' descriptions. */
   caveat: string;
+  /** Whether the store knows each sensor's unit. Otherwise only a known metric has one, since it is converted before it is stored. */
+  hasUnits?: true;
   /** How far before the range `last` and `states` look. */
   heldDays: number;
   /** One value per interval, and none for an interval without data. `rate` is a counter's increase per second. */
@@ -61,6 +63,8 @@ export interface Dialect {
   cost?: Target;
   /** One value for each local day and counter that has the flag. */
   flaggedDays(flag: 'doubtful' | 'unknown', name: string): Target;
+  /** Which sensors `quantity` finds, if not all. It goes into the title. */
+  only: ((name: string) => string) | undefined;
   /** The mean per interval of each sensor of a quantity. */
   quantity(name: (typeof CHARTED)[number]): PanelQuery;
   /** The last value, and its time in the field `timeField`. */
@@ -68,7 +72,7 @@ export interface Dialect {
   /** A state's last value in each interval. */
   states(selection: Selection): Target[];
   /** Partial rows with the columns `keys`, Time (of a reading) and some of `columns`. */
-  lastValues: Required<PanelQuery> & { keys: string[]; columns: readonly string[]; isConverted?: true };
+  lastValues: Required<PanelQuery> & { keys: string[]; columns: readonly string[] };
   /** Readings per minute in each interval; 0 if none. */
   readingRate(selection: Selection): PanelQuery;
   /** The number of readings in the last minute. */
@@ -80,6 +84,9 @@ export interface Dialect {
   pickers(board: { measurement: string; scope: Scope; isDaily?: boolean }): Picker[];
   alerts(state: 'firing' | 'resolved', scope: Scope): Partial<AnnotationQuery> & Target;
 }
+
+export const AS_STORED =
+  'Values are as stored: at a hub, a metric that is shown without a unit may have changed its unit.';
 
 export const ALERT_MEASUREMENT = 'alert';
 

@@ -38,6 +38,8 @@ const dailySums = (field: string, suffix: string, ...filters: ql.Select['filters
 export const embedded: Dialect = {
   ...influxdb,
   caveat: 'Where raw readings have expired, the figures come from whole minutes or hours.',
+  hasUnits: true,
+  only: undefined,
   heldDays: DAYS,
   series: (aggregate, selection) => [ql.target({ ...lines(aggregate, selection, 'number'), ...ql.PER_INTERVAL })],
   total: (aggregate, selection) => [ql.target(lines(aggregate, selection))],
@@ -72,7 +74,6 @@ export const embedded: Dialect = {
     transformations: [MERGE],
     keys: ROW,
     columns: CURRENT,
-    isConverted: true,
     description: `The last values of the past ${DAYS} days.`,
   },
   readingRate: (selection) => ({ targets: [ql.target({ ...lines('count', selection), ...ql.PER_MINUTE })] }),

@@ -2,6 +2,7 @@
 import { MEASUREMENTS, type RollupPart, rollupField } from '../../../core/protocol/index.ts';
 import {
   ALERT_MEASUREMENT,
+  AS_STORED,
   CURRENT,
   type Dialect,
   MERGE,
@@ -81,7 +82,7 @@ const dailySums = (field: string, suffix: string, ...filters: ql.Select['filters
 /** Plain InfluxQL on the stored measurements. It also works on the embedded store. */
 export const influxdb: Dialect = {
   language: 'influxql',
-  caveat: CAVEAT,
+  caveat: `${CAVEAT} ${AS_STORED}`,
   heldDays: DAYS,
   series(aggregate, selection) {
     const select = { ...lines(aggregate, selection), ...ql.PER_INTERVAL };
@@ -98,6 +99,7 @@ export const influxdb: Dialect = {
     return ql.target(dailySums(field, suffix, ['unit', isEnergy ? '=' : '!=', 'kWh']));
   },
   flaggedDays: (flag, name) => ql.nonzeroDays(dailySums(flag, `: ${name}`)),
+  only: (field) => `the metric "${field}", no other probes`,
   quantity: (field) => ({
     targets: influxdb.series('mean', { ...FLEET, field }),
     description: `Only the metric "${field}"; pick other probes under Metric. ${CAVEAT}`,

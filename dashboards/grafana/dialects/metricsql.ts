@@ -1,6 +1,7 @@
 import { MEASUREMENTS } from '../../../core/protocol/index.ts';
 import {
   ALERT_MEASUREMENT,
+  AS_STORED,
   CURRENT,
   type Dialect,
   MERGE,
@@ -99,7 +100,7 @@ function current(across: string, overTime: string, name: string): string {
 /** For Grafana's Prometheus data source, on VictoriaMetrics. */
 export const metricsql: Dialect = {
   language: 'metricsql',
-  caveat: 'Values are in their stored units.',
+  caveat: AS_STORED,
   heldDays: DAYS.held,
   series: (aggregate, selection) => labelled(aggregated(aggregate, selection, INTERVAL), selection),
   total: (aggregate, selection) => [target(aggregated(aggregate, selection, RANGE), 'instant', selection)],
@@ -110,6 +111,7 @@ export const metricsql: Dialect = {
     return target(sums, 'range', { name });
   },
   flaggedDays: (flag, name) => target(`${dailySum(flag)} > 0`, 'range', { name: `${SENSOR_NAME}: ${name}` }),
+  only: (name) => `metrics named like "${name}"`,
   quantity(name) {
     const others = `avg_over_time(${probes(name, `__name__!="reading_${name}"`)}${INTERVAL})`;
     const named = `avg(label_replace(${others},"metric","$1","__name__","reading_(.+)")) by(device,metric)`;

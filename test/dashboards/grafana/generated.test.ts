@@ -81,6 +81,11 @@ describe('the generated files of Grafana', () => {
     expect(ALL.flatMap(({ templating }) => templating?.list ?? []).filter(({ hide }) => hide)).toEqual([]);
   });
 
+  it('has no interval between slashes, where Grafana 11.3 to 11.5 would escape it', () => {
+    for (const { query } of ALL.flatMap(targetsOf).filter(({ rawQuery }) => rawQuery))
+      expect(query).not.toMatch(/\/.*\$__interval.*\//);
+  });
+
   it('opens every chart of the views in the query builder, whose statement equals the text', () => {
     const panels = DASHBOARDS.slice(0, 3).flatMap(({ panels }) => panels as Panel[]);
     for (const { targets = [] } of panels.filter(({ type }) => type.includes('time')))
@@ -107,7 +112,7 @@ describe('the generated files of Grafana', () => {
 
 describe('units', () => {
   const panels = ALL.flatMap((dashboard) => dashboard.panels as Panel[]);
-  const picked = panels.find(({ title }) => title === '$metric')!;
+  const picked = panels.findLast(({ title }) => title === '$metric')!;
 
   it('distinguish 1013 from 1008 in every panel', () => {
     // Skip uptimes, sizes and latencies: Grafana rescales their units, and three digits are enough for them.
@@ -124,9 +129,25 @@ describe('units', () => {
       for (const text of ['101', '007', '12e3']) expect(shown(table, 'device', text), table.title).toBe(text);
   });
 
-  it.each(Object.entries(METRICS))('follow the picked metric %s', (name, { symbol, decimals }) => {
-    expect(shown(picked, `mean: ${name}`, 1013)).toBe(`${(1013).toFixed(decimals)} ${symbol}`.trim());
+  it('never call a battery in volts a percentage', () => {
+    // This table selects by quantity, which a battery in volts does not have.
+    const others = panels.filter(({ title }) => title !== 'Current values');
+    for (const panel of others.filter(({ fieldConfig }) => fieldConfig?.defaults.unit === 'none'))
+      for (const name of ['battery', 'mean: battery_2'])
+        expect(shown(panel, name, 3.6), panel.title).toMatch(/^3.60*$/);
   });
+
+  it("are not guessed from a sensor's label", () => {
+    for (const panel of DASHBOARDS.flatMap(({ panels }) => panels as Panel[]))
+      if (panel.title?.includes('$metric')) expect(shown(panel, 'power', 1), panel.title).toBe('1');
+  });
+
+  it.each(Object.entries(METRICS).filter(([name]) => name !== 'battery'))(
+    'follow the picked metric %s',
+    (name, { symbol, decimals }) => {
+      expect(shown(picked, `mean: ${name}`, 1013)).toBe(`${(1013).toFixed(decimals)} ${symbol}`.trim());
+    },
+  );
 
   it.each([
     ['inside.temperature', '21.5 °C'],

@@ -3,7 +3,7 @@ import { DASHBOARDS, INFLUXDB_DASHBOARDS, VICTORIAMETRICS_DASHBOARDS } from '../
 import { releasedDashboards, releases } from '../../compatibility/releases.ts';
 import { describeWithPeers, isInstalled } from '../../support/peers.ts';
 import { sweep } from '../../support/tier.ts';
-import { DashboardView, gapsOf, type Line, type Range, shown } from '../support/grafana-view.ts';
+import { DashboardView, gapsOf, type Line, type Range, shortTitle, shown } from '../support/grafana-view.ts';
 import { PANEL_CHECKS } from '../support/panel-checks.ts';
 import {
   DAY,
@@ -137,7 +137,7 @@ function suite(site: SeededSite): void {
       rows.filter(({ device }) => device !== 'attic' || view.value('resolution') !== 'reading');
     const figures = { readings: visible(site.readings), days: visible(days), rolledUpMs: site.rolledUpMs, consumption };
     for (const { title = '' } of view.panels) {
-      const check = PANEL_CHECKS[name]?.[title];
+      const check = PANEL_CHECKS[name]?.[shortTitle(title)];
       if (check === undefined) throw new Error(`"${title}" of ${name} has no entry in PANEL_CHECKS`);
       await check({ view, title, range, isMetricsQl, set, sensors, ...figures }).catch((error) => {
         throw Object.assign(error, { message: `"${title}" for ${Object.values(picks)}: ${error.message}` });
@@ -224,6 +224,13 @@ function suite(site: SeededSite): void {
     await expectData(NODE_BOARDS, RECENT['15 minutes'], released);
   });
 
+  it("shows each running gateway's devices, and stacks the rates to the site's total", async () => {
+    const view = await open('gateways', last(HOUR));
+    expect(Object.keys(await view.stats('Devices per gateway'))).toEqual(['gateway-1']);
+    expect(await view.drawn('Stored per second')).toHaveLength(2);
+    expect(view.panel('Stored per second').fieldConfig?.defaults.custom.stacking.mode).toBe('normal');
+  });
+
   it("shows a node's outage as one gap in every chart", async () => {
     let checked = 0;
     for (const name of NODE_BOARDS) {
@@ -303,7 +310,7 @@ function suite(site: SeededSite): void {
       '21.0 °C',
       'Closed',
       'on',
-      site.driver === 'embedded' ? '88 %' : '88.0',
+      site.driver === 'embedded' ? '88 %' : '88',
     ]);
   });
 

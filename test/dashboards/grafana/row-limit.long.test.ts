@@ -10,6 +10,7 @@ import { DashboardView } from '../support/grafana-view.ts';
 
 const DAY_MS = 86_400_000;
 const READINGS = 20 * 720;
+/** The views apply the limit to each sensor, so only the devices together exceed it. */
 const DEVICES = 4;
 const LOGIN = ownLogin({ siteKey: SITE_KEY }, 'gateway', 'gateway-1');
 const toMs = (Math.floor(Date.now() / DAY_MS) - 1) * DAY_MS;

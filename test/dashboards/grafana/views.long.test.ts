@@ -151,6 +151,29 @@ describe.each([
     );
   });
 
+  it("offer each step of the manual's panel and alert in the query builder", async () => {
+    const view = await open(account, 'fleet');
+    const where = `"quantity"::tag = 'temperature'`;
+    const offers = {
+      'SHOW MEASUREMENTS LIMIT 100': 'lattice_value',
+      'SHOW MEASUREMENTS WITH MEASUREMENT =~ /(?i)val/ LIMIT 100': 'lattice_value',
+      [`SHOW MEASUREMENTS WHERE ${where} LIMIT 100`]: 'lattice_value',
+      'SHOW FIELD KEYS FROM "lattice_value"': 'value',
+      'SHOW TAG KEYS FROM "lattice_value"': 'sensor',
+      'SHOW TAG VALUES FROM "lattice_value" WITH KEY = "quantity"': 'temperature',
+      [`SHOW TAG VALUES FROM "lattice_value" WITH KEY = "location" WHERE ${where}`]: 'rooms',
+    };
+    for (const [query, choice] of Object.entries(offers)) expect(await view.variable(query), query).toContain(choice);
+    const [policy] = await view.variable('SHOW RETENTION POLICIES on "lattice"');
+    for (const from of ['"lattice_value"', `"${policy}"."lattice_value"`]) {
+      const query = `SELECT mean("value") FROM ${from} WHERE (${where} AND "location"::tag = 'rooms') AND $timeFilter GROUP BY time($__interval), "sensor"::tag fill(none) ORDER BY time ASC`;
+      const lines = (
+        await view.load({ type: 'timeseries', targets: [{ query, alias: '$tag_sensor' } as never] })
+      ).flat();
+      expect(lines.map(({ name, values }) => [name, values.at(-1)])).toEqual([[LABELS['room'], 8.2]]);
+    }
+  });
+
   it('find a device by its label, and show its exported readings', async () => {
     expect((await open(account, 'device')).choices).toMatchObject({
       label: devices.map((name) => LABELS[name]),

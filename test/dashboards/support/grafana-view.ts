@@ -128,7 +128,7 @@ export class DashboardView {
   }
 
   panel(title: string): Panel {
-    const panel = this.panels.find((each) => each.title === title);
+    const panel = this.panels.find((each) => each.title === title || shortTitle(each.title) === title);
     if (panel === undefined) throw new Error(`no panel "${title}"`);
     return panel;
   }
@@ -291,6 +291,9 @@ export class DashboardView {
     return ((await response.json()) as { data: T }).data;
   }
 }
+
+/** A panel's title without the note on what it leaves out. */
+export const shortTitle = (title = ''): string => title.replace(/ \(only .*/, '');
 
 const legend = (format: string, tags: Line['tags']): string =>
   format.replace(/\{\{(\w+)\}\}/g, (_, tag: string) => tags[tag] ?? '');

@@ -83,6 +83,7 @@ function expectLines(
 const quantity = (name: string) => async (each: Case) => {
   says(each, 'Each reading has the same weight');
   if (isPlain(each)) says(each, 'pick other probes');
+  expect(each.view.panel(each.title).title?.includes('(only ')).toBe(isPlain(each));
   const lines = (await each.view.drawn(each.title)).map((line): [string, Line] => {
     const tags =
       each.sensors.find(({ sensor, quantity }) => sensor === line.tags['sensor'] && quantity === name) ?? line.tags;

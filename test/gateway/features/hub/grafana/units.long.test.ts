@@ -11,14 +11,14 @@ import { SiteList } from '../../../../../gateway/features/hub/grafana/site-list.
 import { siteSensors } from '../../../../../gateway/features/hub/grafana/site-sensors.ts';
 import { createStore } from '../../../../../gateway/outputs/index.ts';
 import { cleanup } from '../../../../broker/support/harness.ts';
-import { DashboardView } from '../../../../dashboards/support/grafana-view.ts';
+import { DashboardView, shown as textOf } from '../../../../dashboards/support/grafana-view.ts';
 import { PASSWORD, startEmbedded, startInfluxd, startVictoriaMetrics, USERNAME } from '../../../../store/servers.ts';
 import { eventually } from '../../../../support/eventually.ts';
 import { describeWithPeers } from '../../../../support/peers.ts';
 import { TestHub } from '../directory-fixture.ts';
 
 const TITLE = 'shows a sensor from its change of unit, and the others in full';
-const AS_STORED = 'shows the values of a sensor whose unit has changed as stored, and never as a temperature';
+const AS_STORED = 'shows the values of a sensor whose unit has changed without a unit in every panel';
 const probe = (unit: string) => ({
   state: 'online',
   staleAfterMs: 1,
@@ -88,6 +88,15 @@ async function check(server: { url: string; stop(): Promise<unknown> }, driver: 
   if (isVictoria) expect(device.value('metric:text')).toMatch(/\(°C since .{16} UTC\)$/);
   if (driver !== 'embedded') {
     expect(await device.stats('Maximum')).toEqual({ probe: '39' });
+    const texts: string[] = [];
+    for (const view of [fleet, device, daily])
+      for (const panel of view.panels)
+        for (const { name, values } of (await view.load(panel)).flat())
+          if (values.some((value) => value === -4 || value === 41))
+            texts.push(`${view.filled(panel.title ?? '')}, ${name}: ${textOf(panel, name, -4)}`);
+    expect(texts.length).toBeGreaterThan(8);
+    for (const text of texts) expect(text).toMatch(/^[^°]*: -4$/);
+    expect(device.panel('Maximum').description).toContain('may have changed its unit');
     expect(await shown(fleet, 'Temperature')).toEqual(new Set());
     expect((await fleet.rows('Current values')).filter((row) => 'temperature' in row)).toEqual([]);
     return;
