@@ -1,5 +1,5 @@
 import { resolve } from 'node:path';
-import { LatticeError, messageOf } from '../../core/errors/index.ts';
+import { LatticeError } from '../../core/errors/index.ts';
 import { callGateways, type Input } from '../../core/gateway-client/index.ts';
 import { gatewayWarnings } from '../../core/gateway-client/warnings.ts';
 import { type Endpoints, loadEndpoints } from '../../core/local-mesh/index.ts';
@@ -45,17 +45,6 @@ export async function ownName(
     // A command that was given a broker needs no data folder.
     if (error instanceof LatticeError) return name;
     throw error;
-  }
-}
-
-/** A device can be added while the gateways are down, so a failure is only a warning. */
-export async function reuseName({ data }: { data: string }, site: string, device: string): Promise<void> {
-  const what = `the label, location and notes of the removed ${device}`;
-  try {
-    const endpoints = loadEndpoints(resolve(data));
-    if (endpoints.gateways.length > 0) await callGateways(endpoints, DEVICES.reuse, { params: { site, device } });
-  } catch (error) {
-    gatewayWarnings.report?.(`The new device takes over ${what}; check them. ${messageOf(error)}`);
   }
 }
 

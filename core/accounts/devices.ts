@@ -24,24 +24,16 @@ function nextIssue({ directory: { records, lockOuts }, clock }: AccountEditor, d
  * Creates a device account. Resolves with its password's issue number (creation time in Unix seconds), which is high enough to
  * escape earlier revocations. Throws USAGE, ACCOUNT_EXISTS.
  */
-export async function addDevice<C extends Certificate>(
+export function addDevice<C extends Certificate>(
   editor: AccountEditor,
   device: string,
-  options: IssueOptions<C> & {
-    acl: Grants;
-    ownName?: string;
-    httpKind?: string | undefined;
-    poll?: unknown;
-    /** Detaches what belonged to a removed device of this name. */
-    onReuse?(): Promise<unknown>;
-  },
+  options: IssueOptions<C> & { acl: Grants; ownName?: string; httpKind?: string | undefined; poll?: unknown },
 ) {
   editor.assertAvailable(device);
   // The two would share one history, and commands for this name would go to the renamed device's login.
   if ((options.ownName ?? device) !== device)
     throw new LatticeError('ACCOUNT_EXISTS', `${options.ownName} has been renamed to ${device}.`);
   const { records, lockOuts } = editor.directory;
-  if (records.get(device)?.isRemoved) await options.onReuse?.();
   const issue = Math.max(nowS(editor.clock), records.get(device)?.issuedSince ?? 0, lockOuts.get(device) ?? 0);
   return issueCredentials(
     editor,

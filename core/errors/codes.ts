@@ -98,6 +98,10 @@ export const ERROR_CODES = {
     what: 'The file is not a key, or not the key that the data was encrypted with.',
     remedy: 'Nothing was changed. Use the original key file; see docs/encryption.md.',
   },
+  RECORD_UNREADABLE: {
+    what: 'A saved rule, label or other record is damaged, or was written by a newer version.',
+    remedy: 'Upgrade this node if others are newer. Otherwise set the record again, or restore a backup.',
+  },
   DATA_DAMAGED: {
     what: 'A file is truncated or corrupt, and no intact copy of it was found.',
     remedy: 'Check the disk, and restore the file from a copy or the site from a backup.',

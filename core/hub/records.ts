@@ -103,7 +103,15 @@ export const RECORDS = {
     days: texts.max(7).optional(),
     reason: label,
   }),
-  note: z.object({ id: text, device: text, atMs: timeMs, text, by: text, createdAtMs: timeMs }),
+  note: z.object({
+    id: text,
+    device: text,
+    atMs: timeMs,
+    text,
+    by: text,
+    createdAtMs: timeMs,
+    isFormer: z.boolean().exactOptional(),
+  }),
   price: priceSchema,
   about: z.object({
     site: text,

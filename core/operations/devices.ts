@@ -115,11 +115,6 @@ export const DEVICES = {
     ...ofAccount,
     audit: 'device.remove',
   }),
-  reuse: operation('POST /devices/:site/:device/reuse', "Detach a removed device's label, location and notes.", {
-    access: 'operator',
-    isSelfAudited: true,
-    audit: 'device.set',
-  }),
   removeSimulated: operation('POST /simulated-devices/remove', 'Remove the devices that `lattice sim` left behind.', {
     ...ofAccount,
     audit: 'device.remove',

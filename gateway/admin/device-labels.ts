@@ -5,7 +5,7 @@ import { Collection, type CollectionDeps, type Declaration, recordIn } from '../
 export const LABELS_PREFIX = 'lattice/labels/devices/';
 const HEAD_KEY = 'lattice/labels/changed';
 
-/** A removed device keeps its label for its history. A new one must not inherit it, since the location decides who sees it. */
+/** A label stays with a removed name, so that rules by location cover a sensor that is added again. */
 export const LABELS: Declaration<DeviceLabel> = {
   name: 'label',
   prefix: LABELS_PREFIX,
@@ -14,7 +14,6 @@ export const LABELS: Declaration<DeviceLabel> = {
   refs: (label) => [label],
   isKeyedByDevice: true,
   merged: (moved, own) => ({ ...moved, ...own }),
-  reused: () => undefined,
   moveAct: 'device.set',
   moveDetails: (label, device) => ({ device, ...shown(label) }),
   isSaved: true,

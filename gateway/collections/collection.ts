@@ -36,14 +36,14 @@ export class Collection<T = unknown> {
 
   /** The records whose ids begin with `under`, by id, and the ids of the damaged ones. */
   async read(options?: ReadOptions, under = '') {
-    const { prefix } = this.declaration;
+    const { prefix, isTombstone } = this.declaration;
     const range = prefix.endsWith('/') ? { prefix: prefix + under } : { key: prefix };
     const { keyValues, revision } = await this.#deps.group.range(range, options);
     const [records, damaged] = [new Map<string, T>(), [] as string[]];
     for (const entry of keyValues) {
       const [id, record] = [entry.key.slice(prefix.length), this.#recordIn(entry)];
-      if (record === undefined) damaged.push(id);
-      else records.set(id, record);
+      if (record !== undefined) records.set(id, record);
+      else if (!isTombstone?.(entry.value, this.#deps.keys)) damaged.push(id);
     }
     return { records, damaged, revision };
   }

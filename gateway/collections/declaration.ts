@@ -48,6 +48,8 @@ export interface Declaration<T = unknown> {
   /** Default: JSON. */
   encode?(record: T, keys?: SiteKeyRing): string;
   decode?(value: string, keys?: SiteKeyRing): unknown;
+  /** Whether an older release wrote this value instead of deleting the record. */
+  isTombstone?(value: string, keys?: SiteKeyRing): boolean;
   /** The parts of the record that name something. A rename assigns to their fields, unless `moved` is given. */
   refs?(record: T, id: string): Ref[];
   /** For names inside a text or list. It gets every record, and must be idempotent. */
@@ -60,7 +62,7 @@ export interface Declaration<T = unknown> {
   isKeyedByDevice?: boolean;
   /** What such an id holds after a merge. Default: its own record, or else the moved one. */
   merged?(moved: T, own: T | undefined): T | undefined;
-  /** What becomes of such a record when its device is removed, and when another takes the name. Default: it stays. */
+  /** What becomes of such a record when its device is removed, and when another is renamed to its name. Default: it stays. */
   removed?(record: T): T | undefined;
   reused?(record: T): T | undefined;
   /** The records give access, and so follow a rename only on request. */

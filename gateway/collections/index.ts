@@ -2,6 +2,6 @@ export { Collection, type Draft } from './collection.ts';
 export { Collections, type Use } from './collections.ts';
 export type { CollectionDeps, Declaration, NameChange, Ref } from './declaration.ts';
 export { recordIn } from './declaration.ts';
-export { followName, movedScope, releaseName, scopeRefs } from './names.ts';
+export { followName, movedScope, scopeRefs } from './names.ts';
 export { engineOptions, restoredEntry } from './restore.ts';
 export { type RestorePolicy, withFields } from './restore-policy.ts';

@@ -44,25 +44,24 @@ export async function followName<T>(collection: Collection<T>, change: NameChang
   const ids = [...records].flatMap((entry) => (isSame(next(...entry, all), entry) ? [] : entry[0]));
   await changeEach(collection, ids, { from, to, by }, async (draft, id, record) => {
     const [newId, renamed] = next(id, record, moved ? [...(await draft.all()).values()] : []);
-    const after = newId !== id && isMerge ? merged(renamed, await draft.get(newId)) : renamed;
+    const own = await draft.get(newId);
+    const after = newId === id ? renamed : isMerge ? merged(renamed, own) : { ...own, ...renamed };
     draft.set(id, undefined);
     draft.set(newId, after);
     return moveDetails?.(after, newId, change);
   });
 }
 
-/** A name is `overwritten` by a rename, which is allowed only once it has no history. Its records are then deleted. */
-export type Release = 'removed' | 'reused' | 'overwritten';
+export type Release = 'removed' | 'reused';
 
 /** Applies a declaration's `removed` or `reused` to the records of a device. Idempotent. */
 export async function releaseName<T>(collection: Collection<T>, device: string, event: Release) {
-  const { removed, reused } = collection.declaration;
-  const next = { removed, reused, overwritten: reused && (() => undefined) }[event];
+  const next = collection.declaration[event];
   if (next === undefined) return;
   const ids = [...(await collection.read({}, device)).records.keys()].filter((id) => deviceIn(id) === device);
   await changeEach(collection, ids, { device, event }, async (draft, id, record) => {
     draft.set(id, next(record));
-    return collection.declaration.moveDetails?.(next(record), id);
+    return undefined;
   });
 }
 

@@ -17,6 +17,7 @@ export interface SiteEditsOptions {
   timeZone: string;
   nowMs: () => number;
   liveDevices: () => string[];
+  locationOf: (device: string) => Promise<string | undefined>;
   /** The offsets and scales of a device, as text. */
   calibrationsOf: (device: string) => string[];
   /** Gives `move.to` the metric settings and live state of a move. `add` must be called as the live state moves. */
@@ -101,10 +102,11 @@ export class SiteEdits {
   }
 
   async rename(from: string, { to, dryRun }: { to: string; dryRun: boolean }, who: Requester): Promise<MoveResponse> {
-    const { names } = this.#options;
+    const { names, locationOf } = this.#options;
     const resumed = this.#unfinished(from, to);
     if (resumed !== undefined) return resumed;
     const notes = this.#limits({ kind: 'rename' });
+    const inherited = !(await locationOf(from)) && (await locationOf(to));
     const devices = await this.#devices([from], who);
     const own = names.ownName(from);
     if (devices.includes(to) || (to !== own && who.roleOf(to) === 'device' && (names.nameOf(to) ?? to) === to)) {
@@ -116,6 +118,7 @@ export class SiteEdits {
     if (hub !== undefined)
       throw new LatticeError('USAGE', `Names that begin with "${hub}." belong to the devices of ${hub}.`);
     if (own !== to) notes.push(`The device needs no change: it keeps its login and its topics as ${own}.`);
+    if (inherited) notes.push(`It gets the location that ${to} had: ${inherited}.`);
     const move = { kind: 'rename' as const, from, to, summary: `rename ${from} to ${to}` };
     const renamed: Move['names'] = [[own, to]];
     // A device that was merged away or removed may still have the name, and may report again.

@@ -17,6 +17,7 @@ import { polling } from './polling/feature.ts';
 import { prices } from './prices/feature.ts';
 import { problems } from './problems/feature.ts';
 import { prometheus } from './prometheus/feature.ts';
+import { recordCheck } from './record-check/feature.ts';
 import { recovery } from './recovery/feature.ts';
 import { report, reportMails } from './reports/feature.ts';
 import { reserve } from './reserve/feature.ts';
@@ -61,6 +62,7 @@ export const FEATURES: readonly Feature[] = [
   dataImport,
   hub,
   uplink,
+  recordCheck,
   problems,
   polling,
   // Stops first, so that nothing delays the switches' safe state, and polled switches can still be reached.

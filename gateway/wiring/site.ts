@@ -1,6 +1,5 @@
 import type { Logger } from 'pino';
 import { followAccounts } from '../../core/accounts/index.ts';
-import type { AccountDirectory } from '../../core/auth/index.ts';
 import { Authenticator } from '../../core/auth/index.ts';
 import { createInputs } from '../../core/inputs/index.ts';
 import type { DecodeOptions } from '../../core/protocol/index.ts';
@@ -161,15 +160,6 @@ export class Site {
     this.shards === undefined
       ? this.fixedShards.includes(shard)
       : this.shards.settings.hasCopy && this.shards.service.roles.of(shard) === 'owner';
-
-  /** Call it before a device gets an account, so that it inherits nothing from a removed one of its name. */
-  readonly reuseName = async ({ records }: AccountDirectory, ownName: string): Promise<void> => {
-    const [record, device] = [records.get(ownName), this.devices.nameOf(ownName)];
-    if (!record?.isRemoved || record.removedIssue === undefined) return;
-    // A removed device may have returned by itself, as through a hub.
-    const isBack = (this.devices.entry(device)?.lastSeenMs ?? 0) > record.removedIssue * 1_000;
-    if (!isBack) await this.collections.release(device, 'reused');
-  };
 
   /** The CRDT state that the gateways share. */
   get state(): FleetState {

@@ -5,7 +5,7 @@ import { type Convention, type HttpKindName, isHttpKind } from '../../../core/in
 import { DEVICES } from '../../../core/operations/devices.ts';
 import { kindGrants } from '../../../gateway/admin/device-kinds.ts';
 import { AccountAdmin, type AccountOptions, confirmRemoval, validGrants } from '../../clients/account-admin.ts';
-import { ownName, ownNameIn, renamedDevices, reuseName, warnOfUses } from '../../clients/device-names.ts';
+import { ownName, ownNameIn, renamedDevices, warnOfUses } from '../../clients/device-names.ts';
 import { type AclOptions, auditedGrants, changeAcl, grantLines } from './acl.ts';
 import { type CertificateOptions, type DeviceCertificate, requestCertificate } from './certificate.ts';
 import { writeCertificateFiles } from './certificate-files.ts';
@@ -25,14 +25,16 @@ export function deviceAdd(
   return AccountAdmin.run(options, async (admin) => {
     const act = { act: DEVICES.add.audit, details: auditedGrants(acl) };
     const own = await ownName(options, device, true);
+    const kept = admin.directory.records.get(device)?.isRemoved
+      ? ' It has the history, label and location of the removed one, if any.'
+      : '';
     const issued = await addDevice(admin, device, {
       acl,
       ownName: own,
-      onReuse: () => reuseName(options, admin.site, device),
       httpKind,
       ...issueOptions(admin, device, options, audited, act),
     });
-    return credentials(admin, `Added the device ${device}.${grantLines(acl)}`, { device, kind, ...issued });
+    return credentials(admin, `Added the device ${device}.${kept}${grantLines(acl)}`, { device, kind, ...issued });
   });
 }
 

@@ -18,7 +18,7 @@ import {
 } from '../../../core/protocol/index.ts';
 import { systemClock, waitAtMost } from '../../../core/time/index.ts';
 import { AccountAdmin, type AccountOptions, validGrants } from '../../clients/account-admin.ts';
-import { ownName, reuseName } from '../../clients/device-names.ts';
+import { ownName } from '../../clients/device-names.ts';
 import { connectClient, subscribe } from '../../clients/mqtt.ts';
 import { pollingText } from '../../views/polling.ts';
 import { valueRows } from '../../views/value-rows.ts';
@@ -72,7 +72,6 @@ export async function savePolled(
         await addDevice(admin, device, {
           acl: validGrants(options),
           ownName: own,
-          onReuse: () => reuseName(options, admin.site, device),
           poll: polling,
           audit: (_, action) => audit(DEVICES.add.audit, device, polling, action),
         });

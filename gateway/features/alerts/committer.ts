@@ -1,3 +1,4 @@
+import { serial } from '../../../core/collections/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import type { Coordinator, Operation } from '../../cluster/coordination/index.ts';
 import type { Mirror } from './mirror.ts';
@@ -10,7 +11,7 @@ export type Change = (head: Head) => Operation[];
 export class Committer {
   readonly #group: Pick<Coordinator, 'transaction'>;
   readonly #mirror: Mirror;
-  #last: Promise<unknown> = Promise.resolve();
+  readonly #inTurn = serial();
 
   constructor(group: Pick<Coordinator, 'transaction'>, mirror: Mirror) {
     this.#group = group;
@@ -19,9 +20,7 @@ export class Committer {
 
   /** Rejects with FENCED if the change was computed from outdated state, or with a KV store error. */
   commit(change: Change, signal: AbortSignal): Promise<void> {
-    const done = this.#last.then(() => this.#commit(change, signal));
-    this.#last = done.catch(() => {});
-    return done;
+    return this.#inTurn(() => this.#commit(change, signal));
   }
 
   async #commit(change: Change, signal: AbortSignal): Promise<void> {

@@ -50,8 +50,11 @@ export class RuleBook {
 
   /** `next` gets all rules, and returns the new value of the named one; undefined removes it. */
   async change(name: string, { act, details }: Act, next: (rules: Rule[]) => Rule | undefined): Promise<void> {
-    const event = { act, details: { name, ...details } };
-    await this.collection.change(name, event, async (_, draft) => next([...(await draft.all()).values()]));
+    await this.collection.transact(async (draft, guard) => {
+      await guard(HEAD_KEY);
+      draft.act = { act, details: { name, ...details } };
+      draft.set(name, next(await this.rules()));
+    });
   }
 
   async rules(signal?: AbortSignal): Promise<Rule[]> {

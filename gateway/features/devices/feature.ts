@@ -30,7 +30,6 @@ function start({
   devices,
   fleet,
   readings,
-  reuseName,
   state,
   store,
   copies,
@@ -46,14 +45,7 @@ function start({
   return {
     routes(app) {
       warnOfNames(app, devices.warning);
-      deviceRoutes(
-        app,
-        admin,
-        (device) => devices.entry(device) !== undefined,
-        fleet.names,
-        devices.entries,
-        reuseName,
-      );
+      deviceRoutes(app, admin, (device) => devices.entry(device) !== undefined, fleet.names, devices.entries);
       router(app)(DEVICES.batteries, async ({ sees }) => {
         await devices.labels.load();
         const { total, batteries } = await listBatteries(devices.entries(), sees);

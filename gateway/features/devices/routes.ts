@@ -38,7 +38,6 @@ export function deviceRoutes(
   isLive: (device: string) => boolean,
   names: DeviceNames,
   liveDevices: () => DeviceEntry[],
-  reuseName: (accounts: AccountDirectory, ownName: string) => Promise<void>,
 ): void {
   const { config, authenticator, clock } = api;
   const { site, siteKey } = config;
@@ -79,14 +78,9 @@ export function deviceRoutes(
       ownName: names.ownName(device),
       httpKind: isHttpKind(kind) ? kind : undefined,
     };
-    const { issue } = await editDevices(accountSite(), clock, (editor) =>
-      addDevice(editor, device, { ...options, onReuse: () => reuseName(editor.directory, device) }),
-    );
+    const { issue } = await editDevices(accountSite(), clock, (editor) => addDevice(editor, device, options));
     return credentials(device, issue, kind);
   });
-  route(DEVICES.reuse, ({ params }) =>
-    editDevices(accountSite(), clock, ({ directory }) => reuseName(directory, deviceOf(params))),
-  );
   route(DEVICES.rotate, async ({ params, body }, request) => {
     const device = ownNameOf(params);
     return editDevices(accountSite(), clock, async (editor) => {

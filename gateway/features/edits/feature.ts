@@ -64,6 +64,7 @@ class Edits implements Running {
       },
       nowMs: () => site.clock.wallMs(),
       liveDevices: () => site.devices.entries().map(({ device }) => device),
+      locationOf: (device) => site.devices.labels.load().then(() => site.devices.labels.locationOf(device)),
       calibrationsOf: (device) =>
         this.#settingsOf(device).flatMap(([metric, { offset = 0, scale = 1 }]) =>
           offset === 0 && scale === 1 ? [] : `${metric} has offset ${offset} and scale ${scale}`,
@@ -189,8 +190,8 @@ class Edits implements Running {
   async #start(move: Omit<Move, 'id'>, add: (atMs?: number) => Promise<string>): Promise<string> {
     const { site } = this.#site.config;
     // The records under a name that is still being vacated are about to follow their device.
-    if (move.kind === 'rename' && !this.#site.fleet.edits.moving(move.to))
-      await this.#site.collections.release(move.to, 'overwritten');
+    if (move.kind === 'rename' && move.from !== move.to && !this.#site.fleet.edits.moving(move.to))
+      await this.#site.collections.release(move.to, 'reused');
     const [replaced, successor] = move.untilMs === undefined ? [move.to, move.from] : [move.from, move.to];
     const changes = new Map<string, MetricChange>();
     for (const [metric, setting] of this.#settingsOf(replaced))

@@ -14,8 +14,17 @@ const AHEAD_MS_MAX = 300_000;
 export const notes: Feature = { name: 'notes', start: (site) => ({ routes: (app) => serve(router(app), site) }) };
 
 /** Undefined on a gateway without consensus. */
-export function notesOf({ collections: { deps } }: Site): Notes | undefined {
-  return deps && new Notes(deps);
+export function notesOf(site: Site): Notes | undefined {
+  return site.collections.deps && new Notes(site.collections.deps, (device) => reusedSinceMs(site, device));
+}
+
+/** The time of a name's last removal if it is in use again, or else 0. The account records it even while no gateway runs. */
+function reusedSinceMs({ authenticator, clock, devices, fleet }: Site, device: string): number {
+  const { isRemoved, removedIssue = 0 } = authenticator.directory.records.get(devices.ownName(device)) ?? {};
+  const atMs = removedIssue * 1_000;
+  const isInUse = !isRemoved || (devices.entry(device)?.lastSeenMs ?? 0) >= atMs;
+  // A later merge has brought older notes that do belong here.
+  return isInUse && atMs <= clock.wallMs() && fleet.names.mergedWith(device, atMs).length === 0 ? atMs : 0;
 }
 
 function serve(route: Route, site: Site): void {

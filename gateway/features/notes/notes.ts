@@ -22,8 +22,11 @@ export const NOTE_RECORDS: Declaration<Note> = {
 /** People's notes on the history of devices. */
 export class Notes {
   readonly records: Collection<Note>;
+  readonly #sinceMs: (device: string) => number;
 
-  constructor(deps: CollectionDeps) {
+  /** Notes written before `sinceMs` are about an earlier device of that name. */
+  constructor(deps: CollectionDeps, sinceMs = (_device: string) => 0) {
+    this.#sinceMs = sinceMs;
     this.records = new Collection(NOTE_RECORDS, deps);
   }
 
@@ -36,7 +39,7 @@ export class Notes {
 
   async all(under = ''): Promise<Note[]> {
     const { records } = await this.records.read({ timeoutMs: READ_TIMEOUT_MS }, under);
-    return [...records].flatMap(([id, note]) => (id === `${note.device}/${note.id}` ? note : []));
+    return [...records].flatMap(([id, note]) => (id === `${note.device}/${note.id}` ? this.#marked(note) : []));
   }
 
   /** Throws USAGE at the limit. */
@@ -45,7 +48,7 @@ export class Notes {
     const act = { act: NOTES.add.audit, details: { ...note, ...actor } };
     return this.records.change(`${note.device}/${note.id}`, act, async (_, draft) => {
       const all = [...(await draft.all()).values()];
-      const own = all.filter(({ device, isFormer }) => device === note.device && !isFormer);
+      const own = all.filter((each) => each.device === note.device && !this.#marked(each).isFormer);
       if (all.length < NOTES_MAX.site && own.length < NOTES_MAX.device) return note;
       const limits = `A device can have ${NOTES_MAX.device} notes, and a site ${NOTES_MAX.site}.`;
       throw new LatticeError('USAGE', `${limits} Remove an old one first.`);
@@ -61,5 +64,9 @@ export class Notes {
       draft.set(key, undefined);
       return note;
     });
+  }
+
+  #marked(note: Note): Note {
+    return note.createdAtMs < this.#sinceMs(note.device) ? { ...note, isFormer: true } : note;
   }
 }

@@ -22,8 +22,7 @@ export function add(site: Site, input: Input, request: FastifyRequest) {
     const { polling, moved } = settingsOf(site, editor, input);
     const details = { ...input.params, ...auditDetails(polling, {}), moved: moved.map(([name]) => name) };
     const audit: Audit = (_, action) => auditedRequest(site.admin, request, details, action);
-    const onReuse = () => site.reuseName(editor.directory, device);
-    await addDevice(editor, device, { acl: mergeGrants({}), poll: polling, audit, onReuse });
+    await addDevice(editor, device, { acl: mergeGrants({}), poll: polling, audit });
     for (const [name, poll] of moved) await editor.write(name, { role: 'device', isRemoved: false, poll });
   });
 }

@@ -62,7 +62,6 @@ POST /devices/:site/:device/polling/preview admin console device.preview
 POST /devices/:site/:device/polling admin console device.add
 POST /data/import operator console data.import
 POST /simulated-devices/remove admin console device.remove
-POST /devices/:site/:device/reuse operator device.set
 POST /devices/:site/:device/rotate admin console device.rotate
 POST /devices/:site/:device/call operator console device.call
 POST /devices/:site/:device/label operator console device.set

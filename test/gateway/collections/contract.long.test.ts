@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, type MockInstance, vi } from 'vitest';
 import { callSite } from '../../../cli/clients/gateway-api.ts';
 import { DEVICES } from '../../../core/operations/devices.ts';
+import { LABELS } from '../../../gateway/admin/index.ts';
 import type { ReadOptions } from '../../../gateway/cluster/coordination/index.ts';
 import type { Declaration } from '../../../gateway/collections/index.ts';
 import { refsOf } from '../../../gateway/collections/names.ts';
@@ -122,12 +123,10 @@ describe.each([
   ['renamed to', 'h', ['device add other', 'device rename other h']],
 ])('after another device is %s a removed name', (how, device, commands) => {
   beforeAll(() => given(device, `device remove ${device} --yes`, ...commands));
-  each("$name does not pass on the removed device's own record", (declaration) =>
+  each('$name keeps what it declares', (declaration) =>
     eventually(async () => {
-      const { isKeyedByDevice, removed, reused = removed } = declaration;
-      const records = await read(declaration);
-      expect(records).toEqual(about(declaration, device, how === 'renamed to' && reused ? () => undefined : reused));
-      if (isKeyedByDevice) expect(records).not.toEqual(about(declaration, device));
+      const { removed, reused = removed } = declaration;
+      expect(await read(declaration)).toEqual(about(declaration, device, how === 'renamed to' ? reused : removed));
     }),
   );
 });
@@ -139,6 +138,33 @@ it("shows a removed device's notes in its record, but not on the next device of 
   await node.cli('note add k Fitted');
   expect((await node.cli('note list k')).match(/Defrosted|Fitted/g)).toEqual(['Fitted']);
   expect(await notesOf(gatewayOf(node))?.list({ device: 'k' })).toHaveLength(2);
+});
+
+it.each([
+  ['m', ['device add m']],
+  ['n', ['device add spare', 'device set spare --label Spare', 'device rename spare n']],
+])('keeps the location of %s, and its notes for records, after %j', async (device, commands) => {
+  const before = [`device add ${device}`, `device set ${device} --location Cellar`, `note add ${device} Defrosted`];
+  let said = '';
+  for (const command of [...before, `device remove ${device} --yes`, ...commands]) said = await node.cli(command);
+  expect(said).toContain('location');
+  expect((await read(LABELS)).get(device)).toMatchObject({ location: 'Cellar' });
+  expect(await notesOf(gatewayOf(node))?.list({ device })).toMatchObject([{ text: 'Defrosted', isFormer: true }]);
+});
+
+it('does not pass notes on to a device that returns without being added', async () => {
+  for (const command of ['device add r', 'note add r Defrosted', 'device remove r --yes']) await node.cli(command);
+  await eventually(async () => {
+    await node.cli('pub mesh/v1/home/r/state {"temperature":4}');
+    expect(await node.cli('note list r')).not.toContain('Defrosted');
+  });
+});
+
+it('keeps the notes of a replaced sensor whose successor was once removed', async () => {
+  const commands = ['device add p', 'note add p Defrosted', 'device add q', 'device remove q --yes', 'device add q'];
+  for (const command of commands) await node.cli(command);
+  await node.cli('device merge p q --keep new --yes');
+  expect(await node.cli('note list q')).toContain('Defrosted');
 });
 
 describe('after a restore', () => {

@@ -235,7 +235,6 @@ export const NO_NAMES = [
   'POST /dead-letters/discard',
   'POST /gaps/acknowledge',
   // It does nothing to a present device; the collections' contract test covers it.
-  'POST /devices/x/x/reuse',
   // A scope's patterns are stored as given, and matched by `visibility` at each use.
   'user add',
   'user set',

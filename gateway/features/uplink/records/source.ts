@@ -10,7 +10,7 @@ import type { Coordinator } from '../../../cluster/coordination/index.ts';
 import type { Site } from '../../../wiring/index.ts';
 import { alerts } from '../../alerts/feature.ts';
 import { completeSinceMs } from '../../alerts/index.ts';
-import { Notes } from '../../notes/notes.ts';
+import { notesOf } from '../../notes/feature.ts';
 import { readPrices } from '../../prices/prices.ts';
 import type { Outgoing, Source } from '../source.ts';
 import { actsAfter, itemsOf } from './items.ts';
@@ -48,7 +48,7 @@ export function recordsSource(site: Site): Source {
     const audit = cursor && (await actsAfter({ range }, cursor, settings.current.timeZone, bytesMax));
     // Each change of a note is audited.
     if (!audit || notes.version !== String(audit.to))
-      notes = { version: String(audit?.to), all: await new Notes(log).all() };
+      notes = { version: String(audit?.to), all: (await notesOf(site)?.all()) ?? [] };
     const [{ engine }, { edits, names }] = [service, site.fleet];
     const version = `${notes.version} ${engine.mirror.rulesVersion} ${names.revision}`;
     if (replayed?.version !== version) replayed = { version, past: await service.past(edits.edits, { range }) };

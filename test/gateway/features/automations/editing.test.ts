@@ -32,6 +32,14 @@ test("a location's rename leaves the switch on, and refuses an edit that began b
   await expect(site.add({ revision })).rejects.toThrow('changed meanwhile');
 });
 
+test('a change that is refused because of a damaged automation is not saved', async () => {
+  await site.add({});
+  const { collection } = site.book;
+  await site.settle(site.group.put(`${collection.declaration.prefix}other`, '{'));
+  await expect(site.settle(site.service.setPaused('fan', true, 'ada'))).rejects.toThrow('other cannot be read');
+  expect(await site.settle(collection.get('fan'))).toMatchObject({ isPaused: false });
+});
+
 describe('an edit', () => {
   test('keeps the actions, and is refused after another change', async () => {
     const { revision, onEnter } = await site.add({ onEnter: ['webhook http://127.0.0.1:10100/secret'] });

@@ -1,0 +1,31 @@
+import { repeat } from '../../../core/time/index.ts';
+import type { Collection } from '../../collections/index.ts';
+import type { Feature, Finding } from '../../wiring/index.ts';
+
+const CHECK_MS = 60_000;
+/** An intact collection is read only at every so many checks. */
+const INTACT_EVERY = 60;
+const NAMED_MAX = 10;
+
+/** Reports the records that the collections skip because they cannot be read. */
+export const recordCheck: Feature = {
+  name: 'record-check',
+  start({ clock, collections }) {
+    const found = new Map<Collection, Finding[]>();
+    let checks = 0;
+    const timer = repeat(clock, CHECK_MS, async () => {
+      const isFull = checks++ % INTACT_EVERY === 0;
+      for (const each of collections.all.filter((one) => isFull || found.get(one)?.length !== 0)) {
+        // An unreachable KV store is reported elsewhere.
+        const read = await each.read({ consistency: 'serializable' }).catch(() => undefined);
+        if (read === undefined) return;
+        const findings = read.damaged.slice(0, NAMED_MAX).map((id) => ({
+          code: 'RECORD_UNREADABLE',
+          reason: `A saved ${each.declaration.name} cannot be read${id && `: ${id}`}.`,
+        }));
+        found.set(each, findings);
+      }
+    });
+    return { findings: () => [...found.values()].flat(), stop: () => timer.cancel() };
+  },
+};
