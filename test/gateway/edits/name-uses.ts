@@ -234,7 +234,6 @@ export const NO_NAMES = [
   'POST /dead-letters/replay',
   'POST /dead-letters/discard',
   'POST /gaps/acknowledge',
-  // It does nothing to a present device; the collections' contract test covers it.
   // A scope's patterns are stored as given, and matched by `visibility` at each use.
   'user add',
   'user set',
