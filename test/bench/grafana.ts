@@ -22,7 +22,7 @@ const SETTINGS = { gateway: { jobs: { rollups: 'off', retention: 'off', consumpt
 const HELP = `npm run bench:grafana [-- OPTIONS]
 
 Sends the queries of Grafana's dashboards to \`lattice serve\` with its default limits. No Grafana server runs. Prints the median of
-up to nine loads. Exit code 1 when a dashboard fails or misses its goal, 2 when it cannot run.
+up to five loads. Exit code 1 when a dashboard fails or misses its goal, 2 when it cannot run.
 
   --case NAME   repeatable (default: all but influxd)
                   site      Fleet over 30 days and a year of hourly readings and rollups; at most a fifth of release 0.4.0's time

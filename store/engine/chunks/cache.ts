@@ -29,15 +29,24 @@ export class ChunkCache {
     }
     const chunk = file.read(at);
     if (chunk === undefined) return undefined;
-    const bytes = chunk.bytesMax;
-    this.#chunks.set(key, { chunk, bytes, isUsed: true });
-    this.#bytes += bytes;
+    this.#chunks.set(key, { chunk, bytes: 0, isUsed: true });
+    chunk.onDecoded = () => this.#account(key);
+    this.#account(key);
+    return chunk;
+  }
+
+  /** Counts a chunk at its present size, and evicts others to make room. */
+  #account(key: number): void {
+    const grown = this.#chunks.get(key);
+    if (grown === undefined) return;
+    this.#bytes += grown.chunk.bytes - grown.bytes;
+    grown.bytes = grown.chunk.bytes;
     for (const [oldest, entry] of this.#chunks) {
-      if (this.#bytes <= this.#bytesMax || oldest === key) break;
+      if (this.#bytes <= this.#bytesMax) break;
+      if (oldest === key) continue;
       this.#chunks.delete(oldest);
       this.#bytes -= entry.bytes;
     }
-    return chunk;
   }
 
   /** Drops the chunks that were not read since the last call. */

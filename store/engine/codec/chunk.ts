@@ -12,6 +12,8 @@ import { SectionReader, type SectionWriter } from './words.ts';
  *   per column  u32 x 2: field id, byte length; then the column
  */
 const UNIT_EXPONENTS = [9, 6, 3];
+/** Most readings have no more fields than this. Rollups have many more, of which a query decodes few. */
+const RESERVED_COLUMNS = 4;
 
 /** Rows sorted by series and time. */
 export interface ChunkRows {
@@ -61,8 +63,9 @@ export class Chunk {
   readonly #packed = new Map<number, Uint8Array>();
   readonly #columns = new Map<number, Column>();
   readonly #era: number;
-  /** Memory use with every column decoded. */
-  readonly bytesMax: number;
+  readonly #fixedBytes: number;
+  /** Called when `bytes` may have grown. */
+  onDecoded: (() => void) | undefined;
 
   /** Throws RangeError on invalid bytes. */
   constructor(era: number, payload: Uint8Array) {
@@ -86,7 +89,13 @@ export class Chunk {
       const [place = 0, bytes = 0] = from.u32(2);
       this.#packed.set(place, from.bytes(bytes));
     }
-    this.bytesMax = payload.length + rows * 8 * (1 + columnCount) + seriesCount * 12;
+    this.#fixedBytes = payload.length + rows * 8 + seriesCount * 12;
+  }
+
+  /** Memory use, with room for the first columns before they are decoded. */
+  get bytes(): number {
+    const reserved = Math.min(this.#packed.size, RESERVED_COLUMNS);
+    return this.#fixedBytes + this.rows * 8 * Math.max(reserved, this.#columns.size);
   }
 
   run(series: number): Run | undefined {
@@ -116,6 +125,7 @@ export class Chunk {
     if (packed === undefined) return undefined;
     const column = readColumn(new SectionReader(packed), this.rows);
     this.#columns.set(place, column);
+    this.onDecoded?.();
     return column;
   }
 

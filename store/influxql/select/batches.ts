@@ -2,11 +2,12 @@ import { getOrCreate } from '../../../core/collections/index.ts';
 import { compareBytes } from '../../../core/line-protocol/index.ts';
 import type { Measurement, Series } from '../../engine/index.ts';
 import type { Expr, MeasurementSource, SelectStatement } from '../ast.ts';
+import { computedOf } from '../computed.ts';
 import { isTransform } from '../functions/index.ts';
 import { TIME_MIN_NS } from '../plan/index.ts';
 import { asRemote } from '../remote.ts';
 import { BYTES } from '../sizes.ts';
-import { planDense } from './dense.ts';
+import { type Column, type Dense, planDense } from './dense.ts';
 import { FieldReader } from './field-reader.ts';
 import { pageFilter } from './limit.ts';
 import { groupsOf, measurementsIn } from './measurement.ts';
@@ -23,6 +24,8 @@ const BATCH_BYTES = 4 * 1024 * 1024;
 const LOCAL_DIVISOR = 32;
 /** The fast path builds a group's rows without yielding. */
 const DENSE_COLUMNS_MAX = 64;
+/** Memory for the results of a view that are computed before their turn. */
+const AHEAD_BYTES = 2 * 1024 * 1024;
 const ROWS_BYTES = 1024 * 1024;
 /** Batch size for remote groups of unknown size, since each batch costs a request. */
 const REMOTE_GROUPS = 16;
@@ -50,9 +53,26 @@ export function tableOf(statement: SelectStatement, options: Options, run: Run, 
   const builder = new RowBuilder(statement);
   const { sources } = statement;
   const sign = options.isDescending ? -1 : 1;
+  const compute = (only: Batch, own: Options) => run.reader.step(() => builder.compute(sources, own, { ...run, only }));
+  /** A view's groups are sorted by label. Computing many at once, in stored order, decodes the chunks that they share only once. */
+  async function* denseBatches(dense: Dense, groups: Batch[], measurement: Measurement, own: Options) {
+    const ahead = computedOf(measurement) ? Math.ceil(AHEAD_BYTES / dense.bytes) : 1;
+    for (let at = 0; at < groups.length; at += ahead) {
+      const some = groups.slice(at, at + ahead);
+      const columns = new Map<Batch, Column[] | undefined>();
+      run.reader.hold((some.length - 1) * dense.bytes);
+      for (const only of some.toSorted((a, b) => (firstOf(a)?.id ?? 0) - (firstOf(b)?.id ?? 0)))
+        columns.set(only, await run.reader.step(() => dense.compute({ ...run, only })));
+      for (const only of some) {
+        const tags = subsetOf((key) => firstOf(only)?.tags.get(key), own.dimensions);
+        yield dense.rowsOf(columns.get(only), { name: measurement.name, tags }) ?? (await compute(only, own));
+      }
+      run.reader.hold((1 - some.length) * dense.bytes);
+    }
+  }
   async function* batches(): AsyncGenerator<Row[]> {
     const byName = Map.groupBy(leavesOf(statement, options, run, builder), ({ measurement }) => measurement.name);
-    for (const [name, leaves] of [...byName].sort(([a], [b]) => sign * compareBytes(a, b))) {
+    for (const [, leaves] of [...byName].sort(([a], [b]) => sign * compareBytes(a, b))) {
       const [first] = leaves as [Leaf];
       const isFiner = options.groupBy.length > options.dimensions.length;
       const isRaw = builder.calls.length === 0 && leaves.length === 1 && sources.includes(first.source);
@@ -65,14 +85,13 @@ export function tableOf(statement: SelectStatement, options: Options, run: Run, 
       const isLocal = !leaves.some(({ measurement }) => asRemote(measurement));
       const isPlain = isLocal && run.reader.columns <= DENSE_COLUMNS_MAX && !leaves.some(({ isPaged }) => isPaged);
       const dense = isPlain ? planDense(statement, builder, own, run) : undefined;
-      const size = Math.ceil(Math.min(...leaves.map(({ groupsMax }) => groupsMax)) / (isLocal ? LOCAL_DIVISOR : 1));
-      for (const only of await split(leaves, own.dimensions, dense ? 1 : size, sign)) {
-        const [batch, [part]] = [{ ...run, only }, only.values()];
-        const tags = subsetOf((key) => part?.series?.[0]?.tags.get(key), own.dimensions);
-        yield await run.reader.step(
-          async () => (await dense?.(batch, { name, tags })) ?? builder.compute(sources, own, batch),
-        );
-      }
+      const size = Math.ceil(
+        Math.min(...leaves.map(({ groupsMax }) => groupsMax)) /
+          (isLocal && !computedOf(first.measurement) ? LOCAL_DIVISOR : 1),
+      );
+      const groups = await split(leaves, own.dimensions, dense ? 1 : size, sign);
+      if (dense) yield* denseBatches(dense, groups, first.measurement, own);
+      else for (const only of groups) yield await compute(only, own);
     }
   }
   return { columns: builder.columns, batches: batches() };
@@ -106,6 +125,7 @@ function leavesOf(
   return leaves;
 }
 
+const firstOf = (batch: Batch): Series | undefined => batch.values().next().value?.series?.[0];
 const seriesOf = ({ run, measurement }: Leaf): readonly Series[] => run.series ?? measurement.series();
 const isLarge = (leaf: Leaf): boolean => seriesOf(leaf).length > leaf.groupsMax;
 

@@ -3,6 +3,7 @@ import { computedOf } from '../computed.ts';
 import { transformerFor } from '../functions/index.ts';
 import { castTo, isNumericKind } from '../operators.ts';
 import { fieldName, kindOfRef, kindOfResult } from '../plan/index.ts';
+import { BYTES } from '../sizes.ts';
 import { foldSeries, isExact, type Passed, partsOf } from '../vector/index.ts';
 import { unitOf } from './call.ts';
 import { FieldReader } from './field-reader.ts';
@@ -19,22 +20,22 @@ import { zonedGrids } from './zoned-grids.ts';
  */
 
 /** A value per window, NaN if it has none. Undefined if all are empty. */
-type Column = number[] | undefined;
+export type Column = number[] | undefined;
 /** Resolves with undefined if the general path is needed. */
 type Compute = (run: Run) => Promise<Column[] | undefined>;
+export type Dense = NonNullable<ReturnType<typeof planDense>>;
 type Axis = NonNullable<ReturnType<typeof axisOf>>;
 
 const WINDOWS_MAX = 4_096n;
 const FUNCTIONS: ReadonlySet<string> = new Set(['count', 'sum', 'mean', 'min', 'max']);
 
-/** A function that computes the rows of a local batch of one group. Undefined if the statement needs the general path. */
+/** Functions that compute the columns of a local batch of one group, and turn them into rows. Undefined if the statement needs the general path. */
 export function planDense(statement: SelectStatement, builder: RowBuilder, options: Options, run: Run) {
   const { fill } = options;
   const axis = options.isDescending || fill === 'previous' || fill === 'linear' ? undefined : axisOf(options);
   const compute = axis && planCalls(statement, builder, options, run, axis);
   if (axis === undefined || compute === undefined) return undefined;
-  return async (batch: Run, { name, tags }: Pick<Row, 'name' | 'tags'>): Promise<Row[] | undefined> => {
-    const columns = await compute(batch);
+  const rowsOf = (columns: Column[] | undefined, { name, tags }: Pick<Row, 'name' | 'tags'>): Row[] | undefined => {
     if (!columns?.some(Boolean)) return columns && [];
     const gaps = builder.calls.map((call, at) => {
       if (typeof fill === 'number') return kindOfResult(call) ? castTo(fill, kindOfResult(call)) : null;
@@ -46,6 +47,11 @@ export function planDense(statement: SelectStatement, builder: RowBuilder, optio
       if (values !== undefined) rows.push({ name, tags, timeNs: axis.starts[at] as bigint, values });
     }
     return rows;
+  };
+  return {
+    compute,
+    rowsOf,
+    bytes: BYTES.group + Float64Array.BYTES_PER_ELEMENT * axis.starts.length * builder.calls.length,
   };
 }
 

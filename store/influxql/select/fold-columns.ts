@@ -56,6 +56,8 @@ export async function foldColumns(
       series: some.map(({ series }) => series),
     }));
   });
+  // Neighbouring series share chunks, which are then decoded only once.
+  if (computed) lists.sort((a, b) => (a.series[0] as Series).id - (b.series[0] as Series).id);
   const members = lists.flatMap(({ series }) => series);
   const ranges = await gridsOf(measurement, members, calls, options, rangeWithin(options, run));
   if (ranges === undefined) return false;

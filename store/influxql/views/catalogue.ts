@@ -1,6 +1,6 @@
 import { getOrCreate } from '../../../core/collections/index.ts';
 import { MEASUREMENTS, ROLLUP_LEVELS, type RollupLevel } from '../../../core/protocol/index.ts';
-import type { Database, Measurement, Series } from '../../engine/index.ts';
+import { type Database, inStoredOrder, type Measurement, type Series } from '../../engine/index.ts';
 import { type QueryContext, yieldTurn } from '../context.ts';
 import { TIME_MAX_NS, TIME_MIN_NS } from '../plan/index.ts';
 import { type Facts, plainFacts, readList, type SensorList } from './sensor-list.ts';
@@ -47,13 +47,13 @@ export async function listsOf(context: ViewContext): Promise<Map<string, SensorL
   return lists;
 }
 
-/** The sensors that the user may see, of all devices that have readings or rollups. */
+/** The sensors that the user may see, of all devices that have readings or rollups, in the order of their stored series. */
 export async function sensorsOf(context: ViewContext): Promise<Facts[]> {
   const [{ sees = () => true, warnings, devices }, lists] = [context, await listsOf(context)];
   let unlisted = 0;
   for (const level of ['raw', ...ROLLUP_LEVELS] as const) {
     const measurement = measurementAt(context.home, level, MEASUREMENTS.reading);
-    for (const [at, series] of measurement?.series().entries() ?? []) {
+    for (const [at, series] of inStoredOrder(measurement?.series()).entries()) {
       if (at % 1_000 === 0) await yieldTurn(context);
       const [site = '', device] = [series.tags.get('site'), series.tags.get('device')];
       if (device === undefined || !sees(site, device)) continue;

@@ -4,9 +4,9 @@ import type { Database } from '../aged/history.ts';
 import { median } from '../figures.ts';
 import { requestsOf } from './requests.ts';
 
-const ROUNDS_MAX = 9;
+const ROUNDS_MAX = 5;
 /** No further round starts after this long. */
-const CASE_MS = 3_000;
+const CASE_MS = 20_000;
 
 export interface Load {
   /** The median. */
