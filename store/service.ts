@@ -6,7 +6,7 @@ import { Authenticator } from '../core/auth/index.ts';
 import { useEncryption } from '../core/encryption/index.ts';
 import { messageOf } from '../core/errors/index.ts';
 import { listenError, type Service } from '../core/process/index.ts';
-import { type Clock, OnDemandTimer, repeat } from '../core/time/index.ts';
+import { type Clock, HOUR_MS, OnDemandTimer, repeat } from '../core/time/index.ts';
 import { secureApp, trustConfigured } from '../core/tls/index.ts';
 import type { StoreProcessConfig } from './config.ts';
 import { daysReader } from './days.ts';
@@ -25,7 +25,6 @@ export interface StoreService extends Service {
 const SPACE_MS = { interval: 30_000, afterDeletion: 2_000 };
 /** Changed days are summarized in the background, so that `status` need not wait for that. */
 const SUMMARIES = { intervalMs: 600_000, dutyCycle: 0.01 };
-const MS_PER_HOUR = 3_600_000;
 const NS_PER_HOUR = 3_600_000_000_000n;
 
 /** Opens the files and listens, also at `localPort` for a `LocalStore`. Throws DATA_LOCKED, PORT_TAKEN, DISK_FAILED. */
@@ -47,7 +46,7 @@ export async function startStore(
     onRepaired: (file) => log.warn({ file }, 'repaired a damaged file; nothing was lost'),
     onClockAhead: (aheadMs) =>
       log.warn(
-        { aheadHours: Math.round(aheadMs / MS_PER_HOUR) },
+        { aheadHours: Math.round(aheadMs / HOUR_MS) },
         "clock is far ahead of this store's last activity; retention is paused for an hour",
       ),
   });

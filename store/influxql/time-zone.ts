@@ -1,10 +1,10 @@
 import { getOrCreate } from '../../core/collections/index.ts';
+import { DAY_MS } from '../../core/time/index.ts';
 
 const NS_PER_MS = 1_000_000n;
 const NS_PER_MINUTE = 60_000_000_000n;
 /** Zone offsets change only on quarter-hour boundaries. */
 const MS_PER_STEP = 900_000;
-const MS_PER_DAY = 86_400_000;
 const CACHE_MAX = 10_000;
 
 /** Cached: creating a formatter costs about 50 times as much as using it. Offsets are keyed by quarter hour. */
@@ -14,10 +14,10 @@ const ZONES_MAX = 10;
 /** The time zone's offset from UTC at a timestamp; positive east of UTC. */
 export function zoneOffsetNs(zone: string, timeNs: bigint): bigint {
   const ms = Number(timeNs / NS_PER_MS);
-  const dayMs = Math.floor(ms / MS_PER_DAY) * MS_PER_DAY;
+  const dayMs = Math.floor(ms / DAY_MS) * DAY_MS;
   // Offsets change at most once a day, so equal offsets at both ends hold for the whole day.
   const offset = offsetAtMs(zone, dayMs);
-  if (offset === offsetAtMs(zone, dayMs + MS_PER_DAY)) return offset;
+  if (offset === offsetAtMs(zone, dayMs + DAY_MS)) return offset;
   return offsetAtMs(zone, Math.floor(ms / MS_PER_STEP) * MS_PER_STEP);
 }
 

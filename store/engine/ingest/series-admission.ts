@@ -1,9 +1,9 @@
+import { HOUR_MS } from '../../../core/time/index.ts';
+
 export interface SeriesLimits {
   seriesMax: number;
   newSeriesPerHourMax: number;
 }
-
-const MS_PER_HOUR = 3_600_000;
 
 /**
  * Limits series cardinality and the rate of new series, so that a counter or address in a tag cannot exhaust memory. Points of
@@ -31,7 +31,7 @@ export class SeriesAdmission {
     if (seriesCount >= seriesMax) return `max-series-per-database limit exceeded: (${seriesMax})`;
     const passedMs = Math.max(0, this.#nowMs - this.#lastMs);
     this.#lastMs = this.#nowMs;
-    this.#allowance = Math.min(newSeriesPerHourMax, this.#allowance + (passedMs / MS_PER_HOUR) * newSeriesPerHourMax);
+    this.#allowance = Math.min(newSeriesPerHourMax, this.#allowance + (passedMs / HOUR_MS) * newSeriesPerHourMax);
     if (this.#allowance < 1) return `new series per hour limit exceeded: (${newSeriesPerHourMax})`;
     this.#allowance--;
     return undefined;
