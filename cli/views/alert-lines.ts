@@ -50,6 +50,9 @@ export function alertLines(gateways: readonly Pick<GatewayStatus, 'id' | 'alerts
     `Alerts   ${alone.length > 0 ? 'at least ' : ''}${most('firing')} firing, ${most('pending')} pending; ${count(site.rules)} ${site.rules === 1 ? 'rule' : 'rules'}`,
     ...[
       ...deliveryLines(site.deliveries),
+      ...(site.archive
+        ? [`Events for records: ${count(site.archive.queued)} queued, ${count(site.archive.dropped)} dropped`]
+        : []),
       ...(site.heartbeat ? [heartbeatText(site.heartbeat)] : []),
       ...alone,
       ...backlogs,

@@ -60,6 +60,7 @@ export const RECORDS = {
     entry(z.string().regex(/^metric\.\w+$/), {
       device: text,
       metric: text,
+      unit: text.nullish(),
       scale: number,
       offset: number,
       min: number,

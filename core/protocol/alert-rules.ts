@@ -342,6 +342,8 @@ export const alertsStatusSchema = z.object({
   pending: z.number(),
   firing: z.number(),
   deliveries: alertDeliveriesSchema,
+  /** Events that await the store for monthly records, and those dropped at the limit. Absent while all is well. */
+  archive: z.object({ queued: z.number(), dropped: z.number() }).optional(),
   /** For this gateway: state changes waiting for a quorum, and those discarded at a limit since startup. */
   unsent: z.number(),
   discarded: z.number(),

@@ -2,12 +2,15 @@ import { escapeHtml } from '../bytes/index.ts';
 import type { TimeRange } from '../history/index.ts';
 import { metricOf } from '../protocol/index.ts';
 import { utcOffsetMs } from '../protocol/payload/timestamps.ts';
+import { minus, type Span } from '../time/spans.ts';
 import { HOUR_MS } from '../time/units.ts';
 import { minuteAt, monthName } from './calendar.ts';
 import { chartOf } from './chart.ts';
 import type { CheckedLimit, Log, Report, Section } from './types.ts';
 
 export const SIDES: Record<string, string> = { '>': 'Above', '>=': 'At or above', '<': 'Below', '<=': 'At or below' };
+const OWN_LIMITS =
+  'A rule applies only from when it is added. To check all readings, enter limits under Monthly record, or give --metric with --min or --max.';
 const METHOD =
   'Means are weighted by time; ≈ marks an estimate. An excursion lasts from the first reading beyond a limit to the first one ' +
   'within it, and is cut where the month or the limit begins or ends; next to a gap, its true length is unknown. A gap is a pause of over 5 minutes and 3.5 times the usual one, or ' +
@@ -69,7 +72,8 @@ export function reportSummary(report: Report): string[] {
   return [reportTitle(report), ...report.warnings, ...lines];
 }
 
-function findingsOf({ limits, gaps, unit, bands, unknownLimits }: Section, { timeZone }: Report): string {
+function findingsOf(section: Section, report: Report): string {
+  const [{ limits, gaps, unit, bands, unknownLimits }, { timeZone, fromMs, toMs }] = [section, report];
   if (bands.length === 0) return 'There are no readings, so excursions are unknown.';
   const gapMs = gaps.reduce((sum, gap) => sum + gap.toMs - gap.fromMs, 0);
   const beyond = limits.map((limit) => {
@@ -80,7 +84,16 @@ function findingsOf({ limits, gaps, unit, bands, unknownLimits }: Section, { tim
   });
   if (unknownLimits)
     beyond.push(`The rules' limits are unknown ${spansText(unknownLimits, timeZone)}, so excursions may be missing.`);
-  return `${beyond.join(' ') || 'No limits were checked.'} Readings: ${counted(gaps.length, 'gap', gapMs)}.`;
+  const month: Span[] = [[fromMs, toMs]];
+  const sides = Map.groupBy(limits, ({ operator }) => (operator.startsWith('>') ? 'upper' : 'lower'));
+  const unchecked = [...sides].flatMap(([side, all]) => {
+    const spans = minus(month, [...all.flatMap(({ during = month }) => during), ...(unknownLimits ?? [])]);
+    const read = spans.filter(([from, to]) => bands.some((band) => band.fromMs < to && band.toMs > from));
+    return read.length > 0 ? `No ${side} limit was checked ${spansText(read, timeZone)}.` : [];
+  });
+  const found = [...beyond, ...unchecked].join(' ') || 'No limits were checked.';
+  const needsLimits = unchecked.length > 0 || (limits.length === 0 && section === report.sections[0]);
+  return `${found} Readings: ${counted(gaps.length, 'gap', gapMs)}.${needsLimits ? ` ${OWN_LIMITS}` : ''}`;
 }
 
 function sectionHtml(section: Section, report: Report): string {

@@ -22,9 +22,11 @@ export interface Subject extends TimeRange {
 export type DeviceMonth = Omit<Subject, 'site' | 'ownName' | 'namesAt'> & { device: string };
 /** Alert events may be missing in the `gaps`. With a `caveat`, anything may be. */
 type History = {
-  /** The changes in the audit log, which is complete from `sinceMs` on. */
+  /** The changes in the audit log, which lacks those of the `lost` periods. */
   entries: LogEntry[];
-  sinceMs: number;
+  lost: Span[];
+  /** When a metric's unit was changed. */
+  units: { metric: string; atMs: number }[];
   acks: LogEntry[];
   events: LogEntry[];
   gaps: Span[];
@@ -36,5 +38,5 @@ export interface Records {
   /** Each with the part of the month that it speaks for, and the device's name in it. */
   pasts(query: TimeRange & { device: string }): (Past & typeof query)[];
   notes(query: { device: string; fromMs?: number | undefined; toMs?: number | undefined }): Promise<Note[]>;
-  history(subject: DeviceMonth): Promise<History>;
+  history(subject: DeviceMonth): History;
 }

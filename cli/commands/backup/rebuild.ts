@@ -16,6 +16,7 @@ import {
   saveEngines,
   withNewNamespace,
 } from '../../../core/local-mesh/index.ts';
+import { lossMark } from '../../../gateway/cluster/audit-log/index.ts';
 import { writeSeed } from '../../../gateway/cluster/bootstrap/index.ts';
 import type { KeyValue } from '../../../gateway/cluster/coordination/index.ts';
 import { restored } from '../../../gateway/features/restore.ts';
@@ -66,7 +67,7 @@ export async function rebuildFolder(
   const { brokers, gateways } = planMesh({ ...counts, devices: 0, demo: false });
   for (const { id } of gateways) {
     await makePrivateDirectory(join(dataDir, id));
-    await writeSeed(join(dataDir, id), keys, revision);
+    await writeSeed(join(dataDir, id), keys.concat(lossMark(keys)), revision);
     // Automations do not trust a restored `online` until the device is heard after this time.
     await writeFileAtomic(join(dataDir, id, 'restored'), String(Math.round(DEPS.clock.wallMs())));
   }

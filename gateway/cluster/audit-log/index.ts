@@ -11,6 +11,7 @@ export { checkedAppend } from './check-append.ts';
 export { enrolAuthor, enrolInBackground, ROOT_AUTHOR, replaceAuditRoot, selfEnrolling, siteRootKey } from './enrol.ts';
 export type { Act, AuditEntry } from './entry.ts';
 export { authorKey, HEAD_KEY } from './keys.ts';
+export { lossesOf, lossMark, markRollback } from './losses.ts';
 export { verifyAuditLogBytes, verifyAuditLogFile } from './ndjson.ts';
 export { auditLogLines, entryAt, verifyAuditLogOf } from './read.ts';
 export { AuditVerifier, auditLogError, type Trust, type Verdict, verifyAuditLog } from './verify.ts';

@@ -3,6 +3,7 @@ const AUDIT_LOG_PREFIX = 'lattice/ledger/';
 /** Sequence and hash of the newest entry; every append is conditional on it. */
 export const HEAD_KEY = `${AUDIT_LOG_PREFIX}head`;
 export const ENTRIES_PREFIX = `${AUDIT_LOG_PREFIX}entries/`;
+export const LOSSES_PREFIX = `${AUDIT_LOG_PREFIX}losses/`;
 
 /** Zero-padded, so that keys sort in entry order. */
 export const entryKey = (sequence: number): string => `${ENTRIES_PREFIX}${String(sequence).padStart(16, '0')}`;

@@ -3,6 +3,7 @@ import { z } from 'zod';
 import { serial } from '../../../core/collections/index.ts';
 import { messageOf } from '../../../core/errors/index.ts';
 import { recordDamage, stateFile, versioned } from '../../../core/files/index.ts';
+import { markRollback } from '../audit-log/index.ts';
 import { type Coordinator, openEtcdCoordinator, openZooKeeperCoordinator } from '../coordination/index.ts';
 import type { ConsensusConfig, ExternalConsensusConfig } from './config.ts';
 import { ExternalConsensus } from './external-consensus.ts';
@@ -47,6 +48,7 @@ async function openGuarded(config: ExternalConsensusConfig, options: ConsensusOp
       const lost = `${description} Any links to boards are revoked.`;
       log.error({ code: 'COORDINATION_ROLLED_BACK' }, lost);
       await recordDamage(dataDir, { code: 'COORDINATION_ROLLED_BACK', file: '', lost });
+      await markRollback(engine, floor, options.clock.wallMs());
       await options.onRollback?.(engine, floor);
     },
   });

@@ -1,6 +1,7 @@
 import { join } from 'node:path';
 import { messageOf } from '../../../core/errors/index.ts';
 import { recordDamage } from '../../../core/files/index.ts';
+import { lossMark } from '../audit-log/index.ts';
 import { salvageSoleMember } from '../consensus/index.ts';
 import { GroupMachine } from '../coordination/drivers/raft/index.ts';
 import { seedState } from './seed.ts';
@@ -21,12 +22,11 @@ type Options = Pick<ConsensusOptions, 'dataDir' | 'name' | 'clock' | 'log'> & {
 export async function salvageConsensus({ dataDir, name, address, gone, clock, log }: Options): Promise<void> {
   const directory = join(dataDir, 'consensus');
   const machine = new GroupMachine({ client: 'salvage' });
+  let hasLoss = false;
   const state = (): Buffer => {
     const { keyValues, revision } = machine.state.query({ prefix: '' });
-    return seedState(
-      keyValues.filter(({ key, leaseId }) => leaseId === '' && !key.startsWith(DISKS_PREFIX)),
-      revision,
-    );
+    const kept = keyValues.filter(({ key, leaseId }) => leaseId === '' && !key.startsWith(DISKS_PREFIX));
+    return seedState(kept.concat(hasLoss ? lossMark(kept, clock.wallMs()) : []), revision);
   };
   await salvageSoleMember({
     directory,
@@ -42,7 +42,8 @@ export async function salvageConsensus({ dataDir, name, address, gone, clock, lo
         ...(entries > 0 ? [`${entries} of the logged changes`] : []),
         ...(mayLackTail ? ['the latest changes'] : []),
       ];
-      const what = parts.length > 0 ? `Lost: ${parts.join(', ')}.` : 'No lost change was found.';
+      hasLoss = parts.length > 0;
+      const what = hasLoss ? `Lost: ${parts.join(', ')}.` : 'No lost change was found.';
       const lost = `${what} The rest was kept; check the alert rules, labels, KV data and audit log.`;
       log.error({ code: 'RAFT_STORAGE_DAMAGED', reason: lost }, 'rebuilding the Raft storage from what is intact');
       return recordDamage(dataDir, { code: 'RAFT_STORAGE_DAMAGED', file: directory, lost });

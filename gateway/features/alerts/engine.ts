@@ -17,7 +17,7 @@ import { Loops } from './loops.ts';
 import { Mirror } from './mirror.ts';
 import { NoData } from './no-data.ts';
 import { Overflow } from './overflow.ts';
-import { isArchiveDue } from './past/archive.ts';
+import { backlogOf, isArchiveDue } from './past/archive.ts';
 import type { Head } from './records.ts';
 import { Reports } from './reports.ts';
 import { Role } from './role.ts';
@@ -316,6 +316,7 @@ export class Engine {
       pending: active.length - firing,
       firing,
       deliveries: deliveriesOf(mirror),
+      archive: this.#options.archive && backlogOf(mirror),
       unsent: this.#writer.unsent + this.#announced.length + this.excursions.unsent,
       discarded: this.#writer.discarded + this.#overflow.count + this.#unannounced + this.excursions.discarded,
       ...(heartbeat && { heartbeat }),

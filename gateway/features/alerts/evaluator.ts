@@ -217,8 +217,8 @@ export class Evaluator {
       } else if (event.sequence >= archived) {
         // The last archived event stays too, to show that none after it is missing.
         if (events.size - operations.length <= UNARCHIVED_MAX) continue;
-        head.dropped++;
       }
+      if (event.sequence > archived) head.unarchived = (head.unarchived ?? 0) + 1;
       head.dropped += targets.length;
       operations.push({ op: 'delete', range: { key } });
     }

@@ -21,7 +21,7 @@ export function checksOn(
   checks: Check[],
   { device, metric, isCovered }: { device: string; metric: string; isCovered: boolean },
   entry: ReturnType<Directory['entryOf']>,
-): { operator: string; value?: number }[] {
+): { operator: string; value?: number; isQuantity?: boolean | undefined }[] {
   const quantity = quantityOf(metric, entry);
   return checks.flatMap((check) => {
     const input = check.inputs.find(
@@ -33,7 +33,8 @@ export function checksOn(
     if (!isFixed(check)) return { operator: check.operator };
     // A limit on a quantity is in the quantity's unit. Conversions are linear, so two values give the inverse.
     const [zero = 0, thousand = 1_000] = input.isQuantity ? [0, 1_000].map((each) => quantity?.convert(each)) : [];
-    return { ...check, value: Number((((check.limit - zero) * 1_000) / (thousand - zero)).toPrecision(9)) };
+    const value = Number((((check.limit - zero) * 1_000) / (thousand - zero)).toPrecision(9));
+    return { operator: check.operator, value, isQuantity: input.isQuantity };
   });
 }
 

@@ -33,6 +33,8 @@ export const eventKey = (sequence: number): string => `${PREFIX}events/${String(
 /** The sequence and delivery counters. Each leader write is a compare-and-swap on this record, which fences out a deposed leader. */
 export interface Head extends Omit<AlertDeliveries, 'queued'> {
   sequence: number;
+  /** Counts the events that were dropped before they were archived. */
+  unarchived?: number;
 }
 
 export interface Bucket {

@@ -187,7 +187,7 @@ export class RuleBook {
 
   /** With `devices`, ends only the silences that name one of them. */
   unsilence(name: string, which: AlertUnsilence, by: string, devices?: string[]): Promise<RuleRecord> {
-    return this.#change(name, { act: ALERTS.unsilence.audit, details: plain({ ...which, by }) }, (known) => {
+    return this.#change(name, { act: ALERTS.unsilence.audit, details: plain({ ...which, devices, by }) }, (known) => {
       const rule = existing(name, known);
       const patterns = devices ?? (which.device === undefined ? undefined : this.#patternsOf(rule, which.device));
       const isKept = ({ between, device }: Silence): boolean =>

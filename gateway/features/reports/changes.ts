@@ -1,4 +1,3 @@
-import { tryParseJson } from '../../../core/bytes/index.ts';
 import { ALL_TIME, matchesPattern, type TimeRange, timeRangeOf } from '../../../core/history/index.ts';
 import type { DeleteRequest } from '../../../core/operations/edits.ts';
 import type { MetricChange } from '../../../core/protocol/index.ts';
@@ -7,40 +6,37 @@ import type { DisplayUnit } from '../../../core/units/index.ts';
 import type { AuditEntry } from '../../cluster/audit-log/index.ts';
 import type { Subject } from '../../history/index.ts';
 
+type Act = Pick<AuditEntry, 'sequence' | 'atMs' | 'author' | 'act'> & { details: Record<string, unknown> };
 type DesiredChange = { site: string; device: string; settings: object };
 
 /**
  * Finds in the audit log the calibrations up to the end of a month, since earlier ones still apply, and the deletions of its
- * readings, whenever they were made. The log is complete from `sinceMs` on.
+ * readings, whenever they were made. `units` lists each change of a metric's unit since the month began.
  */
-export async function changesOf(lines: AsyncIterable<string> | string[], subject: Subject) {
+export function changesOf(acts: Act[], subject: Subject) {
   const found = new Map<unknown, LogEntry>();
   const acks: LogEntry[] = [];
-  let [sinceMs, sequence] = [Number.POSITIVE_INFINITY, -1];
-  for await (const line of lines) {
-    const entry = tryParseJson<AuditEntry>(line);
-    if (entry?.details === undefined) {
-      sinceMs = Number.POSITIVE_INFINITY;
-      continue;
-    }
-    const { atMs, act, details, author } = entry;
-    if (entry.sequence !== sequence + 1) sinceMs = atMs;
-    sequence = entry.sequence;
+  const units: { metric: string; unit: string; atMs: number }[] = [];
+  for (const entry of acts) {
+    const { sequence, atMs, act, details, author } = entry;
     const failed = act.endsWith('.failed') && found.get(details['sequence']);
     if (failed) failed.text += ' (this request failed, and may have had no effect)';
     const text =
       act === 'data.delete' ? deletionText(entry, subject) : atMs < subject.toMs && changeText(entry, subject);
-    const { by = author, name = '', device = '*', comment } = details as Record<string, string>;
+    const { by = author, name = '', device = '*', comment, metric = '', unit } = details as Record<string, string>;
     if (text) found.set(sequence, { atMs, text, by });
+    if (act === 'metric.set' && unit !== undefined && subject.namesAt(atMs).includes(device))
+      if ((units.findLast((each) => each.metric === metric)?.unit || '') !== (unit || ''))
+        units.push({ metric, unit, atMs });
     if (act !== 'alert.ack' || atMs < subject.fromMs || atMs >= subject.toMs) continue;
     const isMeant = !device.includes('*') || subject.wasFiring?.(name, atMs);
     if (isMeant && subject.namesAt(atMs).some((each) => matchesPattern(device, each)))
       acks.push({ atMs, by, text: `“${name}” acknowledged${comment ? `: ${comment}` : ''}` });
   }
-  return { entries: [...found.values()], acks, sinceMs };
+  return { entries: [...found.values()], acks, units: units.filter(({ atMs }) => atMs > subject.fromMs) };
 }
 
-function changeText({ act, details, atMs }: AuditEntry, subject: Subject): string | false {
+function changeText({ act, details, atMs }: Act, subject: Subject): string | false {
   const isOwn = (name: unknown): boolean => subject.namesAt(atMs).includes(String(name));
   if (act === 'device.merge') return [details['device'], details['to']].some(isOwn) && 'The sensor was replaced';
   if (act === 'fleet.desired.set') {
@@ -68,14 +64,14 @@ function settingText(name: string, value: number | null | undefined, unit: Pick<
   return [value === null ? `no ${name}` : `${name} ${unit.field(value)} ${unit.symbol}`.trim()];
 }
 
-export function deletedRange({ details, atMs }: Pick<AuditEntry, 'details' | 'atMs'>, timeZone: string): TimeRange {
+export function deletedRange({ details, atMs }: Pick<Act, 'details' | 'atMs'>, timeZone: string): TimeRange {
   const request = details as Partial<DeleteRequest> & { range?: TimeRange };
   // An entry of 0.3.0 has only the times as they were typed.
   const typed = (end: 'from' | 'to'): TimeRange => timeRangeOf({ [end]: request[end] }, timeZone, atMs);
   return request.range ?? { fromMs: typed('from').fromMs, toMs: Math.min(typed('to').toMs, atMs) };
 }
 
-function deletionText({ details, atMs }: AuditEntry, subject: Subject): string | false {
+function deletionText({ details, atMs }: Act, subject: Subject): string | false {
   const request = details as Partial<DeleteRequest>;
   const selects = (name: string, patterns = ['*']): boolean => patterns.some((each) => matchesPattern(each, name));
   if (!subject.namesAt(atMs).some((name) => selects(name, request.device))) return false;

@@ -68,10 +68,11 @@ export function rulesOf(pasts: ReturnType<Records['pasts']>, month: TimeRange) {
           versions.some((each) => each.name === rule && each.isCovered && each.fromMs <= atMs && sinceMs < each.toMs),
       ),
 
-    limitsOf(metric: Metric, entry: DeviceEntry | undefined) {
+    /** A limit on a quantity is converted with the metric's present unit, so it is unknown before `unitSetMs`. */
+    limitsOf(metric: Metric, entry: DeviceEntry | undefined, unitSetMs = 0) {
       const found = during(versions, metric).flatMap((version) =>
-        checksOn(version.checks, { ...version, metric: metric.field }, entry).flatMap(({ operator, value }) =>
-          value === undefined ? [] : { ...version, operator, value, rule: version.label ?? version.name },
+        checksOn(version.checks, { ...version, metric: metric.field }, entry).flatMap(({ value, ...check }) =>
+          value === undefined ? [] : { ...version, ...check, value, rule: version.label ?? version.name },
         ),
       );
       const groups = limited([...Map.groupBy(found, (each) => each.operator + each.value).values()], READ_MAX.limits);
@@ -85,7 +86,10 @@ export function rulesOf(pasts: ReturnType<Records['pasts']>, month: TimeRange) {
           (verb) => `${metric.label} ${limit}: the limit of “${rule}” ${verb}`,
         );
       }).filter(({ atMs }) => atMs > metric.fromMs);
-      return { limits, changes, unknown: union(unknown, spansOf(found.filter(({ isUnproven }) => isUnproven))) };
+      const converted = during(found, { fromMs: 0, toMs: unitSetMs }).filter(({ isQuantity }) => isQuantity);
+      if (converted.length > 0) changes.push({ atMs: unitSetMs, text: `${metric.label}: the unit was changed` });
+      const doubted = [...converted, ...found.filter(({ isUnproven }) => isUnproven)];
+      return { limits, changes, unknown: union(unknown, spansOf(doubted)) };
     },
 
     silences(): LogEntry[] {

@@ -1,3 +1,4 @@
+import { ALL_TIME } from '../../../core/history/index.ts';
 import { type Log, type LogEntry, minuteAt } from '../../../core/report/index.ts';
 import type { Span } from '../../../core/time/index.ts';
 import type { DeviceNames, Edit } from '../../edits/index.ts';
@@ -19,11 +20,12 @@ export function namingOf(device: string, names: DeviceNames, edits: readonly Edi
 /** The three lists of a record. `caveat` applies to all of them, and to the limits. */
 export async function logsOf(records: Records, subject: DeviceMonth) {
   const { device, fromMs, toMs, timeZone } = subject;
-  const { events, acks, entries: changes, sinceMs, gaps, caveat } = await records.history(subject);
+  const { events, acks, entries: changes, lost, units, gaps, caveat } = records.history(subject);
   const notes = (await records.notes({ device, fromMs, toMs })).map(({ atMs, text, by }) => ({ atMs, text, by }));
   const reach = ([from, to]: Span): string => {
-    if (from > 0) return `has a gap from ${minuteAt(from, timeZone)} until ${minuteAt(to, timeZone)}`;
-    return Number.isFinite(to) ? `reaches back only to ${minuteAt(to, timeZone)}` : 'cannot be read';
+    if (from > 0)
+      return `has a gap from ${minuteAt(from, timeZone)} until ${to < ALL_TIME.toMs ? minuteAt(to, timeZone) : 'now'}`;
+    return to < ALL_TIME.toMs ? `reaches back only to ${minuteAt(to, timeZone)}` : 'cannot be read';
   };
   const log = (name: string, entries: LogEntry[], missing: Span[]): Log => {
     const reaches = missing
@@ -40,8 +42,9 @@ export async function logsOf(records: Records, subject: DeviceMonth) {
   const alerts = older.concat(events).sort((a, b) => a.atMs - b.atMs);
   return {
     alerts: log('full alert history', alerts, gaps),
-    changes: log('audit log', changes, [[0, sinceMs]]),
+    changes: log('audit log', changes, lost),
     notes: log('', notes, []),
+    units,
     caveat,
   };
 }

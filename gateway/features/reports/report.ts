@@ -17,7 +17,6 @@ import { metricLabel } from '../../../core/protocol/words.ts';
 import { addMonths, type Limit, monthAt, type Report, sectionOf } from '../../../core/report/index.ts';
 import { union } from '../../../core/time/index.ts';
 import { displayUnit, markedUnit } from '../../../core/units/index.ts';
-import { auditLogLines } from '../../cluster/audit-log/index.ts';
 import { factsOf, openSource, type Records, type SiteView } from '../../history/index.ts';
 import type { Site } from '../../wiring/index.ts';
 import { alerts } from '../alerts/feature.ts';
@@ -51,11 +50,17 @@ export async function reportOf(site: Site, request: ReportRequest, scope?: Scope
     const metrics = await partsOf(then, source, { ...request, units: request.units ?? settings.current.units }, range);
     const records = view.records ?? (await ownRecords(site, range, sees));
     const rules = rulesOf(records.pasts(range), range);
+    // A deletion may also have named a hidden device's metric.
+    const otherMetric = request.metric
+      ? undefined
+      : (name: string) => `readings of ${view.sees ? 'another metric' : name}`;
+    const { caveat, units, ...logs } = await logsOf(records, { ...range, timeZone, metrics, otherMetric });
     const entries = rules.silences();
     const sections: Report['sections'] = [];
     for (const metric of metrics) {
       const series = { ...range, ...metric };
-      const ofRules = rules.limitsOf(series, (view.asOf?.(series.fromMs, device) ?? view).device(device));
+      const unitSetMs = units.findLast((each) => each.metric === metric.field)?.atMs;
+      const ofRules = rules.limitsOf(series, (view.asOf?.(series.fromMs, device) ?? view).device(device), unitSetMs);
       const limits = limitsOf(request, metric.unit.store, ofRules.limits);
       const section = await sectionOf({ ...series, limits }, { source: metric.source, timeZone, nowMs });
       const isGiven = request.min !== undefined && request.max !== undefined;
@@ -67,11 +72,6 @@ export async function reportOf(site: Site, request: ReportRequest, scope?: Scope
       entries.push(...ofRules.changes);
     }
     const doubt = sections.some((each) => each.unknownLimits) ? UNKNOWN : undefined;
-    // A deletion may also have named a hidden device's metric.
-    const otherMetric = request.metric
-      ? undefined
-      : (name: string) => `readings of ${view.sees ? 'another metric' : name}`;
-    const { caveat, ...logs } = await logsOf(records, { ...range, timeZone, metrics, otherMetric });
     const warnings = [view, ...readers].flatMap(({ warnings = [] }) => [...warnings]);
     if (doubt && (request.min ?? request.max) === undefined) warnings.push(doubt);
     if (caveat) warnings.push(caveat);
@@ -154,8 +154,7 @@ function limitsOf({ min, max }: ReportRequest, store: (typed: number) => number,
 }
 
 async function ownRecords(site: Site, range: TimeRange & { device: string }, sees?: Sees): Promise<Records> {
-  const [service, group] = [site.features.get(alerts)?.service, site.cluster.agreement?.coordinator];
-  const past = await service?.ofDevice(range, site.fleet.edits.edits, sees);
+  const past = await site.features.get(alerts)?.service?.ofDevice(range, site.fleet.edits.edits, sees);
   const pasts = past ? [{ ...past, ...range }] : [];
   const events = rulesOf(pasts, range).covered(past?.events ?? []);
   const named = events
@@ -164,9 +163,9 @@ async function ownRecords(site: Site, range: TimeRange & { device: string }, see
   return {
     pasts: () => pasts,
     notes: async (query) => notesOf(site)?.list(query) ?? [],
-    async history(subject) {
+    history(subject) {
       const naming = namingOf(subject.device, site.fleet.names, site.fleet.edits.edits);
-      const changes = await changesOf(group ? auditLogLines(group) : [], {
+      const changes = changesOf(past?.acts ?? [], {
         ...subject,
         ...naming,
         site: site.config.site,
@@ -176,8 +175,9 @@ async function ownRecords(site: Site, range: TimeRange & { device: string }, see
       // The audit log does not say whether a rule read a hidden device.
       const acks = sees ? [] : changes.acks;
       // The audit log begins with the site, before which there were no alerts either.
-      const gaps = union([[0, changes.sinceMs]], past?.gaps ?? []);
-      return { ...changes, acks, events: deviceLog(past?.rules ?? [], events), gaps };
+      const lost = past?.lost ?? [[0, Number.POSITIVE_INFINITY]];
+      const gaps = union(lost, past?.gaps ?? []);
+      return { ...changes, acks, events: deviceLog(past?.rules ?? [], events), gaps, lost };
     },
   };
 }

@@ -22,6 +22,13 @@ export const archivedOf = ({ records }: Mirror): { sequence: number; atMs: numbe
 export const isArchiveDue = (mirror: Mirror): boolean =>
   mirror.head.sequence - archivedOf(mirror).sequence >= ALERT_HISTORY_MAX / 2;
 
+/** Undefined while the archive keeps up and has lost nothing. */
+export function backlogOf(mirror: Mirror) {
+  const { sequence, unarchived: dropped = 0 } = mirror.head;
+  const queued = Math.min(mirror.events.size, sequence - archivedOf(mirror).sequence);
+  return queued > ALERT_HISTORY_MAX || dropped > 0 ? { queued, dropped } : undefined;
+}
+
 /** Keeps alert events beside the hour rollups. A point with `completeSinceMs` says that none is missing up to its own time. */
 export class EventArchive {
   readonly #site: Host;
@@ -39,7 +46,10 @@ export class EventArchive {
         this.#point({ event: JSON.stringify(one) }, one.notification.atMs, one.sequence),
       );
       const { rejected } = await this.#write(points, signal);
-      return rejected.every(({ reason }) => reason.includes('beyond retention'));
+      const refused = rejected.filter(({ reason }) => !reason.includes('beyond retention'));
+      // A store that refuses them all, as at its series limit, may take them later.
+      if (refused[0] && refused.length === points.length) throw new Error(refused[0].reason);
+      return refused.length === 0;
     };
     // Of the events that 0.4.0 dropped, only the `alert` points are left, and these expire with the raw readings.
     const [lost, table] = [{ fromMs: done.atMs, toMs: sinceMs + 1 }, `"${MEASUREMENTS.alert}"`];

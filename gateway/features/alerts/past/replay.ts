@@ -67,8 +67,10 @@ export function replay(changes: Change[], moves: Move[], present: Rule[], unknow
         setRule(name, { ...rule, when, until, selector: movedSelector(rule.selector, from, to, isMerge) });
     }
     for (const each of silenced)
-      if (!isMerge && matches(each.device, from) && !matches(each.device, to))
+      if (!isMerge && matches(each.device, from) && !matches(each.device, to)) {
         silence({ ...each, device: to, fromMs: atMs });
+        if (each.device === from) end(each);
+      }
     const location = isMerge ? (locationOf(to) ?? locationOf(from)) : (locationOf(from) ?? locationOf(to));
     const [old, successor] = isMerge && untilMs === undefined ? [to, from] : [from, to];
     // A new sensor's own limits count too, from its first reading or else from when the log first names it.

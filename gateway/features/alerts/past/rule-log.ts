@@ -2,7 +2,7 @@ import { tryParseJson } from '../../../../core/bytes/index.ts';
 import { serial } from '../../../../core/collections/index.ts';
 import { ALL_TIME } from '../../../../core/history/index.ts';
 import type { Span } from '../../../../core/time/index.ts';
-import { type AuditEntry, auditLogLines } from '../../../cluster/audit-log/index.ts';
+import { type AuditEntry, auditLogLines, lossesOf } from '../../../cluster/audit-log/index.ts';
 import type { Coordinator } from '../../../cluster/coordination/index.ts';
 import type { Edit } from '../../../edits/index.ts';
 import { CLOCK_STEP_MS, type Rule } from '../core/index.ts';
@@ -10,18 +10,22 @@ import { type Details, replay } from './replay.ts';
 
 type Entry = { sequence: number; atMs: number; change: { act: string; details: Details } | false };
 const REPLAYED = /^(?:alert\.(?:add|edit|remove|silence|unsilence)|device\.set)$/;
+/** The acts that a record lists, besides calibrations that were sent to a device. */
+const LISTED = /^(?:metric\.|device\.merge|data\.delete|alert\.ack|fleet\.desired\.set\.failed)/;
 
-/** Reads the changes of rules and locations from the audit log, each once. */
+/** Reads what records need from the audit log, each entry once. */
 export class RuleLog {
   readonly #inTurn = serial();
   #entries: Entry[] = [];
+  #acts: AuditEntry[] = [];
   #hash: string | undefined;
 
-  /** Rejects with the KV store's error. */
+  /** The log lacks the changes of the `lost` periods. Rejects with the KV store's error. */
   past(group: Pick<Coordinator, 'range'>, present: Rule[], edits: readonly Edit[], nowMs: number) {
     return this.#inTurn(async () => {
       await this.#catchUp(group);
-      const [entries, unknown] = [this.#entries, [] as Span[]];
+      const [entries, losses, unknown, lost] = [this.#entries, await lossesOf(group), [] as Span[], [] as Span[]];
+      const damagedMs: number[] = [];
       const trusted = inOrder(entries.filter(({ atMs }) => atMs < nowMs + CLOCK_STEP_MS));
       let next = 0;
       const changes = entries.flatMap((entry, at) => {
@@ -29,12 +33,25 @@ export class RuleLog {
         if (entry === trusted[next]) next++;
         const atMs = Math.min(Math.max(entry.atMs, between[0]), between[1], nowMs + CLOCK_STEP_MS);
         const isMistimed = entry.change && Math.abs(atMs - entry.atMs) > CLOCK_STEP_MS;
-        if (isMistimed || entries[at - 1]?.sequence !== entry.sequence - 1) unknown.push(between);
+        if (isMistimed) unknown.push(between);
+        if (entries[at - 1]?.sequence !== entry.sequence - 1) {
+          lost.push(between);
+          if (at > 0) damagedMs.push(between[0]);
+        }
+        const [untilMs, nextMs] = [losses.get(entry.sequence), trusted[next]?.atMs ?? ALL_TIME.toMs];
+        if (untilMs !== undefined)
+          lost.push([trusted[next - 1]?.atMs ?? 0, untilMs > atMs ? Math.min(untilMs, nextMs) : nextMs]);
         return entry.change ? { ...entry.change, atMs } : [];
       });
-      if (entries.length === 0) unknown.push([ALL_TIME.fromMs, ALL_TIME.toMs]);
+      if (entries.length === 0) lost.push([ALL_TIME.fromMs, ALL_TIME.toMs]);
       const moves = edits.filter((edit) => edit.kind !== 'delete');
-      return replay(changes, moves, present, unknown);
+      const past = replay(changes, moves, present, unknown);
+      // A damaged entry may have changed any rule or location. Only a rule's last version can be checked against the stored one.
+      for (const atMs of damagedMs)
+        for (const { fromMs, toMs, selector } of past.rules)
+          if (fromMs <= atMs && atMs < toMs && (toMs < ALL_TIME.toMs || selector.locations.length > 0))
+            unknown.push([atMs, toMs]);
+      return { ...past, unknown: [...lost, ...unknown], lost, acts: this.#acts };
     });
   }
 
@@ -46,11 +63,12 @@ export class RuleLog {
       const { sequence, atMs, act, details, hash } = entry;
       if (isAnchored) this.#entries.push({ sequence, atMs, change: REPLAYED.test(act) && { act, details } });
       else if (hash !== this.#hash) break;
+      if (isAnchored && (LISTED.test(act) || /"calibration/i.test(line))) this.#acts.push(entry);
       [isAnchored, this.#hash] = [true, hash];
     }
     if (isAnchored) return;
     // The KV store was rolled back.
-    this.#entries = [];
+    [this.#entries, this.#acts] = [[], []];
     await this.#catchUp(group);
   }
 }

@@ -65,23 +65,18 @@ export function recordsOf(store: RecordStore, view: SiteView): Records & Require
       );
     },
 
-    async history(subject) {
+    history(subject) {
       const [branches, { covered }] = [branchesOf(store), rulesOf(pasts(subject), subject)];
-      const parts = await Promise.all(
-        branches.map(async (branch) => {
-          const acts = store.list(branch, 'kept', 'act').sort((a, b) => a.sequence - b.sequence);
-          const naming = {
-            site: store.list(branch, 'items', 'about')[0]?.site ?? '',
-            ...namingOf(subject.device, branch.names, branch.edits),
-          };
-          const sent = covered(eventsOf(store.list(branch, 'kept', 'event'), branch.names, subject));
-          const changes = await changesOf(
-            acts.map((act) => JSON.stringify(act)),
-            { ...subject, ...naming },
-          );
-          return { ...changes, events: deviceLog(listOf(branch, 'rule'), sent) };
-        }),
-      );
+      const parts = branches.map((branch) => {
+        const acts = store.list(branch, 'kept', 'act').sort((a, b) => a.sequence - b.sequence);
+        const naming = {
+          site: store.list(branch, 'items', 'about')[0]?.site ?? '',
+          ...namingOf(subject.device, branch.names, branch.edits),
+        };
+        const sent = covered(eventsOf(store.list(branch, 'kept', 'event'), branch.names, subject));
+        const changes = changesOf(acts, { ...subject, ...naming });
+        return { ...changes, events: deviceLog(listOf(branch, 'rule'), sent) };
+      });
       const gaps = minus(
         [[0, branches.at(-1)?.whole?.lastMs ?? 0]],
         branches.flatMap(({ covered }) => covered),
@@ -94,7 +89,8 @@ export function recordsOf(store: RecordStore, view: SiteView): Records & Require
         events: all('events'),
         acks: all('acks'),
         entries: all('entries'),
-        sinceMs: branches[0]?.cursor[2] ?? 0,
+        units: parts.flatMap(({ units }) => units),
+        lost: [[0, branches[0]?.cursor[2] ?? 0]],
         gaps,
         caveat,
       };

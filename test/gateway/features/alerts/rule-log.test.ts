@@ -1,17 +1,20 @@
 import { expect, it } from 'vitest';
 import { DAY_MS } from '../../../../core/time/units.ts';
+import { HEAD_KEY, markRollback } from '../../../../gateway/cluster/audit-log/index.ts';
 import { ruleOf } from '../../../../gateway/features/alerts/core/index.ts';
 import { replay } from '../../../../gateway/features/alerts/past/replay.ts';
 import { RuleLog } from '../../../../gateway/features/alerts/past/rule-log.ts';
 
-/** Each entry is a day, and the limit that was set on it, if any. */
-async function pastOf(entries: [number, number?][], stored: number, log = new RuleLog()) {
+/** Each entry is a day, and the limit that was set on it, if any. Day -1 is a damaged entry. */
+async function pastOf(entries: [number, number?][], stored: number, log = new RuleLog(), marks: object[] = []) {
   const all = entries.map(([day, limit], at) => {
     const details = { name: 'warm', when: `temperature > ${limit}`, device: '*' };
     const entry = { sequence: at + 1, atMs: day * DAY_MS, act: limit ? 'alert.add' : 'other', details, hash: `${day}` };
-    return { value: JSON.stringify(entry) };
+    return { value: day < 0 ? '{' : JSON.stringify(entry) };
   });
-  const range = async ({ from }: { from: string }) => ({ keyValues: all.slice(Number(from.slice(-8)) - 1) });
+  const range = async ({ from }: { from: string }) => ({
+    keyValues: from ? all.slice(Number(from.slice(-8)) - 1) : marks,
+  });
   const rule = ruleOf({ name: 'warm', when: `temperature > ${stored}`, device: '*', createdAtMs: 8 * DAY_MS } as never);
   const { rules, unknown } = await log.past({ range } as never, [rule], [], 100 * DAY_MS);
   return {
@@ -42,6 +45,22 @@ it('doubts a rule that differs from the log', async () => {
       )
     ).rules,
   ).toEqual(['4 from 1', '5 from 2?', '9 from 8?']);
+});
+
+it('doubts a limit from a damaged entry until its next change', async () => {
+  const { unknown } = await pastOf([[1], [2, 10], [-1, 5], [4], [9, 8]], 8);
+  expect(unknown.map(String)).toEqual(['0,1', '2,4', '2,9']);
+});
+
+it.each([
+  { modRevision: 7, day: 5, lost: ['2,5'] },
+  { modRevision: 7, day: 1, lost: ['2,9'] },
+  { modRevision: 11, day: 5, lost: [] },
+])('knows no limits in $lost after a rollback on day $day', async ({ modRevision, day, lost }) => {
+  const marks: object[] = [];
+  const range = async () => ({ keyValues: [{ key: HEAD_KEY, value: '{"sequence":2}', modRevision }] });
+  await markRollback({ range, put: (key: string) => marks.push({ key }) } as never, 10, day * DAY_MS);
+  expect((await pastOf([[1], [2, 5], [9]], 5, undefined, marks)).unknown.map(String)).toEqual(['0,1', ...lost]);
 });
 
 it('reads the log again after a rollback', async () => {

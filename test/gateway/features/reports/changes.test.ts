@@ -28,12 +28,16 @@ const LOG: [day: string, act: string, details: object][] = [
   ['12-03', 'data.delete', { device: ['secret', 'ro*'], from: '7d', above: 10 }],
   ['12-04', 'data.delete', { metric: ['humidity'] }],
 ];
-const LINES = LOG.map(([day, act, details], index) =>
-  JSON.stringify({ sequence: index + 1, atMs: at(day), act, details: { ...details, by: 'staff' } }),
-);
+const ACTS = LOG.map(([day, act, details], index) => ({
+  author: '',
+  sequence: index + 1,
+  atMs: at(day),
+  act,
+  details: { ...details, by: 'staff' },
+}));
 
-it('lists what changed the readings of a month, across a rename', async () => {
-  const { entries, acks, sinceMs } = await changesOf(LINES, SUBJECT);
+it('lists what changed the readings of a month, across a rename', () => {
+  const { entries, acks } = changesOf(ACTS, SUBJECT);
   expect(entries.map(({ text }) => text)).toEqual([
     'Air calibrated: offset -0.9 °F',
     expect.stringContaining('no offset, highest valid value 122 °F (this request failed'),
@@ -41,14 +45,9 @@ it('lists what changed the readings of a month, across a rename', async () => {
     'Deleted: Air above 50 °F, from 2026-11-26 00:00 until 2026-12-03 00:00',
   ]);
   expect(acks).toEqual([{ atMs: at('11-15'), text: '“warm” acknowledged: door', by: 'staff' }]);
-  expect(sinceMs).toBe(at('10-01'));
 });
 
-it('is complete only after a damaged entry', async () => {
-  expect((await changesOf(LINES.with(2, '{'), SUBJECT)).sinceMs).toBe(at('11-12'));
-});
-
-it('lists the deletion of a metric of which nothing is left', async () => {
-  const { entries } = await changesOf(LINES, { ...SUBJECT, otherMetric: String });
+it('lists the deletion of a metric of which nothing is left', () => {
+  const { entries } = changesOf(ACTS, { ...SUBJECT, otherMetric: String });
   expect(entries.slice(4)).toMatchObject([{ text: 'Deleted: humidity, from the beginning until 2026-12-04 00:00' }]);
 });

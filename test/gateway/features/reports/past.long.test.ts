@@ -1,6 +1,7 @@
 import { rmSync } from 'node:fs';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { queryStore } from '../../../../cli/clients/store-query.ts';
+import { alertLines } from '../../../../cli/views/alert-lines.ts';
 import { seededRandom } from '../../../../core/random/index.ts';
 import { type Report, reportHtml } from '../../../../core/report/index.ts';
 import { isSilenced } from '../../../../gateway/features/alerts/core/index.ts';
@@ -15,12 +16,18 @@ import { IS_FULL } from '../../../support/tier.ts';
 
 const FEBRUARY_MS = Date.UTC(2054, 1);
 
-async function start() {
+async function start(nodes = 1) {
   const started = vi.spyOn(alerts, 'start');
   onTestFinished(() => void vi.restoreAllMocks());
-  const { node, clock } = await startSite({ at: FEBRUARY_MS - 1_800_000 });
+  const { node, clock, nodes: all } = await startSite({ nodes, at: FEBRUARY_MS - 1_800_000 });
   await node.cli('site set --time-zone UTC --yes');
-  const site = () => started.mock.lastCall![0];
+  const site = () =>
+    (nodes === 1
+      ? started.mock.lastCall
+      : started.mock.calls.findLast(([each]) => {
+          const engine = each.features.get(alerts)?.service?.engine;
+          return engine?.isActing && !engine.signal.aborted;
+        }))![0];
   const service = () => site().features.get(alerts)!.service!;
   const pass = (ms: number) => clock.advance(ms, { stepMs: Math.max(500, ms / 20) });
   const until = (check: () => unknown) => eventually(() => pass(2_000).then(check));
@@ -63,7 +70,7 @@ async function start() {
   }
   const trimmed = () => until(() => expect(service().engine.mirror.events.size).toBe(1_000));
   const endMonth = () => pass(FEBRUARY_MS + 600_000 - clock.wallMs());
-  return { node, clock, site, service, pass, until, publish, record, edit, flood, trimmed, endMonth };
+  return { node, all, clock, site, service, pass, until, publish, record, edit, flood, trimmed, endMonth };
 }
 
 it.each(IS_FULL ? [1, 2, 3, 4, 5, 6] : [2])(
@@ -159,8 +166,8 @@ it.each(IS_FULL ? [1, 2, 3, 4, 5, 6] : [2])(
   240_000,
 );
 
-async function withAlarm() {
-  const all = await start();
+async function withAlarm(nodes = 1) {
+  const all = await start(nodes);
   const { node, publish, until } = all;
   await publish('room', { ts: Date.UTC(2054, 0, 10), temperature: 20 }, { temperature: 2 });
   await node.cli('device set room --location Dairy');
@@ -185,11 +192,14 @@ it('keeps a month through a raised limit, 5,000 alerts and a restore', async () 
   expect((await record('room', { min: 0, max: 5 })).sections[0]?.limits).toMatchObject([{ count: 2 }, { count: 0 }]);
   await node.cli('alert edit warm --label Hot --when', 'temperature > 10');
   await node.cli('alert remove secret');
+  await node.cli('location rename Dairy Cheese');
 
   const down = vi.spyOn(EventArchive.prototype, 'save').mockRejectedValue(new Error('down'));
   await flood(1_200);
   await pass(2_000);
   expect(service().engine.mirror.events.size).toBeGreaterThan(1_200);
+  const status = alertLines([{ id: '', alerts: service().engine.status() }]);
+  expect(status.join()).toMatch(/Events for records: 1.2\d\d queued, 0 dropped/);
   down.mockRestore();
   await flood(3_800);
   await trimmed();
@@ -232,3 +242,72 @@ it('keeps the events that 0.4.0 dropped, after their raw points are gone and the
   const { alerts: events, rules, location } = before;
   expect(await record('probe')).toMatchObject({ alerts: events, rules, location });
 }, 240_000);
+
+it('says what it cannot check: before a rule, across a restore, and before a change of unit', async () => {
+  const { node, clock, site, service, pass, publish, record } = await start();
+  await publish('room', { probe: 8 });
+  await node.cli('metric set room probe --unit °C');
+  expect(reportHtml(await record('room'))).toMatch(/No limits were checked.*from when it is added.*--max/);
+  await publish('room', { probe: 2 });
+  await node.cli('alert add warm --when', 'any temperature > 5');
+  await publish('hall', { temperature: 2 });
+  expect(reportHtml(await record('room'))).toMatch(
+    /No upper limit was checked from 2054-01-01 00:00 until 2054-01-31.*--max/,
+  );
+  expect(reportHtml(await record('room', { max: 5 }))).not.toContain('--max');
+
+  // A user with a scope ends only their own silences.
+  await node.cli('alert silence warm --device room --for 9h');
+  await pass(1_000);
+  await service().unsilence('warm', 'cook', {}, (device) => device === 'hall');
+  await pass(1_000);
+  const range = vi.spyOn(site().cluster.agreement!.coordinator, 'range');
+  expect((await record('room')).rules?.entries.at(-1)?.text).toBe('“warm” is silenced');
+  expect(JSON.stringify(range.mock.calls), 'the log is read only once').not.toMatch(/entries\/0+1"/);
+
+  const file = `${node.dataDir}.backup`;
+  onTestFinished(() => rmSync(file, { force: true }));
+  const backupMs = Math.floor(clock.wallMs());
+  await node.cli('backup', file);
+  await node.cli('alert edit warm --when', 'any temperature > 3');
+  await node.interrupt();
+  const ts = Math.floor(clock.wallMs()) + 30_000;
+  await pass(60_000);
+  rmSync(node.dataDir, { recursive: true });
+  await node.cli('restore', file);
+  await node.up();
+  await publish('room', { ts, probe: 4 }, { probe: 2 });
+  const { sections, alerts: events, changes } = await record('room');
+  expect(sections[0]?.unknownLimits).toHaveLength(1);
+  const [fromMs, toMs] = sections[0]!.unknownLimits![0]!;
+  const times = [backupMs, fromMs, ts, toMs, clock.wallMs()];
+  expect(times).toEqual(times.toSorted());
+  for (const { caveat } of [events, changes]) expect(caveat).toContain('has a gap from 2054-01-31');
+
+  await node.cli('metric set room probe --unit °F');
+  const converted = await record('room');
+  expect(converted.sections[0]?.unknownLimits?.[0]?.[0]).toBeLessThan(backupMs);
+  expect(reportHtml(converted)).toContain('the unit was changed');
+}, 240_000);
+
+it.runIf(IS_FULL)(
+  'keeps archived events when the leader is lost, and hides them from scoped queries',
+  async () => {
+    const { node, all, site, until, record, flood, trimmed } = await withAlarm(3);
+    const before = (await record('room')).alerts;
+    await flood(1_100);
+    await trimmed();
+    const { username, password } = await node.json('user add clerk --device room');
+    const query = 'SELECT event FROM "1h".lattice_alert_log';
+    await until(() =>
+      expect(queryStore({ ...node.endpoints, username, password }, query)).rejects.toThrow('only these'),
+    );
+    const leader = site();
+    await all.find(({ dataDir }) => leader.config.dataDir.startsWith(dataDir))!.interrupt();
+    await until(() => expect(site() === leader).toBe(false));
+    await flood(1_100);
+    await trimmed();
+    await until(async () => expect((await record('room')).alerts).toEqual(before));
+  },
+  240_000,
+);

@@ -49,7 +49,7 @@ function RecordDialog({ row, metrics, onClose }: { row: DeviceRow; metrics: stri
   const month = form.month || addMonths(thisMonth, -1);
   const { symbol } = display(metric, unitIn(row, metric));
   const [lower = '', upper = ''] = ['Lower', 'Upper'].map((side) => `${side} limit${symbol && ` (${symbol})`}`);
-  const unset = 'from the alert rules';
+  const unset = 'from that month’s rules';
   const submit = async () => {
     const [min, max] = [optional(numberOf, lower, form.min), optional(numberOf, upper, form.max)];
     if (min !== undefined && max !== undefined && min >= max)

@@ -134,7 +134,7 @@ it('has all of a restored site whose earlier branch never arrived whole', async 
 
 it('lists an acknowledgement once if both logs have it', async () => {
   const ack = (atMs: number) => ({ atMs, by: 'cook', text: '“warm” acknowledged' });
-  const history = { events: [ack(day(5) + 20)], acks: [ack(day(2)), ack(day(5))], gaps: [[0, day(9)]] };
+  const history = { events: [ack(day(5) + 20)], acks: [ack(day(2)), ack(day(5))], gaps: [[0, day(9)]], lost: [] };
   const { alerts } = await logsOf(
     { history: () => history, notes: () => [] } as never,
     { ...MONTH, timeZone: 'UTC' } as never,

@@ -1,0 +1,25 @@
+import { tryParseJson } from '../../../core/bytes/index.ts';
+import type { Coordinator, KeyValue } from '../coordination/types.ts';
+import { HEAD_KEY, LOSSES_PREFIX } from './keys.ts';
+
+/**
+ * The key to add to a KV state that has lost its latest changes, which the hash chain cannot show. Without `untilMs`, the loss
+ * lasts until the next entry.
+ */
+export function lossMark(state: readonly KeyValue[], untilMs = 0): KeyValue[] {
+  const head = state.find(({ key }) => key === HEAD_KEY);
+  const sequence = tryParseJson<{ sequence: number }>(head?.value ?? 'null')?.sequence;
+  return head ? [{ ...head, key: `${LOSSES_PREFIX}${sequence}/${untilMs}`, value: '' }] : [];
+}
+
+/** Marks the loss in an engine that was rolled back, unless its log has continued beyond `revision`. */
+export async function markRollback(engine: Coordinator, revision: number, nowMs: number): Promise<void> {
+  const { keyValues } = await engine.range({ key: HEAD_KEY });
+  for (const { key, modRevision } of lossMark(keyValues, nowMs)) if (modRevision <= revision) await engine.put(key, '');
+}
+
+/** The end of each loss, by the sequence number of the entry before it. */
+export async function lossesOf(group: Pick<Coordinator, 'range'>): Promise<Map<number, number>> {
+  const { keyValues } = await group.range({ prefix: LOSSES_PREFIX });
+  return new Map(keyValues.map(({ key }) => key.split('/').slice(-2).map(Number) as [number, number]));
+}
