@@ -20,10 +20,12 @@ export abstract class AccountEditor {
   protected clients: MqttClient[] = [];
   /** Each rejects when its client's connection is lost. */
   protected disconnects: Promise<never>[] = [];
+  readonly #openedMs: number;
 
   constructor(site: string, clock: Clock) {
     this.site = site;
     this.clock = clock;
+    this.#openedMs = clock.wallMs();
   }
 
   protected abstract save(name: string, record: AccountRecord): Promise<unknown>;
@@ -70,7 +72,10 @@ export abstract class AccountEditor {
   }
 
   #changed(name: string, change: AccountChange): AccountRecord {
-    const updatedMs = Math.max(Math.round(this.clock.wallMs()), this.directory.updatedMs(name) + 1);
+    // An edit dates from before the record was read, so that brokers refuse it if the account has since been removed.
+    const isEdit = !change.isRemoved && this.directory.records.get(name)?.isRemoved === false;
+    const atMs = isEdit ? this.#openedMs : this.clock.wallMs();
+    const updatedMs = Math.max(Math.round(atMs), this.directory.updatedMs(name) + 1);
     const record = changedRecord(name, this.directory.records.get(name), { ...change, updatedMs });
     // Clear a removed account's ACL, so that a later account of the same name inherits no permissions.
     if (record.isRemoved) Object.assign(record, { acl: undefined, isImported: undefined, poll: undefined });

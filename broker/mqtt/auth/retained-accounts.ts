@@ -1,13 +1,16 @@
+import { isDeepStrictEqual } from 'node:util';
 import { type AccountScope, accountFilters, applyAccountMessage } from '../../../core/accounts/index.ts';
 import {
   type AccountRecord,
+  accountKeyOf,
   accountTopic,
   allSiteKeys,
+  decodeAccount,
   decodeStoredAccount,
   encodeAccount,
 } from '../../../core/auth/index.ts';
 import { HLC_COUNTS } from '../../../core/time/index.ts';
-import type { BrokerRecord, RetainedStore } from '../../persistence/state/index.ts';
+import type { BrokerRecord, Retained, RetainedStore } from '../../persistence/state/index.ts';
 
 type Scope = AccountScope & { siteKey: string };
 
@@ -17,7 +20,7 @@ type Scope = AccountScope & { siteKey: string };
  * ones to commit.
  */
 export function followRetainedAccounts(
-  retained: Pick<RetainedStore, 'matching' | 'onChange'>,
+  retained: Pick<RetainedStore, 'matching' | 'onChange' | 'isStale'>,
   scope: Scope,
 ): { upgrade(): BrokerRecord[] } {
   const prefix = accountTopic(scope.site, '');
@@ -30,6 +33,7 @@ export function followRetainedAccounts(
   };
   for (const filter of accountFilters(scope.site)) for (const entry of retained.matching(filter)) apply(entry);
   retained.onChange((_, added) => added && apply(added));
+  retained.isStale = (entry, present) => entry.topic.startsWith(prefix) && isStale(scope, entry, present);
   return {
     upgrade() {
       const records = outdated;
@@ -43,6 +47,20 @@ export function followRetainedAccounts(
       });
     },
   };
+}
+
+/** Commands edit the retained record, so an older one in its place would let the next edit undo a removal. */
+function isStale({ siteKey }: Scope, entry: Retained, present: Retained): boolean {
+  const decode = ({ topic, payload }: Retained) => decodeAccount(accountKeyOf(siteKey), topic, payload);
+  try {
+    const [next, kept] = [decode(entry), decode(present)];
+    if (next.updatedMs !== kept.updatedMs) return next.updatedMs < kept.updatedMs;
+    // Between peers the timestamp breaks a tie, or each would send back its own record forever.
+    return entry.publisher !== undefined && !isDeepStrictEqual(next, kept);
+  } catch {
+    // During a rotation, one of them has another site key.
+    return false;
+  }
 }
 
 /** Decodes an account record that needs rewriting: it has format version 1 or was encoded with a previous site key. */

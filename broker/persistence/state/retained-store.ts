@@ -92,6 +92,8 @@ export class RetainedStore {
   /** Tombstones older than this have been purged. */
   #forgottenBeforeMs = Number.NEGATIVE_INFINITY;
   readonly #listeners = new Set<RetainedListener>();
+  /** For payloads that have a version of their own: whether `entry` must not replace `present`, despite its later timestamp. */
+  isStale: ((entry: Retained, present: Retained) => boolean) | undefined;
 
   constructor(bounds: RetainedLimits) {
     this.#bounds = bounds;
@@ -187,7 +189,12 @@ export class RetainedStore {
 
   merge(entry: Retained, isAccepted = false): boolean {
     this.#latestStampMs = Math.max(this.#latestStampMs, entry.stampMs);
-    return this.wins(entry) && this.#put(entry, isAccepted);
+    if (!this.wins(entry)) return false;
+    const present = this.#entries.get(entry.topic);
+    if (!present || !this.isStale?.(entry, present)) return this.#put(entry, isAccepted);
+    // Order the kept payload right after the stale one, so that it also replaces that at the peers.
+    this.#put({ ...present, stampMs: entry.stampMs, stampBroker: `${entry.stampBroker}+` }, true);
+    return false;
   }
 
   /** Replaces expired messages by tombstones with the same timestamp, so that the digests of brokers stay equal. */

@@ -1,4 +1,4 @@
-import { type AccountDirectory, changedRecord, sameAccess, scopeViewOf } from '../../../core/auth/index.ts';
+import { type AccountDirectory, changedRecord, scopeViewOf } from '../../../core/auth/index.ts';
 import { getOrCreate } from '../../../core/collections/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import type { Output } from '../../../core/gateway-client/index.ts';
@@ -113,21 +113,10 @@ export async function renameLocation(site: Site, rename: Rename, actor: Record<s
     const directory = await readAccounts();
     for (const { username, role, scope, passwordHash } of directory.users.values()) {
       if (!scope?.locations.some(isOld)) continue;
-      // With the lowest newer version, a concurrent removal or new password wins at every login.
+      // With the lowest newer version, a concurrent removal or new password wins.
       const updatedMs = directory.updatedMs(username) + 1;
       const moved = { role, passwordHash, scope: movedScope(scope, change), isRemoved: false, updatedMs };
-      const record = changedRecord(username, directory.records.get(username), moved);
-      if (live.updatedMs(username) < updatedMs) await changeAccount(accounts, username, record);
-      const latest = live.records.get(username);
-      if (
-        !latest ||
-        latest.updatedMs < updatedMs ||
-        (latest.updatedMs === updatedMs && sameAccess(live.users.get(username), moved))
-      )
-        continue;
-      // A broker retains the last record that it got, even an older one.
-      await changeAccount(accounts, username, latest);
-      throw new LatticeError('PUBLISH_REFUSED', `The user ${username} has just changed. Repeat the rename.`);
+      await changeAccount(accounts, username, changedRecord(username, directory.records.get(username), moved));
     }
   };
   const moveDevices = async (unlabelled: Set<string>): Promise<void> => {

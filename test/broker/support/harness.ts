@@ -104,6 +104,7 @@ export async function startChain(
   count: number,
   parts: Record<string, unknown> = {},
   dataDir?: string,
+  deps: Partial<BrokerDeps> = {},
 ): Promise<TestBroker[]> {
   const folder = dataDir ?? (await newFolder());
   const linkPorts = await freePorts(count);
@@ -115,7 +116,7 @@ export async function startChain(
       peer in ids ? [{ id: ids[peer], host: '127.0.0.1', port: linkPorts[peer] }] : [],
     );
     const links = { listen: { port: linkPorts[index] }, peers };
-    brokers.push(await startOne({ ...parts, id, links }, {}, join(folder, id), log));
+    brokers.push(await startOne({ ...parts, id, links }, deps, join(folder, id), log));
   }
   await eventually(() => {
     for (const { broker } of brokers) {
