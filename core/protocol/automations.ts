@@ -71,6 +71,8 @@ const switchStateSchema = z.object({
 export const automationSchema = z.object({
   ...automationRequestSchema.omit({ replace: true, requireSensors: true }).shape,
   ...switchStateSchema.shape,
+  /** May exceed a request's limit while a location is renamed. */
+  locations: z.array(z.string()).default([]),
   isPaused: z.boolean(),
   createdBy: z.string(),
   /** The gateway could not check its saved copy of the rule against the KV store. */

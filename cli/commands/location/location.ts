@@ -1,6 +1,7 @@
 import { io } from '../../../core/command/io.ts';
 import { count, printResult, table } from '../../../core/command/output.ts';
-import { USES } from '../../../core/operations/uses.ts';
+import { LatticeError } from '../../../core/errors/index.ts';
+import { renameSchema, USES } from '../../../core/operations/uses.ts';
 import { callSite } from '../../clients/gateway-api.ts';
 
 type Options = { data: string; json: boolean; merge?: boolean; dryRun?: boolean };
@@ -15,6 +16,8 @@ export async function listLocations(options: Options): Promise<number> {
 
 export async function renameLocation(from: string, to: string, options: Options): Promise<number> {
   const { merge, dryRun } = options;
+  const issue = renameSchema.safeParse({ from, to }).error?.issues[0];
+  if (issue) throw new LatticeError('USAGE', `A location ${issue.message}.`);
   const result = await callSite(options, USES.rename, { body: { from, to, merge, dryRun } });
   const { devices, usedBy, warning, needsMerge } = result;
   if (warning && (dryRun || !merge)) io().stderr.write(`Warning: ${warning}${merge ? '' : ' See --merge.'}\n`);

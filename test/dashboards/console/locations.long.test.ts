@@ -40,5 +40,14 @@ describeWithPeers('locations in the console', ['chromium'], () => {
     expect(await node.json('location list')).toEqual({
       locations: [{ name: 'Barn', devices: 2, usedBy: ['user ada'] }],
     });
+
+    // A form that was open during a rename does not save the old name.
+    await node.cli('alert add warm --location Barn --when', 'temperature > 50');
+    await page.goto(`${consoleUrlOf(node)}/alerts`);
+    await page.locator('tr', { hasText: 'warm' }).getByRole('button', { name: 'Edit' }).click();
+    await node.cli('location rename Barn Loft');
+    await click('Save rule');
+    await page.getByRole('dialog').waitFor({ state: 'hidden' });
+    expect(await node.cli('location list')).toMatch(/Loft +2 +alert rule warm/);
   });
 });

@@ -118,6 +118,7 @@ it('moves a device that reports its own location, but into a scope only in a mer
   await addDevices(node, { lamp: { area: 'Hall' }, plug: { area: 'Loft' }, vent: { location: 'Loft' } });
   await node.cli('user add cat --role reader --location Loft');
   expect(await node.cli('location rename Hall Porch --dry-run')).toBe('Would rename Hall to Porch for 1 device.\n');
+  await expect(node.cli('location rename Hall', ' ')).rejects.toThrow('USAGE: A location must not be empty.');
   await hurried(node.cli('location rename Hall Porch'));
   expect(await rename('Loft', 'Attic')).toMatchObject({ devices: 1, warning: expect.stringContaining('user cat') });
   expect(await node.cli('location list')).toMatch(/Attic +1 +user cat.*Loft +1 +-.*Porch +1/s);
@@ -136,10 +137,20 @@ it('does not bring back a user who is removed meanwhile, or widen a scope that w
     vi.restoreAllMocks();
     return callGateways(node.endpoints, USERS.remove, { params: { username } });
   });
-  await expect(rename('Well', 'Spring')).rejects.toThrow('dan has just changed');
+  await expect(rename('Well', 'Spring')).rejects.toThrow('did not keep the account dan');
   await node.cli('user add fay --role reader --location Spring');
   await expect(rename('Well', 'Spring')).rejects.toThrow('may add devices to: user fay');
   await rename('Well', 'Spring', true);
   expect(await place('Spring')).toMatchObject({ devices: 1, usedBy: ['user fay'] });
   expect(await node.cli('user list')).not.toContain('dan');
+});
+
+it('lists an automation with 20 locations throughout a rename to a name with punctuation', async () => {
+  const [{ node }, to] = [site, 'Küche, "50%" @*!'];
+  const bays = Array.from({ length: 20 }, (_, at) => `--location Bay${at}`).join(' ');
+  await node.cli(`automation add mist ${bays} --when`, 'humidity < 5', '--on-enter', 'publish mist/set on');
+  await node.cli(`alert add dry ${bays} --when`, 'humidity < 5');
+  beforeWrites(() => node.cli('automation list'));
+  await rename('Bay0', to);
+  expect((await place(to))?.usedBy).toEqual(['alert rule dry', 'automation mist']);
 });

@@ -48,7 +48,8 @@ export function RuleDialog({ rule, onSaved, onClose }: { rule?: AlertRule; onSav
   const labels = rule?.destinations.map(({ label }) => label) ?? [];
   const [form, setForm] = useState(() => formOf(rule));
   const [kind, setKind] = useState(() => kindOf(form.when));
-  const [locations, setLocations] = useState(rule?.locations ?? []);
+  const [picked, setLocations] = useState<string[]>();
+  const locations = picked ?? rule?.locations ?? [];
   const [kept, setKept] = useState(labels);
   const [destinations, setDestinations] = useState(NO_DESTINATIONS);
   const policy = usePolicy(rule, kind === 'battery low' || kind === 'site alert');
@@ -90,7 +91,8 @@ export function RuleDialog({ rule, onSaved, onClose }: { rule?: AlertRule; onSav
       exclude: idsOf(form.exclude, rows),
       hysteresis: until ? undefined : margin === undefined ? ownMargin : optional(readMargin, MARGIN, margin),
       ...policy.read(),
-      locations: isAboutDevices ? locations : [],
+      // Unchanged locations are not sent, since one may have been renamed while the form was open.
+      locations: isAboutDevices ? picked : [],
       destinations: destinationsOf(destinations),
     };
     if (rule === undefined) await gateway(ALERTS.add, { body: { name, ...settings } });
