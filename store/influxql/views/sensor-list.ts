@@ -33,12 +33,14 @@ const NS_PER_S = 1_000_000_000n;
 const COLUMNS = 'device metric label location title quantity held live start symbol scale shift rescaled tariff'.split(
   ' ',
 );
-const PLAIN_QUANTITY = /^(?:temperature|humidity|co2|moisture|power|battery)$/;
+const PLAIN_QUANTITY = /^(?:temperature|humidity|co2|moisture|power)$/;
 const spansSchema = z.array(z.tuple([z.number(), z.number()])).catch([]);
 
 /** The facts that follow from a sensor's names. */
 export function plainFacts(site: string, device: string, metric: string): Facts {
-  const [quantity, unit] = [PLAIN_QUANTITY.test(metric) ? metric : '-', metricOf(metric)?.symbol ?? ''];
+  const quantity = PLAIN_QUANTITY.test(metric) ? metric : '-';
+  // A battery may be in percent or in volts.
+  const unit = metric === 'battery' ? '' : (metricOf(metric)?.symbol ?? '');
   const names = { site, device, metric, label: device, location: '-', title: metric, quantity, unit };
   return { ...names, isState: false, isLive: false, scale: 1, shift: 0, startNs: TIME_MIN_NS, rescaled: [] };
 }
