@@ -120,6 +120,7 @@ export const USES: Use[] = [
   },
 
   covers('alert add r$level --when level>$level --device $name --json'),
+  { run: 'GET /uses?devices=$name', shows: 'alert rule r$level', unknown: '"usedBy":\\[\\]' },
   covers('POST /alerts/rules {"name":"r$level","when":"level > $level","devices":["$name"],"replace":true}'),
   covers('alert edit r$level --device $name --json'),
   covers('POST /alerts/rules/r$level {"devices":["$name"]}'),
@@ -231,6 +232,7 @@ export const NO_NAMES = [
   'hub quota',
   'hub sites',
   'device list',
+  'location rename',
   'POST /dead-letters/replay',
   'POST /dead-letters/discard',
   'POST /gaps/acknowledge',
