@@ -53,7 +53,7 @@ describeWithPeers('logins and invitations', ['chromium'], () => {
     await press('Invite');
     await page.getByLabel('Username').fill('grower');
     await page.getByLabel('Sees').selectOption('some');
-    await page.getByLabel('Greenhouse').check();
+    await page.getByRole('checkbox', { name: 'Greenhouse' }).check();
     await press('Invite');
     const link = await page.locator('dialog pre').innerText();
     await press('Done');
