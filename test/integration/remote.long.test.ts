@@ -1,9 +1,12 @@
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
+import { sampleClocks } from '../../cli/clients/mesh-clocks.ts';
 import { callGateways } from '../../core/gateway-client/index.ts';
 import { type Endpoints, loadEndpoints, readSecrets, readSettings } from '../../core/local-mesh/index.ts';
 import { SHADOWS } from '../../core/operations/desired-state.ts';
+import { masterOf } from '../../core/protocol/index.ts';
+import { systemClock } from '../../core/time/index.ts';
 import { BOOT_FILES, fatFile, makePiImage } from '../firmware-shim/flash/pi-image.ts';
 import { kill } from '../server/served-node.ts';
 import { eventually } from '../support/eventually.ts';
@@ -90,6 +93,9 @@ describeWithPeers('a laptop whose login node is down', ['mcopy', 'fsck.fat', 'sf
       // Wait for the halt to finish: `rollout halt` returns while the leader is still withdrawing the release.
       if (line.startsWith('rollout resume'))
         await patiently(async () => expect((await laptop.run('rollout status')).stdout).toContain('HALTED'));
+      // Load can cause an election, and a new leader is the time master only after its first round.
+      if (line.startsWith('time set'))
+        await patiently(async () => expect(masterOf(await sampleClocks(endpointsOf(two), systemClock))).toBeDefined());
       // Wait for the remaining nodes, which restart their components after `node remove`.
       if (line.startsWith('audit revoke')) await patiently(() => laptop.output('store check'), WAIT_MS);
       if (exit === 'stream') {
