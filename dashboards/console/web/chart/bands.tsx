@@ -53,6 +53,7 @@ export function Bands({ devices, metric, range, latest, onSpike, ...props }: Ban
   const firings = (alerts.data?.flatMap((each) => each.firings) ?? []).filter(
     (each) => each.fromMs < toMs && (each.toMs ?? toMs) > fromMs,
   );
+  const ended = firings.filter((each) => typeof each.toMs === 'number').length;
   const key = JSON.stringify([series, range]);
   const selection = picked?.key === key ? picked : undefined;
   const [found] = (onSpike ? histories : [])
@@ -91,8 +92,11 @@ export function Bands({ devices, metric, range, latest, onSpike, ...props }: Ban
               <li class="limits">
                 {[
                   ...limits.slice(0, LIMITS_NAMED),
-                  `${firings.length} ${firings.length === 1 ? 'firing' : 'firings'}`,
-                ].join(' · ')}
+                  firings.length > ended && `${firings.length - ended} firing`,
+                  ended > 0 && `${ended} past ${ended === 1 ? 'alert' : 'alerts'}`,
+                ]
+                  .filter(Boolean)
+                  .join(' · ')}
               </li>
             )}
             {alerts.error && <li>Alert limits are unavailable.</li>}
