@@ -1,3 +1,4 @@
+import type { SwitchView } from '../../../core/protocol/automations.ts';
 import type {
   ClockFault,
   ClockRow,
@@ -232,6 +233,8 @@ export interface TileData {
   day?: DeviceDay | undefined;
   /** The consumption of its main counters in the site's day, which ends at `toMs`. The notes are those of an export. */
   amounts?: { metric: string; amount: number; notes: string; toMs: number }[] | undefined;
+  /** Its outputs that are switched by hand. Only a board's tiles have this. */
+  overrides?: Pick<SwitchView, 'switch' | 'state' | 'overrideUntilMs'>[] | undefined;
 }
 
 type DeviceShow = 'all' | 'not-online' | DeviceState;

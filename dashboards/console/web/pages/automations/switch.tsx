@@ -1,10 +1,12 @@
 import { useState } from 'preact/hooks';
 import { AUTOMATIONS } from '../../../../../core/operations/automations.ts';
 import type { SwitchRequest, SwitchView } from '../../../../../core/protocol/automations.ts';
+import type { DeviceRow, TileData } from '../../../model/types.ts';
 import { type DeviceParams, gateway } from '../../api.ts';
-import { Badge, Card, FormDialog, Table, TextField, Time } from '../../components/index.ts';
-import { useGateway } from '../../hooks.ts';
+import { Badge, Card, FormDialog, labelIn, Table, TextField, Time } from '../../components/index.ts';
+import { type Resource, useGateway } from '../../hooks.ts';
 import { durationMsOf, optional } from '../../input.ts';
+import { useNow } from '../../live.ts';
 import { useIsScoped, useMayOperate } from '../../session.ts';
 import type { Rows } from './form.ts';
 import { reworded, switchText } from './words.ts';
@@ -93,7 +95,7 @@ export function SwitchCard({ params, rows }: { params: DeviceParams; rows: Rows 
 }
 
 /** The metric in which the device reports the output's state. */
-export function outputOf(row: SwitchView): string {
+export function outputOf(row: Pick<SwitchView, 'switch'>): string {
   return row.switch.slice(row.switch.indexOf(':') + 1);
 }
 
@@ -113,6 +115,56 @@ export function SwitchToggle(props: Target & { isOn: boolean }) {
       />
       {state && <SwitchDialog {...props} state={state} onClose={() => setState(undefined)} />}
     </>
+  );
+}
+
+type OverridesProps = Pick<TileData, 'overrides'> & {
+  device: DeviceRow;
+  outputs: Resource<SwitchView[]>;
+  params: DeviceParams | undefined;
+};
+
+/** A tile's lines for the outputs that are switched by hand. */
+export function Overrides({ overrides, ...props }: OverridesProps) {
+  const held = (overrides ?? props.outputs.data)?.filter((each) => each.overrideUntilMs !== undefined);
+  return (
+    <>
+      {held?.map((each) => (
+        <Override key={each.switch} {...props} held={each} />
+      ))}
+    </>
+  );
+}
+
+function Override({ held, device, outputs, params }: OverridesProps & { held: Omit<SwitchView, 'reason'> }) {
+  const [isAsked, setAsked] = useState(false);
+  const [now, until] = [new Date(useNow()), new Date(held.overrideUntilMs ?? 0)];
+  const row = useMayOperate() && outputs.data?.find((each) => each.switch === held.switch);
+  if (until <= now) return null;
+  const day = until.toDateString() !== now.toDateString() && ({ day: 'numeric', month: 'short' } as const);
+  const output = `${labelIn(device, outputOf(held))}: `.replace(/^(Relay|State): $/, '');
+  return (
+    <div class="override">
+      <span>
+        {output}Turned {held.state} by hand until{' '}
+        {until.toLocaleString('en-GB', { ...day, hour: '2-digit', minute: '2-digit' })}
+      </span>
+      {row && (
+        <button type="button" class="quiet" onClick={() => setAsked(true)}>
+          {LABELS.auto}
+        </button>
+      )}
+      {isAsked && row && params && (
+        <SwitchDialog
+          row={row}
+          state="auto"
+          params={params}
+          rows={[device]}
+          onDone={outputs.reload}
+          onClose={() => setAsked(false)}
+        />
+      )}
+    </div>
   );
 }
 

@@ -14,7 +14,7 @@ import { nowMs, useIsDisconnected } from '../../live.ts';
 import { useMayOperate } from '../../session.ts';
 import { atSite, useSite } from '../../site.ts';
 import { display, unitIn } from '../../units.ts';
-import { outputOf, SwitchToggle } from '../automations/switch.tsx';
+import { Overrides, outputOf, SwitchToggle } from '../automations/switch.tsx';
 import { RowValue, StateBadge, unitOf } from '../devices/row-parts.tsx';
 import { lookOf } from './looks.ts';
 
@@ -35,14 +35,15 @@ export interface DeviceTileProps extends TileData {
   isReadOnly?: boolean;
 }
 
-export function DeviceTile({ row, day, amounts, alerts = [], site, actions, isReadOnly = false }: DeviceTileProps) {
+export function DeviceTile(props: DeviceTileProps) {
+  const { row, day, amounts, overrides, alerts = [], site, actions, isReadOnly = false } = props;
   const { id, name, values, lastSeenMs, importedUntilMs: atMs = lastSeenMs } = row;
   const href = atSite(`/devices/${id}`, useSite());
   const metrics = useMemo(() => orderMetrics(row), [row]);
   const { main = [], other = [], diagnostic = [] } = Object.groupBy(metrics, ({ group }) => group);
-  const maySwitch =
-    useMayOperate() && !isReadOnly && main.some(({ metric, kind }) => kind === 'state' && OUTPUT.test(metric));
-  const params = maySwitch && site !== undefined ? { site, device: id } : undefined;
+  const [maySwitch, isOwn] = [useMayOperate(), useSite() === undefined];
+  const hasOutputs = isOwn && !isReadOnly && main.some(({ metric, kind }) => kind === 'state' && OUTPUT.test(metric));
+  const params = hasOutputs && site !== undefined ? { site, device: id } : undefined;
   const outputs = useGateway(AUTOMATIONS.outputs, params && { params }, OUTPUTS_REFRESH_MS);
   const own = alerts.filter(({ device }) => device === id);
   const lacksValue = own.some(({ isMissing, metric = '' }) => isMissing && row.older?.includes(metric));
@@ -74,7 +75,7 @@ export function DeviceTile({ row, day, amounts, alerts = [], site, actions, isRe
             <div key={each.metric} data-hue={hue} data-kind={values[each.metric] === null ? 'text' : each.kind}>
               <Icon of={icon} />
               {each.kind === 'counter' ? <Amount row={row} amounts={amounts} metric={each.metric} /> : value(each)}
-              {params && output && (
+              {maySwitch && params && output && (
                 <SwitchToggle
                   row={output}
                   rows={[row]}
@@ -87,6 +88,7 @@ export function DeviceTile({ row, day, amounts, alerts = [], site, actions, isRe
           );
         })}
       </div>
+      <Overrides device={row} overrides={overrides} outputs={outputs} params={params} />
       {day !== undefined && (
         <LastDay hue={look(day.metric)[1]} row={row} day={day} isNamed={day.metric !== main[0]?.metric} />
       )}
