@@ -19,6 +19,8 @@ const ROLLED_UP: ReadonlySet<string> = new Set(['count', 'sum', 'mean', 'spread'
 const ROLLED_UP_BY_TIME: ReadonlySet<string> = new Set([...ROLLED_UP, 'min', 'max', 'last']);
 /** The shortest time span read from rollups; for shorter ones, raw readings are just as fast. */
 const SPAN_NS_MIN = 1_800_000_000_000n;
+/** The shortest window that is worth splitting where it starts inside a bucket, as a day at UTC+05:30 does. */
+const WINDOW_NS_MIN = 86_400_000_000_000n;
 const NS_PER_MS = 1_000_000n;
 
 /**
@@ -37,7 +39,8 @@ export function partsOf(
   for (const rollup of measurement.rollups()) {
     const bucketNs = BigInt(rollup.bucketMs) * NS_PER_MS;
     const isFit = grid === undefined || (grid.lengthNs % bucketNs === 0n && grid.offsetNs % bucketNs === 0n);
-    if (isFit) parts = parts.flatMap((part) => (part.rollup === undefined ? splitBy(part, rollup, bucketNs) : [part]));
+    if (!isFit && grid.lengthNs < WINDOW_NS_MIN) continue;
+    parts = parts.flatMap((part) => (part.rollup ? part : splitBy(part, rollup, bucketNs, isFit ? undefined : grid)));
   }
   return parts;
 }
@@ -52,16 +55,21 @@ export function matchedHours(measurement: Measurement): Span[] {
   );
 }
 
-function splitBy({ fromNs, toNs }: Part, rollup: Rollup, bucketNs: bigint): Part[] {
+/** With a `grid`, the buckets that span two of its windows are not used. */
+function splitBy({ fromNs, toNs }: Part, rollup: Rollup, bucketNs: bigint, grid?: Grid): Part[] {
   const parts: Part[] = [];
   let nextNs = fromNs;
   for (const [fromMs, toMs] of rollup.verified()) {
-    const startNs = later(BigInt(fromMs) * NS_PER_MS, ceiled(fromNs, bucketNs));
-    const endNs = earlier(BigInt(toMs) * NS_PER_MS, floored(toNs + 1n, bucketNs));
-    if (endNs - startNs < SPAN_NS_MIN) continue;
-    if (startNs > nextNs) parts.push({ fromNs: nextNs, toNs: startNs - 1n });
-    parts.push({ fromNs: startNs, toNs: endNs - 1n, rollup });
-    nextNs = endNs;
+    const limitNs = earlier(BigInt(toMs) * NS_PER_MS, toNs + 1n);
+    for (let atNs = later(BigInt(fromMs) * NS_PER_MS, fromNs); atNs < limitNs; ) {
+      const startNs = ceiled(atNs, bucketNs);
+      atNs = grid ? earlier(limitNs, ceiled(atNs + 1n - grid.offsetNs, grid.lengthNs) + grid.offsetNs) : limitNs;
+      const endNs = floored(atNs, bucketNs);
+      if (endNs - startNs < SPAN_NS_MIN) continue;
+      if (startNs > nextNs) parts.push({ fromNs: nextNs, toNs: startNs - 1n });
+      parts.push({ fromNs: startNs, toNs: endNs - 1n, rollup });
+      nextNs = endNs;
+    }
   }
   if (nextNs <= toNs) parts.push({ fromNs: nextNs, toNs });
   return parts;

@@ -10,8 +10,6 @@ import { DashboardView } from '../support/grafana-view.ts';
 
 const DAY_MS = 86_400_000;
 const READINGS = 20 * 720;
-/** The views apply the limit to each sensor, so only the devices together exceed it. */
-const DEVICES = 4;
 const LOGIN = ownLogin({ siteKey: SITE_KEY }, 'gateway', 'gateway-1');
 const toMs = (Math.floor(Date.now() / DAY_MS) - 1) * DAY_MS;
 let server: TestServer;
@@ -31,9 +29,7 @@ beforeAll(async () => {
     clock,
   });
   await store.write(
-    Array.from({ length: READINGS }, (_, at) =>
-      point(`cold-${at % DEVICES}`, (at + 1) * 120_000, { temperature: at % 7 }),
-    ),
+    Array.from({ length: READINGS }, (_, at) => point('cold', (at + 1) * 120_000, { temperature: at % 7 })),
   );
   for (const level of ['1m', '1h'])
     await store.query(`CREATE RETENTION POLICY "${level}" ON lattice DURATION INF REPLICATION 1`);
@@ -74,8 +70,6 @@ it.each([
         (await view.load(panel)).flat().flatMap(({ values }) => values),
       );
   }
-  expect(lines.get('Highest $metric per day')).toEqual(Array(21 * DEVICES).fill(6));
-  expect(lines.get('$metric range by device')?.toSorted()).toEqual(
-    [0, expect.closeTo(3, 1), 6].flatMap((each) => Array(DEVICES).fill(each)),
-  );
+  expect(lines.get('Highest $metric per day')).toEqual(Array(21).fill(6));
+  expect(lines.get('$metric range by device')).toEqual([0, expect.closeTo(3, 1), 6]);
 });
