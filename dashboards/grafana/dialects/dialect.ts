@@ -85,8 +85,13 @@ export interface Dialect {
   alerts(state: 'firing' | 'resolved', scope: Scope): Partial<AnnotationQuery> & Target;
 }
 
-export const AS_STORED =
-  'Values are as stored: at a hub, a metric that is shown without a unit may have changed its unit.';
+/** For stores without views, which cannot start each device's figures at its own change of unit. */
+export const LEFT_OUT = {
+  name: 'changed',
+  label: 'Left out (unit changed)',
+  description:
+    'At a hub: devices that changed the unit of this metric. Pick a later range, or open the Device dashboard.',
+};
 
 export const ALERT_MEASUREMENT = 'alert';
 

@@ -2,9 +2,9 @@
 import { MEASUREMENTS, type RollupPart, rollupField } from '../../../core/protocol/index.ts';
 import {
   ALERT_MEASUREMENT,
-  AS_STORED,
   CURRENT,
   type Dialect,
+  LEFT_OUT,
   MERGE,
   PICKED,
   type Picker,
@@ -39,6 +39,32 @@ const STATE: Picker = {
   query: `SELECT distinct("list_metric") FROM "${MEASUREMENTS.sensors}"${ql.where([...ql.matching(['site']), ['list_held', '!=', '0']], ql.recent(`${DAYS}d`))}`,
 };
 
+/** A field of the picked metric in the sensor list. */
+function listed(field: string, ...conditions: string[]): string {
+  const where = ql.where(
+    ql.matching(['site']),
+    '"list_metric" =~ /^${metric:regex}$/',
+    ...conditions,
+    ql.recent(`${DAYS}d`),
+  );
+  return `SELECT last("list_${field}") FROM "${MEASUREMENTS.sensors}"${where}`;
+}
+
+const CHANGED: Picker = { ...LEFT_OUT, query: listed('changed', '"list_start" * 1000 > ${__from}') };
+const SINCE: Picker = {
+  name: 'since',
+  label: 'Change of unit',
+  description: 'At a hub: readings from before this change are left out.',
+  query: listed('start_choice', '"list_device" =~ /^${device:regex}$/'),
+  regex: '/^(?<value>[0-9]+)~~(?<text>.*)/',
+};
+
+/** Narrows a time condition so that no figure mixes two units. Both variables are usually empty. */
+function inOneUnit({ field, by = [] }: ql.Select, when = '$timeFilter'): string {
+  if (field !== '${metric:raw}') return when;
+  return `${when} AND ${by.length > 0 ? '"device" !~ /^(${changed:raw})$/' : 'time >= 0${since}s'}`;
+}
+
 const table = ({ measurement, field, scope, by }: Selection): ql.Select => ({
   measurement,
   // The `raw` format stops Grafana from guessing, by the slashes in a query, whether to escape the value.
@@ -54,14 +80,14 @@ const lines = (call: string, selection: Selection): ql.Select => ({
 });
 
 /** Rollups have other fields than raw readings, so each gets a query. The Resolution picker leaves one of the two empty. */
-function atResolution(select: ql.Select, when = '$timeFilter'): Target[] {
+function atResolution(select: ql.Select, range?: string): Target[] {
   if (select.measurement !== READING) return [ql.target(select)];
   const part = (call: string, name = call): string => `${call}("${rollupField(select.field, name as RollupPart)}")`;
   const count = part('sum', 'count');
   const columns = (select.calls ?? []).map(
     (call) => ({ count, mean: `${part('sum')} / ${count} AS "mean"` })[call] ?? part(call),
   );
-  const from = '${resolution:raw}';
+  const [from, when] = ['${resolution:raw}', inOneUnit(select, range)];
   return [
     ql.target(select, { when: `${when} AND '${from}' = '${READING}'` }),
     ql.target(select, { when: `${when} AND '${from}' != '${READING}'`, from, columns: columns.join(', ') }),
@@ -82,7 +108,7 @@ const dailySums = (field: string, suffix: string, ...filters: ql.Select['filters
 /** Plain InfluxQL on the stored measurements. It also works on the embedded store. */
 export const influxdb: Dialect = {
   language: 'influxql',
-  caveat: `${CAVEAT} ${AS_STORED}`,
+  caveat: CAVEAT,
   heldDays: DAYS,
   series(aggregate, selection) {
     const select = { ...lines(aggregate, selection), ...ql.PER_INTERVAL };
@@ -135,7 +161,12 @@ export const influxdb: Dialect = {
     transformations: [rangeColumns('min', 'mean', 'max')],
   }),
   latestReadings: (selection) => ({
-    targets: [ql.target({ ...table(selection), newest: 50 }, { columns: '"${metric:raw}", "seq", "boot", "tq"' })],
+    targets: [
+      ql.target(
+        { ...table(selection), newest: 50 },
+        { columns: '"${metric:raw}", "seq", "boot", "tq"', when: inOneUnit(table(selection)) },
+      ),
+    ],
     description: 'Raw readings; empty where they have expired.',
   }),
   texts: (selection) => ql.target({ ...lines('last', selection), ...ql.PER_INTERVAL }),
@@ -145,7 +176,7 @@ export const influxdb: Dialect = {
     if (measurement !== READING) return tags;
     const regex = '/^(?!(?:seq|boot|tq|.*_text|.*~raw)$).*/';
     const metric = { name: 'metric', query: `SHOW FIELD KEYS FROM "${READING}"`, regex, usual: 'temperature' };
-    return [...tags, metric, isDaily ? POLICY : STATE, RESOLUTION];
+    return [...tags, metric, isDaily ? POLICY : STATE, RESOLUTION, scope.includes('device') ? SINCE : CHANGED];
   },
   alerts: (state, scope) => ql.alertsFrom(`"${ALERT_MEASUREMENT}"`, state, scope),
 };

@@ -1,12 +1,13 @@
 import { MEASUREMENTS } from '../../../core/protocol/index.ts';
 import {
   ALERT_MEASUREMENT,
-  AS_STORED,
   CURRENT,
   type Dialect,
+  LEFT_OUT,
   MERGE,
   organize,
   PICKED,
+  type Picker,
   rangeColumns,
   refIdOf,
   type Scope,
@@ -54,10 +55,15 @@ const FUNCTIONS = {
   rate: ['rate', 'sum'],
 } as const;
 
-function aggregated(aggregate: keyof typeof FUNCTIONS, selection: Selection, window: string): string {
+function aggregated(
+  aggregate: keyof typeof FUNCTIONS,
+  selection: Selection,
+  window: string,
+  ...more: string[]
+): string {
   const [overTime, across] = FUNCTIONS[aggregate];
   const by = selection.by === undefined ? '' : ` by(${selection.by})`;
-  return `${across}(${overTime}(${selector(selection)}${window}))${by}`;
+  return `${across}(${overTime}(${selector(selection, ...more)}${window}))${by}`;
 }
 
 const readings = (field: string, scope: Scope): Selection => ({ measurement: MEASUREMENTS.reading, field, scope });
@@ -66,6 +72,30 @@ const readings = (field: string, scope: Scope): Selection => ({ measurement: MEA
 const sensors = (field: string, ...more: string[]): string =>
   `last_over_time(${selector({ measurement: MEASUREMENTS.sensors, field, scope: ['site'] }, ...more)}[30d]@now())`;
 const newest = (...more: string[]): string => `topk(1,${sensors('since', ...more)}) by(device)`;
+
+/** When the picked sensor last changed its unit. It is usually empty. */
+const UNIT_START = `max(${sensors('start', 'device="$device"', `metric="${PICKED}"`)})`;
+
+/** Like `aggregated`, without the figures that may mix two units. `from` is the time of a figure's earliest reading. */
+function inOneUnit(aggregate: keyof typeof FUNCTIONS, selection: Selection, window: string, from = 'time()'): string {
+  if (selection.field !== PICKED || aggregate === 'count') return aggregated(aggregate, selection, window);
+  if (selection.by) return aggregated(aggregate, selection, window, 'device!~"$changed"');
+  return `${aggregated(aggregate, selection, window)} unless ${UNIT_START} > ${from}`;
+}
+
+/** Shortens a query by naming its repeated label filters `f`. */
+function withFilters(scope: Scope, expr: string, ...definitions: string[]): string {
+  const filters = String(labels(scope));
+  const [short, ...others] = [expr, ...definitions].map((text) => text.replaceAll(filters, 'f'));
+  return `WITH(${[`f={${filters}}`, ...others]}) ${short}`;
+}
+
+/** Grafana rounds a range's start down to the interval, so a change shortly before the range counts too. */
+function leftOut(intervalMin: string): Picker {
+  const [since, start] = ['since', 'start'].map((field) => sensors(field, `metric="${PICKED}"`, 'changed!=""'));
+  const query = `query_result(topk(1,${since} and ${start} > time() - 1.01 * $__range - ${intervalMin}))`;
+  return { ...LEFT_OUT, query, regex: '/changed="([^"]*)"/' };
+}
 
 const listed = (name: string, column: string, ...filters: string[]) => ({
   name,
@@ -87,8 +117,8 @@ const tableTarget = (expr: string): Target => ({ ...target(expr, 'instant', {}),
 /** Names each device's line by its label, or by its name if it is not in the sensor list. */
 function labelled(expr: string, selection: Selection): Target[] {
   if (selection.by !== 'device') return [target(expr, 'range', selection)];
-  const joined = `WITH(q=${expr}) q*on(device) group_left(label) ${newest()}^0 or on(device) label_copy(q,"device","label")`;
-  return [target(joined, 'range', { name: seriesName('{{label}}', selection) })];
+  const joined = `q*on(device) group_left(label) ${newest()}^0 or on(device) label_copy(q,"device","label")`;
+  return [target(withFilters(['site'], joined, `q=${expr}`), 'range', { name: seriesName('{{label}}', selection) })];
 }
 
 /** `sensor` is the field's name, or `-` if that is just the quantity. */
@@ -100,11 +130,13 @@ function current(across: string, overTime: string, name: string): string {
 /** For Grafana's Prometheus data source, on VictoriaMetrics. */
 export const metricsql: Dialect = {
   language: 'metricsql',
-  caveat: AS_STORED,
+  caveat: 'At a hub, a figure that would include readings from before a change of unit is left out.',
   heldDays: DAYS.held,
-  series: (aggregate, selection) => labelled(aggregated(aggregate, selection, INTERVAL), selection),
-  total: (aggregate, selection) => [target(aggregated(aggregate, selection, RANGE), 'instant', selection)],
-  daily: (aggregate, selection) => labelled(aggregated(aggregate, selection, DAY), selection),
+  series: (aggregate, selection) => labelled(inOneUnit(aggregate, selection, INTERVAL), selection),
+  total: (aggregate, selection) => [
+    target(inOneUnit(aggregate, selection, RANGE, 'time() - $__range'), 'instant', selection),
+  ],
+  daily: (aggregate, selection) => labelled(inOneUnit(aggregate, selection, DAY), selection),
   consumption(field, isEnergy) {
     const sums = `${dailySum(field, `unit${isEnergy ? '=' : '!='}"kWh"`)} unless (${dailySum('unknown')} > 0)`;
     const name = `${SENSOR_NAME}${isEnergy ? '' : ' ({{unit}})'}${field === 'exported' ? ', exported' : ''}`;
@@ -125,11 +157,11 @@ export const metricsql: Dialect = {
   },
   last(selection) {
     const window = `[${DAYS.held}d1ms$__range]`;
-    const time = `max(tlast_over_time(${selector(selection)}${window})) * 1000`;
+    const time = `max(tlast_over_time(${selector(selection)}${window}))`;
     return {
       targets: [
-        target(aggregated('last', selection, window), 'instant', selection),
-        target(time, 'instant', { name: 'measured' }),
+        target(withFilters(selection.scope, inOneUnit('last', selection, window, time)), 'instant', selection),
+        target(`(${time} >= (${UNIT_START} or 0)) * 1000`, 'instant', { name: 'measured' }),
       ],
       timeField: 'measured',
     };
@@ -161,18 +193,18 @@ export const metricsql: Dialect = {
   recentReadings: (scope) =>
     target(aggregated('count', readings('tq', scope), '[1m]@now()'), 'instant', { name: 'readings' }),
   rangeByDevice: (selection) => ({
-    targets: (['min', 'mean', 'max'] as const).map((aggregate) => tableTarget(aggregated(aggregate, selection, RANGE))),
+    targets: (['min', 'mean', 'max'] as const).map((aggregate) => tableTarget(inOneUnit(aggregate, selection, RANGE))),
     transformations: [MERGE, rangeColumns('Value #A', 'Value #B', 'Value #C')],
   }),
   latestReadings: (selection) => ({
-    targets: [target(aggregated('last', selection, INTERVAL), 'range', selection)],
+    targets: [target(inOneUnit('last', selection, INTERVAL), 'range', selection)],
     transformations: [
       { id: 'sortBy', options: { sort: [{ field: 'Time', desc: true }] } },
       { id: 'limit', options: { limitField: 50 } },
     ],
     description: 'The last reading of each interval.',
   }),
-  pickers({ measurement, scope }) {
+  pickers({ measurement, scope, isDaily }) {
     const fields = `__name__=~"${measurement}_.+"`;
     const sites = [
       { name: 'db', label: 'Database', query: `label_values({${fields}}, db)`, usual: 'lattice' },
@@ -180,7 +212,8 @@ export const metricsql: Dialect = {
     ];
     if (measurement !== MEASUREMENTS.reading) return sites;
     // A metric's label belongs to one device, so the picker for all devices shows names.
-    if (!scope.includes('device')) return [...sites, { ...listed('metric', 'metric'), usual: 'temperature' }];
+    if (!scope.includes('device'))
+      return [...sites, { ...listed('metric', 'metric'), usual: 'temperature' }, leftOut(isDaily ? '1d' : '1m')];
     const metric = { ...listed('metric', 'metric_choice', 'device="$device"'), usual: 'temperature' };
     return [...sites, listed('device', 'device_choice'), metric];
   },

@@ -23,7 +23,7 @@ export function sensorPoints(
   // How long a state holds without a reading. InfluxDB 3 Core refuses queries of more than three days.
   const heldDays = hasStrings && !output.hasRollups ? 2 : 30;
   const changed = Map.groupBy(
-    sensors.filter(({ start }) => start),
+    sensors.filter(({ start }) => start).sort((one, other) => other.start!.seconds - one.start!.seconds),
     ({ metric }) => metric,
   );
   const rows = sensors.map(
@@ -35,7 +35,7 @@ export function sensorPoints(
       const [unitText, namesakes] = [start?.text ?? unit, changed.get(metric)];
       const starts = start && {
         start: start.seconds,
-        ...(hasStrings && namesakes?.[0]?.device === device && { changed: startOf(namesakes).changed }),
+        ...(hasStrings && { start_choice: `${start.seconds}~~${start.text}` }),
       };
       const texts = {
         ...names,
@@ -44,6 +44,8 @@ export function sensorPoints(
         // A picker's choice is `VALUE~~TEXT`.
         device_choice: `${device}~~${label === device ? label : `${label} (${device})`}`,
         metric_choice: `${metric}~~${unitText === '' ? title : `${title} (${unitText})`}`,
+        // The row with a metric's latest change of unit names all devices that changed it.
+        ...(namesakes?.[0]?.device === device && { changed: startOf(namesakes).changed }),
       };
       // For the views of store/influxql/views/, which convert only the quantities.
       const forViews = output.isEmbedded && {

@@ -55,7 +55,7 @@ describe('the generated files of Grafana', () => {
     const uid: unknown = provisioned.datasources[0].uid;
     for (const dashboard of [...DASHBOARDS, ...INFLUXDB_DASHBOARDS]) {
       const values = { site: 'home', device: 'sim-001', metric: 'temperature', state: 'contact', policy: '1h' };
-      const queries = queriesOf(dashboard, values, { nowMs: 1_800_000_000_000 });
+      const queries = queriesOf(dashboard, { ...values, changed: '', since: '' }, { nowMs: 1_800_000_000_000 });
       expect(queries.length).toBeGreaterThan(0);
       for (const { statement } of queries) expect(statement).not.toMatch(/\$(?!\/)/);
       expect(dashboard.templating?.list?.[0]).toMatchObject({ name: 'datasource', current: { value: uid } });
@@ -65,7 +65,16 @@ describe('the generated files of Grafana', () => {
   it('has only panels, variables and annotations that InfluxDB 3 answers', () => {
     // Its only retention policy is named after the database.
     const replaced = replacer(
-      { site: 'home', device: 'd', metric: 'co2', state: 'contact', policy: '', resolution: 'reading' },
+      {
+        site: 'home',
+        device: 'd',
+        metric: 'co2',
+        state: 'contact',
+        policy: '',
+        resolution: 'reading',
+        changed: '',
+        since: '',
+      },
       { nowMs: 1e12 },
     );
     const queries = INFLUXDB_DASHBOARDS.flatMap(targetsOf).map(({ query = '' }) => replaced(query));

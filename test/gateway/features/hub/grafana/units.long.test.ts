@@ -11,14 +11,13 @@ import { SiteList } from '../../../../../gateway/features/hub/grafana/site-list.
 import { siteSensors } from '../../../../../gateway/features/hub/grafana/site-sensors.ts';
 import { createStore } from '../../../../../gateway/outputs/index.ts';
 import { cleanup } from '../../../../broker/support/harness.ts';
-import { DashboardView, shown as textOf } from '../../../../dashboards/support/grafana-view.ts';
+import { DashboardView } from '../../../../dashboards/support/grafana-view.ts';
 import { PASSWORD, startEmbedded, startInfluxd, startVictoriaMetrics, USERNAME } from '../../../../store/servers.ts';
 import { eventually } from '../../../../support/eventually.ts';
 import { describeWithPeers } from '../../../../support/peers.ts';
 import { TestHub } from '../directory-fixture.ts';
 
-const TITLE = 'shows a sensor from its change of unit, and the others in full';
-const AS_STORED = 'shows the values of a sensor whose unit has changed without a unit in every panel';
+const TITLE = 'never mixes two units of a sensor, and shows the others in full';
 const probe = (unit: string) => ({
   state: 'online',
   staleAfterMs: 1,
@@ -69,13 +68,13 @@ async function check(server: { url: string; stop(): Promise<unknown> }, driver: 
     },
     new AbortController().signal,
   );
-  const open = (name: string, device = 'cold', toMs = nowMs) =>
+  const open = (name: string, device = 'cold', toMs = nowMs, hours = 48) =>
     DashboardView.open(
       (isVictoria ? VICTORIAMETRICS_DASHBOARDS : driver === 'influx' ? INFLUXDB_DASHBOARDS : DASHBOARDS).find(
         ({ uid }) => uid?.endsWith(name),
       )!,
       login,
-      { fromMs: nowMs - 48 * HOUR_MS, toMs },
+      { fromMs: nowMs - hours * HOUR_MS, toMs },
       { device },
     );
   await eventually(async () => {
@@ -86,32 +85,31 @@ async function check(server: { url: string; stop(): Promise<unknown> }, driver: 
     new Set((await view.drawn(title)).flatMap(({ values }) => values.filter(Boolean)));
   const [fleet, device, daily] = [await open('fleet'), await open('device'), await open('daily')];
   if (isVictoria) expect(device.value('metric:text')).toMatch(/\(°C since .{16} UTC\)$/);
-  if (driver !== 'embedded') {
-    expect(await device.stats('Maximum')).toEqual({ probe: '39' });
-    const texts: string[] = [];
-    for (const view of [fleet, device, daily])
-      for (const panel of view.panels)
-        for (const { name, values } of (await view.load(panel)).flat())
-          if (values.some((value) => value === -4 || value === 41))
-            texts.push(`${view.filled(panel.title ?? '')}, ${name}: ${textOf(panel, name, -4)}`);
-    expect(texts.length).toBeGreaterThan(8);
-    for (const text of texts) expect(text).toMatch(/^[^°]*: -4$/);
-    expect(device.panel('Maximum').description).toContain('may have changed its unit');
-    expect(await shown(fleet, 'Temperature')).toEqual(new Set());
-    expect((await fleet.rows('Current values')).filter((row) => 'temperature' in row)).toEqual([]);
-    return;
+  if (driver === 'influx') expect(device.value('since:text')).toMatch(/^°C since .{16} UTC$/);
+  const ranges = async (view: DashboardView) =>
+    (await view.rows('$metric range by device'))
+      .map((row) => ['device', 'lowest', 'mean', 'highest'].map((name) => row[name] ?? row[`${name}: probe`]).join(' '))
+      .sort();
+  const temperatures = (await fleet.rows('Current values')).flatMap((row) => row['temperature'] ?? []);
+  if (driver === 'embedded') {
+    for (const title of ['Temperature', '$metric by device'])
+      expect(await shown(fleet, title), title).toEqual(new Set([4, 6, 20, 21]));
+    expect(temperatures).toEqual([4, 21, 20]);
+    expect(await ranges(fleet)).toEqual(['cold 4 5 6', 'gone 21 21 21', 'hall 20 20 20']);
+  } else {
+    expect([fleet.value('changed'), daily.value('changed')]).toEqual(['cold|mute', 'cold|mute']);
+    expect(await shown(fleet, '$metric by device')).toEqual(new Set([20, 21]));
+    expect([...(await shown(fleet, 'Temperature')), ...temperatures]).toEqual([]);
+    expect(await ranges(fleet)).toEqual(['gone 21 21 21', 'hall 20 20 20']);
   }
-  for (const title of ['Temperature', '$metric by device'])
-    expect(await shown(fleet, title), title).toEqual(new Set([4, 6, 20, 21]));
-  expect((await fleet.rows('Current values')).flatMap((row) => row['temperature'] ?? [])).toEqual([4, 21, 20]);
-  const ranges = (await fleet.rows('$metric range by device')).map((row) =>
-    ['device', 'lowest', 'mean', 'highest'].map((column) => row[column]).join(' '),
-  );
-  expect(ranges.sort()).toEqual(['cold 4 5 6', 'gone 21 21 21', 'hall 20 20 20']);
+  expect(await ranges(await open('fleet', 'cold', nowMs, 9.5))).toEqual(['cold 4 5 6']);
+  expect(await shown(await open('device', 'cold', nowMs, 9.5), 'Maximum')).toEqual(new Set([6]));
   for (const title of ['Lowest $metric per day', 'Highest $metric per day'])
     expect((await shown(daily, title)).difference(new Set([4, 6])), title).toEqual(new Set([20, 21]));
 
-  const panels = { Minimum: [4], Maximum: [6], $metric: [4, 6], 'Latest readings': [4, 6] };
+  // MetricsQL cannot shorten a window to a stored time.
+  const extremes = isVictoria ? { Minimum: [], Maximum: [] } : { Minimum: [4], Maximum: [6] };
+  const panels = { ...extremes, $metric: [4, 6], 'Latest readings': [4, 6] };
   for (const [title, values] of Object.entries(panels))
     expect(await shown(device, title), title).toEqual(new Set(values));
   expect(await shown(device, 'Last')).toContain(4);
@@ -132,7 +130,7 @@ it('lists a metric that only an ended branch had, in its unit', () => {
 });
 
 describeWithPeers('on InfluxDB', ['influxd'], () => {
-  it(AS_STORED, async () => check(await startInfluxd(), 'influx'));
+  it(TITLE, async () => check(await startInfluxd(), 'influx'));
 });
 
 describe('on the embedded store', () => {
@@ -140,5 +138,5 @@ describe('on the embedded store', () => {
 });
 
 describeWithPeers('on VictoriaMetrics', ['victoria-metrics'], () => {
-  it(AS_STORED, async () => check(await startVictoriaMetrics(), 'victoriametrics'));
+  it(TITLE, async () => check(await startVictoriaMetrics(), 'victoriametrics'));
 });
