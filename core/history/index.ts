@@ -36,6 +36,7 @@ export {
   type PointEdit,
   pointEditSchema,
 } from './edits.ts';
+export type { Meter } from './energy/meters.ts';
 export { type Era, hasReadings, sourceWithin } from './eras.ts';
 export {
   ERASE_PATH,

@@ -1,6 +1,7 @@
 import { z } from 'zod';
 import { tryParseJson } from '../../core/bytes/index.ts';
-import type { Price } from '../../core/history/index.ts';
+import type { Meter, Price } from '../../core/history/index.ts';
+import { meterSchema } from '../../core/operations/energy.ts';
 import { priceSchema } from '../../core/operations/prices.ts';
 import {
   type Override,
@@ -19,6 +20,7 @@ export const KEYS = {
   userUnits: (username: string) => `${PREFIX}user-units/${username}`,
   formerZones: `${PREFIX}former-zones`,
   prices: `${PREFIX}prices`,
+  meters: `${PREFIX}meters`,
   head: `${PREFIX}head`,
 };
 
@@ -42,6 +44,7 @@ export interface SettingsRecord {
   formerZones: z.output<typeof formerZonesSchema>;
   /** Undefined if they are damaged. */
   prices: Price[] | undefined;
+  meters: Meter[] | undefined;
   unitsOf(username: string): SavedSettings['units'];
 }
 
@@ -61,6 +64,7 @@ export function recordOf(keyValues: readonly KeyValue[], config: SettingsConfig)
     ],
     formerZones: parse(KEYS.formerZones, formerZonesSchema) ?? [],
     prices: find(KEYS.prices) ? parse(KEYS.prices, priceSchema.array()) : [],
+    meters: find(KEYS.meters) ? parse(KEYS.meters, meterSchema.array()) : [],
     unitsOf: (username) => parse(KEYS.userUnits(username), savedSettingsSchema.shape.units),
   };
 }

@@ -12,7 +12,8 @@ import { gatewayStatus } from '../../clients/gateway-api.ts';
 import { queryStore } from '../../clients/store-query.ts';
 
 /* These list what an unused site may hold, so that the records of any later feature count as contents. */
-const FIRST_RUN_KEY = /^lattice\/(alerts\/v1\/problems\/|backups|jobs\/|ledger\/|users\/|site\/(?!prices)|retention$)/;
+const FIRST_RUN_KEY =
+  /^lattice\/(alerts\/v1\/problems\/|backups|jobs\/|ledger\/|users\/|site\/(?!prices|meters)|retention$)/;
 const OWN_MEASUREMENTS: unknown[] = [MEASUREMENTS.broker, MEASUREMENTS.gateway, MEASUREMENTS.probe, 'lattice_store'];
 
 /**
