@@ -1,11 +1,13 @@
-import { cpSync, globSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, globSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join, relative, resolve } from 'node:path';
 import { build, type Plugin } from 'rolldown';
 import { fingerprint, MANIFEST } from '../bin/launcher/entry.js';
+import { bundledPackages, noticesOf } from '../core/licenses.ts';
 import { bundleScript, loadAssets } from '../dashboards/console/http/assets.ts';
 import { motesFile } from '../device-sim/replay/motes.ts';
-import { bundleShim } from '../firmware-shim/flash/shim-bundle.ts';
+import { buildShim } from '../firmware-shim/flash/shim-bundle.ts';
 import packageJson from '../package.json' with { type: 'json' };
+import { sbomOf } from './sbom.ts';
 
 /*
  * Builds dist/: Node.js does not run TypeScript under node_modules, and a mesh starts much faster from a few large files than from
@@ -64,7 +66,7 @@ const { output } = await build({
   },
 });
 // The library is one file of its own, since the chunks above mix device code with server code.
-await build({
+const library = await build({
   input: './library/index.ts',
   platform: 'node',
   external: EXTERNAL,
@@ -76,20 +78,22 @@ await build({
   },
   output: { file: 'dist/library/index.js', codeSplitting: false, comments: false },
 });
-writeFileSync('dist/shim.mjs', await bundleShim());
+const shim = await buildShim();
+writeFileSync('dist/shim.mjs', shim.code);
 cpSync('node_modules/etcd3/proto', 'dist/etcd-proto', { recursive: true });
 cpSync(motesFile(), 'dist/motes.csv');
 writeFileSync('dist/console-assets.json', JSON.stringify([...loadAssets()]));
 const page = await bundleScript();
 writeFileSync('dist/console.js', page.code);
-writeFileSync(
-  'dist/THIRD-PARTY-LICENSES',
-  licenses([
-    motesFile(),
-    ...page.moduleIds,
-    ...output.flatMap((file) => (file.type === 'chunk' ? file.moduleIds : [])),
-  ]),
-);
+const modules = {
+  lattice: [motesFile(), ...output.flatMap((file) => (file.type === 'chunk' ? file.moduleIds : []))],
+  console: page.moduleIds,
+  library: library.output[0].moduleIds,
+  shim: shim.moduleIds,
+};
+writeFileSync('dist/THIRD-PARTY-LICENSES', noticesOf(bundledPackages(Object.values(modules).flat())));
+const bundles = Object.entries(modules).map(([part, ids]) => [part, bundledPackages(ids)]);
+writeFileSync('dist/sbom.cdx.json', sbomOf(Object.fromEntries(bundles)));
 writeFileSync(MANIFEST, JSON.stringify(fingerprints));
 
 function urlOf(path: string): string {
@@ -212,17 +216,4 @@ function checkRelocatable(): Plugin {
       },
     },
   };
-}
-
-/** The name, version and license text of every package that one of the modules belongs to. */
-function licenses(moduleIds: readonly string[]): string {
-  const packages = new Set(moduleIds.flatMap((id) => /^[^\0]*\/node_modules\/(?:@[^/]+\/)?[^/]+/.exec(id) ?? []));
-  const notices = [...packages].sort().map((cwd) => {
-    const read = (file: string): string => readFileSync(join(cwd, file), 'utf8');
-    const { name, version, license } = JSON.parse(read('package.json'));
-    return [`${name} ${version} (${license})`, ...globSync('{LICEN,licen,Licen,NOTICE}*', { cwd }).map(read)].join(
-      '\n\n',
-    );
-  });
-  return notices.join('\n\n----------\n\n');
 }

@@ -1,5 +1,6 @@
 import { fileURLToPath } from 'node:url';
 import { LatticeError } from '../../core/errors/index.ts';
+import { bundledPackages, noticesOf } from '../../core/licenses.ts';
 import { prebuilt } from '../../core/prebuilt.ts';
 
 const ENTRY = fileURLToPath(new URL('../standalone.ts', import.meta.url));
@@ -7,11 +8,12 @@ const ENTRY = fileURLToPath(new URL('../standalone.ts', import.meta.url));
 let bundled: string | Promise<string> | undefined;
 
 export async function bundleShim(): Promise<string> {
-  bundled ??= prebuilt('shim.mjs') ?? bundleSource();
+  bundled ??= prebuilt('shim.mjs') ?? buildShim().then(({ code }) => code);
   return bundled;
 }
 
-async function bundleSource(): Promise<string> {
+/** Bundles the source. The file is copied to devices on its own, so it ends with the licenses of its libraries. */
+export async function buildShim(): Promise<{ code: string; moduleIds: string[] }> {
   const { rolldown } = await import('rolldown');
   // Omits modbus-serial's optional native add-on; core/serial opens ports without it.
   const resolve = { alias: { serialport: false as const } };
@@ -23,11 +25,14 @@ async function bundleSource(): Promise<string> {
     const { output } = await bundle.generate({ format: 'esm', minify: true, codeSplitting: false });
     const [chunk, ...others] = output;
     if (others.length > 0) throw new LatticeError('INTERNAL', 'The shim could not be bundled into a single file.');
+    const { moduleIds } = chunk;
+    const notices = noticesOf(bundledPackages(moduleIds)).replaceAll('*/', '* /');
     // Escapes non-ASCII characters, since even one makes V8 store the source at two bytes per character.
-    return chunk.code.replace(
+    const code = `${chunk.code}\n/*! Lattice shim, Apache License 2.0. It includes:\n\n${notices}\n*/\n`.replace(
       /[\u0080-\uffff]/g,
       (letter) => `\\u${letter.charCodeAt(0).toString(16).padStart(4, '0')}`,
     );
+    return { code, moduleIds };
   } finally {
     await bundle.close();
   }

@@ -66,6 +66,25 @@ test('ships the data files and licenses, and neither tests nor TypeScript source
   expect(readFileSync(join(installed, 'dist/THIRD-PARTY-LICENSES'), 'utf8')).toMatch(/^aedes \S+ \(MIT\)/m);
 });
 
+test('lists every bundled library in the SBOM, with its license text in the package and in the shim', () => {
+  const read = (file: string) => readFileSync(join(installed, 'dist', file), 'utf8');
+  const { components } = JSON.parse(read('sbom.cdx.json'));
+  const titles = (part: RegExp) =>
+    components
+      .filter(({ properties }) => properties.some(({ value }) => part.test(value)))
+      .map(({ name, version, licenses }) => `${name} ${version} (${licenses[0].expression})`);
+  for (const [text, part] of [
+    [read('THIRD-PARTY-LICENSES'), /lattice|console|library|shim/],
+    [read('shim.mjs').split('It includes:\n\n')[1], /shim/],
+  ]) {
+    const notices = text.split('\n\n----------\n\n');
+    expect(notices.map((notice) => notice.split('\n')[0]).sort()).toEqual(titles(part).sort());
+    expect(notices.filter((notice) => !/warrant/i.test(notice))).toEqual([]);
+    expect(text).toMatch(/^zod \S+ \(MIT\)$/m);
+  }
+  expect(titles(/node_modules/)).toContainEqual(expect.stringMatching(/^protobufjs /));
+});
+
 test('installs few packages, and no bundler', () => {
   const packages = globSync('{*,@*/*}/package.json', { cwd: join(project, 'node_modules') }).map(dirname);
   expect(packages).toContain('lattice-mesh');
