@@ -87,9 +87,9 @@ export function deviceShow(name: string, options: AccountOptions): Promise<numbe
 
 /** Finds a device by id, or else by label. Throws USAGE. */
 function named(devices: Device[], name: string): Device | undefined {
+  const isName = (text: unknown): boolean => typeof text === 'string' && text.normalize() === name.normalize();
   const exact = devices.filter(({ device }) => device === name);
-  const found =
-    exact.length > 0 ? exact : devices.filter(({ meta, label }) => label === name || meta?.['name'] === name);
+  const found = exact.length > 0 ? exact : devices.filter(({ meta, label }) => [label, meta?.['name']].some(isName));
   if (found.length <= 1) return found[0];
   throw new LatticeError('USAGE', `Several devices have that name: ${found.map(({ device }) => device).join(', ')}.`);
 }

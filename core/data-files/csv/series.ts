@@ -1,5 +1,6 @@
 import { mapSeries } from '../influx-series.ts';
 import { recognize, standardUnit } from '../quantities.ts';
+import { firstSpellings } from '../spellings.ts';
 import type { Columns } from './columns.ts';
 import { cellAt } from './records.ts';
 
@@ -25,18 +26,20 @@ export function seriesReader(headings: readonly string[], columns: Columns): (ce
   if (identity.length === 0) return () => WHOLE_TABLE;
   const known = new Map<string, Series>();
   const taken = new Set<string>();
+  const spelled = firstSpellings();
   return (cells) => {
     let key = cellAt(cells, identity[0]);
     for (let at = 1; at < identity.length; at++) key += `\n${cellAt(cells, identity[at])}`;
-    const found = known.get(key);
+    const found = known.get(key) ?? known.get(key.normalize());
     if (found !== undefined) return found;
     const series = { key, ...(influxTags ? influxSeries : plainSeries)(cells, headings, columns) };
+    [series.device, series.metric] = [spelled(series.device), spelled(series.metric)];
     // If different labels map to one device and metric (two hosts with one topic), name the device after all the labels.
     for (const among of [influxTags ?? [], identity])
       if (taken.has(`${series.device}\n${series.metric}`))
         series.device = among.map((at) => cells[at]).join('.') || series.device;
     taken.add(`${series.device}\n${series.metric}`);
-    known.set(key, series);
+    known.set(key, series).set(key.normalize(), series);
     return series;
   };
 }

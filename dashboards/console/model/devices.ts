@@ -284,7 +284,7 @@ export class DeviceTable {
     now: Instant,
     sees?: Sees,
   ): DeviceList {
-    const words = query.toLowerCase().split(/\s+/).filter(Boolean);
+    const words = query.normalize().toLowerCase().split(/\s+/).filter(Boolean);
     const chosen = ids === undefined ? undefined : new Set(ids.split(','));
     const retired = this.#retired(now);
     const states = show === 'not-online' ? ['silent', 'offline'] : [show];
@@ -479,6 +479,7 @@ function areaOf({ meta, details }: Device): string | undefined {
 function searchText(id: string, meta?: DeviceMeta, { label, location }: DeviceDetails = {}): string {
   return [id, label, location, meta?.name, meta?.area, meta?.model, meta?.manufacturer, meta?.source]
     .join('\n')
+    .normalize()
     .toLowerCase();
 }
 

@@ -3,6 +3,7 @@ import {
   ColumnChoices,
   type FileOptions,
   type FileReport,
+  firstSpellings,
   mapSeries,
   quantityOf,
   standardUnit,
@@ -58,6 +59,7 @@ export class InfluxMapping {
   readonly #rivals = new Map<string, Route[]>();
   readonly #taken = new Set<string>();
   readonly #tagKeys = new Set<string>();
+  readonly #spelled = firstSpellings();
   readonly #choices: ColumnChoices;
 
   constructor(options: MappingOptions, site: string, report: FileReport) {
@@ -147,7 +149,7 @@ export class InfluxMapping {
     const { measurement, field } = series;
     const tags = new Map([...series.tags].filter(([key]) => !this.#choices.of(key).isDropped));
     const parts = [...context, measurement, ...[...tags].map((tag) => tag.join('_')), field];
-    const id = JSON.stringify([context, measurement, [...tags], field, isText]);
+    const id = JSON.stringify([context, measurement, [...tags], field, isText]).normalize();
     if (this.#routes.size >= SERIES_MAX && !this.#routes.has(id)) this.isFull = true;
     else for (const key of series.tags.keys()) this.#tagKeys.add(key);
     if (this.isFull) return this.#routes.get(id) ?? null;
@@ -155,7 +157,14 @@ export class InfluxMapping {
       const target = this.#targetOf({ measurement, tags, field }, context);
       if (target === undefined) return null;
       const from = `${[measurement, ...[...tags].map((tag) => tag.join('='))].join()} ${field}`;
-      const route = { ...target, from, parts, isText, ...(isText && { unit: '' }) };
+      const route = {
+        ...target,
+        metric: this.#spelled(target.metric),
+        from,
+        parts: parts.map(this.#spelled),
+        isText,
+        ...(isText && { unit: '' }),
+      };
       getOrCreate(this.#rivals, targetKey(route), () => []).push(route);
       return route;
     });

@@ -119,6 +119,17 @@ describe('series', () => {
     expect((await read(table('sensor,v', '0,hall,1 1,Hall,2'))).warnings).toContain('"hall" and "Hall" look alike');
   });
 
+  it.each([
+    ['sensor,v', '0,C,1 1,D,2 2,C,3', { 'K\u00fcche v': [1, 2, 3] }],
+    ['device,metric,value', '0,C,co2,1 1,D,pm1,2', { 'K\u00fcche co2': [1], 'K\u00fcche pm1': [2] }],
+    ['sensor,metric,value', '0,a,D,1 1,b,C,2 2,a,C,3', { 'a Ku\u0308che': [1, 3], 'b Ku\u0308che': [2] }],
+    ['box,v', '0,C,1 1,D,9 2,C,1 3,D,9', { v: [1, 9, 1, 9] }],
+  ])('are one in composed and decomposed Unicode: %s %s', async (header, rows, series) => {
+    const content = table(header, rows.replaceAll('C', 'K\u00fcche').replaceAll('D', 'Ku\u0308che'));
+    expect(await seriesOf(content)).toMatchObject(series);
+    expect((await read(content)).warnings).not.toContain('look alike');
+  });
+
   it('are found after the first rows, also in a pipe', async () => {
     const rows = (name: string): string[] => Array.from({ length: 600 }, (_, minute) => `${minute},${name},1.5`);
     const series = await seriesOf(table('box,v', [...rows('a'), ...rows('b')].join(' ')));

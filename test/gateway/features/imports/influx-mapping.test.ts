@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest';
 import { FileReport } from '../../../../core/data-files/index.ts';
+import { deviceId } from '../../../../core/protocol/index.ts';
 import { hasForeignLines, InfluxMapping } from '../../../../gateway/features/imports/influx-mapping.ts';
 
 it("makes no reading of an unplugged probe's error value", () => {
@@ -16,4 +17,16 @@ it("makes no reading of an unplugged probe's error value", () => {
 it('does not convert an exported sensor list into readings', () => {
   expect(hasForeignLines('lattice_sensors,site=home row=0 1')).toBe(false);
   expect(hasForeignLines('sensors,site=home row=0 1')).toBe(true);
+});
+
+it('takes composed and decomposed Unicode for one series, and keeps the first spelling', () => {
+  const report = new FileReport('test.lp');
+  const text = ['NFD', 'NFC'].map((form, at) => `air,device=Küche höhe=1 ${at}\n`.normalize(form)).join('');
+  const piece = { type: 'lines', text, lines: 2, database: undefined, policy: undefined } as const;
+  const mapping = new InfluxMapping({}, 'home', report);
+  mapping.survey(piece);
+  expect(mapping.readings(piece, true)).toEqual(
+    [0, 1].map((at) => `reading,device=${deviceId('Küche')},site=home ho\u0308he=1 ${at}`),
+  );
+  expect(report.warnings).toEqual([]);
 });
