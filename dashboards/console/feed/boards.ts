@@ -2,18 +2,22 @@ import { createHash } from 'node:crypto';
 import type { Scope } from '../../../core/auth/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { ALERTS } from '../../../core/operations/alerts.ts';
+import { AUTOMATIONS } from '../../../core/operations/automations.ts';
 import { BOARDS } from '../../../core/operations/boards.ts';
 import type { ActiveAlert } from '../../../core/protocol/alert-rules.ts';
 import type { Board, BoardList } from '../../../core/protocol/boards.ts';
 import type { Clock } from '../../../core/time/index.ts';
+import type { TileData } from '../model/types.ts';
 import type { GatewayClient } from './gateways.ts';
 import { throttled } from './throttled.ts';
 
-/** The boards and alerts, read on demand. While no gateway responds, the last ones stay in force. */
+/** The boards, alerts and manual overrides, read on demand. While no gateway responds, the last ones stay in force. */
 export class BoardFeed {
   readonly #gateways: Pick<GatewayClient, 'read'>;
   readonly #refreshBoards: () => Promise<void>;
   readonly #refreshAlerts: () => Promise<void>;
+  readonly #refreshOverrides: () => Promise<void>;
+  #overrides: NonNullable<TileData['overrides']> = [];
   #list: BoardList | undefined;
   #alerts: ActiveAlert[] = [];
 
@@ -22,6 +26,12 @@ export class BoardFeed {
     this.#refreshBoards = throttled(clock, () => this.read());
     this.#refreshAlerts = throttled(clock, async () => {
       this.#alerts = (await gateways.read(ALERTS.view)).active;
+    });
+    this.#refreshOverrides = throttled(clock, async () => {
+      const { automations, manual } = await gateways.read(AUTOMATIONS.view);
+      this.#overrides = [...automations, ...manual].flatMap(({ switch: name, state, overrideUntilMs }) =>
+        name && overrideUntilMs ? { switch: name, state, overrideUntilMs } : [],
+      );
     });
   }
 
@@ -49,6 +59,11 @@ export class BoardFeed {
     if (scope === undefined) await this.#refreshAlerts();
     const alerts = scope ? (await this.#gateways.read(ALERTS.view, {}, scope)).active : this.#alerts;
     return alerts.filter(({ state, isSite }) => state === 'firing' && !isSite);
+  }
+
+  async overrides(): Promise<TileData['overrides']> {
+    await this.#refreshOverrides();
+    return this.#overrides;
   }
 
   #boards(): Board[] {

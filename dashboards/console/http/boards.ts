@@ -12,7 +12,8 @@ import type { Tiles } from '../feed/tiles.ts';
 import type { Trends } from '../feed/trends.ts';
 import { type BoardView, LINK_HEADER, type PinView } from '../model/boards.ts';
 import type { DeviceTable } from '../model/devices.ts';
-import { orderMetrics } from '../model/metric-order.ts';
+import { OUTPUT, orderMetrics } from '../model/metric-order.ts';
+import type { TileData } from '../model/types.ts';
 import { loadScript } from './assets.ts';
 import { checked } from './checked.ts';
 import { SCOPE } from './scopes.ts';
@@ -108,7 +109,15 @@ export function boardRoutes(sources: BoardSources): FastifyPluginAsync {
       };
     };
     const alerts = bySite.get(undefined)?.alerts ?? [];
-    return { name, site, units, atMs: now.wallMs, version: script.etag, pins: pins.map(pinView), alerts };
+    const views = pins.map(pinView);
+    let held: TileData['overrides'];
+    for (const { item, tile } of views) {
+      const metrics = Object.keys(tile?.row.values ?? {});
+      if (!tile || item.site || !metrics.some((metric) => OUTPUT.test(metric))) continue;
+      held ??= await boards.overrides();
+      tile.overrides = held?.filter((each) => metrics.some((metric) => each.switch === `${item.device}:${metric}`));
+    }
+    return { name, site, units, atMs: now.wallMs, version: script.etag, pins: views, alerts };
   }
 
   return async (scope) => {

@@ -38,6 +38,7 @@ export function BoardGrid({ view, loadDays, controls, isReadOnly = false }: Boar
         <DeviceTile
           {...figures}
           row={{ ...tile.row, name: named(tile.row.name) }}
+          overrides={tile.overrides}
           alerts={alerts}
           site={site}
           isReadOnly={isReadOnly}
