@@ -100,6 +100,15 @@ export const DEVICES = {
     console: true,
     response: z.object({ ownName: z.string(), warning: z.string().describe('Empty if a device has the name.') }),
   }),
+  reserve: operation('POST /device-names', 'Derive a name that was never used from a label, and give it that label.', {
+    ...ofAccount,
+    audit: 'device.set',
+    body: z.strictObject({
+      label: protocol.deviceLabelSchema.shape.label.unwrap().min(1, 'must not be empty'),
+      dryRun: z.boolean().default(false).describe('Only derive the name.'),
+    }),
+    response: z.object({ device: z.string() }),
+  }),
   add: operation('POST /devices/:site/:device', "Add a device, and return its login and its firmware's settings.", {
     ...ofAccount,
     audit: 'device.add',

@@ -12,6 +12,9 @@ const text = lineOfText(100);
 export const deviceLabelSchema = z.strictObject({ label: text.optional(), location: text.optional() });
 export type DeviceLabel = z.infer<typeof deviceLabelSchema>;
 
+/** Whether a new device's text is a label. A name, and what looks like a topic or a pattern, is none. */
+export const isLabel = (text: string): boolean => /[^\w.*/#+-]/.test(text.trim());
+
 export const deviceLabelsSchema = z.object({
   revision: z.int().describe('Of the latest change.'),
   labels: z

@@ -22,11 +22,12 @@ export function addDeviceAccountCommands(device: Command, audited: Audited): voi
     .description('create MQTT credentials or an upload URL for a device, or poll it')
     .details(`
 Prints the broker URL, username, password and topic to enter in the firmware. Any client id works.
+Given a label such as 'Cold room', it derives a name that was never used, such as cold-room.
 A kind that sends HTTP requests (${HTTP_KIND_NAMES.join(', ')}) gets a URL instead.
 With --modbus or --poll, the site polls the device instead, and the command prints the first poll.
 
 Examples:
-  $ lattice device add kitchen
+  $ lattice device add 'Cold room'
   $ lattice device add kitchen --json
   $ lattice device add meter --certificate --out certs
   $ lattice device add plug --kind tasmota

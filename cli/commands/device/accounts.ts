@@ -3,6 +3,7 @@ import type { Grants } from '../../../core/auth/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { type Convention, type HttpKindName, isHttpKind } from '../../../core/inputs/index.ts';
 import { DEVICES } from '../../../core/operations/devices.ts';
+import { isLabel } from '../../../core/protocol/device-labels.ts';
 import { kindGrants } from '../../../gateway/admin/device-kinds.ts';
 import { AccountAdmin, type AccountOptions, confirmRemoval, validGrants } from '../../clients/account-admin.ts';
 import { ownName, ownNameIn, renamedDevices, warnOfUses } from '../../clients/device-names.ts';
@@ -10,19 +11,23 @@ import { type AclOptions, auditedGrants, changeAcl, grantLines } from './acl.ts'
 import { type CertificateOptions, type DeviceCertificate, requestCertificate } from './certificate.ts';
 import { writeCertificateFiles } from './certificate-files.ts';
 import { type DeviceCredentials, describeCredentials } from './credentials.ts';
+import { newName } from './labels.ts';
 import { assertDevice } from './list.ts';
 import type { Audited } from './lock-out.ts';
 import { removeMatching } from './remove-matching.ts';
 
 export function deviceAdd(
-  device: string,
+  given: string,
   options: AccountOptions & CertificateOptions & Partial<Grants> & { kind?: Convention | HttpKindName },
   audited: Audited,
 ): Promise<number> {
   const { kind } = options;
   const httpKind = httpKindOf(kind, options);
-  const acl = validGrants(options, kind ? kindGrants(kind, device) : {});
+  const grantsOf = (name: string) => validGrants(options, kind ? kindGrants(kind, name) : {});
+  if (!isLabel(given)) grantsOf(given);
   return AccountAdmin.run(options, async (admin) => {
+    const device = await newName(admin.endpoints, given, grantsOf);
+    const acl = grantsOf(device);
     const act = { act: DEVICES.add.audit, details: auditedGrants(acl) };
     const own = await ownName(options, device, true);
     const kept = admin.directory.records.get(device)?.isRemoved

@@ -7,9 +7,18 @@ import { callGateways } from '../../../core/gateway-client/index.ts';
 import { type Endpoints, loadEndpoints } from '../../../core/local-mesh/index.ts';
 import { ALERTS } from '../../../core/operations/alerts.ts';
 import { DEVICES } from '../../../core/operations/devices.ts';
+import { isLabel } from '../../../core/protocol/device-labels.ts';
 import { type DeviceLabel, deviceLabelSchema } from '../../../core/protocol/index.ts';
 import type { AccountOptions } from '../../clients/account-admin.ts';
 import { warnOfUses } from '../../clients/device-names.ts';
+
+/** The name of a device that is being added. `check` sees a label's name before it is reserved, so a mistake uses up none. */
+export async function newName(endpoints: Endpoints, text: string, check: (device: string) => unknown): Promise<string> {
+  if (!isLabel(text)) return text;
+  const reserve = (dryRun: boolean) => callGateways(endpoints, DEVICES.reserve, { body: { label: text, dryRun } });
+  check((await reserve(true)).device);
+  return (await reserve(false)).device;
+}
 
 export async function deviceSet(device: string, options: AccountOptions & DeviceLabel): Promise<number> {
   const set = await setLabel(device, options);

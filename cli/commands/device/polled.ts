@@ -8,6 +8,7 @@ import { LatticeError } from '../../../core/errors/index.ts';
 import { DEVICES } from '../../../core/operations/devices.ts';
 import { decodePoll, type Polling } from '../../../core/polling/index.ts';
 import { auditDetails, type PollOptions, pollingOf } from '../../../core/polling/settings.ts';
+import { isLabel } from '../../../core/protocol/device-labels.ts';
 import {
   type DeviceLabel,
   deviceMetaSchema,
@@ -22,7 +23,7 @@ import { ownName } from '../../clients/device-names.ts';
 import { connectClient, subscribe } from '../../clients/mqtt.ts';
 import { pollingText } from '../../views/polling.ts';
 import { valueRows } from '../../views/value-rows.ts';
-import { setLabel } from './labels.ts';
+import { newName, setLabel } from './labels.ts';
 import { assertDevice } from './list.ts';
 import type { Audited } from './lock-out.ts';
 
@@ -43,15 +44,19 @@ interface FirstPoll {
  */
 export async function savePolled(
   verb: 'add' | 'set',
-  device: string,
+  given: string,
   options: Options,
   audited: Audited,
 ): Promise<number> {
-  assertName(device);
+  if (verb === 'set' || !isLabel(given)) assertName(given);
   if (options.kind !== undefined || options.certificate)
     throw new LatticeError('USAGE', 'A polled device does not log in, so it takes neither --kind nor --certificate.');
   return AccountAdmin.run(options, async (admin) => {
     const { site, directory } = admin;
+    const device = await newName(admin.endpoints, given, (name) => [
+      pollingOf(admin, name, options),
+      validGrants(options),
+    ]);
     const own = await ownName(options, device, verb === 'add');
     if (verb === 'add') admin.assertAvailable(device);
     else await assertDevice(admin, device);

@@ -1,10 +1,12 @@
 import { DEVICES } from '../../../core/operations/devices.ts';
 import { DEVICES_MAX } from '../../../core/process/index.ts';
 import { writeLabelPoints } from '../../admin/index.ts';
-import { router } from '../../api/index.ts';
+import { actorOf } from '../../api/audit.ts';
+import { adminAccess, router } from '../../api/index.ts';
 import type { Feature, Running, Site } from '../../wiring/index.ts';
 import { listBatteries } from '../alerts/index.ts';
 import { warnOfNames } from './name-warnings.ts';
+import { reserveName } from './new-name.ts';
 import { deviceRoutes } from './routes.ts';
 
 const ADVICE = {
@@ -17,23 +19,9 @@ const ADVICE = {
 /** The devices' logins, labels and locations. The leader copies the labels to the stores, for Grafana. */
 export const devices: Feature = { name: 'devices', start };
 
-function start({
-  config: {
-    site,
-    state: { docsMax },
-  },
-  clock,
-  log,
-  cluster: { agreement },
-  admin,
-  collections,
-  devices,
-  fleet,
-  readings,
-  state,
-  store,
-  copies,
-}: Site): Running {
+function start(parts: Site): Running {
+  const { config, clock, log, cluster, admin, collections, devices, fleet, readings, state, store, copies } = parts;
+  const [{ site }, { docsMax }, { agreement }] = [config, config.state, cluster];
   let tenure: AbortController | undefined;
   const unsubscribe = agreement?.onLeadership((token) => {
     tenure?.abort();
@@ -46,6 +34,9 @@ function start({
     routes(app) {
       warnOfNames(app, devices.warning);
       deviceRoutes(app, admin, (device) => devices.entry(device) !== undefined, fleet.names, devices.entries);
+      router(app, adminAccess(config))(DEVICES.reserve, ({ body }, request) =>
+        reserveName(parts, body, actorOf(request)),
+      );
       router(app)(DEVICES.batteries, async ({ sees }) => {
         await devices.labels.load();
         const { total, batteries } = await listBatteries(devices.entries(), sees);

@@ -65,6 +65,7 @@ POST /simulated-devices/remove admin console device.remove
 POST /devices/:site/:device/rotate admin console device.rotate
 POST /devices/:site/:device/call operator console device.call
 POST /devices/:site/:device/label operator console device.set
+POST /device-names admin console device.set
 GET /device-batteries reader console
 GET /device-labels reader console
 POST /data/delete operator console data.delete

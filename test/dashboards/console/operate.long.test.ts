@@ -71,6 +71,7 @@ describeWithPeers('a site that is run from the browser', ['chromium', 'mosquitto
     await page.getByLabel('Password').fill(mesh.endpoints.password);
     await page.keyboard.press('Enter');
     await press(named('link', 'Add a device'));
+    await press(named('button', 'Other'));
     await type('Name', 'freezer');
     await page.keyboard.press('Enter');
     login = await shownLogin();

@@ -25,8 +25,10 @@ async function errorAt(page: Page, label: string): Promise<string> {
 export default (farm: Farm): void => {
   const open = async (way: string, width: number): Promise<Page> => {
     const page = await farm.open('/devices/-/new', { width });
-    await press(page, way);
-    if (way !== 'Import a file') await field(page, 'Read every').fill('2 seconds');
+    await press(page, way === 'Import a file' ? way : 'Meter');
+    if (way === 'Import a file') return page;
+    await field(page, 'Firmware').selectOption({ label: way });
+    await field(page, 'Read every').fill('2 seconds');
     return page;
   };
   const listed = async () => (await farm.call(DEVICES.list)).map(({ device }) => device);
@@ -72,6 +74,30 @@ export default (farm: Farm): void => {
   });
 
   describe('adding', () => {
+    it('adds a plug by its label, and offers it as a replacement', async () => {
+      const page = await farm.open('/devices/-/new', { width: 360 });
+      await press(page, 'Plug');
+      await field(page, 'Firmware').selectOption('Tasmota');
+      await field(page, 'Name').fill('Lüfter Süd');
+      await farm.check(page, 'adding-plug');
+      await press(page, 'Add device');
+      expect(await card(page, 'Settings for Lüfter Süd')).toMatch(/Username\s+lufter-sud/);
+      const params = { site: farm.mesh.endpoints.site, device: 'lufter-sud' };
+      onTestFinished(async () => void (await farm.call(DEVICES.remove, { params })));
+      await farm.report('lufter-sud', { power: 1 });
+      await page.getByRole('link', { name: 'Open Lüfter Süd' }).waitFor();
+      const old = await farm.open('/devices/fan', { width: 360 });
+      await press(old, 'Rename or replace');
+      await field(old, 'Change').selectOption('new');
+      expect(await errorAt(old, 'Replaced by')).toBe('Choose the new device.');
+      await field(old, 'Replaced by').selectOption({ label: 'Lüfter Süd' });
+      expect(await field(old, 'Replaced by').locator('[value=fan]').count()).toBe(0);
+      await field(old, 'Where both have readings').selectOption('mix');
+      await press(old, 'Preview');
+      await old.getByText('under the name lufter-sud').waitFor();
+      await farm.check(old, 'replacement');
+    });
+
     it('previews, adds and removes a web address, and hides its key', async () => {
       let key = 'sesame';
       const server = createServer(({ headers }, response) =>

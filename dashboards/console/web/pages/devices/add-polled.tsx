@@ -7,7 +7,7 @@ import { SelectField, TextField } from '../../components/index.ts';
 import { durationMsOf } from '../../input.ts';
 import { useOverview } from '../../live.ts';
 import { navigate } from '../../router.ts';
-import { linesOf, nameFor, PreviewForm } from './preview-form.tsx';
+import { linesOf, PreviewForm } from './preview-form.tsx';
 import { Values } from './row-parts.tsx';
 
 const LINKS = { tcp: 'Network (Modbus TCP)', 'rtu+tcp': 'Serial server (RTU over TCP)', rtu: 'Serial port (RS-485)' };
@@ -24,7 +24,8 @@ function urlOf({ url, link, unit, baud, parity }: typeof EMPTY, isHttp: boolean)
   return `${link}://${url.trim()}?unit=${unit.trim()}${link === 'rtu' ? `&baud=${baud.trim()}&parity=${parity}` : ''}`;
 }
 
-export function AddPolled({ site, kind }: { site: string; kind: 'modbus' | 'http' }) {
+export function AddPolled(props: { site: string; kind: 'modbus' | 'http'; onDone: (() => void) | undefined }) {
+  const { site, kind, onDone } = props;
   const [form, setForm] = useState(EMPTY);
   const nodes = useOverview()?.gateways.map(({ id }) => [id, id] as const) ?? [];
   // A whole URL has its own unit and line settings, so their fields would have no effect.
@@ -33,22 +34,25 @@ export function AddPolled({ site, kind }: { site: string; kind: 'modbus' | 'http
   const set = (name: string) => (value: string) => setForm((old) => ({ ...old, [name]: value }));
   const text = (name: keyof typeof form) => ({ name, value: form[name], onInput: set(name) });
   const choice = (name: keyof typeof form) => ({ name, value: form[name], onChange: set(name) });
-  const params = { site, device: nameFor(form.name) };
-  const call = () => {
+  const call = async (dryRun: boolean) => {
     const [everyMs, headers] = [durationMsOf('Read every', form.everyMs), linesOf(form.headers)];
     const body = { kind, url: urlOf(form, isHttp), map: form.model || form.map, headers, everyMs, node: form.node };
-    return { params, body, ...(form.node && { gateway: form.node }) };
+    const label = form.name.trim();
+    const { device } = /^[a-z\d_.-]{1,64}$/.test(label)
+      ? { device: label }
+      : await gateway(DEVICES.reserve, { body: { label, dryRun } });
+    return { params: { site, device }, body, ...(form.node && { gateway: form.node }) };
   };
   const preview = async () => {
-    const { metrics, units = {}, problems } = await gateway(POLLING.preview, call());
+    const { metrics, units = {}, problems } = await gateway(POLLING.preview, await call(true));
     const view = <Values values={metrics} units={units} />;
     return { view, notes: problems, isDoubtful: problems.length > 0 };
   };
   const save = async (): Promise<undefined> => {
-    await gateway(POLLING.add, call());
-    // The device exists now, and its page can set a label that failed here.
-    await gateway(DEVICES.label, { params, body: { label: form.name.trim() } }).catch(() => {});
-    navigate(`/devices/${params.device}`);
+    const request = await call(false);
+    await gateway(POLLING.add, request);
+    if (onDone) onDone();
+    else navigate(`/devices/${request.params.device}`);
   };
   const example = isHttp ? 'http://192.168.1.60/status, which returns JSON' : '192.168.1.50 or 192.168.1.50:502';
   return (

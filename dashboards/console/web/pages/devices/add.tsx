@@ -1,101 +1,152 @@
 import { useEffect, useRef, useState } from 'preact/hooks';
 import { type Credentials, DEVICES } from '../../../../../core/operations/devices.ts';
+import type { DeviceList } from '../../../model/types.ts';
 import { gateway } from '../../api.ts';
-import { Badge, Card, Empty, ErrorMessage, Form, Page, Segmented, TextField } from '../../components/index.ts';
-import { useAction } from '../../hooks.ts';
-import { useDevices } from '../../live.ts';
+import {
+  Badge,
+  Card,
+  CodeBlock,
+  Dialog,
+  Empty,
+  ErrorMessage,
+  Form,
+  Page,
+  Segmented,
+  SelectField,
+  TextField,
+} from '../../components/index.ts';
+import { useAction, useApi } from '../../hooks.ts';
 import { useIsOperator } from '../../session.ts';
 import { AddPolled } from './add-polled.tsx';
-import { CredentialsView, type Kind, KindField } from './credentials.tsx';
+import { CredentialsView, type Kind, SENDERS } from './credentials.tsx';
 import { ImportFile } from './import.tsx';
 import { Rejections } from './rejections.tsx';
 import { Values } from './row-parts.tsx';
 
-const NAME_RULE = 'Up to 64 letters, digits, dots, dashes and underscores. It is also the MQTT username.';
+type Way = Kind | 'modbus' | 'poll';
 
-const WAYS = [
-  ['sender', 'Sends readings'],
-  ['modbus', 'Modbus'],
-  ['http', 'Web address'],
-  ['file', 'Import a file'],
-] as const;
+const REFRESH_MS = 1_000;
+const WAYS = new Map<Way, string>([...SENDERS, ['modbus', 'Modbus'], ['poll', 'Web address']]);
+/** How each sort of device can connect, the likeliest way first. */
+const SORTS: Record<string, Way[]> = {
+  Plug: ['shelly-gen2', 'shelly-gen1', 'tasmota', 'esphome', 'zigbee2mqtt'],
+  'Zigbee sensor': ['zigbee2mqtt', 'tasmota'],
+  Meter: ['modbus', 'poll', 'shelly-gen2', 'shelly-gen1', 'tasmota', 'esphome'],
+  'Raspberry Pi': [''],
+  Other: [...WAYS.keys()],
+};
+const HINTS = {
+  device: 'Such as Cold room.',
+  bridge: 'Name your Zigbee bridge. Add it only once: every device that you pair with it then appears by itself.',
+};
 
 export function AddDevice({ site }: { site: string }) {
-  const [added, setAdded] = useState<Credentials>();
-  const [chosen, setWay] = useState<(typeof WAYS)[number][0]>('sender');
+  const [isFile, setFile] = useState(false);
+  const [isAdded, setAdded] = useState(false);
   const isOperator = useIsOperator();
-  const way = isOperator && added === undefined && chosen;
+  const toggle = (
+    <button type="button" class="quiet" onClick={() => setFile(!isFile)}>
+      {isFile ? 'Connect a device' : 'Import a file'}
+    </button>
+  );
   return (
-    <Page
-      title="Add a device"
-      actions={way && <Segmented label="Source" value={way} options={WAYS} onChange={setWay} />}
-    >
+    <Page title="Add a device" actions={isOperator && !isAdded && toggle}>
       {!isOperator && <Empty title="Only operators can add devices." />}
-      {way === 'sender' && <AddForm site={site} onAdded={setAdded} />}
-      {(way === 'modbus' || way === 'http') && <AddPolled key={way} site={site} kind={way} />}
-      {way === 'file' && <ImportFile />}
-      {added && <Added site={site} credentials={added} />}
+      {isOperator && (isFile ? <ImportFile /> : <Steps site={site} onAdded={() => setAdded(true)} />)}
     </Page>
   );
 }
 
-function AddForm({ site, onAdded }: { site: string; onAdded: (credentials: Credentials) => void }) {
-  const [name, setName] = useState('');
-  const [kind, setKind] = useState<Kind>('');
-  const action = useAction();
-  const isValid = /^(?!\.+$)[\w.-]*$/.test(name.trim());
-  const submit = async (): Promise<void> => {
-    if (!isValid || name.trim() === '') return;
-    onAdded(await gateway(DEVICES.add, { params: { site, device: name.trim() }, body: { kind: kind || undefined } }));
-  };
+export function AddDeviceDialog({ site, onClose }: { site: string; onClose: () => void }) {
+  const [isAdded, setAdded] = useState(false);
   return (
-    <Card>
-      <Form action={action} class="card-body form device-form" onSubmit={submit}>
-        <TextField
-          label="Name"
-          placeholder="kitchen"
-          required
-          maxLength={64}
-          value={name}
-          onInput={setName}
-          hint={NAME_RULE}
-          error={isValid ? undefined : NAME_RULE}
-        />
-        <KindField
-          offersHttp
-          value={kind}
-          onChange={setKind}
-          hint="The device may use only the topics of this firmware, and its own."
-        />
-        <ErrorMessage error={action.error} />
-        <div class="actions">
-          <button type="submit" class="primary" aria-disabled={action.isBusy}>
-            Add device
-          </button>
-          <a class="quiet" href="/devices">
-            Cancel
-          </a>
-        </div>
-      </Form>
-    </Card>
+    <Dialog title="Add a device" onClose={onClose}>
+      <Steps site={site} onAdded={() => setAdded(true)} onDone={onClose} />
+      <div class="actions">
+        <button type="button" class={isAdded ? 'primary' : 'quiet'} onClick={onClose}>
+          {isAdded ? 'Done' : 'Cancel'}
+        </button>
+      </div>
+    </Dialog>
   );
 }
 
-function Added({ site, credentials }: { site: string; credentials: Credentials }) {
+/** `onAdded`: a login is being shown. `onDone`: a polled device was added, which has none. */
+function Steps({ site, onAdded, onDone }: { site: string; onAdded: () => void; onDone?: () => void }) {
+  const [{ sort, way }, choose] = useState<{ sort: string; way?: Way | undefined }>({ sort: '' });
+  const [name, setName] = useState('');
+  const [added, setAdded] = useState<Credentials>();
+  const action = useAction();
+  const label = name.trim();
+  if (added) return <Added site={site} credentials={added} label={label} isPi={sort === 'Raspberry Pi'} />;
+  const add = async (kind: Kind): Promise<void> => {
+    const isName = /^(?!\.+$)[\w.-]{1,64}$/.test(label);
+    const { device } = isName ? { device: label } : await gateway(DEVICES.reserve, { body: { label } });
+    setAdded(await gateway(DEVICES.add, { params: { site, device }, body: { kind: kind || undefined } }));
+    onAdded();
+  };
+  const ways = SORTS[sort]?.map((each) => [each, WAYS.get(each)] as const) ?? [];
+  const isPolled = way === 'modbus' || way === 'poll';
+  const hint = way === 'zigbee2mqtt' || sort === 'Zigbee sensor' ? HINTS.bridge : HINTS.device;
+  return (
+    <>
+      <Card title="What is it?">
+        <div class="card-body form device-form device-sort">
+          <Segmented
+            label="Sort of device"
+            value={sort}
+            options={Object.keys(SORTS).map((each) => [each, each])}
+            onChange={(sort) => choose({ sort, way: SORTS[sort]?.[0] })}
+          />
+          {ways.length > 1 && (
+            <SelectField label="Firmware" value={way ?? ''} options={ways} onChange={(way) => choose({ sort, way })} />
+          )}
+          {way !== undefined && !isPolled && (
+            <Form action={action} onSubmit={() => add(way)}>
+              <TextField
+                label="Name"
+                name="label"
+                required
+                maxLength={100}
+                value={name}
+                onInput={setName}
+                hint={hint}
+              />
+              <ErrorMessage error={action.error} />
+              <button type="submit" class="primary" aria-disabled={action.isBusy}>
+                Add device
+              </button>
+            </Form>
+          )}
+        </div>
+      </Card>
+      {isPolled && <AddPolled key={way} site={site} kind={way === 'poll' ? 'http' : way} onDone={onDone} />}
+    </>
+  );
+}
+
+function Added(props: { site: string; credentials: Credentials; label: string; isPi: boolean }) {
+  const { site, credentials, label } = props;
   const { device: name } = credentials;
-  // Also watches devices named NAME.CHILD, under which a hub's readings arrive.
-  const { device, rows } = useDevices({ device: name, query: `${name}.`.slice(0, 100), show: 'online', limit: 20 });
-  const heard = [device ?? [], rows.filter(({ id }) => id.startsWith(`${name}.`))]
-    .flat()
-    .filter(({ readings }) => readings > 0);
+  // Polls, since the page behind a dialog has the event stream. A hub's readings arrive as NAME.CHILD.
+  const own = useApi<DeviceList>(`/api/devices?ids=${name}`, REFRESH_MS).data?.rows ?? [];
+  const near = useApi<DeviceList>(`/api/devices?query=${name}.&show=online&limit=20`, REFRESH_MS).data?.rows ?? [];
+  const heard = [...own, ...near.filter(({ id }) => id.startsWith(`${name}.`))].filter(({ readings }) => readings > 0);
   const settings = useRef<HTMLDivElement>(null);
   // Moves focus, since the form that had it is gone.
   useEffect(() => settings.current?.focus({ preventScroll: true }), []);
   return (
     <>
       <div class="columns">
-        <Card title={`Settings for ${name}`}>
+        <Card title={`Settings for ${label}`}>
           <div class="card-body device-settings" ref={settings} tabIndex={-1}>
+            {props.isPi && (
+              <>
+                <p>To write an SD card for it, run this where Lattice is installed:</p>
+                <CodeBlock text={`sudo lattice flash IMAGE CARD --name ${name}`} label="the command" />
+                <p>A program of your own on the Pi uses this login instead.</p>
+              </>
+            )}
             <CredentialsView credentials={credentials} />
           </div>
         </Card>
@@ -108,9 +159,9 @@ function Added({ site, credentials }: { site: string; credentials: Credentials }
                 <Badge tone="ok">The first reading has arrived</Badge>
               )}
             </p>
-            {heard.map(({ id, values, units }) => (
+            {heard.map(({ id, name, values, units }) => (
               <div key={id}>
-                <a href={`/devices/${id}`}>Open {id}</a>
+                <a href={`/devices/${id}`}>Open {name}</a>
                 <Values values={values} units={units ?? {}} max={12} />
               </div>
             ))}

@@ -13,17 +13,10 @@ export function kindOf(input = ''): Convention | '' {
   return Object.hasOwn(KINDS, input) ? (input as Convention) : '';
 }
 
-export function KindField({
-  offersHttp,
-  ...props
-}: {
-  value: Kind;
-  hint: string;
-  offersHttp?: true;
-  onChange: (kind: Kind) => void;
-}) {
-  const options = [...(Object.entries(KINDS) as [Kind, string][]), ...(offersHttp ? HTTP_TITLES : [])];
-  return <SelectField label="Firmware" options={options} {...props} />;
+export const SENDERS = [...(Object.entries(KINDS) as [Kind, string][]), ...HTTP_TITLES];
+
+export function KindField(props: { value: Kind; hint: string; onChange: (kind: Kind) => void }) {
+  return <SelectField label="Firmware" options={Object.entries(KINDS) as [Kind, string][]} {...props} />;
 }
 
 export function CredentialsView({ credentials }: { credentials: Credentials }) {

@@ -2,15 +2,17 @@ import type { ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
 import { type DeleteResponse, EDITS, type MoveResponse } from '../../../../../core/operations/edits.ts';
 import { METRIC_SETTINGS } from '../../../../../core/operations/metrics.ts';
-import { type ConsoleCall, type DeviceParams, gateway } from '../../api.ts';
+import type { DeviceList } from '../../../model/types.ts';
+import { type ConsoleCall, type DeviceParams, gateway, queryString } from '../../api.ts';
 import { reloadCharts } from '../../chart/index.ts';
-import { Card, Dialog, ErrorMessage, Form, SelectField, TextField } from '../../components/index.ts';
+import { Card, Dialog, ErrorMessage, Form, Picker, SelectField, TextField } from '../../components/index.ts';
 import { dateAndTime } from '../../format.ts';
-import { useAction, useGateway } from '../../hooks.ts';
+import { useAction, useApi, useDebounced, useGateway } from '../../hooks.ts';
 import { FieldError, numberOf } from '../../input.ts';
 import { navigate } from '../../router.ts';
 import { display, displayOf } from '../../units.ts';
 
+const LISTED_MAX = 200;
 const LIMITS = { value: 'Only values equal to', above: 'Or above', below: 'Or below' };
 
 type Edit = (typeof EDITS)['delete' | 'rename' | 'merge'];
@@ -80,15 +82,21 @@ export function DeleteDataDialog({
 
 export function MoveDialog({ params, name, onClose }: Props) {
   const [kind, setKind] = useState<'rename' | 'old' | 'new'>('rename');
-  const [to, setTo] = useState('');
+  const [newName, setNewName] = useState('');
+  const [successor, setSuccessor] = useState('');
   const [overlap, setOverlap] = useState<'refuse' | 'mix'>('refuse');
   const isRename = kind === 'rename';
+  const to = isRename ? newName : successor;
+  const call = () => {
+    if (to === '') throw new FieldError('to', 'Choose the new device.');
+    return { params, body: isRename ? { to } : { to, keep: kind, interleave: overlap === 'mix' } };
+  };
   return (
     <EditDialog
       title={`Rename or replace ${name}`}
       submitLabel={isRename ? 'Rename' : 'Merge'}
       op={isRename ? EDITS.rename : EDITS.merge}
-      call={() => ({ params, body: isRename ? { to } : { to, keep: kind, interleave: overlap === 'mix' } })}
+      call={call}
       inputs={[kind, to, overlap]}
       onClose={onClose}
     >
@@ -102,7 +110,11 @@ export function MoveDialog({ params, name, onClose }: Props) {
           ['new', "Another device replaced it; keep that device's name"],
         ]}
       />
-      <TextField label={isRename ? 'New name' : 'Replaced by'} name="to name" required value={to} onInput={setTo} />
+      {isRename ? (
+        <TextField label="New name" name="to name" required value={to} onInput={setNewName} />
+      ) : (
+        <SuccessorField old={name} value={to} onChange={setSuccessor} />
+      )}
       {!isRename && (
         <SelectField
           label="Where both have readings"
@@ -116,6 +128,29 @@ export function MoveDialog({ params, name, onClose }: Props) {
         />
       )}
     </EditDialog>
+  );
+}
+
+/** Offers a search if the site has too many devices for one list. */
+function SuccessorField({ old, ...props }: { old: string; value: string; onChange: (device: string) => void }) {
+  const [search, setSearch] = useState<string>();
+  const view = { sort: 'name', limit: LISTED_MAX, query: useDebounced(search) };
+  const { data, error } = useApi<DeviceList>(`/api/devices${queryString(view)}`, 5_000);
+  const options = data?.rows.filter(({ id }) => id !== old).map(({ id, name }) => [id, name] as const) ?? [];
+  return (
+    <>
+      {(search !== undefined || data?.rows.length === LISTED_MAX) && (
+        <TextField label="Search the devices" maxLength={100} value={search ?? ''} onInput={setSearch} />
+      )}
+      <Picker
+        label="Replaced by"
+        name="to"
+        hint="Add the new device first."
+        error={error?.message}
+        options={options}
+        {...props}
+      />
+    </>
   );
 }
 
