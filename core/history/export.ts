@@ -12,7 +12,7 @@ import {
 } from '../protocol/index.ts';
 import { type Calibration, type ConsumptionQuery, consumptionOf } from './consumption/index.ts';
 import { type StoredMeter, storedSteps } from './consumption/stored.ts';
-import { billOf, type Price, pricesOf } from './costs/index.ts';
+import { type Billed, meterBillOf, type Price } from './costs/index.ts';
 import { type Era, hasReadings, sourceWithin } from './eras.ts';
 import type { ExportEvent, ExportRow } from './events.ts';
 import { exportMeans, limitTotals } from './means/index.ts';
@@ -31,6 +31,8 @@ export interface ExportRequest extends Selection {
   onlyCounters?: boolean | undefined;
   approximate?: boolean | undefined;
   cost?: boolean | undefined;
+  /** With `cost`: adds the standing charge and the credit that it includes. */
+  itemize?: boolean | undefined;
   /** Limits in the metrics' unit. With one, the metrics are read as measurements. */
   above?: number | undefined;
   below?: number | undefined;
@@ -121,12 +123,12 @@ export async function* exportEvents(request: ExportRequest, site: ExportSite): A
           device,
           limits,
           approximate: request.approximate,
-          cost: request.cost,
+          costColumns: request.cost ? extra : undefined,
         };
         if (limits.length > 0 && units.add(column.unit || column.metric).size > 1)
           throw new LatticeError('USAGE', `One limit cannot serve ${[...units].join(' and ')}; choose one --metric.`);
         const rowsOf = limits.length > 0 ? limitRows : column.kind === 'measurement' ? meanRows : counterRows;
-        for await (const row of rowsOf(own.site, series, own.periods, warnings)) {
+        for await (const row of rowsOf(own.site, series, own.periods, warnings, site)) {
           if (rows.push(row) < AGGREGATES_PER_EVENT) continue;
           yield { type: 'rows', done, rows: rows.splice(0) };
           // Neither the periods between two readings nor a fast client wait for I/O.
@@ -179,7 +181,7 @@ function extraColumns(request: ExportRequest): string[] | undefined {
   const totals = limitsOf(request).flatMap(({ side }) => [`hours_${side}`, `degree_days_${side}`]);
   if (totals.length === 0 && !request.cost) return undefined;
   if (request.every === undefined) throw new LatticeError('USAGE', '--cost, --above and --below need --every.');
-  if (totals.length === 0) return ['cost', 'currency', 'price'];
+  if (totals.length === 0) return ['cost', 'currency', 'price', ...(request.itemize ? ['standing', 'credit'] : [])];
   if (request.metric?.length && !request.cost) return [...totals, 'hours_unknown'];
   throw new LatticeError('USAGE', '--above and --below need --metric, and cannot be combined with --cost.');
 }
@@ -276,14 +278,14 @@ function columnsOf(request: ExportRequest, site: Describer, device: string, fiel
 
 type Series = Column &
   FieldRange &
-  Pick<ExportRequest, 'approximate' | 'cost'> & { limits: ReturnType<typeof limitsOf> };
+  Pick<ExportRequest, 'approximate'> & { costColumns: string[] | undefined; limits: ReturnType<typeof limitsOf> };
 
 /** Hides the floating-point error of sums and differences. */
 const rounded = (amount: number, decimals = 8): number => Number(amount.toFixed(decimals)) + 0;
 
 async function* meanRows({ source, nowMs }: ExportSite, series: Series, periods: Periods): AsyncGenerator<ExportRow> {
   const { device, metric, unit } = series;
-  const cost = series.cost ? [null, null, null] : [];
+  const cost = series.costColumns?.map(() => null) ?? [];
   for await (const { fromMs, min, mean, max, count, coverage, notes } of exportMeans(source, series, periods, nowMs))
     yield [fromMs, device, metric, min, mean, max, count, null, unit, notes.join(' '), null, null, coverage, ...cost];
 }
@@ -308,30 +310,30 @@ async function* limitRows(site: ExportSite, series: Series, periods: Periods): A
 }
 
 async function* counterRows(
-  { source, timeZone, calibrations, prices = [], stored }: ExportSite,
+  { source, timeZone, calibrations, stored }: ExportSite,
   series: Series,
   periods: Periods,
   warnings: string[],
+  allEras: ExportSite,
 ): AsyncGenerator<ExportRow> {
   const { device, field, metric, unit } = series;
   const kind = series.kind as ConsumptionQuery['kind'];
-  const own = series.cost ? pricesOf(prices, series) : undefined;
-  const bill = own && billOf(own, series, timeZone);
+  const bill = series.costColumns && (await meterBillOf(allEras, series, timeZone));
   const query = { ...series, kind, periods, timeZone, calibrations: calibrations?.(device, field) };
   // A summary of an hour would straddle a rate that starts on the half hour.
-  if (own?.some(({ rates }) => rates.length > 0))
-    query.periods = { ...periods, stepMs: Math.min(periods.stepMs, QUARTER_MS) };
+  if (bill?.isTimed) query.periods = { ...periods, stepMs: Math.min(periods.stepMs, QUARTER_MS) };
   const isStored = stored !== undefined && series.era === undefined && bill?.hasOddRates !== true;
   const steps = isStored
     ? await storedSteps(source as SurveySource, query, (range) => stored(series, range), bill?.edgesMs)
     : undefined;
   let [isHidden, isDoubtful] = [false, false];
-  for await (const period of consumptionOf(source, { ...query, steps, onShare: bill?.onShare })) {
+  const counted: AsyncIterable<Billed> = consumptionOf(source, { ...query, steps, onShare: bill?.onShare });
+  for await (const period of bill?.over(counted, periods, warnings) ?? counted) {
     const { fromMs, amount, exported, notes } = period;
     isHidden ||= amount === null;
     isDoubtful ||= notes.has('doubtful');
     const flows = amount === null || exported === undefined ? [null, null] : [amount + exported, exported];
-    const cost = bill?.close(period) ?? [];
+    const cost = period.cost?.slice(0, series.costColumns?.length) ?? [];
     const cells = [null, null, null, null, amount, unit, [...notes].join(' '), ...flows, null, ...cost];
     yield [fromMs, device, metric, ...cells.map((cell) => (typeof cell === 'number' ? rounded(cell) : cell))];
   }

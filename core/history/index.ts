@@ -13,15 +13,22 @@ export {
 } from './consumption/stored.ts';
 export {
   billOf,
+  type MetricName,
+  namesIn,
   type Price,
   type PriceKey,
   priceId,
   pricesOf,
   priceText,
+  SpotPrices,
+  type SpotReader,
   type Tariff,
+  targetId,
   UNITS_OF,
   unitFactor,
   unitsFor,
+  withDevices,
+  withRoles,
 } from './costs/index.ts';
 export {
   ANY_EDIT,

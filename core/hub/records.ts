@@ -113,7 +113,7 @@ export const RECORDS = {
     createdAtMs: timeMs,
     isFormer: z.boolean().exactOptional(),
   }),
-  price: priceSchema,
+  price: priceSchema.extend({ applies: z.record(z.string(), z.boolean()).optional() }),
   about: z.object({
     site: text,
     checkMs: z.number().max(86_400_000),

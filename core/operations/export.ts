@@ -27,6 +27,10 @@ export const EXPORT = {
         kind: z.enum(NUMBER_KINDS).optional().describe("Overrides the metrics' own kinds."),
         onlyCounters: z.boolean().optional(),
         cost: z.boolean().optional().describe("Add each counter's cost and currency."),
+        itemize: z
+          .boolean()
+          .optional()
+          .describe('With `cost`: add the standing charge and the credit that it includes.'),
         above: z.number().optional().describe("Add the hours and degree days above this limit, in the metric's unit."),
         below: z.number().optional().describe('Likewise, below this limit.'),
         approximate: z

@@ -1,13 +1,33 @@
 import { z } from 'zod';
 import { operation } from '../gateway-client/index.ts';
-import { isDuring, QUANTITIES, RATES_MAX } from '../history/costs/prices.ts';
+import { QUANTITIES, SPOT_MINUTES, STANDING_PERIODS } from '../history/costs/prices.ts';
+import { faultOf, RATES_MAX } from '../history/costs/rates.ts';
+import { WEEKDAYS } from '../protocol/alert-selection.ts';
 import { meshName } from './devices.ts';
 
 const amount = z.number().min(-1e9).max(1e9);
 const time = z.iso.time({ precision: -1, error: 'must be a time such as 06:30' });
+const date = z.string().regex(/^(?:0[1-9]|1[0-2])-(?:0[1-9]|[12]\d|3[01])$/, 'must be a month and day, such as 11-01');
 const rate = z
-  .object({ from: time, to: time, amount })
-  .refine(({ from, to }) => from !== to, 'must not start and end at the same time');
+  .object({
+    from: time,
+    to: time.describe('Equal to `from` for all day.'),
+    amount,
+    days: z.array(z.enum(WEEKDAYS)).min(1).max(7).optional(),
+    season: z.object({ from: date, to: date }).optional().describe('The first and last day.'),
+  })
+  .refine(({ from, to, days, season }) => from !== to || days || season, 'must not start and end at the same time');
+const unit = z.string().min(1).max(32);
+const name = z.object({ device: meshName, metric: z.string().min(1).max(256) });
+const spot = name
+  .extend({
+    minutes: z.literal(SPOT_MINUTES, 'must be 15, 30 or 60').describe('How often the price changes.'),
+    per: unit.optional().describe("Default: the price's."),
+    cents: z.boolean().optional().describe('Whether it is in hundredths of the currency.'),
+    factor: z.number().positive().max(1e6).optional().describe('Such as 1.19 to add a tax.'),
+  })
+  .optional()
+  .describe('A metric whose value is added to the amount.');
 
 const keySchema = z.strictObject({
   quantity: z.enum(QUANTITIES, 'must be electricity, water or gas; or name a counter as DEVICE:METRIC').optional(),
@@ -23,12 +43,27 @@ export const priceSchema = z.object({
     .string()
     .toUpperCase()
     .regex(/^[A-Z]{3}$/, 'must be three letters, such as EUR or USD'),
-  per: z.string().min(1).max(32).describe('The unit that `amount` buys.'),
+  per: unit.describe('The unit that `amount` buys.'),
   rates: z
     .array(rate)
     .max(RATES_MAX)
-    .refine((all) => all.every((a) => all.every((b) => a === b || !isDuring(a.from, b))), 'must not overlap')
-    .default([]),
+    .superRefine((all, context) => {
+      const message = faultOf(all);
+      if (message) context.addIssue({ code: 'custom', message });
+    })
+    .default([])
+    .describe('The first that matches replaces `amount`.'),
+  spot,
+  meter: name.optional().describe("A quantity's main meter, which bears the standing charge."),
+  standing: z.object({ amount, per: z.enum(STANDING_PERIODS) }).optional(),
+  credit: z
+    .object({
+      amount,
+      spot,
+      meter: name.optional().describe('A counter of export. Default: the main meter, which must be net.'),
+    })
+    .optional()
+    .describe('What an exported unit earns.'),
 });
 
 const response = z.object({ prices: z.array(priceSchema) });

@@ -9,7 +9,7 @@ const limit = z.union([z.number(), z.string().trim().min(1)]).pipe(z.coerce.numb
 const subject = z.strictObject({
   site: name.optional().describe('A site that is connected to this hub. Default: this site.'),
   device: name,
-  metric: name.optional().describe("Default: the device's measurements."),
+  metric: name.optional().describe("Default: the device's measurements and counters."),
   min: limit.optional().describe('Lower limit, in `units`. Default: from the alert rules.'),
   max: limit.optional().describe('Upper limit, likewise.'),
   units: z.enum(UNIT_SYSTEMS).optional().describe("Default: the site's."),

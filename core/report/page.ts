@@ -6,7 +6,8 @@ import { minus, type Span } from '../time/spans.ts';
 import { HOUR_MS } from '../time/units.ts';
 import { minuteAt, monthName } from './calendar.ts';
 import { chartOf } from './chart.ts';
-import type { CheckedLimit, Log, Report, Section } from './types.ts';
+import { meterFindings, meterTable } from './meter.ts';
+import type { CheckedLimit, Log, MeterSection, Report, Section } from './types.ts';
 
 export const SIDES: Record<string, string> = { '>': 'Above', '>=': 'At or above', '<': 'Below', '<=': 'At or below' };
 const OWN_LIMITS =
@@ -56,7 +57,9 @@ export function reportHtml(report: Report, toolbar = ''): string {
   return `<!doctype html><html lang="en"><meta charset="utf-8"><meta name="viewport" content="width=device-width, initial-scale=1">
 ${tag('title', reportTitle(report))}<style>${REPORT_STYLE}</style>${toolbar}<main>${tag('h1', reportTitle(report))}
 ${tag('p', `${facts} Created ${minuteAt(createdAtMs, timeZone)}.`)}${report.warnings.map(caveat).join('')}
-${report.sections.map((section) => sectionHtml(section, report)).join('\n')}
+${sectionsOf(report)
+  .map((section) => sectionHtml(section, report))
+  .join('\n')}${report.meters?.map((meter) => meterHtml(meter, timeZone)).join('\n') ?? ''}
 ${report.rules ? logHtml('Limit changes and silences', report.rules, timeZone) : ''}
 ${logHtml('Alerts and acknowledgements', report.alerts, timeZone)}
 ${logHtml('Calibrations and deletions', report.changes, timeZone)}
@@ -66,11 +69,19 @@ ${logHtml('Notes', { ...report.notes, entries: notes }, timeZone)}
 
 /** The findings in a few lines, for an e-mail or a terminal. */
 export function reportSummary(report: Report): string[] {
-  const lines = report.sections.map((section) =>
+  const lines = sectionsOf(report).map((section) =>
     [`${section.label}.`, findingsOf(section, report), ...section.caveats].join(' '),
   );
-  return [reportTitle(report), ...report.warnings, ...lines];
+  const meters = report.meters?.map((meter) => `${meter.label}. ${meterFindings(meter)}`) ?? [];
+  return [reportTitle(report), ...report.warnings, ...lines, ...meters];
 }
+
+/** A counter's running total matters only if it has a limit. */
+const sectionsOf = ({ sections, meters = [] }: Report): Section[] =>
+  sections.filter(({ metric, limits }) => limits.length > 0 || !meters.some((meter) => meter.metric === metric));
+
+const meterHtml = (meter: MeterSection, timeZone: string): string =>
+  `<section>${tag('h2', meter.label)}<p>${tag('b', meterFindings(meter))}</p>${table(...meterTable(meter, timeZone))}</section>`;
 
 function findingsOf(section: Section, report: Report): string {
   const [{ limits, gaps, unit, bands, unknownLimits }, { timeZone, fromMs, toMs }] = [section, report];

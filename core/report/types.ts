@@ -39,6 +39,17 @@ export interface Section {
   caveats: string[];
 }
 
+export interface MeterDay {
+  fromMs: number;
+  /** Of a net meter, the import. Null if unknown. */
+  amount: number | null;
+  exported?: number;
+  /** Absent if unknown. The cost includes the standing charge, less the credit. */
+  bill?: { cost: number; currency: string; standing: number; credit: number };
+  notes: string[];
+}
+export type MeterSection = Pick<Section, 'metric' | 'label' | 'unit'> & { days: MeterDay[] };
+
 export type LogEntry = { atMs: number; text: string; by?: string | undefined };
 /** With a caveat, the entries may be incomplete. */
 export type Log = { entries: LogEntry[]; caveat?: string | undefined };
@@ -55,6 +66,8 @@ export interface Report extends TimeRange, Record<'alerts' | 'changes' | 'notes'
   timeZone: string;
   createdAtMs: number;
   sections: Section[];
+  /** Absent for a record without counters. */
+  meters?: MeterSection[];
   /** Changes of limits, and silences. Absent from a 0.4.0 node. */
   rules?: Log;
   warnings: string[];

@@ -2,7 +2,6 @@ import { z } from 'zod';
 import { tryParseJson } from '../../core/bytes/index.ts';
 import type { Meter, Price } from '../../core/history/index.ts';
 import { meterSchema } from '../../core/operations/energy.ts';
-import { priceSchema } from '../../core/operations/prices.ts';
 import {
   type Override,
   overrideSchema,
@@ -11,6 +10,7 @@ import {
   savedSettingsSchema,
 } from '../../core/operations/settings.ts';
 import type { KeyValue } from '../cluster/coordination/index.ts';
+import { storedPricesSchema } from './stored-prices.ts';
 
 export const PREFIX = 'lattice/site/';
 export const KEYS = {
@@ -63,7 +63,7 @@ export function recordOf(keyValues: readonly KeyValue[], config: SettingsConfig)
       ...others.flatMap((id) => parse(KEYS.overrides(id), overrideSchema.array()) ?? []),
     ],
     formerZones: parse(KEYS.formerZones, formerZonesSchema) ?? [],
-    prices: find(KEYS.prices) ? parse(KEYS.prices, priceSchema.array()) : [],
+    prices: find(KEYS.prices) ? parse(KEYS.prices, storedPricesSchema) : [],
     meters: find(KEYS.meters) ? parse(KEYS.meters, meterSchema.array()) : [],
     unitsOf: (username) => parse(KEYS.userUnits(username), savedSettingsSchema.shape.units),
   };

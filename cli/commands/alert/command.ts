@@ -1,8 +1,9 @@
 import { InvalidArgumentError, Option } from 'commander';
 import { meshOptions, whole } from '../../../core/command/options.ts';
-import { ALERT_SEVERITIES, WEEKDAYS } from '../../../core/protocol/alert-selection.ts';
+import { ALERT_SEVERITIES } from '../../../core/protocol/alert-selection.ts';
 import { durationOf } from '../../arguments/duration.ts';
 import type { Command } from '../../arguments/lattice-command.ts';
+import { daysOf } from '../../arguments/weekdays.ts';
 import { addContactCommands } from './contact-command.ts';
 import { destinationOptions } from './destination-options.ts';
 import { addHeartbeatCommands } from './heartbeat-command.ts';
@@ -27,16 +28,6 @@ function escalationsOf(text: string, before: object[] = []): object[] {
   const [, after, contact] = /^([^:]+):(.+)$/.exec(text) ?? [];
   if (after === undefined) throw new InvalidArgumentError('Expected a duration and a contact, such as 15m:owner.');
   return [...before, { afterMs: durationOf(after), contact }];
-}
-
-function daysOf(text: string): string[] {
-  const days = patterns(text.toLowerCase()).flatMap((range) => {
-    const [from = -1, to = from, more] = range.split('-').map((day) => (WEEKDAYS as readonly string[]).indexOf(day));
-    if (from < 0 || to < 0 || more !== undefined)
-      throw new InvalidArgumentError('Expected days such as mon-fri or sat,sun.');
-    return [...WEEKDAYS, ...WEEKDAYS].slice(from, to + 1 + (to < from ? WEEKDAYS.length : 0));
-  });
-  return [...new Set(days)];
 }
 
 function ruleOptions(command: Command): Command {

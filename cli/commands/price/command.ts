@@ -1,5 +1,6 @@
 import { decimal, meshOptions } from '../../../core/command/options.ts';
 import type { Command } from '../../arguments/lattice-command.ts';
+import { meterOf, ratesOf, spotOf, standingOf } from './terms.ts';
 
 const TARGET = 'electricity, water, gas, or one counter as DEVICE:METRIC';
 
@@ -19,12 +20,23 @@ export function addPriceCommands(program: Command): void {
     .requiredOption('--currency <code>', 'such as EUR or USD')
     .requiredOption('--from <date>', 'first day, such as 2026-01-01; it may be in the past')
     .option('--per <unit>', "kWh, MWh, m3, L, gal or ft3 (default: kWh, m3, or else the counter's unit)")
-    .option('--rate <times=amount...>', "another price for a time of day, on the site's clock")
+    .option('--rate <times=amount...>', "another amount for weekdays, a season or a time on the site's clock", ratesOf)
+    .option('--spot <source>', 'add a price that a device reports, such as an hourly one', spotOf)
+    .option('--standing <amount/period>', 'standing charge per day, month or year', standingOf)
+    .option('--meter <device:metric>', 'main meter, which bears the standing charge (default: by role)', meterOf)
+    .option('--credit <amount>', 'what an exported unit earns', decimal)
+    .option('--credit-spot <source>', 'add a reported price to the credit', spotOf)
+    .option('--export-meter <device:metric>', 'counter of export (default: by role, or else the main meter)', meterOf)
     .details(`
 A price applies until the next one starts. A counter's own price wins over that of its quantity.
+A rate is '[DAYS] [MM-DD..MM-DD] [HH:MM-HH:MM]=AMOUNT'. The first one that matches applies.
+A source is DEVICE:METRIC,INTERVAL[,cents][,UNIT][,xFACTOR], with an interval of 15m, 30m or 1h.
 
 Examples:
   $ lattice price set electricity 0.30 --currency EUR --from 2026-01-01 --rate 22:30-06:00=0.18
+  $ lattice price set electricity 0.25 --currency EUR --from 2026-01-01 --rate 'mon-fri 11-01..03-31=0.40'
+  $ lattice price set grid:energy 0.30 --currency EUR --from 2026-01-01 --standing 12.50/month --credit 0.08
+  $ lattice price set electricity 0.17 --currency EUR --from 2026-01-01 --spot market:price,15m,MWh,x1.19
   $ lattice price set well:litres 2.10 --per m3 --currency EUR --from 2026-01-01`)
     .run(async (options, target, amount) => (await load()).setPrice(options, target, amount));
   meshOptions(price.command('remove'))

@@ -1,87 +1,145 @@
+import { WEEKDAYS } from '../../protocol/alert-selection.ts';
 import { parseTimestamp, utcOffsetMs } from '../../protocol/payload/timestamps.ts';
 import { bucketStart, DAY_MS } from '../../time/index.ts';
+import { MINUTE_MS } from '../../time/units.ts';
 import type { Consumption, OnShare } from '../consumption/index.ts';
-import { QUARTER_MS } from '../periods.ts';
-import { type Cost, isDuring, type Price, unitFactor } from './prices.ts';
+import { periodsOf, QUARTER_MS } from '../periods.ts';
+import type { TimeRange } from '../selection.ts';
+import { type Cost, type MeterPrice, type Spot, unitFactor } from './prices.ts';
+import { isDuring, isOn, type Weekday } from './rates.ts';
+import type { SpotPrices } from './spot-prices.ts';
 
+// biome-ignore lint/style/noRestrictedGlobals: calendar arithmetic, which reads no clock
+const Calendar = Date;
 /** Consumption that is spread over a longer time and several rates gives an estimate. */
 const EXACT_MS_MAX = 2 * QUARTER_MS;
 
-const msOfDay = (time: string): number => (Number(time.slice(0, 2)) * 60 + Number(time.slice(3))) * 60_000;
+/** The cost includes the standing charge, less the credit. */
+export type ItemizedCost = [...Cost, standing: number | null, credit: number | null];
+
+const msOfDay = (time: string): number => (Number(time.slice(0, 2)) * 60 + Number(time.slice(3))) * MINUTE_MS;
+
+function daysIn(per: 'day' | 'month' | 'year', localMs: number): number {
+  const date = new Calendar(localMs);
+  const [year, month, months] = [
+    date.getUTCFullYear(),
+    ...(per === 'year' ? ([0, 12] as const) : ([date.getUTCMonth(), 1] as const)),
+  ];
+  return per === 'day' ? 1 : (Calendar.UTC(year, month + months) - Calendar.UTC(year, month)) / DAY_MS;
+}
 
 /** Prices the shares that `consumptionOf` reports, period by period. `prices` is the result of `pricesOf`. */
-export function billOf(prices: Price[], { unit, kind }: { unit: string; kind: string }, timeZone: string) {
+export function billOf(
+  prices: MeterPrice[],
+  { unit, kind }: { unit: string; kind: string },
+  timeZone: string,
+  spots: SpotPrices,
+) {
+  const marketOf = (spot: Spot | undefined, per: string) =>
+    spot && {
+      spot,
+      table: spots.of(spot),
+      slotMs: spot.minutes * MINUTE_MS,
+      factor: (unitFactor(unit, spot.per ?? per) * (spot.factor ?? 1)) / (spot.cents ? 100 : 1),
+    };
   const tariffs = prices.map((price) => ({
     ...price,
     fromMs: Number(parseTimestamp(price.from, timeZone)),
     factor: unitFactor(unit, price.per),
-    rates: price.rates.map(({ from, to, amount }) => ({ from: msOfDay(from), to: msOfDay(to), amount })),
+    rates: price.rates.map((rate) => ({ ...rate, from: msOfDay(rate.from), to: msOfDay(rate.to) })),
+    markets: [marketOf(price.spot, price.per), marketOf(price.credit?.spot, price.per)],
   }));
   const handoversMs = [...new Set(prices.flatMap(({ during = [] }) => during.flat()))].sort((a, b) => a - b);
-  const currencies = new Set<string | undefined>();
-  const applied = new Set<string>();
-  /** NaN once a share had no price. */
-  let total = 0;
-  let isEstimated = false;
-
-  /** The price of one of the counter's units, and a time up to which it holds. */
-  const rateAt = (timeMs: number) => {
-    const {
-      amount,
-      factor,
-      currency,
-      quantity,
-      rates = [],
-    } = tariffs.find(
+  const tariffAt = (timeMs: number) =>
+    tariffs.find(
       ({ fromMs, during }) => fromMs <= timeMs && during?.some(([from, to]) => from <= timeMs && timeMs < to) !== false,
-    ) ?? {};
-    const offsetMs = utcOffsetMs(timeZone, timeMs);
-    const midnightMs = bucketStart(timeMs + offsetMs, DAY_MS) - offsetMs;
-    const clockMs = timeMs - midnightMs;
-    const edgeMs =
-      midnightMs + Math.min(DAY_MS, ...rates.flatMap(({ from, to }) => [from, to]).filter((ms) => ms > clockMs));
-    const handoverMs = handoversMs.find((ms) => ms > timeMs) ?? edgeMs;
-    const isSteady = utcOffsetMs(timeZone, edgeMs) === offsetMs;
+    );
+  const applied: ReturnType<typeof tariffAt>[] = [];
+  /** A sum is NaN once a share had no price. */
+  const sums = { use: 0, standing: 0, credit: 0, isEstimated: false };
+  /** The first time at which a metric had no price. */
+  const missing = new Map<Spot, number>();
+
+  /** The fixed prices of one of the counter's units, and a time up to which they hold. */
+  const rateAt = (atMs: number) => {
+    // Time zone rules are slow, so they are looked up once for a day on which the clocks do not change.
+    const dayMs = bucketStart(atMs, DAY_MS);
+    const isSteady = utcOffsetMs(timeZone, dayMs) === utcOffsetMs(timeZone, dayMs + 2 * DAY_MS);
+    const localMs = atMs + utcOffsetMs(timeZone, isSteady ? dayMs : atMs);
+    const [tariff, clockMs, date] = [tariffAt(atMs), localMs - bucketStart(localMs, DAY_MS), new Calendar(localMs)];
+    const { amount, factor = Number.NaN, rates = [], credit, isExport } = tariff ?? {};
+    const day = WEEKDAYS.at(date.getUTCDay() - 1) as Weekday;
+    const rate = rates.find(
+      (each) => isDuring(clockMs, each) && isOn(each, day, each.season ? date.toISOString().slice(5, 10) : ''),
+    );
+    let edgeMs = isSteady ? DAY_MS : bucketStart(clockMs, QUARTER_MS) + QUARTER_MS;
+    for (const { from, to } of rates)
+      edgeMs = Math.min(edgeMs, from > clockMs ? from : edgeMs, to > clockMs ? to : edgeMs);
     return {
-      currency,
-      quantity,
-      rate: Number(rates.find((rate) => isDuring(clockMs, rate))?.amount ?? amount) * Number(factor),
-      untilMs: Math.min(edgeMs, handoverMs, isSteady ? edgeMs : bucketStart(timeMs, QUARTER_MS) + QUARTER_MS),
+      tariff,
+      atMs,
+      untilMs: Math.min(atMs + edgeMs - clockMs, handoversMs.find((ms) => ms > atMs) ?? Number.POSITIVE_INFINITY),
+      use: Number(rate?.amount ?? amount) * factor,
+      credit: (credit?.amount ?? (isExport ? Number.NaN : 0)) * factor,
     };
   };
 
-  /** The last rate, since time zone rules are slow. */
-  let known: (ReturnType<typeof rateAt> & { atMs: number }) | undefined;
+  let known: ReturnType<typeof rateAt> | undefined;
   const onShare: OnShare = (fromMs, _toMs, share, endMs) => {
-    // Exported energy is rarely paid at the price of imported energy, so it is not credited.
-    const amount = kind === 'net' ? Math.max(0, share) : share;
+    const isReturned = kind === 'net' && share < 0;
+    const amount = isReturned ? -share : share;
     const toMs = Math.max(endMs, fromMs + 1);
     let firstRate: number | undefined;
-    for (let atMs = fromMs; atMs < toMs && !Number.isNaN(total); ) {
-      if (known === undefined || atMs < known.atMs || atMs >= known.untilMs) known = { ...rateAt(atMs), atMs };
-      const { rate, currency, quantity = 'own', untilMs } = known;
-      total += (rate * amount * (Math.min(untilMs, toMs) - atMs)) / (toMs - fromMs);
-      currencies.add(currency);
-      applied.add(quantity);
+    for (let atMs = fromMs; atMs < toMs && !Number.isNaN(sums.use + sums.credit); ) {
+      if (known === undefined || atMs < known.atMs || atMs >= known.untilMs) known = rateAt(atMs);
+      let { tariff, untilMs } = known;
+      const isCredit = isReturned || tariff?.isExport === true;
+      const market = amount === 0 ? undefined : tariff?.markets[isCredit ? 1 : 0];
+      let rate = isCredit ? known.credit : known.use;
+      if (market !== undefined) {
+        const slot = Math.floor(atMs / market.slotMs);
+        const value = market.table.values.get(slot);
+        if (value === undefined && !missing.has(market.spot)) missing.set(market.spot, slot * market.slotMs);
+        rate += (value ?? Number.NaN) * market.factor;
+        untilMs = Math.min(untilMs, (slot + 1) * market.slotMs);
+        sums.isEstimated ||= market.table.estimated.has(slot);
+      }
+      const cost = (rate * amount * (Math.min(untilMs, toMs) - atMs)) / (toMs - fromMs);
+      if (isCredit) sums.credit += cost;
+      else sums.use += cost;
+      if (!applied.includes(tariff)) applied.push(tariff);
       firstRate ??= rate;
-      isEstimated ||= rate !== firstRate && amount !== 0 && toMs - fromMs > EXACT_MS_MAX;
+      sums.isEstimated ||= rate !== firstRate && amount !== 0 && toMs - fromMs > EXACT_MS_MAX;
       atMs = untilMs;
     }
   };
 
-  /** The cost of the shares since the last call. Adds to the period's notes. */
-  const close = ({ amount, notes }: Consumption): Cost => {
-    const [currency = null] = currencies;
-    const isPriced = !Number.isNaN(total) && currencies.size === 1;
-    // An amount in an earlier scale may be in another unit.
-    const isKnown = isPriced && amount !== null && !notes.has('old-scale');
-    const cost: Cost = isKnown ? [total, currency, [...applied].join(' ')] : [null, null, null];
+  /** The midnights in a range at which a standing charge is due, from the day of the meter's first reading on. */
+  const duesIn = ({ fromMs, toMs }: TimeRange, firstMs: number): number[] => {
+    const [days, duesMs] = [periodsOf('1d', timeZone), [] as number[]];
+    const startMs = Math.max(fromMs, firstMs, Math.min(...tariffs.map((each) => each.fromMs)));
+    for (let dayMs = days.at(startMs).fromMs; dayMs < toMs; dayMs = days.at(dayMs).toMs)
+      if (dayMs >= fromMs && tariffAt(dayMs)?.standing) duesMs.push(dayMs);
+    return duesMs;
+  };
+
+  /** The cost of the shares since the last call, and of the period's part of `duesIn`. Adds to the period's notes. */
+  const close = ({ amount, notes }: Consumption, duesMs: readonly number[] = []): ItemizedCost => {
+    for (const dayMs of duesMs) {
+      const tariff = tariffAt(dayMs);
+      const { amount: charge = 0, per = 'day' } = tariff?.standing ?? {};
+      sums.standing += charge / daysIn(per, dayMs + utcOffsetMs(timeZone, dayMs));
+      applied.push(tariff);
+    }
+    const [{ use, standing, credit, isEstimated }, currency] = [sums, applied[0]?.currency];
+    const isPriced = !Number.isNaN(use + credit) && currency && applied.every((each) => each?.currency === currency);
+    const names = [...new Set(applied.splice(0).map((each) => each?.quantity ?? 'own'))].join(' ');
     if (!isPriced || isEstimated) notes.add(isPriced ? 'cost-estimated' : 'no-price');
-    [total, isEstimated] = [0, false];
-    currencies.clear();
-    applied.clear();
-    return cost;
+    Object.assign(sums, { use: 0, standing: 0, credit: 0, isEstimated: false });
+    // An amount in an earlier scale may be in another unit.
+    if (!isPriced || amount === null || notes.has('old-scale')) return [null, null, null, null, null];
+    return [use + standing - credit, currency, names, standing, credit];
   };
   const hasOddRates = tariffs.some(({ rates }) => rates.some(({ from, to }) => from % QUARTER_MS || to % QUARTER_MS));
-  return { onShare, close, hasOddRates, edgesMs: handoversMs };
+  return { onShare, close, duesIn, tariffAt, missing, hasOddRates, edgesMs: handoversMs };
 }

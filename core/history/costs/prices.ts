@@ -1,16 +1,23 @@
 /* Which price applies to a counter. The console's page imports this file too. */
+import type { Meter, Role } from '../energy/meters.ts';
+import { type Rate, rateText } from './rates.ts';
 
 export const QUANTITIES = ['electricity', 'water', 'gas'] as const;
 type Quantity = (typeof QUANTITIES)[number];
 /** The `per` of a counter that has no unit. */
 const NO_UNIT = 'unit';
-export const RATES_MAX = 8;
+export const SPOT_MINUTES = [60, 30, 15] as const;
+export const STANDING_PERIODS = ['day', 'month', 'year'] as const;
 
-/** Applies from `from` up to `to`, which are HH:MM on the site's clock and may span midnight. */
-export interface Rate {
-  from: string;
-  to: string;
-  amount: number;
+export type MetricName = Record<'device' | 'metric', string>;
+
+/** A metric that has a price for each `minutes`. Times `factor`, it is added to a fixed amount. */
+export interface Spot extends MetricName {
+  minutes: (typeof SPOT_MINUTES)[number];
+  /** Default: that of the price. */
+  per?: string | undefined;
+  cents?: boolean | undefined;
+  factor?: number | undefined;
 }
 
 /** For a quantity, or for one metric of a device. It applies from a local date until the next price for the same. */
@@ -23,9 +30,19 @@ export interface Price {
   currency: string;
   per: string;
   rates: Rate[];
+  spot?: Spot | undefined;
+  /** A quantity's main meter, which alone bears the standing charge. A counter's own price needs none. */
+  meter?: MetricName | undefined;
+  standing?: { amount: number; per: (typeof STANDING_PERIODS)[number] } | undefined;
+  /** Paid for all that its `meter` counts, or else for the main meter's export. */
+  credit?: { amount: number; spot?: Spot | undefined; meter?: MetricName | undefined } | undefined;
+  /** From `withRoles`: whether it applies to a DEVICE:METRIC, where the names suggest otherwise. */
+  applies?: Record<string, boolean> | undefined;
   /** At a hub: the only periods in which it applies. */
   during?: [fromMs: number, toMs: number][];
 }
+/** The parts of a price that apply to one counter. */
+export type MeterPrice = Price & { isExport?: boolean };
 export type PriceKey = Pick<Price, 'quantity' | 'device' | 'metric' | 'from'>;
 
 /** A site's prices, and the zone of their dates and times. */
@@ -68,21 +85,68 @@ function quantityOf(device: string, metric: string, unit: string): Quantity | un
   return isWater ? 'water' : 'gas';
 }
 
+const BOUGHT: Partial<Record<Role, Quantity>> = {
+  grid: 'electricity',
+  consumer: 'electricity',
+  water: 'water',
+  gas: 'gas',
+};
+
+/** Lets the meters' roles overrule their names. The result is all that a store or a hub needs. */
+export function withRoles(prices: Price[], meters: readonly Meter[]): Price[] {
+  const exceptions = new Map(
+    QUANTITIES.map((quantity) => {
+      const misnamed = meters.filter(({ device, metric, role }) =>
+        UNITS_OF[quantity].some(
+          (unit) => (quantityOf(device, metric, unit) === quantity) !== (BOUGHT[role] === quantity),
+        ),
+      );
+      return [quantity, misnamed.map((meter) => [targetId(meter), BOUGHT[meter.role] === quantity] as const)];
+    }),
+  );
+  return prices.map((price) => {
+    const own = price.quantity && exceptions.get(price.quantity);
+    return own?.length ? { ...price, applies: Object.fromEntries(own) } : price;
+  });
+}
+
 /** A counter's prices in order of precedence: its own before its quantity's, and the newest first. */
 export function pricesOf(
   all: readonly Price[],
   { device, metric, unit }: Record<'device' | 'metric' | 'unit', string>,
-): Price[] {
-  const quantity = quantityOf(device, metric, unit);
+): MeterPrice[] {
+  const isThis = (name?: Pick<Price, 'device' | 'metric'>) => name?.device === device && name.metric === metric;
+  // A price that names a meter says what it counts, also for the earlier and later ones.
+  const crediting = new Set(all.filter(({ credit }) => isThis(credit?.meter)).map(targetId));
+  const quantity = all.find(({ meter }) => isThis(meter))?.quantity ?? quantityOf(device, metric, unit);
   return all
-    .filter((price) =>
-      price.quantity ? price.quantity === quantity : price.device === device && price.metric === metric,
-    )
-    .sort((a, b) => Number(!a.device) - Number(!b.device) || b.from.localeCompare(a.from));
+    .flatMap((price): MeterPrice | [] => {
+      const { credit, standing, ...use } = price;
+      if (isThis(price) || isThis(price.meter)) return { ...price, credit: credit?.meter ? undefined : credit };
+      if (crediting.has(targetId(price)))
+        return { ...use, spot: undefined, isExport: true, credit: isThis(credit?.meter) ? credit : undefined };
+      const applies = price.applies?.[`${device}:${metric}`] ?? (quantity && price.quantity === quantity);
+      return applies && crediting.size === 0 ? use : [];
+    })
+    .sort((a, b) => Number(isThis(b)) - Number(isThis(a)) || b.from.localeCompare(a.from));
+}
+
+/** The metrics that a price names, besides the one that it is for. */
+export const namesIn = ({ meter, spot, credit }: Price): MetricName[] =>
+  [meter, spot, credit?.meter, credit?.spot].filter((name) => name !== undefined);
+
+/** A copy with other names for its devices. */
+export function withDevices(price: Price, nameOf: (device: string) => string): Price {
+  const copy = structuredClone(price);
+  for (const name of [copy, ...namesIn(copy)]) name.device &&= nameOf(name.device);
+  for (const [id, applies] of Object.entries(price.applies ?? {}))
+    copy.applies![id.replace(/^[^:]+/, (device) => nameOf(device))] = applies;
+  return copy;
 }
 
 /** A quantity, or DEVICE:METRIC. */
-export const targetId = ({ quantity, device, metric }: Partial<Price>): string => quantity ?? `${device}:${metric}`;
+export const targetId = ({ quantity, device, metric }: Omit<PriceKey, 'from'>): string =>
+  quantity ?? `${device}:${metric}`;
 export const priceId = (key: PriceKey): string => `${targetId(key)} from ${key.from}`;
 
 export function targetOf(id: string): Omit<PriceKey, 'from'> {
@@ -90,12 +154,20 @@ export function targetOf(id: string): Omit<PriceKey, 'from'> {
   return device ? { device, metric } : { quantity: id as Quantity };
 }
 
-export const isDuring = <Time>(time: Time, { from, to }: { from: Time; to: Time }): boolean =>
-  from < to ? from <= time && time < to : from <= time || time < to;
-
-export function priceText({ amount, currency, per, rates }: Price): string {
-  const others = rates.map((rate) => `; ${rate.amount} from ${rate.from} to ${rate.to}`);
-  return `${amount} ${currency} per ${per}${others.join('')}`;
+export function priceText(price: Price, nameOf: (name: MetricName) => string = targetId): string {
+  const { amount, currency, per, rates, meter, standing, credit } = price;
+  const plus = (spot?: Spot): string =>
+    spot
+      ? ` plus ${spot.factor ? `${spot.factor} × ` : ''}${nameOf(spot)} (${spot.cents ? 'cents' : currency} per ${spot.per ?? per}, every ${spot.minutes} minutes)`
+      : '';
+  const parts = [
+    `${amount} ${currency} per ${per}${plus(price.spot)}`,
+    ...rates.map(rateText),
+    meter && `billed at ${nameOf(meter)}`,
+    standing && `standing charge ${standing.amount} a ${standing.per}`,
+    credit && `export${credit.meter ? ` at ${nameOf(credit.meter)}` : ''} earns ${credit.amount}${plus(credit.spot)}`,
+  ];
+  return parts.filter(Boolean).join('; ');
 }
 
 /** All are null if the cost is unknown. `price` names the applied prices: a quantity, `own`, or both. */

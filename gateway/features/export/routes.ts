@@ -47,7 +47,7 @@ async function* linesOf(request: ExportRequest, open: () => Promise<SiteView>): 
   }
 }
 
-async function* eventsOf(request: ExportRequest, api: SiteView): AsyncGenerator<ExportEvent> {
+export async function* eventsOf(request: ExportRequest, api: SiteView): AsyncGenerator<ExportEvent> {
   const { calibrations, erasOf, clock, sees } = api;
   const { timeZone } = api.asOf?.(timeRangeOf(request, api.timeZone, clock.wallMs()).toMs - 1) ?? api;
   const { source, readers } = openSource(api);

@@ -1,11 +1,11 @@
+import type { Sees } from '../../../core/auth/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
-import { type PriceKey, priceId, priceText, UNITS_OF, unitFactor, unitsFor } from '../../../core/history/index.ts';
+import { namesIn, type Price, priceId, priceText } from '../../../core/history/index.ts';
 import { PRICES } from '../../../core/operations/prices.ts';
-import { deviceKey, metricOf } from '../../../core/protocol/index.ts';
 import { actorOf, adminAccess, type Route, router } from '../../api/index.ts';
-import { factsOf, isStoredNumber } from '../../history/index.ts';
 import type { Feature, Site } from '../../wiring/index.ts';
-import { changePrices, PRICE_LIST, readPrices } from './prices.ts';
+import { checkedPrice, withMeters } from './check.ts';
+import { changePrices, PRICE_LIST, readRecord } from './prices.ts';
 
 /** The prices from which an export computes costs. A removed device keeps them, as it keeps its history. */
 export const prices: Feature = {
@@ -15,16 +15,13 @@ export const prices: Feature = {
 
 function serve(route: Route, site: Site): void {
   route(PRICES.list, async ({ sees = () => true }) => {
-    const all = await readPrices(site.settings);
-    if (all !== undefined) return { prices: all.filter(({ device, metric }) => !device || sees(device, metric)) };
+    const all = (await readRecord(site.settings))?.prices;
+    if (all !== undefined) return { prices: all.flatMap((price) => shown(price, sees)) };
     if (site.settings.state === 'unloaded') throw new LatticeError('UNREACHABLE', 'The prices are not loaded yet.');
     throw new LatticeError('CONFIG_INVALID', 'The saved prices are damaged. Set them again; the audit log lists them.');
   });
   route(PRICES.set, async ({ body }, request) => {
-    const units = await unitsOf(site, body);
-    const price = { ...body, per: body.per ?? (units[0] as string) };
-    if (!units.some((unit) => unitFactor(unit, price.per)))
-      throw new LatticeError('USAGE', `This price must be per ${units.join(' or ')}, not per ${price.per}.`);
+    const price = await checkedPrice(site, withMeters(body, (await readRecord(site.settings))?.meters));
     const act = {
       act: PRICES.set.audit,
       details: { for: priceId(price), price: priceText(price), ...actorOf(request) },
@@ -44,17 +41,11 @@ function serve(route: Route, site: Site): void {
   );
 }
 
-/** The units of what a price is for, the default first. Throws USAGE if it does not exist. */
-async function unitsOf(
-  { config, clock, devices, state }: Site,
-  { quantity, device, metric }: PriceKey,
-): Promise<string[]> {
-  if (quantity && !device && !metric) return UNITS_OF[quantity];
-  if (quantity || !device || !metric)
-    throw new LatticeError('USAGE', 'Name either a quantity, or a device and its metric.');
-  const entry = devices.entry(device);
-  if (typeof entry?.metrics[metric] !== 'number' && !(await isStoredNumber({ ...config, clock }, device, metric)))
-    throw new LatticeError('USAGE', `${device} has no counter ${metric}. ${devices.warning([device])}`.trim());
-  const setting = state.settings.latest(deviceKey(config.site, device))?.settings.get(metric);
-  return unitsFor(factsOf(metric, entry, setting).unit ?? metricOf(metric)?.symbol ?? '');
+/** Omits the price of a hidden counter, and the names of hidden metrics in other prices. */
+function shown(price: Price, sees: Sees): Price | [] {
+  if (price.device && !sees(price.device, price.metric)) return [];
+  const copy = structuredClone(price);
+  for (const name of namesIn(copy))
+    if (!sees(name.device, name.metric)) Object.assign(name, { device: 'hidden', metric: 'hidden' });
+  return copy;
 }

@@ -1,10 +1,11 @@
 import { LatticeError } from '../../../core/errors/index.ts';
-import { type Price, priceId } from '../../../core/history/index.ts';
+import { namesIn, type Price, priceId, withDevices, withRoles } from '../../../core/history/index.ts';
 import { PRICES, priceSchema } from '../../../core/operations/prices.ts';
 import type { Act } from '../../cluster/audit-log/index.ts';
 import type { Collection, Declaration } from '../../collections/index.ts';
 import type { LiveSettings } from '../../settings/live-settings.ts';
-import { KEYS } from '../../settings/record.ts';
+import { KEYS, type SettingsRecord } from '../../settings/record.ts';
+import { unwrapped, wrapped } from '../../settings/stored-prices.ts';
 
 /** They share one KV value, so that a damaged record cannot put an older price in force. */
 const PRICES_MAX = 250;
@@ -15,21 +16,31 @@ export const PRICE_LIST: Declaration<Price[]> = {
   prefix: KEYS.prices,
   head: KEYS.head,
   schema: priceSchema.array(),
-  refs: (prices) => prices,
+  encode: (prices) => JSON.stringify(prices.map(wrapped)),
+  decode: (value) => unwrapped(JSON.parse(value)),
+  refs: (prices) =>
+    prices.flatMap((price) => [price, ...namesIn(price).map((name) => ({ ...name, part: `for ${priceId(price)}` }))]),
   moved(prices, { kind, from, to, site, isMerge }) {
     if (kind !== 'device' || site) return prices;
-    const moved = prices.flatMap((price) => (price.device === from ? { ...price, device: to } : []));
+    const moved = prices.filter(({ device }) => device === from);
     const others = prices.filter(({ device }) => device !== from);
-    return sorted(isMerge ? [...moved, ...others] : [...others, ...moved]);
+    const all = isMerge ? [...moved, ...others] : [...others, ...moved];
+    return sorted(all.map((price) => withDevices(price, (device) => (device === from ? to : device))));
   },
   moveAct: PRICES.set.audit,
 };
 
-/** Without a quorum, this gateway's copy. Undefined if the prices are damaged or not loaded yet. */
-export async function readPrices(settings: LiveSettings): Promise<Price[] | undefined> {
+/** Without a quorum, this gateway's copy. Undefined if it is not loaded yet. */
+export function readRecord(settings: LiveSettings): Promise<SettingsRecord | undefined> {
   const copy = () => (settings.state === 'unloaded' ? undefined : settings.record);
-  return (await settings.read({ timeoutMs: READ_TIMEOUT_MS }).catch(copy))?.prices;
+  return settings.read({ timeoutMs: READ_TIMEOUT_MS }).catch(copy);
 }
+
+/** The prices to bill by. Undefined if they or the meters' roles are damaged. */
+export const pricesIn = ({ prices, meters }: Partial<SettingsRecord> = {}): Price[] | undefined =>
+  prices && meters && withRoles(prices, meters);
+
+export const readPrices = async (settings: LiveSettings) => pricesIn(await readRecord(settings));
 
 export async function changePrices(list: Collection<Price[]>, act: Act, edit: (all: Price[]) => Price[]) {
   const prices = await list.change('', act, (all = []) => {

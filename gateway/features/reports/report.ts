@@ -25,6 +25,7 @@ import { siteViewOf } from '../export/site-view.ts';
 import { notesOf } from '../notes/feature.ts';
 import { changesOf, logsOf, namingOf } from './index.ts';
 import { rulesOf } from './limits.ts';
+import { meterSections } from './meters.ts';
 
 const UNKNOWN = 'The alert rules are unknown for some of these readings. To check them, give your own limits.';
 const SECTIONS_MAX = 12;
@@ -47,14 +48,27 @@ export async function reportOf(site: Site, request: ReportRequest, scope?: Scope
   const isMoving = site.fleet.edits.unfinished.some((edit) => edit.kind !== 'delete' && edit.to === device);
   const { source, readers } = openSource(view);
   try {
-    const metrics = await partsOf(then, source, { ...request, units: request.units ?? settings.current.units }, range);
+    const asked = { ...request, units: request.units ?? settings.current.units };
+    const { measured, counters } = await metricsOf(then, source, asked);
+    const metrics = await partsOf(then, source, asked, range, measured);
+    const { meters, warnings: ofMeters } = await meterSections(
+      view,
+      asked,
+      counters.map(({ field }) => field),
+      month,
+    );
     const records = view.records ?? (await ownRecords(site, range, sees));
     const rules = rulesOf(records.pasts(range), range);
     // A deletion may also have named a hidden device's metric.
     const otherMetric = request.metric
       ? undefined
       : (name: string) => `readings of ${view.sees ? 'another metric' : name}`;
-    const { caveat, units, ...logs } = await logsOf(records, { ...range, timeZone, metrics, otherMetric });
+    const { caveat, units, ...logs } = await logsOf(records, {
+      ...range,
+      timeZone,
+      metrics: request.metric ? metrics : [...metrics, ...counters],
+      otherMetric,
+    });
     const entries = rules.silences();
     const sections: Report['sections'] = [];
     for (const metric of metrics) {
@@ -88,12 +102,13 @@ export async function reportOf(site: Site, request: ReportRequest, scope?: Scope
       timeZone,
       createdAtMs: nowMs,
       sections,
+      ...(meters.length > 0 && { meters }),
       ...logs,
       rules: {
         entries: entries.sort((a, b) => a.atMs - b.atMs),
         caveat: caveat ?? (doubt && 'This list may be incomplete.'),
       },
-      warnings,
+      warnings: [...new Set([...warnings, ...ofMeters])],
     };
   } finally {
     for (const reader of readers) reader.close();
@@ -101,25 +116,25 @@ export async function reportOf(site: Site, request: ReportRequest, scope?: Scope
 }
 
 /** Each metric, once for each of its eras with readings in the range, since a section has one unit. */
-async function partsOf(view: SiteView, source: Source, request: ReportRequest, range: TimeRange) {
+async function partsOf(view: SiteView, source: Source, request: ReportRequest, range: TimeRange, metrics: Metric[]) {
   const [{ device }, parts] = [request, [] as (Metric & Partial<TimeRange> & { source: Source })[]];
-  for (const metric of await metricsOf(view, source, request)) {
+  for (const metric of metrics) {
     const [{ field }, eras] = [metric, [] as TimeRange[]];
     for (const era of view.erasOf?.(device, field) ?? [])
       if (await hasReadings(source, { ...clipped(range, era), device, field })) eras.push(era);
     if (eras.length === 0) parts.push({ ...metric, source });
     for (const [at, era] of eras.entries()) {
       const then = { ...view, ...view.asOf?.(clipped(range, era).fromMs, device) };
-      const [own = metric] = await metricsOf(then, source, { ...request, metric: field });
+      const [own = metric] = (await metricsOf(then, source, { ...request, metric: field })).measured;
       const [fromMs, toMs] = [(at === 0 ? range : era).fromMs, eras[at + 1]?.fromMs ?? range.toMs];
       parts.push({ ...own, fromMs, toMs, source: sourceWithin(source, era) });
     }
   }
   return parts;
 }
-type Metric = Awaited<ReturnType<typeof metricsOf>>[number];
+type Metric = Awaited<ReturnType<typeof metricsOf>>['measured'][number];
 
-/** The named metric, or else the device's measurements, temperatures first. A hidden device is refused like an unknown one. */
+/** The named metric, or else the device's measurements, temperatures first, and its counters. A hidden device is refused like an unknown one. */
 async function metricsOf(view: SiteView, source: Source, { device, metric, min, max, units }: ReportRequest) {
   const { sees, setting } = view;
   const numeric = [...(await source.fields(device))].flatMap(([field, isNumeric]) =>
@@ -134,15 +149,16 @@ async function metricsOf(view: SiteView, source: Source, { device, metric, min, 
     !['state', 'diagnostic'].includes(roles[field] ?? '') && !counterOf({ describe }, device, field);
   const fields = numeric.filter((field) => (metric === undefined ? isMeasured(field) : field === metric)).sort();
   const choice = `Choose one metric of ${device} with --metric: ${numeric.join(', ')}.`;
-  if (fields.length === 0 || fields.length > SECTIONS_MAX) refuse(choice);
-  if (fields.length > 1 && (min ?? max) !== undefined) refuse(`A limit belongs to one metric. ${choice}`);
-  return fields
-    .sort((a, b) => Number(/temp/i.test(b)) - Number(/temp/i.test(a)))
-    .map((field) => ({
-      field,
-      label: setting(device, field)?.label ?? metricLabel(field),
-      unit: displayUnit(units ?? 'metric', field, markedUnit(field, entry) ?? describe(device, field).unit),
-    }));
+  const counters = numeric.filter((field) => (metric ?? field) === field && counterOf({ describe }, device, field));
+  if (fields.length + counters.length === 0 || fields.length > SECTIONS_MAX) refuse(choice);
+  if (fields.length !== 1 && (min ?? max) !== undefined) refuse(`A limit belongs to one metric. ${choice}`);
+  fields.sort((a, b) => Number(/temp/i.test(b)) - Number(/temp/i.test(a)));
+  const described = (field: string) => ({
+    field,
+    label: setting(device, field)?.label ?? metricLabel(field),
+    unit: displayUnit(units ?? 'metric', field, markedUnit(field, entry) ?? describe(device, field).unit),
+  });
+  return { measured: fields.map(described), counters: counters.map(described) };
 }
 
 /** A given limit replaces those of the rules on its side. */

@@ -2,6 +2,7 @@ import { deviceKey } from '../../../core/protocol/index.ts';
 import { outputOf } from '../../../core/store-client/index.ts';
 import { openSource } from '../../history/index.ts';
 import type { Feature, Running, Site } from '../../wiring/index.ts';
+import { pricesIn } from '../prices/prices.ts';
 import { SensorListWriter } from './index.ts';
 
 /** The leader, or without consensus the first gateway, stores each sensor's label, unit and quantity, for Grafana. */
@@ -28,7 +29,7 @@ function start({
   const outputs = [store, ...copies]
     .map((store, at) => ({ store, descriptor: outputOf(config.copies[at - 1] ?? config.store) }))
     .filter(({ descriptor }) => descriptor.language !== undefined);
-  const tariff = () => ({ timeZone: settings.current.timeZone, prices: settings.record.prices ?? [] });
+  const tariff = () => ({ timeZone: settings.current.timeZone, prices: pricesIn(settings.record) ?? [] });
   const calibrations = (device: string, metric: string) => state.settings.calibrations(deviceKey(site, device), metric);
   const facts = { site, names, deviceCount, entryIn, labels: known, tariff, calibrations };
   let tenure: AbortController | undefined;

@@ -1,17 +1,19 @@
+import { getOrCreate } from '../../../core/collections/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
-import { billOf, type Price, pricesOf, QUARTER_MS } from '../../../core/history/index.ts';
+import { billOf, type Price, periodsOf, pricesOf, QUARTER_MS, SpotPrices } from '../../../core/history/index.ts';
 import { MEASUREMENTS } from '../../../core/protocol/index.ts';
 import type { Field, ScanRange, ScanRow } from '../../engine/index.ts';
 import type { Aggregation, Computed } from '../computed.ts';
-import { TIME_MIN_NS } from '../plan/index.ts';
+import { TIME_MAX_NS, TIME_MIN_NS } from '../plan/index.ts';
 import { PAGE_ROWS, Reader, withReader } from '../reader.ts';
 import { type FoldRange, windowAt } from '../vector/index.ts';
 import { listsOf, measurementAt, type ViewContext } from './catalogue.ts';
 import { type Facts, plainFacts } from './sensor-list.ts';
 import type { SeriesOf } from './series.ts';
+import { spotReader } from './spot-reader.ts';
 import { Stored } from './stored.ts';
 import { type Figure, Summaries } from './summaries.ts';
-import { fits, msOf } from './tiers.ts';
+import { fits, msOf, nsOf } from './tiers.ts';
 
 /** A counter while it is priced in one currency. The first of its `currencies` also has the time without a price. */
 export interface Meter extends Facts {
@@ -24,6 +26,7 @@ export interface Meter extends Facts {
 type Series = SeriesOf<Meter>;
 
 const STORED_FIELDS = ['amount', 'exported', 'doubtful', 'unknown'];
+const ROUNDING = 3e-8;
 const UNPRICED = 'some consumption has no price or no figure, and is omitted from the costs';
 export const USAGE_FIELDS = [...STORED_FIELDS, 'cost'];
 
@@ -59,6 +62,8 @@ export async function metersOf(context: ViewContext): Promise<Meter[]> {
 /** `lattice_usage`: the stored consumption of each quarter hour, at the prices in the sensor list. */
 export class Usage implements Computed<Series> {
   readonly #context: ViewContext;
+  /** By site. */
+  readonly #spots = new Map<string, SpotPrices>();
 
   constructor(context: ViewContext) {
     this.#context = context;
@@ -116,28 +121,73 @@ export class Usage implements Computed<Series> {
     return sums;
   }
 
+  /** When the series bears the standing charge: from its first row until now, or until the counter's next unit. */
+  async #chargedSpan({ stored, timeZone }: Meter): Promise<[firstMs: number, endMs: number]> {
+    const [
+      {
+        measurement,
+        series: [own],
+      },
+      nowMs,
+    ] = [stored, msOf(this.#context.nowNs)];
+    const [first, startsMs] = [
+      { fromNs: TIME_MIN_NS, toNs: TIME_MAX_NS, descending: false, rowsMax: 1 },
+      new Map<unknown, number>(),
+    ];
+    for (const one of measurement.series()) {
+      if (['device', 'metric', 'site'].some((key) => one.tags.get(key) !== own?.tags.get(key))) continue;
+      const [row] = await new Stored(this.#context, measurement, [one]).page(STORED_FIELDS, first);
+      if (row) startsMs.set(one.key, msOf(row[0]));
+    }
+    const [firstMs, days] = [startsMs.get(own?.key), periodsOf('1d', timeZone)];
+    if (firstMs === undefined) return [0, 0];
+    return [
+      firstMs,
+      Math.min(nowMs + 1, ...[...startsMs.values()].flatMap((ms) => (ms > firstMs ? days.at(ms).fromMs : []))),
+    ];
+  }
+
   /** Pages of rows with USAGE_FIELDS. A cost is NaN if it is unknown. */
   async *#quarters(meter: Meter, { fromNs, toNs }: FoldRange, descending: boolean): AsyncGenerator<ScanRow[]> {
-    const { prices, unit, timeZone, rescaled } = meter;
-    const bill = billOf(prices, { unit, kind: 'total' }, timeZone);
+    const { site, prices, unit, timeZone, rescaled } = meter;
+    const spots = getOrCreate(this.#spots, site, () => new SpotPrices(spotReader(this.#context, site)));
+    const bill = billOf(prices, { unit, kind: 'net' }, timeZone, spots);
+    const plain = billOf(prices, { unit, kind: 'total' }, timeZone, spots);
+    const charged = prices.some(({ standing }) => standing) && (await this.#chargedSpan(meter));
     if (bill.hasOddRates) this.#context.warnings.add('costs are estimates where a rate starts within a quarter hour');
     const [reader, notes] = [new Reader(this.#context), new Set<string>()];
     for (;;) {
       const rows = await meter.stored.page(STORED_FIELDS, { fromNs, toNs, descending, rowsMax: PAGE_ROWS });
       await reader.passed(rows.length);
+      const lastNs = rows[PAGE_ROWS - 1]?.[0];
+      const timesMs = rows.map(([timeNs]) => msOf(timeNs));
+      await spots.load(prices, [Math.min(...timesMs), Math.max(...timesMs) + QUARTER_MS]);
+      const [startNs, endNs] = descending ? [lastNs ?? fromNs, toNs] : [fromNs, lastNs ?? toNs];
+      const duesMs = new Set(
+        charged
+          ? bill.duesIn({ fromMs: msOf(startNs - 1n) + 1, toMs: Math.min(msOf(endNs) + 1, charged[1]) }, charged[0])
+          : [],
+      );
+      for (const ms of duesMs) if (!timesMs.includes(ms)) rows.push([nsOf(ms), ...STORED_FIELDS.map(() => null)]);
+      if (rows.length > timesMs.length) rows.sort(([a], [b]) => Number(descending ? b - a : a - b));
       yield rows.filter((row) => {
         const [timeNs, net, exported, , unknown] = row;
-        const [fromMs, amount] = [msOf(timeNs), Number(net) + Number(exported)];
-        const toMs = fromMs + QUARTER_MS;
-        bill.onShare(fromMs, toMs, amount, toMs);
-        const [cost, currency] = bill.close({ fromMs, toMs, amount, notes });
+        // The two fields are rounded separately, which must not pass for an import.
+        const isReturned = exported && Number(net) + Number(exported) < ROUNDING;
+        const [fromMs, amount] = [msOf(timeNs), isReturned ? 0 : Number(net) + Number(exported)];
+        const [toMs, isDue, { onShare, close }] = [fromMs + QUARTER_MS, duesMs.has(fromMs), exported ? bill : plain];
+        onShare(fromMs, toMs, amount, toMs);
+        if (exported) onShare(fromMs, toMs, -Number(exported), toMs);
+        const [cost] = close({ fromMs, toMs, amount, notes }, isDue ? [fromMs] : []);
         // An amount in an earlier scale may be in another unit.
-        const isUnknown = unknown || (amount !== 0 && rescaled.some(([from, to]) => from < toMs && fromMs < to));
-        row.push(isUnknown ? Number.NaN : net === null ? null : (cost ?? Number.NaN));
-        return (currency ?? meter.currencies[0]) === meter.currency;
+        const isUnknown =
+          unknown || ((amount || exported) && rescaled.some(([from, to]) => from < toMs && fromMs < to));
+        row.push(isUnknown ? Number.NaN : net === null && !isDue ? null : (cost ?? Number.NaN));
+        return (bill.tariffAt(fromMs)?.currency ?? meter.currencies[0]) === meter.currency;
       });
-      if (rows.length < PAGE_ROWS) return;
-      const [lastNs] = rows.at(-1) as ScanRow;
+      if (notes.has('cost-estimated'))
+        this.#context.warnings.add('costs are estimates where only hourly means of a price are left');
+      if (lastNs === undefined) return;
       [fromNs, toNs] = descending ? [fromNs, lastNs - 1n] : [lastNs + 1n, toNs];
     }
   }

@@ -1,5 +1,5 @@
 import { getOrCreate } from '../../../../core/collections/index.ts';
-import { ALL_TIME, type Price, priceText } from '../../../../core/history/index.ts';
+import { ALL_TIME, type Price, priceText, withDevices } from '../../../../core/history/index.ts';
 import type { Recorded } from '../../../../core/hub/records.ts';
 import { minus, type Span } from '../../../../core/time/index.ts';
 import { DeviceNames, type Move } from '../../../edits/index.ts';
@@ -77,7 +77,15 @@ export function pricesOver(store: RecordStore): Price[] | undefined {
     const slotOf = ({ quantity, metric, from }: Price): string => `${quantity} ${metric} ${from}`;
     const [now, then] = [own, first].map(
       (prices) =>
-        new Map(Array.from(Map.groupBy(prices, slotOf), ([slot, some]) => [slot, some.map(priceText).sort().join()])),
+        new Map(
+          Array.from(Map.groupBy(prices, slotOf), ([slot, some]) => [
+            slot,
+            some
+              .map((price) => priceText(price, ({ metric }) => metric))
+              .sort()
+              .join(),
+          ]),
+        ),
     );
     const standing = (price: Price): Span[] => {
       if (branch.parted?.has(price.device ?? '')) return [];
@@ -87,8 +95,7 @@ export function pricesOver(store: RecordStore): Price[] | undefined {
     all = [
       ...(all ?? []).map((price) => ({ ...price, during: within(price.during ?? ALWAYS, standing(price)) })),
       ...own.map((price) => ({
-        ...price,
-        device: price.device && branch.nameOf(price.device),
+        ...withDevices(price, branch.nameOf),
         during: minus(ALWAYS, standing(price)),
       })),
     ].filter(({ during }) => during.length > 0);

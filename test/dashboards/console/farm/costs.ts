@@ -22,7 +22,7 @@ export default (farm: Farm): void => {
       await press('Add a price');
       if (width > 800) await field('For').selectOption({ label: 'Main meter: Energy' });
       await field('Price').fill('0,30');
-      await press('Add a rate for a time of day');
+      await press('Add a rate by time, day or season');
       // The present hours are free, so that the cost stands still during the test.
       await field('Rate 1').fill('0');
       await field('Starts').fill('10:30');

@@ -95,6 +95,7 @@ export function HistoryCard({ name, row, values, roles, kinds, units, labels, st
                     <DownloadButton
                       view={{ devices: [name], metrics: [metric], range: rangeOf(kind) }}
                       known={new Map(row && [[name, row]])}
+                      cost={kind === 'counter'}
                     />
                   </>
                 }

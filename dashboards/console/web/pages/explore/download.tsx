@@ -7,6 +7,7 @@ import {
   csvEncoder,
   type Encoder,
 } from '../../../../../core/history/text-formats.ts';
+import { orderMetrics } from '../../../model/metric-order.ts';
 import type { DeviceRow } from '../../../model/types.ts';
 import { boundsOf } from '../../chart/index.ts';
 import { Card, ErrorMessage, SelectField } from '../../components/index.ts';
@@ -17,6 +18,8 @@ import { useSite } from '../../site.ts';
 import type { View } from './view.ts';
 
 const REVOKE_MS = 60_000;
+/** Costs over a longer range are daily, unless the rows are chosen. */
+const HOURLY_MS_MAX = 3 * 86_400_000;
 const ROWS = [
   ['', 'Each reading'],
   ['15m', 'Every 15 minutes'],
@@ -42,13 +45,18 @@ export function requestOf({ devices, metrics, range }: DownloadProps['view']) {
 
 export function DownloadCard(props: DownloadProps) {
   const [every, setEvery] = useState<(typeof ROWS)[number][0]>('');
+  const hasCounter = props.view.devices
+    .flatMap((device) => props.known.get(device) ?? [])
+    .some((row) =>
+      orderMetrics(row).some(({ metric, kind }) => kind === 'counter' && props.view.metrics.includes(metric)),
+    );
   return (
     <Card title="Download">
       <div class="card-body">
         <SelectField label="Rows" value={every} options={ROWS} onChange={setEvery} />
         <div class="actions">
           <DownloadButton {...props} every={every} />
-          {every && <DownloadButton {...props} every={every} cost />}
+          {(every || hasCounter) && <DownloadButton {...props} every={every} cost />}
         </div>
       </div>
     </Card>
@@ -78,7 +86,9 @@ export function DownloadButton({ view, known, every, cost }: DownloadProps & { e
       rows += event.rows.length;
       setStatus(`${count(rows)} rows…`);
     };
-    const request = { ...requestOf(view), site, every: every || undefined, cost: cost || undefined };
+    const { fromMs, toMs } = boundsOf(view.range);
+    const usual = cost ? (toMs - fromMs > HOURLY_MS_MAX ? '1d' : '1h') : undefined;
+    const request = { ...requestOf(view), site, every: every || usual, cost: cost || undefined };
     const warnings = await runExport(request, onEvent).finally(() => setStatus(''));
     setStatus([rows === 0 ? 'No readings in this time range.' : `Saved ${count(rows)} rows.`, ...warnings].join(' '));
     if (rows === 0) return;

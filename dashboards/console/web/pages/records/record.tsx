@@ -22,10 +22,14 @@ const MODES = [
   ['mail', 'E-mail monthly'],
 ] as const;
 
-/** Opens a month's record of one of a device's measurements, or has it e-mailed each month. */
+const metricsOf = (row: DeviceRow, wanted: string): string[] =>
+  orderMetrics(row).flatMap(({ metric, kind }) => (kind === wanted ? metric : []));
+
+/** Opens a month's record of one of a device's measurements or counters, or has it e-mailed each month. */
 export function RecordButton({ row }: { row: DeviceRow }) {
   const [isOpen, setIsOpen] = useState(false);
-  const metrics = orderMetrics(row).flatMap(({ metric, kind }) => (kind === 'gauge' ? metric : []));
+  const [gauges, counters] = [metricsOf(row, 'gauge'), metricsOf(row, 'counter')];
+  const metrics = /temp/i.test(gauges[0] ?? '') ? [...gauges, ...counters] : [...counters, ...gauges];
   if (metrics.length === 0) return null;
   return (
     <>
@@ -49,9 +53,10 @@ function RecordDialog({ row, metrics, onClose }: { row: DeviceRow; metrics: stri
   const month = form.month || addMonths(thisMonth, -1);
   const { symbol } = display(metric, unitIn(row, metric));
   const [lower = '', upper = ''] = ['Lower', 'Upper'].map((side) => `${side} limit${symbol && ` (${symbol})`}`);
+  const isCounter = metricsOf(row, 'counter').includes(metric);
   const unset = 'from that month’s rules';
   const submit = async () => {
-    const [min, max] = [optional(numberOf, lower, form.min), optional(numberOf, upper, form.max)];
+    const [min, max] = isCounter ? [] : [optional(numberOf, lower, form.min), optional(numberOf, upper, form.max)];
     if (min !== undefined && max !== undefined && min >= max)
       throw new FieldError(upper, 'This must be above the lower limit.');
     const subject = { site, device: row.id, metric, min, max, units: unitSystem() };
@@ -90,10 +95,12 @@ function RecordDialog({ row, metrics, onClose }: { row: DeviceRow; metrics: stri
         options={metrics.map((each) => [each, labelIn(row, each)])}
         onChange={set('metric')}
       />
-      <div class="field-row">
-        <TextField label={lower} placeholder={unset} value={form.min} onInput={set('min')} />
-        <TextField label={upper} placeholder={unset} value={form.max} onInput={set('max')} />
-      </div>
+      {!isCounter && (
+        <div class="field-row">
+          <TextField label={lower} placeholder={unset} value={form.min} onInput={set('min')} />
+          <TextField label={upper} placeholder={unset} value={form.max} onInput={set('max')} />
+        </div>
+      )}
       <ReportMails
         mails={mails.data?.filter(({ subject }) => subject.site === site && subject.device === row.id)}
         onChange={mails.reload}

@@ -2,12 +2,14 @@ import { useState } from 'preact/hooks';
 import {
   type Price,
   QUANTITIES,
-  RATES_MAX,
+  STANDING_PERIODS,
   targetId,
   targetOf,
   UNITS_OF,
   unitsFor,
 } from '../../../../../core/history/costs/prices.ts';
+import { RATES_MAX } from '../../../../../core/history/costs/rates.ts';
+import { meterKeyOf } from '../../../../../core/history/energy/meters.ts';
 import { PRICES } from '../../../../../core/operations/prices.ts';
 import { displayUnit } from '../../../../../core/units/display.ts';
 import { orderMetrics } from '../../../model/metric-order.ts';
@@ -16,6 +18,7 @@ import { gateway } from '../../api.ts';
 import { FormDialog, Picker, TextField } from '../../components/index.ts';
 import { numberOf } from '../../input.ts';
 import { unitIn } from '../../units.ts';
+import { RateFields, rateDraft, rateOf, SpotFields, spotDraft, spotOf } from './price-fields.tsx';
 
 interface Props {
   price: Partial<Price>;
@@ -26,38 +29,72 @@ interface Props {
 }
 
 const HINTS = {
-  water: 'For meters whose name has the word water or irrigation.',
-  gas: 'For volume meters whose name has the word gas. Choose others from this list.',
-  electricity: 'For all energy meters, except those named for gas, heat, solar power or export.',
+  water: 'For meters with the role Water, or named for water or irrigation.',
+  gas: 'For meters with the role Gas, or named for gas.',
+  electricity: 'For all energy meters, except those for gas, heat, solar power or export.',
 };
+const BY_ROLE = ['', 'As on the Energy page'] as const;
 
 export function PriceForm({ price, rows, nameOf, onSaved, onClose }: Props) {
   const { from = `${new Date().toLocaleDateString('sv').slice(0, 8)}01`, currency = '', per = '', amount = '' } = price;
-  const [form, setForm] = useState({ target: targetId(price), from, currency, per, amount: String(amount) });
-  const [rates, setRates] = useState((price.rates ?? []).map((rate) => ({ ...rate, amount: String(rate.amount) })));
+  const [form, setForm] = useState({
+    target: targetId(price),
+    from,
+    currency,
+    per,
+    amount: String(amount),
+    standing: String(price.standing?.amount ?? ''),
+    period: price.standing?.per ?? 'month',
+    credit: String(price.credit?.amount ?? ''),
+    meter: price.meter ? targetId(price.meter) : '',
+    exporter: price.credit?.meter ? targetId(price.credit.meter) : '',
+  });
+  const [rates, setRates] = useState((price.rates ?? []).map(rateDraft));
+  const [spots, setSpots] = useState({
+    'Market price': spotDraft(price.spot, per),
+    'Market price for export': spotDraft(price.credit?.spot, per),
+  });
+  const [isFull, setIsFull] = useState(Boolean(price.spot || price.standing || price.credit || price.meter));
   const edit = (key: keyof typeof form) => (value: string) => setForm((old) => ({ ...old, [key]: value }));
-  const counters = rows.flatMap((row) =>
-    orderMetrics(row).flatMap(({ metric, kind }) => (kind === 'counter' ? targetId({ device: row.id, metric }) : [])),
+  const named = (id: string): [string, string] => [id, nameOf(targetOf(id))];
+  const [counters = [], gauges = []] = ['counter', 'gauge'].map((wanted) =>
+    rows
+      .flatMap((row) =>
+        orderMetrics(row).flatMap(({ metric, kind }) => (kind === wanted ? targetId({ device: row.id, metric }) : [])),
+      )
+      .map(named),
   );
-  const targets = [...QUANTITIES, ...counters].map((id) => [id, nameOf(targetOf(id))] as const);
-  const choose = (target: string) => setForm({ ...form, target, per: '' });
+  const targets = [...QUANTITIES.map(named), ...counters];
+  const choose = (target: string) => setForm({ ...form, target, per: '', meter: '' });
   const { quantity, device, metric = '' } = targetOf(form.target);
   const row = rows.find(({ id }) => id === device);
   const units = quantity ? UNITS_OF[quantity] : unitsFor(displayUnit('metric', metric, unitIn(row, metric)).symbol);
   const unit = form.per || (units[0] as string);
   const save = async () => {
-    const { target, ...rest } = form;
-    const others = rates.flatMap((rate, at) =>
-      rate.amount ? { ...rate, amount: numberOf(`Rate ${at + 1}`, rate.amount) } : [],
-    );
-    const body = { ...targetOf(target), ...rest, per: unit, amount: numberOf('Price', form.amount), rates: others };
+    const [spot, creditSpot] = Object.entries(spots).map(([name, draft]) => spotOf(name, draft));
+    const [meter, exporter] = [form.meter, form.exporter].map((id) => (id ? meterKeyOf(id) : undefined));
+    const credit = { amount: numberOf('Export credit', form.credit || '0'), spot: creditSpot, meter: exporter };
+    const body = {
+      ...targetOf(form.target),
+      from: form.from,
+      currency: form.currency,
+      per: unit,
+      amount: numberOf('Price', form.amount),
+      rates: rates.flatMap((rate, at) => (rate.amount ? rateOf(`Rate ${at + 1}`, rate) : [])),
+      spot,
+      meter,
+      standing: form.standing ? { amount: numberOf('Standing charge', form.standing), per: form.period } : undefined,
+      credit: form.credit || creditSpot ? credit : undefined,
+    };
     await gateway(PRICES.set, { body }).then(onSaved);
   };
-  const ofRate = (at: number, key: 'from' | 'to' | 'amount') => ({
-    value: rates[at]![key],
-    onInput: (value: string) => setRates((old) => old.with(at, { ...old[at]!, [key]: value })),
-  });
-  const addRate = () => setRates([...rates, { from: '22:00', to: '06:00', amount: '' }].slice(0, RATES_MAX));
+  const spotFields = (name: keyof typeof spots) => (
+    <SpotFields
+      {...{ name, units, draft: spots[name], metrics: gauges, currency: form.currency }}
+      onChange={(part) => setSpots((old) => ({ ...old, [name]: { ...old[name], ...part } }))}
+    />
+  );
+  const addRate = () => setRates([...rates, rateDraft()].slice(0, RATES_MAX));
   return (
     <FormDialog title="Set a price" submitLabel="Save" onSubmit={save} onClose={onClose}>
       <Picker label="For" hint={quantity && HINTS[quantity]} value={form.target} options={targets} onChange={choose} />
@@ -67,17 +104,52 @@ export function PriceForm({ price, rows, nameOf, onSaved, onClose }: Props) {
         <Picker label="Per" value={unit} options={units.map((each) => [each, each])} onChange={edit('per')} />
       </div>
       <TextField label="From" type="date" required value={form.from} onInput={edit('from')} />
-      {rates.map((_, at) => (
-        <div key={at} class="price-row">
-          <TextField label={`Rate ${at + 1}`} name="rates" {...ofRate(at, 'amount')} />
-          <TextField label="Starts" type="time" required {...ofRate(at, 'from')} />
-          <TextField label="Ends" type="time" required {...ofRate(at, 'to')} />
-        </div>
+      {rates.map((rate, at) => (
+        <RateFields
+          key={at}
+          name={`Rate ${at + 1}`}
+          draft={rate}
+          onChange={(part) => setRates((old) => old.with(at, { ...old[at]!, ...part }))}
+        />
       ))}
+      {rates.length > 0 && (
+        <p class="hint">The first matching rate applies. Equal times mean all day. An empty rate is removed.</p>
+      )}
       <button type="button" class="quiet" onClick={addRate}>
-        Add a rate for a time of day
+        Add a rate by time, day or season
       </button>
-      <p class="hint">A new date adds a price, and keeps the earlier one for the past. An empty rate is removed.</p>
+      <details open={isFull} onToggle={(event) => setIsFull(event.currentTarget.open)}>
+        <summary>Market price, standing charge and export</summary>
+        <div class="form">
+          {spotFields('Market price')}
+          <div class="field-row">
+            <TextField label="Standing charge" value={form.standing} onInput={edit('standing')} />
+            <Picker
+              label="Each"
+              value={form.period}
+              options={STANDING_PERIODS.map((each) => [each, each])}
+              onChange={edit('period')}
+            />
+          </div>
+          {quantity && (
+            <Picker label="Main meter" value={form.meter} options={[BY_ROLE, ...counters]} onChange={edit('meter')} />
+          )}
+          <TextField
+            label="Export credit"
+            hint={`What each ${unit} earns.`}
+            value={form.credit}
+            onInput={edit('credit')}
+          />
+          {spotFields('Market price for export')}
+          <Picker
+            label="Export meter"
+            value={form.exporter}
+            options={[quantity ? BY_ROLE : ['', 'The same meter'], ...counters]}
+            onChange={edit('exporter')}
+          />
+        </div>
+      </details>
+      <p class="hint">A new date adds a price, and keeps the earlier one for the past.</p>
     </FormDialog>
   );
 }

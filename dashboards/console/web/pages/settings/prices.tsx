@@ -29,7 +29,7 @@ export function Prices() {
   const columns = [
     { label: 'For', cell: nameOf },
     { label: 'From', cell: (price: Price) => price.from },
-    { label: 'Price', cell: priceText, class: 'wide' },
+    { label: 'Price', cell: (price: Price) => priceText(price, nameOf), class: 'wide' },
     isOperator && { label: 'Actions', cell: actions, class: 'row-actions' },
   ];
   const remove = ({ quantity, device, metric, from }: Price) =>

@@ -1,0 +1,64 @@
+import { DAY_MS } from '../../time/index.ts';
+import type { Consumption } from '../consumption/index.ts';
+import type { Column, ExportSite } from '../export.ts';
+import type { Periods } from '../periods.ts';
+import { ALL_TIME, clipped } from '../selection.ts';
+import { type FieldRange, historyStartMs, summariesOf } from '../summaries.ts';
+import { localTime } from '../text-formats.ts';
+import { billOf, type ItemizedCost } from './bill.ts';
+import { pricesOf, targetId } from './prices.ts';
+import { SpotPrices } from './spot-prices.ts';
+
+export type Billed = Consumption & { cost?: ItemizedCost };
+
+/** The meters of one request share what it has read. */
+const spotsBySite = new WeakMap<ExportSite, SpotPrices>();
+
+/** A counter's bill in an export, with all that it needs from the store. `site` is not limited to the counter's era. */
+export async function meterBillOf(site: ExportSite, series: Column & FieldRange, timeZone: string) {
+  const { source, nowMs, sees = () => true } = site;
+  const prices = pricesOf(site.prices ?? [], series);
+  const spots =
+    spotsBySite.get(site) ??
+    new SpotPrices(({ device, metric: field }, [fromMs, toMs], slotMs) =>
+      sees(device, field) ? summariesOf(source, { device, field, fromMs, toMs }, slotMs) : [],
+    );
+  spotsBySite.set(site, spots);
+  await spots.load(prices, [series.fromMs, Math.min(series.toMs, nowMs + DAY_MS)]);
+  const [bill, idle] = [billOf(prices, series, timeZone, spots), billOf(prices, series, timeZone, spots)];
+  const firstMs = prices.some(({ standing }) => standing)
+    ? await historyStartMs(source, { ...series, ...ALL_TIME })
+    : undefined;
+  const past = clipped(clipped(series, series.era ?? ALL_TIME), { ...ALL_TIME, toMs: nowMs + 1 });
+  const duesMs = firstMs === undefined ? [] : bill.duesIn(past, firstMs);
+  const closed = ({ close }: typeof bill, period: Consumption): Billed => {
+    const end = duesMs.findIndex((ms) => ms >= period.toMs);
+    return { ...period, cost: close(period, duesMs.splice(0, end < 0 ? duesMs.length : end)) };
+  };
+
+  /** Adds the costs, and the periods that have a standing charge but no readings. */
+  async function* over(
+    counted: AsyncIterable<Consumption>,
+    periods: Periods,
+    warnings: string[],
+  ): AsyncGenerator<Billed> {
+    // `bill` already holds the shares of the period that follows them.
+    function* idleUntil(toMs: number) {
+      const nothing = { amount: 0, exported: series.kind === 'net' ? 0 : undefined };
+      while (Number(duesMs[0]) < toMs)
+        yield closed(idle, { ...periods.at(Number(duesMs[0])), ...nothing, notes: new Set(['partial']) });
+    }
+    for await (const period of counted) {
+      for (const each of idleUntil(period.fromMs)) yield each;
+      yield closed(bill, period);
+    }
+    yield* idleUntil(ALL_TIME.toMs);
+    for (const [spot, atMs] of bill.missing) {
+      const isSeen = sees(spot.device, spot.metric);
+      const text = `Some costs are unknown: ${isSeen ? `${targetId(spot)} has no price for ` : 'you have no access to the device that reports the price'}`;
+      if (!warnings.some((each) => each.startsWith(text)))
+        warnings.push(`${text}${isSeen ? localTime(atMs, timeZone).slice(0, 16) : ''}.`);
+    }
+  }
+  return { ...bill, over, isTimed: prices.some(({ rates, spot, credit }) => rates.length > 0 || spot || credit?.spot) };
+}

@@ -1,0 +1,44 @@
+import { getOrCreate } from '../../collections/index.ts';
+import { DAY_MS, inBuckets, minus, type Span, union } from '../../time/index.ts';
+import { MINUTE_MS } from '../../time/units.ts';
+import type { Summary } from '../aggregate.ts';
+import { type Price, type Spot, targetId } from './prices.ts';
+
+/** A metric's finest history, oldest first. Readings may be summarized by `slotMs`. */
+export type SpotReader = (spot: Spot, span: Span, slotMs: number) => AsyncIterable<Summary[]> | Summary[][];
+
+/** The values of the metrics that are prices, for one request. A slot has the last value within it, and never an earlier slot's. */
+export class SpotPrices {
+  readonly #read: SpotReader;
+  readonly #tables = new Map<string, { values: Map<number, number>; estimated: Set<number>; loaded: Span[] }>();
+
+  constructor(read: SpotReader) {
+    this.#read = read;
+  }
+
+  /** Slots are numbered from 1970. */
+  of(spot: Spot) {
+    const empty = () => ({ values: new Map<number, number>(), estimated: new Set<number>(), loaded: [] });
+    return getOrCreate(this.#tables, `${spot.minutes} ${targetId(spot)}`, empty);
+  }
+
+  /** Rejects with the store's error. */
+  async load(prices: readonly Price[], span: Span): Promise<void> {
+    for (const spot of prices.flatMap(({ spot, credit }) => [spot ?? [], credit?.spot ?? []].flat())) {
+      const [table, slotMs] = [this.of(spot), spot.minutes * MINUTE_MS];
+      for (const part of span[0] < span[1] ? minus(inBuckets([span], DAY_MS), table.loaded) : []) {
+        for await (const page of this.#read(spot, part, slotMs)) {
+          for (const { timeMs, widthMs, min, max, sum, count, last } of page) {
+            const [first, slots] = [Math.floor(timeMs / slotMs), Math.max(1, widthMs / slotMs)];
+            // An hour's rollup does not say which of its quarters had which price, or none.
+            for (let slot = first; slot < first + slots && count >= slots; slot++) {
+              table.values.set(slot, slots > 1 ? sum / count : last);
+              if (slots > 1 && min !== max) table.estimated.add(slot);
+            }
+          }
+        }
+        table.loaded = union(table.loaded, [part], Number.POSITIVE_INFINITY);
+      }
+    }
+  }
+}

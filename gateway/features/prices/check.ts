@@ -1,0 +1,67 @@
+import { LatticeError } from '../../../core/errors/index.ts';
+import type { Meter } from '../../../core/history/energy/meters.ts';
+import {
+  type MetricName,
+  meaningOf,
+  type Price,
+  targetId,
+  UNITS_OF,
+  unitFactor,
+  unitsFor,
+} from '../../../core/history/index.ts';
+import { deviceKey } from '../../../core/protocol/index.ts';
+import { factsOf, isStoredNumber } from '../../history/index.ts';
+import type { Site } from '../../wiring/index.ts';
+
+type Given = Omit<Price, 'per'> & { per?: string | undefined };
+
+/** Takes the main meter and the export meter of a quantity's price from the roles, unless it names them. */
+export function withMeters(given: Given, meters: readonly Meter[] = []): Given {
+  const { quantity, standing, credit } = given;
+  if (!quantity || !(standing || credit)) return given;
+  const [main, exporter] = (quantity === 'electricity' ? ['grid', 'export'] : [quantity]).map((role) => {
+    const found = meters.find((meter) => meter.role === role && !meter.parent);
+    return found && { device: found.device, metric: found.metric };
+  });
+  return { ...given, meter: given.meter ?? main, credit: credit && { ...credit, meter: credit.meter ?? exporter } };
+}
+
+/** Adds the default unit. Throws USAGE if a part of the price could never apply. */
+export async function checkedPrice(site: Site, given: Given): Promise<Price> {
+  const { quantity, device, metric, meter, standing, credit } = given;
+  const own = device && metric ? { device, metric } : undefined;
+  if (quantity ? device || metric : !own) refuse('Name either a quantity, or a device and its metric.');
+  if (own && meter) refuse("A counter's own price has no other main meter.");
+  const [main, exporter] = await Promise.all(
+    [own ?? meter, credit?.meter].map((name) => name && find(site, name, 'counter')),
+  );
+  const units = quantity ? UNITS_OF[quantity] : unitsFor(main?.unit ?? '');
+  const { per = units[0] as string } = given;
+  if (!units.some((unit) => unitFactor(unit, per)))
+    refuse(`This price must be per ${units.join(' or ')}, not per ${per}.`);
+  for (const one of [meter && main, exporter])
+    if (one && (one.kind === 'measurement' || !unitFactor(one.unit, per))) refuse(`${one.id} does not count ${per}.`);
+  if (standing && !main)
+    refuse('Name the main meter, or give it its role, so that the standing charge is counted once.');
+  if (credit && !exporter && main?.kind !== 'net')
+    refuse('A credit needs an export meter, or a main meter of the kind net, which runs backwards.');
+  if (exporter && (exporter.kind === 'net' || exporter.id === main?.id))
+    refuse('An export meter must count only export. Make a net meter the main meter, and name no export meter.');
+  for (const spot of [given.spot, credit?.spot]) {
+    if (spot) await find(site, spot, 'metric');
+    if (spot?.per && !unitFactor(spot.per, per)) refuse(`A price per ${spot.per} cannot be added to one per ${per}.`);
+  }
+  return { ...given, per };
+}
+
+async function find({ config, clock, devices, state }: Site, { device, metric }: MetricName, noun: string) {
+  const entry = devices.entry(device);
+  if (typeof entry?.metrics[metric] !== 'number' && !(await isStoredNumber({ ...config, clock }, device, metric)))
+    refuse(`${device} has no ${noun} ${metric}. ${devices.warning([device])}`.trim());
+  const setting = state.settings.latest(deviceKey(config.site, device))?.settings.get(metric);
+  return { ...meaningOf(metric, factsOf(metric, entry, setting)), id: targetId({ device, metric }) };
+}
+
+function refuse(reason: string): never {
+  throw new LatticeError('USAGE', reason);
+}

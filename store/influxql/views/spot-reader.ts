@@ -1,0 +1,35 @@
+import type { SpotReader } from '../../../core/history/index.ts';
+import { MEASUREMENTS, ROLLUP_LEVELS, rollupField } from '../../../core/protocol/index.ts';
+import { HOUR_MS } from '../../../core/time/units.ts';
+import { type Levels, measurementAt, type ViewContext } from './catalogue.ts';
+import { plainFacts } from './sensor-list.ts';
+import { Stored } from './stored.ts';
+import { nsOf, rangeOf, tiersOf } from './tiers.ts';
+
+const PARTS = ['last', 'min', 'max', 'sum', 'count'] as const;
+
+/** Reads a site's metrics that are prices. One that the user may not see has no values. */
+export function spotReader(context: ViewContext, site: string): SpotReader {
+  return async function* ({ device, metric }, span, slotMs) {
+    if (context.sees?.(site, device, metric) === false) return;
+    const levels: Levels = {};
+    for (const level of [undefined, ...ROLLUP_LEVELS]) {
+      const measurement = measurementAt(context.home, level ?? 'raw', MEASUREMENTS.reading);
+      const own = measurement
+        ?.series()
+        .filter(({ tags }) => tags.get('device') === device && tags.get('site') === site);
+      if (measurement && own?.length) levels[level ?? 'raw'] = new Stored(context, measurement, own, level);
+    }
+    const sensor = { ...plainFacts(site, device, metric), levels };
+    for (const { level, range } of await tiersOf(context, sensor, rangeOf(span), { isFinest: true })) {
+      const widthMs = level === '1h' ? HOUR_MS : slotMs;
+      const parts = PARTS.slice(0, widthMs > slotMs ? undefined : 1);
+      const calls = parts.map((part) => ['last', level === 'raw' ? metric : rollupField(metric, part)] as const);
+      const found = (await levels[level]?.fold(calls, range, { lengthNs: nsOf(widthMs), offsetNs: 0n })) ?? [];
+      yield (found[0] ?? []).map(({ window }, at) => {
+        const [last = 0, min = last, max = last, sum = last, count = 1] = found.map((each) => Number(each[at]?.value));
+        return { timeMs: window * widthMs, widthMs, min, max, sum, count, last };
+      });
+    }
+  };
+}
