@@ -16,7 +16,15 @@ const provider = z.object({
   groupsClaim: text,
 });
 const rule = z.strictObject({ group: text, role: z.enum(SSO_ROLES), scope: scopeSchema.optional() });
-export const ssoSettingsSchema = z.object({ provider, groups: z.array(rule) });
+export const ssoSettingsSchema = z.object({
+  provider,
+  groups: z.array(rule),
+  // Not a field of the rule, which older releases would then reject.
+  pathGroups: z
+    .array(text)
+    .optional()
+    .describe('The groups that also match with a leading slash, as Keycloak sends them.'),
+});
 export type SsoSettings = z.infer<typeof ssoSettingsSchema>;
 
 const view = ssoSettingsSchema.extend({
@@ -25,12 +33,30 @@ const view = ssoSettingsSchema.extend({
 });
 export type SsoView = z.infer<typeof view>;
 
+const login = z.object({
+  atMs: z.number(),
+  name: z.string().optional().describe('Missing if the provider identified nobody.'),
+  groups: z.array(z.string()).optional().describe('The first 200 received.'),
+  groupCount: z.number().optional(),
+  result: z.string(),
+});
+export type SsoLogin = z.infer<typeof login>;
+
 const change = { access: 'admin', isSelfAudited: true, response: view } as const;
 const step = { access: 'reader', console: true, scope: 'refuse' } as const;
 const attempt = z.strictObject({ verifier: text.describe("The PKCE verifier, from the browser's cookie.") });
 
 export const SSO = {
   show: operation('GET /sso', 'The OpenID Connect provider and its groups.', { access: 'operator', response: view }),
+  logins: operation(
+    'GET /sso/logins',
+    "This gateway's recent logins with their groups, and the provider's last error.",
+    {
+      access: 'operator',
+      console: true,
+      response: z.array(login),
+    },
+  ),
   set: operation('POST /sso', 'Check and set the provider.', { ...change, audit: 'sso.set', body: provider }),
   remove: operation('DELETE /sso', 'Remove the provider and its users.', { ...change, audit: 'sso.remove' }),
   allow: operation('POST /sso/allow', 'Give a group a role and scope.', { ...change, audit: 'sso.allow', body: rule }),
@@ -50,7 +76,7 @@ export const SSO = {
   }),
   begin: operation('POST /sso/begin', 'The URL that starts a login. Only for the console itself.', {
     ...step,
-    body: attempt,
+    body: attempt.extend({ omitsGroupsScope: z.boolean().optional() }),
     response: z.object({ url: z.string() }),
   }),
   finish: operation('POST /sso/finish', "Redeem the provider's response. Only for the console itself.", {

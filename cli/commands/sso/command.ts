@@ -13,8 +13,8 @@ export function addSsoCommands(program: Command): void {
   sso.details(examples(SET, ALLOW));
   const command = (usage: string, description: string, example: string) =>
     meshOptions(sso.command(usage)).description(description).details(examples(example));
-  command('show', 'show the provider, the redirect URI and the groups', 'show').run(async (options) =>
-    (await load()).show(options),
+  command('show', 'show the provider, the redirect URI, the groups, and recent logins and errors', 'show').run(
+    async (options) => (await load()).show(options),
   );
   command('set <issuer>', 'check and set the provider', SET)
     .requiredOption('--client-id <id>', 'the id under which the provider knows this site')

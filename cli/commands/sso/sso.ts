@@ -1,7 +1,10 @@
+import { resolve } from 'node:path';
 import { scopeText } from '../../../core/auth/index.ts';
 import { printResult, table } from '../../../core/command/output.ts';
 import { readPassword } from '../../../core/command/prompter.ts';
-import { SSO, type SsoView } from '../../../core/operations/sso.ts';
+import { loadEndpoints } from '../../../core/local-mesh/index.ts';
+import { groupsText, newestFirst } from '../../../core/operations/sso.text.ts';
+import { SSO, type SsoLogin, type SsoView } from '../../../core/operations/sso.ts';
 import { confirmRemoval } from '../../clients/account-admin.ts';
 import { callSite } from '../../clients/gateway-api.ts';
 import { type ScopeOptions, scopeOf } from '../user/scope.ts';
@@ -10,7 +13,13 @@ type Options = { data: string; json: boolean };
 type SetOptions = Options & { clientId: string; clientSecretStdin: boolean; name: string; groupsClaim: string };
 type AllowOptions = Options & { role: SsoView['groups'][number]['role'] } & ScopeOptions;
 
-export const show = async (options: Options) => print(options, await callSite(options, SSO.show));
+export async function show(options: Options): Promise<number> {
+  const view = await callSite(options, SSO.show);
+  // Each gateway remembers the logins that it handled. One that is down or older has none.
+  const { gateways } = loadEndpoints(resolve(options.data));
+  const logins = await Promise.all(gateways.map((at) => callSite(options, SSO.logins, { at }).catch(() => [])));
+  return print(options, { ...view, logins: newestFirst(logins.flat()) });
+}
 
 export async function set(issuer: string, options: SetOptions): Promise<number> {
   const { clientId, name, groupsClaim } = options;
@@ -37,13 +46,17 @@ export async function remove(options: Options & { yes: boolean }): Promise<numbe
   return print(options, await callSite(options, SSO.remove));
 }
 
-function print({ json }: Options, view: SsoView): number {
+function print({ json }: Options, view: SsoView & { logins?: SsoLogin[] }): number {
   const { provider, groups, redirectUri = 'none; run `lattice site set --public-url URL`' } = view;
   const rows = groups.map(({ group, role, scope }) => [group, role, scopeText(scope)]);
   const lines = [
     `Provider      ${provider ? `${provider.issuer}, client ${provider.clientId}` : 'none'}`,
     `Redirect URI  ${redirectUri}\n`,
     rows.length > 0 ? table(['GROUP', 'ROLE', 'SEES'], rows) : 'No group may log in; see `lattice sso allow`.',
+    ...(view.logins ?? []).flatMap((login) => [
+      `\n${new Date(login.atMs).toISOString()}  ${login.name ?? 'Last error'}\n  ${login.result}`,
+      ...(login.groups ? [`  ${groupsText(login)}`] : []),
+    ]),
   ];
   return printResult(json, view, lines.join('\n'));
 }

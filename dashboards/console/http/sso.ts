@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto';
-import type { FastifyPluginAsync } from 'fastify';
+import type { FastifyPluginAsync, FastifyReply } from 'fastify';
 import { escapeHtml } from '../../../core/bytes/index.ts';
 import { codeOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
 import { SSO, SSO_CALLBACK_PATH } from '../../../core/operations/sso.ts';
@@ -58,20 +58,30 @@ export function ssoRoutes({ gateways, settings, login }: Parts): FastifyPluginAs
       inFlight--;
     }
   }
+  async function begin(reply: FastifyReply, next: string, omitsGroupsScope?: true) {
+    const verifier = randomBytes(32).toString('base64url');
+    const { url } = await step(() => gateways.read(SSO.begin, { body: { verifier, omitsGroupsScope } }));
+    const attempt = cookie(`${verifier}.${next}${omitsGroupsScope ? '.retry' : ''}`, ATTEMPT_S);
+    return reply.removeHeader('set-cookie').header('set-cookie', attempt).redirect(url, 303);
+  }
   return async (app) => {
-    app.get<{ Querystring: { next?: unknown } }>(BEGIN_PATH, SCOPE.open, async ({ query }, reply) => {
-      const verifier = randomBytes(32).toString('base64url');
-      const { url } = await step(() => gateways.read(SSO.begin, { body: { verifier } }));
-      const next = Buffer.from(pageUrlOf(query.next)).toString('base64url');
-      return reply.header('set-cookie', cookie(`${verifier}.${next}`, ATTEMPT_S)).redirect(url, 303);
-    });
+    app.get<{ Querystring: { next?: unknown } }>(BEGIN_PATH, SCOPE.open, ({ query }, reply) =>
+      begin(reply, Buffer.from(pageUrlOf(query.next)).toString('base64url')),
+    );
     app.get(SSO_CALLBACK_PATH, SCOPE.open, async (request, reply) => {
-      const [, verifier, next = ''] =
-        new RegExp(`(?:^|; )${cookieName()}=([\\w-]{43})\\.([\\w-]*)`).exec(request.headers.cookie ?? '') ?? [];
+      const [, verifier, next = '', retry] =
+        new RegExp(`(?:^|; )${cookieName()}=([\\w-]{43})\\.([\\w-]*)(\\.retry)?`).exec(request.headers.cookie ?? '') ??
+        [];
       if (!verifier) throw new LatticeError('AUTH_FAILED', 'This login has expired, or began in another browser.');
       reply.header('set-cookie', cookie('', 0));
       const body = { verifier, search: new URL(request.url, 'http://console').search };
-      const { username, updatedMs } = await step(() => gateways.read(SSO.finish, { body }));
+      const account = await step(() => gateways.read(SSO.finish, { body })).catch((error: unknown) => {
+        // The gateway names the provider's error only if the response belongs to this login.
+        if (retry || !messageOf(error).includes('failed: invalid_scope.')) throw error;
+      });
+      // A provider can offer the scope without granting it to this client, and may send the groups anyway.
+      if (!account) return begin(reply, next, true);
+      const { username, updatedMs } = account;
       request.entry.isSecure = isSecure();
       await login.open(request, reply, username, { updatedMs });
       return reply.redirect(pageUrlOf(Buffer.from(next, 'base64url').toString()), 303);

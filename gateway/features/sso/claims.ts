@@ -23,3 +23,8 @@ export function groupsOf(sources: Claims[], claim: string): { groups: string[]; 
   const values = valuesOf(source, claim);
   return { groups: values.filter((value) => !isUnverified(value)), unverified: values.filter(isUnverified) };
 }
+
+/** Beyond 200 groups, Entra ID sends a pointer to its Graph API instead of the claim. */
+export function hasOverage(idToken: Claims, claim: string): boolean {
+  return claim in Object(idToken['_claim_names']) || (claim === 'groups' && String(idToken['hasgroups']) === 'true');
+}

@@ -1,7 +1,7 @@
 import type { FastifyInstance, FastifyRequest } from 'fastify';
 import type { AccountEditor } from '../../../core/accounts/index.ts';
 import { serial } from '../../../core/collections/index.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
+import { codeOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
 import { SSO, SSO_CALLBACK_PATH, type SsoSettings, type SsoView } from '../../../core/operations/sso.ts';
 import { editDevices } from '../../admin/index.ts';
 import { actorOf, adminAccess, auditedRequest, router } from '../../api/index.ts';
@@ -9,6 +9,7 @@ import type { Act } from '../../cluster/audit-log/index.ts';
 import type { Feature, Site } from '../../wiring/index.ts';
 import { SIGN_ON } from './collection.ts';
 import { admit, discover, readmit, reconcile } from './index.ts';
+import { RecentLogins } from './recent-logins.ts';
 
 const GROUPS_MAX = 100;
 type Next = (old: SsoSettings | undefined) => SsoSettings | undefined;
@@ -48,8 +49,14 @@ function serve(app: FastifyInstance, site: Site): void {
   }
   const providerFor = async (user: string) =>
     user === 'console' ? discover(configured(await read()).provider) : refuse('Only the console logs people in.');
+  const logins = new RecentLogins(clock);
+  const noteError = (error: Error): never => {
+    if (codeOf(error) === 'SSO_FAILED') logins.noteError(error);
+    throw error;
+  };
 
   route(SSO.show, view);
+  route(SSO.logins, async () => logins.list());
   route(SSO.set, async ({ body: provider }, request) => {
     callback();
     await discover(provider);
@@ -68,28 +75,38 @@ function serve(app: FastifyInstance, site: Site): void {
       const others = configured(old).groups.filter(({ group }) => group !== body.group);
       if (body.role === 'operator' && body.scope) refuse('An operator sees everything; use the role staff or reader.');
       if (others.length >= GROUPS_MAX) refuse(`At most ${GROUPS_MAX} groups can have access.`);
-      return { ...configured(old), groups: [...others, body] };
+      // Groups that an older release allowed are not listed, so that an upgrade admits nobody new.
+      const pathGroups = [...new Set(old?.pathGroups).add(body.group)].filter((group) => !group.includes('/'));
+      return { ...configured(old), groups: [...others, body], pathGroups };
     }),
   );
   route(SSO.disallow, ({ body }, request) =>
     change(request, body, (old) => {
       const groups = configured(old).groups.filter(({ group }) => group !== body.group);
       if (groups.length === old?.groups.length) refuse(`The group ${body.group} has no access.`);
-      return { ...configured(old), groups };
+      return { ...configured(old), groups, pathGroups: old?.pathGroups?.filter((group) => group !== body.group) };
     }),
   );
   route(SSO.readmit, ({ body }, request) =>
     auditedRequest(admin, request, body, () => edit((editor) => readmit(editor, body.username))).then(view),
   );
   route(SSO.button, async () => ({ name: (await read())?.provider.name }));
-  route(SSO.begin, async ({ body, user }) => ({ url: (await providerFor(user)).begin(callback(), body.verifier) }));
+  route(SSO.begin, async ({ body, user }) => ({
+    url: (await providerFor(user).catch(noteError)).begin(callback(), body.verifier, body.omitsGroupsScope),
+  }));
   route(SSO.finish, async ({ body: { search, verifier }, user }, request) => {
-    const person = await (await providerFor(user)).finish(Object.assign(new URL(callback()), { search }), verifier);
+    const person = await providerFor(user)
+      .then((provider) => provider.finish(Object.assign(new URL(callback()), { search }), verifier))
+      .catch(noteError);
     const { username, role, scope, updatedMs } = await edit(async (editor) =>
       admit(editor, configured(await read()), person),
-    );
+    ).catch((error: unknown) => {
+      logins.note(person, `Refused: "${messageOf(error)}"`);
+      throw error;
+    });
     // Another gateway may have changed the settings before this account existed.
     await auditedRequest(admin, request, { username, role, ...scope }, applySettings);
+    logins.note(person, `Logged in as ${username} (${role}).`);
     return { username, updatedMs };
   });
 }

@@ -20,7 +20,7 @@ const linkSchema = z.object({
   mayReturn: z.boolean().optional(),
 });
 type Link = z.infer<typeof linkSchema>;
-export type Person = Link & { name: string; unverified?: string[] };
+export type Person = Link & { name: string; unverified?: string[]; hasOverage?: boolean };
 type Editor = Pick<AccountEditor, 'directory' | 'write'>;
 
 function peopleOf({ directory }: Editor): { username: string; sso: Link; isRemoved: boolean }[] {
@@ -46,6 +46,14 @@ function accessOf(settings: SsoSettings | undefined, { issuer, groups }: Link) {
   return role && scopeSchema.optional().safeParse(scope).success ? { role, scope } : undefined;
 }
 
+/** The allowed groups that a person is in. In a claim such as `email`, a leading slash would be another person. */
+function allowedAmong({ provider, groups, pathGroups = [] }: SsoSettings, received: string[]): string[] {
+  const paths = /group/i.test(provider.groupsClaim) ? pathGroups : [];
+  return groups
+    .map(({ group }) => group)
+    .filter((group) => received.includes(group) || (paths.includes(group) && received.includes(`/${group}`)));
+}
+
 const lapse = (editor: Editor, username: string, sso: Link) =>
   editor.write(username, {
     role: 'reader',
@@ -58,11 +66,7 @@ const lapse = (editor: Editor, username: string, sso: Link) =>
 export async function admit(editor: Editor, settings: SsoSettings, person: Person) {
   const { issuer, subject, name, groups, unverified = [] } = person;
   const { directory } = editor;
-  const sso = {
-    issuer,
-    subject,
-    groups: settings.groups.map(({ group }) => group).filter((it) => groups.includes(it)),
-  };
+  const sso = { issuer, subject, groups: allowedAmong(settings, groups) };
   const people = peopleOf(editor);
   const known = people.find((each) => each.sso.issuer === issuer && each.sso.subject === subject);
   const access = accessOf(settings, sso);
@@ -74,6 +78,11 @@ export async function admit(editor: Editor, settings: SsoSettings, person: Perso
       throw new LatticeError(
         'SSO_FAILED',
         `The provider has not verified ${unverified[0]}. Verify it, or ask an operator.`,
+      );
+    if (person.hasOverage)
+      throw new LatticeError(
+        'SSO_FAILED',
+        'You are in too many groups for the provider to list. Ask an operator to have it send only the groups assigned to the application.',
       );
     const cause =
       groups.length === 0 ? 'The provider lists no groups for you' : 'None of your groups may use this site';

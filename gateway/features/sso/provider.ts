@@ -3,7 +3,7 @@ import * as oidc from 'openid-client';
 import { LatticeError, messageOf } from '../../../core/errors/index.ts';
 import { hostOf, isLoopback } from '../../../core/net/index.ts';
 import type { SsoSettings } from '../../../core/operations/sso.ts';
-import { groupsOf, needsUserInfo } from './claims.ts';
+import { groupsOf, hasOverage, needsUserInfo } from './claims.ts';
 import type { Person } from './people.ts';
 
 /*
@@ -15,20 +15,43 @@ const TIMEOUT_S = 10;
 
 const derived = (purpose: string, verifier: string): string => hash('sha256', `${purpose} ${verifier}`, 'base64url');
 
-/** Reads the provider's metadata. This and `finish` reject with SSO_FAILED. */
+type Fault = { error?: string | undefined; error_description?: string | undefined };
+
+/** The OAuth error (RFC 6749, section 5.2). The library does not read the body of a response that has a challenge. */
+async function faultOf(error: Error & Fault): Promise<Fault> {
+  if (!(error instanceof oidc.WWWAuthenticateChallengeError))
+    return error.error ? error : { error: messageOf(error.cause instanceof Error ? error.cause : error) };
+  const body = await error.response.json().catch(() => ({}));
+  return { error: `HTTP ${error.status}`, ...error.cause[0]?.parameters, ...(body as Fault) };
+}
+
+/** Providers differ in the code for a client that authenticates in the wrong way. */
+const mayBeWrongMethod = (error: unknown): boolean =>
+  error instanceof oidc.WWWAuthenticateChallengeError ||
+  (error instanceof oidc.ResponseBodyError && error.error !== 'invalid_grant');
+
+/** Reads the provider's metadata. This and `finish` reject with SSO_FAILED, whose `description` is only for operators. */
 export async function discover({ issuer, clientId, clientSecret, groupsClaim }: SsoSettings['provider']) {
-  const fail = (error: Error & { error?: string }): never => {
-    const cause = error.error ?? messageOf(error.cause instanceof Error ? error.cause : error);
-    throw new LatticeError('SSO_FAILED', `Single sign-on with ${issuer} failed: ${cause}.`);
+  const fail = async (...errors: Error[]): Promise<never> => {
+    const faults = await Promise.all(errors.map(faultOf));
+    const all = (key: keyof Fault): string => [...new Set(faults.flatMap((fault) => fault[key] ?? []))].join('; ');
+    const description = clientSecret
+      ? all('error_description').replaceAll(clientSecret, '***')
+      : all('error_description');
+    throw Object.assign(new LatticeError('SSO_FAILED', `Single sign-on with ${issuer} failed: ${all('error')}.`), {
+      description,
+    });
   };
+  let method = clientSecret ? oidc.ClientSecretPost(clientSecret) : oidc.None();
+  const authenticate: oidc.ClientAuth = (...request) => method(...request);
   const options = { timeout: TIMEOUT_S, execute: isLoopback(hostOf(issuer)) ? [oidc.allowInsecureRequests] : [] };
-  const client = await oidc.discovery(new URL(issuer), clientId, clientSecret, undefined, options).catch(fail);
+  const client = await oidc.discovery(new URL(issuer), clientId, clientSecret, authenticate, options).catch(fail);
   const { scopes_supported, userinfo_endpoint } = client.serverMetadata();
   return {
-    begin: (redirectUri: string, verifier: string): URL =>
+    begin: (redirectUri: string, verifier: string, omitsGroupsScope = false): URL =>
       oidc.buildAuthorizationUrl(client, {
         redirect_uri: redirectUri,
-        scope: `openid profile email${scopes_supported?.includes(groupsClaim) ? ` ${groupsClaim}` : ''}`,
+        scope: `openid profile email${!omitsGroupsScope && scopes_supported?.includes(groupsClaim) ? ` ${groupsClaim}` : ''}`,
         code_challenge: hash('sha256', verifier, 'base64url'),
         code_challenge_method: 'S256',
         state: derived('state', verifier),
@@ -36,9 +59,13 @@ export async function discover({ issuer, clientId, clientSecret, groupsClaim }: 
       }),
     async finish(callback: URL, verifier: string): Promise<Person> {
       const checks = { expectedState: derived('state', verifier), expectedNonce: derived('nonce', verifier) };
-      const tokens = await oidc
-        .authorizationCodeGrant(client, callback, { ...checks, pkceCodeVerifier: verifier })
-        .catch(fail);
+      const redeem = () => oidc.authorizationCodeGrant(client, callback, { ...checks, pkceCodeVerifier: verifier });
+      // The metadata does not say which method this client is registered for. A refused client has not used up the code.
+      const tokens = await redeem().catch((first: Error) => {
+        if (!clientSecret || !mayBeWrongMethod(first)) return fail(first);
+        method = oidc.ClientSecretBasic(clientSecret);
+        return redeem().catch((second: Error) => fail(first, second));
+      });
       const idToken = tokens.claims() as oidc.IDToken;
       const userInfo =
         needsUserInfo(idToken, groupsClaim) && userinfo_endpoint !== undefined
@@ -46,7 +73,13 @@ export async function discover({ issuer, clientId, clientSecret, groupsClaim }: 
           : {};
       const { sub: subject, preferred_username, email }: oidc.IDToken = { ...userInfo, ...idToken };
       const name = String(preferred_username || email || subject);
-      return { issuer, subject, name, ...groupsOf([idToken, userInfo], groupsClaim) };
+      return {
+        issuer,
+        subject,
+        name,
+        hasOverage: hasOverage(idToken, groupsClaim),
+        ...groupsOf([idToken, userInfo], groupsClaim),
+      };
     },
   };
 }

@@ -32,6 +32,7 @@ POST /account/sessions reader console
 GET /account/units reader console
 POST /account/units reader console
 GET /sso operator
+GET /sso/logins operator console
 POST /sso admin sso.set
 DELETE /sso admin sso.remove
 POST /sso/allow admin sso.allow

@@ -8,13 +8,28 @@ const { Provider } = createRequire(import.meta.url)('oidc-provider');
 
 export const CLIENT = { client_id: 'lattice', client_secret: 'the-client-secret' };
 
+interface Quirks {
+  /** The only method that the client may use, as in Authelia. */
+  method?: 'client_secret_post' | 'client_secret_basic';
+  /** The scopes that the client may request. The groups then come with `profile`, as from a Keycloak mapper. */
+  scope?: string;
+  /** Puts all claims in the ID token, as Entra ID does. */
+  hasFullIdToken?: boolean;
+}
+
 /** npm's oidc-provider on loopback. `people` has the claims by subject; the login page has a link for each. */
-export async function startProvider(redirectUri: string, people: Record<string, object>) {
+export async function startProvider(redirectUri: string, people: Record<string, object>, quirks: Quirks = {}) {
+  const { method = 'client_secret_post', scope, hasFullIdToken } = quirks;
   const port = await freePort();
   const issuer = `http://127.0.0.1:${port}`;
   const provider = new Provider(issuer, {
-    clients: [{ ...CLIENT, redirect_uris: [redirectUri], token_endpoint_auth_method: 'client_secret_post' }],
-    claims: { profile: ['preferred_username'], email: ['email', 'email_verified'], groups: ['groups'] },
+    clients: [{ ...CLIENT, redirect_uris: [redirectUri], token_endpoint_auth_method: method, scope }],
+    conformIdTokenClaims: !hasFullIdToken,
+    claims: {
+      profile: ['preferred_username', ...(scope ? ['groups'] : [])],
+      email: ['email', 'email_verified'],
+      groups: ['groups'],
+    },
     ttl: { Interaction: 600, Grant: 600, Session: 600, AccessToken: 600, IdToken: 600 },
     pkce: { required: () => true },
     // The built-in pages load fonts from the internet.
@@ -25,6 +40,11 @@ export async function startProvider(redirectUri: string, people: Record<string, 
   const serve = provider.callback();
   const server = createServer(async (request, response) => {
     const { pathname, search } = new URL(request.url ?? '', issuer);
+    // oidc-provider itself accepts either method.
+    if (pathname === '/token' && (method === 'client_secret_basic') !== 'authorization' in request.headers)
+      return response
+        .writeHead(401, { 'content-type': 'application/json' })
+        .end(JSON.stringify({ error: 'invalid_client', error_description: `The client must use ${method}.` }));
     if (!pathname.startsWith('/interaction/')) return serve(request, response);
     const accountId = search.slice(1);
     const links = Object.keys(people).map((sub) => `<a href="?${sub}">${sub}</a>`);

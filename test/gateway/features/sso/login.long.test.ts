@@ -18,24 +18,81 @@ async function logIn(origin: string, subject: string): Promise<string> {
   }
 }
 
-it('gives the role of an e-mail address only to the person for whom the provider verified it', async () => {
+async function startWith(people: Record<string, object>, quirks?: Parameters<typeof startProvider>[2]) {
   const { node } = await startSite();
   const { origin } = new URL(node.endpoints.console);
+  const provider = await startProvider(`${origin}/login/sso/callback`, people, quirks);
+  onTestFinished(provider.stop);
+  await node.cli('site set --public-url', origin);
+  await eventually(async () => expect(await node.cli('sso show')).toContain(origin));
+  async function set(claim: string, secret = CLIENT.client_secret): Promise<void> {
+    const line = `sso set ${provider.issuer} --client-id ${CLIENT.client_id} --client-secret-stdin --groups-claim ${claim} --data`;
+    const { code, stderr } = await new TestCommand([...line.split(' '), node.dataDir], secret).ended;
+    expect(code, stderr).toBe(0);
+  }
+  await set('groups');
+  await node.cli('sso allow growers --role staff');
+  const users = async () => (await node.cli('user list')).match(/\S+@sso +\w+/g)?.map((row) => row.split(/ +/));
+  return { node, origin, set, users };
+}
+
+it("logs in with client_secret_basic, and shows only the operator the provider's words for a wrong secret", async () => {
+  const { node, origin, set, users } = await startWith(
+    { ann: { groups: ['growers'] } },
+    { method: 'client_secret_basic' },
+  );
+  await logIn(origin, 'ann');
+  expect(await users()).toEqual([['ann@sso', 'staff']]);
+
+  await set('groups', 'a-wrong-secret');
+  expect(JSON.parse(await logIn(origin, 'ann')).message).toMatch(/failed: invalid_client\.$/);
+  expect(await node.cli('sso show')).toMatch(
+    /invalid_client.*must use client_secret_basic.*client authentication failed/,
+  );
+});
+
+it("takes Keycloak's paths from a client without the groups scope, and lists the groups received", async () => {
+  const people = { ann: { groups: ['/growers'] }, bob: { groups: ['/other/growers', '/growers/guests'] } };
+  const { node, origin, users } = await startWith(people, { scope: 'openid profile email' });
+  await logIn(origin, 'ann');
+  expect(await logIn(origin, 'bob')).toContain('None of your groups');
+  await node.cli('sso allow visitors');
+  expect(await users()).toEqual([['ann@sso', 'staff']]);
+  const shown = await node.cli('sso show');
+  expect(shown).toMatch(/bob\n +Refused.*\n +Groups received: \/other\/growers, \/growers\/guests/);
+  expect(shown).toContain('Logged in as ann@sso (staff)');
+
+  await node.cli('sso disallow growers');
+  expect(JSON.parse(await node.cli('sso show --json')).pathGroups).toEqual(['visitors']);
+  await eventually(async () => expect(await users()).toBeUndefined());
+});
+
+it('gives up if the provider refuses the other scopes too', async () => {
+  const { node, origin } = await startWith({}, { scope: 'openid' });
+  expect(await logIn(origin, 'ann')).toContain('invalid_scope');
+  expect(await node.cli('sso show')).toContain('requested scope is not allowed');
+});
+
+it('says that Entra ID had too many groups to send', async () => {
+  const ann = { _claim_names: { groups: 'src1' }, _claim_sources: { src1: { endpoint: 'https://graph.invalid' } } };
+  const { node, origin, users } = await startWith({ ann }, { hasFullIdToken: true });
+  expect(await logIn(origin, 'ann')).toContain('too many groups');
+  expect(await node.cli('sso show')).toMatch(/ann\n.*too many groups/);
+  expect(await users()).toBeUndefined();
+});
+
+it('gives the role of an e-mail address only to the person for whom the provider verified it', async () => {
   const people = {
     owner: { email, email_verified: true },
     unverified: { email, email_verified: false },
     unstated: { email },
+    slashed: { email: `/${email}`, email_verified: true },
   };
-  const provider = await startProvider(`${origin}/login/sso/callback`, people);
-  onTestFinished(provider.stop);
-  await node.cli('site set --public-url', origin);
-  const set = `sso set ${provider.issuer} --client-id ${CLIENT.client_id} --client-secret-stdin --groups-claim email --data`;
-  await eventually(async () => expect(await node.cli('sso show')).toContain(origin));
-  const { code, stderr } = await new TestCommand([...set.split(' '), node.dataDir], CLIENT.client_secret).ended;
-  expect(code, stderr).toBe(0);
+  const { node, origin, set, users } = await startWith(people);
+  await set('email');
   await node.cli('sso allow --role operator', email);
-  const users = async () => (await node.cli('user list')).match(/\S+@sso +\w+/g)?.map((row) => row.split(/ +/));
 
+  expect(await logIn(origin, 'slashed')).toContain('None of your groups');
   await logIn(origin, 'owner');
   for (const subject of ['unverified', 'unstated'])
     expect(await logIn(origin, subject)).toContain(`has not verified ${email}`);

@@ -88,3 +88,10 @@ it("joins the sites of a person's groups", async () => {
   const { scope } = await admit(new MemoryAccounts('home', systemClock), { provider, groups }, person);
   expect(scope).toEqual({ ...within(), sites: ['barn', 'shop'] });
 });
+
+it('matches a group that an older release allowed only by its exact name', async () => {
+  const person = { issuer, subject: 'a', name: 'ann', groups: ['/owners', '/all'] };
+  const logIn = (settings: SsoSettings) => admit(new MemoryAccounts('home', systemClock), settings, person);
+  await expect(logIn({ provider, groups: RULES })).rejects.toThrow('None of your groups');
+  expect(await logIn({ provider, groups: RULES, pathGroups: ['all'] })).toMatchObject({ role: 'reader' });
+});

@@ -15,6 +15,7 @@ import { UplinkCard } from '../sites/uplink.tsx';
 import { SettingsForm } from './form.tsx';
 import { Locations } from './locations.tsx';
 import { Prices } from './prices.tsx';
+import { SignOnLogins } from './sign-on.tsx';
 
 const REFRESH_MS = 15_000;
 const COLUMNS = [
@@ -62,6 +63,7 @@ export function SettingsPage() {
       <ReportMails mails={mails.data} onChange={mails.reload} />
       {isOperator && <Locations onRenamed={() => setRenames(renames + 1)} />}
       {isOperator && <Users key={renames} />}
+      {isOperator && <SignOnLogins />}
       {!isScoped && <Backups />}
       {!isScoped && <UplinkCard />}
       {!isScoped && (
