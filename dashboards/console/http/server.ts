@@ -51,7 +51,7 @@ const OPEN_PATHS: readonly string[] = [
   '/wall.js',
 ];
 
-export const listQuery = z.object({
+const listQuery = z.object({
   query: z.string().max(100).default(''),
   show: z.enum(['all', 'online', 'silent', 'offline', 'not-online']).default('all'),
   tests: z.enum(['omit', 'last']).optional().describe('Where to list simulated devices without a location.'),
@@ -217,10 +217,14 @@ export function consoleServer(options: ConsoleServerOptions): { app: FastifyInst
   void app.register(forwardRoutes(options.gateways));
   reportRoute(app, options.gateways);
   app.get('/api/mesh', SCOPE.filter, async (request): Promise<MeshSnapshot> => {
-    const view = checked(listQuery, request.query);
+    const { device, ...view } = checked(streamQuery, request.query);
     const [list] = await Promise.all([listDevices(view, request), options.poller.refresh()]);
     const now = instantOf(clock);
-    return { atMs: now.wallMs, overview: model.overview(now, request.sees), ...list };
+    const snapshot = { atMs: now.wallMs, overview: model.overview(now, request.sees), ...list };
+    if (device === undefined) return snapshot;
+    if (request.sees?.(device) === false) return { ...snapshot, isDeviceHidden: true };
+    await trends.load([device]);
+    return { ...snapshot, device: model.devices.row(device, instantOf(clock), request.sees) };
   });
   app.get('/api/devices', SCOPE.filter, async (request) => {
     const { site, ...view } = checked(devicesQuery, request.query);

@@ -12,8 +12,8 @@ export const STREAMS_MAX = 64;
 /** A stream with this much unread data is paused; after STALLED_MS_MAX it is closed and the page reconnects. */
 const UNREAD_BYTES_MAX = 1024 * 1024;
 const STALLED_MS_MAX = 30_000;
-/** Heartbeats keep proxies from closing an idle stream. */
-const HEARTBEAT_MS = 15_000;
+/** Heartbeats keep proxies from closing an idle stream, and let a page notice one that buffers it. */
+const HEARTBEAT_MS = 2_000;
 /** How often device states are rechecked, since a device can turn silent without any event. */
 const RECHECK_MS = 2_000;
 
@@ -83,24 +83,24 @@ export class StreamHub {
 
   #tickAll(): void {
     const isDue = ++this.#ticks % Math.ceil((this.#model.devices.size + 1) / DEVICES_PER_TICK) === 0;
-    if (isDue) for (const stream of this.#streams) this.#tick(stream);
+    for (const stream of this.#streams) this.#tick(stream, isDue);
     if (this.#streams.size > 0) return;
     this.#timer?.cancel();
     this.#timer = undefined;
   }
 
-  #tick(stream: Stream): void {
+  #tick(stream: Stream, isDeltaDue = true): void {
     const nowMs = this.#clock.monotonicMs();
     if (stream.response.writableLength > UNREAD_BYTES_MAX) {
       if (nowMs - stream.writtenMs > STALLED_MS_MAX) stream.response.destroy();
       return;
     }
-    const delta = this.#delta(stream);
+    const delta = isDeltaDue ? this.#delta(stream) : undefined;
     if (delta !== undefined) {
       stream.response.write(`event: mesh\ndata: ${JSON.stringify(delta)}\n\n`);
       stream.writtenMs = nowMs;
-    } else if (nowMs - stream.writtenMs > HEARTBEAT_MS) {
-      stream.response.write(': still here\n\n');
+    } else if (nowMs - stream.writtenMs >= HEARTBEAT_MS) {
+      stream.response.write(`event: alive\ndata: ${JSON.stringify({ atMs: this.#clock.wallMs() })}\n\n`);
       stream.writtenMs = nowMs;
     }
   }

@@ -264,9 +264,11 @@ export interface DeviceList {
 }
 
 /** GET /api/mesh */
-export interface MeshSnapshot extends DeviceList {
+export interface MeshSnapshot extends DeviceList, Pick<MeshDelta, 'isDeviceHidden'> {
   atMs: number;
   overview: Overview;
+  /** The row of the query's `device`, whether or not it is in the list. */
+  device?: DeviceRow | undefined;
 }
 
 /** One event of GET /api/stream. Omitted fields are unchanged. */

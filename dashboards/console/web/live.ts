@@ -1,14 +1,13 @@
 import { useEffect, useLayoutEffect, useState } from 'preact/hooks';
 import type { DeviceList, DeviceRow, DeviceView, MeshDelta, Overview } from '../model/types.ts';
-import { api, queryString } from './api.ts';
-import { withBase } from './base.ts';
+import { queryString } from './api.ts';
 import { useApi } from './hooks.ts';
+import { followMesh } from './mesh-feed.ts';
 import { SITE_REFRESH_MS, useSite } from './site.ts';
 import { Store, useStore } from './store.ts';
 
 /* One event stream serves the whole tab, since browsers allow only six connections to a host. */
 
-const RECONNECT_MS = 2_000;
 const NO_DEVICES = queryString({ limit: 1 });
 
 export interface LiveDevices {
@@ -24,7 +23,7 @@ const overview = new Store<Overview | undefined>(undefined);
 const isLost = new Store(false);
 const list = new Store({ search: '', order: [] as string[], matched: 0, rows: new Map<string, DeviceRow>() });
 let wanted = NO_DEVICES;
-let stream: { source: EventSource; search: string } | undefined;
+let stream: { close(): void; search: string } | undefined;
 let serverAheadMs = 0;
 let isStopped = false;
 
@@ -36,7 +35,7 @@ export function startLive(): void {
 /** Call before logging out, or the server would end the stream and the page would report a lost connection. */
 export function stopLive(): void {
   isStopped = true;
-  stream?.source.close();
+  stream?.close();
 }
 
 /** The state of the mesh; undefined until the first event. */
@@ -104,42 +103,25 @@ export function useNow(): number {
 function connectSoon(): void {
   queueMicrotask(() => {
     if (isStopped || (stream?.search === wanted && !document.hidden)) return;
-    stream?.source.close();
+    stream?.close();
     stream = document.hidden ? undefined : connect(wanted);
   });
 }
 
-function connect(search: string): { source: EventSource; search: string } {
-  const source = new EventSource(withBase(`/api/stream${search}`));
-  // The first event of each connection has the whole state.
-  let isFirst = true;
-  source.addEventListener('mesh', (event: MessageEvent<string>) => {
-    apply(JSON.parse(event.data), search, isFirst);
-    isFirst = false;
-  });
-  source.addEventListener('error', async () => {
-    isFirst = true;
-    isLost.set(true);
-    if (source.readyState !== EventSource.CLOSED) return;
-    // EventSource does not retry after an HTTP error. This request opens the login page if the session has expired.
-    await api('/api/devices?limit=1').catch(() => {});
-    setTimeout(() => {
-      if (stream?.source !== source) return;
-      stream = undefined;
-      connectSoon();
-    }, RECONNECT_MS);
-  });
-  return { source, search };
+function connect(search: string): typeof stream {
+  const onDelta = (delta: MeshDelta, isWhole: boolean): void => apply(delta, search, isWhole);
+  return { search, close: followMesh(search, { onDelta, onLost: () => isLost.set(true) }) };
 }
 
-function apply(delta: MeshDelta, search: string, isFirst: boolean): void {
+function apply(delta: MeshDelta, search: string, isWhole: boolean): void {
   noteContact(delta.atMs);
-  if (delta.isDeviceHidden) location.reload();
+  const device = new URLSearchParams(search).get('device') ?? '';
+  if (delta.isDeviceHidden && list.value.rows.has(device)) location.reload();
   if (delta.overview !== undefined) overview.set(delta.overview);
   if (delta.rows === undefined && delta.order === undefined && delta.matched === undefined) return;
   const { order = list.value.order, matched = list.value.matched } = delta;
-  const kept = new Set([...order, new URLSearchParams(search).get('device')]);
-  const rows = new Map(isFirst ? [] : [...list.value.rows].filter(([id]) => kept.has(id)));
+  const kept = new Set([...order, device]);
+  const rows = new Map(isWhole ? [] : [...list.value.rows].filter(([id]) => kept.has(id)));
   for (const row of delta.rows ?? []) rows.set(row.id, row);
   list.set({ search, order, matched, rows });
 }

@@ -16,6 +16,10 @@ import { consoleUrlOf, logIn } from '../support/session.ts';
 const POLL = { timeout: 30_000, interval: 100 };
 /** Chromium resolves this to loopback, and the console does not know it. */
 const HOST = 'farm.localhost';
+/** nginx holds a compressed response back until it has filled a buffer. */
+const BUFFERING = `location /buffered/ {
+  proxy_pass http://127.0.0.1:8080; proxy_ignore_headers X-Accel-Buffering; gzip on; gzip_types text/event-stream;
+}`;
 const PEOPLE = {
   namesake: { preferred_username: 'operator', groups: 'growers' },
   stranger: { preferred_username: 'stranger', groups: ['visitors'] },
@@ -29,6 +33,7 @@ describeWithPeers('the console behind nginx', ['chromium', 'nginx'], () => {
   let url: string;
   let provider: Awaited<ReturnType<typeof startProvider>>;
   let stopNginx: () => Promise<void>;
+  let wallLink: string;
   const faults: string[] = [];
 
   const click = (role: 'button' | 'link', name: string) => page.getByRole(role, { name, exact: true }).click();
@@ -74,7 +79,7 @@ describeWithPeers('the console behind nginx', ['chromium', 'nginx'], () => {
     const port = await freePort();
     origin = `https://${HOST}:${port}`;
     const documented = /```nginx([^`]*)/.exec(readFileSync(join(ROOT, 'docs/network.md'), 'utf8'))?.[1];
-    const locations = `${documented} location /bare/ { proxy_pass http://127.0.0.1:8080/; } location / { return 418; }`;
+    const locations = `${documented} ${BUFFERING} location /bare/ { proxy_pass http://127.0.0.1:8080/; } location / { return 418; }`;
     stopNginx = await startNginx(HOST, port, locations.replaceAll('http://127.0.0.1:8080', consoleUrlOf(mesh)));
     provider = await startProvider(`${origin}/lattice/login/sso/callback`, PEOPLE);
     page = await browser.context.newPage();
@@ -129,13 +134,13 @@ describeWithPeers('the console behind nginx', ['chromium', 'nginx'], () => {
     await click('button', 'Links');
     await page.getByLabel('Name of a new link').fill('Hall');
     await page.keyboard.press('Enter');
-    const link = await page.locator('dialog pre').innerText();
-    expect(link).toContain(`${url}/wall#`);
+    wallLink = await page.locator('dialog pre').innerText();
+    expect(wallLink).toContain(`${url}/wall#`);
     await page.keyboard.press('Escape');
     await click('button', 'Log out');
     await page.getByLabel('Username').waitFor();
     expect(await browser.context.cookies()).toEqual([]);
-    await page.goto(link);
+    await page.goto(wallLink);
     await shows(/6\.5\s*°C/);
     expect(faults).toEqual([]);
   });
@@ -191,5 +196,43 @@ describeWithPeers('the console behind nginx', ['chromium', 'nginx'], () => {
     await page.goto(consoleUrlOf(mesh));
     await logInAndWatch(8.5);
     expect(await browser.context.cookies()).toMatchObject([{ secure: false }]);
+  });
+
+  it("shows the operator the provider's error and the groups received", async () => {
+    await click('link', 'Settings');
+    await shows(/Last error.*ECONNREFUSED.*stranger.*Groups received: visitors/s);
+    await page.locator('#sign-on').scrollIntoViewIfNeeded();
+    await auditPage(page, 'settings-sign-on', 'page');
+  });
+
+  it('keeps the live pages current behind a proxy that buffers events', async () => {
+    await setPublicPath('/buffered');
+    await Promise.all([page.waitForResponse(/\/buffered\/api\/mesh/), logInAndWatch(9.5)]);
+    let temperature = 20.5;
+    async function follows(): Promise<void> {
+      await shows(/fridge/);
+      await publish('fridge', ++temperature);
+      await shows(new RegExp(`${temperature}\\s*°C`));
+    }
+    for (const link of ['Devices', 'fridge', 'Boards']) {
+      await click('link', link);
+      await follows();
+    }
+
+    const state = () => page.locator('#state').innerText();
+    await browser.context.setOffline(true);
+    await expect.poll(state, POLL).toContain('lost');
+    await browser.context.setOffline(false);
+    await expect.poll(state, POLL).not.toContain('lost');
+
+    await page.goto(wallLink.replace('/lattice/', '/buffered/'));
+    await follows();
+    await Promise.all([
+      page.waitForResponse(/api\/topics/),
+      page.goto(`${url}/topics?topic=mesh/v1/home/fridge/state`),
+    ]);
+    await publish('fridge', 31.25);
+    await shows(/31\.25/);
+    expect(faults).toEqual([]);
   });
 });

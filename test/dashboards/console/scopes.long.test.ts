@@ -153,6 +153,11 @@ describeWithPeers('staff who are limited to a location', ['chromium'], () => {
       };
       expect(await about('freezer')).toBe(await about('nowhere'));
     }
+    const polled = async (name: string) => {
+      const { device, isDeviceHidden } = (await grower.send('GET', `/api/mesh?device=${name}`)).body;
+      return device?.id ?? isDeviceHidden;
+    };
+    expect(await Promise.all(['bench', 'freezer', 'nowhere'].map(polled))).toEqual(['bench', true, true]);
   });
 
   it('switches, and opens every page in the navigation without a refusal', async () => {

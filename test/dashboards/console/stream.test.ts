@@ -49,5 +49,10 @@ it('holds no slot for pages that closed before their stream began, and counts re
   expect(answer.statusCode).toBe(200);
   const more = await Promise.all(Array.from({ length: STREAMS_MAX }, () => fetch(url)));
   expect([await consoleRefusals(url), more.filter(({ ok }) => !ok).length]).toEqual([1, 1]);
+
+  // Without a heartbeat, the page of an idle site would fall back to polling.
+  const chunks: Buffer[] = [];
+  answer.on('data', (chunk) => chunks.push(chunk));
+  await eventually(() => expect(chunks.join('')).toMatch(/event: alive\ndata: \{"atMs":\d+\}\n\n/));
   answer.destroy();
 });

@@ -10,7 +10,7 @@ import { rollupRequestSchema } from '../../../core/store-client/rollups.ts';
 import { endBody, inviteForm, inviteQuery } from '../../../dashboards/console/http/account.ts';
 import { boardsQuery, wallQuery } from '../../../dashboards/console/http/boards.ts';
 import { consumptionQuery, historyQuery, metricQuery } from '../../../dashboards/console/http/history.ts';
-import { devicesQuery, listQuery, loginForm, streamQuery } from '../../../dashboards/console/http/server.ts';
+import { devicesQuery, loginForm, streamQuery } from '../../../dashboards/console/http/server.ts';
 import { tilesQuery } from '../../../dashboards/console/http/tiles.ts';
 import { topicsQuery } from '../../../dashboards/console/http/topics.ts';
 import type { Consumption, History } from '../../../dashboards/console/model/history.ts';
@@ -207,7 +207,7 @@ const CONSOLE: Api = {
     },
     'GET /api/mesh': {
       summary: 'Mesh overview and matching devices.',
-      query: listQuery,
+      query: streamQuery,
       response: outline<MeshSnapshot>({ atMs: 'number', overview: 'object', matched: 'number', rows: 'array' }),
     },
     'GET /api/devices': {
@@ -255,7 +255,7 @@ const CONSOLE: Api = {
       response: outline<Consumption>({ timeZone: 'string', periods: 'array', costs: 'array', warnings: 'array' }),
     },
     'GET /api/stream': {
-      summary: 'Server-sent `mesh` events with the fields that changed.',
+      summary: 'Server-sent `mesh` events with the fields that changed, or `alive` after 2 idle seconds.',
       query: streamQuery,
       response: { 'text/event-stream': z.string() },
     },

@@ -1,0 +1,79 @@
+import type { MeshDelta, MeshSnapshot } from '../model/types.ts';
+import { api } from './api.ts';
+import { withBase } from './base.ts';
+
+/*
+ * The console sends an event about every two seconds. A longer silence means that a proxy buffers the stream, or that the
+ * connection is dead. The page then polls, which works through the first and reveals the second.
+ */
+
+const SILENCE_MS = 5_000;
+const POLL_MS = 2_000;
+const POLLS_BEFORE_RETRY = 30;
+const POLL_LATE_MS = 10_000;
+const POLL_TIMEOUT_MS = 60_000;
+
+interface Listener {
+  /** `isWhole` means that the delta replaces all earlier rows. */
+  onDelta(delta: MeshDelta, isWhole: boolean): void;
+  onLost(): void;
+}
+
+/** Outlives a view, so that only the first page waits for a silent stream. */
+let hasStreamFailed = false;
+
+/** Follows one view of the mesh until the returned function is called. */
+export function followMesh(search: string, { onDelta, onLost }: Listener): () => void {
+  let source: EventSource | undefined;
+  let timer: ReturnType<typeof setTimeout> | undefined;
+  let isClosed = false;
+  const after = (delayMs: number, next: () => void): void => {
+    clearTimeout(timer);
+    timer = setTimeout(next, delayMs);
+  };
+
+  function stream(): void {
+    source = new EventSource(withBase(`/api/stream${search}`));
+    let isFirst = true;
+    const onEvent = ({ data }: MessageEvent<string>): void => {
+      after(SILENCE_MS, fallBack);
+      onDelta(JSON.parse(data), isFirst);
+      isFirst = hasStreamFailed = false;
+    };
+    source.addEventListener('mesh', onEvent);
+    source.addEventListener('alive', onEvent);
+    source.addEventListener('error', () => {
+      isFirst = true;
+      // EventSource does not retry after an HTTP error. A poll opens the login page if the session has expired.
+      if (source?.readyState === EventSource.CLOSED) fallBack();
+      else if (!hasStreamFailed) onLost();
+    });
+    after(SILENCE_MS, fallBack);
+  }
+
+  function fallBack(): void {
+    source?.close();
+    hasStreamFailed = true;
+    void poll(POLLS_BEFORE_RETRY);
+  }
+
+  async function poll(left: number): Promise<void> {
+    after(POLL_LATE_MS, onLost);
+    const signal = AbortSignal.timeout(POLL_TIMEOUT_MS);
+    const snapshot = await api<MeshSnapshot>(`/api/mesh${search}`, { signal }).catch(() => undefined);
+    if (isClosed) return;
+    if (left > 0) after(POLL_MS, () => poll(left - 1));
+    else stream();
+    if (snapshot === undefined) return onLost();
+    const { rows, device } = snapshot;
+    onDelta({ ...snapshot, order: rows.map(({ id }) => id), rows: rows.concat(device ?? []) }, true);
+  }
+
+  if (hasStreamFailed) fallBack();
+  else stream();
+  return () => {
+    isClosed = true;
+    clearTimeout(timer);
+    source?.close();
+  };
+}
