@@ -32,6 +32,8 @@ export const recordSchema = z.looseObject({
   issue: z.int().optional(),
   /** The `issue` of the device's last removal, which tells it from an earlier device of the same name. */
   removedIssue: z.int().optional(),
+  /** The time of a user's last removal, likewise. */
+  removedMs: z.int().optional(),
   certificate: z.string().optional(),
   acl: grantsSchema.optional(),
   /** Set for a device that has an upload URL: the kind of sender. */

@@ -35,6 +35,7 @@ export function changedRecord(
   change: AccountChange & { updatedMs: number },
 ): AccountRecord {
   const { role, scope, limited: _, ...rest } = { ...before, ...(before && loginOf(before)), ...change };
+  if (rest.isRemoved && role !== 'device') rest.removedMs = change.updatedMs;
   if (rest.isRemoved) return { ...rest, role: role === 'staff' ? 'client' : role };
   // Each node also has these two in its configuration, where a password change would restore their roles.
   const isBuiltIn = (name === 'operator' || name === 'reader') && (scope || role === 'staff' || 'scope' in change);

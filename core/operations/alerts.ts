@@ -1,12 +1,14 @@
 import { z } from 'zod';
 import { operation } from '../gateway-client/index.ts';
 import * as rules from '../protocol/alert-rules.ts';
+import { contactAddressSchema, servicesChangeSchema, servicesViewSchema } from '../protocol/contact-services.ts';
 import { heartbeatRequestSchema, heartbeatSchema } from '../protocol/heartbeat.ts';
 import { UNIT_SYSTEMS } from '../units/index.ts';
 
 const change = { console: true, isSelfAudited: true, response: rules.alertRuleSchema } as const;
 const ofRule = { ...change, params: z.object({ name: rules.alertNameSchema }) };
 const answer = { ...ofRule, staff: true, scope: 'filter' } as const;
+const forStaff = { console: true, access: 'operator', staff: true, scope: 'open' } as const;
 const filtered = { console: true, scope: 'filter' } as const;
 const units = z.enum(UNIT_SYSTEMS).optional().describe('Adds `text`, for people, in these units.');
 const heartbeat = z.object({ heartbeat: heartbeatSchema.optional() });
@@ -78,6 +80,31 @@ export const ALERTS = {
     audit: 'alert.contact.add',
     body: rules.alertContactRequestSchema,
     response: rules.alertContactSchema,
+  }),
+  setOwnContact: operation('POST /alerts/own-contact', "Set the caller's contact, at one of the site's services.", {
+    ...change,
+    ...forStaff,
+    audit: 'alert.contact.add',
+    body: z.strictObject({ address: contactAddressSchema }),
+    response: rules.alertContactSchema,
+  }),
+  testContact: operation('POST /alerts/contact-test', 'Send a test to a contact, an address or a destination.', {
+    ...change,
+    ...forStaff,
+    audit: 'alert.contact.test',
+    timeoutMs: 45_000,
+    body: rules.alertContactRequestSchema.pick({ name: true, address: true, destination: true }).partial(),
+    response: rules.alertTestResultSchema,
+  }),
+  services: operation('GET /alerts/services', "The site's services for contacts, without their secrets.", {
+    ...forStaff,
+    response: servicesViewSchema,
+  }),
+  setServices: operation('POST /alerts/services', "Change the site's services, for all contacts that use them.", {
+    ...change,
+    audit: 'alert.contact.services',
+    body: servicesChangeSchema,
+    response: servicesViewSchema,
   }),
   removeContact: operation('DELETE /alerts/contacts/:name', 'Remove a contact that no rule notifies.', {
     ...ofRule,

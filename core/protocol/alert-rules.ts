@@ -2,6 +2,7 @@ import { z } from 'zod';
 import { DAY_MS } from '../time/units.ts';
 import { serviceOf, WEBHOOK_FORMATS } from '../webhooks/index.ts';
 import { ALERT_SEVERITIES, WEEKDAYS } from './alert-selection.ts';
+import { certificatesSchema, contactAddressSchema } from './contact-services.ts';
 import { deviceLabelSchema } from './device-labels.ts';
 import { heartbeatSchema } from './heartbeat.ts';
 
@@ -58,24 +59,31 @@ const alertDestinationSchema = z.discriminatedUnion('channel', [
     /** Default: the login if it is an address, otherwise the first recipient. */
     from: z.email().max(254).optional(),
     /** The CA to trust, or the server's own certificate. */
-    ca: z
-      .string()
-      .max(8_000)
-      .regex(/^(?:\s*-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----)+\s*$/, 'must be PEM certificates')
-      .optional(),
+    ca: certificatesSchema.optional(),
   }),
 ]);
 export type AlertDestination = z.infer<typeof alertDestinationSchema>;
 
 export const alertContactRequestSchema = z.strictObject({
   name: alertNameSchema,
-  destination: alertDestinationSchema,
+  destination: alertDestinationSchema.optional(),
+  address: contactAddressSchema.optional().describe('In place of `destination`.'),
+  isMine: z.boolean().optional().describe("The contact is the caller's own."),
   replace: z.boolean().default(false),
 });
 export type AlertContactRequest = z.input<typeof alertContactRequestSchema>;
 
 /** A contact without its secrets, with the rules that notify it. */
-export const alertContactSchema = z.object({ name: z.string(), label: z.string(), rules: z.array(z.string()) });
+export const alertContactSchema = z.object({
+  name: z.string(),
+  label: z.string(),
+  rules: z.array(z.string()),
+  service: z.enum(['ntfy', 'email', 'pushover']).optional(),
+  isMine: z.boolean().optional(),
+  isDefault: z.boolean().optional().describe("Offered for new rules: the caller's, the site's, or the first."),
+  staff: z.string().optional().describe('The user whose scope limits the contact.'),
+  hasLeft: z.boolean().optional().describe('That user was removed, so the contact gets nothing.'),
+});
 export type AlertContact = z.infer<typeof alertContactSchema>;
 
 const waitMsSchema = z

@@ -6,6 +6,8 @@ export interface Message {
   severity?: 'critical' | 'warning' | 'info' | undefined;
   /** The alert's page. `text` ends with it too. */
   link?: string | undefined;
+  /** Set if the message should wake its recipient. */
+  emergencyId?: string | undefined;
   /** The notification as it is published on MQTT. */
   json: object;
 }
@@ -30,6 +32,8 @@ export interface WebhookService<Name extends string = string> {
   /** Why the service could not deliver anything sent to this URL. */
   urlFault?: (url: URL) => string | undefined;
   request: (message: Message, url: URL) => WebhookRequest;
+  /** For a service that repeats an emergency: the request that stops it. */
+  cancel?: (emergencyId: string, url: URL) => WebhookRequest;
   /** What to check after each HTTP status. */
   hints?: Record<number, string>;
   /** For a service that reports failures in the body of a 200 response: the status that the body stands for, if any. */

@@ -1,7 +1,7 @@
 import { LABELS } from '../admin/index.ts';
 import type { Declaration } from '../collections/index.ts';
 import { SITE_SETTINGS } from '../settings/index.ts';
-import { ALERT_RULES, AWAY, CONTACTS, HEARTBEAT } from './alerts/collection.ts';
+import { ALERT_RULES, AWAY, CONTACT_SERVICES, CONTACTS, HEARTBEAT } from './alerts/collection.ts';
 import { AUTOMATION_RULES } from './automations/collection.ts';
 import { BOARD_RECORDS } from './boards/boards.ts';
 import { MEMBERS } from './hub/collection.ts';
@@ -19,6 +19,7 @@ export const COLLECTIONS: readonly Declaration[] = [
   AWAY,
   ALERT_RULES,
   CONTACTS,
+  CONTACT_SERVICES,
   HEARTBEAT,
   SITE_SETTINGS,
   BOARD_RECORDS,

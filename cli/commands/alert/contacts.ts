@@ -1,24 +1,61 @@
 import { printResult, table } from '../../../core/command/output.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
+import { EXIT, LatticeError } from '../../../core/errors/index.ts';
 import { ALERTS } from '../../../core/operations/alerts.ts';
+import type { AlertContact } from '../../../core/protocol/alert-rules.ts';
+import type { ContactAddress } from '../../../core/protocol/contact-services.ts';
+import { newNtfyTopic } from '../../../core/webhooks/index.ts';
 import { warnOfUses } from '../../clients/device-names.ts';
 import { callSite } from '../../clients/gateway-api.ts';
 import type { Options } from './alerts.ts';
 import { type DestinationOptions, destinationsOf } from './destinations.ts';
+import { testText } from './text.ts';
 
 type Named = Options & { name: string };
+type Reach = DestinationOptions & { ntfy?: boolean; pushover?: string };
 
-export async function addContact(options: Named & DestinationOptions & { replace: boolean }): Promise<number> {
-  const [{ name, replace }, [destination, another]] = [options, destinationsOf(options)];
-  if (!destination || another) throw new LatticeError('USAGE', 'A contact needs either one --webhook, or --email.');
-  const contact = await callSite(options, ALERTS.addContact, { body: { name, destination, replace } });
+export async function addContact(options: Named & Reach & { replace: boolean; mine?: boolean }): Promise<number> {
+  const [{ name, replace, mine: isMine }, reach] = [options, reachOf(options)];
+  const contact = await callSite(options, ALERTS.addContact, { body: { name, ...reach, replace, isMine } });
+  return printSaved(options, contact, reach.address);
+}
+
+export async function setOwnContact(options: Options & Reach): Promise<number> {
+  const address = reachOf(options).address as ContactAddress;
+  return printSaved(options, await callSite(options, ALERTS.setOwnContact, { body: { address } }), address);
+}
+
+export async function testContact(options: Named): Promise<number> {
+  const result = await callSite(options, ALERTS.testContact, { body: { name: options.name } });
+  printResult(options.json, result, testText);
+  return result.results.every(({ ok }) => ok) ? EXIT.ok : EXIT.failed;
+}
+
+function reachOf(options: Reach) {
+  const { email, ...others } = options;
+  const to = (options.smtp ?? options.smtpCa ?? options.from) === undefined ? email : undefined;
+  const addresses: ContactAddress[] = to ? [{ service: 'email', to }] : [];
+  if (options.ntfy) addresses.push({ service: 'ntfy', topic: newNtfyTopic() });
+  if (options.pushover) addresses.push({ service: 'pushover', userKey: options.pushover });
+  const destinations =
+    addresses.length > 0 && !options.webhook && email === to ? [] : destinationsOf(to ? others : options);
+  if (addresses.length + destinations.length === 1) return { address: addresses[0], destination: destinations[0] };
+  throw new LatticeError('USAGE', 'A contact needs one of --ntfy, --pushover, --email and --webhook.');
+}
+
+function printSaved({ json }: Options, contact: AlertContact, address: ContactAddress | undefined): number {
+  const [{ name, label }, topic] = [contact, address?.service === 'ntfy' ? address.topic : undefined];
+  const subscribe = topic ? `In the ntfy app, subscribe to ${topic}. This topic is not shown again.\n` : '';
   const advice = `Use it in a rule with --contact ${name} or --escalate 15m:${name}.`;
-  return printResult(options.json, contact, ({ label }) => `Saved the contact ${name}: ${label}.\n${advice}`);
+  return printResult(json, { ...contact, topic }, `Saved the contact ${name}: ${label}.\n${subscribe}${advice}`);
 }
 
 export async function listContacts(options: Options): Promise<number> {
   const { contacts = [] } = await callSite(options, ALERTS.view);
-  const rows = contacts.map(({ name, label, rules }) => [name, label, rules.join(', ')]);
+  const rows = contacts.map(({ name, label, rules, hasLeft }) => [
+    name,
+    hasLeft ? 'none: user removed' : label,
+    rules.join(', '),
+  ]);
   const text = rows.length === 0 ? 'There are no contacts.' : table(['CONTACT', 'DESTINATION', 'RULES'], rows);
   return printResult(options.json, contacts, () => text);
 }

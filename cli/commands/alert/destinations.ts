@@ -26,8 +26,12 @@ export function destinationsOf({
   const webhooks = webhook.map((url): AlertDestination => ({ channel: 'webhook', url, format }));
   if (email === undefined) return webhooks;
   if (smtp === undefined) throw new LatticeError('USAGE', '--email needs a mail server: --smtp or LATTICE_SMTP_URL.');
-  // Sends only the certificates, since a server's PEM file may also hold its private key.
+  return [...webhooks, { channel: 'email', to: email, smtp, from, ca: trustedIn(smtpCa) }];
+}
+
+/** Only the certificates, since a server's PEM file may also hold its private key. */
+export function trustedIn(smtpCa: string | undefined): string | undefined {
   const ca = smtpCa && certificatesIn(readPem(smtpCa)).join('');
   if (ca === '') throw new LatticeError('CERTIFICATE_INVALID', `${smtpCa} has no certificate.`);
-  return [...webhooks, { channel: 'email', to: email, smtp, from, ca }];
+  return ca;
 }

@@ -17,7 +17,15 @@ import {
   settingsOf,
   storedWhen,
 } from './core/index.ts';
-import { type AwayRecord, awayKey, type ContactRecord, contactKey, HEARTBEAT_KEY, ruleKey } from './records.ts';
+import {
+  type AwayRecord,
+  awayKey,
+  type ContactRecord,
+  contactKey,
+  HEARTBEAT_KEY,
+  ruleKey,
+  SERVICES_KEY,
+} from './records.ts';
 
 /** A rule's record includes its silences. */
 export const ALERT_RULES: Declaration<RuleRecord> = {
@@ -51,6 +59,13 @@ export const CONTACTS: Declaration<ContactRecord> = {
   name: 'contact',
   prefix: contactKey(''),
   schema: z.object({ name: z.string(), label: z.string(), secret: z.string() }),
+};
+
+export const CONTACT_SERVICES: Declaration<{ secret: string }> = {
+  name: 'services for contacts',
+  prefix: SERVICES_KEY,
+  schema: z.object({ secret: z.string() }),
+  auditsUnchanged: true,
 };
 
 export const AWAY: Declaration<AwayRecord> = {

@@ -1,44 +1,85 @@
 import { isDeepStrictEqual } from 'node:util';
-import type { SiteKeyRing } from '../../../core/auth/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { ALERTS } from '../../../core/operations/alerts.ts';
-import type { AlertContact, AlertContactRequest, AlertDestination } from '../../../core/protocol/alert-rules.ts';
-import type { Coordinator } from '../../cluster/coordination/index.ts';
+import type { AlertContact, AlertDestination } from '../../../core/protocol/alert-rules.ts';
 import type { Collection } from '../../collections/index.ts';
 import { SETTING_KEYS } from '../../settings/index.ts';
-import { decryptDestinations, describeDestinations, encryptDestinations } from './channels/index.ts';
+import { decryptDestinations } from './channels/index.ts';
 import { contactsOf, type Rule } from './core/index.ts';
+import type { EngineInputs } from './engine-inputs.ts';
 import type { Mirror } from './mirror.ts';
 import { type ContactRecord, contactTarget, type Target } from './records.ts';
+import { accountOf, hasLeft } from './staff-contacts.ts';
 
-const CONTACTS_MAX = 200;
+export interface Caller {
+  username: string;
+  role: string;
+}
 
 /** Named destinations. Rules refer to them by name, so a replaced one applies to all rules, and to queued notifications. */
 export class Contacts {
   readonly #records: Collection<ContactRecord>;
   readonly #mirror: Mirror;
-  readonly #keys: SiteKeyRing;
-  readonly #group: Coordinator;
+  readonly #site: EngineInputs;
 
-  constructor(records: Collection<ContactRecord>, mirror: Mirror, keys: SiteKeyRing, group: Coordinator) {
-    [this.#records, this.#mirror, this.#keys, this.#group] = [records, mirror, keys, group];
+  constructor(records: Collection<ContactRecord>, mirror: Mirror, site: EngineInputs) {
+    [this.#records, this.#mirror, this.#site] = [records, mirror, site];
   }
 
-  list(): AlertContact[] {
-    const views = Array.from(this.#mirror.contacts.values(), (contact) => this.#viewOf(contact));
-    return views.sort((a, b) => (a.name < b.name ? -1 : 1));
+  list(caller?: Caller): AlertContact[] {
+    const all = [...this.#mirror.contacts.values()].sort((a, b) => (a.name < b.name ? -1 : 1));
+    const mine = caller && all.find((each) => this.isOf(each, caller));
+    const shared = all.filter(({ staffSecret }) => !staffSecret);
+    const offered = mine ?? shared.find(({ name }) => name === this.#site.siteContact?.()) ?? shared[0];
+    return all.map((each) => ({
+      ...this.viewOf(each),
+      ...(each === mine && { isMine: true }),
+      ...(caller && each === offered && { isDefault: true }),
+    }));
   }
 
+  /** A former operator does not keep a contact that has no limits. */
+  isOf(contact: ContactRecord, { username, role }: Caller): boolean {
+    return (
+      contact.user === username &&
+      (role === 'operator' || !!contact.staffSecret) &&
+      !hasLeft(contact, this.#site.people)
+    );
+  }
+
+  /** Undefined unless the contact may hear of the whole site. */
   destinationOf(name: string): AlertDestination | undefined {
     const contact = this.#mirror.contacts.get(name);
-    return contact && decryptDestinations(contact.secret, this.#keys)[0];
+    const account = contact && accountOf(contact, this.#site.people);
+    if (!contact || (contact.staffSecret && (!account || account.scope))) return undefined;
+    return decryptDestinations(contact.staffSecret ?? contact.secret, this.#site.keys)[0];
+  }
+
+  /** Throws ALERT_CONTACT_UNKNOWN, for staff also if the contact is not theirs, and ALERT_CONTACT_CONFLICT. */
+  async testable(name: string, caller: Caller): Promise<AlertDestination> {
+    const contact = await this.#records.get(name);
+    if (!contact || (caller.role !== 'operator' && !this.isOf(contact, caller)))
+      throw new LatticeError('ALERT_CONTACT_UNKNOWN', `There is no contact ${name}.`);
+    if (this.viewOf(contact).hasLeft) conflict(`The user of ${name} was removed.`);
+    return decryptDestinations(contact.staffSecret ?? contact.secret, this.#site.keys)[0]!;
+  }
+
+  findings() {
+    return [...this.#mirror.contacts.values()]
+      .filter((each) => each.staffSecret && hasLeft(each, this.#site.people))
+      .filter(({ name }) => name === this.#site.siteContact?.() || this.#rulesOf(name).length > 0)
+      .map(({ name }) => ({
+        code: 'ALERT_CONTACT_UNKNOWN' as const,
+        reason: `The contact ${name} gets no alerts, because its user was removed. Change it, or notify somebody else.`,
+      }));
   }
 
   /** The targets through which a rule reaches a contact's destination from the start, under any name. */
   targetsTo(name: string, { secret, contacts = [] }: Rule): Target[] {
     try {
       const wanted = this.destinationOf(name);
-      const own = decryptDestinations(secret, this.#keys).flatMap((each, at): Target[] =>
+      if (wanted === undefined) return [];
+      const own = decryptDestinations(secret, this.#site.keys).flatMap((each, at): Target[] =>
         isDeepStrictEqual(each, wanted) ? [`to/${at}`] : [],
       );
       return [
@@ -58,22 +99,10 @@ export class Contacts {
         throw new LatticeError('ALERT_CONTACT_UNKNOWN', `There is no contact ${name}.`);
   }
 
-  /** Throws ALERT_CONTACT_CONFLICT. */
-  async add({ name, destination, replace }: AlertContactRequest, by: string): Promise<AlertContact> {
-    const shown = { name, label: describeDestinations([destination])[0]?.label ?? '' };
-    await this.#records.change(name, { act: ALERTS.addContact.audit, details: { ...shown, by } }, (known) => {
-      if (known !== undefined && !replace) conflict(`The contact ${name} exists.`);
-      if (known === undefined && this.#mirror.contacts.size >= CONTACTS_MAX)
-        conflict(`A site can have at most ${CONTACTS_MAX} contacts.`);
-      return { ...shown, secret: encryptDestinations([destination], this.#keys) };
-    });
-    return this.#viewOf(shown);
-  }
-
   /** Throws ALERT_CONTACT_UNKNOWN, ALERT_CONTACT_CONFLICT. */
   async remove(name: string, by: string): Promise<void> {
     await this.check(name);
-    if ((await this.#group.get(SETTING_KEYS.value('notify')))?.value === JSON.stringify(name))
+    if ((await this.#site.agreement.coordinator.get(SETTING_KEYS.value('notify')))?.value === JSON.stringify(name))
       conflict(`${name} hears of the site's problems. Choose another contact in the site's settings first.`);
     await this.#records.change(name, { act: ALERTS.removeContact.audit, details: { name, by } }, () => {
       const rules = this.#rulesOf(name);
@@ -82,8 +111,10 @@ export class Contacts {
     });
   }
 
-  #viewOf({ name, label }: Omit<ContactRecord, 'secret'>): AlertContact {
-    return { name, label, rules: this.#rulesOf(name) };
+  viewOf(contact: ContactRecord): AlertContact {
+    const { name, label, service, user, staffSecret } = contact;
+    const limits = staffSecret && { staff: user, hasLeft: hasLeft(contact, this.#site.people) };
+    return { name, label, service, rules: this.#rulesOf(name), ...limits };
   }
 
   #rulesOf(contact: string): string[] {
@@ -91,6 +122,6 @@ export class Contacts {
   }
 }
 
-function conflict(detail: string): never {
+export function conflict(detail: string): never {
   throw new LatticeError('ALERT_CONTACT_CONFLICT', detail);
 }

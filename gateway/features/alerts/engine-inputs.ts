@@ -16,6 +16,7 @@ import type { FallbackOptions } from './fallback.ts';
 import type { HeartbeatOptions } from './heartbeat.ts';
 import type { NoDataOptions } from './no-data.ts';
 import type { EventArchive } from './past/archive.ts';
+import type { People } from './staff-contacts.ts';
 import type { TargetsOptions } from './targets.ts';
 import type { WatcherOptions } from './watcher.ts';
 
@@ -26,6 +27,8 @@ export interface EngineInputs
   site: string;
   gateway: string;
   timeZone: () => string | undefined;
+  siteContact?: () => string | undefined;
+  people?: People;
   machines?: SiteView['machines'];
   sites?: SiteView['sites'];
   storage: HeartbeatOptions['storage'];

@@ -24,6 +24,7 @@ import { Role } from './role.ts';
 import { Rounds } from './rounds.ts';
 import { UnconfirmedNotice } from './site-notices.ts';
 import { SiteViews } from './site-views.ts';
+import { visiblePart } from './staff-contacts.ts';
 import { Stall } from './stall.ts';
 import { Targets } from './targets.ts';
 import { activeAlerts, deliveriesOf } from './views.ts';
@@ -88,7 +89,8 @@ export class Engine {
     const committer = new Committer(group, mirror);
     const { entryOf, labels } = options;
     const directory = { entryOf, labelOf: labels.labelOf, locationOf: labels.locationOf };
-    const targets = new Targets({ ...options, mirror, directory }, this.signal);
+    const inputs = { ...options, mirror, directory };
+    const targets = new Targets({ ...inputs, visiblePart: (to, sent) => visiblePart(to, sent, inputs) }, this.signal);
     this.#options = options;
     const reports = new Reports(agreement.transport, clock);
     const role = new Role({ ...options, fallback: group, reports });

@@ -62,6 +62,7 @@ export const alerts: Feature<Running & { service: AlertService | undefined }> = 
           ? []
           : [
               ...engine.findings(),
+              ...(service?.contacts.findings() ?? []),
               ...clockFindings(site.readings.live.registry.devices(), engine.directory, site.clock.wallMs()),
             ],
       fillMetrics(registry) {
@@ -115,6 +116,8 @@ function createService(site: Site, anomalies: Alerts): AlertService | undefined 
     timeZone: () => (site.settings.state === 'unloaded' ? config.timeZone : site.settings.current.timeZone),
     units: () => site.settings.current.units,
     publicUrl: () => site.settings.current.publicUrl,
+    siteContact: () => site.settings.current.notify,
+    people: { accounts: () => site.authenticator.directory, facts: () => site.scopes.facts() },
     machines: config.machines,
     sites: () => site.connected?.directory?.contacts(),
     keys: config,

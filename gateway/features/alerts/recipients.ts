@@ -51,12 +51,14 @@ export class Recipients {
   #addressesOf(rule: Rule): string[] {
     const { mirror, keys } = this.#sources;
     return getOrCreate(this.#addresses, rule, () => {
-      const secrets = [rule.secret, ...contactsOf(rule, 0).map((name) => mirror.contacts.get(name)?.secret ?? '')];
+      const addresses = (secret = '') => decryptDestinations(secret, keys).map((each) => JSON.stringify(each));
+      const contacts = contactsOf(rule, 0).map((name) => mirror.contacts.get(name));
       try {
-        // Each rule has an MQTT topic of its own.
+        // Each rule has an MQTT topic of its own, and the other rule may be hidden from staff.
         return [
           rule.name,
-          ...secrets.flatMap((each) => decryptDestinations(each, keys)).map((each) => JSON.stringify(each)),
+          ...addresses(rule.secret),
+          ...contacts.flatMap((each) => (each?.staffSecret ? rule.name : addresses(each?.secret))),
         ];
       } catch {
         // Destinations that cannot be compared are all notified.

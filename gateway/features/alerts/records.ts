@@ -15,6 +15,7 @@ import {
 
 export const PREFIX = 'lattice/alerts/v1/';
 export const ARCHIVE_KEY = `${PREFIX}archive`;
+export const SERVICES_KEY = `${PREFIX}services`;
 export const HEAD_KEY = `${PREFIX}head`;
 export const HEARTBEAT_KEY = `${PREFIX}heartbeat`;
 /** A rule's alerts are spread over this many KV values, so that each fits the size limit and all fit in one transaction. */
@@ -61,6 +62,14 @@ export interface ContactRecord {
   label: string;
   /** The encrypted destination. */
   secret: string;
+  /** In place of `secret` if the scope of `user` applies, so that code that does not check it cannot deliver. */
+  staffSecret?: string;
+  /** The service, and the encrypted address from which the destination was derived. */
+  service?: 'ntfy' | 'email' | 'pushover';
+  address?: string;
+  user?: string | undefined;
+  /** When the previous user of that name was removed. */
+  userRemovedMs?: number | undefined;
 }
 
 /** The notifications that a gateway owes about breaches beyond a rule's limit: a firing if `count` is above 0, and a recovery. */

@@ -15,7 +15,7 @@ export function alertRoutes(
     if (alerts !== undefined) return alerts;
     throw new LatticeError('CONFIG_INVALID', 'Alerts need `agreement` in the gateway configuration.');
   };
-  route(ALERTS.view, ({ sees, query }) => service().view(sees, query.units));
+  route(ALERTS.view, ({ sees, query }, { identity }) => service().view(sees, query.units, identity));
   route(ALERTS.rules, ({ sees }) => service().rules(sees));
   route(ALERTS.history, ({ query, sees }) => service().history(query, sees));
   route(ALERTS.ofMetric, ({ query, sees }) => service().ofMetric(query, sees));
@@ -26,7 +26,11 @@ export function alertRoutes(
   route(ALERTS.unsilence, ({ params, query, user, sees }) => service().unsilence(params.name, user, query, sees));
   route(ALERTS.ack, ({ params, body, user, sees }) => service().acknowledge(params.name, body, user, sees));
   route(ALERTS.away, ({ params, body, user }) => service().setAway(inPath(params), body.isAway, user));
-  route(ALERTS.addContact, ({ body, user }) => service().contacts.add(body, user));
+  route(ALERTS.addContact, ({ body }, { identity }) => service().setup.add(body, identity!));
+  route(ALERTS.setOwnContact, ({ body }, { identity }) => service().setup.setOwn(body.address, identity!));
+  route(ALERTS.testContact, ({ body }, { identity }) => service().setup.test(body, identity!));
+  route(ALERTS.services, (_, { identity }) => service().setup.services(identity!));
+  route(ALERTS.setServices, ({ body, user }) => service().setup.setServices(body, user));
   route(ALERTS.removeContact, ({ params, user }) => service().contacts.remove(params.name, user));
   route(ALERTS.heartbeat, () => service().heartbeat());
   route(ALERTS.setHeartbeat, ({ body, user }) => service().setHeartbeat(body, user));

@@ -19,7 +19,8 @@ export async function notifySaved(
   const destinations = (saved?.records ?? []).flatMap(({ key, value }) => {
     try {
       const hasSecret = key.startsWith(ruleKey('')) || key.startsWith(contactKey(''));
-      return hasSecret ? decryptDestinations(JSON.parse(value).secret, keys) : [];
+      const secret = hasSecret && JSON.parse(value).secret;
+      return secret ? decryptDestinations(secret, keys) : [];
     } catch (error) {
       warn(error);
       return [];

@@ -63,7 +63,7 @@ export class Scoped {
   }
 
   /** Rewords an event about several devices. */
-  event(event: EventRecord): EventRecord[] {
+  event<Event extends Pick<EventRecord, 'notification'>>(event: Event): Event[] {
     const { notification: sent } = event;
     const devices = sent.devices.filter((device) => this.shows({ ...sent, device }, sent.when));
     if (devices.length === 0) return [];

@@ -24,7 +24,8 @@ import { Collections } from '../../collections/index.ts';
 import type { DeviceEntry } from '../../devices/registry/index.ts';
 import type { Edit } from '../../edits/index.ts';
 import { ALERT_RULES, AWAY, CONTACTS, HEARTBEAT } from './collection.ts';
-import { Contacts } from './contacts.ts';
+import { ContactSetup } from './contact-setup.ts';
+import { type Caller, Contacts } from './contacts.ts';
 import {
   type Alert,
   acknowledge,
@@ -74,6 +75,7 @@ export interface AlertServiceOptions extends EngineOptions {
 export class AlertService {
   readonly engine: Engine;
   readonly contacts: Contacts;
+  readonly setup: ContactSetup;
   /** A change through these resolves once this gateway's mirror has it. */
   readonly collections: Collections;
   readonly #options: AlertServiceOptions;
@@ -94,11 +96,13 @@ export class AlertService {
       mirror,
       newId: () => this.#newId(),
     });
-    this.contacts = new Contacts(this.collections.of(CONTACTS), mirror, options.keys, group);
+    this.contacts = new Contacts(this.collections.of(CONTACTS), mirror, options);
+    const { engine, collections, contacts } = this;
+    this.setup = new ContactSetup({ ...options, engine, collections, contacts });
   }
 
   /** Throws COORDINATION_UNAVAILABLE just after a start without a quorum, as do `rules` and `history`. */
-  async view(sees?: Sees, units?: UnitSystem): Promise<AlertsView> {
+  async view(sees?: Sees, units?: UnitSystem, caller?: Caller): Promise<AlertsView> {
     const { mirror, directory } = this.engine;
     const [rules, scoped] = [await this.rules(sees), this.#scoped(sees)];
     const nowMs = this.#options.clock.wallMs();
@@ -115,12 +119,17 @@ export class AlertService {
       }));
     const deliveries = { ...deliveriesOf(mirror), ...(scoped && { lastError: undefined }) };
     const away = [...mirror.away.keys()].filter((device) => sees?.(device) !== false && directory.entryOf(device));
+    const isShown = (rule: string): boolean => rules.some(({ name }) => name === rule);
+    const contacts = this.contacts
+      .list(caller)
+      .flatMap((each) => (!scoped ? each : each.isMine ? { ...each, rules: each.rules.filter(isShown) } : []));
+    const hasContacts = !scoped || contacts.length > 0 || (caller?.role === 'staff' && this.setup.allowsStaff);
     return {
       rules,
       active,
       deliveries,
       ...(away.length > 0 && { away }),
-      ...(!scoped && { contacts: this.contacts.list() }),
+      ...(hasContacts && { contacts }),
     };
   }
 

@@ -6,10 +6,11 @@ import type { UnitSystem } from '../../../core/units/index.ts';
 import { DeliveryError, decryptDestinations, sendTo } from './channels/index.ts';
 import { isAboutSites, severityOf } from './core/index.ts';
 import { refreshed } from './current.ts';
+import { Emergencies } from './emergencies.ts';
 import { type HistoryStore, HistoryWriter } from './history-writer.ts';
 import type { Mirror } from './mirror.ts';
 import { deviceLabel, type Naming, plainWords } from './plain-words.ts';
-import type { EventRecord, Target } from './records.ts';
+import type { ContactRecord, EventRecord, Target } from './records.ts';
 import { activeAlerts, activeText } from './views.ts';
 
 type Event = Pick<EventRecord, 'notification' | 'sequence'> & Partial<Pick<EventRecord, 'queuedMs' | 'isReminder'>>;
@@ -27,6 +28,7 @@ export interface TargetsOptions {
   timeZone: () => string | undefined;
   directory: Naming;
   keys: SiteKeyRing;
+  visiblePart: (contact: ContactRecord, sent: AlertNotification) => Promise<AlertNotification | undefined>;
   /** QoS 1; rejects while the broker is unreachable. */
   publish: (topic: string, payload: string) => Promise<void>;
   stores: readonly HistoryStore[];
@@ -37,20 +39,26 @@ export interface TargetsOptions {
 export class Targets {
   readonly #options: TargetsOptions;
   readonly #writers: HistoryWriter[];
+  readonly #emergencies: Emergencies;
 
   constructor(options: TargetsOptions, stopped: AbortSignal) {
     this.#options = options;
+    this.#emergencies = new Emergencies(options, stopped);
     this.#writers = options.stores.map((store) => new HistoryWriter(store, options.clock, stopped));
   }
 
-  /** Resolves with false if the target no longer exists. Rejects with a DeliveryError. */
+  /** Resolves with false if the target no longer exists, or may not see the event. Rejects with a DeliveryError. */
   async send(target: Target, event: Event, signal: AbortSignal): Promise<boolean> {
     const { mirror, keys, publish, publicUrl, directory, clock } = this.#options;
     const { notification: stored, sequence, isReminder, queuedMs = clock.wallMs() } = event;
     const [rule, base] = [mirror.rules.get(stored.rule), publicUrl()];
     const waitedMs = Math.abs(clock.wallMs() - queuedMs);
     const isLate = isReminder || waitedMs > PROMPT_MS;
-    const queued = rule && isLate ? refreshed(stored, rule, mirror, directory) : stored;
+    const whole = rule && isLate ? refreshed(stored, rule, mirror, directory) : stored;
+    const isContact = target.startsWith('contact/');
+    const contact = isContact ? mirror.contacts.get(nameOf(target)) : undefined;
+    const queued = contact?.staffSecret ? await this.#options.visiblePart(contact, whole) : whole;
+    if (queued === undefined) return false;
     // A notice about the whole site only borrows a rule's destinations.
     const isOwn = rule !== undefined && (queued.devices.length > 0 || queued.state === 'test');
     const notification = {
@@ -76,16 +84,18 @@ export class Targets {
       if (written?.rejected.length) throw new DeliveryError('the store rejected the point', true);
       return written !== undefined;
     }
-    const isContact = target.startsWith('contact/');
-    const owner = isContact ? mirror.contacts.get(nameOf(target)) : rule;
-    if (isContact && owner === undefined) throw new DeliveryError('the contact does not exist', true);
-    const destination = owner && decryptDestinations(owner.secret, keys)[isContact ? 0 : indexOf(target)];
+    const secret = isContact ? (contact?.staffSecret ?? contact?.secret) : rule?.secret;
+    if (isContact && contact === undefined) throw new DeliveryError('the contact does not exist', true);
+    const destination =
+      secret === undefined ? undefined : decryptDestinations(secret, keys)[isContact ? 0 : indexOf(target)];
     if (destination === undefined) return false;
-    await sendTo(destination, { ...notification, ...this.#worded(queued, waitedMs > DELAYED_MS, rule?.label) }, signal);
+    const worded = this.#worded(queued, waitedMs > DELAYED_MS, !!contact?.staffSecret, rule?.label);
+    await sendTo(destination, { ...notification, ...worded }, signal);
+    this.#emergencies.note(destination, notification);
     return true;
   }
 
-  #worded(sent: AlertNotification, isDelayed: boolean, rule = sent.rule) {
+  #worded(sent: AlertNotification, isDelayed: boolean, isForStaff: boolean, rule = sent.rule) {
     const { mirror, directory, clock, timeZone } = this.#options;
     const [units, nowMs] = [this.#options.units?.() ?? 'metric', clock.wallMs()];
     try {
@@ -98,7 +108,9 @@ export class Targets {
         (each) =>
           each.rule === sent.rule && each.state === 'firing' && !each.isMissing && sent.devices.includes(each.device),
       );
-      if (open) lines.push(`Still firing: ${activeText(open, mirror, directory, units, nowMs)}`);
+      // The other alert may be about a hidden metric.
+      if (open && isForStaff) lines.push('The alert is still firing.');
+      else if (open) lines.push(`Still firing: ${activeText(open, mirror, directory, units, nowMs)}`);
       if (isDelayed)
         lines.push(
           `Delayed since ${time(sent.atMs)}${sent.currentValue === undefined ? '' : '; the value is the latest'}.`,

@@ -115,6 +115,10 @@ POST /alerts/rules/:name/silence operator console alert.silence
 POST /alerts/rules/:name/ack operator console alert.ack
 POST /devices/:site/:device/away operator console device.away
 POST /alerts/contacts operator console alert.contact.add
+POST /alerts/own-contact operator console alert.contact.add
+POST /alerts/contact-test operator console alert.contact.test
+GET /alerts/services operator console
+POST /alerts/services operator console alert.contact.services
 DELETE /alerts/contacts/:name operator console alert.contact.remove
 DELETE /alerts/rules/:name/silence operator console alert.unsilence
 POST /alerts/rules/:name/test operator console alert.test

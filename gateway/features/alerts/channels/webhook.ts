@@ -19,7 +19,19 @@ export function sendWebhook(
   // Neither is good news, so they are not styled as a recovery.
   const state = isPast || isUnwatched ? 'firing' : notification.state;
   const severity = isUnwatched && json.severity !== 'info' ? 'warning' : json.severity;
-  const message = { title: titleOf(notification), text, state, severity, link, json };
+  const message = { title: titleOf(notification), text, state, severity, link, json, emergencyId: emergencyIdOf(json) };
   const { url = webhook.url, headers, body } = request(message, new URL(webhook.url));
   return callUrl(url, { headers: { ...headers, 'idempotency-key': id }, body, timeoutMs, hints, statusIn }, signal);
+}
+
+/** The call that stops the service from repeating a notification, if it does. */
+export function cancellationOf(webhook: Webhook, sent: Worded, signal: AbortSignal): (() => Promise<void>) | undefined {
+  const id = emergencyIdOf(sent);
+  const call = id === undefined ? undefined : serviceOf(webhook).cancel?.(id, new URL(webhook.url));
+  return call && (() => callUrl(call.url ?? webhook.url, call, signal));
+}
+
+/** A notice about the whole site names no device, and nobody could acknowledge it. */
+function emergencyIdOf({ id, state, severity = 'critical', devices }: Worded): string | undefined {
+  return state === 'firing' && severity === 'critical' && devices.length > 0 ? id.replace(/\W/g, '') : undefined;
 }

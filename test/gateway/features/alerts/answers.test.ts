@@ -11,7 +11,12 @@ let site: Site;
 let owner: WebhookReceiver;
 
 const contact = (url: string, replace = false) =>
-  site.settle(site.service.contacts.add({ name: 'owner', destination: { channel: 'webhook', url }, replace }, 'ada'));
+  site.settle(
+    site.service.setup.add(
+      { name: 'owner', destination: { channel: 'webhook', url }, replace },
+      { username: 'ada', role: 'operator' },
+    ),
+  );
 const ack = (request: AlertAckRequest = {}, sees?: Sees, rule = 'rule') =>
   site.settle(site.service.acknowledge(rule, request, 'ada', sees));
 const view = (sees?: Sees) => site.settle(site.service.view(sees));
@@ -89,7 +94,7 @@ describe('an unacknowledged alert', () => {
 
   it('escalates to a contact that an edit puts in a step that has passed', async () => {
     const destination = { channel: 'webhook', url: owner.url } as const;
-    await site.settle(site.service.contacts.add({ name: 'deputy', destination }, 'ada'));
+    await site.settle(site.service.setup.add({ name: 'deputy', destination }, { username: 'ada', role: 'operator' }));
     await site.add(ESCALATING);
     await report(0, 35 * S);
     const escalations = [{ afterMs: 30 * S, contact: 'deputy' }];

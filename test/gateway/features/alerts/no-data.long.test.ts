@@ -385,7 +385,9 @@ describe('a firing alert', () => {
       site.sent.flatMap(({ reminder, escalatedTo }) => (reminder || escalatedTo ? { reminder, escalatedTo } : []));
     const BOTH = { reminder: 1, escalatedTo: ['owner'] };
     beforeEach(async () => {
-      await site.settle(site.service.contacts.add({ name: 'owner', destination: hook() }, 'ada'));
+      await site.settle(
+        site.service.setup.add({ name: 'owner', destination: hook() }, { username: 'ada', role: 'operator' }),
+      );
       await site.add({ when: WARM, repeatMs: 2 * MINUTE, escalations: [{ afterMs: 2 * MINUTE, contact: 'owner' }] });
     });
 

@@ -2,40 +2,36 @@ import { useState } from 'preact/hooks';
 import { ALERTS } from '../../../../../core/operations/alerts.ts';
 import type { AlertContact } from '../../../../../core/protocol/alert-rules.ts';
 import { gateway } from '../../api.ts';
-import { Card, Empty, FormDialog, Table, TextField, UsedBy } from '../../components/index.ts';
-import { FieldError, nameFor } from '../../input.ts';
-import { useIsOperator } from '../../session.ts';
-import { DestinationFields, destinationsOf, NO_DESTINATIONS } from './destinations.tsx';
+import { Card, Empty, FormDialog, Table, UsedBy } from '../../components/index.ts';
+import { useGateway } from '../../hooks.ts';
+import { useIsOperator, useMayOperate } from '../../session.ts';
+import { ContactDialog } from './contact-dialog.tsx';
+import { ServicesDialog } from './contact-services.tsx';
 import { useRuleLabel } from './wording.ts';
 
-type Dialog = 'New contact' | 'Change' | 'Remove';
+type Dialog = 'Your phone' | 'New contact' | 'Services' | 'Change' | 'Remove';
+
+const noteOf = ({ staff, hasLeft }: AlertContact): string =>
+  staff ? ` (${hasLeft ? `gets nothing: ${staff} was removed` : `only alerts that ${staff} may see`})` : '';
 
 export function Contacts({ contacts, onChange }: { contacts: AlertContact[]; onChange: () => void }) {
   const [isOperator, labelOf] = [useIsOperator(), useRuleLabel()];
-  const [dialog, setDialog] = useState<Dialog>();
-  const [name, setName] = useState('');
-  const [form, setForm] = useState(NO_DESTINATIONS);
-  const button = (label: Dialog, contact = '') => {
-    const open = () => [setDialog(label), setName(contact), setForm(NO_DESTINATIONS)];
-    return (
-      <button type="button" class="quiet" aria-label={`${label} ${contact}`.trim()} onClick={open}>
-        {label}
-      </button>
-    );
-  };
-  const save = async (): Promise<void> => {
-    const [destination, another] = destinationsOf(form);
-    if (dialog === 'Remove') await gateway(ALERTS.removeContact, { params: { name } });
-    else if (!destination || another)
-      throw new FieldError('Webhook URL', 'Enter either a webhook URL or e-mail addresses.');
-    else
-      await gateway(ALERTS.addContact, {
-        body: { name: nameFor(name.trim(), []), destination, replace: dialog === 'Change' },
-      });
-    onChange();
-  };
+  const { data: services, reload } = useGateway(ALERTS.services, useMayOperate() ? {} : undefined);
+  const [[dialog, contact], setDialog] = useState<[Dialog?, (AlertContact | undefined)?]>([]);
+  const close = () => [setDialog([]), reload()];
+  const button = (label: Dialog, row?: AlertContact) => (
+    <button
+      type="button"
+      class="quiet"
+      aria-label={row && `${label} ${row.name}`}
+      onClick={() => setDialog([label, row])}
+    >
+      {label}
+    </button>
+  );
+  const own = (isOperator || services?.allowsStaff) && button('Your phone');
   return (
-    <Card title="Contacts" actions={isOperator && button('New contact')}>
+    <Card title="Contacts" actions={isOperator ? [own, button('New contact'), button('Services')] : own}>
       <Table
         label="Contacts"
         rows={contacts}
@@ -43,26 +39,28 @@ export function Contacts({ contacts, onChange }: { contacts: AlertContact[]; onC
         empty={<Empty title="No contacts yet. A rule can notify a contact at once, or when nobody answers." />}
         columns={[
           { label: 'Name', cell: (row) => <b>{row.name}</b> },
-          { label: 'Reached by', cell: (row) => row.label },
+          { label: 'Reached by', cell: (row) => row.label + noteOf(row) },
           { label: 'Rules', class: 'wide', cell: (row) => row.rules.map(labelOf).join(', ') || 'none' },
           isOperator && {
             label: 'Actions',
             class: 'row-actions',
-            cell: (row) => [button('Change', row.name), row.rules.length === 0 && button('Remove', row.name)],
+            cell: (row) => [button('Change', row), row.rules.length === 0 && button('Remove', row)],
           },
         ]}
       />
-      {dialog && (
+      {dialog === 'Services' && services && <ServicesDialog services={services} onClose={close} />}
+      {dialog && dialog !== 'Services' && dialog !== 'Remove' && (
+        <ContactDialog isMine={dialog === 'Your phone'} contact={contact} onClose={close} />
+      )}
+      {dialog === 'Remove' && contact && (
         <FormDialog
-          title={dialog === 'New contact' ? dialog : `${dialog} ${name}`}
-          submitLabel={dialog === 'Remove' ? 'Remove contact' : 'Save contact'}
-          isDanger={dialog === 'Remove'}
-          onSubmit={save}
-          onClose={() => setDialog(undefined)}
+          title={`Remove ${contact.name}`}
+          submitLabel="Remove contact"
+          isDanger
+          onSubmit={() => gateway(ALERTS.removeContact, { params: { name: contact.name } }).then(onChange)}
+          onClose={close}
         >
-          {dialog === 'New contact' && <TextField label="Name" required value={name} onInput={setName} />}
-          {dialog !== 'Remove' && <DestinationFields form={form} onChange={setForm} />}
-          {dialog !== 'New contact' && <UsedBy contact={name} remove={String(dialog === 'Remove')} />}
+          <UsedBy contact={contact.name} remove="true" />
         </FormDialog>
       )}
     </Card>

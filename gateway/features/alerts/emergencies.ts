@@ -1,0 +1,49 @@
+import type { AlertDestination, AlertNotification } from '../../../core/protocol/index.ts';
+import { type Clock, OnDemandTimer } from '../../../core/time/index.ts';
+import { cancellationOf, DeliveryError } from './channels/index.ts';
+import type { Mirror } from './mirror.ts';
+import { activeAlerts } from './views.ts';
+
+const CHECK_MS = 5_000;
+/** Longer than any service repeats a message. */
+const KEPT_MS = 3_600_000;
+const RINGING_MAX = 1_000;
+
+/**
+ * Stops a phone from repeating a message once its alerts are over, acknowledged or silenced. A message that is forgotten, at a
+ * restart or at the limit, repeats until it is answered on the phone or expires.
+ */
+export class Emergencies {
+  readonly #ringing = new Set<{ sent: AlertNotification; untilMs: number; cancel: () => Promise<void> }>();
+  readonly #timer: OnDemandTimer;
+  readonly #clock: Clock;
+  readonly #stopped: AbortSignal;
+
+  constructor({ mirror, clock }: { mirror: Mirror; clock: Clock }, stopped: AbortSignal) {
+    [this.#clock, this.#stopped] = [clock, stopped];
+    this.#timer = new OnDemandTimer(clock, CHECK_MS, () => void this.#check(mirror));
+    stopped.addEventListener('abort', () => this.#timer.cancel());
+  }
+
+  note(destination: AlertDestination, sent: AlertNotification): void {
+    const cancel = destination.channel === 'webhook' && cancellationOf(destination, sent, this.#stopped);
+    if (!cancel || this.#ringing.size >= RINGING_MAX || this.#stopped.aborted) return;
+    this.#ringing.add({ sent, cancel, untilMs: this.#clock.monotonicMs() + KEPT_MS });
+    this.#timer.arm();
+  }
+
+  async #check(mirror: Mirror): Promise<void> {
+    for (const each of this.#ringing) if (this.#clock.monotonicMs() > each.untilMs) this.#ringing.delete(each);
+    const open = activeAlerts(mirror, this.#clock.wallMs()).filter(
+      ({ state, ack, isSilenced }) => state === 'firing' && !ack && !isSilenced,
+    );
+    // The start identifies the alert of a renamed device.
+    const isOpen = ({ rule, count, devices, sinceMs }: AlertNotification): boolean =>
+      open.some((it) => it.rule === rule && (count > 1 || devices.includes(it.device) || it.sinceMs === sinceMs));
+    for (const each of [...this.#ringing].filter(({ sent }) => !isOpen(sent))) {
+      if (!this.#ringing.delete(each)) continue;
+      await each.cancel().catch((error) => error instanceof DeliveryError && !error.isFinal && this.#ringing.add(each));
+    }
+    if (this.#ringing.size > 0 && !this.#stopped.aborted) this.#timer.arm();
+  }
+}
