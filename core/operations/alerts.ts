@@ -24,6 +24,25 @@ export type MetricAlerts = z.output<typeof metricAlerts>;
 const ackResult = z.object({ when: z.string(), devices: z.array(z.string()) });
 export type AckResult = z.output<typeof ackResult>;
 
+const previewRequest = rules.alertRuleRequestSchema.pick({
+  when: true,
+  until: true,
+  forMs: true,
+  hysteresis: true,
+  devices: true,
+  exclude: true,
+  locations: true,
+});
+export type AlertPreviewRequest = z.output<typeof previewRequest>;
+
+const preview = z.object({
+  firings: z.number(),
+  isFiring: z.boolean(),
+  lastFiredMs: z.number().optional(),
+  days: z.number().describe('How many of the 7 days have readings.'),
+});
+export type AlertPreview = z.output<typeof preview>;
+
 export const ALERTS = {
   view: operation('GET /alerts', 'Alert rules, pending and firing alerts, and delivery counters.', {
     ...filtered,
@@ -38,6 +57,11 @@ export const ALERTS = {
     ...change,
     audit: 'alert.add',
     body: rules.alertRuleRequestSchema,
+  }),
+  preview: operation('POST /alerts/preview', 'How often a rule would have fired in the last 7 days.', {
+    console: true,
+    body: previewRequest,
+    response: preview,
   }),
   edit: operation('POST /alerts/rules/:name', "Change some of an alert rule's settings.", {
     ...ofRule,

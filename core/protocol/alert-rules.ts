@@ -322,6 +322,8 @@ export const alertNotificationSchema = alertEventSchema.omit({ isSilenced: true,
   currentValue: z.number().optional(),
   /** `resolved` without a recovery: the device was removed, put away or left the rule. */
   isUnwatched: z.boolean().optional(),
+  /** In a notice to the site's contact: the rule that staff have silenced. */
+  silencedRule: z.string().optional(),
   hasAckExpired: z.boolean().optional(),
   /** The alert's page in the console, if the site has a public URL. */
   url: z.string().optional(),

@@ -15,8 +15,13 @@ export interface Draft<T> {
   act?: Act | undefined;
 }
 
+type EntryOf = (key: string) => Promise<KeyValue | undefined>;
+
 /** `revision` is the record's, and 0 if there is none. A damaged record has a revision, and is passed as undefined. */
-type Next<T, After> = (known: T | undefined, draft: Draft<T> & { revision: number }) => After | Promise<After>;
+type Next<T, After> = (
+  known: T | undefined,
+  draft: Draft<T> & { revision: number; entryOf: EntryOf },
+) => After | Promise<After>;
 
 export const isSame = (one: unknown, other: unknown): boolean => JSON.stringify(one) === JSON.stringify(other);
 
@@ -52,16 +57,14 @@ export class Collection<T = unknown> {
   change<After extends T | undefined>(id: string, act: Act | undefined, next: Next<T, After>): Promise<After> {
     return this.transact(async (draft, entryOf) => {
       const revision = (await entryOf(this.declaration.prefix + id))?.modRevision ?? 0;
-      const after = await next(await draft.get(id), Object.assign(draft, { act, revision }));
+      const after = await next(await draft.get(id), Object.assign(draft, { act, revision, entryOf }));
       draft.set(id, after);
       return after;
     });
   }
 
   /** Runs `plan` until its draft commits, in one transaction with the audit entry. `entryOf` reads and guards any key. */
-  async transact<Result>(
-    plan: (draft: Draft<T>, entryOf: (key: string) => Promise<KeyValue | undefined>) => Promise<Result>,
-  ): Promise<Result> {
+  async transact<Result>(plan: (draft: Draft<T>, entryOf: EntryOf) => Promise<Result>): Promise<Result> {
     const { prefix, head, auditsUnchanged } = this.declaration;
     const { group, keys } = this.#deps;
     for (;;) {

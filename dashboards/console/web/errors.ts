@@ -11,9 +11,9 @@ const FLAG = /(?<![^\s`(])--([a-z][a-z-]+)/g;
 const SCHEMA_FAULTS = [/^✖ (?<text>.+)\n +→ at (?<key>\w+)/, /^(?<key>[\w ]+)[\w.]*: (?<text>.+?)(?:; \w+: .*)?$/];
 
 function fieldFor(key: string | undefined, fields: readonly FieldName[]): FieldName | undefined {
-  return fields.find(
-    ({ label, name }) => key && [label, label.toLowerCase(), ...(name?.split(' ') ?? [])].includes(key),
-  );
+  if (!key) return undefined;
+  const named = fields.find(({ name }) => name?.split(' ').includes(key));
+  return named ?? fields.find(({ label }) => [label, label.toLowerCase()].includes(key));
 }
 
 /** Replaces flags with the labels of their fields, and omits the clauses that need a terminal. May be empty. */

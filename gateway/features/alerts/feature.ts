@@ -40,7 +40,7 @@ export const alerts: Feature<Running & { service: AlertService | undefined }> = 
     engine?.start();
     return {
       service,
-      routes: (app) => alertRoutes(app, service, site.devices.inPath),
+      routes: (app) => alertRoutes(app, service, site.devices.inPath, site),
       observe(batch, from, to) {
         engine?.excursions.note(batch, from, to);
         if (engine?.watcher.hasAnomalyRules) engine.watcher.noteAnomalies(batch, from, to, anomalies);

@@ -5,6 +5,7 @@ export { downtimeEvents, downtimeOf } from './downtime.ts';
 export { clockFindings, noDataFindings } from './findings.ts';
 export { checksOn } from './metric-alerts.ts';
 export { fillAlertMetrics } from './metrics.ts';
+export { storedSamples } from './past/samples.ts';
 export { deviceLabel } from './plain-words.ts';
 export { notifySaved } from './saved-destinations.ts';
 export { AlertService } from './service.ts';

@@ -3,12 +3,15 @@ import type { z } from 'zod';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { ALERTS } from '../../../core/operations/alerts.ts';
 import { router } from '../../api/router.ts';
+import { openSource } from '../../history/index.ts';
+import type { Site } from '../../wiring/index.ts';
 import type { AlertService } from './index.ts';
 
 export function alertRoutes(
   app: FastifyInstance,
   alerts: AlertService | undefined,
   inPath: (params: { site: string; device: string }) => string,
+  { config, clock }: Pick<Site, 'config' | 'clock'>,
 ): void {
   const route = router(app, { invalid });
   const service = (): AlertService => {
@@ -20,9 +23,19 @@ export function alertRoutes(
   route(ALERTS.history, ({ query, sees }) => service().history(query, sees));
   route(ALERTS.ofMetric, ({ query, sees }) => service().ofMetric(query, sees));
   route(ALERTS.add, ({ body, user }) => service().add(body, user));
+  route(ALERTS.preview, async ({ body }, _request, reply) => {
+    const { source, readers } = openSource({ ...config, clock });
+    try {
+      return await service().preview(body, { source, isCancelled: () => reply.raw.destroyed });
+    } finally {
+      for (const reader of readers) reader.close();
+    }
+  });
   route(ALERTS.edit, ({ params, body, user }) => service().edit(params.name, body, user));
   route(ALERTS.remove, ({ params, user }) => service().remove(params.name, user));
-  route(ALERTS.silence, ({ params, body, user, sees }) => service().silence(params.name, body, user, sees));
+  route(ALERTS.silence, ({ params, body, user, sees }, { identity }) =>
+    service().silence(params.name, body, user, sees, identity?.role === 'staff'),
+  );
   route(ALERTS.unsilence, ({ params, query, user, sees }) => service().unsilence(params.name, user, query, sees));
   route(ALERTS.ack, ({ params, body, user, sees }) => service().acknowledge(params.name, body, user, sees));
   route(ALERTS.away, ({ params, body, user }) => service().setAway(inPath(params), body.isAway, user));

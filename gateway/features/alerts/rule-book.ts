@@ -38,6 +38,7 @@ export type RuleRequest = z.output<typeof alertRuleRequestSchema>;
 export type RuleChange = z.output<typeof alertRuleChangeSchema>;
 
 type Policy = Audience & Pick<RuleRecord, 'label' | 'severity' | 'repeatMs' | 'ackForMs'>;
+type Draft = Parameters<Parameters<Collection<RuleRecord>['change']>[2]>[1];
 type Silence = { device: string; between?: string };
 
 export interface RuleBookOptions {
@@ -157,8 +158,14 @@ export class RuleBook {
     await this.#change(name, act, (_, { revision }) => void existing(name, revision || undefined));
   }
 
-  /** `devices` replaces the request's pattern. */
-  silence(name: string, request: AlertSilenceRequest, by: string, devices?: string[]): Promise<RuleRecord> {
+  /** `devices` replaces the request's pattern. `alongside` may add writes to the transaction. */
+  silence(
+    name: string,
+    request: AlertSilenceRequest,
+    by: string,
+    devices?: string[],
+    alongside?: (rule: RuleRecord, draft: Draft) => Promise<void>,
+  ): Promise<RuleRecord> {
     const { forMs, between, days, device = '*', reason } = request;
     if ((forMs === undefined) === (between === undefined) || (days && !between))
       throw new LatticeError(
@@ -170,8 +177,9 @@ export class RuleBook {
     const once = { ...note, sinceMs: nowMs, untilMs: nowMs + (forMs ?? 0) };
     const recurring = between && { ...note, between, ...(days && { days }) };
     const details = { ...(recurring || once), ...(devices && { devices }) };
-    return this.#change(name, { act: ALERTS.silence.audit, details }, (known) => {
+    return this.#change(name, { act: ALERTS.silence.audit, details }, async (known, draft) => {
       const rule = existing(name, known);
+      await alongside?.(rule, draft);
       const patterns = devices ?? this.#patternsOf(rule, device);
       const added = <T extends Silence>(silence: T, list: T[] = []): T[] => {
         const others = list.filter((each) => each.between !== between || !patterns.includes(each.device));
@@ -245,7 +253,7 @@ export class RuleBook {
   #change<T extends RuleRecord | undefined>(
     name: string,
     { act, details }: Act,
-    next: (known: RuleRecord | undefined, draft: { revision: number }) => T,
+    next: (known: RuleRecord | undefined, draft: Draft) => T | Promise<T>,
   ): Promise<T> {
     return this.#options.rules.change(name, { act, details: { name, ...details } }, next);
   }

@@ -1,9 +1,15 @@
 import { z } from 'zod';
 import type { Sees } from '../../../core/auth/index.ts';
+import { tryParseJson } from '../../../core/bytes/index.ts';
 import { inSlices } from '../../../core/collections/index.ts';
 import { LatticeError, messageOf } from '../../../core/errors/index.ts';
 import type { TimeRange } from '../../../core/history/index.ts';
-import { type AckResult, ALERTS, type MetricAlerts } from '../../../core/operations/alerts.ts';
+import {
+  type AckResult,
+  ALERTS,
+  type AlertPreviewRequest,
+  type MetricAlerts,
+} from '../../../core/operations/alerts.ts';
 import type { AlertAckRequest, AlertUnsilence } from '../../../core/protocol/alert-rules.ts';
 import type { HeartbeatRequest, HeartbeatView } from '../../../core/protocol/heartbeat.ts';
 import {
@@ -23,6 +29,7 @@ import type { Coordinator } from '../../cluster/coordination/index.ts';
 import { Collections } from '../../collections/index.ts';
 import type { DeviceEntry } from '../../devices/registry/index.ts';
 import type { Edit } from '../../edits/index.ts';
+import { SETTING_KEYS } from '../../settings/index.ts';
 import { ALERT_RULES, AWAY, CONTACTS, HEARTBEAT } from './collection.ts';
 import { ContactSetup } from './contact-setup.ts';
 import { type Caller, Contacts } from './contacts.ts';
@@ -46,12 +53,14 @@ import { type Archived, completeSinceMs, eventsOf, isRecorded, versionAt } from 
 import { Engine, type EngineOptions } from './engine.ts';
 import { metricAlerts } from './metric-alerts.ts';
 import { movedEvents, presentName } from './moves.ts';
+import { type PreviewOptions, preview } from './past/preview.ts';
 import type { Version } from './past/replay.ts';
 import { RuleLog } from './past/rule-log.ts';
-import { plainWords } from './plain-words.ts';
-import { type EventRecord, HEAD_KEY, stateWrites, targetsOf } from './records.ts';
+import { deviceLabel, plainWords } from './plain-words.ts';
+import { type EventRecord, HEAD_KEY, put, stateWrites, targetsOf } from './records.ts';
 import { existing, plain, RuleBook, type RuleChange, type RuleRequest } from './rule-book.ts';
 import { Scoped } from './scoped.ts';
+import { silenceNotice } from './silence-notice.ts';
 import { activeAlerts, activeText, deliveriesOf, type HistoryQuery, historyOf, ruleView } from './views.ts';
 import { ALIKE_MAX, type WarningSources, warningsOf } from './warnings.ts';
 
@@ -189,6 +198,15 @@ export class AlertService {
     return this.#started(await this.#book.add({ ...request, when: this.#clarified(request.when), until }, by));
   }
 
+  async preview(request: AlertPreviewRequest, store: Pick<PreviewOptions, 'source' | 'isCancelled'>) {
+    const { site, clock, devices, labels, entryOf: entry } = this.#options;
+    await labels.load();
+    const names = () => Array.from(devices.lastSeen(site), ([name]) => name).filter((name) => !isProbe(name));
+    const [when, until] = [this.#clarified(request.when), request.until && this.#clarified(request.until)];
+    const [{ locationOf }, toMs] = [this.engine.directory, Math.floor(clock.wallMs())];
+    return preview({ ...request, when, until }, { ...store, directory: { names, entry }, locationOf, toMs });
+  }
+
   async edit(name: string, change: RuleChange, by: string): Promise<AlertRule> {
     await this.contacts.check(...contactsOf(change));
     const clarified = { ...change };
@@ -213,9 +231,30 @@ export class AlertService {
     return this.#book.remove(name, by);
   }
 
-  async silence(name: string, request: AlertSilenceRequest, by: string, sees?: Sees): Promise<AlertRule> {
+  /** A long silence by staff commits together with its notice to the site's contact. */
+  async silence(
+    name: string,
+    request: AlertSilenceRequest,
+    by: string,
+    sees?: Sees,
+    isStaff = false,
+  ): Promise<AlertRule> {
     const devices = await this.#ownDevices(name, request.device, sees);
-    return this.#shown(await this.#book.silence(name, request, by, devices), sees);
+    const [{ site, clock }, { mirror, evaluator, directory }] = [this.#options, this.engine];
+    const device = (devices ?? [request.device ?? '*']).map((each) => deviceLabel(each, directory)).join(', ');
+    const record = await this.#book.silence(name, request, by, devices, async (rule, { writes, entryOf }) => {
+      if (!isStaff) return;
+      const contact = tryParseJson((await entryOf(SETTING_KEYS.value('notify')))?.value ?? '', z.string());
+      const notice = silenceNotice(
+        rule,
+        { ...request, device },
+        { site, by, contact, atMs: Math.floor(clock.wallMs()) },
+      );
+      if (!notice) return;
+      const head = { ...mirror.head, ...JSON.parse((await entryOf(HEAD_KEY))?.value ?? '{}') };
+      writes.push(...evaluator.enqueue(notice, head), put(HEAD_KEY, head));
+    });
+    return this.#shown(record, sees);
   }
 
   async unsilence(name: string, by: string, which: AlertUnsilence = {}, sees?: Sees): Promise<AlertRule> {

@@ -3,7 +3,7 @@ import type { Source } from '../../../core/history/index.ts';
 import type { AutomationPreview } from '../../../core/protocol/automations.ts';
 import { DAY_MS } from '../../../core/time/units.ts';
 import type { DeviceEntry } from '../../devices/registry/index.ts';
-import { readsField } from '../alerts/core/index.ts';
+import { storedSamples } from '../alerts/index.ts';
 import { refuse } from './actions.ts';
 import { type Directory, inputsFrom } from './core/condition.ts';
 import { NEW_CONTROL, step } from './core/controller.ts';
@@ -14,7 +14,7 @@ import { Schedule } from './core/schedule.ts';
 /** The replay starts this much earlier, so that the day begins with known inputs and running timers. */
 const LEAD_MS = 3 * 3_600_000;
 const TICK_MS = 10_000;
-const MAX = { devices: 20, samples: 200_000, runs: 2_000, stepsPerTurn: 100 };
+const MAX = { runs: 2_000, stepsPerTurn: 100 };
 
 export interface ReplayOptions {
   directory: Directory & { names(): string[] };
@@ -29,7 +29,12 @@ export async function replay(rule: Rule, options: ReplayOptions): Promise<Automa
   const { directory, timeZone, toMs, isCancelled } = options;
   const day: AutomationPreview = { fromMs: toMs - DAY_MS, toMs, runs: [], unknownMs: 0 };
   let [nowMs, control] = [day.fromMs - LEAD_MS, NEW_CONTROL];
-  const { entries, samples } = await historyOf(rule, nowMs, options);
+  const { entries, samples } = await storedSamples(
+    (device) => inputsFrom(rule, device, directory),
+    nowMs,
+    options,
+    refuse,
+  );
   const now = () => ({ nowMs, wallMs: nowMs, isTimeKnown: true });
   const inputs = new Inputs({ ...directory, entry: (device) => entries.get(device) }, { rules: new Map(), now });
   const schedule = new Schedule(rule, timeZone);
@@ -53,30 +58,4 @@ export async function replay(rule: Rule, options: ReplayOptions): Promise<Automa
     else if (control.isOn && day.runs.push([startMs, nowMs]) > MAX.runs) refuse(`It has over ${MAX.runs} runs a day.`);
   }
   return day;
-}
-
-/** The rule's devices, and their samples with the newest first. */
-async function historyOf(rule: Rule, fromMs: number, { directory, source, toMs }: ReplayOptions) {
-  const [entries, samples] = [new Map<string, DeviceEntry>(), [] as Sample[]];
-  for (const device of directory.names()) {
-    const inputs = inputsFrom(rule, device, directory);
-    const entry = inputs.length > 0 && directory.entry(device);
-    if (!entry) continue;
-    const metrics = Object.keys(entry.metrics).filter((name) => inputs.some((input) => readsField(input, name, entry)));
-    if (metrics.length === 0) continue;
-    // Availability is not stored. A device that reports it is assumed to have been online.
-    entries.set(device, { ...entry, availability: entry.availability && 'online' });
-    if (entries.size > MAX.devices) refuse(`It reads over ${MAX.devices} sensors.`);
-    for (const field of (await source.fields(device)).keys()) {
-      const metric = metrics.find((name) => field === name || field === `${name}_text`);
-      if (metric === undefined) continue;
-      const isBoolean = typeof entry.metrics[metric] === 'boolean';
-      for await (const page of source.rows({ device, fields: [field], fromMs, toMs })) {
-        for (const [atMs, value = null] of page)
-          samples.push({ device, metric, atMs, value: isBoolean && typeof value === 'number' ? value !== 0 : value });
-        if (samples.length > MAX.samples) refuse('Its sensors have too many readings.');
-      }
-    }
-  }
-  return { entries, samples: samples.sort((a, b) => b.atMs - a.atMs) };
 }

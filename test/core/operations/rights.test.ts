@@ -109,6 +109,7 @@ DELETE /data/report-mails/:id operator console report.mail.remove
 GET /alerts reader console
 GET /alerts/rules reader console
 POST /alerts/rules operator console alert.add
+POST /alerts/preview operator console
 POST /alerts/rules/:name operator console alert.edit
 DELETE /alerts/rules/:name operator console alert.remove
 POST /alerts/rules/:name/silence operator console alert.silence

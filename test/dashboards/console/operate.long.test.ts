@@ -123,6 +123,7 @@ describeWithPeers('a site that is run from the browser', ['chromium', 'mosquitto
   it('fires and recovers once, though the owning gateway is killed while the alert is pending', async () => {
     await press(named('link', 'Alerts'));
     await page.getByRole('button', { name: 'New rule' }).first().click();
+    await page.getByText('Advanced').click();
     await type('Name', 'warm');
     await type('Condition', 'temperature > -15');
     await type('Duration', '10s');

@@ -125,8 +125,13 @@ describeWithPeers('the pages of the console, on a real site', ['chromium'], () =
 
   it('creates and tests a rule by keyboard, and shows it firing', async () => {
     await press(button('New rule'));
+    const sensor = page.getByLabel('When', { exact: true });
+    expect(await sensor.inputValue()).toBe('freezer');
+    await sensor.selectOption('Any sensor');
+    await press(page.getByText('Advanced'));
     await type('Name', 'warm');
     await type('Condition', 'temperature >');
+    await type('Duration', '0');
     await type('Webhook URL', `http://127.0.0.1:${(webhook.address() as AddressInfo).port}/secret`);
     await page.keyboard.press('Enter');
     await page.getByRole('dialog').getByRole('alert').waitFor();
@@ -148,8 +153,9 @@ describeWithPeers('the pages of the console, on a real site', ['chromium'], () =
 
   it('edits the rule with pickers, and keeps its destination', async () => {
     await press(button('Edit warm'));
-    await page.getByLabel('Quantity or metric').selectOption('any temperature');
-    await page.getByLabel('Operator').selectOption('>=');
+    await press(page.getByText('Advanced'));
+    await page.getByLabel('Reading', { exact: true }).selectOption('any temperature');
+    await page.getByLabel('Is', { exact: true }).selectOption('>=');
     await page.getByLabel('Add a device').selectOption('freezer');
     await type('Until', 'any temperature < -18');
     await audit('edit-rule');
@@ -280,6 +286,7 @@ describeWithPeers('the pages of the console, on a real site', ['chromium'], () =
     await press(button('It arrived'));
     await button('Change owner').waitFor();
     await button('Edit warm').click();
+    await page.getByText('Advanced').click();
     await page.getByLabel('Severity').selectOption('warning');
     await page.getByLabel('Remind every').fill('30m');
     await page.getByLabel('If nobody acknowledges').selectOption('owner');

@@ -182,6 +182,7 @@ describeWithPeers('the consoles of a hub and its site', ['chromium'], () => {
   it('adds a rule for silent sites', async () => {
     await follow('Alerts');
     await click('New rule');
+    await page.getByText('Advanced').click();
     await page.getByLabel('Name', { exact: true }).fill('Lost');
     await page.getByLabel('Notify when').selectOption('site silent');
     await page.getByLabel('Sites', { exact: true }).fill('shop');

@@ -122,6 +122,7 @@ export const USES: Use[] = [
   covers('alert add r$level --when level>$level --device $name --json'),
   { run: 'GET /uses?devices=$name', shows: 'alert rule r$level', unknown: '"usedBy":\\[\\]' },
   covers('POST /alerts/rules {"name":"r$level","when":"level > $level","devices":["$name"],"replace":true}'),
+  { run: 'POST /alerts/preview {"when":"level > 0","devices":["$name"]}', shows: '"days":[1-7]', unknown: '"days":0' },
   covers('alert edit r$level --device $name --json'),
   covers('POST /alerts/rules/r$level {"devices":["$name"]}'),
   level('GET /alerts/metric?device=$name&metric=level'),

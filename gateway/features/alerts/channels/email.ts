@@ -4,7 +4,8 @@ import type { SendMailOptions } from 'nodemailer';
 import { certificatesIn } from '../../../../core/files/index.ts';
 import { hostOf, isLoopback } from '../../../../core/net/index.ts';
 import type { AlertDestination } from '../../../../core/protocol/index.ts';
-import { connectionFault, DeliveryError, loginOf, SITE_PROBLEM, TIMEOUT_MS, titleOf, type Worded } from './message.ts';
+import { connectionFault, DeliveryError, loginOf, SITE_PROBLEM, TIMEOUT_MS, type Worded } from './message.ts';
+import { titleOf } from './title.ts';
 
 type Email = Extract<AlertDestination, { channel: 'email' }>;
 

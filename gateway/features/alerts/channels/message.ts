@@ -21,21 +21,6 @@ export class DeliveryError extends Error {
 /** `words` is for people, and is not part of the JSON payload. */
 export type Worded = AlertNotification & { words?: Record<'rule' | 'device' | 'when' | 'text' | 'since', string> };
 
-/** One line, with labels that may need encoding in a header. */
-export function titleOf(notification: Worded): string {
-  const { state, severity = 'critical', isPast, escalatedTo, reminder, count, isMissing } = notification;
-  if (notification.when === SITE_PROBLEM)
-    return `Lattice at ${notification.site}${state === 'firing' ? ' needs attention' : ': a problem is over'}`;
-  const { rule, device } = notification.words ?? notification;
-  const subject = count > 1 ? `${count} ${isMissing ? 'devices' : 'alerts'}` : device;
-  if (notification.isUnwatched) return `[NOT WATCHED] ${rule}: ${subject}`;
-  const level = state === 'firing' && severity !== 'critical' ? severity : state;
-  const kind = (isPast && 'past') || (escalatedTo && 'escalated') || (reminder && 'reminder') || level;
-  // A phone shows only the start of a title, and "[RESOLVED] Freezer too warm" would be a false all-clear.
-  const topic = isMissing ? `${state === 'firing' ? 'No data' : 'Data again'} for ${rule}` : rule;
-  return `[${kind.toUpperCase()}] ${topic}${isMissing && subject === 'site' ? '' : `: ${subject}`}`;
-}
-
 /** The user and password of a URL. An invalid `%` escape is kept literally. */
 export function loginOf({ username, password }: URL): { user: string; pass: string } | undefined {
   return username === '' && password === '' ? undefined : { user: decode(username), pass: decode(password) };

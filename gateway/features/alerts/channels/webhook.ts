@@ -1,7 +1,8 @@
 import type { AlertDestination } from '../../../../core/protocol/index.ts';
 import { serviceOf } from '../../../../core/webhooks/index.ts';
 import { callUrl } from './http.ts';
-import { titleOf, type Worded } from './message.ts';
+import type { Worded } from './message.ts';
+import { titleOf } from './title.ts';
 
 type Webhook = Extract<AlertDestination, { channel: 'webhook' }>;
 

@@ -65,7 +65,7 @@ export {
 } from './site-levels.ts';
 export { keyOf, NO_DEVICE, subjectOf } from './subject.ts';
 export { type Names, notificationOf } from './summary.ts';
-export { defaultHysteresis, type Input, isBatteryLow, parseThreshold, type Threshold } from './threshold.ts';
+export { defaultHysteresis, type Input, isBatteryLow, parseThreshold, refuse, type Threshold } from './threshold.ts';
 export { checkThreshold, withUntil } from './until.ts';
 export { alertVerdictOf, type Latest, readsField, type Sample, samplesIn, type Verdict, verdictOf } from './verdict.ts';
 export { amount, causeText, metricLabel, unitOf } from './wording.ts';

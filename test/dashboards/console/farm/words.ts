@@ -37,9 +37,11 @@ export default (farm: Farm): void => {
     it('alerts on an open door under a free name, on a phone', async () => {
       const page = await farm.open('/alerts', { width: 390 });
       await page.getByRole('button', { name: 'New rule' }).click();
+      await page.getByText('Advanced').click();
       await page.getByLabel('Name', exact).fill('Tür left <open>');
-      await page.getByLabel('Quantity or metric').selectOption('contact');
-      await page.getByLabel('Value', exact).selectOption({ label: 'open' });
+      await page.getByLabel('Reading', exact).selectOption('contact');
+      await page.getByLabel('Is', exact).selectOption({ label: 'open' });
+      await page.getByLabel('For', exact).selectOption('no time at all');
       await page.getByLabel('Devices', exact).fill('Greenhouse door');
       await page.getByLabel('Webhook URL').fill('nowhere');
       await page.keyboard.press('Enter');
@@ -75,10 +77,12 @@ export default (farm: Farm): void => {
         .toContain('"us"');
       const page = await farm.open('/alerts');
       await page.getByRole('button', { name: 'New rule' }).click();
+      await page.getByText('Advanced').click();
       await page.getByLabel('Name', exact).fill('Too warm');
       await page.getByLabel('Add a device').selectOption('cold-room');
-      await page.getByLabel('Operator').selectOption('>');
-      await page.getByLabel('Value', exact).pressSequentially('46,4');
+      await page.getByLabel('Reading', exact).selectOption('any temperature');
+      await page.getByLabel('For', exact).selectOption('no time at all');
+      await page.getByLabel('Limit', exact).pressSequentially('46,4');
       const condition = page.getByLabel('Condition', exact);
       expect(await condition.inputValue()).toBe('any temperature > 46.4 °F');
       const until = page.getByLabel('Until', exact);
@@ -102,7 +106,7 @@ export default (farm: Farm): void => {
       await expect
         .poll(() => webhook.requests[0])
         .toMatchObject({
-          headers: { title: '[FIRING] Too warm: Cold room' },
+          headers: { title: 'Alarm: Too warm (Cold room)' },
           body: 'Cold room (Cold store): Temperature is 49.1 °F, above 46.4 °F',
         });
     });

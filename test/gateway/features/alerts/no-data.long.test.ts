@@ -52,16 +52,16 @@ describe('a phone gets no false all-clear', () => {
 
   it('when a dead sensor returns warm', async () => {
     await wait(5 * MINUTE);
-    expect(await last()).toContain('[FIRING] No data for rule: a\n');
+    expect(await last()).toContain('No data from a for the alarm “rule”\n');
     await report('a', 30 * S, { temperature: 4 });
-    expect(await last()).toMatch(/^\[RESOLVED] Data again for rule: a\n.*\nStill firing: .* is 4 °C/);
+    expect(await last()).toMatch(/^Data again from a for the alarm “rule”\n.*\nStill firing: .* is 4 °C/);
     expect((await site.service.view()).active).toMatchObject([{ value: -10, currentValue: 4 }]);
   });
 
   it('when a warm sensor leaves the rule', async () => {
     await site.label('a', { location: 'Shop 1' });
     await until(() => phone.requests.length > 1);
-    expect(phone.requests[1]?.headers).toMatchObject({ title: '[NOT WATCHED] rule: a', tags: 'warning' });
+    expect(phone.requests[1]?.headers).toMatchObject({ title: 'No longer watched: rule (a)', tags: 'warning' });
   });
 });
 

@@ -28,8 +28,8 @@ describeWithNtfy('alerts through ntfy', () => {
 
     const click = 'https://farm.example/alerts/thaw';
     expect(await ntfy.messages()).toMatchObject([
-      { title: '[FIRING] Kühlraum 🧊: freezer', priority: 4, click, message: expect.stringContaining('4 °C') },
-      { title: '[RESOLVED] Kühlraum 🧊: freezer', priority: 3, click, message: expect.stringContaining('-20 °C') },
+      { title: 'Alarm: Kühlraum 🧊 (freezer)', priority: 4, click, message: expect.stringContaining('4 °C') },
+      { title: 'Over: Kühlraum 🧊 (freezer)', priority: 3, click, message: expect.stringContaining('-20 °C') },
     ]);
     await node.cli(`alert contact add owner --replace --format ntfy --webhook ${ntfy.url().replace('ann', 'bob')}`);
     await expect(node.cli('alert test thaw')).rejects.toThrow('check the login');
@@ -45,7 +45,7 @@ describeWithNtfy('alerts through ntfy', () => {
       new AbortController().signal,
     );
     expect(await ntfy.messages()).toMatchObject([
-      { title: `[FIRING] ${name}: ${name}`, message: expect.stringMatching(/^冷{1000,}…$/) },
+      { title: `Alarm: ${name} (${name})`, message: expect.stringMatching(/^冷{1000,}…$/) },
     ]);
   });
 });

@@ -163,7 +163,7 @@ describeWithNtfy("the site's contact", () => {
       await pass(8);
       await node.up();
       await pass(4);
-      expect((await unread()).map(({ title }) => title?.split(':')[0])).toEqual(['[FIRING] nodes', '[RESOLVED] nodes']);
+      expect((await unread()).map(({ title }) => title?.split(' (')[0])).toEqual(['Alarm: nodes', 'Over: nodes']);
     },
     400_000,
   );

@@ -15,9 +15,27 @@ const SEVERITIES = [
 
 /** The rule form's fields for severity, contacts, reminders and escalation. `read` omits unused keys, which older gateways refuse. */
 export function usePolicy(rule: AlertRule | undefined, isWarning: boolean) {
-  const names = useAlerts().data?.contacts?.map(({ name }) => name) ?? [];
+  const known: { name: string; isMine?: boolean | undefined; isDefault?: boolean | undefined }[] =
+    useAlerts().data?.contacts ?? [];
+  const names = known.map(({ name }) => name);
   const [severity, setSeverity] = useState(rule?.severity);
-  const [contacts, setContacts] = useState(rule?.contacts);
+  const [picked, setContacts] = useState<string[]>();
+  const first = known.find(({ isDefault }) => isDefault) ?? known[0];
+  const contacts = picked ?? (rule ? rule.contacts : first && [first.name]);
+  const wordOf = (list: string): string =>
+    list
+      .split(',')
+      .map((name) => (known.some((each) => each.name === name && each.isMine) ? 'me' : name))
+      .join(' and ');
+  const told = contacts?.join() ?? '';
+  const tell = (others: string) => (
+    <SelectField
+      label="Tell"
+      value={told}
+      options={[...new Set([...names, told, ''])].map((list) => [list, wordOf(list) || others || 'nobody'])}
+      onChange={(list) => setContacts(list.split(',').filter(Boolean))}
+    />
+  );
   const [repeat, setRepeat] = useState(rule?.repeatMs ? exactDuration(rule.repeatMs) : '');
   const ackForMs = rule === undefined ? ACK_FOR_MS : rule.ackForMs;
   const [ackFor, setAckFor] = useState<string>();
@@ -67,5 +85,11 @@ export function usePolicy(rule: AlertRule | undefined, isWarning: boolean) {
       })}
     </>
   );
-  return { fields, read };
+  return {
+    fields,
+    tell,
+    read,
+    who: wordOf(told),
+    later: steps?.map(({ contact, after }) => `${wordOf(contact)} after ${after}`) ?? [],
+  };
 }

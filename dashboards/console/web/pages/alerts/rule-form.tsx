@@ -1,7 +1,8 @@
-import { useState } from 'preact/hooks';
+import { useRef, useState } from 'preact/hooks';
 import { ALERTS } from '../../../../../core/operations/alerts.ts';
 import type { ALERT_CONDITIONS, AlertRule } from '../../../../../core/protocol/alert-rules.ts';
-import { COMPARISON } from '../../../../../core/units/conditions.ts';
+import { selectionText } from '../../../../../core/protocol/alert-selection.ts';
+import { asWritten, COMPARISON } from '../../../../../core/units/conditions.ts';
 import type { DeviceRow } from '../../../model/types.ts';
 import { useAlerts } from '../../alerts.tsx';
 import { gateway } from '../../api.ts';
@@ -9,11 +10,24 @@ import { FormDialog, SelectField, TextField, useDeviceRows } from '../../compone
 import { useLocations } from '../../components/locations.tsx';
 import { exactDuration } from '../../format.ts';
 import { durationMsOf, FieldError, nameFor, numberOf, optional } from '../../input.ts';
+import { unitSystem } from '../../units.ts';
 import { useHasSites } from '../chosen-site/chooser.tsx';
 import { DestinationFields, destinationsOf, NO_DESTINATIONS } from './destinations.tsx';
-import { AddPicker, Checklist, ComparisonPicker, ConditionField } from './pickers.tsx';
+import { LastWeek } from './last-week.tsx';
+import { AddPicker, Checklist, ConditionField } from './pickers.tsx';
 import { usePolicy } from './policy.tsx';
-import { marginUnitOf, rowsFor } from './wording.ts';
+import { DURATIONS, Sentence } from './sentence.tsx';
+import {
+  firstCondition,
+  firstDuration,
+  labelFor,
+  mainSubject,
+  obviousSensor,
+  SILENT,
+  subjectFor,
+  unusedLabel,
+} from './suggestions.ts';
+import { marginUnitOf, rowsFor, sentenceOf } from './wording.ts';
 
 export type Example = (typeof ALERT_CONDITIONS)[number]['when'];
 
@@ -41,55 +55,100 @@ const MARGIN = 'Ends when back by';
 const THRESHOLD: Example = 'any temperature < 2';
 const isAboutSites = (example: string): boolean => example.startsWith('site ');
 
-type Form = ReturnType<typeof formOf>;
+const isSentence = (when: string): boolean => when === SILENT || (kindOf(when) === THRESHOLD && COMPARISON.test(when));
 
-/** Adds a rule, or edits `rule`. */
-export function RuleDialog({ rule, onSaved, onClose }: { rule?: AlertRule; onSaved: () => void; onClose: () => void }) {
+type Form = ReturnType<typeof formOf>;
+export type About = { device: string; metric?: string };
+
+interface Props {
+  rule?: AlertRule;
+  /** The sensor with which a new rule starts. */
+  about?: About;
+  onSaved: () => void;
+  onClose: () => void;
+}
+
+/** Adds a rule, or edits `rule`. The sentence and the fields under Advanced edit the same settings. */
+export function RuleDialog({ rule, about, onSaved, onClose }: Props) {
   const labels = rule?.destinations.map(({ label }) => label) ?? [];
-  const [form, setForm] = useState(() => formOf(rule));
-  const [kind, setKind] = useState(() => kindOf(form.when));
+  const [devices, hasSites, alerts] = [useDeviceRows(), useHasSites(), useAlerts()];
+  const [initial] = useState(() => rule && formOf(rule));
+  const [edits, setEdits] = useState<Partial<Form>>({});
+  // The suggestions must not change when a device reports.
+  const firstRows = useRef(devices);
+  firstRows.current ??= devices;
+  const form = { ...(initial ?? suggested(edits, about, firstRows.current ?? [])), ...edits };
+  const kind = kindOf(form.when);
   const [picked, setLocations] = useState<string[]>();
   const locations = picked ?? rule?.locations ?? [];
   const [kept, setKept] = useState(labels);
   const [destinations, setDestinations] = useState(NO_DESTINATIONS);
   const policy = usePolicy(rule, kind === 'battery low' || kind === 'site alert');
-  const [devices = [], hasSites] = [useDeviceRows(), useHasSites()];
   // A site's name must not be taken for a device's label.
-  const rows = isAboutSites(kind) ? [] : devices;
+  const rows = isAboutSites(kind) ? [] : (devices ?? []);
   const kinds = Object.entries(KINDS).filter(([example]) => !isAboutSites(example) || hasSites || example === kind);
-  const others = useAlerts().data?.rules.filter(({ name }) => name !== rule?.name) ?? [];
+  const others = alerts.data?.rules.filter(({ name }) => name !== rule?.name) ?? [];
   const chosen = idsOf(form.devices, rows);
   const covered = rowsFor(chosen, rows);
   const marginUnit = marginUnitOf(form.when, covered);
   // Undefined until it is edited, so that saving does not convert the rule's own value back and forth.
   const [margin, setMargin] = useState<string>();
-  const ownMargin = rule && !rule.hasDefaultHysteresis && /[<>]|^disk/.test(rule.when) ? rule.hysteresis : undefined;
+  const ownMargin =
+    rule && !rule.hasDefaultHysteresis && (rule.hysteresis > 0 || /[<>]|^disk/.test(rule.when))
+      ? rule.hysteresis
+      : undefined;
   const readMargin = (field: string, text: string) => marginUnit.store(numberOf(field, text, marginUnit.symbol));
   const isAboutDevices = [THRESHOLD, 'battery low', 'silent', 'anomaly'].includes(kind);
-  const bind = (key: keyof Form) => ({
-    value: form[key],
-    onInput: (value: string) => setForm((old) => ({ ...old, [key]: value })),
-  });
-  const chooseKind = (example: Example): void => {
-    setKind(example);
-    setForm({ ...form, when: example === THRESHOLD ? '' : example, until: '', for: '' });
-    setMargin('');
+  const set = (change: Partial<Form>): void => setEdits((old) => ({ ...old, ...change }));
+  const bind = (key: keyof Form) => ({ value: form[key], onInput: (value: string) => set({ [key]: value }) });
+  const reword = (change: Partial<Form>): void => {
+    const { when = form.when } = change;
+    const [before, after] = [form.when, when].map((text) => text.replace(/^any | *[<>=!].*/g, ''));
+    // The end of an alert on another reading would stay hidden under Advanced, and might never come.
+    if (before !== after) setMargin('');
+    set({
+      ...(before !== after && { until: '' }),
+      ...(when === SILENT && form.for === '0' && { for: '1 h' }),
+      ...change,
+    });
   };
-  const save = async (): Promise<void> => {
-    const [title, until] = [form.name.trim(), form.until.trim() || undefined];
-    if (title === '' || others.some(({ name, label = name }) => label === title))
-      throw new FieldError('Name', 'Enter a name that no other rule has.');
-    if (kind === THRESHOLD && COMPARISON.exec(form.when)?.[3] === '') throw new FieldError('Value', 'Enter a value.');
-    const taken = others.map(({ name }) => name);
-    const name = rule?.name ?? nameFor(title, taken);
-    const settings = {
-      label: title === name ? rule?.label && '' : title,
+  const chooseKind = (example: Example): void =>
+    reword({ when: example === THRESHOLD ? 'any temperature > ' : example, for: '' });
+  const generated = ({ when, devices }: Form): string =>
+    ((isSentence(when) && labelFor(when, idsOf(devices, rows), rows)) || KINDS[kindOf(when)][0]).slice(0, 90);
+  const takenLabels = others.map(({ name, label = name }) => label);
+  const freeLabel = unusedLabel(generated(form), takenLabels);
+  // A generated name follows the sentence, or "too warm" would announce a frost.
+  const isOutdated =
+    initial && initial.name.replace(/ \(\d+\)$/, '') === generated(initial) && generated(initial) !== generated(form);
+  const ownLabel = edits.name ?? (isOutdated ? '' : form.name);
+  const condition = () => {
+    if (COMPARISON.exec(form.when)?.[3] === '') throw new FieldError('Limit', 'Enter a limit.');
+    const until = form.until.trim() || undefined;
+    return {
       when: form.when,
       until,
       forMs: optional(durationMsOf, 'Duration', form.for),
       devices: chosen,
       exclude: idsOf(form.exclude, rows),
       hysteresis: until ? undefined : margin === undefined ? ownMargin : optional(readMargin, MARGIN, margin),
+    };
+  };
+  let draft: ReturnType<typeof condition> | undefined;
+  try {
+    draft = condition();
+  } catch {
+    // Saving shows the error.
+  }
+  const save = async (): Promise<void> => {
+    const title = ownLabel.trim() || freeLabel;
+    if (title !== initial?.name && takenLabels.includes(title))
+      throw new FieldError('Name', 'Enter a name that no other rule has.');
+    const taken = others.map(({ name }) => name);
+    const name = rule?.name ?? nameFor(title, taken);
+    const settings = {
+      label: title === name ? rule?.label && '' : title,
+      ...condition(),
       ...policy.read(),
       // Unchanged locations are not sent, since one may have been renamed while the form was open.
       locations: isAboutDevices ? picked : [],
@@ -100,6 +159,9 @@ export function RuleDialog({ rule, onSaved, onClose }: { rule?: AlertRule; onSav
       const removeDestinations = labels.filter((label) => !kept.includes(label));
       const change = {
         ...settings,
+        // A device may have been renamed too.
+        ...(edits.devices === undefined && { devices: undefined }),
+        ...(edits.exclude === undefined && { exclude: undefined }),
         // An older gateway refuses the key.
         until: settings.until ?? (rule.until && null),
         repeatMs: settings.repeatMs ?? (rule.repeatMs && null),
@@ -109,9 +171,27 @@ export function RuleDialog({ rule, onSaved, onClose }: { rule?: AlertRule; onSav
       };
       await gateway(ALERTS.edit, { params: rule, body: change });
     }
+    alerts.reload();
     onSaved();
   };
   const places = useLocations(rule?.locations);
+  const direct = [
+    ...kept,
+    ...destinationsOf(destinations).map((each) => (each.channel === 'email' ? each.to.join(', ') : 'the webhook')),
+  ];
+  const who = [policy.who, ...direct, ...policy.later].filter(Boolean).join(' and ');
+  const worded = (text: string): string => sentenceOf(text, covered) ?? asWritten(text, unitSystem());
+  const nameOf = (device: string): string =>
+    device === '*' ? 'any sensor' : (rows.find(({ id }) => id === device)?.name ?? device);
+  const sensor = selectionText(
+    { device: '*', devices: chosen.length > 0 ? chosen : ['*'], exclude: draft?.exclude, locations },
+    nameOf,
+  );
+  const isMain = chosen.length === 1 && COMPARISON.exec(form.when)?.[1] === mainSubject(covered[0]);
+  const event =
+    form.when === SILENT
+      ? `${sensor} stops reporting`
+      : worded(form.when).replace(/^(?:Any )?(.*) is /, (_, label) => `${isMain ? '' : `${label} at `}${sensor} is `);
   return (
     <FormDialog
       title={rule ? `Edit ${rule.label ?? rule.name}` : 'New rule'}
@@ -119,83 +199,127 @@ export function RuleDialog({ rule, onSaved, onClose }: { rule?: AlertRule; onSav
       onSubmit={save}
       onClose={onClose}
     >
-      <div class="field-row">
-        <TextField label="Name" name="label" placeholder="Frost warning" required maxLength={100} {...bind('name')} />
-        <SelectField
-          label="Notify when"
-          value={kind}
-          options={kinds.map(([example, [label]]) => [example as Example, label])}
-          onChange={chooseKind}
-        />
-      </div>
-      {kind === THRESHOLD && <ComparisonPicker when={form.when} rows={covered} onChange={bind('when').onInput} />}
-      <ConditionField
-        label="Condition"
-        {...{ rows, devices: chosen }}
-        placeholder={kind}
-        name="when ALERT_RULE_INVALID"
-        hint={KINDS[kind][1]}
-        required
-        {...bind('when')}
-      />
-      {(kind === THRESHOLD || rule?.until) && (
-        <ConditionField
-          label="Until"
-          {...{ rows, devices: chosen }}
-          placeholder="it is back to normal"
-          hint="When the alert ends, such as any temperature > 4."
-          {...bind('until')}
-        />
+      {policy.tell(direct.join(' and '))}
+      {devices && isSentence(form.when) && (
+        <Sentence when={form.when} devices={chosen} duration={form.for} rows={rows} onChange={reword} />
       )}
-      <div class="field-row">
-        <TextField
-          label="Duration"
-          placeholder="default"
-          name="forMs for"
-          hint="How long it must hold, such as 10 minutes."
-          {...bind('for')}
-        />
-        {(kind === THRESHOLD || kind === 'disk filling') && form.until.trim() === '' && (
+      {isAboutDevices && kind !== 'anomaly' && (
+        <div class="rule-summary">
+          {draft && isSentence(form.when) && (
+            <b>
+              Tell {who || 'nobody'} when {event}
+              {!!draft.forMs && ` for ${DURATIONS[form.for] ?? form.for}`}
+              {draft.until && `, until ${worded(draft.until)}`}.
+            </b>
+          )}
+          <div role="status">
+            <LastWeek body={draft?.when ? { ...draft, locations } : undefined} />
+          </div>
+        </div>
+      )}
+      {alerts.data && !who && (
+        <p class="hint warning">This alarm will tell nobody. It only shows in the console and on MQTT.</p>
+      )}
+      <details
+        class="rule-advanced"
+        open={initial && !isSentence(initial.when)}
+        onInvalidCapture={({ currentTarget }) => currentTarget.setAttribute('open', '')}
+      >
+        <summary>Advanced</summary>
+        <div class="field-row">
           <TextField
-            label={MARGIN}
-            name="hysteresis"
-            placeholder="default"
-            hint={`${marginUnit.symbol} past the limit`}
-            value={margin ?? String(ownMargin === undefined ? '' : marginUnit.field(ownMargin))}
-            onInput={setMargin}
+            label="Name"
+            name="label"
+            placeholder={freeLabel}
+            maxLength={100}
+            {...bind('name')}
+            value={ownLabel}
           />
-        )}
-      </div>
-      <div class="field-row">
-        <TextField
-          label={kind === 'automation fault' ? 'Automations' : isAboutSites(kind) ? 'Sites' : 'Devices'}
-          placeholder="all"
-          hint={
-            covered === rows || rows.length === 0
-              ? 'Names, separated by commas; * matches anything.'
-              : covered.map(({ name }) => name).join(', ')
-          }
-          {...bind('devices')}
+          <SelectField
+            label="Notify when"
+            value={kind}
+            options={kinds.map(([example, [label]]) => [example as Example, label])}
+            onChange={chooseKind}
+          />
+        </div>
+        <ConditionField
+          label="Condition"
+          {...{ rows, devices: chosen }}
+          placeholder={kind}
+          name="when ALERT_RULE_INVALID"
+          hint={KINDS[kind][1]}
+          required
+          {...bind('when')}
         />
-        {isAboutDevices && (
-          <AddPicker
-            label="Add a device"
-            options={rows
-              .filter(({ id }) => !chosen.includes(id))
-              .map(({ id, name }) => [id, name === id ? id : `${name} (${id})`])}
-            onAdd={(id) => bind('devices').onInput([...chosen, id].join(', '))}
+        {(kind === THRESHOLD || form.until) && (
+          <ConditionField
+            label="Until"
+            {...{ rows, devices: chosen }}
+            placeholder="it is back to normal"
+            hint="When the alert ends, such as any temperature > 4."
+            {...bind('until')}
           />
         )}
-      </div>
-      <TextField label="Except" name="exclude" placeholder="none" {...bind('exclude')} />
-      {isAboutDevices && (
-        <Checklist label="Only in these locations" all={places} checked={locations} onChange={setLocations} />
-      )}
-      {policy.fields}
-      <Checklist label="Keep notifying" all={labels} checked={kept} onChange={setKept} />
-      <DestinationFields form={destinations} onChange={setDestinations} />
+        <div class="field-row">
+          <TextField
+            label="Duration"
+            placeholder="default"
+            name="forMs for"
+            hint="How long it must hold, such as 10 minutes."
+            {...bind('for')}
+          />
+          {(kind === THRESHOLD || kind === 'disk filling') && form.until.trim() === '' && (
+            <TextField
+              label={MARGIN}
+              name="hysteresis"
+              placeholder="default"
+              hint={`${marginUnit.symbol} past the limit`}
+              value={margin ?? String(ownMargin === undefined ? '' : marginUnit.field(ownMargin))}
+              onInput={setMargin}
+            />
+          )}
+        </div>
+        <div class="field-row">
+          <TextField
+            label={kind === 'automation fault' ? 'Automations' : isAboutSites(kind) ? 'Sites' : 'Devices'}
+            placeholder="all"
+            hint={
+              covered === rows || rows.length === 0
+                ? 'Names, separated by commas; * matches anything.'
+                : covered.map(({ name }) => name).join(', ')
+            }
+            {...bind('devices')}
+          />
+          {isAboutDevices && (
+            <AddPicker
+              label="Add a device"
+              options={rows
+                .filter(({ id }) => !chosen.includes(id))
+                .map(({ id, name }) => [id, name === id ? id : `${name} (${id})`])}
+              onAdd={(id) => bind('devices').onInput([...chosen, id].join(', '))}
+            />
+          )}
+        </div>
+        <TextField label="Except" name="exclude" placeholder="none" {...bind('exclude')} />
+        {isAboutDevices && (
+          <Checklist label="Only in these locations" all={places} checked={locations} onChange={setLocations} />
+        )}
+        {policy.fields}
+        <Checklist label="Keep notifying" all={labels} checked={kept} onChange={setKept} />
+        <DestinationFields form={destinations} onChange={setDestinations} />
+      </details>
     </FormDialog>
   );
+}
+
+function suggested(edits: Partial<Form>, about: About | undefined, rows: readonly DeviceRow[]): Form {
+  // A rule about nodes or batteries must not be narrowed to a sensor that the user never chose.
+  const isAboutSensor = [THRESHOLD, SILENT].includes(kindOf(edits.when ?? '')) && !edits.when?.includes('@');
+  const { devices = (isAboutSensor && (about?.device ?? obviousSensor(rows))) || '' } = edits;
+  const covered = rowsFor(idsOf(devices, rows), rows);
+  const subject = about?.metric ? subjectFor(about.metric) : mainSubject(rows.find(({ id }) => id === devices));
+  const { when = firstCondition(subject, covered) } = edits;
+  return { ...formOf(undefined), when, devices, for: isSentence(when) ? firstDuration(when, covered) : '' };
 }
 
 function formOf(

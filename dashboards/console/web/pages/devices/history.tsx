@@ -8,6 +8,7 @@ import { nowMs } from '../../live.ts';
 import { setParams, useUrl } from '../../router.ts';
 import { useIsOperator } from '../../session.ts';
 import { useSite } from '../../site.ts';
+import { AlarmButton, AlarmLimits } from '../alerts/device-alarms.tsx';
 import { DownloadButton } from '../explore/download.tsx';
 import { DeleteDataDialog } from '../explore/edit-history.tsx';
 import { PinButton } from '../explore/pin-button.tsx';
@@ -91,6 +92,8 @@ export function HistoryCard({ name, row, values, roles, kinds, units, labels, st
                 onSpike={isOperator ? setSpike : undefined}
                 actions={
                   <>
+                    {row && kind !== 'gauge' && <AlarmLimits row={row} metric={metric} isOnly />}
+                    {kind !== 'counter' && <AlarmButton device={name} metric={metric} />}
                     <PinButton item={{ kind: kind === 'counter' ? 'bars' : 'chart', device: name, metric }} />
                     <DownloadButton
                       view={{ devices: [name], metrics: [metric], range: rangeOf(kind) }}

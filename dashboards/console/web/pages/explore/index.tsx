@@ -12,6 +12,7 @@ import { setParams, useUrl } from '../../router.ts';
 import { useIsOperator } from '../../session.ts';
 import { useSite } from '../../site.ts';
 import { unitIn } from '../../units.ts';
+import { AlarmButton } from '../alerts/device-alarms.tsx';
 import { DownloadCard } from './download.tsx';
 import { DeleteDataDialog } from './edit-history.tsx';
 import { DevicePicker, MetricPicker } from './pickers.tsx';
@@ -99,6 +100,7 @@ function MetricCard({ metric, view, known }: { metric: string; view: View; known
             devices={devices}
             height={view.metrics.length === 1 ? 340 : 220}
             onSpike={onSpike}
+            actions={<AlarmButton device={view.devices.join(', ')} metric={metric} />}
           />
         ) : (
           devices.map(({ id, label }) => (

@@ -11,6 +11,7 @@ import { useDebounced, useResource, useWidth } from '../../hooks.ts';
 import { useDevices, useOverview } from '../../live.ts';
 import { navigate, useUrl } from '../../router.ts';
 import { useSite } from '../../site.ts';
+import { AlarmButton } from '../alerts/device-alarms.tsx';
 import { SiteDetailContext } from '../chosen-site/chooser.tsx';
 import { SiteAttention } from '../chosen-site/health.tsx';
 import { useDeviceSearch } from '../devices/search.tsx';
@@ -61,7 +62,12 @@ export function HomePage() {
           amounts={amounts.get(row.id)?.amounts}
           alerts={alerts}
           site={overview?.site}
-          actions={<PinButton item={{ kind: 'tile', device: row.id }} />}
+          actions={
+            <>
+              <AlarmButton device={row.id} />
+              <PinButton item={{ kind: 'tile', device: row.id }} />
+            </>
+          }
         />
       ));
   const toggleFold = (): void =>

@@ -14,6 +14,7 @@ import { nowMs, useIsDisconnected } from '../../live.ts';
 import { useMayOperate } from '../../session.ts';
 import { atSite, useSite } from '../../site.ts';
 import { display, unitIn } from '../../units.ts';
+import { AlarmLimits } from '../alerts/device-alarms.tsx';
 import { Overrides, outputOf, SwitchToggle } from '../automations/switch.tsx';
 import { RowValue, StateBadge, unitOf } from '../devices/row-parts.tsx';
 import { lookOf } from './looks.ts';
@@ -93,6 +94,7 @@ export function DeviceTile(props: DeviceTileProps) {
         <LastDay hue={look(day.metric)[1]} row={row} day={day} isNamed={day.metric !== main[0]?.metric} />
       )}
       <div class="tile-foot">
+        <AlarmLimits row={row} metric={main[0]?.metric} />
         {[...firing].map(([key, alert]) => (
           <Badge key={key} tone={toneOf([alert])}>
             {alert.isSilenced ? 'Silenced' : alert.isMissing ? 'No data' : 'Alert'}: {alert.ruleLabel ?? alert.rule}

@@ -49,7 +49,7 @@ describe('a webhook', () => {
     const words = { rule: 'Zu warm ☀', device: 'Kühlraum', when: '', since: '', text: 'It is 49.1 °F' };
     for (const format of ['json', 'ntfy'] as const)
       await sendTo({ channel: 'webhook', url: webhook.url, format }, { ...NOTIFICATION, words }, signal);
-    const title = `=?UTF-8?B?${Buffer.from('[FIRING] Zu warm ☀: Kühlraum').toString('base64')}?=`;
+    const title = `=?UTF-8?B?${Buffer.from('Alarm: Zu warm ☀ (Kühlraum)').toString('base64')}?=`;
     expect(webhook.requests).toMatchObject([
       { body: JSON.stringify(NOTIFICATION) },
       { headers: { title }, body: words.text },
@@ -71,10 +71,10 @@ describe('a webhook', () => {
     const [ntfy, slack] = webhook.requests;
     expect(ntfy).toMatchObject({
       body: NOTIFICATION.summary,
-      headers: { title: '[FIRING] mode: freezer', priority: 'high' },
+      headers: { title: 'Alarm: mode (freezer)', priority: 'high' },
     });
     expect(JSON.parse(slack?.body ?? '')).toMatchObject({
-      text: '[FIRING] mode: freezer\nfreezer: mode is &lt;!channel&gt; &amp; *é*',
+      text: 'Alarm: mode (freezer)\nfreezer: mode is &lt;!channel&gt; &amp; *é*',
       mrkdwn: false,
     });
   });
@@ -82,7 +82,10 @@ describe('a webhook', () => {
   it('marks a past event, and does not style it as a recovery', async () => {
     const past = { ...NOTIFICATION, state: 'resolved', isPast: true } as const;
     await sendTo({ channel: 'webhook', url: webhook.url, format: 'ntfy' }, past, signal);
-    expect(webhook.requests.at(-1)?.headers).toMatchObject({ title: '[PAST] mode: freezer', priority: 'high' });
+    expect(webhook.requests.at(-1)?.headers).toMatchObject({
+      title: 'During an outage: mode (freezer)',
+      priority: 'high',
+    });
   });
 
   const sent = async (more: object, summary = NOTIFICATION.summary) => {
@@ -96,7 +99,7 @@ describe('a webhook', () => {
     const summary = '# @everyone <@1> [a](b) *x* _y_ dew_point > -15';
     expect(await sent({ format: 'discord', url: `${webhook.url}?thread_id=7` }, summary)).toEqual({
       path: '/hook/s3cr3t?thread_id=7&wait=true',
-      content: '[FIRING] mode: freezer\n\\# @everyone \\<@1> [a]\\(b) \\*x\\* \\_y\\_ dew_point > -15',
+      content: 'Alarm: mode (freezer)\n\\# @everyone \\<@1> [a]\\(b) \\*x\\* \\_y\\_ dew_point > -15',
       allowed_mentions: { parse: [] },
       flags: 4,
     });
@@ -110,7 +113,7 @@ describe('a webhook', () => {
       path: '/bot1:abc/sendMessage',
       chat_id: '-100',
       message_thread_id: 4,
-      text: `[FIRING] mode: freezer\n${NOTIFICATION.summary}`,
+      text: `Alarm: mode (freezer)\n${NOTIFICATION.summary}`,
       link_preview_options: { is_disabled: true },
     });
   });
@@ -118,7 +121,7 @@ describe('a webhook', () => {
   it('gives Teams an Adaptive Card, beside the JSON fields that other flows read', async () => {
     const { type, attachments, path, ...fields } = await sent({ format: 'teams' });
     expect([type, fields]).toEqual(['message', NOTIFICATION]);
-    const runs = ['[FIRING] mode: freezer', NOTIFICATION.summary].map((text) => ({ type: 'TextRun', text }));
+    const runs = ['Alarm: mode (freezer)', NOTIFICATION.summary].map((text) => ({ type: 'TextRun', text }));
     expect(attachments).toMatchObject([
       {
         contentType: 'application/vnd.microsoft.card.adaptive',
@@ -255,7 +258,7 @@ describe('an e-mail', () => {
     const [headers, body] = mails[0]?.split('\r\n\r\n') ?? [];
     expect(headers?.split('\r\n')).toEqual(
       expect.arrayContaining([
-        'Subject: [FIRING] mode: freezer',
+        'Subject: Alarm: mode (freezer)',
         'To: ops@example.com',
         'Message-ID: <abc-7@example.com>',
       ]),
@@ -292,6 +295,6 @@ it('links to the alert in every webhook format, and lowers the priority with the
   expect(receiver.requests[0]?.headers).toMatchObject({
     click: sent.url,
     priority: 'low',
-    title: expect.stringContaining('[INFO]'),
+    title: expect.stringContaining('Note: '),
   });
 });

@@ -1,0 +1,40 @@
+import { useState } from 'preact/hooks';
+import { COMPARISON, unquoted } from '../../../../../core/units/conditions.ts';
+import type { DeviceRow } from '../../../model/types.ts';
+import { useAlerts } from '../../alerts.tsx';
+import { reloadCharts } from '../../chart/index.ts';
+import { useIsOperator } from '../../session.ts';
+import { useSite } from '../../site.ts';
+import { type About, RuleDialog } from './rule-form.tsx';
+import { SILENT } from './suggestions.ts';
+import { sentenceOf } from './wording.ts';
+
+/** Starts a rule from a tile or a chart. */
+export function AlarmButton(about: About) {
+  const [isOpen, setOpen] = useState(false);
+  if (!useIsOperator()) return null;
+  return (
+    <>
+      <button type="button" class="quiet" onClick={() => setOpen(true)}>
+        New alarm
+      </button>
+      {isOpen && <RuleDialog about={about} onSaved={reloadCharts} onClose={() => setOpen(false)} />}
+    </>
+  );
+}
+
+/** The limits of the rules that name a device. Those of `metric` are shown without its label. */
+export function AlarmLimits({ row, metric, isOnly }: { row: DeviceRow; metric: string | undefined; isOnly?: boolean }) {
+  const [rules = [], site] = [useAlerts().data?.rules, useSite()];
+  const limits = rules.flatMap(({ when, devices, exclude, locations }) => {
+    // A hub's own rules say nothing about a connected site's device of the same name.
+    if (site !== undefined || !devices?.includes(row.id) || exclude?.includes(row.id) || locations?.length) return [];
+    const plain = when.replace(/^any /, '');
+    const read = unquoted(COMPARISON.exec(plain)?.[1] ?? '');
+    if (isOnly && read !== metric) return [];
+    if (when === SILENT) return 'not reporting';
+    if (!Object.hasOwn(row.values, read) || (plain !== when && row.roles?.[read] === 'diagnostic')) return [];
+    return sentenceOf(when, [row])?.replace(read === metric ? /^.* is / : /^Any /, '') ?? [];
+  });
+  return limits.length > 0 ? <span class="alarm-limits">Alarm when {[...new Set(limits)].join(' or ')}</span> : null;
+}

@@ -1,0 +1,140 @@
+import { useMemo, useState } from 'preact/hooks';
+import { COMPARISON, RELATIONS, stateIndex, unquoted, type Wording } from '../../../../../core/units/conditions.ts';
+import type { DeviceRow } from '../../../model/types.ts';
+import { Picker, TextField } from '../../components/index.ts';
+import { statesIn } from '../../components/pickers.tsx';
+import { withUnit } from '../../format.ts';
+import { numberOf } from '../../input.ts';
+import { unitIn, unitSystem } from '../../units.ts';
+import { firstCondition, mainSubject, SILENT, subjectFor } from './suggestions.ts';
+import { rowsFor, wordingOf } from './wording.ts';
+
+type Option = readonly [value: string, label: string];
+
+const QUANTITIES = ['temperature', 'humidity', 'co2', 'moisture', 'pressure', 'illuminance', 'power', 'battery'];
+const OPERATORS = Object.entries(RELATIONS).map(([sign, words]): Option => [sign, words || 'exactly']);
+export const DURATIONS: Record<string, string> = {
+  0: 'no time at all',
+  '1 min': '1 minute',
+  '5 min': '5 minutes',
+  '10 min': '10 minutes',
+  '30 min': '30 minutes',
+  '1 h': '1 hour',
+  '3 h': '3 hours',
+  '1 d': '1 day',
+};
+
+interface Props {
+  /** `silent`, or one comparison in stored units. */
+  when: string;
+  devices: readonly string[];
+  duration: string;
+  rows: readonly DeviceRow[];
+  onChange: (change: { when?: string; devices?: string; for?: string }) => void;
+}
+
+/** The fields of "when Cold room is above 5 °C for 10 minutes". */
+export function Sentence({ when, devices, duration, rows, onChange }: Props) {
+  const covered = useMemo(() => rowsFor(devices, rows), [devices.join(), rows]);
+  const row = rows.find(({ id }) => id === devices.join());
+  const [, subject = mainSubject(row), operator = '>', value = ''] = COMPARISON.exec(when) ?? [];
+  const { unit, words } = wordingOf(unquoted(subject), covered);
+  const state = words && operator === '==' ? ['false', 'true'][stateIndex(value)] : undefined;
+  const test = when === SILENT ? SILENT : (state ?? operator);
+  const tests = [
+    ...(words?.map((word, at): Option => [String(at === 1), word]) ?? []),
+    ...OPERATORS.filter(([sign]) => !words || sign === test),
+    [SILENT, 'not reporting'] as const,
+  ];
+  const subjects = useMemo(() => {
+    const metrics = [...new Set(covered.flatMap(({ values }) => Object.keys(values)))].sort().map(subjectFor);
+    const quantities = QUANTITIES.map((name) => `any ${name}`);
+    const all = row ? [...metrics, ...quantities] : [...quantities, ...metrics];
+    return all.map((each): Option => [each, wordingOf(unquoted(each), covered).label]);
+  }, [covered]);
+  // What was typed stays visible while it stands for the same value.
+  const [typed, setTyped] = useState<{ text: string; key: string; error: string | undefined }>();
+  const keyOf = (stored: string): string => `${stored} ${unit.show(1)}`;
+  const own = typed?.key === keyOf(value) ? typed : undefined;
+  const shown = value !== '' && Number.isFinite(+value) ? unit.field(+value) : undefined;
+  const type = (text: string): void => {
+    const { stored, error } = limitOf(text, operator, unit);
+    setTyped({ text, key: keyOf(stored), error });
+    onChange({ when: `${subject} ${operator} ${stored}` });
+  };
+  /** The limit is kept only for a reading in the same unit. */
+  const movedTo = (next: string, among: readonly DeviceRow[]): string => {
+    const to = wordingOf(unquoted(next), among);
+    const isAlike = to.unit.symbol === unit.symbol && String(to.words) === String(words);
+    if (!isAlike || (!unit.symbol && next !== subject)) return firstCondition(next, among);
+    return `${next} ${operator} ${shown === undefined || to.unit.show(1) === unit.show(1) ? value : to.unit.store(shown)}`;
+  };
+  const chooseDevice = (id: string): void => {
+    const next = rows.find((each) => each.id === id);
+    if (!next || when === SILENT) onChange({ devices: id, when });
+    else {
+      const named = unquoted(value === '' ? subject : subject.replace(/^any /, ''));
+      const reading = Object.hasOwn(next.values, named) ? subjectFor(named) : mainSubject(next);
+      onChange({ devices: id, when: movedTo(reading, [next]) });
+    }
+  };
+  const chooseTest = (next: string): void =>
+    onChange({
+      when: next === SILENT ? SILENT : next in RELATIONS ? `${subject} ${next} ${value}` : `${subject} == ${next}`,
+    });
+  return (
+    <>
+      <div class="rule-row">
+        <Picker
+          label="When"
+          value={devices.join(', ')}
+          options={[['', 'Any sensor'], ...rows.flatMap(({ id, name, isHub }) => (isHub ? [] : [[id, name] as const]))]}
+          onChange={chooseDevice}
+        />
+        {when !== SILENT && (
+          <Picker
+            label="Reading"
+            hint={row && currentOf(row, unquoted(subject).replace(/^any /, ''))}
+            value={subject}
+            options={subjects}
+            onChange={(next) => onChange({ when: movedTo(next, covered) })}
+          />
+        )}
+      </div>
+      <div class="rule-row">
+        <Picker label="Is" value={test} options={tests} onChange={chooseTest} />
+        {/* It has no `inputmode`, since an iPhone's number pads lack a minus sign. */}
+        {test === operator && (
+          <TextField
+            label="Limit"
+            hint={unit.symbol || (unitSystem() === 'us' && 'In the stored unit, not converted')}
+            error={own?.error}
+            value={own?.text ?? String(shown ?? value)}
+            onInput={type}
+          />
+        )}
+        <Picker
+          label="For"
+          value={duration || (when === SILENT ? '5 min' : '0')}
+          options={Object.entries(DURATIONS).slice(when === SILENT ? 1 : 0)}
+          onChange={(next) => onChange({ for: next })}
+        />
+      </div>
+    </>
+  );
+}
+
+function currentOf(row: DeviceRow, metric: string): string | undefined {
+  if (!Object.hasOwn(row.values, metric)) return row.lastSeenMs === null ? 'No reading yet' : undefined;
+  const isFresh = row.state === 'online' && !row.older?.includes(metric);
+  return `${isFresh ? 'Now' : 'Last known:'} ${withUnit(metric, row.values[metric]!, unitIn(row, metric), statesIn(row, metric))}`;
+}
+
+function limitOf(text: string, operator: string, unit: Wording['unit']): { stored: string; error?: string } {
+  try {
+    return { stored: /^\s*[-−]?$/.test(text) ? '' : String(unit.store(numberOf('Limit', text, unit.symbol))) };
+  } catch (error) {
+    if (/[<>]/.test(operator) || unit.symbol) return { stored: '', error: (error as Error).message };
+    return { stored: /^\w+$/.test(text) ? text : `"${unquoted(text)}"` };
+  }
+}

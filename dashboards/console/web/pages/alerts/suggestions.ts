@@ -1,0 +1,65 @@
+import { COMPARISON, unquoted } from '../../../../../core/units/conditions.ts';
+import { OUTPUT, orderMetrics } from '../../../model/metric-order.ts';
+import type { DeviceRow } from '../../../model/types.ts';
+import { rowsFor, sentenceOf, wordingOf } from './wording.ts';
+
+/* The parts of a new rule that the user need not enter. */
+
+export const SILENT = 'silent';
+
+export const subjectFor = (metric: string): string => (/[\s<>=!'`()@+*^]/.test(metric) ? `"${metric}"` : metric);
+
+/** The only device, or else the only real one, or else the only one that is no plug or meter. */
+export function obviousSensor(rows: readonly DeviceRow[]): string | undefined {
+  const devices = rows.filter(({ isHub, isAway }) => !isHub && !isAway);
+  const real = devices.filter(({ isSimulated }) => !isSimulated);
+  const sensors = real.filter(
+    (row) => !orderMetrics(row).some(({ metric, kind }) => OUTPUT.test(metric) || kind === 'counter'),
+  );
+  return [devices, real, sensors].find(({ length }) => length === 1)?.[0]?.id;
+}
+
+/** A device's main reading. One that has not reported yet is taken for a thermometer. */
+export function mainSubject(row: DeviceRow | undefined): string {
+  const main = row ? orderMetrics(row).filter(({ group }) => group === 'main') : [];
+  const readings = main.filter(({ metric }) => !OUTPUT.test(metric));
+  const first = readings.find(({ kind }) => kind === 'state') ?? readings[0] ?? main[0];
+  return first ? subjectFor(first.metric) : 'any temperature';
+}
+
+/** A state's alarming value, or a comparison that still lacks its limit. */
+export function firstCondition(subject: string, rows: readonly DeviceRow[]): string {
+  const { words } = wordingOf(unquoted(subject), rows);
+  if (words) return `${subject} == ${!/^(?:open|unlocked|unplugged|disconnected)$/i.test(words[0]!)}`;
+  return `${subject} ${rows.some(({ values }) => typeof values[unquoted(subject)] === 'string') ? '==' : '>'} `;
+}
+
+/** A limit or a door may be passed briefly, but a leak or smoke must not wait. Empty: the gateway's default. */
+export function firstDuration(when: string, rows: readonly DeviceRow[]): string {
+  if (when === SILENT) return '1 h';
+  const operator = COMPARISON.exec(when)?.[2];
+  if (operator === undefined) return '';
+  return /[<>]/.test(operator) || sentenceOf(when, rows)?.endsWith(' is open') ? '10 min' : '0';
+}
+
+/** Such as "Cold room is too warm". It omits the limit, which may be edited or shown in other units. */
+export function labelFor(when: string, devices: readonly string[], rows: readonly DeviceRow[]): string | undefined {
+  const name = rows.find(({ id }) => id === devices.join())?.name.slice(0, 50);
+  if (when === SILENT) return name && `${name} is not reporting`;
+  const [, subject, operator = ''] = COMPARISON.exec(when) ?? [];
+  if (subject === undefined) return undefined;
+  const [metric, covered] = [unquoted(subject).replace(/^any /, ''), rowsFor(devices, rows)];
+  const [low, high] = name && metric === 'temperature' ? ['cold', 'warm'] : ['low', 'high'];
+  const text = /[<>]/.test(operator)
+    ? `${wordingOf(metric, covered).label} is too ${operator.startsWith('>') ? high : low}`
+    : sentenceOf(when, covered);
+  if (!name || !text) return text;
+  const plain = /^(?:Temperature|Contact|Water leak)( is (?:too \w+|open|closed|wet))$/.exec(text)?.[1];
+  return plain ? name + plain : `${name}: ${text}`;
+}
+
+export function unusedLabel(label: string, taken: readonly string[]): string {
+  let free = label;
+  for (let copy = 2; taken.includes(free); copy++) free = `${label} (${copy})`;
+  return free;
+}

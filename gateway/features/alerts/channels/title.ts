@@ -1,0 +1,45 @@
+import { SITE_PROBLEM, type Worded } from './message.ts';
+
+const LEVELS = { critical: 'Alarm', warning: 'Warning', info: 'Note' };
+/** The verb of a label such as the console generates, which can be put in another tense. */
+const IS = / is (?=(?:too \w+|open|closed|wet|not reporting)(?: \(\d+\))?$)/;
+
+/** One line for people, with labels that may need encoding in a header. A phone shows only its start, so the news comes first. */
+export function titleOf(notification: Worded): string {
+  const { state, severity = 'critical', site, summary, count, devices, isMissing, isPast } = notification;
+  const { rule, device } = notification.words ?? notification;
+  if (state === 'test') return `Test: ${rule}`;
+  if (notification.silencedRule) return /^.*?”/.exec(summary)?.[0] ?? summary;
+  // Such a notice only borrows a rule's destinations, so the rule's name would mislead.
+  if (notification.when === SITE_PROBLEM || (devices.length === 0 && count === 1)) {
+    if (isPast) return outageTitle(summary);
+    return `Lattice at ${site}${state === 'firing' ? ' needs attention' : ': a problem is over'}`;
+  }
+  const isGroup = notification.device === 'site';
+  // The action of an automation.
+  if (isGroup && count === 0) return `${rule} is ${state === 'firing' ? 'on' : 'off'}`;
+  const subject = count > 1 ? `${count} ${isMissing ? 'devices' : 'alerts'}` : isGroup ? '' : device;
+  const isNamed = !subject || [' is ', ': '].some((next) => rule.startsWith(subject + next));
+  const topic = (text = rule): string => (isNamed ? text : `${text} (${subject})`);
+  const again = notification.escalatedTo ? 'Nobody has answered: ' : notification.reminder ? 'Reminder: ' : '';
+  if (notification.isUnwatched) return `No longer watched: ${topic()}`;
+  if (isMissing)
+    return `${again}${state === 'firing' ? 'No data' : 'Data again'}${subject && ` from ${subject}`} for the alarm “${rule}”`;
+  if (isPast) return `During an outage: ${topic(rule.replace(IS, ' was '))}`;
+  if (state === 'firing')
+    return (again || (severity === 'critical' && IS.test(rule) ? '' : `${LEVELS[severity]}: `)) + topic();
+  // The rest of a group may still be firing.
+  if (isGroup && /; \d+ still firing$/.test(summary)) return `Partly over: ${topic()}`;
+  // An alert may end without a normal reading.
+  if (!IS.test(rule) || isGroup || count === 0 || /(?:new sensor|was deleted)$/.test(summary))
+    return `Over: ${topic()}`;
+  return topic(rule.replace(IS, ' is no longer ').replace('no longer not reporting', 'reporting again'));
+}
+
+/** Only the summary says whether the length is known, and whether other nodes may have run meanwhile. */
+function outageTitle(summary: string): string {
+  const length = /was down( for (?:up to )?\d.*?), /.exec(summary)?.[1] ?? '';
+  return summary.startsWith('The site ')
+    ? `Lattice was off${length}, so nothing was watched`
+    : `Lattice may have been off${length}`;
+}

@@ -1,0 +1,27 @@
+import { duration, oneLine } from '../../../core/command/output.ts';
+import { recurrenceText } from '../../../core/protocol/alert-selection.ts';
+import type { AlertSilenceRequest } from '../../../core/protocol/index.ts';
+import { DAY_MS } from '../../../core/time/units.ts';
+import { contactsOf, type RuleRecord } from './core/index.ts';
+import type { NewEvent } from './evaluator.ts';
+import { contactTarget } from './records.ts';
+import { problemEvent } from './site-notices.ts';
+
+/** Reports a silence that recurs or lasts a day. If the site has no contact, it goes to those of the rule. */
+export function silenceNotice(
+  rule: RuleRecord,
+  { forMs = 0, between, days, device = '*', reason }: AlertSilenceRequest,
+  { site, contact, by, atMs }: { site: string; contact: string | undefined; by: string; atMs: number },
+): NewEvent | undefined {
+  const contacts = contact === undefined ? contactsOf(rule) : [contact];
+  if (contacts.length === 0 || (between === undefined && forMs < DAY_MS)) return undefined;
+  const time = between ? `at ${recurrenceText({ between, days, device, by })}` : `for ${duration(forMs)}`;
+  const [where, why] = [device === '*' ? '' : ` on ${oneLine(device, 200)}`, reason ? `: ${oneLine(reason, 200)}` : ''];
+  const summary = `${by} silenced the alarm “${rule.label ?? rule.name}”${where} ${time}${why}. You can end this under Alerts.`;
+  const event = problemEvent('', { site, state: 'firing', severity: 'warning', summary, sinceMs: atMs, atMs }, [
+    summary,
+  ]);
+  const notification = { ...event.notification, silencedRule: rule.name };
+  // The history omits a reminder; it would list this as an alert that never ends.
+  return { ...event, notification, isReminder: true, targets: contacts.map(contactTarget) };
+}
