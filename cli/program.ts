@@ -35,6 +35,7 @@ import { addKvCommands } from './commands/kv/command.ts';
 import { addLocationCommands } from './commands/location/command.ts';
 import { addLockCommand } from './commands/lock/command.ts';
 import { addLoginCommands } from './commands/login/command.ts';
+import { addMeterCommands } from './commands/meter/command.ts';
 import { addMetricCommands } from './commands/metric/command.ts';
 import { addModbusCommands } from './commands/modbus/command.ts';
 import { addNodeCommands, addTokenCommands } from './commands/node/command.ts';
@@ -122,6 +123,7 @@ export function createProgram(entry: string): Command {
   addSiteCommands(program);
   addHubCommands(program);
   addPriceCommands(program);
+  addMeterCommands(program);
   addLocationCommands(program);
   addNodeCommands(program);
   addTokenCommands(program);

@@ -50,6 +50,8 @@ export interface ExportSite {
   source: Source;
   timeZone: string;
   nowMs: number;
+  /** Replaces the periods of the request's `every`. */
+  periods?: Periods;
   /** Hidden devices and metrics are treated as if they were not stored. */
   sees?: Sees | undefined;
   /** What the site knows about a metric besides its name. */
@@ -88,7 +90,7 @@ const EXPIRED =
 /** The selected readings or their aggregates, device by device. Throws USAGE, or the store's error. */
 export async function* exportEvents(request: ExportRequest, site: ExportSite): AsyncGenerator<ExportEvent> {
   const { source, timeZone, nowMs, sees = () => true } = site;
-  const periods = request.every === undefined ? undefined : periodsOf(request.every, timeZone);
+  const periods = request.every === undefined ? undefined : (site.periods ?? periodsOf(request.every, timeZone));
   const range = widened(timeRangeOf(request, timeZone, nowMs), periods);
   const named = (await namedNumbers(request, site)) ?? (await fieldsOfNamed(request.device, site));
   const stored = (named ? [...named.keys()] : await source.devices()).filter((device) => sees(device)).sort();

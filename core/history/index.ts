@@ -30,6 +30,7 @@ export {
   withDevices,
   withRoles,
 } from './costs/index.ts';
+export { QUANTITIES } from './costs/prices.ts';
 export {
   ANY_EDIT,
   applyEdits,
@@ -43,7 +44,7 @@ export {
   type PointEdit,
   pointEditSchema,
 } from './edits.ts';
-export type { Meter } from './energy/meters.ts';
+export { ancestorsOf, type Meter, type MeterKey, meterId, NESTING_ROLES, ROLE_UNITS, treeOf } from './energy/meters.ts';
 export { type Era, hasReadings, sourceWithin } from './eras.ts';
 export {
   ERASE_PATH,
@@ -59,7 +60,14 @@ export {
   selectsField,
   selectsValue,
 } from './erasure.ts';
-export { type ExportEvent, type ExportRow, type ExportStart, eventLine, readEvents } from './events.ts';
+export {
+  AGGREGATE_COLUMNS,
+  type ExportEvent,
+  type ExportRow,
+  type ExportStart,
+  eventLine,
+  readEvents,
+} from './events.ts';
 export {
   counterOf,
   countersOf,
@@ -73,7 +81,7 @@ export { chartMeans, eachStretch, exportMeans } from './means/index.ts';
 export { metricsQlSource } from './metricsql-source.ts';
 export { MOVE_PATH, type MoveStep, type MoveStepRequest, moveStepRequestSchema, moveStepSchema } from './move.ts';
 export { nearNames } from './near-names.ts';
-export { periodsOf, QUARTER_MS, widened } from './periods.ts';
+export { type Periods, periodsOf, QUARTER_MS, widened } from './periods.ts';
 export {
   ALL_TIME,
   clipped,

@@ -1,4 +1,6 @@
 import { z } from 'zod';
+import { operation } from '../gateway-client/index.ts';
+import { QUANTITIES } from '../history/costs/prices.ts';
 import { ROLES } from '../history/energy/meters.ts';
 import { meshName } from './devices.ts';
 
@@ -7,3 +9,61 @@ export const meterSchema = key.extend({
   role: z.enum(ROLES),
   parent: key.optional().describe('A meter of the same role that also counts what this one counts.'),
 });
+
+const response = z.object({ meters: z.array(meterSchema) });
+const read = { console: true, scope: 'filter' } as const;
+const change = { access: 'admin', console: true, isSelfAudited: true, response } as const;
+
+const amount = z.number().nullable();
+const line = key.partial().extend({
+  kind: z.enum(['grid', 'solar', 'export', 'used', 'metered', 'meter', 'rest']),
+  depth: z.number().optional().describe('Of a meter or a rest: the number of meters above it.'),
+  amount: amount.describe('Null if unknown. A rest is negative if submeters count more than their supply.'),
+  notes: z.array(z.string()),
+  bars: z.array(amount),
+});
+const section = z.object({
+  quantity: z.enum(QUANTITIES),
+  unit: z.string(),
+  lines: z.array(line),
+  costs: z
+    .array(z.object({ currency: z.string(), total: z.number(), standing: z.number(), credit: z.number() }))
+    .describe('Empty if the cost is unknown.'),
+  costNotes: z.array(z.string()),
+});
+const balance = z.object({ startsMs: z.array(z.number()), untilMs: z.number(), sections: z.array(section) });
+export type Line = z.output<typeof line>;
+export type Section = z.output<typeof section>;
+export type Balance = z.output<typeof balance>;
+
+export const METERS = {
+  list: operation('GET /meters', 'List the meters that have a role.', { ...read, response }),
+  set: operation('POST /meters', "Set a meter's role and parent.", {
+    ...change,
+    audit: 'meter.set',
+    body: meterSchema.strict(),
+  }),
+  remove: operation('POST /meters/remove', "Remove a meter's role.", {
+    ...change,
+    audit: 'meter.remove',
+    body: key.strict(),
+  }),
+  balance: operation('GET /energy', 'The [energy balance](../energy.md) of a period, and of the one before.', {
+    ...read,
+    query: z.strictObject({
+      period: z.enum(['day', 'month', 'year']).default('month'),
+      date: z.iso
+        .date()
+        .regex(/^2[01]/, 'must be from the years 2000 to 2199')
+        .optional()
+        .describe('Any day of the period. Default: today.'),
+    }),
+    response: response.extend({
+      timeZone: z.string(),
+      toMs: z.number().describe('The end of the period. While it lasts, both balances stop at their `untilMs`.'),
+      current: balance,
+      previous: balance,
+      warnings: z.array(z.string()),
+    }),
+  }),
+};

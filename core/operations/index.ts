@@ -8,6 +8,7 @@ import { DELIVERY } from './delivery.ts';
 import { FLEET, SHADOWS } from './desired-state.ts';
 import { DEVICES } from './devices.ts';
 import { EDITS } from './edits.ts';
+import { METERS } from './energy.ts';
 import { EXPORT } from './export.ts';
 import { GATEWAY } from './gateway.ts';
 import { HUB } from './hub.ts';
@@ -52,6 +53,7 @@ const AREAS = [
   EDITS,
   SETTINGS,
   PRICES,
+  METERS,
   SITE,
   SITES,
   SSO,

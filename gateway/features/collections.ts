@@ -4,6 +4,7 @@ import { SITE_SETTINGS } from '../settings/index.ts';
 import { ALERT_RULES, AWAY, CONTACT_SERVICES, CONTACTS, HEARTBEAT } from './alerts/collection.ts';
 import { AUTOMATION_RULES } from './automations/collection.ts';
 import { BOARD_RECORDS } from './boards/boards.ts';
+import { METER_LIST } from './energy/collection.ts';
 import { MEMBERS } from './hub/collection.ts';
 import { NOTE_RECORDS } from './notes/notes.ts';
 import { PRICE_LIST } from './prices/prices.ts';
@@ -25,6 +26,7 @@ export const COLLECTIONS: readonly Declaration[] = [
   BOARD_RECORDS,
   NOTE_RECORDS,
   PRICE_LIST,
+  METER_LIST,
   MAIL_LIST,
   SIGN_ON,
   SESSIONS,

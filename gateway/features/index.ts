@@ -6,6 +6,7 @@ import { bridgedNames } from './bridged-names/feature.ts';
 import { consumption } from './consumption/feature.ts';
 import { devices } from './devices/feature.ts';
 import { edits } from './edits/feature.ts';
+import { energy } from './energy/feature.ts';
 import { eviction } from './eviction/feature.ts';
 import { dataExport } from './export/feature.ts';
 import { hub, hubGrafana } from './hub/feature.ts';
@@ -54,6 +55,7 @@ export const FEATURES: readonly Feature[] = [
   scopeFacts,
   prices,
   dataExport,
+  energy,
   report,
   reportMails,
   consumption,

@@ -19,7 +19,7 @@ Times are medians, without a command's start-up. Run \`npm run build\` first. Ex
                   release   a month's record, the consumption job and a rename, against Lattice 0.4.0. That would take an hour
                             to write the year, so it gets the year of one meter and only a month of the other devices.
                   tenfold   queries of one range on ten years of a meter and a sensor that report each minute, against one year
-                  pages     Home and a meter's page in Chromium, against Home on an empty site
+                  pages     Home, a meter's page and Energy in Chromium, against Home on an empty site
                   live      CPU, memory and disk writes of these sites while the 40 devices report
                   backups   snapshots and their restore, against \`influxd backup -portable\`; needs GNU time
                   file      a backup file and the memory of its restore; needs GNU time

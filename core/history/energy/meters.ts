@@ -4,6 +4,15 @@ export const ROLES = ['grid', 'export', 'solar', 'consumer', 'water', 'gas'] as 
 export type Role = (typeof ROLES)[number];
 /** The roles that can have submeters. */
 export const NESTING_ROLES: readonly string[] = ['consumer', 'water', 'gas'];
+/** A meter's unit must convert to one of these. */
+export const ROLE_UNITS = {
+  grid: ['kWh'],
+  export: ['kWh'],
+  solar: ['kWh'],
+  consumer: ['kWh'],
+  water: ['L'],
+  gas: ['m³', 'kWh'],
+} as const;
 
 export type MeterKey = { device: string; metric: string };
 export interface Meter extends MeterKey {

@@ -2,7 +2,7 @@ import type { FastifyPluginAsync } from 'fastify';
 import { z } from 'zod';
 import { codeOf, type ErrorCode, LatticeError } from '../../../core/errors/index.ts';
 import { readResponse } from '../../../core/gateway-client/index.ts';
-import type { Cost } from '../../../core/history/costs/prices.ts';
+import { type Cost, unitFactor } from '../../../core/history/costs/prices.ts';
 import { readEvents } from '../../../core/history/index.ts';
 import { ALERTS, type MetricAlerts } from '../../../core/operations/alerts.ts';
 import { EXPORT } from '../../../core/operations/export.ts';
@@ -122,6 +122,8 @@ export function historyRoutes({ site: own, sites, store, gateways, clock }: Hist
             continue;
           }
           costs.push(cost as Cost);
+          if (String(note).includes('no-price') && ['kWh', 'L'].some((per) => unitFactor(String(unit), per)))
+            found.lacksPrice = true;
           const period = [
             timeMs,
             amount === null ? null : Number(amount),

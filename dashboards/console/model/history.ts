@@ -21,6 +21,8 @@ export interface History {
 
 /** GET /api/history/consumption */
 export interface Consumption {
+  /** Costs were asked for, and some of this energy or volume has no price. */
+  lacksPrice?: boolean;
   timeZone: string;
   /** Oldest first. The notes are those of an export. The amount is null if the kind is unknown; a net meter adds its flows. */
   periods: [startMs: number, amount: number | null, notes: string, imported?: number, exported?: number][];

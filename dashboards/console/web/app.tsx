@@ -16,6 +16,7 @@ import { BoardsPage } from './pages/boards/index.tsx';
 import { useChosenSite, useHasSites, WithSite } from './pages/chosen-site/chooser.tsx';
 import { SystemPage } from './pages/cluster/index.tsx';
 import { DevicesPage } from './pages/devices/index.tsx';
+import { EnergyPage } from './pages/energy/index.tsx';
 import { ExplorePage } from './pages/explore/index.tsx';
 import { HomePage } from './pages/home/index.tsx';
 import { OVERVIEW_URL } from './pages/overview/index.tsx';
@@ -33,6 +34,7 @@ const PAGES: { path: string; label: string; icon: icons.IconNode; View: Function
   { path: '/devices', label: 'Devices', icon: icons.Radio, View: DevicesPage },
   { path: '/alerts', label: 'Alerts', icon: icons.Bell, View: AlertsPage },
   { path: '/explore', label: 'Explore', icon: icons.ChartLine, View: ExplorePage },
+  { path: '/energy', label: 'Energy', icon: icons.Zap, View: EnergyPage },
   { path: '/automations', label: 'Automations', icon: icons.Workflow, View: AutomationsPage },
   { path: '/settings', label: 'Settings', icon: icons.Settings, View: SettingsPage },
   { path: '/cluster', label: 'System', icon: icons.Server, View: SystemPage },

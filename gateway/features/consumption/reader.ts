@@ -1,15 +1,19 @@
-import type { ExportSite } from '../../../core/history/index.ts';
+import { type ExportSite, encodeSteps, type TimeRange } from '../../../core/history/index.ts';
 import { outputOf, type StoreConfig } from '../../../core/store-client/index.ts';
-import type { Clock } from '../../../core/time/index.ts';
-import { openTargets, type Target, tagsOf } from './targets.ts';
+import { type Clock, type Span, union } from '../../../core/time/index.ts';
+import { AMOUNTS, openTargets, type Tags, type Target, tagsOf, type Watcher } from './targets.ts';
 
-type Reader = Pick<ExportSite, 'stored'> & { close(): void };
+type Read = NonNullable<ExportSite['stored']>;
+/** `storedDays` is faster over months, but exact only for whole days of the site's zone, and for the last one. */
+type Reader = { stored: Read; storedDays(timeZone: string): Read; close(): void };
+
+const STEP_QUERIES_MAX = 6;
 
 /** Reads what the job has stored. In a group, it uses the member from which a query would get the meter's readings. */
 export function openStored({ site, store, clock }: { site: string; store: StoreConfig; clock: Clock }): Reader {
   let targets: Target[] | undefined;
   let hasFailed = !outputOf(store).isEmbedded;
-  const read: NonNullable<Reader['stored']> = async ({ device, field, unit }, range) => {
+  const read = async ([{ device, field, unit, kind }, range]: Parameters<Read>, timeZone?: string) => {
     targets ??= openTargets(store, { site, clock, signal: new AbortController().signal });
     const request = { tags: tagsOf(site, device, field, unit), action: 'peek' } as const;
     const nearest = targets[Math.max(0, store.group?.members.findIndex(({ url }) => url === store.url) ?? 0)];
@@ -18,7 +22,10 @@ export function openStored({ site, store, clock }: { site: string; store: StoreC
     if (watcher === undefined) return undefined;
     // The days belong to a state only if the job did not save another while they were read.
     for (let [attempts, before] = [3, await watcher.ask(request)]; attempts > 0 && before.state; attempts--) {
-      const [days, after] = [await watcher.readSteps(request.tags, range), await watcher.ask(request)];
+      const days = await (timeZone && kind !== 'amount'
+        ? readDays(watcher, request.tags, range, timeZone)
+        : watcher.readSteps(request.tags, range));
+      const after = await watcher.ask(request);
       if (after.state === before.state) return { ...after, days };
       before = after;
     }
@@ -29,7 +36,32 @@ export function openStored({ site, store, clock }: { site: string; store: StoreC
     hasFailed = true;
   };
   return {
-    stored: async (...asked) => (hasFailed ? undefined : read(...asked).catch(fail)),
+    stored: async (...asked) => (hasFailed ? undefined : read(asked).catch(fail)),
+    storedDays:
+      (timeZone) =>
+      async (...asked) =>
+        hasFailed ? undefined : read(asked, timeZone).catch(fail),
     close: () => void targets?.map((target) => target.close()),
   };
+}
+
+/** A whole day without notes becomes one step in each direction, from the store's sums. The other days keep their own steps. */
+async function readDays(
+  watcher: Watcher,
+  tags: Tags,
+  range: TimeRange,
+  timeZone: string,
+): Promise<Map<number, string>> {
+  const sums = await watcher.readSums(tags, range, timeZone);
+  const [days, others] = [new Map<number, string>(), [] as Span[]];
+  for (const [at, [fromMs = 0, count = 0, net = 0, exported = 0, ...flags]] of sums.entries()) {
+    const toMs = sums[at + 1]?.[0];
+    if (at > 0 && toMs === fromMs + count * AMOUNTS.slotMs && !flags.some(Boolean)) {
+      const steps = [net + exported, -exported].map((amount) => ({ fromMs, toMs, amount, isMerged: true }));
+      days.set(fromMs, encodeSteps(fromMs, steps));
+    } else others.push([fromMs, toMs ?? range.toMs]);
+  }
+  for (const [fromMs, toMs] of union(others, [], STEP_QUERIES_MAX))
+    for (const day of await watcher.readSteps(tags, { fromMs, toMs })) days.set(...day);
+  return days;
 }

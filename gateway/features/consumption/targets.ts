@@ -49,6 +49,8 @@ export interface Watcher {
   /** Rejects with STORE_NOT_FOUND if the store keeps no such record for this account. */
   ask(request: Omit<WatchRequest, 'database'>): Promise<WatchResponse>;
   readSteps(tags: Tags, range: TimeRange): Promise<Map<number, string>>;
+  /** For each day that has amounts: its start, their number, and the sum of each field of AMOUNTS. */
+  readSums(tags: Tags, range: TimeRange, timeZone: string): Promise<number[][]>;
   replaceSteps(tags: Tags, range: TimeRange, wanted: Map<number, string>): Promise<void>;
 }
 
@@ -130,6 +132,15 @@ function overwritingTarget(config: StoreConfig, context: Context, member: string
   const watch = outputOf(config).isEmbedded ? side?.watch?.bind(side) : undefined;
   const watcher: Watcher | undefined = watch && {
     readSteps,
+    async readSums(tags, range, timeZone) {
+      const columns = `count("amount"), ${AMOUNTS.fields.map((field) => `sum("${field}")`).join()}`;
+      const [series] = await select(
+        columns,
+        AMOUNTS,
+        `${where(tags, range)} GROUP BY time(1d) fill(none) tz(${literal(timeZone)})`,
+      );
+      return series?.values.map((row) => row.map(Number)) ?? [];
+    },
     async ask(request) {
       // A new policy changes all time.
       if (request.action === 'take' && request.tags.device !== undefined) await settlePolicies();

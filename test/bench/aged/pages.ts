@@ -3,8 +3,8 @@ import { consoleUrlOf, loginLinkOf } from '../../dashboards/support/session.ts';
 import type { TestMesh } from '../../support/mesh.ts';
 import type { OwnFigure } from '../tell.ts';
 import { against, medians } from './compare.ts';
-import { publish } from './history.ts';
-import type { Sites } from './sites.ts';
+import { DAY_S, publish } from './history.ts';
+import { command, type Sites } from './sites.ts';
 
 /** For each selector, a text that one of its matches has once the page is complete. */
 type Expected = Record<string, string>;
@@ -14,6 +14,15 @@ const METER = {
   '[data-metric=power]:has(canvas) .legend': ' W',
   '[data-metric=voltage]:has(canvas) .legend': ' V',
 };
+const ENERGY = { '.energy-totals': 'standing charge', '.energy-meters': 'Unmetered rest', table: 'From the grid' };
+const ROLES = [
+  'grid',
+  'export',
+  'solar',
+  ...Array(5).fill('consumer'),
+  ...Array(2).fill('consumer --parent meter3:energy'),
+];
+const TARIFF = '0.30 --currency EUR --from 2020-01-01 --rate 22:00-06:00=0.18 --standing 0.5/day --credit 0.08';
 
 /** The time from navigation until a page is painted with its history, with an empty browser cache. */
 export async function pages(sites: Sites): Promise<OwnFigure[]> {
@@ -21,6 +30,10 @@ export async function pages(sites: Sites): Promise<OwnFigure[]> {
   await Promise.all([aged, empty].map(({ endpoints }) => publish(endpoints, 120, 50)));
   await using cleanup = new AsyncDisposableStack();
   for (const node of [aged, empty]) cleanup.defer(() => node.destroy());
+  for (const [at, role] of ROLES.entries()) await command(aged, `meter set meter${at}:energy ${role}`);
+  await command(aged, `price set electricity ${TARIFF}`);
+  // The calendar year that has most of the history.
+  const middle = new Date((sites.endS - (sites.days * DAY_S) / 2) * 1_000).toISOString().slice(0, 10);
   const { context } = cleanup.adopt(await launchBrowser(), (browser) => browser.close());
   const page = await context.newPage();
   const devtools = await context.newCDPSession(page);
@@ -43,8 +56,11 @@ export async function pages(sites: Sites): Promise<OwnFigure[]> {
     load(empty, '/', HOME),
     load(aged, '/', HOME),
     ...['30d', '365d'].map((range) => load(aged, `/devices/meter0?range=${range}`, METER)),
+    ...['day', `month&date=${sites.month}-01`, `year&date=${middle}`].map((period) =>
+      load(aged, `/energy?period=${period}`, ENERGY),
+    ),
   ]);
-  return ['Home', "a meter's month", "a meter's year"].map((name, at) =>
-    against(`console, ${name}`, 'ms', [times[at] as number, emptyMs], "an empty site's Home", 1.5),
+  return ['Home', "a meter's month", "a meter's year", "Energy's day", "Energy's month", "Energy's year"].map(
+    (name, at) => against(`console, ${name}`, 'ms', [times[at] as number, emptyMs], "an empty site's Home", 1.5),
   );
 }

@@ -172,6 +172,10 @@ POST /locations/rename admin console location.rename
 GET /prices reader console
 POST /prices admin console price.set
 POST /prices/remove admin console price.remove
+GET /meters reader console
+POST /meters admin console meter.set
+POST /meters/remove admin console meter.remove
+GET /energy reader console
 GET /backups reader console
 POST /backups admin console backups.set
 GET /backups/drives admin console

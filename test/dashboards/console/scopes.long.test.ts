@@ -177,7 +177,15 @@ describeWithPeers('staff who are limited to a location', ['chromium'], () => {
     await page.getByRole('link', { name: 'bench', exact: true }).click();
     await page.locator('.chart[data-metric=twice] canvas').waitFor();
     const links = page.getByRole('navigation', { name: 'Pages' }).getByRole('link');
-    expect(await links.allInnerTexts()).toEqual(['Home', 'Boards', 'Devices', 'Alerts', 'Explore', 'Account']);
+    expect(await links.allInnerTexts()).toEqual([
+      'Home',
+      'Boards',
+      'Devices',
+      'Alerts',
+      'Explore',
+      'Energy',
+      'Account',
+    ]);
     for (const link of (await links.all()).reverse()) {
       await link.click();
       await page.locator('main', { hasText: /bench|grower/ }).waitFor();

@@ -159,6 +159,10 @@ export const USES: Use[] = [
     shows: '^{"prices":(?!.*"$name")',
     unknown: 'no price',
   },
+  { run: 'meter set $name:level grid', shows: 'but $name:level has' },
+  { run: 'POST /meters {"device":"$name","metric":"level","role":"grid"}', shows: 'but $name:level has' },
+  anyName('meter remove $name:level', '$name:level has no role'),
+  anyName('POST /meters/remove {"device":"$name","metric":"level"}', '$name:level has no role'),
 
   { run: 'note add $name $tag', shows: '$tag', in: 'GET /notes?device=$name' },
   { run: 'POST /notes {"device":"$name","text":"$tag"}', shows: '$tag', in: 'GET /notes?device=$name' },

@@ -6,6 +6,7 @@ import { api, queryString } from '../api.ts';
 import { nowMs } from '../live.ts';
 import { useSite } from '../site.ts';
 import { display } from '../units.ts';
+import { type Bar, BarPlot } from './bar-plot.tsx';
 import { boundsOf, type PlotProps, useChartData } from './history.ts';
 import { Problems } from './warnings.tsx';
 
@@ -30,7 +31,7 @@ const SHORT = new Intl.NumberFormat('en', {
 });
 
 /** An export's notes in the owner's words. */
-const NOTES: Record<string, string> = {
+export const NOTES: Record<string, string> = {
   partial: 'not complete',
   estimated: 'partly estimated',
   gap: 'readings are missing',
@@ -44,6 +45,13 @@ const NOTES: Record<string, string> = {
   doubtful: 'doubtful, as this may not be a meter reading',
   'old-scale': 'counted with an earlier scale',
   'cost-estimated': 'the split between rates is estimated',
+  'no-price': 'a price is missing for some or all of this time',
+  'no-credit': 'export is not credited',
+  'other-meter': 'the price names a meter that is not a main or export meter here',
+  'unknown-kind': "the readings do not rise like a meter's",
+  'wrong-unit': "a meter's unit does not fit",
+  'unmetered-source': 'what generates the export has no meter',
+  'no-export-meter': 'too high if any solar power is exported',
 };
 
 /** A counter's consumption in each period of the site's time zone, with its number. */
@@ -66,12 +74,7 @@ export function Bars({ device, metric, range, unit, label, isCompared }: PlotPro
       return Promise.all(isCompared ? [load(0), load(shiftMs)] : [load(0)]);
     },
   );
-  const [{ periods = [], timeZone = 'UTC', costs } = {}, previous] = data ?? [];
-  const { data: month } = useChartData(
-    [device, metric, !costs],
-    REFRESH_MS,
-    async (signal) => costs && read({ every: '1mo', sinceMs: 1_000 }, signal),
-  );
+  const [{ periods = [], timeZone = 'UTC', costs, lacksPrice } = {}, previous] = data ?? [];
   const priced = costs?.filter(([cost]) => cost !== null) ?? [];
   const applied = new Set(priced.flatMap(([, , price]) => String(price).split(' ')));
   const { show, symbol } = display(metric, unit).difference;
@@ -83,7 +86,7 @@ export function Bars({ device, metric, range, unit, label, isCompared }: PlotPro
       .reduce((now, then) => now - then);
   const dates = new Intl.DateTimeFormat('en-GB', { ...style, timeZone });
   const bars = periods.map(([timeMs, amount, notes, imported, exported], at) => ({
-    cost: costs && (costText(costs.slice(at, at + 1)) ?? '?'),
+    cost: costs && costText(costs.slice(at, at + 1)),
     title: (every === '1d' && ['Today', 'Yesterday'][daysAgo(timeMs)]) || dates.format(timeMs),
     amount,
     notes,
@@ -92,8 +95,6 @@ export function Bars({ device, metric, range, unit, label, isCompared }: PlotPro
     before: previous?.periods.find(([startMs]) => Math.abs(startMs + shiftMs - timeMs) < widthMs / 2),
   }));
   const heightOf = (period?: Consumption['periods'][number]): number => Math.max(0, period?.[3] ?? period?.[1] ?? 0);
-  const max =
-    Math.max(...bars.flatMap(({ height, exported = 0, before }) => [height, exported, heightOf(before)])) || 1;
   const sum = (all: Consumption['periods'], cell: 1 | 3 | 4): number | null =>
     all.some((period) => period[cell] === null) ? null : all.reduce((sum, period) => sum + (period[cell] ?? 0), 0);
   const total = (all: Consumption['periods']): string => withSymbol(sum(all, 1));
@@ -107,6 +108,23 @@ export function Bars({ device, metric, range, unit, label, isCompared }: PlotPro
   const results = data?.map(({ warnings = [] }) => ({ warnings: warnings.filter((text) => !text.includes('--kind')) }));
   const span = (all: typeof bars): string =>
     all.length > 3 ? `${all.length} bars` : all.map(({ title }) => title).join(', ');
+  const plotted = ({ title, amount, notes, height, exported, before, cost }: (typeof bars)[number]): Bar => ({
+    title,
+    number: amount === null ? '?' : SHORT.format(show(amount)) + (notes && '*'),
+    detail: [
+      withSymbol(amount) + (notes && '*'),
+      cost,
+      exported !== undefined && flows(height, exported),
+      before && `before: ${withSymbol(before[1])}`,
+    ]
+      .filter(Boolean)
+      .join(' · '),
+    columns: [
+      before && (['before', heightOf(before)] as const),
+      [notes && notes !== 'partial' ? 'noted' : 'plain', height] as const,
+      exported !== undefined && (['exported', exported] as const),
+    ].flatMap((part) => (part ? [[part]] : [])),
+  });
   return (
     <div class="plot-frame">
       <Problems error={error} results={results} />
@@ -116,34 +134,11 @@ export function Bars({ device, metric, range, unit, label, isCompared }: PlotPro
           Metrics, Adjust.
         </p>
       )}
-      {/* biome-ignore lint/a11y/noNoninteractiveTabindex: the keyboard must be able to scroll the list */}
-      <ol class="bars" aria-label={`${label} per ${name}, newest first`} tabIndex={0}>
-        {bars.toReversed().map(({ title, amount, notes, height, exported, before, cost }, at) => (
-          <li
-            key={at}
-            title={
-              [exported !== undefined && flows(height, exported), before && `Previous period: ${withSymbol(before[1])}`]
-                .filter(Boolean)
-                .join(' · ') || undefined
-            }
-          >
-            <span>{title}</span>
-            {cost && <span>{cost}</span>}
-            <div>
-              {before !== undefined && <i class="before" style={{ height: `${(100 * heightOf(before)) / max}%` }} />}
-              <i
-                class={notes && notes !== 'partial' ? 'noted' : undefined}
-                style={{ height: `${(100 * height) / max}%` }}
-              />
-              {exported !== undefined && <i class="exported" style={{ height: `${(100 * exported) / max}%` }} />}
-            </div>
-            <b>{amount === null ? '?' : SHORT.format(show(amount)) + (notes && '*')}</b>
-          </li>
-        ))}
-        {bars.length === 0 && (
-          <li class="note">{data ? 'Consumption needs two readings.' : error ? 'No history.' : 'Loading…'}</li>
-        )}
-      </ol>
+      <BarPlot
+        label={`${label} per ${name}`}
+        bars={bars.map(plotted)}
+        empty={data ? 'Consumption needs two readings.' : error ? 'No history.' : 'Loading…'}
+      />
       {bars.length > 0 && (
         <ul class="legend">
           <li>
@@ -157,12 +152,13 @@ export function Bars({ device, metric, range, unit, label, isCompared }: PlotPro
             )}
             total {total(periods)} since {dates.format(periods[0]?.[0])} · per {name}, {timeZone}
           </li>
+          {lacksPrice && !costs && <li>No cost, as this period has no price.</li>}
           {costs && (
             <li>
-              {month && <b>This month's cost: {costText(month.costs?.slice(-1) ?? []) ?? 'unknown'} · </b>}
-              all bars {costText(priced)} at the {[...applied].join(' and the ').replace('own', "meter's own")} price
-              {priced.length < costs.length && `, except ${costs.length - priced.length} marked ?`}
-              {bars[0]?.exported !== undefined && ' · export is not credited'}
+              <b>Cost of this period: {costText(costs) ?? 'unknown'}</b>
+              {priced.length < costs.length &&
+                `. No price or no amount for ${span(bars.filter(({ cost }) => !cost))}; the others cost ${costText(priced)}`}{' '}
+              at the {[...applied].join(' and the ').replace('own', "meter's own")} price
             </li>
           )}
           {bars[0]?.exported !== undefined && (

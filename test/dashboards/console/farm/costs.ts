@@ -35,9 +35,10 @@ export default (farm: Farm): void => {
       await page.getByText('0.3 EUR per kWh; 0 from 10:30 to 00:30').waitFor();
       if (width < 800) await farm.check(page, 'prices');
 
-      const chart = await farm.open('/explore?device=meter&metric=energy&range=30d', { width });
+      const [from, to] = [farm.calendar.thisMonthMs, Date.now()].map((ms) => new Date(ms).toISOString());
+      const chart = await farm.open(`/explore?device=meter&metric=energy&from=${from}&to=${to}`, { width });
       const days = 1 + (farm.calendar.todayMs - farm.calendar.thisMonthMs) / (24 * HOUR_MS);
-      await chart.getByText(`This month's cost: €${3 * days}.00`).waitFor();
+      await chart.getByText(`Cost of this period: €${3 * days}.00`).waitFor();
       await chart.getByText(width > 800 ? "at the meter's own price" : 'at the electricity price').waitFor();
       if (width < 800) await farm.check(chart, 'cost');
       await page.getByRole('table', { name: 'Prices' }).getByRole('button', { name: 'Remove' }).click();

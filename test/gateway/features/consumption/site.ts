@@ -70,10 +70,11 @@ export async function siteOn(server: { url: string; stop(): unknown }, target: o
   const run = (job = newJob(), hasBudget = false) => job.run(new AbortController().signal, hasBudget);
 
   /** The rows of `data consumption`, from readings alone or with the stored steps. */
-  async function rowsOf(request: ExportRequest, usesStored: boolean, prices?: ExportSite['prices']) {
+  async function rowsOf(request: ExportRequest, usesStored: boolean | 'days', prices?: ExportSite['prices']) {
     const plain = victoria ? metricsQlSource(victoria, 'test') : influxQlSource((q) => store.query(q), 'test', true);
     const { source } = hooks.wrap({ source: plain } as Target);
-    const { stored, close } = openStored({ site: 'test', store: config, clock });
+    const { close, ...reader } = openStored({ site: 'test', store: config, clock });
+    const stored = usesStored === 'days' ? reader.storedDays(timeZone) : reader.stored;
     const site = { source, timeZone, describe, prices, nowMs: Date.now(), stored: usesStored ? stored : undefined };
     const events = await collect(exportEvents({ ...request, onlyCounters: true }, site)).finally(close);
     return events.flatMap((event) => (event.type === 'rows' ? event.rows : []));
@@ -134,6 +135,7 @@ export async function siteOn(server: { url: string; stop(): unknown }, target: o
       const near = (cell: unknown) => (typeof cell === 'number' ? expect.closeTo(cell, cell > 1e6 ? 1 : 5) : cell);
       const want = (await rowsOf({ every }, false)).map((row) => row.map(near));
       expect(await rowsOf({ every }, true), context).toEqual(want);
+      if (/d|mo/.test(every)) expect(await rowsOf({ every }, 'days'), `${context}, by day`).toEqual(want);
     },
     canDelete: !victoria,
     async write(device: string, metric: string, readings: Reading[]) {

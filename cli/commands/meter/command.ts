@@ -1,0 +1,29 @@
+import { meshOptions } from '../../../core/command/options.ts';
+import type { Command } from '../../arguments/lattice-command.ts';
+
+const METER = 'a counter, as DEVICE:METRIC';
+
+export function addMeterCommands(program: Command): void {
+  const meter = program
+    .command('meter')
+    .description("assign the meters' roles for the console's Energy page")
+    .details('\nExamples:\n  $ lattice meter set main:energy grid');
+  meshOptions(meter.command('list'))
+    .description('list the meters that have a role')
+    .details('\nExamples:\n  $ lattice meter list --json')
+    .run(async (options) => (await load()).listMeters(options));
+  meshOptions(meter.command('set'))
+    .description("set a meter's role and parent")
+    .argument('<meter>', METER)
+    .argument('<role>', 'grid, export, solar, consumer, water or gas')
+    .option('--parent <meter>', 'a meter of the same role that also counts what this one counts')
+    .details('\nExamples:\n  $ lattice meter set freezer:energy consumer --parent barn:energy')
+    .run(async (options, id, role) => (await load()).setMeter(options, id, role));
+  meshOptions(meter.command('remove'))
+    .description("remove a meter's role; its readings stay, and its submeters move up")
+    .argument('<meter>', METER)
+    .details('\nExamples:\n  $ lattice meter remove freezer:energy')
+    .run(async (options, id) => (await load()).removeMeter(options, id));
+}
+
+const load = () => import('./meter.ts');

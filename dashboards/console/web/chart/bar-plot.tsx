@@ -1,0 +1,66 @@
+import { useState } from 'preact/hooks';
+import { useWidth } from '../hooks.ts';
+
+const CHARACTER_PX = 7;
+
+export interface Bar {
+  title: string;
+  /** Above the bar, if all bars have room for theirs. */
+  number: string;
+  /** Shown when the bar is chosen. */
+  detail: string;
+  /** Side by side; the parts of each are stacked. A part's look is a CSS class. */
+  columns: (readonly [look: string, amount: number | null | undefined])[][];
+}
+
+/** Bars that always fit the width. A tap, the pointer or an arrow key chooses one; at first it is the highest. */
+export function BarPlot({ label, bars, empty }: { label: string; bars: Bar[]; empty?: string }) {
+  const [ref, width] = useWidth();
+  const [wanted, choose] = useState(-1);
+  const size = (amount?: number | null): number => Math.max(0, amount ?? 0);
+  const heights = bars.map(({ columns }) =>
+    Math.max(0, ...columns.map((parts) => parts.reduce((sum, [, amount]) => sum + size(amount), 0))),
+  );
+  const max = Math.max(...heights);
+  const chosen = bars[wanted] ? wanted : heights.indexOf(max);
+  /** How many bars the longest of these texts covers. */
+  const spanOf = (text: 'title' | 'number'): number =>
+    Math.ceil((bars.length * CHARACTER_PX * Math.max(...bars.map((bar) => bar[text].length + 1))) / (width || 1));
+  const [stride, hasNumbers] = [spanOf('title'), spanOf('number') === 1];
+  const hasTitle = (at: number): boolean => at % stride === stride >> 1 && at + (stride >> 1) < bars.length;
+  const onKeyDown = ({ key }: KeyboardEvent): void => {
+    const next = chosen + Number(key === 'ArrowRight') - Number(key === 'ArrowLeft');
+    if (bars[next]) choose(next);
+  };
+  return (
+    <div ref={ref}>
+      {/* biome-ignore lint/a11y/noNoninteractiveTabindex: the keyboard must be able to choose a bar */}
+      <ol class="bars" aria-label={label} tabIndex={0} onKeyDown={onKeyDown}>
+        {bars.map(({ title, number, detail, columns }, at) => (
+          <li
+            key={at}
+            aria-label={`${title}: ${detail}`}
+            aria-current={at === chosen}
+            onPointerEnter={() => choose(at)}
+          >
+            <span>{hasTitle(at) && title}</span>
+            <div>
+              {columns.map((parts, column) => (
+                <p key={column}>
+                  {parts.map(([look, amount]) => (
+                    <i key={look} class={look} style={{ height: `${(100 * size(amount)) / (max || 1)}%` }} />
+                  ))}
+                </p>
+              ))}
+            </div>
+            <b>{(hasNumbers || number === '?') && number}</b>
+          </li>
+        ))}
+        {bars.length === 0 && <li class="note">{empty}</li>}
+      </ol>
+      <p class="bar-detail" aria-live={wanted < 0 ? 'off' : 'polite'}>
+        {bars[chosen] && `${bars[chosen].title}: ${bars[chosen].detail}`}
+      </p>
+    </div>
+  );
+}

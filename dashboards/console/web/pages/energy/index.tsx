@@ -1,0 +1,97 @@
+import type { MeterKey } from '../../../../../core/history/energy/meters.ts';
+import { localTime } from '../../../../../core/history/text-formats.ts';
+import { METERS } from '../../../../../core/operations/energy.ts';
+import { Problems } from '../../chart/index.ts';
+import { Card, Empty, labelIn, Page, Segmented, useDeviceRows } from '../../components/index.ts';
+import { useGateway } from '../../hooks.ts';
+import { nowMs } from '../../live.ts';
+import { setParams, useUrl } from '../../router.ts';
+import { useIsOperator } from '../../session.ts';
+import { countersOf, Roles } from './roles.tsx';
+import { SectionCard } from './section.tsx';
+
+const REFRESH_MS = 60_000;
+/** How a period and its bars are named. */
+const STYLES = {
+  day: [{ dateStyle: 'medium' }, { timeStyle: 'short' }],
+  month: [{ month: 'short', year: 'numeric' }, { day: 'numeric' }],
+  year: [{ year: 'numeric' }, { month: 'short' }],
+} as const;
+const PERIODS = Object.entries({ day: 'Day', month: 'Month', year: 'Year' }) as [keyof typeof STYLES, string][];
+
+export function EnergyPage() {
+  const { searchParams } = useUrl();
+  const period = PERIODS.find(([name]) => name === searchParams.get('period'))?.[0] ?? 'month';
+  const date = searchParams.get('date') ?? undefined;
+  const { data, error, reload } = useGateway(METERS.balance, { query: { period, date } }, REFRESH_MS);
+  const [rows = [], isOperator] = [useDeviceRows(), useIsOperator()];
+  const nameOf = ({ device, metric }: MeterKey): string => {
+    const row = rows.find(({ id }) => id === device);
+    return row && countersOf(row).length === 1 ? row.name : `${row?.name ?? device}: ${labelIn(row, metric)}`;
+  };
+  const { timeZone = 'UTC', current, previous, toMs = 0 } = data ?? {};
+  const format = (style: Intl.DateTimeFormatOptions) => new Intl.DateTimeFormat('en-GB', { ...style, timeZone }).format;
+  const [title, barTitle] = [format(STYLES[period][0]), format(STYLES[period][1])];
+  const dateOf = (timeMs: number): string => localTime(timeMs, timeZone).slice(0, 10);
+  const isOver = current?.untilMs === toMs;
+  const step = (label: string, timeMs: number | undefined) => (
+    <button
+      type="button"
+      class="quiet"
+      aria-disabled={!timeMs}
+      onClick={() => timeMs && setParams({ date: dateOf(timeMs) })}
+    >
+      {label}
+    </button>
+  );
+  return (
+    <Page title="Energy">
+      <div class="energy-period actions" hidden={data?.meters.length === 0}>
+        <Segmented label="Period" value={period} options={PERIODS} onChange={(period) => setParams({ period })} />
+        <div class="actions">
+          {step('Earlier', previous?.startsMs[0])}
+          <input
+            type="date"
+            aria-label="Date"
+            min="2000-01-01"
+            value={date ?? (data && dateOf(nowMs()))}
+            onChange={({ currentTarget: { value, validity } }) => validity.valid && setParams({ date: value })}
+          />
+          {step('Later', isOver ? toMs : undefined)}
+        </div>
+        {current && previous && (
+          <p>
+            <b>{title(current.startsMs[0])}</b>
+            {!isOver && ' so far'}, compared with {title(previous.startsMs[0])}
+            {previous.untilMs < Number(current.startsMs[0]) &&
+              ` up to the same ${period === 'day' ? 'time' : 'day and time'}`}{' '}
+            ({timeZone})
+          </p>
+        )}
+      </div>
+      <Problems error={error} results={data && [data]} />
+      {!data && !error && <Empty title="Loading…" />}
+      {data?.current.sections.map(({ quantity }, at) => (
+        <SectionCard
+          key={quantity}
+          {...data}
+          at={at}
+          nameOf={nameOf}
+          barTitle={barTitle}
+          before={title(previous?.startsMs[0])}
+        />
+      ))}
+      {data?.meters.length === 0 && (
+        <Card>
+          <Empty title="No meter has a role yet.">
+            {isOperator ? 'Say below' : 'An operator can say'} what each meter measures. This page then shows the past
+            too.
+          </Empty>
+        </Card>
+      )}
+      {isOperator && (data || error) && (
+        <Roles meters={data?.meters ?? []} rows={rows} nameOf={nameOf} onChange={reload} />
+      )}
+    </Page>
+  );
+}

@@ -1,0 +1,46 @@
+import { localTime, type Meter, type MeterKey, type Price, targetId } from '../../../core/history/index.ts';
+import type { Section } from '../../../core/operations/energy.ts';
+import { total } from './figures.ts';
+import type { Reading } from './read.ts';
+import type { Window } from './windows.ts';
+
+type Costs = Pick<Section, 'costs' | 'costNotes'>;
+
+const isSame = (one: MeterKey, other?: Partial<Price>): boolean =>
+  one.device === other?.device && one.metric === other.metric;
+
+/** The prices that apply at some time in a window. */
+export function pricesIn(all: readonly Price[], { fromMs, untilMs }: Window, timeZone: string): Price[] {
+  const [first = '', last = ''] = [fromMs, untilMs - 1].map((ms) => localTime(ms, timeZone).slice(0, 10));
+  const isReplaced = (price: Price) =>
+    all.some((next) => next.from > price.from && next.from <= first && targetId(next) === targetId(price));
+  return all.filter((price) => price.from <= last && !isReplaced(price));
+}
+
+/** Whether a supplier charges or pays for a meter. Without a grid meter, the consumers stand in for it. */
+export function isBilled(meter: Meter, all: Meter[], prices: Price[]): boolean {
+  if (meter.role === 'export' || meter.role === 'solar')
+    return prices.some((price) => isSame(meter, price.credit?.meter) || (isSame(meter, price) && price.amount < 0));
+  return !meter.parent && !(meter.role === 'consumer' && all.some(({ role }) => role === 'grid'));
+}
+
+/** The standing charge is in the rows of one meter only. `prices` are those of the quantity. */
+export function costsOf(billed: Reading[], prices: Price[], hasExport: boolean): Costs {
+  const unknown = (note: string): Costs => ({ costs: [], costNotes: [note] });
+  const rows = billed.flatMap(({ rows }) => rows);
+  if (rows.some(({ note, cost }) => cost === undefined || note.includes('no-price'))) return unknown('no-price');
+  const named = prices.flatMap(({ meter, standing, credit }) =>
+    [(standing && meter) ?? [], credit?.meter ?? []].flat(),
+  );
+  if (named.some((name) => !billed.some((meter) => isSame(meter, name)))) return unknown('other-meter');
+  const notes = billed.flatMap(({ figure }) => figure.notes);
+  if (rows.some(({ note }) => note.includes('cost-estimated'))) notes.push('cost-estimated');
+  const byCurrency = Map.groupBy(rows.every(({ cost }) => cost !== null) ? rows : [], ({ currency }) => currency);
+  const costs = Array.from(byCurrency, ([currency, own]) => {
+    const of = (column: 'cost' | 'standing' | 'credit'): number => total(own.map((row) => row[column])) ?? 0;
+    return { currency, total: of('cost'), standing: of('standing'), credit: of('credit') };
+  });
+  if (hasExport && !costs.some(({ credit }) => credit) && !billed.some(({ role }) => role === 'export'))
+    notes.push('no-credit');
+  return { costs, costNotes: [...new Set(notes)] };
+}

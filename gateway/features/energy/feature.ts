@@ -1,0 +1,132 @@
+import type { Sees } from '../../../core/auth/index.ts';
+import type { Quota } from '../../../core/collections/index.ts';
+import { LatticeError } from '../../../core/errors/index.ts';
+import {
+  ancestorsOf,
+  type Meter,
+  meaningOf,
+  meterId,
+  NESTING_ROLES,
+  ROLE_UNITS,
+  timeMsOf,
+  treeOf,
+  unitFactor,
+} from '../../../core/history/index.ts';
+import { quotasOf } from '../../../core/net/http/index.ts';
+import { METERS } from '../../../core/operations/energy.ts';
+import { actorOf, adminAccess, type Route, router } from '../../api/index.ts';
+import { factsOf, isStoredNumber, openSource } from '../../history/index.ts';
+import type { Feature, Site } from '../../wiring/index.ts';
+import { openStored } from '../consumption/index.ts';
+import { siteViewOf } from '../export/site-view.ts';
+import { balanceOf } from './balance.ts';
+import { METER_LIST } from './collection.ts';
+import { windowsOf } from './windows.ts';
+
+const METERS_MAX = 100;
+const BALANCES_MAX = 16;
+const READ_TIMEOUT_MS = 1_000;
+
+/** The meters' roles, and the balance that the Energy page shows. */
+export const energy: Feature = {
+  name: 'energy',
+  start: (site) => ({
+    routes: (app) =>
+      serve(router(app, adminAccess(site.config)), site, quotasOf(app).of('energy balances', BALANCES_MAX)),
+  }),
+};
+
+function serve(route: Route, site: Site, running: Quota): void {
+  const change = async (act: string, details: Record<string, string>, edit: (all: Meter[]) => Meter[]) => ({
+    meters: await site.collections.of(METER_LIST).change('', { act, details }, (all = []) => edit(all)),
+  });
+  route(METERS.list, async ({ sees }) => ({ meters: await readMeters(site, sees) }));
+  route(METERS.set, async ({ body }, request) => {
+    await checkCounter(site, body);
+    const details = { meter: meterId(body), as: body.role, ...(body.parent && { parent: meterId(body.parent) }) };
+    return change(METERS.set.audit, { ...details, ...actorOf(request) }, (all) => withMeter(all, body));
+  });
+  route(METERS.remove, ({ body }, request) =>
+    change(METERS.remove.audit, { meter: meterId(body), ...actorOf(request) }, (all) => {
+      const left = treeOf(all, (meter) => meterId(meter) !== meterId(body));
+      if (left.length < all.length) return left;
+      throw new LatticeError('USAGE', `${meterId(body)} has no role.`);
+    }),
+  );
+  route(METERS.balance, async ({ query: { period, date = 'now' }, sees, user }, _, reply) => {
+    if (reply.raw.destroyed || !running.takeUntilClosed(reply.raw, user))
+      throw new LatticeError('UNREACHABLE', `${BALANCES_MAX} balances are being computed already.`);
+    const view = await siteViewOf(site);
+    const [meters, prices] = await Promise.all([readMeters(site, sees), view.prices?.()]);
+    const [{ timeZone, calibrations }, nowMs] = [view, Math.floor(view.clock.wallMs())];
+    const [now, before] = windowsOf(period, timeMsOf('date', date, timeZone, nowMs), timeZone, nowMs);
+    const [{ source, readers }, { stored, storedDays, close }] = [openSource(view), openStored(view)];
+    const describe = (device: string, metric: string) =>
+      factsOf(metric, view.device(device), view.setting(device, metric));
+    const history = {
+      stored,
+      storedDays: storedDays(timeZone),
+      source,
+      timeZone,
+      nowMs,
+      sees,
+      describe,
+      calibrations,
+      prices,
+    };
+    try {
+      const [current, previous] = await Promise.all([
+        balanceOf(history, meters, now),
+        balanceOf(history, meters, before),
+      ]);
+      const warnings = readers.flatMap(({ warnings = [] }) => [...warnings]);
+      if (prices === undefined) warnings.push('The prices cannot be read, so costs are unknown.');
+      return { meters, timeZone, toMs: now.toMs, current, previous, warnings };
+    } finally {
+      close();
+      for (const reader of readers) reader.close();
+    }
+  });
+}
+
+/** Without a quorum, this gateway's copy. */
+async function readMeters({ settings }: Site, sees: Sees = () => true): Promise<Meter[]> {
+  const { meters } = await settings.read({ timeoutMs: READ_TIMEOUT_MS }).catch(() => {
+    if (settings.state === 'unloaded') throw new LatticeError('UNREACHABLE', "The meters' roles are not loaded yet.");
+    return settings.record;
+  });
+  if (meters !== undefined)
+    return treeOf(meters, ({ device, metric }) => sees(device, metric)).sort((a, b) =>
+      meterId(a).localeCompare(meterId(b)),
+    );
+  throw new LatticeError('CONFIG_INVALID', "The meters' roles are damaged. Set them again; the audit log lists them.");
+}
+
+async function checkCounter(site: Site, { device, metric, role }: Meter): Promise<void> {
+  const view = await siteViewOf(site);
+  if (typeof view.device(device)?.metrics[metric] !== 'number' && !(await isStoredNumber(view, device, metric)))
+    throw new LatticeError('USAGE', `${device} has no counter ${metric}. ${site.devices.warning([device])}`.trim());
+  const { unit } = meaningOf(metric, factsOf(metric, view.device(device), view.setting(device, metric)));
+  if (ROLE_UNITS[role].some((each) => unitFactor(unit, each))) return;
+  const needed = `The role ${role} needs a unit such as ${ROLE_UNITS[role].join(' or ')}`;
+  throw new LatticeError(
+    'USAGE',
+    `${needed}, but ${device}:${metric} has ${unit || 'none'}. Set the metric's unit first.`,
+  );
+}
+
+/** If the meter had another role, its submeters move up. */
+function withMeter(all: Meter[], meter: Meter): Meter[] {
+  const isOther = (each: Meter): boolean => meterId(each) !== meterId(meter);
+  const after = [...treeOf(all, (each) => isOther(each) || each.role === meter.role).filter(isOther), meter];
+  const above = ancestorsOf(meter, after);
+  if (meter.parent && !(NESTING_ROLES.includes(meter.role) && above[0]))
+    throw new LatticeError(
+      'USAGE',
+      'A meter and its parent need the same role: consumer, water or gas. A consumer behind the grid meter needs no parent.',
+    );
+  if (above.includes(meter))
+    throw new LatticeError('USAGE', 'A meter cannot be behind itself or one of its submeters.');
+  if (after.length > METERS_MAX) throw new LatticeError('USAGE', `${METERS_MAX} meters can have a role.`);
+  return after;
+}

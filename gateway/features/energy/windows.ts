@@ -1,0 +1,33 @@
+import { type Periods, periodsOf, type TimeRange } from '../../../core/history/index.ts';
+import { utcOffsetMs, zonedToUtcMs } from '../../../core/protocol/payload/timestamps.ts';
+
+const BARS = { day: '1h', month: '1d', year: '1mo' };
+
+/** A day, month or year that is counted up to `untilMs`. */
+export interface Window extends TimeRange {
+  untilMs: number;
+  every: string;
+  bars: Periods;
+  startsMs: number[];
+}
+
+/** The period around `atMs`, and the one before. While the first lasts, the second stops at the same date and time on the clock. */
+export function windowsOf(period: keyof typeof BARS, atMs: number, timeZone: string, nowMs: number): [Window, Window] {
+  const [periods, bars] = [periodsOf(period, timeZone), periodsOf(BARS[period], timeZone)];
+  const windowOf = ({ fromMs, toMs }: TimeRange, endMs: number): Window => {
+    const startsMs: number[] = [];
+    for (let ms = fromMs; ms < toMs; ms = bars.at(ms).toMs) startsMs.push(ms);
+    return { fromMs, toMs, untilMs: Math.max(fromMs, Math.min(endMs, toMs)), every: BARS[period], bars, startsMs };
+  };
+  const current = windowOf(periods.at(atMs), nowMs);
+  const whole = windowOf(periods.at(current.fromMs - 1), nowMs);
+  if (nowMs >= current.toMs || nowMs < current.fromMs) return [current, whole];
+  // Years are matched by month, so that a leap day does not shift the date.
+  const month = current.startsMs.findLastIndex((ms) => ms <= nowMs);
+  const [own, other] =
+    period === 'year' ? [bars.at(nowMs), bars.at(whole.startsMs[month] as number)] : [current, whole];
+  const local = (ms: number): number => ms + utcOffsetMs(timeZone, ms);
+  // Where clocks change at midnight, a day starts at 01:00.
+  const shiftMs = Math.round((local(own.fromMs) - local(other.fromMs)) / periods.widthMs) * periods.widthMs;
+  return [current, windowOf(whole, Math.min(other.toMs, zonedToUtcMs(local(nowMs) - shiftMs, timeZone)))];
+}

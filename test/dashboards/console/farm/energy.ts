@@ -1,0 +1,114 @@
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { METERS } from '../../../../core/operations/energy.ts';
+import type { Farm } from '../../support/farm.ts';
+import { logIn } from '../../support/session.ts';
+
+const HOUR_MS = 3_600_000;
+
+export default (farm: Farm): void => {
+  const run = (line: string) => farm.run(...line.split(' '));
+  const must = async (line: string) => expect(await run(line), line).toMatchObject({ code: 0 });
+  const { lastMonthMs, thisMonthMs } = farm.calendar;
+  const days = (thisMonthMs - lastMonthMs) / (24 * HOUR_MS);
+  /** Adds meters that count so many kWh a day until this month. `renamed` are removed too. */
+  const addMeters = async (daily: Record<string, number>, ...renamed: string[]) => {
+    onTestFinished(async () => {
+      for (const { device, metric } of (await farm.call(METERS.list)).meters)
+        await farm.call(METERS.remove, { body: { device, metric } });
+      for (const device of [...Object.keys(daily), ...renamed]) await run(`data delete --device ${device} --yes`);
+    });
+    for (const [device, amount] of Object.entries(daily))
+      await farm.write(
+        device,
+        Array.from({ length: days * 24 + 1 }, (_, at) => [
+          lastMonthMs + at * HOUR_MS,
+          { energy: 90 + (at * amount) / 24 },
+        ]),
+      );
+  };
+
+  describe('the Energy page', () => {
+    it("takes a role, and shows a month's balance and bill on a phone", async () => {
+      await addMeters({ roof: 12, out: 6, dairy: 18, chiller: 12 });
+      const page = await farm.open('/energy', { width: 360 });
+      const press = (name: string) => page.getByRole('button', { name, exact: true }).click();
+      const textOf = (name: string) =>
+        expect.poll(() => page.getByRole('list', { name }).textContent(), { timeout: 30_000 });
+      await page.getByText('No meter has a role yet.').waitFor();
+      await page.locator('[data-key="meter:energy"]').getByRole('button', { name: 'Assign' }).click();
+      expect(await page.getByRole('dialog').getByLabel('Role').inputValue()).toBe('grid');
+      await farm.check(page, 'energy-role');
+      await press('Save');
+      await textOf('Totals').toContain('Costunknowna price is missing');
+      await press('Day');
+      await textOf('Totals').toMatch(/^Used1\d[\d.]* kWh[^:]*: 1\d[\d.]* kWh \(now 0%\)/);
+
+      for (const line of [
+        'roof:energy solar',
+        'out:energy export',
+        'dairy:energy consumer',
+        'chiller:energy consumer --parent dairy:energy',
+      ])
+        await must(`meter set ${line}`);
+      await must('price set electricity 0.25 --currency EUR --from 2020-01-01 --standing 2/day --credit 0.5');
+      onTestFinished(() => must('price remove electricity --from 2020-01-01'));
+      await press('Month');
+      await page.getByText('up to the same time').waitFor({ state: 'hidden' });
+      await press('Earlier');
+      await textOf('Totals').toMatch(
+        new RegExp(`Used${30 * days} kWh.*Cost€${5 * days}.00with €${2 * days}.00 standing.*€${3 * days}.00 export`),
+      );
+      await textOf('Largest consumers').toMatch(
+        new RegExp(`dairy.*${18 * days} .*chiller.*Rest of dairy.*${6 * days} .*rest${12 * days} `),
+      );
+      const bars = page.locator('.bars li');
+      const onScreen = await bars.evaluateAll(
+        (all) =>
+          all.map((bar) => bar.getBoundingClientRect()).filter(({ left, right }) => left >= 0 && right <= 360).length,
+      );
+      expect(onScreen).toBe(days);
+      await bars.nth(9).click();
+      await page.keyboard.press('ArrowRight');
+      await page.getByText('11: From the grid 24 kWh · Solar 12 kWh · Exported 6 kWh').waitFor();
+      await farm.check(page, 'energy');
+      await must('meter set chiller:energy consumer');
+      await must('meter set dairy:energy consumer --parent chiller:energy');
+      await press('Day');
+      await textOf('Largest consumers').toContain('The submeters count 6 kWh more');
+
+      const [from, to] = [lastMonthMs, thisMonthMs].map((ms) => new Date(ms).toISOString());
+      const chart = await farm.open(`/explore?device=meter&metric=energy&from=${from}&to=${to}`, { width: 360 });
+      await chart.getByText(`Cost of this period: €${8 * days}.00`).waitFor();
+      expect(
+        await chart.locator('.bars').evaluate((list) => [list.children.length, list.scrollWidth - list.clientWidth]),
+      ).toEqual([days, 0]);
+      await farm.check(chart, 'meter-month');
+      await chart.goto(chart.url().replace('device=meter', 'device=roof'));
+      await chart.getByText('No cost, as this period has no price.').waitFor();
+    });
+
+    it('refuses a cycle, follows a rename, and hides meters from a scoped user', async () => {
+      await addMeters({ yard: 48 }, 'court');
+      await must('meter set yard:energy consumer');
+      await must('meter set meter:energy consumer --parent yard:energy');
+      for (const [line, text] of [
+        ['yard:energy consumer --parent meter:energy', 'behind itself'],
+        ['meter:energy grid --parent yard:energy', 'same role'],
+        ['meter:power consumer', 'has W'],
+      ] as const)
+        expect(await run(`meter set ${line}`)).toMatchObject({ code: 2, stderr: expect.stringContaining(text) });
+      await must('device rename yard court --yes');
+      expect((await run('meter list')).stdout).toMatch(/court:energy +consumer\s+meter:energy +consumer +court:energy/);
+
+      const user = JSON.parse((await run('user add tenant --role staff --location Barn --json')).stdout);
+      onTestFinished(() => must('user remove tenant --yes'));
+      const scoped = await logIn(farm.mesh, user);
+      const { body } = await scoped.send('GET', '/api/gateway/energy');
+      expect(body).toMatchObject({ current: { sections: [{ lines: [{ kind: 'metered' }, { device: 'meter' }] }] } });
+      expect(JSON.stringify([body, await scoped.send('GET', '/api/gateway/meters')])).not.toContain('court');
+      expect(
+        (await scoped.send('POST', '/api/gateway/meters/remove', { device: 'meter', metric: 'energy' })).status,
+      ).toBe(403);
+    });
+  });
+};
