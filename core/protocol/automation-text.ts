@@ -1,3 +1,4 @@
+import { DAYS, dailyOf, type Run, runsOf } from './automation-runs.ts';
 import type { Automation } from './automations.ts';
 
 const UNITS_MS = { d: 86_400_000, h: 3_600_000, m: 60_000 };
@@ -9,9 +10,14 @@ export function span(ms: number): string {
   return `${ms / unitMs}${unit}`;
 }
 
+function runText({ cron, durationMs }: Run): string {
+  const { time = cron, days = DAYS } = dailyOf(cron) ?? {};
+  return `for ${span(durationMs)} from ${time}${days.length < DAYS.length ? ` on ${days.join(', ')}` : ''}`;
+}
+
 /** When an automation is on, for the CLI and the console. */
 export function triggerText(automation: Automation): string {
-  const { when, devices, exclude, locations, forMs, hysteresis, between, cron, durationMs = 0 } = automation;
+  const { when, devices, exclude, locations, forMs, hysteresis, between, cron } = automation;
   const list = (word: string, items: string[]): string => (items.length > 0 ? ` ${word} ${items.join(', ')}` : '');
   const timed = (words: string, ms: number | undefined): string | undefined =>
     ms ? `${words} ${span(ms)}` : undefined;
@@ -21,7 +27,7 @@ export function triggerText(automation: Automation): string {
     automation.until && `until ${automation.until}`,
     hysteresis && `hysteresis ${hysteresis}`,
     list('between', between).trim(),
-    cron && `for ${span(durationMs)} from ${cron}`,
+    cron && runsOf(automation).map(runText).join(' and '),
     timed('at least', automation.minOnMs),
     timed('at most', automation.maxRunMs),
     timed('off at least', automation.minOffMs),

@@ -1,6 +1,7 @@
 import { z } from 'zod';
 import { DAY_MS } from '../time/units.ts';
 import { alertNameSchema } from './alert-rules.ts';
+import { RUNS_MAX } from './automation-runs.ts';
 
 export const AUTOMATIONS_MAX = 100;
 export const STALE_MS_DEFAULT = 900_000;
@@ -31,6 +32,11 @@ export const automationRequestSchema = z.strictObject({
   between: z.array(z.string().max(20)).max(8).default([]).describe('Daily windows such as `22:00-06:00`.'),
   cron: z.string().max(100).optional(),
   durationMs: span(1_000, 1).optional().describe('How long each run of `cron` lasts.'),
+  moreRuns: z
+    .array(z.strictObject({ cron: z.string().max(100), durationMs: span(1_000, 1) }))
+    .max(RUNS_MAX - 1, `an automation has at most ${RUNS_MAX} times`)
+    .optional()
+    .describe('Further times beside `cron`. Runs that overlap become one.'),
   switch: z.string().max(200).optional().describe('DEVICE or DEVICE:OUTPUT.'),
   minOnMs: span(0, 1).default(0),
   minOffMs: span(0, 1).default(0),

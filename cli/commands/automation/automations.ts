@@ -7,6 +7,7 @@ import type { AutomationRequest, SwitchRequest } from '../../../core/protocol/au
 import { auditedOrDeferred } from '../../clients/audit-log.ts';
 import { callSite } from '../../clients/gateway-api.ts';
 import { addedText, changedText, historyText, listText, switchedText, testText } from './text.ts';
+import { runsFrom, type TimeFlags } from './times.ts';
 
 interface Options {
   data: string;
@@ -14,12 +15,12 @@ interface Options {
   name: string;
 }
 
-type Flags = Partial<Record<'for' | 'duration' | 'minOn' | 'minOff' | 'maxRun' | 'deviceTimer', number>> & {
+type Flags = Partial<Record<'for' | 'minOn' | 'minOff' | 'maxRun' | 'deviceTimer', number>> & {
   stale?: Record<string, number>;
 } & Partial<Record<'device' | 'location', string[]>>;
 
-export async function add(options: Options & Flags & AutomationRequest): Promise<number> {
-  const { name, when, exclude, hysteresis, between, cron, safe, onEnter, onLeave, replace } = options;
+export async function add(options: Options & Flags & TimeFlags & Omit<AutomationRequest, 'cron'>): Promise<number> {
+  const { name, when, exclude, hysteresis, between, safe, onEnter, onLeave, replace } = options;
   const { '': staleMs, ...byInput } = options.stale ?? {};
   const body: AutomationRequest = {
     name,
@@ -32,8 +33,7 @@ export async function add(options: Options & Flags & AutomationRequest): Promise
     forMs: options.for,
     hysteresis,
     between,
-    cron,
-    durationMs: options.duration,
+    ...runsFrom(options),
     switch: options.switch,
     minOnMs: options.minOn,
     minOffMs: options.minOff,

@@ -5,6 +5,8 @@ import type { Command } from '../../arguments/lattice-command.ts';
 
 const load = () => import('./automations.ts');
 const gather = (value: string, before: string[] | undefined): string[] => [...(before ?? []), value];
+const gatherList = (text: string, before: string[] = []): string[] => [...before, ...text.trim().split(/\s*,\s*/)];
+const gatherDuration = (text: string, before: number[] = []): number[] => [...before, durationOf(text)];
 const examples = (...lines: string[]): string =>
   `\nExamples:\n${lines.map((line) => `  $ lattice ${line}`).join('\n')}`;
 
@@ -40,7 +42,8 @@ ${examples(
   FAN,
   "automation add vent --when 'temperature > 30' --until 'temperature < 27' --device greenhouse --switch vent --device-timer 5m",
   "automation add heat --when 'temperature < 4' --device 'bed-*' --switch strip:2 --min-off 5m --max-run 2h",
-  "automation add water --cron '0 6 * * *' --duration 10m --switch pi:pump",
+  'automation add water --at 06:00,18:30 --duration 10m --switch pi:pump',
+  'automation add lawn --at 06:00 --duration 20m --at 18:30 --duration 5m --days mon,thu --switch valve',
   'automation add lamp --between 22:00-06:00 --switch plug-lamp',
 )}`;
 
@@ -59,9 +62,11 @@ export function addAutomationCommands(program: Command): void {
     .option('--location <name>', 'only sensors in this location; repeatable', gather)
     .option('--for <duration>', 'how long the condition must hold first', durationOf)
     .option('--hysteresis <amount>', 'how far back past the threshold to switch off (default: by metric)', amountOf)
-    .option('--between <window>', 'only at these times of day, as in 22:00-06:00; repeatable', gather)
-    .option('--cron <expression>', 'only for --duration from each of these times')
-    .option('--duration <duration>', 'how long each --cron run lasts', durationOf)
+    .option('--between <window>', 'only at these times of day, as in 22:00-06:00; repeatable', gatherList)
+    .option('--at <times>', 'only for --duration from these times of day, as in 06:00,18:30; repeatable', gatherList)
+    .option('--days <days>', 'the weekdays of --at, as in mon,thu (default: all)', gatherList)
+    .option('--cron <expression>', 'instead of --at: the times as a cron expression; repeatable', gather)
+    .option('--duration <duration>', 'how long a run lasts; give one for all times, or one for each', gatherDuration)
     .option('--switch <device>', 'the plug or relay, as DEVICE or DEVICE:OUTPUT')
     .option('--min-on <duration>', 'minimum on time', durationOf)
     .option('--min-off <duration>', 'minimum off time', durationOf)

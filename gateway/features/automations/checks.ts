@@ -1,4 +1,6 @@
 import { LatticeError } from '../../../core/errors/index.ts';
+import { DAYS, dailyOf, runsOf } from '../../../core/protocol/automation-runs.ts';
+import { span } from '../../../core/protocol/automation-text.ts';
 import { checkThreshold, readsField } from '../alerts/core/index.ts';
 import { refuse } from './actions.ts';
 import { type Directory, inputName, inputsFrom, thresholdOf } from './core/condition.ts';
@@ -14,7 +16,8 @@ export function checkRule(rule: Rule, timeZone: string): void {
   const threshold = thresholdOf(rule);
   new Schedule(rule, timeZone);
   const hasOwnInputs = threshold?.inputs.some(({ device }) => device === undefined) ?? false;
-  if (when === undefined && cron === undefined && between.length === 0) refuse('Give --when, --between or --cron.');
+  if (when === undefined && cron === undefined && between.length === 0)
+    refuse('Give --when, --at, --between or --cron.');
   if (target === undefined && rule.onEnter.length + rule.onLeave.length === 0)
     refuse('Give --switch, --on-enter or --on-leave.');
   if (hasOwnInputs && devices.length === 0) refuse('Name the sensor with --device.');
@@ -35,8 +38,9 @@ export function checkRule(rule: Rule, timeZone: string): void {
         `${target.device} has no timer that Lattice can set. Tasmota from 13.4, Shelly from Gen 2 and some Zigbee plugs have one, but not those made by Tuya.`,
       );
   }
+  if (cron === undefined && rule.moreRuns?.length) refuse('Further times need a first one in --cron.');
   if ((cron === undefined) !== (durationMs === undefined))
-    refuse('--cron and --duration go together, as in --duration 10m.');
+    refuse('A start time and --duration go together, as in --duration 10m.');
   if (rule.minOnMs > (rule.maxRunMs ?? rule.minOnMs)) refuse('The minimum on time exceeds the maximum run time.');
 }
 
@@ -58,7 +62,7 @@ export function conflictOf(rule: Rule, others: readonly Rule[], directory: Direc
   for (const other of others) {
     const [owner, user] = rule.target !== undefined && commands(other, rule) ? [rule, other] : [other, rule];
     if (owner.target !== undefined && commands(user, owner))
-      return `The automation ${other.label ?? other.name} already switches ${switchName(owner.target)}. Combine the conditions with "or".`;
+      return `The automation ${other.label ?? other.name} already switches ${switchName(owner.target)}. ${adviceFor(rule, other)}`;
   }
   const triggers = ({ target }: Rule, next: Rule): boolean =>
     target !== undefined &&
@@ -73,6 +77,30 @@ export function conflictOf(rule: Rule, others: readonly Rule[], directory: Direc
     for (const next of others) if (!paths.has(next) && triggers(last, next)) paths.set(next, [...path, next.name]);
   }
   return undefined;
+}
+
+/** How one automation can do the work of both. The console omits the sentence that has flags. */
+function adviceFor(rule: Rule, other: Rule): string {
+  const share = (...keys: (keyof Rule)[]) =>
+    keys.every((key) => JSON.stringify(rule[key]) === JSON.stringify(other[key]));
+  const again = `Add ${other.name} again with --replace and`;
+  if (keyOf(rule) !== keyOf(other)) return 'Edit or remove that one.';
+  const isTimesOnly = rule.when === undefined || share('when', 'devices');
+  if (isTimesOnly && rule.cron && other.cron)
+    return `Edit that one, and add a time. ${again} all its times: ${timeFlags(other, rule)}`;
+  if (isTimesOnly && rule.between[0] && other.between[0] && share('cron'))
+    return `Edit that one, and list both windows, with a comma. ${again} both windows: --between ${[...other.between, ...rule.between]}`;
+  if (rule.when && other.when && share('cron', 'between'))
+    return `Give that one a custom condition that joins both, as in temperature@SENSOR > 30 or humidity@OTHER > 80${other.until ? ', and join the conditions that end it with "and"' : ''}. ${again} the new --when.`;
+  return 'A switch has one automation, which is on only while both its schedule and its condition allow. Edit or remove that one.';
+}
+
+/** The options that give the runs of all these rules. */
+export function timeFlags(...rules: Rule[]): string {
+  const runs = rules.flatMap(runsOf);
+  const isDaily = runs.every(({ cron }) => dailyOf(cron)?.days.length === DAYS.length);
+  const start = (cron: string): string => (isDaily ? `--at ${dailyOf(cron)?.time}` : `--cron '${cron}'`);
+  return [...new Set(runs.map(({ cron, durationMs }) => `${start(cron)} --duration ${span(durationMs)}`))].join(' ');
 }
 
 /** Whether a rule commands another's switch, itself or by an action. */

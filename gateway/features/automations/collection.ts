@@ -48,14 +48,20 @@ export const automationsRestore: RestorePolicy = {
   secretFiles: ['automations.json'],
 };
 
-/** A 0.3.0 gateway would misread the newer conditions. It gets one on a metric that no device has, and so keeps the safe state. */
+/**
+ * A 0.3.0 gateway would misread the newer conditions, and a 0.4.0 one would skip `moreRuns` unnoticed. They get a condition on a
+ * metric that no device has, and so keep the safe state and report a fault.
+ */
 function toStored(rule: Rule): string {
+  const when = '"needs a newer Lattice" > 0';
+  if (rule.moreRuns?.length) return JSON.stringify({ ...rule, when, runsWhen: rule.when ?? '' });
   const isNewer =
     rule.until ?? rule.staleMsByInput ?? thresholdOf(rule)?.inputs.some(({ metric }) => metric === 'battery low');
-  return JSON.stringify(isNewer ? { ...rule, when: '"needs a newer Lattice" > 0', newerWhen: rule.when } : rule);
+  return JSON.stringify(isNewer ? { ...rule, when, newerWhen: rule.when } : rule);
 }
 
-export function fromStored({ newerWhen, ...rule }: Rule & { newerWhen?: string }): Rule {
+export function fromStored({ newerWhen, runsWhen, ...rule }: Rule & { newerWhen?: string; runsWhen?: string }): Rule {
+  if (runsWhen !== undefined) return { ...rule, when: runsWhen || undefined };
   return newerWhen === undefined ? rule : { ...rule, when: newerWhen };
 }
 

@@ -11,7 +11,7 @@ import type { DeviceEntry } from '../../devices/registry/index.ts';
 import { clarifiedWhen, hysteresisWarnings, parseSelector, selectorText } from '../alerts/core/index.ts';
 import { deviceWarnings } from '../alerts/index.ts';
 import { actionText, checkTopic, parseAction, refuse } from './actions.ts';
-import { checkRule, checkSensors, conflictOf } from './checks.ts';
+import { checkRule, checkSensors, conflictOf, timeFlags } from './checks.ts';
 import { type Directory, inputsFrom, thresholdOf } from './core/condition.ts';
 import { INPUT_DEVICES_MAX } from './core/inputs.ts';
 import { isProtected, keyOf, type Request, type Rule, switchKey, type Target } from './core/rule.ts';
@@ -163,9 +163,11 @@ export class AutomationService {
         const old = rules.find((each) => each.name === rule.name);
         if (request.revision !== undefined && request.revision !== (old && revisionOf(old)))
           refuse('This automation was changed meanwhile. Open it again to see the change.');
+        const kept =
+          old?.cron && rule.cron && old.cron !== rule.cron ? ` To keep its times too: ${timeFlags(old, rule)}` : '';
         const conflict =
           old && !request.replace && request.revision === undefined
-            ? `The automation ${rule.name} exists. Add --replace to change it.`
+            ? `The automation ${rule.name} exists. Add --replace to change it.${kept}`
             : conflictOf(rule, others, directory);
         if (conflict !== undefined) throw new LatticeError('AUTOMATION_CONFLICT', conflict);
         Object.assign(rule, { isPaused: old?.isPaused ?? false, label: rule.label ?? old?.label });
@@ -267,7 +269,7 @@ export class AutomationService {
         `No device named ${JSON.stringify(device)} has reported; see \`lattice device list\`.`,
       );
     const ownName = directory.ownName(device);
-    const found = switchOf({ ...entry, device: ownName }, channel);
+    const found = switchOf({ ...entry, device: ownName }, channel, device);
     if (found.kind === 'gpio') return { device, ownName, output: found.output };
     const commands = { on: found.command(true), off: found.command(false) };
     const armed = timerMs === undefined ? undefined : found.timer?.(Math.round(timerMs / 1_000));

@@ -36,10 +36,11 @@ function reportedOutputs({ input, metrics }: Switchable): string[] {
 
 /**
  * Finds how to switch a device. `channel` is an output's metric, its distinguishing part (`2`, `left`, an ESPHome id), or the name
- * of a shim's GPIO output. The result's `output` is the same for every spelling. Throws SWITCH_UNKNOWN.
+ * of a shim's GPIO output. The result's `output` is the same for every spelling. Throws SWITCH_UNKNOWN, which calls it
+ * `device`.
  */
-export function switchOf(entry: Switchable, channel?: string): Switch {
-  const { device, input, metrics } = entry;
+export function switchOf(entry: Switchable, channel?: string, device = entry.device): Switch {
+  const { input, metrics } = entry;
   const refuse = (reason: string): LatticeError => new LatticeError('SWITCH_UNKNOWN', `${device} ${reason}.`);
   const choose = (outputs: string[], [output, other]: string[]): string => {
     if (output !== undefined && other === undefined) return output;
@@ -74,7 +75,7 @@ export function switchOf(entry: Switchable, channel?: string): Switch {
   }
   if (outputs.length === 0) throw refuse('has not reported an output. If it has one, switch it once by hand');
   const output = choose(outputs, channel === undefined ? outputs : matching(outputs, channel, switching));
-  const address = entry.address ?? switching.defaultAddress(device);
+  const address = entry.address ?? switching.defaultAddress(entry.device);
   return {
     kind: 'publish',
     output,

@@ -1,3 +1,5 @@
+import { isDeepStrictEqual } from 'node:util';
+import { runsOf } from '../../../../core/protocol/automation-runs.ts';
 import { type Alert, type Observation, step as stepAlerts, type Threshold } from '../../alerts/core/index.ts';
 import { type Evaluation, thresholdOf, unknownText } from './condition.ts';
 import type { Action, Rule, Target } from './rule.ts';
@@ -52,8 +54,8 @@ export interface Situation extends Evaluation {
   rule: Rule | undefined;
   override: Override | undefined;
   nowMs: number;
-  /** Undefined while the site's time is not known. `startWallMs` is that of the cron run in progress. */
-  time: { wallMs: number; isInWindow: boolean; startWallMs: number | undefined } | undefined;
+  /** Undefined while the site's time is not known. Of the cron runs in progress, it has the one that ends last. */
+  time: { wallMs: number; isInWindow: boolean; startWallMs: number | undefined; endWallMs: number } | undefined;
   reported: boolean | undefined;
   /** Whether the switch has taken the last command. */
   isSettled: boolean;
@@ -92,7 +94,8 @@ export function step(before: Control, situation: Situation): { control: Control;
   const active = rule?.isPaused === false ? rule : undefined;
   if (rule?.id !== before.rule?.id) Object.assign(control, { isLockedOut: false, isStopped: false, changesMs: [] });
   // A run of the old schedule must not outlast an edit.
-  if (rule && (rule.cron !== before.rule?.cron || rule.durationMs !== before.rule?.durationMs)) control.run = undefined;
+  if (rule && rule !== before.rule && !isDeepStrictEqual(runsOf(rule), runsOf(before.rule ?? {})))
+    control.run = undefined;
   if (active === undefined) control.ranMs = undefined;
   control.breaches = keptBreaches(before, active);
   const demand = active && demandOf(control, active, situation);
@@ -153,10 +156,10 @@ function demandOf(control: Control, rule: Rule, { levels, unknown, time, nowMs, 
   if (control.isStopped) return safe(`stopped after ${LOOP.changes} changes in a minute`);
   if (rule.cron !== undefined || rule.between.length > 0) {
     if (time === undefined) return safe('the time is not known');
-    const { wallMs, startWallMs, isInWindow } = time;
+    const { wallMs, startWallMs, endWallMs, isInWindow } = time;
     const lastMs = control.run?.startWallMs ?? 0;
     if (startWallMs !== undefined && (startWallMs > lastMs || lastMs - startWallMs > SET_BACK_MS_MAX))
-      control.run = { startWallMs, untilMs: nowMs + startWallMs + (rule.durationMs ?? 0) - wallMs };
+      control.run = { startWallMs, untilMs: nowMs + endWallMs - wallMs };
     const isRunning = rule.cron === undefined || (control.run !== undefined && nowMs < control.run.untilMs);
     if (!isInWindow || !isRunning)
       return { isOn: false, reason: 'outside its schedule', isSafe: suspension !== undefined };

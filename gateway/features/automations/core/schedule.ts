@@ -1,5 +1,6 @@
 import { createTask, validate } from 'node-cron';
 import { LatticeError } from '../../../../core/errors/index.ts';
+import { type Runs, runsOf } from '../../../../core/protocol/automation-runs.ts';
 import { MINUTE_MS } from '../../../../core/time/units.ts';
 import type { Situation } from './controller.ts';
 import type { Rule } from './rule.ts';
@@ -13,58 +14,50 @@ const WINDOW = /^([01]?\d|2[0-3]):([0-5]\d)-([01]?\d|2[0-3]|24(?=:00)):([0-5]\d)
 /** A rule's windows and cron runs in a time zone. Times are counted in minutes since 1970, in UTC or on the local clock. */
 export class Schedule {
   readonly #windows: [from: number, to: number][];
-  readonly #matchers: ((date: Date) => boolean)[];
-  readonly #durationMs: number;
+  readonly #runs: { matches: (date: Date) => boolean; durationMs: number }[];
+  readonly #longestMs: number;
   readonly #format: Intl.DateTimeFormat;
-  /** The last minute that was examined, its local time, the highest local time so far, and the last start of a run. */
-  #scan = { minute: 0, local: 0, highest: 0, start: 0 };
+  /** The last minute that was examined, its local time, the highest local time so far, and the run that ends last. */
+  #scan = { minute: 0, local: 0, highest: 0, startMs: 0, endMs: 0 };
 
   /** Throws AUTOMATION_INVALID. */
-  constructor({ between, cron, durationMs = 0 }: Pick<Rule, 'between' | 'cron' | 'durationMs'>, timeZone: string) {
-    this.#windows = between.map((text) => {
+  constructor(rule: Pick<Rule, 'between'> & Runs, timeZone: string) {
+    this.#windows = rule.between.map((text) => {
       const [, ...parts] = (WINDOW.exec(text) ?? []).map(Number);
       const [from = 0, to = 0] = [0, 2].map((at) => (parts[at] ?? 0) * 60 + (parts[at + 1] ?? 0));
       if (from !== to) return [from, to];
       throw new LatticeError('AUTOMATION_INVALID', `"${text}" is not a time window such as 22:00-06:00.`);
     });
-    const fields = cron?.trim().split(/\s+/) ?? [];
-    if (cron !== undefined && (fields.length !== 5 || !validate(cron)))
-      throw new LatticeError('AUTOMATION_INVALID', `"${cron}" is not a five-field cron expression, like '0 6 * * *'.`);
-    // crontab(5) matches either of a day of the month and a weekday, node-cron only both.
-    const hasBoth = DAY_FIELDS.every((at) => /^[^*?]/.test(fields[at] ?? ''));
-    const alternatives = hasBoth ? DAY_FIELDS.map((at) => fields.with(at, '*')) : [fields];
-    // node-cron matches the local time as if it were UTC, so that `at` decides what daylight saving does.
-    this.#matchers = (cron === undefined ? [] : alternatives).map((each) => {
-      const task = createTask(each.join(' '), () => {}, { timezone: 'UTC' });
-      void task.destroy();
-      return (date) => task.match(date);
-    });
-    this.#durationMs = durationMs;
+    this.#runs = runsOf(rule).map(({ cron, durationMs }) => ({ matches: matcherOf(cron), durationMs }));
+    this.#longestMs = Math.max(0, ...this.#runs.map(({ durationMs }) => durationMs));
     this.#format = new Intl.DateTimeFormat('en', { timeZone, timeZoneName: 'longOffset' });
   }
 
   /** A run in an hour that daylight saving skips starts right after it; one in a repeated hour starts only the first time. */
   at(wallMs: number): NonNullable<Situation['time']> {
     const now = Math.floor(wallMs / MINUTE_MS);
-    const first = now - Math.ceil(this.#durationMs / MINUTE_MS);
+    const first = now - Math.ceil(this.#longestMs / MINUTE_MS);
     if (now < this.#scan.minute || this.#scan.minute < first - SHIFT_MINUTES_MAX)
-      this.#scan = { minute: first - SHIFT_MINUTES_MAX, local: 0, highest: 0, start: 0 };
+      this.#scan = { minute: first - SHIFT_MINUTES_MAX, local: 0, highest: 0, startMs: 0, endMs: 0 };
     const scan = this.#scan;
     while (scan.minute < now) {
       scan.local = this.#localOf(++scan.minute);
       for (let local = scan.highest + 1; scan.minute >= first && local <= scan.local; local++) {
-        if (this.#matchers.some((matches) => matches(new Date(local * MINUTE_MS)))) scan.start = scan.minute;
+        const startMs = scan.minute * MINUTE_MS;
+        for (const { matches, durationMs } of this.#runs)
+          if (startMs + durationMs > Math.max(scan.endMs, now * MINUTE_MS) && matches(new Date(local * MINUTE_MS)))
+            [scan.startMs, scan.endMs] = [startMs, startMs + durationMs];
       }
       scan.highest = Math.max(scan.highest, scan.local);
     }
     const time = scan.local % DAY_MINUTES;
     const isWithin = ([from, to]: [number, number]): boolean =>
       from < to ? from <= time && time < to : time >= from || time < to;
-    const startWallMs = scan.start * MINUTE_MS;
     return {
       wallMs,
       isInWindow: this.#windows.length === 0 || this.#windows.some(isWithin),
-      startWallMs: wallMs < startWallMs + this.#durationMs ? startWallMs : undefined,
+      startWallMs: wallMs < scan.endMs ? scan.startMs : undefined,
+      endWallMs: scan.endMs,
     };
   }
 
@@ -72,4 +65,22 @@ export class Schedule {
     const [, sign, hours, minutes] = /GMT([+-])(\d+):(\d+)/.exec(this.#format.format(minute * MINUTE_MS)) ?? [];
     return sign === undefined ? minute : minute + (sign === '-' ? -1 : 1) * (Number(hours) * 60 + Number(minutes));
   }
+}
+
+function matcherOf(cron: string): (date: Date) => boolean {
+  const fields = cron.trim().split(/\s+/);
+  if (fields.length !== 5 || !validate(cron))
+    throw new LatticeError(
+      'AUTOMATION_INVALID',
+      `"${cron}" is not a five-field cron expression, like '0 6 * * *'. Give each further time separately, or use --at 06:00,18:30.`,
+    );
+  // crontab(5) matches either of a day of the month and a weekday, node-cron only both.
+  const hasBoth = DAY_FIELDS.every((at) => /^[^*?]/.test(fields[at] ?? ''));
+  const alternatives = hasBoth ? DAY_FIELDS.map((at) => fields.with(at, '*')) : [fields];
+  // node-cron matches the local time as if it were UTC, so that `at` decides what daylight saving does.
+  const tasks = alternatives.map((each) => createTask(each.join(' '), () => {}, { timezone: 'UTC' }));
+  for (const task of tasks) void task.destroy();
+  // node-cron is slow, and a fixed minute rules out most calls.
+  const minute = Number(fields[0]);
+  return (date) => (Number.isNaN(minute) || minute === date.getUTCMinutes()) && tasks.some((task) => task.match(date));
 }

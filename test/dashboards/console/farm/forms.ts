@@ -28,6 +28,37 @@ export default (farm: Farm): void => {
       for (const params of await rules()) await farm.call(AUTOMATIONS.remove, { params });
     });
 
+    it('water twice a day by the advice of the form and of the command', async () => {
+      const add = (line: string) => farm.run(...`automation add ${line} --switch valve`.split(' '));
+      const twice = [
+        { cron: '0 6 * * *', durationMs: 600_000, moreRuns: [{ cron: '30 18 * * *', durationMs: 300_000 }] },
+      ];
+      await add('water --at 06:00 --duration 10m');
+      const { stderr } = await add('evening --at 18:30 --duration 5m');
+      const { stdout } = await add(`water --replace ${/--at .*5m/s.exec(stderr)?.[0].replace(/\s+/g, ' ')}`);
+      expect(stdout).toContain('for 10m from 06:00 and for 5m from 18:30');
+      expect(await rules()).toMatchObject(twice);
+
+      const page = await farm.open('/automations', { width: WIDTHS[0] });
+      const { field, pick, press, see, errorAt } = controlsOf(page);
+      for (const name of ['Edit water', 'Remove time 2', 'Save']) await press(name);
+      await page.locator('td', { hasText: '18:30' }).waitFor({ state: 'detached' });
+      for (const name of ['New automation', 'Schedule']) await press(name);
+      await pick('Turn on', 'Water valve');
+      await field('For').fill('5 min');
+      await press('Create automation');
+      expect(await errorAt('Turn on')).toMatch(/Water valve\. Edit that one, and add a time\.$/);
+      for (const name of ['Cancel', 'Edit water', 'Add a time', 'Save']) await press(name);
+      expect(await errorAt('And at')).toContain('Enter a time');
+      await field('And at').fill('18:30');
+      await field('For').last().fill('5 min');
+      await see(/18:30–18:35.*06:00–06:10/);
+      await farm.check(page, 'twice-a-day');
+      await press('Save');
+      await page.locator('td', { hasText: 'and at 18:30 for 5 min' }).waitFor();
+      expect(await rules()).toMatchObject(twice);
+    });
+
     it.each(SWEPT_WIDTHS)('run a fan at 30 and 27 °C at %i px', async (width) => {
       const page = await farm.open('/automations', { width });
       const { field, pick, press, see, errorAt } = controlsOf(page);

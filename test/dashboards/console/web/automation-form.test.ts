@@ -49,6 +49,11 @@ it.each([
   ['follow', { when: '"probe 1" < 2' }],
   ['schedule', { cron: '05 6 * * 7,1', durationMs: 600_000, when: 'temperature < 30' }],
   ['schedule', { cron: '0 6 * * *', durationMs: 1_000, devices: [] }],
+  [
+    'schedule',
+    { cron: '0 6 * * 1', devices: [], durationMs: 1_000, moreRuns: [{ cron: '30 18 * * 1', durationMs: 1_500 }] },
+  ],
+  ['custom', { cron: '0 6 * * 1', durationMs: 1_000, moreRuns: [{ cron: '30 18 * * 2', durationMs: 1_500 }] }],
   ['custom', { cron: '*/5 6 * * *', durationMs: 1_000, when: 'temperature < 30' }],
   ['custom', { when: 'temperature > 30', until: 'contact == true' }],
   ['custom', { when: 'temperature > 30', exclude: ['x'], locations: ['Barn, east'] }],

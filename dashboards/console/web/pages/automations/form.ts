@@ -1,3 +1,4 @@
+import { DAYS, dailyCron, dailyOf, runsOf } from '../../../../../core/protocol/automation-runs.ts';
 import type { Automation, AutomationRequest } from '../../../../../core/protocol/automations.ts';
 import type { DeviceRow } from '../../../model/types.ts';
 import { exactDuration } from '../../format.ts';
@@ -25,10 +26,8 @@ export const FIELDS = {
   switch: ['Output by name', 'such as pi:pump'],
 } as const;
 export const TIMERS = ['forMs', 'minOnMs', 'minOffMs', 'maxRunMs', 'deviceTimerMs', 'staleMs'] as const;
-export const DAYS = ['Mon', 'Tue', 'Wed', 'Thu', 'Fri', 'Sat', 'Sun'];
 const OPPOSITES = ['>', '<=', '<', '>=', '==', '!=', '== true', '== false'];
 const COMPARISON = /^(?:"([^"]+)"|([\w.-]+)) *(?:(== true|== false)|([<>]=?|[=!]=) *(-?\d*\.?\d+))$/;
-const DAILY = /^(\d+) (\d+) \* \* (\*|[1-7](?:,[1-7])*)$/;
 
 export type Key = keyof typeof FIELDS;
 export type Rows = readonly DeviceRow[];
@@ -37,11 +36,13 @@ export interface Form extends Partial<Record<Key | 'label' | 'sensor' | 'metric'
   kind: 'thermostat' | 'schedule' | 'follow' | 'custom';
   test: string;
   days: string[];
+  /** The runs after the first. A schedule uses their `time`, and a custom form their `cron`. */
+  more: Record<'time' | 'cron' | 'durationMs', string>[];
   safe: 'on' | 'off';
 }
 type Settings = Partial<Omit<AutomationRequest, 'replace' | 'requireSensors'>>;
 
-export const NEW_FORM: Form = { kind: 'thermostat', test: '>', days: DAYS, time: '06:00', safe: 'off' };
+export const NEW_FORM: Form = { kind: 'thermostat', test: '>', days: DAYS, time: '06:00', more: [], safe: 'off' };
 
 const opposite = (test: string): string => OPPOSITES[OPPOSITES.indexOf(test) ^ 1]!;
 export const offTest = (test: string): string => (test.startsWith('>') ? '<' : '>');
@@ -58,6 +59,12 @@ export function customFormOf(rule: Settings): Form {
   const form: Form = { ...NEW_FORM, kind: 'custom', label, when, until, cron, safe, switch: rule.switch };
   for (const key of [...TIMERS, 'durationMs'] as const) form[key] = rule[key] ? exactDuration(rule[key]) : '';
   for (const key of ['devices', 'between'] as const) form[key] = rule[key]?.join(', ');
+  const more = rule.moreRuns?.map(({ cron, durationMs }) => ({
+    cron,
+    time: dailyOf(cron)?.time ?? '',
+    durationMs: exactDuration(durationMs),
+  }));
+  Object.assign(form, dailyOf(cron), more && { more });
   const stale = Object.entries(staleMsByInput).map(([input, ms]) => `${input}=${exactDuration(ms)}`);
   return { ...form, hysteresis: rule.hysteresis?.toString(), staleMsByInput: stale.join(', ') };
 }
@@ -65,20 +72,18 @@ export function customFormOf(rule: Settings): Form {
 /** A rule is shown as a sentence only if the sentence says all of its condition and schedule. */
 export function formOf(rule: Settings, rows: Rows): Form {
   const custom = customFormOf(rule);
-  const [, minute = '', hour, days = ''] = DAILY.exec(rule.cron ?? '') ?? [];
-  if ((rule.cron && !hour) || !rule.switch || rule.exclude?.length || rule.locations?.length) return custom;
-  const form: Form = { ...custom, kind: hour ? 'schedule' : 'follow' };
-  if (hour) form.time = `${hour.padStart(2, '0')}:${minute.padStart(2, '0')}`;
-  if (hour && days !== '*') form.days = DAYS.filter((_, at) => days.includes(String(at + 1)));
-  if (rule.when === undefined) return hour ? form : custom;
+  const isDaily = runsOf(rule).every(({ cron }) => dailyOf(cron)?.days.join() === custom.days.join());
+  if (!isDaily || !rule.switch || rule.exclude?.length || rule.locations?.length) return custom;
+  const form: Form = { ...custom, kind: rule.cron ? 'schedule' : 'follow' };
+  if (rule.when === undefined) return rule.cron ? form : custom;
   const [on, off] = [comparisonOf(rule.when), comparisonOf(rule.until)];
-  Object.assign(form, { sensor: custom.devices, metric: on.metric, test: hour ? opposite(on.test) : on.test });
+  Object.assign(form, { sensor: custom.devices, metric: on.metric, test: rule.cron ? opposite(on.test) : on.test });
   const { value, unit } = sensorOf(form, rows);
   if (value === undefined || typeof value === 'string') return custom;
   if (!isStateTest(on.test)) form.limit = String(unit.field(on.limit));
   if (rule.hysteresis) form.hysteresis = String(unit.difference.field(rule.hysteresis));
   if (rule.until === undefined) return form;
-  const isThermostat = !hour && off.metric === on.metric && ['><', '<>'].includes(on.test + off.test);
+  const isThermostat = !rule.cron && off.metric === on.metric && ['><', '<>'].includes(on.test + off.test);
   return isThermostat ? { ...form, kind: 'thermostat', offLimit: String(unit.field(off.limit)) } : custom;
 }
 
@@ -97,6 +102,7 @@ export function settingsOf(form: Form, rows: Rows): Settings {
   if (form.kind === 'custom') {
     for (const key of ['when', 'until', 'cron'] as const) settings[key] = text(key);
     settings.durationMs = optional(durationMsOf, FIELDS.durationMs[0], form.durationMs);
+    settings.moreRuns = moreRunsOf(form);
     settings.hysteresis = optional(numberOf, FIELDS.hysteresis[0], form.hysteresis);
     return { ...settings, devices: form.devices?.match(/[^\s,]+/g) ?? [] };
   }
@@ -106,9 +112,9 @@ export function settingsOf(form: Form, rows: Rows): Settings {
 }
 
 /** For a field whose label varies with the sentence, so that its error must find it by key. */
-function parsed(form: Form, key: Key, parse: (label: string, text: string) => number): number {
+function parsed(text: string | undefined, key: string, parse: (label: string, text: string) => number): number {
   try {
-    return parse('This', form[key] ?? '');
+    return parse('This', text ?? '');
   } catch (error) {
     throw new FieldError(key, (error as Error).message);
   }
@@ -117,15 +123,26 @@ function parsed(form: Form, key: Key, parse: (label: string, text: string) => nu
 function scheduleOf(form: Form): Settings {
   const { time, days } = form;
   if (!time || days.length === 0) throw new FieldError('time', 'Choose a time and at least one day.');
-  const [hour, minute] = time.split(':').map(Number);
-  const numbers = days.length === DAYS.length ? '*' : days.map((day) => DAYS.indexOf(day) + 1).sort();
-  return { cron: `${minute} ${hour} * * ${numbers}`, durationMs: parsed(form, 'durationMs', durationMsOf) };
+  return {
+    cron: dailyCron(time, days),
+    durationMs: parsed(form.durationMs, 'durationMs', durationMsOf),
+    moreRuns: moreRunsOf(form),
+  };
+}
+
+function moreRunsOf({ kind, days, more }: Form): Settings['moreRuns'] {
+  const runs = more.map((run, at) => {
+    const cron = kind === 'custom' ? run.cron.trim() : run.time && dailyCron(run.time, days);
+    if (!cron) throw new FieldError(`start${at}`, 'Enter a time, or remove this one.');
+    return { cron, durationMs: parsed(run.durationMs, `duration${at}`, durationMsOf) };
+  });
+  return runs.length > 0 ? runs : undefined;
 }
 
 function conditionOf(form: Form, rows: Rows): Settings {
   const { row, metric, value, unit } = sensorOf(form, rows);
   if (row === undefined || value === undefined) throw new FieldError('sensor', 'Choose a sensor that has readings.');
-  const number = (key: Key): number => parsed(form, key, (label, text) => numberOf(label, text, unit.symbol));
+  const number = (key: Key): number => parsed(form[key], key, (label, text) => numberOf(label, text, unit.symbol));
   const name = /^[\w.-]+$/.test(metric) ? metric : `"${metric}"`;
   const [devices, start] = [[row.id], `${name} ${form.kind === 'schedule' ? opposite(form.test) : form.test}`];
   if (isStateTest(form.test)) return { devices, when: start, hysteresis: form.hysteresis === '0' ? 0 : undefined };

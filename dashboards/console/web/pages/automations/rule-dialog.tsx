@@ -1,5 +1,6 @@
 import { useState } from 'preact/hooks';
 import { AUTOMATIONS } from '../../../../../core/operations/automations.ts';
+import { DAYS } from '../../../../../core/protocol/automation-runs.ts';
 import type { Automation, AutomationRequest, AutomationsView } from '../../../../../core/protocol/automations.ts';
 import { orderMetrics } from '../../../model/metric-order.ts';
 import { gateway } from '../../api.ts';
@@ -12,6 +13,7 @@ import { Checklist, ConditionField } from '../alerts/pickers.tsx';
 import type { Form, Key, Rows } from './form.ts';
 import * as forms from './form.ts';
 import { LastDay } from './last-day.tsx';
+import { MoreTimes } from './more-times.tsx';
 import { reworded, sentenceOf, switchText, TESTS, testText } from './words.ts';
 
 const KINDS = { thermostat: 'Thermostat', schedule: 'Schedule', follow: 'Follow a sensor', custom: 'Custom' };
@@ -55,7 +57,11 @@ export function RuleDialog({ rule, view, rows, onSaved, onClose }: Props) {
   const set = (key: keyof Form) => (value: unknown) => setForm((old) => fitted({ ...old, [key]: value }, old, rows));
   const setKind = (next: string) =>
     next === 'custom' && draft ? setForm(forms.customFormOf(draft)) : set('kind')(next);
-  const pick = (key: Exclude<keyof Form, 'days'>) => ({ name: key, value: form[key] ?? '', onChange: set(key) });
+  const pick = (key: Exclude<keyof Form, 'days' | 'more'>) => ({
+    name: key,
+    value: form[key] ?? '',
+    onChange: set(key),
+  });
   const text = (key: Key, label: string = forms.FIELDS[key][0]) => {
     const [, placeholder, aliases = ''] = forms.FIELDS[key];
     const symbol = kind === 'custom' ? unitSystem() === 'us' && 'metric' : sensor.unit.symbol;
@@ -88,7 +94,8 @@ export function RuleDialog({ rule, view, rows, onSaved, onClose }: Props) {
             <TextField label="At" name="time" type="time" value={form.time ?? ''} onInput={set('time')} />
             {text('durationMs', 'For')}
           </div>
-          <Checklist label="Every" all={forms.DAYS} checked={form.days} onChange={set('days')} />
+          <MoreTimes form={form} onChange={set('more')} />
+          <Checklist label="Every" all={DAYS} checked={form.days} onChange={set('days')} />
         </>
       )}
       {kind === 'custom' ? (
@@ -101,6 +108,7 @@ export function RuleDialog({ rule, view, rows, onSaved, onClose }: Props) {
           {row && <MetricField label="Reading" row={row} hint={current} {...pick('metric')} />}
         </div>
       )}
+      {kind === 'custom' && <MoreTimes form={form} onChange={set('more')} />}
       {kind !== 'custom' && row && (
         <div class="rule-row">
           <Picker label="Is" options={testsOf(form, rows).map((id) => [id, testText(id, sensor)])} {...pick('test')} />

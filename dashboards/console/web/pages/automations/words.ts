@@ -1,3 +1,4 @@
+import { DAYS } from '../../../../../core/protocol/automation-runs.ts';
 import { outputText, plainReason, triggerText } from '../../../../../core/protocol/automation-text.ts';
 import type { Automation } from '../../../../../core/protocol/automations.ts';
 import { stateWord } from '../../../../../core/protocol/words.ts';
@@ -9,7 +10,7 @@ import { withUnit } from '../../format.ts';
 import { useApi } from '../../hooks.ts';
 import { unitIn, unitSystem } from '../../units.ts';
 import * as alerts from '../alerts/wording.ts';
-import { DAYS, type Form, formOf, isStateTest, offTest, type Rows, sensorOf } from './form.ts';
+import { type Form, formOf, isStateTest, offTest, type Rows, sensorOf } from './form.ts';
 
 export const TESTS: Record<string, string> = { ...RELATIONS, '==': 'equal to' };
 
@@ -55,7 +56,8 @@ export function sentenceOf(form: Form, rows: Rows): string {
   const margin = form.hysteresis && form.hysteresis !== '0' ? `, with a margin of ${amount(form.hysteresis)}` : '';
   if (kind === 'follow') return `${start} while ${condition}${margin}`;
   const each = days.length === DAYS.length ? 'day' : DAYS.filter((day) => days.includes(day)).join(', ');
-  return `${start} at ${form.time} every ${each} for ${form.durationMs || '…'}${row ? `, unless ${condition}${margin}` : ''}`;
+  const more = form.more.map(({ time, durationMs }) => ` and at ${time || '…'} for ${durationMs || '…'}`).join('');
+  return `${start} at ${form.time} every ${each} for ${form.durationMs || '…'}${more}${row ? `, unless ${condition}${margin}` : ''}`;
 }
 
 export function ruleText(rule: Automation, rows: Rows): string {

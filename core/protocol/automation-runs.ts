@@ -1,0 +1,26 @@
+/* An automation's start times, as cron expressions and as people write them. */
+
+export const RUNS_MAX = 24;
+export const DAYS = ['Mon', 'Tue', 'Wed', 'Thu', 'Fri', 'Sat', 'Sun'];
+const DAILY = /^(\d+) (\d+) \* \* (\*|[1-7](?:,[1-7])*)$/;
+
+export type Run = { cron: string; durationMs: number };
+export type Runs = { cron?: string | undefined; durationMs?: number | undefined; moreRuns?: Run[] | undefined };
+
+export function runsOf({ cron, durationMs = 0, moreRuns = [] }: Runs): Run[] {
+  return cron === undefined ? [] : [{ cron, durationMs }, ...moreRuns];
+}
+
+/** `time` is HH:MM, and `days` are some of DAYS. */
+export function dailyCron(time: string, days = DAYS): string {
+  const [hour, minute] = time.split(':').map(Number);
+  const numbers = DAYS.flatMap((day, at) => (days.includes(day) ? at + 1 : []));
+  return `${minute} ${hour} * * ${numbers.length === DAYS.length ? '*' : numbers}`;
+}
+
+/** The inverse of `dailyCron`; undefined for any other expression. */
+export function dailyOf(cron = ''): { time: string; days: string[] } | undefined {
+  const [, minute = '', hour, numbers = ''] = DAILY.exec(cron) ?? [];
+  const days = DAYS.filter((_, at) => numbers === '*' || numbers.includes(String(at + 1)));
+  return hour ? { time: `${hour.padStart(2, '0')}:${minute.padStart(2, '0')}`, days } : undefined;
+}
