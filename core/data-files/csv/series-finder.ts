@@ -186,7 +186,7 @@ export class SeriesFinder {
     const advice = (column: string): string =>
       `set --device-column ${column} to separate them, or --one-series if they are one`;
     for (const candidate of this.#candidates) {
-      if (new Set(candidate.labels.values().map((label) => label.normalize())).size < 2) continue;
+      if (new Set([...candidate.labels].map((label) => label.normalize())).size < 2) continue;
       const verdict = this.#verdict(candidate);
       const names = [...this.#columns.device, candidate.at].map((at) => this.#headings[at]);
       const column = `column "${names.at(-1)}" (${[...candidate.labels].slice(0, 3).join(', ')})`;
