@@ -47,6 +47,7 @@ export {
 } from './grants.ts';
 export { isLockedOut, issuedPassword, issueOf } from './issued-passwords.ts';
 export { type AccountChange, changedRecord } from './limited-accounts.ts';
+export { LoginThrottle } from './login-throttle.ts';
 export { parseMosquittoHash } from './mosquitto-hash.ts';
 export {
   derivedPassword,

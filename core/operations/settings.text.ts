@@ -1,5 +1,5 @@
 // The sentences that `lattice site` and the Settings page share. Unlike the operations, this file reaches the browser whole.
-import type { Expiring, NodeUsage, Override, SettingName, SettingsView } from './settings.ts';
+import type { ChecklistStep, Expiring, NodeUsage, Override, SettingName, SettingsView } from './settings.ts';
 
 export const SETTING_LABELS: Record<SettingName, string> = {
   timeZone: 'Time zone',
@@ -8,6 +8,16 @@ export const SETTING_LABELS: Record<SettingName, string> = {
   trustedProxies: 'Trusted proxies',
   units: 'Units',
   notify: 'Problems go to',
+};
+
+export const STEP_LABELS: Record<ChecklistStep, string> = {
+  login: 'Your own login',
+  region: 'Time zone and units',
+  phone: 'Your phone',
+  device: 'A first device',
+  alarm: 'A first alarm',
+  backup: 'A backup',
+  recoveryCode: 'A recovery code',
 };
 
 const OUTDATED = 'Too few nodes are online to confirm these settings, so they may be outdated.';

@@ -103,6 +103,15 @@ const nodeSchema = z.object({
 });
 export type NodeUsage = z.output<typeof nodeSchema>;
 
+const step = z.enum(['login', 'region', 'phone', 'device', 'alarm', 'backup', 'recoveryCode']);
+export type ChecklistStep = z.output<typeof step>;
+const checklistSchema = z.object({
+  isShown: z.boolean(),
+  done: z.record(step, z.boolean()),
+  fixedZone: z.string().optional().describe('The time zone of settings.yaml.'),
+});
+export type Checklist = z.output<typeof checklistSchema>;
+
 export const SETTINGS = {
   get: operation('GET /settings', "The site's time zone, units, retention, public URL, trusted proxies and contact.", {
     console: true,
@@ -128,7 +137,11 @@ export const SETTINGS = {
   units: operation('GET /account/units', "The caller's choice of units, if any, and the site's.", {
     console: true,
     scope: 'open',
-    response: z.object({ own: units.optional(), site: units.optional() }),
+    response: z.object({
+      own: units.optional(),
+      site: units.optional(),
+      hasChecklist: z.boolean().optional().describe('Whether Home shows the checklist to the caller.'),
+    }),
   }),
   setUnits: operation('POST /account/units', "Choose the caller's units in the console; null follows the site.", {
     access: 'reader',
@@ -136,6 +149,17 @@ export const SETTINGS = {
     scope: 'open',
     body: z.strictObject({ units: units.nullable() }),
   }),
+  checklist: operation(
+    'POST /settings/checklist',
+    "Check a new site's first steps, and save whether Home shows them.",
+    {
+      access: 'admin',
+      console: true,
+      isIdempotent: true,
+      body: z.strictObject({ isShown: z.boolean().optional() }),
+      response: checklistSchema,
+    },
+  ),
   node: operation('GET /settings/node', "This node's version and disk use, with a forecast.", {
     console: true,
     scope: 'refuse',

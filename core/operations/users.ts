@@ -69,6 +69,35 @@ export const USERS = {
     body: z.strictObject({ current: password, password }),
     response: written,
   }),
+  addOwn: operation('POST /account/own', 'Add an operator with a chosen password.', {
+    ...manage,
+    access: 'operator',
+    audit: 'user.add',
+    body: z.strictObject({
+      username,
+      password,
+      current: password.optional().describe('From the login link: the password of `operator`.'),
+    }),
+    response: written,
+  }),
+  recoveryCode: operation('GET /account/recovery-code', "When the caller's recovery code was made, if it is valid.", {
+    console: true,
+    access: 'operator',
+    response: z.object({ createdMs: z.number().optional() }),
+  }),
+  newRecoveryCode: operation('POST /account/recovery-code', "Replace the caller's recovery code.", {
+    ...manage,
+    audit: 'user.recovery-code',
+    body: z.strictObject({ password: password.optional().describe('Required from the console.') }),
+    response: z.object({ username, code: z.string() }),
+  }),
+  recover: operation('POST /account/recover', 'Set a password with a recovery code. Only the console may call it.', {
+    ...byConsole,
+    isSelfAudited: true,
+    audit: 'user.recover',
+    body: z.strictObject({ code: password, password }),
+    response: written.extend({ username }),
+  }),
   mergeSessions: operation('POST /account/sessions', "Merge a user's console sessions. Only the console may call it.", {
     ...byConsole,
     body: z.strictObject({

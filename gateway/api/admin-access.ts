@@ -12,12 +12,13 @@ export function adminAccess(config: GatewayConfig) {
     const what = `This needs \`${key}\` in the configuration of ${id}; see docs/hand-written.md.`;
     throw new LatticeError('CONFIG_INVALID', what);
   };
+  const admits = ({ raw, delegation }: FastifyRequest): boolean =>
+    !required(config.admin, 'admin').localOnly || (isLocalRequest(raw) && delegation?.isLocal !== false);
   const assertAdmin = (request: FastifyRequest): void => {
-    const isLocal = isLocalRequest(request.raw);
-    if (!required(config.admin, 'admin').localOnly || (isLocal && request.delegation?.isLocal !== false)) return;
+    if (admits(request)) return;
     throw new LatticeError('REFUSED_FOR_SAFETY', `${id} has admin.localOnly set; run this command on its machine.`);
   };
   const describe = (hasLeader = false, timeZone = config.timeZone) =>
     describeSite({ ...config, timeZone }, required(config.admin, 'admin'), hasLeader);
-  return { required, assertAdmin, describe, accountSite: () => ({ ...config, brokers: describe().brokers }) };
+  return { required, admits, assertAdmin, describe, accountSite: () => ({ ...config, brokers: describe().brokers }) };
 }

@@ -12,6 +12,7 @@ import { MAIL_LIST } from './reports/mails.ts';
 import { SIGN_ON } from './sso/collection.ts';
 import { SESSIONS } from './users/console-sessions.ts';
 import { INVITATIONS } from './users/invitations.ts';
+import { RECOVERY_CODES } from './users/recovery-codes.ts';
 
 /** Everything that users define. Records follow a rename in this order. */
 export const COLLECTIONS: readonly Declaration[] = [
@@ -31,5 +32,6 @@ export const COLLECTIONS: readonly Declaration[] = [
   SIGN_ON,
   SESSIONS,
   INVITATIONS,
+  RECOVERY_CODES,
   MEMBERS,
 ];

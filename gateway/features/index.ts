@@ -3,6 +3,7 @@ import { alerts } from './alerts/feature.ts';
 import { automations } from './automations/feature.ts';
 import { boards } from './boards/feature.ts';
 import { bridgedNames } from './bridged-names/feature.ts';
+import { checklist } from './checklist/feature.ts';
 import { consumption } from './consumption/feature.ts';
 import { devices } from './devices/feature.ts';
 import { edits } from './edits/feature.ts';
@@ -49,6 +50,7 @@ export const FEATURES: readonly Feature[] = [
   notes,
   sso,
   users,
+  checklist,
   uses,
   recovery,
   prometheus,

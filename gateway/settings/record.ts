@@ -45,6 +45,8 @@ export interface SettingsRecord {
   /** Undefined if they are damaged. */
   prices: Price[] | undefined;
   meters: Meter[] | undefined;
+  /** Undefined until the checklist is first read. */
+  hasChecklist: boolean | undefined;
   unitsOf(username: string): SavedSettings['units'];
 }
 
@@ -65,6 +67,7 @@ export function recordOf(keyValues: readonly KeyValue[], config: SettingsConfig)
     formerZones: parse(KEYS.formerZones, formerZonesSchema) ?? [],
     prices: find(KEYS.prices) ? parse(KEYS.prices, storedPricesSchema) : [],
     meters: find(KEYS.meters) ? parse(KEYS.meters, meterSchema.array()) : [],
+    hasChecklist: parse(KEYS.value('checklist'), z.boolean()),
     unitsOf: (username) => parse(KEYS.userUnits(username), savedSettingsSchema.shape.units),
   };
 }

@@ -38,6 +38,8 @@ export const REMOTE_COMMANDS: RemoteCommand[] = [
   ['user set ada --role staff', /staff/],
   ['user invite cook', /\/invite\?code=/],
   ['user invite cook --withdraw', /Withdrew/],
+  ['user recovery-code', /Recovery code of operator/],
+  ['site checklist --dismiss', /does not show/],
   ['user import passwd', /1 user/],
   ['user passwd operator --password a-new-password', /Changed.*gateway-1 did not save/s],
   ['user remove ada --yes', /Removed/],

@@ -1,3 +1,4 @@
+import { Option } from 'commander';
 import { meshOptions } from '../../../core/command/options.ts';
 import type { Command } from '../../arguments/lattice-command.ts';
 
@@ -32,6 +33,12 @@ Examples:
   $ lattice site set --public-url https://farm.example/lattice --trusted-proxy 192.168.1.5
   $ lattice site set --public-url default`)
     .run(async (options) => (await load()).setSite(options));
+  meshOptions(site.command('checklist'))
+    .description("list a new site's first steps, and which are done")
+    .option('--dismiss', "remove them from the console's Home", false)
+    .addOption(new Option('--show', 'put them on Home until all are done').conflicts('dismiss'))
+    .details('\nExamples:\n  $ lattice site checklist\n  $ lattice site checklist --dismiss')
+    .run(async (options) => (await load()).siteChecklist(options));
   meshOptions(site.command('separate'))
     .description('make a copied or restored data folder a site of its own, with its own keys')
     .option('--keep-store', 'keep the external store, because the original does not use it', false)

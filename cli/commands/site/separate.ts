@@ -89,7 +89,7 @@ function describe({ dataDir, state, settings }: NodeSetup, kv: OfflineKv, { keep
   const notes = RESTORE_POLICIES.flatMap(({ prefix, separation }) => (separation && has(prefix) ? separation : []));
   const changes = [
     'The site key, the certificate authority and the passwords of operator and reader are new.',
-    'Device logins, sessions, invitations, join tokens and links to boards no longer work here.',
+    'Device logins, sessions, invitations, recovery codes, join tokens and links to boards no longer work here.',
     activeNodes(state.nodes).length > 1 && 'The other nodes are removed.',
     state.floating && 'It has no floating address.',
     ...notes.map(({ change }) => change),

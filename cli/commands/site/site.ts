@@ -5,7 +5,7 @@ import { LatticeError } from '../../../core/errors/index.ts';
 import { callGateways } from '../../../core/gateway-client/index.ts';
 import { loadEndpoints } from '../../../core/local-mesh/index.ts';
 import * as text from '../../../core/operations/settings.text.ts';
-import { type NodeUsage, SETTINGS, type SettingsView } from '../../../core/operations/settings.ts';
+import { type ChecklistStep, type NodeUsage, SETTINGS, type SettingsView } from '../../../core/operations/settings.ts';
 import { confirm, type EditOptions } from '../../clients/edits.ts';
 import { callSite } from '../../clients/gateway-api.ts';
 
@@ -65,6 +65,18 @@ export async function setSite(options: SetOptions): Promise<number> {
     { ...view, expiring },
     viewText(view, node && change.retentionDays !== null ? [node] : []),
   );
+}
+
+export async function siteChecklist(options: { data: string; json: boolean; dismiss: boolean; show?: boolean }) {
+  const view = await callSite(options, SETTINGS.checklist, {
+    body: { isShown: options.dismiss ? false : options.show },
+  });
+  const rows = Object.entries(view.done).map(([step, is]) => [
+    text.STEP_LABELS[step as ChecklistStep],
+    is ? 'yes' : 'no',
+  ]);
+  const note = `Home ${view.isShown ? 'shows' : 'does not show'} this list.`;
+  return printResult(options.json, view, `${table(['STEP', 'DONE'], rows)}\n\n${note}`);
 }
 
 function daysOf(given: string): number | 'forever' {

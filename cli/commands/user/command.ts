@@ -91,6 +91,14 @@ Examples:
     .description("change a user's password and close its connections")
     .details('\nExample:\n  $ lattice user passwd operator')
     .run(async (options, name) => (await import('./users.ts')).userPasswd(name, options, audited));
+  meshOptions(user.command('recovery-code'))
+    .description('print a code with which you can replace your forgotten password')
+    .details(`
+The code is for the operator who runs the command. It works once; a new code, a new password or a restore voids it.
+
+Example:
+  $ lattice user recovery-code`)
+    .run(async (options) => (await import('./recovery-code.ts')).userRecoveryCode(options));
   meshOptions(user.command('remove <name>'))
     .description('delete a user and close its connections')
     .details('\nExample:\n  $ lattice user remove grafana --yes')

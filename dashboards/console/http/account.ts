@@ -1,5 +1,6 @@
 import type { FastifyPluginAsync, FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
+import { LoginThrottle } from '../../../core/auth/index.ts';
 import { escapeHtml } from '../../../core/bytes/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { readResponse } from '../../../core/gateway-client/index.ts';
@@ -8,6 +9,7 @@ import { SETTINGS } from '../../../core/operations/settings.ts';
 import { USERS } from '../../../core/operations/users.ts';
 import { type Clock, waitAtMost } from '../../../core/time/index.ts';
 import type { GatewayClient } from '../feed/gateways.ts';
+import type { Asset } from './assets.ts';
 import { checked } from './checked.ts';
 import { delegationOf, type Login, type User } from './login.ts';
 import { SCOPE } from './scopes.ts';
@@ -18,17 +20,22 @@ const UNITS_WAIT_MS = 2_000;
 
 export const inviteQuery = z.object({ username: z.string().regex(/^[\w.-]{1,64}$/), code: z.string().max(64) });
 export const inviteForm = z.object({ password: z.string().max(256), stay: z.string().optional() });
+export const codeForm = inviteForm.extend({ code: inviteQuery.shape.code });
+export const ownBody = USERS.addOwn.body.extend({ isLong: z.boolean().default(false) });
 export const endBody = z.strictObject({ id: z.string().optional().describe('Default: all but the current one.') });
 
+const INVITE = { op: USERS.accept, file: '/invite.html' };
+const RECOVER = { op: USERS.recover, file: '/recover.html' };
+type Form = typeof INVITE | typeof RECOVER;
 type Parts = { site: string; gateways: Pick<GatewayClient, 'send'>; login: Login; sessions: Sessions; clock: Clock };
 
-/** A user's own sessions, units and password, and the page of an invitation. */
+/** A user's own sessions, units and password, and the pages for an invitation and a recovery code. */
 export function accountRoutes(
   { site, gateways, login, sessions, clock }: Parts,
-  inviteHtml: string,
+  assets: ReadonlyMap<string, Asset>,
 ): FastifyPluginAsync {
   const write = async (
-    op: typeof USERS.accept | typeof USERS.changePassword,
+    op: Form['op'] | typeof USERS.changePassword | typeof USERS.addOwn,
     request: FastifyRequest,
     body: object,
   ) => {
@@ -36,9 +43,11 @@ export function accountRoutes(
     const response = await gateways.send({ user, method: op.method, url: op.path, body: JSON.stringify(body) });
     return op.response.parse(await readResponse(response));
   };
-  const invitePage = (reply: FastifyReply, username: string, message = '') => {
-    const filled: Record<string, string> = { SITE: site, USER: username, MESSAGE: message };
-    const html = inviteHtml.replace(/\{\{(\w+)\}\}/g, (_, key: string) => escapeHtml(filled[key] ?? ''));
+  const page = (reply: FastifyReply, { file }: Form, value = '', message = '') => {
+    const filled: Record<string, string> = { SITE: site, VALUE: value, MESSAGE: message };
+    const html = (assets.get(file) as Asset).body.replace(/\{\{(\w+)\}\}/g, (_, key: string) =>
+      escapeHtml(filled[key] ?? ''),
+    );
     return reply.type('text/html; charset=utf-8').send(html);
   };
   const own = async ({ user, headers }: FastifyRequest) => {
@@ -80,27 +89,60 @@ export function accountRoutes(
       return { missed };
     });
 
-    // Only the form's POST uses an invitation, since chat programs fetch every link for a preview.
-    scope.get('/invite', SCOPE.open, async ({ query }, reply) =>
-      invitePage(reply, checked(inviteQuery, query).username),
-    );
+    scope.post('/api/account/own', async (request, reply) => {
+      if (request.user?.role !== 'operator') throw new LatticeError('REFUSED_FOR_SAFETY', 'Only operators add users.');
+      const { isLong, ...body } = checked(ownBody, request.body);
+      const { updatedMs } = await write(USERS.addOwn, request, body);
+      await login.open(request, reply, body.username, { isLong, updatedMs });
+      return {};
+    });
+
     const accepts = quotasOf(scope).of('invitations being accepted', ACCEPTS_MAX);
-    scope.post('/invite', SCOPE.open, async (request, reply) => {
-      const { stay, ...body } = { ...checked(inviteQuery, request.query), ...checked(inviteForm, request.body) };
+    /** Sets the password of a visitor who has a code, and logs them in. */
+    const redeem = async (
+      request: FastifyRequest,
+      reply: FastifyReply,
+      form: Form,
+      given: z.output<typeof codeForm> & { username?: string },
+    ) => {
+      const { stay, ...body } = given;
       if (!accepts.takeUntilClosed(reply.raw, request.ip))
         throw new LatticeError('CONNECTIONS_EXHAUSTED', 'Too many requests are in flight.');
       try {
         login.keepConnection(request);
-        const { updatedMs } = await write(USERS.accept, request, body);
-        await login.open(request, reply, body.username, { isLong: stay !== undefined, updatedMs });
-        return reply.redirect('/', 303);
+        const { username = '', updatedMs, missed } = { ...body, ...(await write(form.op, request, body)) };
+        await login.open(request, reply, username, { isLong: stay !== undefined, updatedMs });
+        return reply.redirect(form === INVITE ? '/' : `/account?changed=${missed.length}`, 303);
       } catch (error) {
         if (!(error instanceof LatticeError)) throw error;
+        const value = body.username ?? body.code;
         // Other errors can name the site's addresses, and this visitor is not logged in.
         if (!/^(ACCOUNT_|USAGE|REFUSED_)/.test(error.code))
-          return invitePage(reply.code(503), body.username, 'Lattice cannot add users right now. Try again later.');
-        return invitePage(reply.code(400), body.username, error.message);
+          return page(reply.code(503), form, value, 'Lattice cannot change users right now. Try again later.');
+        return page(reply.code(400), form, value, error.message);
       }
+    };
+    // Only the form's POST uses an invitation, since chat programs fetch every link for a preview.
+    scope.get('/invite', SCOPE.open, async ({ query }, reply) =>
+      page(reply, INVITE, checked(inviteQuery, query).username),
+    );
+    scope.post('/invite', SCOPE.open, async (request, reply) =>
+      redeem(request, reply, INVITE, { ...checked(inviteQuery, request.query), ...checked(inviteForm, request.body) }),
+    );
+    const throttle = new LoginThrottle(clock);
+    scope.get('/login/recover', SCOPE.open, async (_request, reply) => page(reply, RECOVER));
+    scope.post('/login/recover', SCOPE.open, async (request, reply) => {
+      const given = checked(codeForm, request.body);
+      const waitS = Math.ceil(throttle.waitMs(request.ip, '') / 1_000);
+      if (waitS > 0)
+        return page(
+          reply.code(429).header('retry-after', waitS),
+          RECOVER,
+          given.code,
+          `Too many attempts; wait ${waitS} s.`,
+        );
+      throttle.tried(request.ip, '');
+      return redeem(request, reply, RECOVER, given);
     });
   };
 }

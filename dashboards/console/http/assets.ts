@@ -29,6 +29,7 @@ export function loadAssets(): Map<string, Asset> {
     ['/index.html', assetOf(read('index.html'), 'text/html; charset=utf-8')],
     ['/login.html', assetOf(read('login.html'), 'text/html; charset=utf-8')],
     ['/invite.html', assetOf(read('invite.html'), 'text/html; charset=utf-8')],
+    ['/recover.html', assetOf(read('recover.html'), 'text/html; charset=utf-8')],
     ['/icon.svg', assetOf(read('icon.svg'), 'image/svg+xml')],
     ['/icon.png', assetOf(readFileSync(join(WEB_DIR, 'icon.png'), 'base64'), 'image/png')],
     ['/manifest.json', assetOf(read('manifest.json'), 'application/manifest+json')],

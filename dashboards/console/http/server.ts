@@ -37,12 +37,13 @@ const BODY_BYTES_MAX = 4 * 1024;
 const ROWS_MAX = 1_000;
 const ROWS_DEFAULT = 200;
 
-/** The login and invitation pages, the empty page of a board's link, their assets and the health check need no login. */
+/** The login, recovery and invitation pages, the empty page of a board's link, their assets and the health check need no login. */
 const OPEN_PATHS: readonly string[] = [
   '/health',
   '/login',
   ...SSO_PATHS,
   '/invite',
+  '/login/recover',
   '/style.css',
   '/icon.svg',
   '/icon.png',
@@ -80,6 +81,7 @@ const STATUS_OF: Partial<Record<ErrorCode, number>> = {
   SETTINGS_NOT_LOADED: 503,
   CONNECTIONS_EXHAUSTED: 503,
   USAGE: 400,
+  ACCOUNT_EXISTS: 409,
   UNREACHABLE: 404,
   SITE_NOT_FOUND: 404,
   QUOTA_EXCEEDED: 429,
@@ -235,7 +237,7 @@ export function consoleServer(options: ConsoleServerOptions): { app: FastifyInst
     await demand.use();
     return model.clockOffsets.snapshot(clock.wallMs());
   });
-  void app.register(accountRoutes(options, (assets.get('/invite.html') as Asset).body));
+  void app.register(accountRoutes(options, assets));
   void app.register(ssoRoutes(options));
   void app.register(historyRoutes(options));
   app.get('/api/stream', SCOPE.filter, async (request, reply) => {

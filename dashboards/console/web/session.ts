@@ -6,8 +6,13 @@ import { chosenUnits } from './units.ts';
 const RETRY_MS = 2_000;
 const session = new Store<Session | undefined>(undefined);
 
+export const checklist = { isShown: false };
+
 export function loadSession(): void {
-  const units = api<object>('/api/account/units').then((chosen) => Object.assign(chosenUnits, chosen));
+  const units = api<{ hasChecklist?: boolean }>('/api/account/units').then(({ hasChecklist = false, ...chosen }) => {
+    checklist.isShown = hasChecklist;
+    Object.assign(chosenUnits, chosen);
+  });
   Promise.all([fetchSession(), units]).then(
     ([value]) => session.set(value),
     () => setTimeout(loadSession, RETRY_MS),

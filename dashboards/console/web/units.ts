@@ -12,6 +12,12 @@ export function unitSystem(): UnitSystem {
   return (board && board.path === location.pathname && board.units) || own || site || 'metric';
 }
 
+const US_ZONE =
+  /^US\/|\/(New_York|Chicago|Denver|Los_Angeles|Phoenix|Detroit|Boise|Indiana|Kentucky|Louisville|North_Dakota|Menominee|Anchorage|Juneau|Honolulu)/;
+
+/** By the zone, since browsers all over the world have the language en-US. */
+export const unitsOfZone = (timeZone: string): UnitSystem => (US_ZONE.test(timeZone) ? 'us' : 'metric');
+
 export function display(metric: string, unit?: string): DisplayUnit {
   // Looking up a metric named `constructor` in an object of units returns a function.
   return displayUnit(unitSystem(), metric, typeof unit === 'string' ? unit : '');

@@ -10,6 +10,7 @@ import { actorOf, adminAccess, auditLogOf, type Route, router } from '../../api/
 import { changeSettings, checkChange, countBefore, growthPerDay, SETTING_KEYS } from '../../settings/index.ts';
 import type { Feature, Running, Site } from '../../wiring/index.ts';
 import { alerts } from '../alerts/feature.ts';
+import { checklist } from '../checklist/feature.ts';
 import { problems } from '../problems/feature.ts';
 
 const READ_TIMEOUT_MS = 2_000;
@@ -79,9 +80,12 @@ function serve(route: Route, site: Site): void {
     const { timeZone } = settings.current;
     return { expiring: { beforeMs, timeZone, ...counts, hasRollups: config.jobs.rollups !== 'off' } };
   });
-  route(SETTINGS.units, ({ user }) => {
+  route(SETTINGS.units, ({ user }, request) => {
     if (settings.state === 'unloaded') throw new LatticeError('SETTINGS_NOT_LOADED', 'The units are not loaded yet.');
-    return { own: settings.record.unitsOf(user), site: settings.current.units };
+    // Every page load makes this request, so the checklist needs none of its own to stay hidden.
+    const isShown = request.identity?.role === 'operator' && site.features.get(checklist)?.isShown();
+    const hasChecklist = (isShown && adminAccess(config).admits(request)) || undefined;
+    return { own: settings.record.unitsOf(user), site: settings.current.units, hasChecklist };
   });
   route(SETTINGS.setUnits, async ({ user, body }) => {
     const { coordinator } = adminAccess(config).required(site.cluster.agreement, 'agreement');

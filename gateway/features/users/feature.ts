@@ -5,12 +5,13 @@ import { LatticeError } from '../../../core/errors/index.ts';
 import { loadEndpoints, updateBuiltInUser } from '../../../core/local-mesh/index.ts';
 import { type ListedUser, USERS } from '../../../core/operations/users.ts';
 import { type BuiltInChange, editDevices, shareBuiltInUser } from '../../admin/index.ts';
-import { adminAccess, auditedRequest, router } from '../../api/index.ts';
+import { adminAccess, auditedRequest, confirmedRequest, router } from '../../api/index.ts';
 import type { Feature, Site } from '../../wiring/index.ts';
 import { SESSIONS, storeSessions } from './console-sessions.ts';
 import { INVITATIONS, invitations } from './invitations.ts';
+import { RECOVERY_CODES, recoveryCodes } from './recovery-codes.ts';
 
-/** People's accounts, invitations and console sessions. */
+/** People's accounts, invitations, recovery codes and console sessions. */
 export const users: Feature = { name: 'users', start: (site) => ({ routes: (app) => serve(app, site) }) };
 
 function serve(
@@ -28,6 +29,8 @@ function serve(
   });
   const invited = ({ directory }: Pick<AccountEditor, 'directory'>) =>
     invitations(collections.of(INVITATIONS), clock, directory);
+  const codes = ({ directory }: Pick<AccountEditor, 'directory'>) =>
+    recoveryCodes(collections.of(RECOVERY_CODES), clock, directory);
   /** The accounts are read after all slow steps, so that the edit does not overwrite a change made meanwhile. */
   const edit = <T>(request: FastifyRequest, user: Partial<ListedUser>, work: (editor: AccountEditor) => Promise<T>) => {
     const { username = '', role, scope } = user;
@@ -48,17 +51,19 @@ function serve(
     return shareBuiltInUser(loadEndpoints(meshDir), username, change);
   };
   type Check = (editor: AccountEditor) => ListedUser | Promise<ListedUser>;
-  const setPassword = async (request: FastifyRequest, user: Partial<ListedUser>, password: string, check: Check) => {
+  const passwordEdit = async (request: FastifyRequest, password: string, check: Check) => {
     const passwordHash = await auth.hashPassword(auth.validPassword(password));
     // The caller's own password may be the one that changes.
     authenticator.openLogins.release(request.socket);
-    return edit(request, user, async (editor) => {
+    return async (editor: AccountEditor) => {
       const { username, role, scope, isSso } = await check(editor);
       if (isSso) refuse(`${username} logs in through single sign-on, and has no password here.`);
       const { updatedMs } = await editor.write(username, { role, scope, passwordHash, isRemoved: false });
       return { updatedMs, missed: await saveBuiltIn(username, { password, passwordHash, updatedMs }) };
-    });
+    };
   };
+  const setPassword = async (request: FastifyRequest, user: Partial<ListedUser>, password: string, check: Check) =>
+    edit(request, user, await passwordEdit(request, password, check));
   const generate = async (request: FastifyRequest, user: Partial<ListedUser>, check: Check) => {
     const password = auth.generatePassword();
     return { ...(await setPassword(request, user, password, check)), password };
@@ -115,6 +120,40 @@ function serve(
       if (editor.directory.users.get(username)?.passwordHash !== checkedHash) refuse('The password has just changed.');
       return userOf(editor, username);
     });
+  });
+  route(USERS.addOwn, async ({ body: { username, password, current }, user: caller }, request) => {
+    assertAdmin(request);
+    const user = { username, role: 'operator' } as const;
+    const check: Check = (editor) => assertNew(editor, user);
+    if (caller !== auth.LOGIN_LINK_USER) return setPassword(request, user, password, check);
+    // The right comes from the password of `operator`, and not from the link.
+    const add = async () => editDevices(accountSite(), admin.clock, await passwordEdit(request, password, check));
+    return confirmedRequest(admin, request, current, add, user);
+  });
+  route(USERS.recoveryCode, async ({ user }) => ({
+    createdMs: (await codes(authenticator).valid()).get(user)?.createdMs,
+  }));
+  route(USERS.newRecoveryCode, async ({ body, user: username }, request) => {
+    const { credentialOf, create } = codes(authenticator);
+    const credential = credentialOf(username) ?? refuse('A recovery code needs a password that was set in Lattice.');
+    return {
+      username,
+      code: await confirmedRequest(admin, request, body.password, () => create(username, credential)),
+    };
+  });
+  route(USERS.recover, async ({ body: { code, password } }, request) => {
+    assertConsole(request);
+    assertAdmin(request);
+    const username = await codes(authenticator).userOf(code);
+    const written = await setPassword(request, { username }, password, async (editor) => {
+      await codes(editor).claim(username, code);
+      return userOf(editor, username);
+    });
+    // The new password has voided it already.
+    await codes(authenticator)
+      .remove(username, code)
+      .catch(() => {});
+    return { ...written, username };
   });
   route(USERS.mergeSessions, ({ body }, request) => {
     assertConsole(request);

@@ -28,6 +28,10 @@ POST /invitations admin console user.invite
 DELETE /invitations/:username admin console user.uninvite
 POST /account reader console user.accept
 POST /account/password reader console user.passwd
+POST /account/own operator console user.add
+GET /account/recovery-code operator console
+POST /account/recovery-code admin console user.recovery-code
+POST /account/recover reader console user.recover
 POST /account/sessions reader console
 GET /account/units reader console
 POST /account/units reader console
@@ -165,6 +169,7 @@ POST /rollouts/:id/resume operator console rollout.resume
 GET /settings reader console
 POST /settings admin console site.set
 POST /settings/preview operator console
+POST /settings/checklist admin console
 GET /settings/node reader console
 GET /uses operator console
 GET /locations operator console

@@ -7,7 +7,7 @@ import { USERS } from '../../../core/operations/users.ts';
 import { FENCE_HEADER } from '../../../core/protocol/fence.ts';
 import { scanRequestSchema, storeDamageSchema, watchRequestSchema } from '../../../core/store-client/index.ts';
 import { rollupRequestSchema } from '../../../core/store-client/rollups.ts';
-import { endBody, inviteForm, inviteQuery } from '../../../dashboards/console/http/account.ts';
+import { codeForm, endBody, inviteForm, inviteQuery, ownBody } from '../../../dashboards/console/http/account.ts';
 import { boardsQuery, wallQuery } from '../../../dashboards/console/http/boards.ts';
 import { consumptionQuery, historyQuery, metricQuery } from '../../../dashboards/console/http/history.ts';
 import { devicesQuery, loginForm, streamQuery } from '../../../dashboards/console/http/server.ts';
@@ -190,6 +190,18 @@ const CONSOLE: Api = {
       query: inviteQuery,
       body: { [FORM]: inviteForm },
       status: 303,
+    },
+    'GET /login/recover': { summary: 'The form for a recovery code.', access: 'public', response: html },
+    'POST /login/recover': {
+      summary: 'Set a password with a recovery code, and log in.',
+      access: 'public',
+      body: { [FORM]: codeForm },
+      status: 303,
+    },
+    'POST /api/account/own': {
+      summary: 'Add an operator, and log in as that user.',
+      body: ownBody,
+      response: z.object({}),
     },
     'GET /api/account/units': { summary: "The user's and the site's units.", response: SETTINGS.units.response },
     'GET /api/account/sessions': { summary: "The user's sessions.", response: z.array(z.object({})) },

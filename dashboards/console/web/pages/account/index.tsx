@@ -1,7 +1,7 @@
 import { useState } from 'preact/hooks';
 import { SETTINGS } from '../../../../../core/operations/settings.ts';
 import type { UnitSystem } from '../../../../../core/units/display.ts';
-import { api, gateway, queryString, renewal } from '../../api.ts';
+import { api, gateway, queryString, renewSession } from '../../api.ts';
 import {
   Badge,
   Card,
@@ -19,7 +19,8 @@ import { FieldError } from '../../input.ts';
 import { useUrl } from '../../router.ts';
 import { useSession } from '../../session.ts';
 import { chosenUnits } from '../../units.ts';
-import { LINK_USER, Missed, ROLES } from './users.tsx';
+import { RecoveryCodeCard } from './recovery-code.tsx';
+import { hasOwnPassword, Missed, ROLES } from './users.tsx';
 
 type Row = { id: string; browser: string; openedMs: number; isLong: boolean; isCurrent: boolean };
 
@@ -38,14 +39,14 @@ export function AccountPage() {
     </button>
   );
   const ender = (label: string, id?: string) => button(label, () => action.run(() => end(id)));
-  const hasOwnPassword = ![LINK_USER, 'reader'].includes(username) && !username.endsWith('@sso');
-  const change = hasOwnPassword && button('Change password', () => setChanging(true));
+  const change = hasOwnPassword(username) && button('Change password', () => setChanging(true));
   return (
     <Page title="Your account" hint={username && `${username} · ${ROLES[role]}`} actions={change}>
       {searchParams.has('changed') && (
         <p role="status">Your password is changed, and your other sessions have ended.</p>
       )}
       <Missed count={Number(searchParams.get('changed'))} />
+      {role === 'operator' && hasOwnPassword(username) && <RecoveryCodeCard />}
       <UnitsCard />
       <Card title="Where you are signed in" actions={(sessions.data?.length ?? 0) > 1 && ender('End all others')}>
         <ErrorMessage error={action.error} />
@@ -107,12 +108,7 @@ function PasswordDialog({ onClose }: { onClose: () => void }) {
   const submit = async (): Promise<void> => {
     const { again, ...body } = form;
     if (again !== body.password) throw new FieldError('again', 'The two new passwords differ.');
-    renewal.isPending = true;
-    const { missed } = await api<{ missed: string[] }>('/api/account/password', { body }).catch((error: unknown) => {
-      renewal.isPending = false;
-      throw error;
-    });
-    // The new session has a new CSRF token, so the page loads again.
+    const { missed } = await renewSession<{ missed: string[] }>('/api/account/password', body);
     location.assign(queryString({ changed: missed.length }));
   };
   const field = (key: keyof typeof form, label: string) => {

@@ -10,6 +10,8 @@ import { useSession } from '../../session.ts';
 import { type Access, AccessDialog } from './access.tsx';
 
 export const LINK_USER = 'login link';
+export const hasOwnPassword = (username = '') =>
+  ![LINK_USER, 'reader'].includes(username) && !username.endsWith('@sso');
 export const ROLES: Record<string, string> = {
   operator: 'Operator',
   staff: 'Staff',

@@ -10,7 +10,7 @@ import { errorOf, OperatorPassword, Progress } from './parts.tsx';
 type Closing = { onClose: () => void };
 
 /** Asks for the operator's password, and then shows a page to print. */
-function SecretDialog<Data>(
+export function SecretDialog<Data>(
   props: Closing & {
     title: string;
     loaded?: Data;

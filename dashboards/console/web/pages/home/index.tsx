@@ -17,6 +17,7 @@ import { SiteAttention } from '../chosen-site/health.tsx';
 import { useDeviceSearch } from '../devices/search.tsx';
 import { PinButton } from '../explore/pin-button.tsx';
 import { Attention, FirstDevice, OVERVIEW_URL } from '../overview/index.tsx';
+import { SetupChecklist } from './checklist.tsx';
 import { DeviceTile } from './tile.tsx';
 
 const PAGE_TILES = 60;
@@ -76,6 +77,7 @@ export function HomePage() {
     <Page title={connected?.site.name ?? 'Home'} actions={input}>
       {overview && <Attention overview={overview} />}
       {connected && <SiteAttention {...connected} />}
+      {overview && <SetupChecklist site={overview.site} />}
       {isEmpty && <FirstDevice />}
       {!isEmpty && rows.length === 0 && (
         <Card>

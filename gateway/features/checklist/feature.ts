@@ -1,0 +1,63 @@
+import { type Checklist, SETTINGS } from '../../../core/operations/settings.ts';
+import { isProbe, SIMULATOR } from '../../../core/protocol/index.ts';
+import { adminAccess, router } from '../../api/index.ts';
+import { SITE_SETTINGS } from '../../settings/index.ts';
+import type { Feature, Running, Site } from '../../wiring/index.ts';
+import { ALERT_RULES, CONTACTS } from '../alerts/collection.ts';
+import { contactsOf } from '../alerts/core/index.ts';
+import { RECOVERY_CODES, recoveryCodes } from '../users/recovery-codes.ts';
+
+/** A site with more devices is not new, even if all are simulated. */
+const NEW_DEVICES_MAX = 100;
+
+/** The first steps on a new site. Only whether Home shows them is stored; each step is read from the site's state. */
+export const checklist: Feature<Running & { isShown(): boolean }> = { name: 'checklist', start };
+
+function start(site: Site) {
+  const { config, cluster, collections, devices, settings } = site;
+  if (!cluster.agreement || !config.admin) return undefined;
+  // Only `lattice serve` has machines; the demo and hand-written configurations are never new.
+  let isEstablished = config.machines === undefined;
+  const isNew = (): boolean => {
+    isEstablished ||= Boolean(site.connected?.directory) || devices.names().length > NEW_DEVICES_MAX || hasDevice(site);
+    return !isEstablished;
+  };
+  const routes: Running['routes'] = (app) =>
+    router(app, adminAccess(config))(SETTINGS.checklist, async ({ body }) => {
+      const steps = await stepsOf(site);
+      const isOpen = Object.values(steps.done).includes(false);
+      const next = (saved: unknown) => isOpen && (body.isShown ?? (saved ?? isNew()) === true);
+      return { ...steps, isShown: await collections.of(SITE_SETTINGS).change('checklist', undefined, next) };
+    });
+  return { routes, isShown: () => settings.record.hasChecklist ?? isNew() };
+}
+
+function hasDevice({ devices }: Site): boolean {
+  return devices.names().some((name) => {
+    const { lastSeenMs, meta } = devices.entry(name) ?? {};
+    return lastSeenMs !== undefined && !isProbe(name) && meta?.manufacturer !== SIMULATOR;
+  });
+}
+
+async function stepsOf(site: Site): Promise<Omit<Checklist, 'isShown'>> {
+  const { collections, settings, cluster, clock } = site;
+  const { directory } = site.authenticator;
+  const [{ saved, overrides }, contacts, rules, backups, codes] = await Promise.all([
+    settings.read(),
+    collections.of(CONTACTS).read(),
+    collections.of(ALERT_RULES).read(),
+    cluster.leaderTasks?.backups?.view(),
+    recoveryCodes(collections.of(RECOVERY_CODES), clock, directory).valid(),
+  ]);
+  const fixedZone = overrides.find(({ name }) => name === 'timeZone')?.value.toString();
+  const done = {
+    login: [...directory.users.values()].some(({ username, role }) => role === 'operator' && username !== 'operator'),
+    region: (fixedZone ? saved.units : saved.timeZone) !== undefined,
+    phone: contacts.records.size > 0,
+    device: hasDevice(site),
+    alarm: [...rules.records.values()].some((rule) => contactsOf(rule).length + rule.destinations.length > 0),
+    backup: backups?.backups?.last !== undefined && backups.backups.schedule !== 'off',
+    recoveryCode: codes.size > 0,
+  };
+  return { done, fixedZone };
+}
