@@ -91,22 +91,24 @@ export default (farm: Farm): void => {
       onTestFinished(async () => {
         await farm.call(BOARDS.remove, { params });
         await farm.mesh.cli('alert remove mild');
+        await farm.call(DEVICES.remove, { params: paramsOf('pantry') });
       });
+      await farm.mesh.cli('device add pantry');
       for (const item of [
         { kind: 'tile', device: 'fan' },
-        { kind: 'chart', device: 'cold-room', metric: 'temperature' },
+        { kind: 'chart', device: 'pantry', metric: 'temperature' },
       ] as const)
         await farm.call(BOARDS.pin, { params, body: { item } });
       const { secret } = await farm.call(BOARDS.link, { params, body: { name: 'Wall' } });
-      await farm.mesh.cli('alert add mild --device cold-room --when', 'temperature > 12');
-      await farm.report('cold-room', { temperature: 13 });
+      await farm.mesh.cli('alert add mild --device pantry --when', 'temperature > 12');
+      await farm.report('pantry', { temperature: 13 });
       await farm.mesh.cli('device switch fan off --for 2h');
       const override = /Turned off by hand until 1[56]:\d\d/;
       const [home, wall] = [await farm.open('/', { width: WIDTHS[0] }), await farm.open(`/wall#${secret}`)];
       for (const page of [home, wall]) await page.getByText(override).waitFor();
       await wall.getByText('1 firing').waitFor();
       await farm.check(home, 'override');
-      await farm.report('cold-room', { temperature: 3 });
+      await farm.report('pantry', { temperature: 3 });
       await home.getByRole('button', { name: 'End override' }).click();
       await home.getByRole('dialog').getByRole('button', { name: 'End override' }).click();
       for (const page of [home, wall]) await page.getByText(override).waitFor({ state: 'detached' });
