@@ -10,12 +10,13 @@ const sum = (days: MeterDay[], part: 'amount' | 'exported'): string =>
     : String(Number(days.reduce((all, day) => all + (day[part] ?? 0), 0).toFixed(3)));
 
 /** The figures that the meter has, each with its text for some of the days. */
-function figuresOf({ days, unit }: MeterSection) {
+function figuresOf({ days, unit }: MeterSection, isItemized = false) {
   const [isNet, suffix] = [days.some(({ exported }) => exported !== undefined), unit && ` (${unit})`];
   const figures = new Map([[(isNet ? 'Import' : 'Consumption') + suffix, (some: MeterDay[]) => sum(some, 'amount')]]);
   if (isNet) figures.set(`Export${suffix}`, (some) => sum(some, 'exported'));
-  if (days.some(({ bill }) => bill?.standing)) figures.set('Standing charge', (some) => money(some, 'standing'));
-  if (days.some(({ bill }) => bill?.credit)) figures.set('Credit', (some) => money(some, 'credit'));
+  if (isItemized && days.some(({ bill }) => bill?.standing))
+    figures.set('Standing charge', (some) => money(some, 'standing'));
+  if (isItemized && days.some(({ bill }) => bill?.credit)) figures.set('Credit', (some) => money(some, 'credit'));
   if (days.some(({ bill }) => bill)) figures.set('Total cost', (some) => money(some, 'cost'));
   return [...figures];
 }
@@ -23,7 +24,7 @@ function figuresOf({ days, unit }: MeterSection) {
 export function meterFindings(meter: MeterSection): string {
   const { days } = meter;
   if (days.length === 0) return 'There are no readings, so the consumption is unknown.';
-  const found = figuresOf(meter).map(([name, text]) => `${name}: ${text(days)}.`);
+  const found = figuresOf(meter, true).map(([name, text]) => `${name}: ${text(days)}.`);
   const unpriced = days.filter(({ notes }) => notes.includes('no-price')).length;
   if (unpriced > 0) found.push(`A price is missing on ${unpriced} of ${days.length} days.`);
   if (days.some(({ notes }) => notes.includes('partial'))) found.push('The readings cover only a part of the month.');

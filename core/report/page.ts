@@ -26,6 +26,7 @@ p { margin: 0.3em 0 }
 table { width: 100%; border-collapse: collapse; font-variant-numeric: tabular-nums }
 th, td { text-align: left; vertical-align: top; padding: 1px 6px 1px 0; border-bottom: 1px solid #ccc }
 td:first-child, td:last-child { min-width: 6.5em }
+.meter td { overflow-wrap: normal }
 h3 + .small { break-after: avoid }
 tr, svg { break-inside: avoid }
 nav > * { font: inherit; display: inline-block; padding: 10px }
@@ -81,7 +82,7 @@ const sectionsOf = ({ sections, meters = [] }: Report): Section[] =>
   sections.filter(({ metric, limits }) => limits.length > 0 || !meters.some((meter) => meter.metric === metric));
 
 const meterHtml = (meter: MeterSection, timeZone: string): string =>
-  `<section>${tag('h2', meter.label)}<p>${tag('b', meterFindings(meter))}</p>${table(...meterTable(meter, timeZone))}</section>`;
+  `<section class="meter">${tag('h2', meter.label)}<p>${tag('b', meterFindings(meter))}</p>${table(...meterTable(meter, timeZone))}</section>`;
 
 function findingsOf(section: Section, report: Report): string {
   const [{ limits, gaps, unit, bands, unknownLimits }, { timeZone, fromMs, toMs }] = [section, report];

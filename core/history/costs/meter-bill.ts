@@ -1,21 +1,24 @@
+import type { Sees } from '../../auth/index.ts';
 import { DAY_MS } from '../../time/index.ts';
 import type { Consumption } from '../consumption/index.ts';
-import type { Column, ExportSite } from '../export.ts';
 import type { Periods } from '../periods.ts';
-import { ALL_TIME, clipped } from '../selection.ts';
+import { ALL_TIME, clipped, type TimeRange } from '../selection.ts';
+import type { Source } from '../source.ts';
 import { type FieldRange, historyStartMs, summariesOf } from '../summaries.ts';
 import { localTime } from '../text-formats.ts';
 import { billOf, type ItemizedCost } from './bill.ts';
-import { pricesOf, targetId } from './prices.ts';
+import { type Price, pricesOf, targetId } from './prices.ts';
 import { SpotPrices } from './spot-prices.ts';
 
+type Site = { source: Source; nowMs: number; sees?: Sees | undefined; prices?: readonly Price[] | undefined };
+type Series = FieldRange & Record<'metric' | 'unit' | 'kind', string> & { era?: TimeRange | undefined };
 export type Billed = Consumption & { cost?: ItemizedCost };
 
 /** The meters of one request share what it has read. */
-const spotsBySite = new WeakMap<ExportSite, SpotPrices>();
+const spotsBySite = new WeakMap<Site, SpotPrices>();
 
 /** A counter's bill in an export, with all that it needs from the store. `site` is not limited to the counter's era. */
-export async function meterBillOf(site: ExportSite, series: Column & FieldRange, timeZone: string) {
+export async function meterBillOf(site: Site, series: Series, timeZone: string) {
   const { source, nowMs, sees = () => true } = site;
   const prices = pricesOf(site.prices ?? [], series);
   const spots =

@@ -87,7 +87,8 @@ export async function reportOf(site: Site, request: ReportRequest, scope?: Scope
     }
     const doubt = sections.some((each) => each.unknownLimits) ? UNKNOWN : undefined;
     const warnings = [view, ...readers].flatMap(({ warnings = [] }) => [...warnings]);
-    if (doubt && (request.min ?? request.max) === undefined) warnings.push(doubt);
+    const isMeter = request.metric !== undefined && meters.length > 0;
+    if (doubt && !isMeter && (request.min ?? request.max) === undefined) warnings.push(doubt);
     if (caveat) warnings.push(caveat);
     if (isOwn && isMoving) warnings.push('This history is still being renamed or merged, so readings may be missing.');
     if (nowMs < whole.toMs) warnings.push('The month is not over yet.');

@@ -9,7 +9,7 @@ export const START_MS = Date.parse('2026-03-02T00:00Z');
 export type Reading = [timeMs: number, value: number, raw?: number];
 
 export interface Options
-  extends Partial<Pick<ExportSite, 'calibrations' | 'describe' | 'prices' | 'timeZone' | 'nowMs'>> {
+  extends Partial<Pick<ExportSite, 'calibrations' | 'describe' | 'prices' | 'timeZone' | 'nowMs' | 'sees'>> {
   metric?: string | undefined;
   kind?: NumberKind | undefined;
   /** Only hour rollups are left. */

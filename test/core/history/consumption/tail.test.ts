@@ -7,7 +7,7 @@ import {
   packDays,
 } from '../../../../core/history/consumption/day-steps.ts';
 import { type MeterEnd, stepsOf } from '../../../../core/history/consumption/index.ts';
-import { billOf, type Price } from '../../../../core/history/costs/index.ts';
+import { billOf, type Price, SpotPrices } from '../../../../core/history/costs/index.ts';
 import {
   ALL_TIME,
   type ConsumptionQuery,
@@ -36,7 +36,7 @@ const sourceOf = (readings: Reading[]): Source => ({
 });
 
 async function figuresOf(source: Source, query: ConsumptionQuery) {
-  const { onShare, close } = billOf([PRICE], { unit: 'kWh', kind: query.kind }, timeZone);
+  const { onShare, close } = billOf([PRICE], { unit: 'kWh', kind: query.kind }, timeZone, new SpotPrices(() => []));
   const [texts, numbers] = [[] as string[], [] as number[]];
   for await (const period of consumptionOf(source, { ...query, onShare })) {
     numbers.push(close(period)[0] ?? -1, period.amount ?? -1, period.exported ?? -1);

@@ -1,3 +1,4 @@
+import { readFileSync } from 'node:fs';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { PRICES } from '../../../../core/operations/prices.ts';
 import { SETTINGS } from '../../../../core/operations/settings.ts';
@@ -46,6 +47,59 @@ export default (farm: Farm): void => {
       await page.getByText('With a price').waitFor();
     });
 
+    it("keeps a whole tariff through the form, and has its cost in a download and the meter's record", async () => {
+      onTestFinished(removePrices);
+      const page = await farm.open('/settings', { width: WIDTHS[0] });
+      const field = (label: string) => page.getByRole('dialog').getByLabel(label, { exact: true });
+      const press = (name: string, on = page) => on.getByRole('button', { name, exact: true }).click();
+      await press('Add a price');
+      await press('Add a rate by time, day or season');
+      await page.getByText('Market price, standing charge and export').click();
+      await field('Market price').selectOption('cold-room:temperature');
+      await field('Sun').uncheck();
+      const typed = {
+        Price: '0.3',
+        Currency: 'EUR',
+        From: '2020-01-01',
+        'Rate 1': '0.1',
+        'Standing charge': '12,5',
+        'Multiplied by': '1.19',
+      };
+      for (const [label, text] of Object.entries(typed)) await field(label).fill(text);
+      const chosen = {
+        'Season from': '11-01',
+        'Last day': '03-31',
+        'Given in': 'cents/kWh',
+        'Changes every': '60',
+        'Main meter': 'meter:energy',
+      };
+      for (const [label, value] of Object.entries(chosen)) await field(label).selectOption(value);
+      await field('Export credit').fill('0.08');
+      await press('Save');
+      await page.getByText('A credit needs an export meter').waitFor();
+      await farm.check(page, 'tariff-form');
+      await field('Export credit').fill('');
+      await press('Save');
+      const prices = page.getByRole('table', { name: 'Prices' });
+      await prices.getByText('1.19 × Cold room: Temperature (cents per kWh, every 60 minutes)').waitFor();
+      await prices.getByRole('button', { name: 'Change' }).click();
+      await field('Market price').selectOption('');
+      await press('Save');
+      await prices
+        .getByText(
+          'per kWh; 0.1 from 22:00 to 06:00 on Mon to Fri, Sat, 1 Nov to 31 Mar; billed at Main meter: Energy; standing charge 12.5 a month',
+        )
+        .waitFor();
+
+      const meter = await farm.open('/devices/meter', { width: WIDTHS[0] });
+      const [download] = await Promise.all([meter.waitForEvent('download'), press('Download with costs', meter)]);
+      expect(readFileSync(await download.path(), 'utf8')).toMatch(/consumption.*cost.*,24,kWh,.*\d,EUR,electricity/s);
+      await press('Monthly record', meter);
+      await press('Open record', meter);
+      await meter.getByText(/Consumption \(kWh\): \d+\. Standing charge: €12\.50\. Total cost: €/).waitFor();
+      await farm.check(meter, 'meter-record');
+    });
+
     it.each([
       [WIDTHS[0], 'metric', '8', '0.1'],
       [WIDTHS[1], 'us', '46.4', '0.2'],
@@ -80,17 +134,23 @@ export default (farm: Farm): void => {
         [{ metric: 'enrgy' }, 'no counter'],
         [{ from: '2026-02-30' }, 'date'],
         [{ rates }, 'overlap'],
+        [{ spot: { device: 'kiln', metric: 'price', minutes: 60 } }, 'no metric'],
+        [{ credit: { amount: 1, meter: { device: 'kiln', metric: 'energy' } } }, 'only export'],
       ] as const)
         await expect(farm.call(PRICES.set, { body: { ...body, ...wrong } })).rejects.toThrow(text);
       expect(await run('device rename kiln oven --yes')).toMatchObject({ code: 0 });
       onTestFinished(async () => void (await run('data delete --device oven --yes')));
       expect((await run('data consumption --device oven --every 1mo --cost')).stdout).toMatch(/Total +2 +\$3\.50/);
 
-      await farm.call(PRICES.set, { body: { ...body, device: 'meter' } });
+      await farm.call(PRICES.set, {
+        body: { ...body, device: 'meter', spot: { device: 'oven', metric: 'energy', minutes: 60 } },
+      });
       const user = JSON.parse((await run('user add barn-reader --role reader --location Barn --json')).stdout);
       onTestFinished(async () => void (await run('user remove barn-reader --yes')));
       const scoped = await logIn(farm.mesh, user);
-      expect((await scoped.send('GET', '/api/gateway/prices')).body).toMatchObject({ prices: [{ device: 'meter' }] });
+      expect((await scoped.send('GET', '/api/gateway/prices')).body).toMatchObject({
+        prices: [{ device: 'meter', spot: { device: 'hidden' } }],
+      });
       expect((await scoped.send('POST', '/api/gateway/prices', body)).status).toBe(403);
     });
 

@@ -87,7 +87,7 @@ export function SpotFields(props: Editor<SpotDraft> & { metrics: Options; units:
     <fieldset class="price-row price-part" aria-label={`${name} and its unit`}>
       <Picker
         label={name}
-        hint="A reading that is added to the amount above."
+        hint="A device reports it. It is added to the fixed amount."
         value={draft.id}
         options={[['', 'None'], ...props.metrics]}
         onChange={(id) => onChange({ id })}

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { billOf, pricesOf } from '../../../../../core/history/costs/index.ts';
+import { billOf, pricesOf, SpotPrices } from '../../../../../core/history/costs/index.ts';
 import { recordsSectionSchema } from '../../../../../core/hub/records.ts';
 import { digestOf, hashOf, LAST_KEY } from '../../../../../core/hub/state.ts';
 import { displayUnit } from '../../../../../core/units/index.ts';
@@ -58,7 +58,7 @@ function startHub(bytesMax = 1e6) {
     const records = recordsOf(storeOf(site), { clock, timeZone: 'UTC', device() {} } as never);
     const logs = await logsOf(records, { ...MONTH, device, timeZone: 'UTC', metrics: [] });
     const meter = { device, metric: 'energy', unit: 'kWh', kind: 'total' };
-    const bill = billOf(pricesOf((await records.prices()) ?? [], meter), meter, 'UTC');
+    const bill = billOf(pricesOf((await records.prices()) ?? [], meter), meter, 'UTC', new SpotPrices(() => []));
     // One kWh a day.
     bill.onShare(day(1), day(31), 30, day(31));
     const [events, notes] = [logs.alerts, logs.notes].map(({ entries }) =>
