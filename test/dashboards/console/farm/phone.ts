@@ -9,13 +9,13 @@ const STAFF = { username: 'picker', password: 'a-long-staff-password' };
 export default (farm: Farm): void =>
   describeWithNtfy('your phone', () => {
     it('is saved after a confirmed test, for the owner and then for staff', async () => {
-      const ntfy = await startNtfy();
+      const ntfy = await startNtfy({ user: 'farm', password: 'secret' });
       let page = await farm.open('/alerts', { width: 360 });
       const press = (name: string) => page.getByRole('button', { name, exact: true }).click();
       const received = async () => {
         const topic = await page.locator('dialog .code-block pre').innerText();
         const link = await page.getByRole('link', { name: 'open the app' }).getAttribute('href');
-        expect(link).toBe(`${ntfy.url(topic).replace('http', 'ntfy')}?secure=false`);
+        expect(link).toBe(`${ntfy.url(topic).replace(/^.*@/, 'ntfy://')}?secure=false`);
         await press('Send a test');
         await page.getByText('Did it arrive?').waitFor();
         return ntfy.messages(topic);

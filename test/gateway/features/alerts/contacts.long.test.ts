@@ -150,13 +150,19 @@ it('sends staff only their own alerts, and nothing once they are removed', async
   await publish({ heat: 9 }, 'vault');
   await publish({ heat: 9 }, 'z-bench');
   await soon(() => expect(bodiesAt(topic).join()).toContain('z-bench'));
-  await publish({ heat: 9 }, ...Array.from({ length: 80 }, (_, at) => `vault-${at}`), 'z-last');
+  const vaults = Array.from({ length: 80 }, (_, at) => `vault-${at}`);
+  await publish({ heat: 9 }, 'z-last', ...vaults);
   await soon(() => expect(bodiesAt(topic).join()).toContain('z-last'));
+  await cli('alert add wet --contact ben --when', 'damp > 5');
+  await publish({ damp: 9 }, ...vaults);
+  await soon(() => expect(bodiesAt(topic).join()).toContain('Check your devices'));
   expect(JSON.stringify(mock.requests)).not.toContain('vault');
+  expect((await api('/alerts')).body.deliveries.lastError.reason).toContain('the rule notifies nobody else');
 
   await cli('user remove ben --yes');
   await addStaff('ben', 'z-*');
-  await publish({ heat: 9 }, 'z-later');
+  await cli('alert add loud --contact ben --when', 'noise > 5');
+  await publish({ noise: 9 }, 'z-later');
   await soon(async () => expect((await api('/alerts')).body.deliveries.lastError.reason).toBe('its user was removed'));
   expect(bodiesAt(topic).join()).not.toContain('z-later');
   await expect(cli('status')).rejects.toThrow('The contact ben gets no alerts');

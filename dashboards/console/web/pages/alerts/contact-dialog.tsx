@@ -3,7 +3,7 @@ import { ALERTS } from '../../../../../core/operations/alerts.ts';
 import { SETTINGS } from '../../../../../core/operations/settings.ts';
 import type { AlertContact } from '../../../../../core/protocol/alert-rules.ts';
 import type { ContactAddress, ServicesView } from '../../../../../core/protocol/contact-services.ts';
-import { NTFY_SERVER, newNtfyTopic } from '../../../../../core/webhooks/index.ts';
+import { NTFY_SERVER, newNtfyTopic, shownServer } from '../../../../../core/webhooks/index.ts';
 import { useAlerts } from '../../alerts.tsx';
 import { gateway } from '../../api.ts';
 import { Dialog, ErrorMessage, FormDialog, Segmented, TextField, UsedBy } from '../../components/index.ts';
@@ -65,6 +65,9 @@ function Steps(props: Props & { title: string; services: ServicesView; contacts:
   const [hearsProblems, setHearsProblems] = useState(isFirst);
   const [site, replace] = [useServiceFields(services), useRef(known !== undefined)];
   const isReady = { ntfy: true, pushover: services.hasPushover, email: services.hasMail, other: isOperator };
+  // Until a test has arrived through a service, its saved settings may be wrong.
+  const needsSetup =
+    isOperator && (service === 'email' || service === 'pushover') && !contacts.some((each) => each.service === service);
   const bind = (name: keyof typeof form) => ({
     name,
     required: true,
@@ -84,7 +87,7 @@ function Steps(props: Props & { title: string; services: ServicesView; contacts:
   };
   const test = async () => {
     const key = service === 'email' ? 'mail' : 'pushover';
-    if (!isReady[service]) await gateway(ALERTS.setServices, { body: { [key]: site.read()[key] } });
+    if (needsSetup) await gateway(ALERTS.setServices, { body: { [key]: site.read()[key] } });
     const [result] = (await gateway(ALERTS.testContact, { body: reach() })).results;
     if (!result?.ok) throw new Error(`The test was not sent: ${result?.reason}.`);
     setStep('confirm');
@@ -94,13 +97,16 @@ function Steps(props: Props & { title: string; services: ServicesView; contacts:
     const label = isMine ? username.replace('login link', 'owner') : form.name.trim();
     const taken = contacts.map(({ name }) => name);
     const body = { name: known?.name ?? nameFor(label, taken), ...reach(), isMine, replace: replace.current };
+    if (isFirst && service === 'ntfy' && services.ntfy === NTFY_SERVER && server !== NTFY_SERVER) {
+      // The site keeps the server's login, so that it can be changed in one place.
+      await gateway(ALERTS.setServices, { body: { ntfy: server } });
+      Object.assign(body, { address: { service, topic, server: shownServer(server) } });
+    }
     const { name } = await (isOperator
       ? gateway(ALERTS.addContact, { body })
       : gateway(ALERTS.setOwnContact, { body: { address: address() } }));
     replace.current = true;
     if (hearsProblems) await gateway(SETTINGS.set, { body: { notify: name } });
-    if (isFirst && service === 'ntfy' && services.ntfy === NTFY_SERVER && server !== NTFY_SERVER)
-      await gateway(ALERTS.setServices, { body: { ntfy: server } });
     reload();
     props.onSaved?.(name);
   };
@@ -140,7 +146,7 @@ function Steps(props: Props & { title: string; services: ServicesView; contacts:
         />
       )}
       {service === 'email' && <TextField label="E-mail address" {...bind('to')} />}
-      {(service === 'email' || service === 'pushover') && !isReady[service] && site[service]}
+      {needsSetup && site[service]}
       {service === 'other' && <p class="hint">Telegram, Slack, Discord, Microsoft Teams or any webhook.</p>}
       {service === 'other' && <DestinationFields form={other} onChange={setOther} />}
       {known && isOperator && <UsedBy contact={known.name} remove="false" />}

@@ -58,7 +58,12 @@ export function useServiceFields({ mail, hasPushover }: ServicesView) {
       <details>
         <summary>Sender and certificate</summary>
         <TextField label="Sender" placeholder="the username" {...bind('from')} />
-        <TextField label="Trusted certificate" hint="As PEM, if the server has no public one." {...bind('ca')} />
+        <TextField
+          label="Trusted certificate"
+          hint="As PEM, if the server has no public one."
+          {...bind('ca')}
+          name="ca smtp-ca"
+        />
       </details>
     </>
   );

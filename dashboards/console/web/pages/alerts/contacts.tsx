@@ -40,7 +40,7 @@ export function Contacts({ contacts, onChange }: { contacts: AlertContact[]; onC
         columns={[
           { label: 'Name', cell: (row) => <b>{row.name}</b> },
           { label: 'Reached by', cell: (row) => row.label + noteOf(row) },
-          { label: 'Rules', class: 'wide', cell: (row) => row.rules.map(labelOf).join(', ') || 'none' },
+          { label: 'Rules', class: 'wide', cell: (row) => row.rules.map(labelOf).join(', ') || 'In no rule yet' },
           isOperator && {
             label: 'Actions',
             class: 'row-actions',
