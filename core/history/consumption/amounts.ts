@@ -9,21 +9,24 @@ const STEEP = 100;
 
 /** One reading at `toMs`. `fromMs` is the time of the previous one. */
 export interface Amount extends Usage {
-  /** Of a rollup. */
+  /** The width of the rollup's bucket, if this amount comes from a rollup. */
   widthMs?: number;
-  /** The last spacing that occurred twice in a row. A device that reports events has none. */
+  /** The reporting interval: the last time between readings that occurred twice in a row. 0 if the device reports irregularly. */
   intervalMs?: number;
-  /** If readings are missing before this one, their interval. */
+  /** The reporting interval if readings are missing just before this one, and otherwise 0. */
   missingMs?: number;
   /** A rollup with fewer readings than the previous one. */
   isThin?: boolean;
   isFirst?: boolean;
 }
 
-/** All that a reading's notes depend on. */
+/** The state carried from one reading to the next, to detect gaps and implausibly large amounts. */
 export type AmountsTail = Record<'lastMs' | 'spacingMs' | 'intervalMs' | 'count' | 'largest', number>;
 
-/** Advances `end.tail`. Without one, `pages` should start a few readings early, to show their interval. */
+/**
+ * Converts readings to amounts, and keeps its state in `end.tail`. If there is no earlier state, `pages` should start a few readings
+ * early, so that the reporting interval is known.
+ */
 export async function* amountsOf(
   pages: AsyncIterable<Summary[]>,
   end: { tail?: AmountsTail | undefined },
@@ -35,7 +38,7 @@ export async function* amountsOf(
       const missingMs = timeMs - lastMs > 1.5 * intervalMs ? intervalMs : 0;
       const size = Math.max(max, -min);
       const note = largest > 0 && size > STEEP * largest ? 'steep' : undefined;
-      // The limit follows slowly, so that an error code does not hide the next one.
+      // An outlier raises `largest` by only 10%, so that a repeated error code is flagged again.
       largest = note ? 1.1 * largest : Math.max(largest, size);
       if (Math.abs(timeMs - lastMs - spacingMs) < spacingMs / 10) intervalMs = spacingMs;
       end.tail = { lastMs: timeMs, spacingMs: timeMs - lastMs, intervalMs, count, largest };

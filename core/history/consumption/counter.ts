@@ -46,11 +46,11 @@ export interface CounterOptions {
 
 /** A daily total that was silent this long across midnight has restarted, even if it is higher than before. */
 const OVERNIGHT_MS = 6 * 3_600_000;
-/** The kind is checked once in each such period. */
+/** How often, in the readings' time, to check that the metric still behaves like a total; see kind-check.ts. */
 const CHECK_MS = 6 * 3_600_000;
 const REACH_PER_READING = 32;
 const SLICE = 1_000;
-/** Judged readings are released this soon, while they are still cheap to collect. */
+/** Processed readings leave `#ahead` once there are about this many, since young objects are cheap to garbage-collect. */
 const JUDGED_MAX = 64;
 
 export class Counter {
@@ -60,7 +60,7 @@ export class Counter {
   /** Readings that are not judged yet, from `#next` on. */
   readonly #ahead: Sample[] = [];
   #next = 0;
-  /** Accepted readings. Those up to `#settled` are counted, and stay only as surroundings. */
+  /** Accepted readings. Those up to `#settled` are already counted, and are kept only to compare later readings with. */
   readonly #kept: Point[] = [];
   #settled = 0;
   /** Points that have left `#kept`. Reusing them saves most of a long history's garbage collection. */
@@ -68,13 +68,13 @@ export class Counter {
   /** The last of a row of equal readings, which is queued when the row ends. */
   #repeat: Sample | undefined;
   #descent = 0;
-  /** The last fall that no glitch explained, and the readings since. */
+  /** The size of the last fall that was no glitch, and the number of readings accepted since. */
   #unexplained = { depth: 0, age: 0 };
   /** The days that were last looked up, since time zone rules are slow. */
   #days: TimeRange[] = [];
   /** Whether a daily total has passed midnight without restarting, as when the device's clock is behind. */
   #isRestartDue = false;
-  /** Without any doubt, `verdictAround` would scan its window for nothing. */
+  /** Whether any suspicious fall has been seen. Until then, the scan in `verdictAround` is skipped. */
   #hasDoubts = false;
   #check: { period: number; verdict: Verdict } | undefined;
   #outlook: Outlook = { isOpen: false, stepMax: 0 };
@@ -98,7 +98,7 @@ export class Counter {
 
   /** Counts the readings that are held back. Yields between slices of that work, so that the caller can do something else. */
   *end(): Generator<void> {
-    // The judgements so far had their whole window.
+    // Earlier decisions saw all the readings that they needed, so only the decisions below can depend on future readings.
     this.#outlook = { isOpen: false, stepMax: Number.MAX_VALUE };
     if (this.#repeat !== undefined) this.#ahead.push(this.#repeat);
     while (this.#next < this.#ahead.length) yield this.#advance(true);
@@ -108,7 +108,7 @@ export class Counter {
     }
   }
 
-  /** Call after `end`, with the last usage. */
+  /** The state from which counting can resume later, if it can. Call after `end`, with the last usage emitted. */
   tail(last: Usage): Tail | undefined {
     const { timeMs, value } = this.#ahead.at(-1) as Sample;
     const tail = this.#settled > 0 ? tailOf(this.#kept, last, this.#outlook, this.#options) : undefined;
@@ -144,7 +144,10 @@ export class Counter {
     }
   }
 
-  /** Accepts the next reading, or the one after a glitch. A rising total keeps its level, so that no rise is counted twice. */
+  /**
+   * Accepts the next reading, or the first one after `glitch`. Except for a net meter, a value below the previous one is raised to it,
+   * so that the recovery from a dip is not counted as consumption.
+   */
   #accept(glitch?: Glitch, doubt?: Doubt): Point {
     const wrong = glitch && this.#kept.splice(glitch.from + 1);
     const last = this.#kept.at(-1);
@@ -178,7 +181,7 @@ export class Counter {
     const size = (this.#ahead[this.#next - 1] as Sample).value - low.value;
     const isSlight = depth <= jitterMax(top.value, pace.step / 8);
     let glitch = isSlight ? undefined : this.#search(depth, pace);
-    // A late restart may pass yesterday's total in one step, whereas an outage ends near it.
+    // An outage ends near yesterday's total. If the value returns well above it, the fall was a late daily restart, not a glitch.
     if (isRestart && glitch && (this.#ahead[glitch.to] as Sample).value > 1.25 * top.value) glitch = undefined;
     const following = this.#ahead.slice(this.#next, this.#next + 3).find(({ value }) => value !== low.value)?.value;
     const fall = { kept: this.#kept, low, following, size, glitch, step: (glitch ?? pace).step };
@@ -192,7 +195,10 @@ export class Counter {
     if (isRestart) this.#isRestartDue = false;
   }
 
-  /** Soon after a failed search, a similar fall gets a short one, so that a metric that keeps falling takes linear time. */
+  /**
+   * Searches for a glitch that explains a fall. Soon after a failed search, a fall of similar size is searched over fewer readings, so
+   * that a metric that keeps falling takes linear time.
+   */
   #search(depth: number, pace: Pace): Glitch | undefined {
     const { depth: lastDepth, age } = this.#unexplained;
     const glitch = glitchAtFall(
@@ -215,7 +221,7 @@ export class Counter {
     this.#isRestartDue = !hasSlept && last.value > 0 && rise >= 0 && rise <= Math.max(3 * usual, last.value / 2);
     if (this.#isRestartDue) {
       const point = this.#accept();
-      // So small a total may also have restarted and passed yesterday's.
+      // A total this small may instead have restarted and overtaken yesterday's in one step, so the amount is uncertain.
       if (rise > 0 && first.value <= usual) point.note = 'estimated';
       return;
     }
@@ -234,7 +240,8 @@ export class Counter {
     const isCut = last.note !== undefined || missed > last.value / 50;
     this.#kept.push({ timeMs: lastDayEndMs, value: 0, run, isRestart: true, note: isCut ? 'gap' : undefined });
     if (lastDayEndMs < fromMs) this.#kept.push({ timeMs: fromMs, value: 0, run, note: 'gap' });
-    // A device that wakes up may repeat yesterday's total before it restarts. One that reports once a day may have had an equal day.
+    // A device that wakes up may repeat yesterday's total before it restarts. But if it reports only once a day, an equal value may be
+    // a real day with the same consumption.
     const isRepeated = rise === 0 && (today.length > 1 || first.timeMs - last.timeMs < 0.9 * (toMs - fromMs));
     const isTakenBack =
       Math.abs(rise) <= last.value / 4 && following !== undefined && following.value < first.value / 2;
@@ -274,12 +281,12 @@ export class Counter {
       factor: to.factor,
       note: to.note,
       isLate: false,
-      // Zeros come to the same for every kind.
+      // A reading of 0 means no consumption whether the metric is a total or an amount, so it needs no `unproven` warning.
       verdict: verdict === 'unproven' && (to.value === 0 || to.note !== undefined) ? undefined : verdict,
     });
   }
 
-  /** A constant value beside a break may be an error code, as in an outage that has not ended. */
+  /** Extends a neighbouring reset's or jump's note to a constant value, which may be an error code sent during an outage. */
   #noteOfStandstill(at: number): Note | undefined {
     const { note } = this.#kept[at - 1] as Point;
     if (at === this.#kept.length - 1) return note === 'reset' || note === 'jump' ? note : undefined;

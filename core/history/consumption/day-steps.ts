@@ -10,7 +10,7 @@ import type { Amount } from './amounts.ts';
 import type { ConsumptionQuery } from './index.ts';
 import type { Usages } from './totals.ts';
 
-/** A step up to this long makes no quarter hour `estimated`. */
+/** Steps up to this long can be merged: they are too short to get a quarter hour marked as `estimated`. */
 const SHORT_MS = QUARTER_MS / 4;
 
 /** Steps by the start of their day. */
@@ -57,7 +57,7 @@ function mergeShort(steps: Amount[], { fromMs, toMs, amount, factor = 1, note, v
   for (let at = steps.length - 1; at >= 0 && (steps[at] as Amount).fromMs >= quarterMs; at--) {
     const other = steps[at] as Amount;
     if (!other.isMerged || other.note !== note || other.verdict !== verdict || (other.factor ?? 1) !== factor) continue;
-    // Exports are summed separately, and with a verdict or a factor, the notes depend on whether a step is 0.
+    // Never merge an import with an export. With a verdict or a factor, keep zero steps apart too, since they get other notes.
     const isPlain = verdict === undefined && factor === 1;
     if (isPlain ? other.amount * amount < 0 : Math.sign(other.amount) !== Math.sign(amount)) continue;
     other.toMs = toMs;
@@ -90,14 +90,14 @@ export function joinDays(days: Days, { kind }: Pick<ConsumptionQuery, 'kind'>): 
       if (last !== undefined && last.toMs >= dayMs) all.pop();
       all.push(...steps);
     } else {
-      // Neighbours disagree about their common step if only one of them was computed from rollups.
+      // Both days store the step across midnight. The copies differ if only one day came from rollups, so take each day's own part.
       all.splice(-1, 1, cut(last, last.fromMs, dayMs), cut(first, dayMs, first.toMs), ...steps.slice(1));
     }
   }
   return all;
 }
 
-/** A whole quarter hour without notes is a number. Other steps have their distance from the previous one, and their duration. */
+/** A step that fills a quarter hour and has no notes is stored as just its amount. `afterMs` counts from the previous step. */
 type Encoded = number | [afterMs: number, spanMs: number, amount: number | string, rest?: Partial<Amount>];
 
 export function encodeSteps(dayMs: number, steps: readonly Amount[]): string {

@@ -18,18 +18,18 @@ import {
   WINDOW,
 } from './window.ts';
 
-/** How the judgements so far depend on readings that have not arrived. */
+/** How readings that have not arrived yet could still change which readings count as glitches. */
 export interface Outlook {
-  /** Any further reading may change one. */
+  /** Whether any further reading, whatever its value, may change an earlier decision. */
   isOpen: boolean;
-  /** A larger step may end a glitch. */
+  /** A future step larger than this may be the end of a glitch whose readings have been accepted so far. */
   stepMax: number;
 }
 
 /** The readings on both sides of a suspect step, which leads from the last of `kept` to `ahead[next]`. */
 export interface Surroundings {
   kept: readonly Point[];
-  /** The points up to this index are final. */
+  /** The points of `kept` up to this index are already counted, and can no longer be dropped. */
   settled: number;
   ahead: readonly Sample[];
   next: number;
@@ -42,19 +42,19 @@ export interface Surroundings {
 export interface Glitch {
   from: number;
   to: number;
-  /** The meter's usual step around it. */
+  /** The meter's usual change between two readings, before and after the glitch. */
   step: number;
 }
 
-/** A step of this many usual ones is a leap, whatever else happens. */
+/** A step of more than this many times the meter's usual step is a leap, which may start or end a glitch. */
 export const LEAP = 5;
 const HUGE = 100;
 const LONG = 64;
 /** A device in another time zone may start its day this much earlier. */
 const CLOCK_AHEAD_MS = 10 * 3_600_000;
-/** A search ends after this many further breaks, which limits the time that noise takes. */
+/** The search for a glitch's end stops after this many further falls, so that a noisy metric cannot make it slow. */
 const BREAKS_MAX = 500;
-/** The same for the stretches that it examines. */
+/** One search fully checks at most this many candidate stretches, or four times as many if they are likely glitches. */
 const CANDIDATES_MAX = 16;
 
 /** The largest fall that is taken for noise in the last digits. */
@@ -89,12 +89,12 @@ export function glitchAtFall(around: Surroundings, pace: Pace, reach: number): G
       return;
     candidates++;
     let glitch = checked(around, from, to);
-    // Many readings are dropped only for leaps that stand out from the whole window, not just from a quiet hour.
+    // Drop a long stretch only if its leaps are large compared with the whole window, since the nearby steps may be from a quiet hour.
     if (last - from + to - next > LONG) glitch &&= checked(around, from, to, WINDOW.readingsMax);
     if (glitch !== undefined) [best, lengthMin] = [glitch, last - from + to - next];
   };
   consider(lastAtMost(around, low), next);
-  // The meter may come back a little lower.
+  // After a spike, the meter may resume slightly below its earlier total, so try again with a tolerance.
   if (best === undefined)
     consider(lastAtMost(around, low + Math.min(2 * pace.step, Math.abs(low) / 100, fall / 10)), next);
   if (best === undefined)
@@ -105,12 +105,12 @@ export function glitchAtFall(around: Surroundings, pace: Pace, reach: number): G
     const before = (ahead[to - 1] as Sample).value;
     if (timeMs >= untilMs || breaks > BREAKS_MAX) break;
     if (value < before) breaks++;
-    // The pace may be that of wrong readings, so a rise to a multiple is always looked at.
+    // Skip ordinary rises. One that more than doubles the value is never skipped, since wrong readings may have inflated `pace`.
     else if (value - before <= Math.min(2 * pace.step, fall / 2, Math.abs(before))) continue;
     const isBack = top - value <= Math.min(2 * pace.step, Math.abs(top) / 100, fall / 4);
     const isLowest = value < lowest;
     lowest = Math.min(lowest, value);
-    // Only the likeliest ends of a long stretch of noise are examined.
+    // To limit the work on noisy data, allow more checks for the readings that most likely end the glitch.
     const isLikely = isLowest || (isBack && (before < top || isMirrored(-fall, value - before)));
     if (candidates >= Math.min(reach / CANDIDATES_MAX, (isLikely ? 4 : 1) * CANDIDATES_MAX)) continue;
     const from = isBack ? last : lastAtMost(around, value);
@@ -120,7 +120,7 @@ export function glitchAtFall(around: Surroundings, pace: Pace, reach: number): G
   return best;
 }
 
-/** The last point of the present run that is not above a value, by binary search. */
+/** Binary search for the index of the last point that is at most `value`, among the points since the total last fell for good. */
 function lastAtMost({ kept, settled }: Surroundings, value: number): number | undefined {
   const { run } = kept.at(-1) as Point;
   let [low, high] = [settled, kept.length];
@@ -133,7 +133,10 @@ function lastAtMost({ kept, settled }: Surroundings, value: number): number | un
   return low > settled && kept[low - 1]?.run === run ? low - 1 : undefined;
 }
 
-/** The point before the last rise that the fall takes back: readings with a constant error may lie below later true ones. */
+/**
+ * The index of the point before the last rise of about the same size as `fall`. This finds a stretch that was too high by a constant,
+ * whose first readings may be lower than the true readings after it.
+ */
 function lastMirror(around: Surroundings, fall: number): number | undefined {
   const { kept, settled } = around;
   const { run, value } = kept.at(-1) as Point;
@@ -142,7 +145,10 @@ function lastMirror(around: Surroundings, fall: number): number | undefined {
   return undefined;
 }
 
-/** The stretch as a glitch, if both its edges are falls or leaps, and the meter carries on from where it was. */
+/**
+ * Returns the readings between `kept[from]` and `ahead[to]` as a glitch if they start and end with a fall or a leap, and the total
+ * afterwards continues the total before.
+ */
 function checked(
   { kept, ahead, next, outlook, untilMs }: Surroundings,
   from: number,
@@ -157,18 +163,18 @@ function checked(
   const isLong = kept.length - 1 - from + to - next > 3 || top.note === 'glitch';
   const rise = after.value - before.value;
   const mayBeReset = isNearZero(top.value, low.value, usualChange(pace, top, low));
-  /** `height` is how far the wrong readings are from the true ones on that side. */
+  /** Whether a step is abrupt enough to start or end a glitch. `height` is the distance between wrong and true readings there. */
   const isEdge = (one: Sample, other: Sample, height: number, leapMin: number): boolean => {
     const [leap, usual] = [other.value - one.value, usualChange(pace, one, other)];
     if (leap < 0 || (usual > 0 && leap > Math.max(leapMin, leap < height / 10 ? HUGE : 0) * usual)) return true;
     if (one.value > before.value || other.value < after.value) return leap > 3 * usual && leap >= height / 2;
     if (isLong && leap <= 2 * usual) return false;
-    // A daily total has no reason to restart within its day.
+    // A daily total should not restart within its day, so even a return of ordinary size can end its glitch.
     const isUnusual = leap > 2 * usual || (untilMs !== undefined && other === after);
     return mayBeReset ? isUnusual && leap >= 0.9 * height : leap >= height / 2;
   };
   const isFromZero = after.value === 0;
-  // A counter of sessions or showers may rise from 0 in one step, and be reset. So may a daily total whose clock is ahead.
+  // A rise from 0 and a return to 0 need not be a spike: a per-session counter does that, as does a daily total whose clock is ahead.
   const mayRestart = untilMs === undefined || (untilMs - after.timeMs < CLOCK_AHEAD_MS && top !== firstWrong);
   if (isFromZero && mayRestart && !isJump(0, firstWrong.value, pace.step)) return undefined;
   const entryMin = isFromZero ? Number.POSITIVE_INFINITY : mayBeReset && to === next ? HUGE : LEAP;
@@ -178,9 +184,9 @@ function checked(
   if (isJump(before.value, rise, usual)) return undefined;
   // Readings that stay far above the total on both sides of the fall cannot be true ones.
   if (Math.min(firstWrong.value, low.value) - before.value > HUGE * pace.step) return { from, to, step: pace.step };
-  // Low readings that keep counting may be true, so they yield only to a total that continues the old one.
+  // Several low readings may be a real reset. Drop them only if the total afterwards is close to where the old total would be.
   if (to - next > 2 && rise > Math.max(3 * usual, (before.value - low.value) / 10)) return undefined;
-  // A stretch that ends in a further fall may hold true readings between two breaks.
+  // Keep a stretch that ends in a second fall, since it may be true readings between two resets or meter changes.
   if (to > next && lastWrong.value > after.value && (before.value <= low.value || after.value <= 2 * pace.step))
     return undefined;
   return { from, to, step: pace.step };
@@ -200,7 +206,7 @@ export function glitchAtLeap({ kept, ahead, next, outlook }: Surroundings, pace:
     const leap = Math.min(Math.abs(entry), Math.abs(exit));
     if (leap <= LEAP * wide.step) continue;
     breaks++;
-    // If a meter counts between two zeros, as an inverter does between two nights, the zeros are wrong.
+    // If the meter counts between two zeros, as an inverter does between two nights, keep those readings: the zeros are the wrong ones.
     if (before.value === 0 && after.value === 0 && lastWrong.value !== entry) return undefined;
     const distance = Math.abs(after.value - before.value);
     const isBack = distance < Math.min(Math.abs(entry), Math.abs(lastWrong.value - before.value)) / 2;

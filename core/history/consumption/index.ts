@@ -22,9 +22,9 @@ export interface ConsumptionQuery extends FieldRange, Pick<TotalOptions, 'calibr
   timeZone: string;
   /** Lets the store summarize readings, which is faster. */
   approximate?: boolean | undefined;
-  /** Reads from this time on, if it is before the range's window. */
+  /** Starts reading at this time, if that is earlier than the usual look-back before the range. */
   readFromMs?: number;
-  /** Stored steps, which replace the readings. */
+  /** Precomputed steps (see stored.ts). If given, no readings are fetched. */
   steps?: Amount[] | undefined;
 }
 
@@ -39,7 +39,10 @@ export function consumptionOf(source: Source, query: ConsumptionQuery): AsyncGen
   return countTotals(steps, periods, query, { isNet: kind === 'net', isGuess, onShare });
 }
 
-/** The judged steps from a window before the range on, or those after `end.tail`. See `usagesOf` for `end`. */
+/**
+ * Yields the consumption between successive readings, without glitches. It resumes after `end.tail` if that is set, and otherwise
+ * starts one `WINDOW` before the range. See `usagesOf` for how `end` is updated.
+ */
 export async function* stepsOf(source: Source, query: ConsumptionQuery, end?: MeterEnd): AsyncGenerator<Amount[]> {
   const { device, field, kind, periods, calibrations, readFromMs = ALL_TIME.toMs } = query;
   const lastMs = end?.tail?.lastMs;
@@ -50,7 +53,8 @@ export async function* stepsOf(source: Source, query: ConsumptionQuery, end?: Me
     fromMs: Math.max(ALL_TIME.fromMs, Math.min(startMs, readFromMs)),
     toMs: ALL_TIME.toMs,
   };
-  // A tail ends with a single reading. While that has not expired, the later ones have not either.
+  // Resuming is valid only if the tail's last reading is found again, which proves that no later one has expired. For the same reason,
+  // a new tail must end at a raw reading, not a rollup.
   let [isJoined, endsSingly] = [lastMs === undefined, true];
   async function* read(): TotalPages {
     const finest: Source = {
@@ -75,7 +79,7 @@ export async function* stepsOf(source: Source, query: ConsumptionQuery, end?: Me
   if (end && !(isJoined && endsSingly)) end.tail = undefined;
 }
 
-/** Goes back a window from the range, both in time and in readings, not counting an outage in which the meter reported 0. */
+/** Where to start reading so that a full `WINDOW` precedes the range. An outage in which the meter reported 0 does not count. */
 async function windowStartMs(source: Source, { device, field, fromMs }: FieldRange): Promise<number> {
   let [toMs, hops] = [fromMs, 0];
   for (const level of [undefined, ...(source.hasRollups ? ROLLUP_LEVELS : [])]) {

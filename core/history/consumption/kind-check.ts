@@ -1,19 +1,22 @@
-/* Checks that a metric behaves like a rising total, which falls rarely and then far. Amounts and net meters fall as they rise. */
+/* Checks that a metric behaves like a rising total, whose falls are rare and large. Amounts and net meters fall in ordinary steps. */
 import type { Glitch } from './glitches.ts';
 import { isNearZero } from './steps.ts';
 import { type Doubt, isCollapse, isInWindow, type Point, type Sample } from './window.ts';
 
-/** `unlikely` is enough to reject a guess. `falling` also contradicts a user or a device. `unproven` fits amounts as well as a total. */
+/**
+ * Evidence that a metric is not a total. `unlikely` rejects a kind that was guessed from the name. `falling` also contradicts a kind
+ * set by a user or a device. `unproven` means that the readings could be either a total or amounts per interval.
+ */
 export type Verdict = 'unlikely' | 'falling' | 'unproven' | undefined;
 
-/** A guess is rejected if the doubts in a window weigh this much, and their falls come to this share of the rises. */
+/** The verdict is `unlikely` once a window's suspicious falls weigh WEIGHT_MIN, and add up to SHARE_MIN of its rises. */
 const WEIGHT_MIN = 3;
 const SHARE_MIN = 0.1;
-/** So many falls in a row are no accident. */
+/** This many consecutive falls suggest that the metric is not a rising total. */
 const DESCENT_MIN = 6;
 /** Falls up to this fraction of the total may be noise. */
 const NOISE = 0.002;
-/** A constant up to this value may be a steady load's amount. A larger one is taken for an idle meter. */
+/** A metric that stays at a value up to this may be a steady load's amount per interval. Above it, it is taken for an idle meter. */
 const CONSTANT_MAX = 2;
 /** A total with this many steps in its window is no longer `unproven`. */
 const PROOF_STEPS = 8;
@@ -30,7 +33,7 @@ export interface Fall {
   glitch: Glitch | undefined;
 }
 
-/** Undefined for a fall that a real meter has too: a clear glitch, or a reset after it has counted for a while. */
+/** Weighs a fall as evidence that the metric is not a total. Undefined for a clear glitch or a reset, which real meters have too. */
 export function doubtOf({ kept, low, following, size, descent, step, glitch }: Fall): Doubt | undefined {
   const top = kept.at(-1) as Point;
   const weighing = (weight: number): Doubt => ({ weight, size: Math.min(size, 5 * step || size), descent });
@@ -47,7 +50,7 @@ export function doubtOf({ kept, low, following, size, descent, step, glitch }: F
       ? undefined
       : weighing(1);
   }
-  // A value that is reached in one or two steps has accumulated nothing.
+  // A fall from a value that took only one or two steps to reach suggests amounts per interval, not a total that was reset.
   if (top.value < 2.5 * step) return weighing(top.value <= step ? WEIGHT_MIN : low.value > 0 ? 2 : 1);
   return low.value < top.value / 4 && isNearZero(top.value, low.value, step) && descent === 1 ? undefined : weighing(1);
 }
@@ -65,17 +68,17 @@ export function verdictAround(points: readonly Point[], center: number): Verdict
       descent = Math.max(descent, doubt.descent);
     }
   }
-  // One leap may outweigh all the falls, so their number counts too.
+  // One huge rise could dwarf the sum of the falls, so also consider how frequent the falls are.
   const share = Math.max(fallen / risen, weight / steps / 2);
   if (descent >= DESCENT_MIN && share >= SHARE_MIN / 10) return 'falling';
-  // A meter may be read wrongly often, but its true readings outnumber the ordinary falls.
+  // Even an unreliable meter has more good readings than suspicious falls, so a metric with fewer is not a total.
   if (weight > Math.max(steps, DESCENT_MIN) && fallen > risen) return 'falling';
-  // A few amounts have few falls, but they vary by much of their size, and fall as far as they rise.
+  // A short series of amounts has too few falls to reach WEIGHT_MIN. Recognize it by large swings that cancel out.
   if (weight > 1 && fallen >= risen && risen > (points[center] as Point).value / 10) return 'unlikely';
   return weight >= WEIGHT_MIN && share >= SHARE_MIN ? 'unlikely' : undefined;
 }
 
-/** A total soon outgrows its steps, whereas amounts stay within a few steps of 0. */
+/** Judges the kind by the size of the values: a total soon far exceeds its steps, whereas amounts stay within a few steps of 0. */
 export function verdictOfLevel(points: readonly Point[], center: number, isNet: boolean): Verdict {
   let [top, stepMax, risen, fallen, falls, steps, days] = [0, 0, 0, 0, 0, 0, 0];
   for (const side of [-1, 1]) {
@@ -99,13 +102,16 @@ export function verdictOfLevel(points: readonly Point[], center: number, isNet: 
   return isNet && falls > 1 && fallen > Math.max(fallenMax, risen / 4) ? 'falling' : undefined;
 }
 
-/** Whether no window of these points, and of further ordinary ones, has a verdict. A net meter also needs `netFallMax`. */
+/** Whether these points pass the kind check, and still will after more ordinary readings. For a net meter, also check `netFallMax`. */
 export function isAboveDoubt(points: readonly Point[], isNet: boolean): boolean {
   const { weight, descent } = points.reduce(mergeDoubts, { weight: 0, size: 0, descent: 0 });
   return weight <= 1 && descent < DESCENT_MIN && verdictOfLevel(points, points.length - 1, isNet) === undefined;
 }
 
-/** How far a net meter can fall after these points and certainly not be `falling`: an eighth of its total is below both limits. */
+/**
+ * How much further a net meter can fall without risking the verdict `falling`. Falls that add up to an eighth of its total are within
+ * both the daily and the per-step limit of `verdictOfLevel`.
+ */
 export function netFallMax(points: readonly Point[]): number {
   const lowest = points.reduce((min, { value }) => Math.min(min, value), Number.MAX_VALUE);
   return points.reduce(

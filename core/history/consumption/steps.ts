@@ -14,7 +14,7 @@ import {
 
 const REGISTERS = [2 ** 16, 2 ** 24, 2 ** 32, 1e4, 1e5, 1e6, 1e7, 1e8, 1e9];
 const DECIMALS_MAX = 6;
-/** A step of this many usual ones is counted, but noted. */
+/** A step of more than this many times the usual step still counts as consumption, but gets the note `steep`. */
 export const STEEP = 10;
 
 /** The consumption between `points[at - 1]` and `points[at]`. The readings exceed the meter's register by the factor `scale`. */
@@ -53,12 +53,15 @@ export function readStep(
   return (usual > 0 && size > STEEP * usual) || isMultiple(from, size, past) ? [change, 'steep'] : [change];
 }
 
-/** Readings in the wrong unit have large steps of their own, so only the earlier ones show their leap. */
+/**
+ * Whether the total has grown many times over in one step, as after a change from kWh to Wh. It compares only with the earlier steps
+ * (`past`), since the later ones would be inflated too.
+ */
 function isMultiple(from: Point, size: number, past: number): boolean {
   return past > 0 && size > STEEP * STEEP * past && size > STEEP * Math.abs(from.value);
 }
 
-/** Whether no later reading can change how a step of the last window was read, provided that none changes the steps before it. */
+/** Whether `readStep` will give the same result for this step whatever readings follow, provided that earlier steps stay the same. */
 export function isFinal(points: readonly Point[], at: number, isNet: boolean): boolean {
   const [from, to] = [points[at - 1] as Point, points[at] as Point];
   const size = Math.abs(to.value - from.value);
@@ -69,7 +72,7 @@ export function isFinal(points: readonly Point[], at: number, isNet: boolean): b
   if (size <= STEEP * usualChange(paceOf(points, at - 1, -1, isNet), from, to)) return true;
   const past = usualChange(paceOf(points, at - 1, -1, isNet, WINDOW.readingsMax), from, to);
   if (size <= STEEP * past) return true;
-  // A pace is at least its third largest step.
+  // The usual step ignores at most two outliers, so three later steps of comparable size prove that this one is ordinary.
   const later = points.slice(at + 1).filter(({ value, note }, index) => {
     const step = value - (points[at + index] as Point).value;
     return !note && size <= STEEP * (isNet ? Math.abs(step) : step) && isInWindow(points, at, at + 1 + index);

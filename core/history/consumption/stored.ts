@@ -1,4 +1,4 @@
-/* Decides which of a meter's stored days still hold after the store's record of changes. The job and its readers share this. */
+/* Decides which of a meter's precomputed days are still valid after its readings changed. Used by the background job and by queries. */
 import { crc32 } from 'node:zlib';
 import type { WatchResponse } from '../../store-client/index.ts';
 import { bucketStart, DAY_MS, inBuckets, type Span, union } from '../../time/index.ts';
@@ -16,18 +16,18 @@ import { WINDOW } from './window.ts';
 export const RULES_VERSION = 1;
 /** How far a changed reading can affect consumption, in days on which the meter moved. It covers a `WINDOW` in both time and readings. */
 export const REACH_DAYS = Math.max(WINDOW.spanMs / DAY_MS, WINDOW.readingsMin) + 1;
-/** An approximate query computes at most this much from single readings. */
+/** An approximate query does not use the stored days if it would have to recompute a longer span than this from raw readings. */
 const EXACT_MS_MAX = 70 * DAY_MS;
 
-/** Its periods are the site's days. */
+/** A query without a time range. `periods` must be the site's calendar days. */
 export type MeterQuery = Omit<ConsumptionQuery, keyof TimeRange>;
 
-/** What the job saves in the store with a meter's changes. */
+/** The background job's progress on one meter, saved in the store beside the record of changed readings. */
 export interface MeterState {
   settings: number;
-  /** The days whose stored steps do not hold. */
+  /** The days whose stored steps are outdated or missing, and must be computed. */
   pending: Span[];
-  /** Where to continue. The last day's steps are kept here, so that they change together with the tail. */
+  /** The state from which counting resumes, and the unfinished last day's steps. They are kept together to be saved atomically. */
   open?: { tail: NonNullable<MeterEnd['tail']>; dayMs: number; steps: string } | undefined;
   /** Without `open`, a time from which the meter had no readings. */
   endMs?: number | undefined;
@@ -47,7 +47,7 @@ export function isMoving(days: readonly Summary[], at: number, kind: string | un
   return min !== max || max !== (kind === 'amount' ? 0 : days[at - 1]?.last);
 }
 
-/** The midnight before (-1) or after (1) a time beyond which a change at that time has no effect. */
+/** How far back (-1) or forward (1) a changed reading at `atMs` can affect consumption, rounded outwards to midnight. */
 export async function reachOf(source: SurveySource, query: MeterQuery, atMs: number, side: -1 | 1): Promise<number> {
   const [dayMs, endMs] = [bucketStart(atMs, DAY_MS), side < 0 ? ALL_TIME.fromMs : ALL_TIME.toMs];
   for (let spanMs = (REACH_DAYS + 3) * DAY_MS; ; spanMs *= 4) {
@@ -64,7 +64,10 @@ export async function reachOf(source: SurveySource, query: MeterQuery, atMs: num
   }
 }
 
-/** Hides the readings that arrived after the changes were taken. If a tail passed them, they would later look like late ones. */
+/**
+ * Hides the readings after the watch response's `endMs`. The next response reports those as changes, and if they had been counted
+ * already, they would be taken for late readings and force a recomputation.
+ */
 export function asTaken(source: SurveySource, { endMs = ALL_TIME.toMs }: WatchResponse): SurveySource {
   return { ...source, rows: (scan) => source.rows(scan.level ? scan : { ...scan, toMs: Math.min(scan.toMs, endMs) }) };
 }
@@ -79,7 +82,10 @@ function openOf({ tail }: MeterEnd, days: Days, { periods }: MeterQuery): MeterS
   return { tail, dayMs, steps: encodeSteps(dayMs, days.get(dayMs) ?? []) };
 }
 
-/** Appends new readings if it can, and makes the reach of other changes pending. `days` are those from the formerly open one on. */
+/**
+ * Brings a meter's saved state up to date. New readings are appended if possible, and the days that other changes affect are marked as
+ * pending. The returned `days` start with the day that was unfinished before.
+ */
 export async function catchUp(source: SurveySource, query: MeterQuery, watch: WatchResponse) {
   const [saved, settings] = [JSON.parse(watch.state ?? '{}') as MeterState, settingsOf(query)];
   const days: Days = new Map();
@@ -94,7 +100,7 @@ export async function catchUp(source: SurveySource, query: MeterQuery, watch: Wa
   if (state !== saved) return { state, days };
   const { open } = state;
   const lastMs = open?.tail.lastMs ?? Number.POSITIVE_INFINITY;
-  // Changes are recorded by device, whose other metrics may go on while this one is silent.
+  // The store records changes by device. Ignore them if this metric has no readings there, since they are of other metrics.
   const [silentMs, fromMs] = [open ? lastMs + DAY_MS : state.endMs, watch.changed[0]?.[0]];
   const isSilent = Number(fromMs) >= Number(silentMs) && (await isSilentFrom(source, query, fromMs));
   const changed = isSilent ? [] : watch.changed;
@@ -102,7 +108,7 @@ export async function catchUp(source: SurveySource, query: MeterQuery, watch: Wa
   const [late, fresh] = [changed.filter(([ms]) => ms <= lastMs), changed.filter(([ms]) => ms > lastMs)];
   await invalidate(late);
   if (open === undefined) return { state, days };
-  // A tail depends on two windows.
+  // The tail summarizes the last two windows of readings, so a late change within them invalidates it.
   const isTouched = late.length > 0 && Number(state.pending.at(-1)?.[1]) > lastMs - REACH_DAYS * DAY_MS;
   const end: MeterEnd = { tail: isTouched ? undefined : open.tail };
   days.set(open.dayMs, decodeSteps(open.dayMs, open.steps));
@@ -114,7 +120,7 @@ export async function catchUp(source: SurveySource, query: MeterQuery, watch: Wa
   return { state, days: new Map() as Days };
 }
 
-/** Computes whole days from their readings. Only a range without an end can have a tail. */
+/** Computes whole days from their readings. `wantsTail` also returns the state to resume from, and needs an open-ended range. */
 export async function computeDays(source: SurveySource, query: MeterQuery, range: TimeRange, wantsTail = false) {
   const [whole, end] = [{ ...query, ...range }, wantsTail ? ({} as MeterEnd) : undefined];
   if ((await historyStartMs(source, { ...whole, fromMs: ALL_TIME.fromMs })) === undefined)

@@ -1,6 +1,7 @@
 /*
- * Continues a counter without its window. That is exact while nothing in the window awaits later readings, and each new step is
- * ordinary by a lower bound of the window's pace. Any other reading needs the window again. See docs/design/counters.md.
+ * A tail is a small summary of a meter's recent readings (its window), from which counting resumes without reading them again. The
+ * result is exact as long as no earlier decision depends on future readings, and each new step is clearly of ordinary size. For any
+ * other reading, the window must be read again. See docs/design/counters.md.
  */
 
 import { DAY_MS } from '../../time/units.ts';
@@ -28,18 +29,21 @@ export interface Tail extends Pick<Usage, 'note' | 'verdict'> {
   sinceMs: number;
   /** The duration of the last step. */
   spacingMs: number;
-  /** Readings from this time on need the window. */
+  /** The tail expires at this time: a later reading requires reading the window again. */
   untilMs: number;
   stepMax: number;
   /** How far a net meter may still fall in all. */
   fallMax: number;
   /** The newest part of the window. */
   recent: Stretch[];
-  /** The value has been constant for a day since a step that is not final. More equal readings are unlikely to change that step. */
+  /**
+   * Set if later readings could still change how an earlier step counts, but the value has been constant for a day. Equal readings are
+   * then appended anyway, since they are unlikely to change it.
+   */
   isUnproven?: boolean;
 }
 
-/** The tail after the last of a counter's points, which ends the usage `last`. Undefined if every new reading needs the window. */
+/** Summarizes a counter's points, whose last step is `last`. Undefined if counting cannot resume from a summary. */
 export function tailOf(
   points: readonly Point[],
   last: Usage,
@@ -61,7 +65,7 @@ export function tailOf(
     recent: [],
   };
   const first = windowStart(points, end);
-  // The kind of each point in the window is checked in a window of its own.
+  // Go back two windows, since the kind check of the window's first point looks back a further window.
   const around = points.slice(windowStart(points, first) - 1);
   const fallMax = isNet ? netFallMax(around) : 0;
   let isSettled = !outlook.isOpen && fallMax >= 0 && isAboveDoubt(around, isNet) && last.note === undefined;
@@ -77,7 +81,7 @@ export function tailOf(
   return { ...tail, note, verdict, untilMs: Math.min(untilMs, lastMs + DAY_MS), isUnproven: true };
 }
 
-/** Advances the tail to a later reading. Undefined if that needs the window. */
+/** Advances the tail to a later reading, and returns the consumption up to it. Undefined if the window must be read again. */
 export function appendTo(tail: Tail, { timeMs, value, factor }: Sample, isNet: boolean): Usage | undefined {
   const { lastMs, note, verdict } = tail;
   const amount = value - tail.value;
@@ -100,7 +104,7 @@ function isOrdinary(
 ): boolean {
   const size = Math.abs(change);
   if (!(size <= stepMax && -change <= fallMax)) return false;
-  // The search for the end of a glitch also looks at any rise to a multiple.
+  // A rise that more than doubles the value may end an earlier glitch (see `glitchAtFall`), so it is not ordinary.
   if (stepMax < Number.MAX_VALUE && size > Math.abs(value)) return false;
   const limit = isNet ? LEAP : STEEP;
   if (isNet && size > value / 4) return false;

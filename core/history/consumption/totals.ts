@@ -8,7 +8,10 @@ import { Counter, type CounterOptions, type Usage } from './counter.ts';
 import { appendTo, type Tail } from './tail.ts';
 import type { Sample } from './window.ts';
 
-/** `onShare` gets each period's part of a longer step at one instant, so that two readings years apart do not become millions of points. */
+/**
+ * For a step longer than this, `onShare` gets each period's part at one instant instead of spread over the period. Otherwise two
+ * readings years apart would become millions of points.
+ */
 const SPREAD_MS_MAX = 100 * DAY_MS;
 /** Limits the periods between two readings, which cost work without any data. */
 const STEP_PERIODS_MAX = 1_000_000;
@@ -30,7 +33,7 @@ export type OnShare = (fromMs: number, toMs: number, amount: number, endMs: numb
 export interface TotalOptions extends Omit<CounterOptions, 'scale'> {
   /** Oldest first. */
   calibrations?: readonly Calibration[] | undefined;
-  /** Whether only its name makes the metric a total. */
+  /** Whether the metric was only guessed to be a total, from its name. */
   isGuess?: boolean | undefined;
   /** Called with each amount that is added to a period, after the previous period was yielded. */
   onShare?: OnShare | undefined;
@@ -56,7 +59,7 @@ export async function* countTotals(
     period.amount === null ? { ...period, notes: new Set(['unknown-kind']) } : period;
   for await (const usages of pages) {
     for (const { fromMs, toMs, amount, factor = 1, note, verdict, isLate, isMerged } of usages) {
-      // A net meter's day may come to little, so even a few missing readings at midnight matter.
+      // A net meter's import and export may nearly cancel out, so even a short gap across midnight makes its day an estimate.
       const gapsPerDay = isLate ? 48 : 12;
       untilMs = Math.max(untilMs, toMs);
       if (toMs < range.fromMs || (toMs === fromMs && amount === 0 && note === undefined)) continue;
@@ -94,7 +97,7 @@ export async function* countTotals(
 const calibrationAt = (all: readonly Calibration[], timeMs: number): Calibration | undefined =>
   all.length === 0 ? undefined : all.findLast(({ fromMs }) => fromMs <= timeMs);
 
-/** A reading is calibrated when it arrives, which for a backfill is long after its timestamp. Its raw value shows how. */
+/** Finds the calibration that turned `raw` into `value`. The timestamp cannot tell, since a backfill is calibrated on arrival. */
 function calibrationOf(all: readonly Calibration[], raw: number, value: number): Calibration | undefined {
   return all.findLast(
     ({ scale = 1, offset = 0 }) =>

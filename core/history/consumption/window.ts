@@ -1,4 +1,4 @@
-/* The readings around one reading of a meter, and the size of their steps. All limits are relative to it, so none needs a unit. */
+/* A window is the readings around one reading of a meter. Thresholds are relative to the window's steps, so they work in any unit. */
 
 export type Note = 'outage' | 'glitch' | 'jitter' | 'reset' | 'rollover' | 'jump' | 'steep' | 'gap' | 'estimated';
 
@@ -13,7 +13,7 @@ export interface Sample {
 
 /** A reading that has been accepted so far. */
 export interface Point extends Sample {
-  /** Counts the permanent falls before it, so the values of one run never fall. */
+  /** The number of lasting falls, such as resets, before this point. Among points with the same number, a total never falls. */
   run: number;
   /** A daily total has restarted since the previous point, as expected. */
   isRestart?: boolean | undefined;
