@@ -1,4 +1,4 @@
-/** A full cache is cleared once it has skipped this many times its limit. */
+/** A full cache is cleared once it has turned away this many times as many keys as it holds. */
 const SKIPPED_FACTOR = 8;
 
 /**
@@ -23,7 +23,7 @@ export class Cache<K, V> extends Map<K, V> {
 
 const INTERNED_CHARS_MAX = 2_048;
 const values = new Cache<string, unknown>(1_000);
-/** The latest lists, which are found without building a key. */
+/** The most recently interned arrays, which are compared directly to avoid building a key. */
 const recent: unknown[][] = [];
 const RECENT_MAX = 8;
 

@@ -18,7 +18,7 @@ export class RecentRefusals {
     if (this.#refused.size > NAMES_MAX) this.#refused.delete(this.#refused.keys().next().value as string);
   }
 
-  /** Call when the limit with this error code admits the name. */
+  /** Clears a device's or client's refusal, if it had this error code. Call it when that limit lets it in. */
   admitted(name: string, code: string): void {
     if (this.#refused.get(name)?.code === code) this.#refused.delete(name);
   }

@@ -35,10 +35,10 @@ export const IMPORT_FIELDS: Record<string, FormField> = {
   encoding: { label: 'Text encoding' },
 };
 
-/** A quotation from the file, which stays as it is, or a flag with its placeholder or choice. */
+/** Matches a CLI flag with its argument in a message. It also matches quoted text from the file, so that this is left unchanged. */
 const FLAG = /"[^"]*"|(?<= )--([a-z-]+)(?: (?:[A-Z/=]+[a-z]*|[dmy]{3}|serial|point|comma|s|column2=\w+)(?![\w+-]))?/g;
 
-/** Restates a message about a file for the form. `fields` are the options that it asks for, or whose given value it quotes. */
+/** Rewords an import message for the console's form. `fields` are the options that the message names, or whose value it quotes. */
 export function inFormWords(message: string, given: object = {}): { text: string; fields: string[] } {
   const fields = Object.entries(given).flatMap(([key, value]) => (message.includes(`"${value}"`) ? key : []));
   const text = message.replace(/with --layout \w+/, 'on the command line').replace(FLAG, (all, flag = '') => {

@@ -62,7 +62,7 @@ export async function headOf(file: TextFile, count: number, isLast = (_line: str
   return head.flat().slice(0, count);
 }
 
-/** Returns a function that starts a pass over the lines, once the last has ended. Piped input is buffered in memory for that. */
+/** Returns a function that reads the lines from the start; passes must not overlap. Piped input is kept in memory to be read again. */
 export function passesOf({ lines, reopen, report }: TextFile): () => LineBatches | string[][] {
   let passes = 0;
   if (reopen !== undefined) return () => (passes++ === 0 ? lines : reopen());

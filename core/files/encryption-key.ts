@@ -49,7 +49,7 @@ export class EncryptionKey {
     this.id = Buffer.from(hkdfSync('sha256', secret, '', 'lattice/v1/at-rest/id', KEY_ID_BYTES));
   }
 
-  /** For names that follow from contents without revealing them. */
+  /** A keyed hash, for deriving a name from some contents without revealing them. */
   createHmac(): Hmac {
     return createHmac(
       'sha256',

@@ -26,13 +26,13 @@ export function stateFile<T>(
 
 const versionsByName = new Map<string, readonly number[]>();
 
-/** Names a file whose later versions `checkStateFiles` refuses. Call it at the top level of a statically imported module. */
+/** Registers a state file's known versions for `checkStateFiles`. Call it at the top level of a statically imported module. */
 export function versioned(name: string, known: readonly number[] = [1]): string {
   versionsByName.set(name, known);
   return name;
 }
 
-/** Only reads. Rejects with FORMAT_UNSUPPORTED. */
+/** Rejects with FORMAT_UNSUPPORTED if a registered state file has an unknown version. It changes no file. */
 export async function checkStateFiles(directory: string): Promise<void> {
   for (const [name, known] of versionsByName) await checkJsonVersion(join(directory, name), known);
 }

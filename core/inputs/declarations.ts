@@ -29,7 +29,7 @@ type History = [currentSinceMs: number, ...earlier: Version[]];
 const EARLIER_VERSIONS_MAX = 3;
 /** The tolerated clock skew. A stored value dated further in the future indicates a wrong clock, so its version history is discarded. */
 const CLOCK_SKEW_MS_MAX = 5_000;
-/** A result that depends on more reads is not cached. */
+/** A decoding result that depends on more than this many reads of declarations is not cached. */
 const RECORDED_READS_MAX = 256;
 /** The cost of a store access, in the units of `spend`. */
 const WORK = { read: 4, write: 50 };
@@ -123,7 +123,7 @@ export class Declarations {
     return this.#versions(name).some(([, value]) => value !== undefined);
   }
 
-  /** Deletes a declaration. Its history stays for replayed messages, until a call that is `keepMs` later. */
+  /** Deletes a declaration. Its history stays for replayed messages, until this is called again at least `keepMs` later. */
   delete(name: string, keepMs: number): void {
     const access = this.#access;
     const [sinceMs, value] = this.#versions(name).at(-1) as Version;

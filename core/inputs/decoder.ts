@@ -14,7 +14,7 @@ export interface RoutedMessage extends Pick<InputMessage, 'slice'> {
   captures: Captures;
   payload: Uint8Array;
   receivedMs: number;
-  /** The same whenever this message is read, and different for a copy of it. Undefined in a dry run. */
+  /** Identifies the message: it stays the same on a replay, but differs for a duplicate that was sent again. Undefined in a dry run. */
   id?: number | undefined;
   /** Reports the payload's keys that nothing reads. */
   onUnreadKeys?: ((keys: string[]) => void) | undefined;

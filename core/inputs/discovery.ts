@@ -31,7 +31,7 @@ export function isAnnounceable(topic: string, routeOf: InputRouter): boolean {
 export const isShared = ({ input, captures }: InputRoute): boolean =>
   input !== 'rule' && SHARED_PATHS.includes(captures['path'] ?? '');
 
-/** Gets a message that nothing reads; or, with `keys`, one that discovery reads apart from those keys, which may be none. */
+/** Called for a message that nothing decodes. With `keys`, discovery did decode it, and `keys` are its unused keys, if any. */
 export type OnUnread = (message: InputMessage, keys?: string[]) => void;
 
 /** Decodes a message by discovery; undefined leaves it to its rule or decoder. `scopeOf` gives its account's declarations. */

@@ -182,7 +182,7 @@ export function transform(
   const field = { source, value, name, unit: option(rule.units) ?? unit };
   const [scale, offset] = [option(rule.scale), option(rule.offset)];
   if ((scale === undefined && offset === undefined) || parseValue(value) === null) return [field];
-  // An offset would disguise the marker.
+  // Leave a probe's error value, such as -127, unchanged: with an offset added, it would pass for a reading.
   if (isProbeMarker(name, parseValue(value), field.unit) && !rescalesMarker(scale)) return [field];
   const raw = Number(parseValue(value));
   const scaled = Number((raw * (scale ?? 1) + (offset ?? 0)).toPrecision(15));

@@ -1,6 +1,6 @@
 import type { Point } from './point.ts';
 
-/** A register that probably holds no measurement. `value` is null if that is certain, and else what it reads as. */
+/** A register value that probably means "no measurement". `value` is null if that is certain, and otherwise the decoded number. */
 export class Marker {
   readonly value: number | null;
   readonly reason: string;
@@ -16,7 +16,7 @@ const hexOf = ({ count }: Point, raw: number | bigint): string =>
     .toString(16)
     .toUpperCase()}`;
 
-/** All ones if unsigned, and the minimum if signed: there all ones is -1, an ordinary value. */
+/** Whether `raw` is the usual "no value" code: all ones if unsigned, or the minimum if signed, where all ones is an ordinary -1. */
 function isExtreme({ type, count }: Point, raw: number | bigint): boolean {
   if (typeof raw === 'bigint') return raw === (type === 'int64' ? -(2n ** 63n) : 2n ** 64n - 1n);
   return raw === (type[0] === 'u' ? 2 ** (16 * count) - 1 : -(2 ** (16 * count - 1)));
@@ -30,7 +30,7 @@ export function sunSpecMarker(point: Point, raw: number | bigint): Marker | unde
   return new Marker(null, `holds ${hexOf(point, raw)}, SunSpec's "not implemented"`);
 }
 
-/** Other vendors use the same values, or the largest signed one, but no standard says so. */
+/** Flags a probable "no value" code outside SunSpec, such as 0xFFFF, 0x8000 or 0x7FFF. No standard says so, so the value is kept. */
 export function likelyMarker(point: Point, raw: number | bigint, value: number): Marker | undefined {
   const isSignedMax = point.type[0] === 'i' && raw === 2 ** (16 * point.count - 1) - 1;
   if (!point.mayHaveMarker || !(isSignedMax || isExtreme(point, raw))) return undefined;

@@ -39,7 +39,7 @@ export interface Point extends Location {
   /** The address of an int16 in the same table; the value is multiplied by 10 to its power. */
   scaleAddress?: number | undefined;
   noValue: readonly number[];
-  /** False for a float, and if the map says with `noValue: []` that every value is real. */
+  /** Whether a value such as 0xFFFF may mean "no value". False for a float, and if the map has `noValue: []`. */
   mayHaveMarker: boolean;
   unit?: string | undefined;
   role?: 'counter' | undefined;

@@ -56,7 +56,7 @@ export async function readDays(
 
 const keyOf = ({ day, owners, site }: DaySummary): string => `${day}/${owners}/${site}`;
 
-/** The time that the stores all summarize, without the days on which a target differs from a source in points that it owns. */
+/** The spans that all the stores have summarized, minus the days on which a target's own points differ from a source's. */
 export function equalSpans(sources: StoreDays[], targets: StoreDays[]): Span[] {
   const all = [...sources, ...targets];
   if (all.some(({ placement }) => placement !== all[0]?.placement)) return [];

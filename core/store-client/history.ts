@@ -33,11 +33,11 @@ export async function readBuckets(
   const range = { ...wanted, fromMs: Math.max(0, Math.floor(wanted.fromMs)), toMs: Math.floor(wanted.toMs) };
   let buckets = await reader.buckets(range, bucketMs);
   const hourStepMs = Math.max(bucketMs, HOUR_MS);
-  // Buckets of over an hour are few, and may hide a gap.
+  // Fetch hourly rollups if buckets are over an hour apart. That includes all wider buckets, which may hide a gap and are cheap.
   const hasGap = buckets.some(({ startMs }, at) => (buckets[at + 1]?.startMs ?? range.toMs) - startMs > HOUR_MS);
   const hours = hasGap ? await reader.buckets(range, hourStepMs, '1h') : [];
   for (const level of ROLLUP_LEVELS) {
-    // An imported reading may be older than expired ones, so the complete buckets can begin after the first.
+    // An import may have added readings before a span that has expired, so the buckets are complete only after the last hole.
     const completeMs = Math.max(buckets[0]?.startMs ?? range.toMs, holesEndMs(buckets, hours, hourStepMs, range) - 1);
     if (buckets.length > 0 && completeMs <= range.fromMs) break;
     const stepMs = Math.max(bucketMs, ROLLUP_BUCKET_MS[level]);
@@ -66,7 +66,10 @@ const byStep = (buckets: Bucket[], stepMs: number) =>
   Map.groupBy(buckets, ({ startMs }) => bucketStart(startMs, stepMs));
 const countOf = (buckets: Bucket[] = []): number => buckets.reduce((sum, { count }) => sum + count, 0);
 
-/** The end of the last two steps in a row that lack readings. A single one may have a rollup that counts a deleted reading. */
+/**
+ * The end of the last two consecutive steps with fewer readings than their rollups count, which shows expiry. One such step is not
+ * enough, since its rollup may still count a deleted reading.
+ */
 function holesEndMs(buckets: Bucket[], hours: Bucket[], stepMs: number, { toMs }: MetricRange): number {
   const steps = byStep(hours.length > 0 ? buckets : [], stepMs);
   const isShort = (hour?: Bucket) => hour !== undefined && hour.count > countOf(steps.get(hour.startMs));

@@ -14,7 +14,7 @@ type Query = (statement: string) => Promise<Series[]>;
 
 /** Devices are queried in groups of this size, to keep the URL short. */
 const DEVICES_PER_QUERY = 50;
-/** More unlisted devices than this may be evicted passers-by, which have at most this many hourly rollups. */
+/** With more than `from` unregistered devices, those with at most `hoursMax` hourly rollups are taken for passing radio devices. */
 const PASSERS_BY = { from: 100, hoursMax: 5 };
 const [RAW, HOURLY] = [`"${MEASUREMENTS.reading}"`, `"1h"."${MEASUREMENTS.reading}"`];
 
@@ -67,8 +67,9 @@ function ofDevices(site: string, names: readonly string[]): string {
 }
 
 /**
- * Evicted passers-by are in the store but not in the registry, and too many to look up by name. This drops the devices that a
- * gateway wrote, and those with only the rollups of brief visits left. A query covers the names with the same last character.
+ * Filters out passing radio devices, which remain in the store after the registry evicts them, and would look imported. It drops the
+ * devices whose readings a gateway wrote, and those with only a few hourly rollups left. They are too many to look up by name, so each
+ * query covers the names that end in one character.
  */
 async function withoutPassersBy(query: Query, site: string, names: string[]): Promise<string[]> {
   if (names.length <= PASSERS_BY.from) return names;

@@ -73,7 +73,7 @@ export class InfluxQlReader implements EngineReader {
     if (!this.#canScan) return undefined;
     const page = await requestScan({ ...request, database: this.#target.database }, async (sent) => {
       const answer = await this.#http.exchange(sent).catch((cause) => Promise.reject(unreachableAt(this.#url, cause)));
-      // A second attempt would count against the login limit.
+      // Throw on a wrong password instead of falling back to InfluxQL, which would count as a second failed login.
       if (answer.status === 401) checkStatus(this.#url, answer);
       this.#canScan = answer.status !== 403 && answer.status !== 404;
       return answer;

@@ -28,7 +28,10 @@ export const scanRequestSchema = z.object({
 export type ScanRequest = z.output<typeof scanRequestSchema>;
 
 export interface ScanPage {
-  /** Times in epoch ms, then each field; NaN is no value. Steps have STEP_PARTS, then the count of their fullest minute, or -1. */
+  /**
+   * Times in epoch ms, then a column for each field; NaN is no value. With `stepMs`, the times are followed by STEP_PARTS, and then by
+   * the most readings in any minute of the step, or -1.
+   */
   columns: Float64Array[];
   /** Where the next page starts; absent on the last. */
   nextMs?: number | undefined;

@@ -11,7 +11,7 @@ export const watchRequestSchema = z.object({
   /** `take` starts watching if necessary. A `save` with its token clears the changes that it returned. */
   action: z.enum(['peek', 'take', 'save', 'forget']),
   token: z.string().optional(),
-  /** Default: unchanged. */
+  /** The watcher's own state, to store with a `save`. Default: unchanged. */
   state: z.string().optional(),
 });
 export type WatchRequest = z.output<typeof watchRequestSchema>;

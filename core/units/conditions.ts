@@ -16,7 +16,7 @@ export const COMPARISON = /^\s*(any \w+|"[^"]*"|[^\s<>=!"'`()@+*^]+)\s*([<>]=?|[
 export interface Wording {
   label: string;
   unit: DisplayUnit;
-  /** For false and true, if the metric is a state. */
+  /** The words for false and true, such as closed and open, if the metric is a state. */
   words?: readonly string[] | undefined;
 }
 
@@ -45,6 +45,6 @@ export function conditionText(when: string, wordingOf: (subject: string) => Word
   return parts.includes(undefined) ? undefined : parts.join('');
 }
 
-/** A formula's limits are not converted, which a reader of US units must know. */
+/** Appends "in metric units" to a formula for a reader of US units, since its thresholds are not converted. */
 export const asWritten = (when: string, units: UnitSystem): string =>
   units === 'us' && /[<>].*\d[^%]*$/.test(when) ? `${when}, in metric units` : when;

@@ -25,7 +25,7 @@ export function markedUnit(metric: string, device: Device = {}): string | undefi
   return weight === 1 ? unit : (weight === 0 ? MARKS.difference : MARKS.unclear) + unit;
 }
 
-/** Only the units that get a mark, as a field that is absent for most devices. */
+/** The units that `markedUnit` marks as a difference or as unclear, by metric. The field is omitted if there are none. */
 export function markedUnits(device: Device, metrics?: string[]): { markedUnits?: Record<string, string> } {
   const marked = (metrics ?? Object.keys({ ...device.units, ...device.settings }))
     .map((metric) => [metric, markedUnit(metric, device) as string] as const)
@@ -44,7 +44,7 @@ function weightOf(metric: string, device: Device, known: Map<string, Weight>): W
   const named = (isTemperature: unknown): number => (DIFFERENCE.test(metric) ? 0 : isTemperature ? 1 : Number.NaN);
   if (formula === undefined) return named(unit ?? TEMPERATURE.test(metric));
   if (known.has(metric)) return known.get(metric);
-  // This ends a cycle, and stays if the formula has a function of a later release.
+  // Store "unclear" first. That ends the recursion of circular formulas, and remains the result if the formula cannot be parsed.
   known.set(metric, Number.NaN);
   try {
     const { root, references } = parseExpression(formula);
@@ -71,7 +71,7 @@ function weigh(node: ExpressionNode, inputs: Weight[]): Weight {
   const [left, right] = [weigh(node.left, inputs), weigh(node.right, inputs)];
   const factor = (side: ExpressionNode): number => (side.type === 'literal' ? Number(side.value) : Number.NaN);
   if (left === undefined && right === undefined) return undefined;
-  // `temperature - 10` may be a corrected temperature, or the excess over 10 °C. So may `20 + difference` be either.
+  // With a constant, the result can be unclear: `temperature - 10` and `20 + difference` may each be a temperature or a difference.
   if (node.operator === '-') return Number(left) - Number(right);
   if (node.operator === '+') return (left ?? right) === 1 ? (left ?? 0) + (right ?? 0) : Number(left) + Number(right);
   if (node.operator === '*') return left === undefined ? factor(node.left) * Number(right) : left * factor(node.right);

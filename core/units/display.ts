@@ -4,7 +4,7 @@ import { metricOf } from '../protocol/metrics.ts';
 export const UNIT_SYSTEMS = ['metric', 'us'] as const;
 export type UnitSystem = (typeof UNIT_SYSTEMS)[number];
 
-/** Prefixes of a unit: the values are differences, or may be, and are then not converted. */
+/** Prefixes of a unit. `Δ°C` is a temperature difference. `?°C` may be a temperature or a difference, and so is not converted. */
 export const MARKS = { difference: 'Δ', unclear: '?' };
 export const CELSIUS = /^(?:[°º] ?C|C|℃|Cel|degC|celsius)$/i;
 
@@ -47,7 +47,7 @@ export interface DisplayUnit extends Conversion {
   difference: Conversion;
 }
 
-/** How to show a metric's values and to read them from a form. The metric table's unit wins over `unit`, but not over its mark. */
+/** How to show a metric's values and read them from a form. A known metric's unit overrides `unit`, whose MARKS prefix still applies. */
 export function displayUnit(system: UnitSystem, metric: string, unit = ''): DisplayUnit {
   const row = metricOf(metric);
   const mark = Object.values(MARKS).find((each) => unit.startsWith(each) && CELSIUS.test(unit.slice(1)));
@@ -80,7 +80,7 @@ function conversion(symbol: string, size: number, zero: number, decimals: number
   };
   const store = (typed: number, original?: number) => {
     if (original !== undefined && typed === field(original)) return original;
-    // A reading that arrives in a US unit gets the same 12 digits, so it equals a limit of the same number.
+    // Round to 12 digits, as incoming readings are, so that a reading of 40 °F exactly equals a limit of 40 °F.
     return size === 1 ? typed : Number(((typed - zero) * size).toPrecision(12));
   };
   return { symbol, show, number, text: (stored) => `${number(stored)} ${symbol}`.trimEnd(), field, store };

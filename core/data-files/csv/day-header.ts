@@ -7,7 +7,7 @@ const CLOCK_LABEL =
   /^(\D{0,20}?)(\d\d?)[AB]?(?:[:.h]([0-5]\d)(?::00)?|(?= ?[ap]m))(?: ?([ap])m)?( ?(?:[-–_ ]|to|bis|à) ?\d.{0,20}|\D{0,20})$/i;
 const NUMBER_LABEL =
   /^(?:h[her]?|qh?|s?p|k?wh?|hour(?: ending)?|period|interval|stunde|hora|heure)?[ _]?(\d{1,3})(?:h|\D?-\D?\d\d?h?)?$/i;
-/** A day's hours, half hours and quarter hours. */
+/** The number of hours, half hours and quarter hours in a day. */
 const COUNTS = [24, 48, 96];
 
 export interface Slot {
@@ -27,7 +27,7 @@ export interface DayHeader {
 }
 
 export function dayHeaderOf(cells: readonly string[]): DayHeader | undefined {
-  // Four digits such as `0030` are times only if they cover a day.
+  // Four-digit headings such as `0030` are read as times only if together they cover a whole day.
   const compact = clockHeader(cells.map((cell) => cell.replace(/^(\d\d)(\d\d)$/, '$1:$2')));
   return clockHeader(cells) ?? (compact?.stepMinutes ? compact : numberedHeader(cells));
 }
@@ -41,7 +41,7 @@ function clockSlots(cells: readonly string[], wraps: boolean): Slot[] {
     const hour = half === undefined ? Number(hours) : (Number(hours) % 12) + (/p/i.test(half) ? 12 : 0);
     let minute = hour * 60 + Number(minutes);
     if (minute === DAY_MINUTES - 1 && slots.at(-1)?.minute !== minute - 1) minute++;
-    // The columns may run past midnight: to the end of the last interval, or through a gas day.
+    // The columns may run past midnight, as when the last is `00:00`, or a gas utility's day runs from 06:00 to 06:00.
     const first = wraps ? (slots[0]?.minute ?? -1) : -1;
     if (minute < first || (minute === first && slots.at(-1)?.minute !== first)) minute += DAY_MINUTES;
     slots.push({ column, minute, repeat: slots.filter((slot) => slot.minute === minute).length });
@@ -70,7 +70,7 @@ function clockHeader(cells: readonly string[]): DayHeader | undefined {
   };
 }
 
-/** Columns such as `H1` to `H24`, perhaps with one more hour for the longest day. */
+/** Recognizes numbered columns such as `H1` to `H24`, perhaps with a 25th hour for the day on which daylight saving ends. */
 function numberedHeader(cells: readonly string[]): DayHeader | undefined {
   const numbers = cells.map((cell) => Number(NUMBER_LABEL.exec(cell)?.[1]));
   const columns = [...cells.keys()].filter((column) => !Number.isNaN(numbers[column]));

@@ -31,7 +31,7 @@ function dateParts({ cells }: CsvRecord): number[] {
   return parts.includes(-1) || cells.some((cell) => /^(?:hour|stunde)$/i.test(cell)) ? [] : parts;
 }
 
-/** Puts a split date, whole, in the column of its day. */
+/** Joins separate year, month and day cells into one date, which replaces the day's cell. */
 function joinDate(record: CsvRecord, parts: number[]): CsvRecord {
   const date = parts.map((at) => cellAt(record.cells, at).padStart(2, '0')).join('-');
   if (!/^\d{4}-\d\d-\d\d$/.test(date)) return record;
@@ -57,7 +57,7 @@ export function findDayTable(head: readonly string[], options: TimeOptions, repo
       const dated = [...cells.keys()].filter((column) => parseDate(cellAt(first, column)));
       const dayColumn = [named ?? [], dated].flat().find((column) => isDay(first[column]));
       const isTimed = (row: CsvRecord): boolean => row.cells.some((cell) => /\d:\d/.test(cell) && !isDay(cell));
-      // Numbered columns beside a time of day are a logger's channels.
+      // If the rows have their own time of day, numbered columns are a logger's channels rather than hours.
       const isLogger = found.labels === 'numbers' && (dated.length === 0 || rows.some(isTimed));
       if (dayColumn === undefined || isLogger) continue;
       for (const above of records.slice(0, at))

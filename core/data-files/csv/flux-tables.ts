@@ -14,7 +14,7 @@ const NO_TAG = /^(?:_.*|result|table|)$/;
 /** The most series whose tags and results are compared. */
 const SERIES_MAX = 10_000;
 
-/** Reads the whole file, and returns its layout as one table with the columns of all. Throws FILE_INVALID. */
+/** Reads the whole file, and returns the layout of one table that has the columns of all its tables. Throws FILE_INVALID. */
 export async function joinFluxTables(
   first: Layout,
   all: AsyncIterable<CsvRecord[]>,

@@ -35,7 +35,7 @@ export function isFluxHeader(cells: readonly string[]): boolean {
   return cells.includes('result') && cells.includes('table');
 }
 
-/** Whether a row is one of the annotations above such a header. */
+/** Whether a row is an InfluxDB 2 annotation, such as `#datatype`, which precedes a table's header. */
 export function isAnnotation(cells: readonly string[]): boolean {
   return /^#(?:group|datatype|default)(?:,|$)/.test(cells[0] ?? '');
 }

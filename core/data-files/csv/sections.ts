@@ -1,9 +1,9 @@
 import type { FileReport } from '../report.ts';
 
 const SECTIONS_MAX = 100_000;
-/** How many of the first timestamps are remembered, to see whether they return with other values. */
+/** How many of the file's first timestamps are remembered, to detect that they occur again with different values. */
 const REMEMBERED_MAX = 1_000;
-/** Shorter runs in time order occur by chance in an unsorted file. */
+/** A section needs this many rows in time order, since shorter runs occur by chance in an unsorted file. */
 const RUN_ROWS_MIN = 3;
 
 type Range = [min: number, max: number];
@@ -74,7 +74,7 @@ export class Sections {
     for (const [at, { line, hasHeader, times, values }] of this.#sections.entries()) {
       const before = this.#sections[at - 1];
       if (before === undefined || !(hasHeader || isSorted) || gap(times, before.times) > 0) continue;
-      // A clock that was set back a little makes only the ends overlap.
+      // Ignore a small overlap between two sections: it suggests one logger whose clock was set back.
       if (!hasHeader && -gap(times, before.times) < Math.min(width(times), width(before.times)) / 4) continue;
       const tolerance = hasHeader ? 0 : Math.min(width(values), width(before.values));
       const distance = gap(values, before.values);

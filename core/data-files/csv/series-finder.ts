@@ -27,7 +27,7 @@ const STATE =
   /stat(?:e|us)|mode(?!l)|action|note|comment|dir|cond|weather|quality|flag|alarm|event|trend|tarif|timezone|^tz|dst|offset/;
 const STATE_WORD =
   /^(?:on|off|true|false|yes|no|open|closed?|ok|error|idle|heat(?:ing)?|cool(?:ing)?|running|stopped|actual|estimated|an|aus|ein)$/i;
-/** Headings of labels that follow each other within one series. */
+/** Headings of columns whose label changes over time within one series, such as a weekday or a firmware version. */
 const SUCCESSIVE =
   /batt|setpoint|target|soll|estimat|read(?:ing)?type|^rate|day|week|month|year|hour|season|stage|batch|version|firmware|wochentag|woche|monat|jahr|jour|mois|^doy$/;
 const CODE = /^\d+[A-Z]?$/;
@@ -61,7 +61,7 @@ class Candidate {
   readonly returns = { count: 0, across: 0, within: 0 };
   /** The sum of the absolute changes in value at each change of label. */
   jumps = 0;
-  /** The same for time. */
+  /** The sum of the time gaps between rows at each change of label. */
   pauses = 0;
 
   constructor(at: number, heading: string, isText: boolean) {
@@ -86,7 +86,7 @@ export class SeriesFinder {
   readonly #distance = { tied: 0, apart: 0 };
   /** The sum of the absolute changes in value between successive rows. */
   #travel = 0;
-  /** The same for time. */
+  /** The sum of the time gaps between successive rows. */
   #elapsed = 0;
   /** The values of title rows above the data, such as `Sensor: fridge`, by key. */
   readonly #titles = new Map<string, Set<string>>();
@@ -251,10 +251,10 @@ export class SeriesFinder {
       steps >= FEW_ROWS &&
       !exceeds(jumps, this.#travel, SEAMLESS_FACTOR) &&
       !exceeds(pauses, this.#elapsed, SEAMLESS_FACTOR);
-    // Integers under a heading such as `meter` or `probe` may be its readings, unless they count from 1.
+    // Integers under a heading such as `meter` may be readings rather than ids, so only warn, unless the data jumps or one is 1.
     if (isNamed && follows && !isDetail) return isSeamless && !labels.has('1') ? 'possible' : 'suspect';
     if (isNamed) return fallback;
-    // Integers that include 0 are more likely a switch or a stage, which also makes values jump.
+    // Integer labels that include 0 are not suspect for jumps alone: they are more likely a switch or a fan stage than sensor ids.
     if (!isText)
       return (alternates && isSmooth) || (follows && isJumpy && this.#travel > jumps && !labels.has('0'))
         ? 'suspect'

@@ -112,7 +112,7 @@ export async function readTable(file: TextFile, options: TableOptions): Promise<
   return { metrics: reader.settle(), devices: [...reader.devices], rowCount, rows: rows(), batches: batches() };
 }
 
-/** A table with a row for each day, or an export of InfluxDB 2, takes a pass of its own. */
+/** Detects the layout. That takes an extra pass over the file for a table with a row for each day, or an InfluxDB 2 export. */
 async function layoutOf(
   head: readonly string[],
   pass: () => LineBatches | string[][],
@@ -266,7 +266,7 @@ class RowReader {
       const value = name === undefined ? undefined : column.read(cell, unit, line);
       if (name === undefined || value === undefined) return;
       const isConverted = column.quantity !== undefined && column.unit !== '';
-      // A replay sends markers as the device did.
+      // An import skips a probe's error values, such as -127. A replay keeps them, to send what the device sent.
       if (!this.#options.isReplay && isProbeMarker(name, value, column.unit || undefined, isConverted))
         return report.warn(`skipped an unplugged probe's error value in "${column.label}"`, line, cell);
       values[name] = value;

@@ -85,7 +85,7 @@ export class ShadowClient {
     // Ignore a stale message that arrived out of order.
     if (version < this.#version) return;
     this.#version = version;
-    // Version 0 deletes nothing that was saved: the gateway may not have loaded the desired state yet.
+    // Merge a document of version 0 into the saved settings instead of replacing them: the gateway may not have loaded the shadow yet.
     const isWhole = whole !== undefined && version > 0;
     const desired = isWhole ? whole : mergePatch(this.#desired ?? saved(), whole ?? delta);
     if (isWhole) this.#desired = whole;
@@ -93,7 +93,7 @@ export class ShadowClient {
     const isEcho = kind === 'shadow/update/documents' && isSame(this.#applied, { version, desired });
     if (!isEcho) this.#refused = (await apply(desired, delta)).map((refusal) => ({ ...refusal, version }));
     this.#applied = { version, desired };
-    // The updater leaves these out to keep their last values.
+    // Never delete `release` and `update`: the updater omits them from a report to keep their last values.
     const { release, update, ...before } = reported;
     const patch = withDeletions(before, { ...state(), refused: this.#refused.length === 0 ? null : this.#refused });
     if (isEcho && isSame(mergePatch(reported, patch), reported)) return;

@@ -14,7 +14,7 @@ export class HealthGate {
   readonly #limits: GateLimits;
   readonly #startedMs: number;
   #upSinceMs: number | undefined;
-  /** The count at the first connection. A reconnection keeps it, since a slow sensor may have no second reading in time. */
+  /** The number of acknowledged readings at the first connection. It is not reset, as a slow sensor may have no second reading in time. */
   #acknowledged: number | undefined;
   /** Set if no broker was reachable at some time, which excuses a missed deadline. */
   sawOutage = false;

@@ -1,6 +1,6 @@
 import { rolledBack, runningVersion, type UpdateState, type Wanted } from './machine.ts';
 
-/** The launcher's count of a release's consecutive failures. It counts observed exits, not starts, so a power cut is none. */
+/** The launcher's count of a release's consecutive failures. It counts observed exits, not starts, so a power cut is no failure. */
 export interface RunRecord extends Wanted {
   failures: number;
 }

@@ -37,7 +37,7 @@ const READ_BYTES = 64 * 1024;
 const NEWEST_COUNT = 64;
 /** Acknowledgements between trims of the log. */
 const TRIM_EVERY = 1_000;
-/** While nothing is acknowledged for `ms`, as when the broker's disk fails, this many of the newest readings pass the full window. */
+/** After `ms` without a PUBACK, as when the broker's disk fails, the newest `readings` are sent despite the in-flight limit. */
 export const STALL = { ms: 10_000, readings: 8 };
 
 export class Publisher {

@@ -65,7 +65,7 @@ export class SettingsFile<Settings extends object> {
     for (;;) {
       const errors = await this.#offer(this.#withDefaults(Object.fromEntries(wanted)));
       if (errors.length === 0) break;
-      // A refused value stays desired. It is dropped first, so that it does not block later changes.
+      // A value that was refused before is still in the desired state. Refuse it first, so that it does not block the new changes.
       const old = errors.filter(([name]) => this.#refused.has(name) && isSame(this.#refused.get(name), desired[name]));
       for (const [setting, error] of old.length > 0 ? old : errors) refuse(setting, error);
     }

@@ -12,7 +12,7 @@ export interface ReadResult {
   values: Record<string, Value | null>;
   /** The reason for each point that could not be read. */
   errors: Record<string, string>;
-  /** The points that were read, but hold a marker that the map does not list. */
+  /** The points whose register holds what looks like a "no value" code, such as 0xFFFF, that the register map does not list. */
   issues?: Record<string, string>;
   /** Set if the bus or the unit did not respond at all. */
   failure?: Failure;

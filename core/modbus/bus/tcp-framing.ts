@@ -59,7 +59,7 @@ export class TcpFraming implements Framing {
   }
 
   #match(id: number, frame: Buffer): Buffer | undefined {
-    // A transparent serial server that echoes would confirm every write. The reads before it reveal that.
+    // Detect a serial server that echoes requests, whose echo of a write would look like a confirmation. An echoed read reveals it.
     this.#isEchoing = frame.equals(this.#request) && (this.#isEchoing || !mayResembleResponse(frame));
     if (this.#isEchoing) throw new Error('it echoes requests, so it is not Modbus TCP; try rtu+tcp://');
     if (this.#matcher !== undefined) return this.#matcher.receive(frame);

@@ -128,7 +128,7 @@ function availabilityOf(config: JsonObject, device: string): Entity['availabilit
   });
 }
 
-/** Such a sensor is on when the battery is low, whatever its name. Alerts recognize it by this label. */
+/** The label of a binary battery sensor, which is on when the battery is low. Alerts recognize the sensor by this label. */
 function lowBatteryLabel(name = 'Battery'): string {
   if (/battery low$/i.test(name)) return name;
   return /^battery$/i.test(name) ? 'Battery low' : `${name.slice(0, 80)}: battery low`;
@@ -167,7 +167,7 @@ function stateOf(config: JsonObject, device: string, object: string, deviceClass
     quantity: isKnown && isMain ? metric : undefined,
     type: (unit ?? stateClass) || platform === 'number' ? 'number' : undefined,
     role: marked ?? (stateClass === 'total_increasing' ? 'counter' : undefined),
-    // A total with a time of last reset restarts, so a fall is no export.
+    // A `total` that reports its last reset is a counter, not a net meter: a fall means a reset rather than an export.
     kind: marked
       ? undefined
       : stateClass === 'total' && config['last_reset_value_template']

@@ -58,7 +58,7 @@ export function declareEntities({ key, path, payload, declared }: RoutedMessage,
   replaceSlots(path, readers, declared);
 }
 
-/** Avoids reading all of a topic's slots, since each of a hub's discovery messages may have one on its availability topic. */
+/** Replaces one discovery message's readers. It avoids scanning a topic's slots, since a hub's availability topic may have hundreds. */
 function replaceSlots(path: string, readers: Map<string, Slot[]>, declared: Declarations): void {
   const before = declared.get<(string | number[][])[]>(`config/${path}`) ?? [];
   const noted = before.find((each) => typeof each !== 'string');

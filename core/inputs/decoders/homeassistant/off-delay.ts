@@ -14,7 +14,7 @@ export interface OffTimer {
   field: string;
   onMs: number;
   offMs: number;
-  /** The receive time of the message that ended it, which gives the same reading if it is read again. */
+  /** The receive time of the message that ended the timer, so that a replay of that message gives the same "off" reading. */
   endedMs?: number;
 }
 

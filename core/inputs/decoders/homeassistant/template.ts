@@ -20,13 +20,13 @@ interface Term {
 /** Defined by a `{% set %}` at the start of the template. */
 type Variable = { name: string; term: Term } | undefined;
 
-/** Z-Wave JS UI lists every state of a sensor in its template. */
+/** The longest template. It is generous, because Z-Wave JS UI lists every state of a sensor in its template. */
 const LENGTH_MAX = 8_192;
 const DEPTH_MAX = 32;
 const TOKEN = /\d+(?:\.\d+)?|\w+|'[^'\\]*'|"[^"\\]*"|[=!<>]=|\S/g;
 const OUTPUT = /^\{\{-?([^\0]*?)-?\}\}$/;
 const SET = /^\s*\{%-?\s*set\s+(\w+)\s*=([^%]*?)-?%\}/;
-/** Each use copies the variable's value into the steps. */
+/** Limits how often a template may use its variable, since each use copies the variable's expression. */
 const VARIABLE_USES_MAX = 4;
 const TAG = /\{%-?([^%]*?)-?%\}/;
 /** Matches references to an entity's last state, which templates use as a default. */
@@ -119,7 +119,7 @@ function indexed(term: Term, key: Term): Term {
   return followedBy(key, 'lookup', 'none', null, ...entries);
 }
 
-/** Only a dictionary keeps its default: there it stands for a key that the device did send. */
+/** Applies a default only to a dictionary lookup, for unlisted keys. Elsewhere it would invent a value that the device never sent. */
 function withDefault({ steps = unsupported() }: Term, fallback: Term = { constant: null }): Term {
   const [key, [operation, , , ...entries]] = [steps.slice(0, -1), steps.at(-1) as Step];
   const isKey = operation === 'lookup' && JSON.stringify(fallback.steps) === JSON.stringify(key);

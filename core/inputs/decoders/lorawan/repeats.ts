@@ -2,14 +2,14 @@ import { fnv1a } from '../../../protocol/index.ts';
 import type { RoutedMessage } from '../../decoder.ts';
 
 /*
- * A frame arrives again when the device retransmits it, or the network server retries a delivery. A device's latest frames are
- * replicated with the message that first brought each, so that reading that message again after a crash does not drop it.
+ * A frame arrives again when the device retransmits it, or the network server retries a delivery. Each recent frame is remembered with
+ * the id of the message that first brought it, so that a replay of that message after a crash is not dropped as a duplicate.
  */
 
 type Frame = [hash: number, uplinkMs: number, messageId: number, isRestart: boolean];
 
 const FRAMES_MAX = 16;
-/** How long after a frame its retransmission may come. A device that restarts sends its first frame numbers again, as new readings. */
+/** How long an equal frame counts as a retransmission. It is short for the first frame numbers, which a restarted device reuses. */
 const WINDOW_MS = { first: 10_000, later: 600_000 };
 
 /** Remembers the frame, and returns whether another message has brought it before. */

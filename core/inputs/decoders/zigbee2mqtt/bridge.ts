@@ -18,7 +18,7 @@ const DECLARATIONS = ['isOffline', 'isMember', 'properties', 'description', 'sta
 /** How long a removed member's declarations stay available for its replayed messages. */
 const REPLAY_MS = 3_600_000;
 
-/** Limited, because release 0.3.0 never deleted the devices of replaced lists. */
+/** The devices with declarations. The count is capped, because release 0.3.0 never deleted those that left the hub's list. */
 const devicesOf = ({ devices }: Declarations): string[] => [...devices].slice(0, DECLARED_MAX + LISTED_MAX);
 const isMember = (own: Declarations): boolean => (own.get('isOffline') ?? own.get('isMember')) !== undefined;
 const unlessEmpty = (value: object): object | undefined => (Object.keys(value).length > 0 ? value : undefined);
