@@ -40,7 +40,7 @@ export interface Broker {
   /** Why devices should use another broker now; undefined if this one can acknowledge their messages. Cheap to call. */
   unavailableReason(): string | undefined;
   hasDiskFault(): boolean;
-  /** Whether its disk fails, but rules still get its readings, and it reaches no other broker. */
+  /** Whether this broker's disk is failing and no other broker is reachable, while alerts and automations still get its readings. */
   isWatchingAlone(): boolean;
   /** The remote addresses of the clients that receive an automation's commands. */
   switchAddresses(): string[];

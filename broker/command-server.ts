@@ -21,7 +21,7 @@ const UNAVAILABLE = { returnCode: 3, reasonCode: 0x88 };
 interface Command {
   topic: string;
   payload: string;
-  /** It must not be repeated when a client subscribes again. */
+  /** Whether the command is sent only once, and not repeated when a client subscribes again. */
   isOnce?: boolean;
 }
 
@@ -70,7 +70,7 @@ export async function startCommandServer(
     const admit = async ({ username, password, clientId }: IConnectPacket): Promise<void> => {
       let refusal = UNAVAILABLE;
       connection.identity = await logins.identify({ address, certificate, username, password }).catch((error) => {
-        // Many clients stop retrying after a wrong password.
+        // A throttled login is refused as "unavailable", because many clients stop retrying after "bad password".
         if (codeOf(error) !== 'AUTH_THROTTLED') refusal = BAD_LOGIN;
         return undefined;
       });

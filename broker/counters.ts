@@ -14,7 +14,7 @@ export class Counters {
   /** Of the messages that the journal refused: those dropped before a gateway read them, and those whose receive time was forgotten. */
   readonly unwritten = { unwatched: 0, undated: 0 };
   readonly quotas = new Quotas();
-  /** By account, or by address before the login. */
+  /** Recently refused clients, by account, or by address if they had not logged in. */
   readonly refusedClients: RecentRefusals;
   readonly #commitsUs: RecentPercentiles;
 

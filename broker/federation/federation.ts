@@ -52,13 +52,13 @@ export interface LinkFederation extends Federation {
   wantsStream?(): boolean;
   /** Replaces `config.peers` after the start. Messages that wait for a `removed` broker are discarded. */
   setPeers?(peers: readonly LinkPeer[], removed: readonly string[]): void;
-  /** Call it before the start. */
+  /** Fetches some retained messages from each peer ahead of its backlog. Call it before start(). */
   prefetchRetained?(prefetch: Prefetch): void;
   /** Closes the link to a peer without waiting for its timeout. */
   reconnect?(peer: string, reason: string): void;
   /** Starts a new incarnation, because the peer has records that this journal lacks. */
   onRollback?(peer: string): void;
-  /** Drops the backlogs below `copyEnd`, which the peer `witness` has proved to be from an earlier copy of the journal. */
+  /** Drops the unsent records below `copyEnd`, after the peer `witness` has shown that this journal was restored from an old copy. */
   dropRolledBack?(witness: string, copyEnd: number): void;
   /** The incarnation that a broker last advertised. */
   incarnationOf?(node: string): string | undefined;

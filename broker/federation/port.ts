@@ -52,13 +52,13 @@ export interface FederationPort {
   readonly incarnation: string;
   /** Assigns a new `incarnation`, durably. Call when a peer has received more records than this journal holds. */
   renewIncarnation(): Promise<void>;
-  /** After a rollback, the records below this position are from the earlier copy, and must not be delivered again. */
+  /** If the journal was restored from an old copy, that copy's end. The records below it must not be delivered again. */
   readonly rolledBackUntil?: number;
-  /** The journal's end at the first start since a peer was last linked. Default: its end at this start. */
+  /** The journal position at which this broker began to run without a link to any peer. Default: the journal's end at this start. */
   readonly unlinkedFrom?: number;
   /** The incarnation that peers last saw, if a start has replaced it since, as after a power cut. */
   readonly former?: { incarnation: string; onRollback: (peer: string) => void } | undefined;
-  /** Called before the response, so that a datagram sent now reaches the origin before its stream starts. */
+  /** Called just before answering a peer that asks where to resume, so that a datagram sent now arrives before its stream starts. */
   readonly onPositionQuery?: ((origin: string) => void) | undefined;
 
   /** Distinct filters of connected clients and persistent sessions, without `$SYS`. */

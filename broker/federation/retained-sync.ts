@@ -45,7 +45,7 @@ export interface Prefetch {
   includes: (topic: string) => boolean;
   /** False if this broker has never had these messages. It then ignores comparisons, so that no neighbour prefetches from it. */
   hasCopy?: boolean;
-  /** `mergeRest` merges the peer's other newer messages. Call it after the backlog, whose earlier messages it would supersede. */
+  /** `mergeRest` merges the peer's remaining retained messages. Call it after the backlog, or they would supersede those in it. */
   onFetched: (peer: string, mergeRest: () => Promise<void>) => void;
   signal: AbortSignal;
 }

@@ -57,7 +57,7 @@ const EPOCH_DIGITS = 16;
 const DEFERRAL_FACTOR = 10;
 /** A long poll of at least this length need not end on time. */
 const IDLE_POLL_MS = 5_000;
-/** Refused messages follow the journal's, to keep their order, unless they have waited this long. */
+/** Messages that the journal could not write are served after the written ones, to keep their order, but wait at most this long. */
 const REFUSED_WAIT_MS = 1_000;
 
 /** Serves feed requests from this broker's journal. */

@@ -12,7 +12,7 @@ interface Entry {
   record: Buffer;
   /** The shard of each ingested message. */
   shards: number[];
-  /** The same, for the messages that no gateway has read. */
+  /** The shard of each message that no gateway has read yet. */
   unread: number[];
 }
 
@@ -32,7 +32,7 @@ export class RefusedRecords {
   constructor(clock: Clock, onUnread: (count: number) => void) {
     this.#onUnread = onUnread;
     this.#clock = clock;
-    // A position from before a restart must not fall among this process's numbers.
+    // Number the records from the clock, so that a gateway's position from before a restart matches none of them.
     this.#next = Math.floor(clock.wallMs()) * 1_000;
   }
 

@@ -18,7 +18,7 @@ export interface ReadOptions {
   allows?: ((topic: string) => boolean) | undefined;
   /** The consumer is the gateway in this process, for which the latest records are kept in memory. */
   isInProcess?: boolean;
-  /** An older gateway would name devices after a marked account. */
+  /** Whether the gateway understands the bridge marker in account names. An older one would put the marker into device names. */
   knowsBridges?: boolean | undefined;
 }
 

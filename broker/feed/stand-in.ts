@@ -34,7 +34,7 @@ const progressSchema = z.object({
   epoch: z.string(),
   holders: z.array(z.string()).readonly().optional(),
   shards: z.array(feedCursorSchema.extend({ received: z.int() })),
-  /** Covers the copy and the cursors, which may come from a longer copy. */
+  /** Identifies the branch of the journal that the copy and the cursors belong to. The cursors may come from a longer copy. */
   lineage: lineageSchema.optional(),
   isFinal: z.boolean(),
 });
@@ -139,7 +139,7 @@ export class StandIn {
     };
   }
 
-  /** The gateways use this epoch's offsets for other messages, so the rest of the copy becomes a lost journal of its own. */
+  /** Serves the rest of a forked copy under a new epoch, because the gateways already use its offsets for another branch's messages. */
   #branchOff(progress: Progress): void {
     const copy = this.#served.get(progress)?.copy;
     if (copy === undefined) return;

@@ -100,7 +100,7 @@ export class HttpInput {
       client.onAccepted();
       closeIn(config.limits.drainTimeoutMs);
       if (!METHODS.includes(request.method ?? '')) throw new LatticeError('PROTOCOL_UNSUPPORTED', 'Use POST or GET.');
-      // A client that left within its body must not hold its share until the timeout.
+      // If the client disconnects in the middle of the body, release its reserved memory now instead of at the timeout.
       finished(socket, { writable: false }, () => setImmediate(() => request.complete || socket.destroySoon()));
       const body = await readBody(request, config.limits.packetBytesMax, reserve);
       // Some senders repeat their URL in a field.

@@ -85,7 +85,7 @@ export class Balancer {
       .join(' ');
   }
 
-  /** Those of these brokers that accept devices, sorted. */
+  /** The brokers among `ids` that accept devices, sorted. */
   available(ids: readonly string[]): string[] {
     const brokers = this.#health === undefined ? [] : this.#roster.list(this.#health);
     return brokers.filter(({ id, weight }) => weight > 0 && ids.includes(id)).map(({ id }) => id);

@@ -32,7 +32,7 @@ export class Holder implements HeldCopies {
   readonly #options: HolderOptions;
   readonly #receivers = new Map<string, Receiver>();
   readonly #ended = new Set<CopyFiles>();
-  /** The other holders' last beats before a copy ended. They may understate the length of those holders' copies. */
+  /** The other holders' last heartbeats before a copy ended. They may understate the length of those holders' copies. */
   readonly #staleBeats = new WeakMap<CopyFiles, Beat[]>();
   readonly #entries = new WeakMap<CopyFiles, Entry>();
   readonly #users = new Map<string, (copy: Copy) => void>();
@@ -201,6 +201,6 @@ export class Holder implements HeldCopies {
 
 function announce({ copy: { origin, incarnation, end, runs, state }, doneBy }: Entry): Beat['held'][number] {
   const users = [...doneBy.keys()].filter((user) => doneBy.get(user));
-  // Nobody uses a live copy, so its runs would only lengthen every beat.
+  // Omit `runs` while the copy's broker is alive: nobody needs them then, and they would lengthen every heartbeat.
   return { origin, incarnation, end, doneBy: users, ...(state !== 'live' && { runs }) };
 }

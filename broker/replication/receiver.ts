@@ -197,7 +197,7 @@ export class Receiver {
     if (open === undefined || open.judged !== (this.files && this.#end)) return this.#endStream(stream);
     const { incarnation, runs, action, from } = open;
     if (action !== 'continue') await this.#setAside();
-    // The origin has not judged a copy that was set aside earlier, and may have been restored since.
+    // Check the set-aside copy for a fork here: its broker has not compared it, and may have been restored from a backup since.
     const end = this.previous?.log.durablePosition ?? 0;
     const isEnded =
       action === 'end' ||

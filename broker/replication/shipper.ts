@@ -17,7 +17,7 @@ import {
 /** The origin's journal and state. */
 export interface Source {
   readonly log: DurableLog;
-  /** The last one is this process's. */
+  /** The broker's runs (starts) that wrote this journal. The last is the current process. */
   readonly runs: Runs;
   incarnation(): string;
   /** Called when a holder has records of this incarnation that the journal lacks. */
@@ -74,7 +74,7 @@ export class Shipper {
   #until = 0;
   #checkpointFrom = -1;
   #pauseTicks = 0;
-  /** An incarnation that is about to be renewed. A new copy under it would soon end, and be taken for a lost broker's. */
+  /** An incarnation that is being replaced after a restore. No copy is begun under it, as that would soon pass for a lost broker's. */
   #rolledBack: string | undefined;
 
   constructor(options: ShipperOptions) {

@@ -58,7 +58,7 @@ export class LostSessions {
     this.#timer.cancel();
   }
 
-  /** Brings this broker's list up to date. */
+  /** Publishes the current list of this broker's sessions, from which the peers report lost ones. */
   async publish(): Promise<void> {
     const { store, port } = this.#options;
     const own = `${port.brokerId}/${port.incarnation}`;

@@ -224,7 +224,8 @@ export class StandIn {
     };
     this.#adopting = name;
     try {
-      // Another branch of the journal reuses deduplication ids, so its messages must not reach a session before its own.
+      // Pause the recovery of messages meanwhile. A forked journal reuses deduplication ids, so if its messages arrived first, a
+      // session's own would be dropped as duplicates.
       await this.#undelivered.exclusively(() => Promise.all(sessions.map(install)));
       if (keys.length > 0) {
         // From here on, new messages reach the sessions by their subscriptions.

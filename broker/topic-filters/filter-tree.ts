@@ -1,6 +1,6 @@
 import { getOrCreate } from '../../core/collections/index.ts';
 
-/** A topic is matched against several trees in a row. */
+/** Caches the last topic's split into levels, since one topic is matched against several trees in a row. */
 let last = { topic: '', levels: [''] };
 
 interface Node<V> {

@@ -26,9 +26,9 @@ const fileSchema = z.object({
 type Report = z.infer<typeof reportSchema>;
 
 /**
- * Distinguishes a rollback from a power cut. Each broker reports the ids of its runs, and the position that its journal had SETTLE_MS
- * ago. Its peers save that report, and return it when they link. The first run that is not in the report began at the end of the
- * journal that it found. If that is below the settled position, the journal was an earlier copy.
+ * Detects a rollback, in which the journal was restored from an old copy, as opposed to losing its last records in a power cut. Each
+ * broker reports the ids of its runs (starts), and the position that its journal had SETTLE_MS ago. Its peers save that report, and
+ * return it when they link. If the first run after the reported ones began below that position, the journal was rolled back.
  */
 export function createRollbackWitness(
   { config, store, clock }: BrokerContext,
@@ -64,12 +64,12 @@ export function createRollbackWitness(
     // The report may be about another journal that had this broker's name.
     if (lastShared < 0) return;
     const fork = runs[lastShared + 1];
-    // A copy can hold an outdated mark of its own.
+    // A restored folder may include an outdated `unlinked-from` file, so advance the position to where the journal forked.
     if (fork) port.unlinkedFrom = Math.max(port.unlinkedFrom, fork.from);
     const end = fork?.from ?? store.log.nextPosition;
     if (report.settled <= end) settled = Math.max(settled, report.settled);
     else if (end > port.rolledBackUntil) {
-      // A snapshot with memory resumes in the middle of a run.
+      // A VM snapshot that includes memory resumes without a restart, so begin a new run here.
       if (!fork) beginRun(end);
       onRollback(peer, end);
     }
@@ -84,7 +84,7 @@ export function createRollbackWitness(
     const report = tryParseJson(body, reportSchema);
     if (report === undefined) return;
     judge(peer, report);
-    // The new report replaces the peer's evidence, so it waits until the drops are journalled.
+    // The new report overwrites the peer's proof of a rollback, so send it only once dropping the old messages is durable.
     store.after(() => send(peer, 'runs', { runs: runs.map(({ id }) => id), settled }));
   });
   cluster.onDatagram('runs', (peer, body) => {

@@ -49,7 +49,7 @@ export function createSessionDrain(parts: Parts): SessionDrain {
     async sessionsLeft() {
       const isOffline = ({ clientId }: Session): boolean => !roaming.isClaimed(clientId);
       if (!sessions().some(isOffline) && peers().length > 0) {
-        // The node may be stopped next, and the peers would report the sessions on its last list as lost.
+        // Publish the updated session list now. If the node stopped first, its peers would report the moved sessions as lost.
         const listed = lostSessions.publish().catch(() => {});
         const sent = listed.then(() => Promise.all(peers().map((id) => cluster.caughtUp(id, CATCH_UP_MS_MAX))));
         await waitAtMost(parts.clock, CATCH_UP_MS_MAX, sent);

@@ -29,7 +29,7 @@ export function afterSettings(
   if (sitePeers === undefined) return listen;
   const filters = [...accountFilters(site), `lattice/v1/${site}/inputs/+`];
   const [fetched, done] = [new Map<string, () => Promise<void>>(), new AbortController()];
-  // The file outlasts a restart, after which the journal is no longer new.
+  // Record the wait in a file, so that it continues after a restart, when `isJournalNew` is no longer true.
   const mark = join(config.dataDir, 'awaiting-settings');
   if (sitePeers.hasJoined && store.isJournalNew) writeFileSync(mark, '', { mode: 0o600, flush: true });
   const hasCopy = !existsSync(mark);
@@ -50,7 +50,7 @@ export function afterSettings(
   const catchUp = async (): Promise<void> => {
     const endMs = clock.monotonicMs() + BACKLOG_MS_MAX;
     while (!stopped.aborted && store.fault === undefined) {
-      // The links reconnect when this broker finds that it was rolled back.
+      // Allow time for the links to return: they reconnect when this broker finds that its journal was restored from an old copy.
       const isPeerLost = !(await until(isLinked, RELINK_MS));
       const leftMs = Math.max(0, endMs - clock.monotonicMs());
       if (federation.reachable().length > 0 && !(await federation.caughtUp(config.id, leftMs)))

@@ -11,8 +11,9 @@ interface UnlinkedMark {
 }
 
 /**
- * Remembers the journal's end at the first start since a peer was last linked. If a peer then proves a rollback, the records from
- * there on are new, however often the broker has restarted alone. Without the file, as on a full disk, the current start counts.
+ * Saves the journal position at which this broker began to run without a link to any peer. If the journal later proves to be restored
+ * from an old copy, the records from there on are known to be new, however often the broker has restarted since. Without the file, as
+ * on a full disk, the position at the current start is used.
  */
 export function markUnlinked({ config, store, foundIncarnation = '' }: BrokerContext): UnlinkedMark {
   const path = join(config.dataDir, 'unlinked-from');
@@ -20,7 +21,7 @@ export function markUnlinked({ config, store, foundIncarnation = '' }: BrokerCon
   const clear = (): void =>
     attempt(() => {
       rmSync(path);
-      // A mark that came back after a power cut would deny what has been sent since.
+      // Sync the deletion. If the file reappeared after a power cut, records that were sent since would count as never sent.
       syncDirectory(config.dataDir).catch(() => {});
     });
   const [, from, incarnation = ''] = attempt(() => /^(\d+) (\w{32})?\n$/.exec(readFileSync(path, 'utf8'))) ?? [];

@@ -159,7 +159,8 @@ export class Destination {
 
   #advance(until: number): void {
     if (until <= this.#acked) return;
-    // The destination does not know of skipped records. After a crash, it would get an old command for a device that has moved there.
+    // Save the cursor promptly after skipping a command. The peer knows nothing of skipped records, so after a crash here it could be
+    // sent that old command, if the device has moved to it meanwhile.
     const skipsCommand = (this.#port.commandsUntil ?? 0) > Math.max(this.#acked, this.sentUntil);
     this.#acked = until;
     this.#cursor.advance(until, skipsCommand ? undefined : SAVE_MS);

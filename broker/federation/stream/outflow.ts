@@ -15,7 +15,7 @@ const REWIND_PAUSE_MS = 50;
 const REWIND_PAUSE_MS_MAX = 30_000;
 const ASK_INTERVAL_MS = 500;
 const CURSOR_PREFIX = 'to-';
-/** A cheap disk can lose its last synced records in a power cut. A greater loss is a rollback, however recent. */
+/** A power cut can cost a cheap disk up to this many synced records. If more are missing, the journal was restored from a copy. */
 const CUT_RECORDS_MAX = 10_000;
 
 /**
@@ -123,7 +123,10 @@ export class Outflow {
     this.wake();
   }
 
-  /** A destination reports its position in the former incarnation. This tells an image of a running broker from a power cut. */
+  /**
+   * Handles a peer's report of how far it had received this broker's previous incarnation. A position far beyond the journal's end
+   * means that a disk image was restored, rather than that the power was cut.
+   */
   onFormerAck(node: string, acceptedUntil: number): void {
     const destination = this.#destinations.get(node);
     if (destination === undefined || this.#checked.has(destination)) return;
@@ -148,8 +151,9 @@ export class Outflow {
   }
 
   /**
-   * Drops and counts the earlier copy's backlog. Peers cannot detect duplicates from a new incarnation, and would repeat old commands.
-   * `witness` proved the rollback by time, which does not show that it has the records.
+   * After the journal was restored from an old copy, drops and counts that copy's unsent records. Peers cannot detect duplicates from a
+   * new incarnation, and would repeat old commands. `witness` is the peer that revealed the restore (see rollback-witness.ts). It may
+   * never have received the records, so they count as dropped for it too.
    */
   dropRolledBack(witness = '', copyEnd = this.#copyEnd): void {
     for (const each of this.#destinations.values())

@@ -11,15 +11,15 @@ import {
   sourceOfAccount,
 } from '../../../core/protocol/index.ts';
 
-/** The kinds in which a device reports. A bridge may still carry commands to a local device. */
+/** The topic kinds that a device publishes: FED are ingested, UNFED are not. Commands are absent, so they keep their topics. */
 const FED = ['state', 'backfill', 'gap', 'removed'];
 const UNFED = ['availability', 'meta', 'decoded'];
 
 const indexes = new WeakMap<AccountRecord, Map<string, string>>();
 
 /**
- * Moves a report to the topic of the separate name that the gateways gave its device. Retained messages, the console and other
- * subscribers know no accounts, and would otherwise take it for a report of the device that has the name.
+ * When devices from two sources, such as a bridge and a local login, have the same name, the gateways give one a separate name. This
+ * rewrites that device's topics to it. Subscribers cannot see who published, and would otherwise mix up the two devices.
  */
 export function separatedTopic(
   { site, directory: { records } }: { site: string; directory: Pick<AccountDirectory, 'records'> },
@@ -31,7 +31,8 @@ export function separatedTopic(
   if (mesh === undefined || !(FED.includes(mesh.kind) || UNFED.includes(mesh.kind))) return topic;
   const decided = record && indexOf(record).get(`${deviceKey(mesh.site, mesh.device)} ${source}`);
   if (decided !== undefined) return meshTopic(mesh.site, decided, mesh.kind);
-  // Gateways decide at the first reading, which comes after these kinds. Until then, a device with a login keeps its name.
+  // Gateways assign separate names at the first reading, but availability and metadata come earlier. Until then, redirect those if a
+  // local device has a login with that name.
   const login = mesh.site === site && plainAccount(account) !== mesh.device ? records.get(mesh.device) : undefined;
   const isTaken = source !== LOCAL_SOURCE && UNFED.includes(mesh.kind) && login?.role === 'device' && !login.isRemoved;
   return isTaken ? meshTopic(site, separateName(source, mesh.device), mesh.kind) : topic;

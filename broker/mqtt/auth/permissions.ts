@@ -53,7 +53,7 @@ export class Permissions {
   constructor(policy: AccessPolicy, identity: Identity, clientId: string, isBridge = false) {
     this.#isBridge = isBridge;
     this.#policy = policy;
-    // Staff switch through a gateway, which checks and audits it. Here they are readers, also for the configured rules.
+    // Staff must switch outputs through a gateway, which checks and audits that. So the broker and its ACL treat them as readers.
     this.#identity = identity.role === 'staff' ? { ...identity, role: 'reader' } : identity;
     this.#clientId = clientId;
     const viewer = identity.role === 'console' ? viewerOf(clientId) : undefined;
@@ -158,7 +158,7 @@ export class Permissions {
     return isCovered(inner) || sources.every(isCovered) || isUnrestricted({ allow: share, deny: subscribe.deny });
   }
 
-  /** The directory comes first, since a stored session outlives the scope that it logged in with. */
+  /** Prefers the account's current scope to the one at login, since the scope may change while a stored session lasts. */
   #scope(): ScopedTopics | undefined {
     const { site, directory } = this.#policy;
     const { scope } = directory.users?.get(this.#identity.username) ?? this.#identity;

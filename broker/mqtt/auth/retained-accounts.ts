@@ -49,16 +49,19 @@ export function followRetainedAccounts(
   };
 }
 
-/** Commands edit the retained record, so an older one in its place would let the next edit undo a removal. */
+/**
+ * Whether an account record is older than the retained one. Commands edit the retained record, so accepting an older one could bring a
+ * removed account back.
+ */
 function isStale({ siteKey }: Scope, entry: Retained, present: Retained): boolean {
   const decode = ({ topic, payload }: Retained) => decodeAccount(accountKeyOf(siteKey), topic, payload);
   try {
     const [next, kept] = [decode(entry), decode(present)];
     if (next.updatedMs !== kept.updatedMs) return next.updatedMs < kept.updatedMs;
-    // Between peers the timestamp breaks a tie, or each would send back its own record forever.
+    // On a tie, reject only a client's record. Between brokers the message timestamp decides, or they would swap records forever.
     return entry.publisher !== undefined && !isDeepStrictEqual(next, kept);
   } catch {
-    // During a rotation, one of them has another site key.
+    // During a key rotation, one of the two records may use another site key, so they cannot be compared.
     return false;
   }
 }

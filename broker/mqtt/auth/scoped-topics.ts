@@ -32,7 +32,7 @@ export class ScopedTopics {
   covers(topic: string, payload?: Buffer | string): boolean {
     const [view, source] = [this.#view, this.#sourceOf(topic, payload)];
     if (view === undefined || source === undefined) return OPEN.includes(topic);
-    // A device's own messages have no computed metrics, except for those of a virtual device.
+    // Hidden metrics are results of formulas. A device's own topic has those only if it is virtual, so search the payload for them.
     const isLeaked = (metric: string): boolean => source.isComputed || payload?.includes(`"${metric}"`) === true;
     return view.sees(source.device) && !view.hiddenMetrics(source.device).some(isLeaked);
   }
@@ -56,7 +56,7 @@ export class ScopedTopics {
     if (mesh?.site === this.#site && KINDS.includes(mesh.kind))
       return { device: view.nameOf(mesh.device), isComputed: mesh.kind === 'decoded' || mesh.kind === 'alert' };
     if (isStreamTopic(topic)) {
-      // The own name decides, since the name in a queued message's topic may have passed to another device.
+      // Use the device's original name, since a rename may have given the name in a queued message's topic to another device.
       const [, site, name = ''] = (originalTopic(topic, payload) ?? topic).split('/');
       return site === this.#site ? { device: payload ? view.nameOf(name) : name, isComputed: true } : undefined;
     }

@@ -4,7 +4,7 @@ import type { Connection } from '../server/index.ts';
 export interface SyncDelays {
   /** Minimum time between syncs for readings that are not urgent. */
   readingInterval: number;
-  /** If above 0, they wait this long instead, even after a quiet interval. */
+  /** If above 0, readings that are not urgent wait this long for a sync, even if the last sync was long ago. */
   reading: number;
   /** The longest wait of a QoS 0 reading, which its publisher does not retry after a crash. */
   qos0: number;
@@ -18,7 +18,10 @@ const BACKLOG_MESSAGES = 8;
 const RESPONSE_MS_MAX = 300;
 /** A publisher that responds to its PUBACKs faster than this is certainly waiting for them. */
 const RESPONSE_MS_MIN = 5;
-/** A busy publisher's credit. It earns `idleShare` of its idle time, so trial delays cost a waiting client at most that share. */
+/**
+ * A busy publisher's PUBACKs are delayed only while it has credit. It earns `idleShare` of its idle time, so a client that awaits each
+ * PUBACK is slowed by at most that share.
+ */
 const CREDIT = { initialMs: -20, maxMs: 500, idleShare: 0.01 };
 /** Idle credit is paid to all publishers at the same times, since a trial delay ends as soon as one without credit sends. */
 const PAYOUT_INTERVAL_MS = 1_000;
@@ -34,7 +37,7 @@ export class SyncPacer {
   #timer: Timer | undefined;
   #qos0Timer: Timer | undefined;
   #isUrgent = false;
-  /** The open batch's wait, which its delayed publishers refer to. */
+  /** When the open batch stopped waiting for its sync. The publishers that it delayed share this object. */
   #wait = { endMs: Number.POSITIVE_INFINITY };
   #sealedMs = Number.NEGATIVE_INFINITY;
 
@@ -51,7 +54,7 @@ export class SyncPacer {
 
   /** Call for each message, once it counts as pending. Returns whether it waits for a shared sync. */
   add(publisher: Publisher, mayWait: boolean, isAcked = true): boolean {
-    // A publisher earns credit even if another one has ended the wait.
+    // Even if the batch is already urgent, a publisher's only pending message goes through `#waitMs`, which updates its credit.
     if (this.#isUrgent && publisher.pendingPublishes !== 1) return false;
     const waitMs = mayWait && publisher.pendingPublishes < BACKLOG_MESSAGES ? this.#waitMs(publisher, isAcked) : 0;
     if (this.#isUrgent) return false;

@@ -53,9 +53,9 @@ export interface Connection {
   hasStoredWill: boolean;
   /** The client still receives messages, but its own are neither stored nor acknowledged. See SwitchConnections and HeldConnections. */
   isCommandOnly: boolean;
-  /** It may still resend messages that the journal refused on an earlier connection. */
+  /** Whether the client may still resend messages that the journal could not write on an earlier connection. */
   mayResend: boolean;
-  /** Its messages also go directly to the automations, whose gateway cannot ingest them. */
+  /** Whether the client's messages also go directly to the automations, because their gateway cannot ingest them. */
   isReported: boolean;
   /** Other brokers that hold a session for the client. */
   holders: readonly string[];

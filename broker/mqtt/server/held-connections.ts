@@ -11,11 +11,14 @@ import { FIRST_IDS, Resends, type Sent } from './resends.ts';
 const TICK_MS = 1_000;
 /** A full disk still takes some small writes, so one success does not end the fault. */
 const RECOVERY = { quietMs: 3_000, freeBytes: 1_024 * 1_024 };
-/** A client that connects to publish once may wait for ever for its acknowledgement, and so never send the next reading. */
+/** A client that connects to publish once is held only this long. It may wait for ever for its PUBACK, and never send again. */
 const ONE_SHOT_MS = 3_000;
-/** A client waits for acknowledgements if it is silent for several of its longest intervals, after one message or a full window. */
+/**
+ * A client counts as blocked on acknowledgements if, after one message or at least `windowMin`, it is silent for `intervals` times its
+ * longest reporting interval.
+ */
 const STALL = { intervals: 3, windowMin: 10, msMin: 10_000, unknownIntervalMs: 60_000 };
-/** At the limit, all are forgotten, and may be sent away again. */
+/** The most entries in `#sentAway`. At the limit the set is cleared, so a client may be sent to another broker twice. */
 const SENT_AWAY_MAX = 100_000;
 
 interface Held {
@@ -49,7 +52,7 @@ export class HeldConnections {
   readonly #held = new Map<Connection, Held>();
   /** Session keys or logins of the clients that were sent to another broker during this fault. One that returns has no other address. */
   readonly #sentAway = new Set<string>();
-  /** Lasts for the fault, because a broker that cannot write soon stops learning its peers' health. */
+  /** Whether another broker was available. Kept for the whole fault, since a broker that cannot write stops learning peers' health. */
   #hadAlternative = false;
   readonly #timer: OnDemandTimer;
   #fault: { error: unknown; atMs: number } | undefined;
@@ -71,11 +74,11 @@ export class HeldConnections {
     if (!this.#isStopped) this.#timer.arm();
   }
 
-  /** Call at login. A persistent session needs the journal, so the client gets one in memory. */
+  /** Call at login. While the disk fails, a client that asks for a persistent session gets one in memory instead. */
   admit(connection: Connection): void {
     connection.mayResend = this.resends.areExpected;
     if (this.#options.store.fault === undefined || connection.client.clean || !this.#isWanted(connection)) return;
-    // Some devices choose a new client id at each boot.
+    // Recognize a returning client by its address and login too, since some devices choose a new client id at each boot.
     const { client, address, identity } = connection;
     if (!this.#sentAway.has(client.id) && this.#takeMove(connection, `${address} ${identity?.username}`)) return;
     connection.isCommandOnly = true;
@@ -91,7 +94,7 @@ export class HeldConnections {
     if (store.refusal !== undefined) return;
     const isReading = receivedMs !== undefined;
     if (isReading) this.resends.noteUnacknowledged(connection, sent, receivedMs);
-    // `lattice device remove` should fail instead of waiting.
+    // Keep only gateways, devices and other senders of readings connected. `lattice device remove` should fail instead of waiting.
     const isSource =
       (isReading && parseMeshTopic(sent.topic)?.kind !== 'removed') ||
       connection.permissions?.isDevice ||
@@ -101,7 +104,7 @@ export class HeldConnections {
     const isFirst = !connection.isCommandOnly && !sent.dup && (sent.messageId ?? 0) <= FIRST_IDS;
     const isOneShot = isFirst && connection.sender?.session.subscriptions.size === 0;
     const [before, refusedMs] = [this.#held.get(connection), clock.monotonicMs()];
-    // Some clients repeat their unacknowledged messages while they wait.
+    // Some clients repeat unacknowledged messages while they wait. A repeat must not count as a sign that they are still reporting.
     if (sent.dup && before?.refusedMs !== undefined && !before.isOneShot) return;
     const lastMs = before?.refusedMs ?? connection.ackedMs;
     const intervalMs = lastMs === undefined ? undefined : Math.max(before?.intervalMs ?? 0, refusedMs - lastMs);
@@ -118,7 +121,7 @@ export class HeldConnections {
     return isGateway(connection) ? this.#fault !== undefined && !this.#options.store.refusal : this.isActive;
   }
 
-  /** True once for each client and fault, if there is a broker to try. */
+  /** Whether to send the client to another broker, which is recorded. That happens at most once for each client and disk fault. */
   #takeMove(connection: Connection, key = connection.client.id): boolean {
     if (!(this.#hadAlternative ? this.#options.reachesPeer() : this.hasAlternative())) return false;
     if (isGateway(connection) || connection.socket === undefined || this.#sentAway.has(key)) return false;
@@ -127,7 +130,10 @@ export class HeldConnections {
     return true;
   }
 
-  /** Publishers try their other addresses before a message is refused: MQTT.js falls silent if it returns with one. */
+  /**
+   * Disconnects idle publishers so that they try another broker before any of their messages is refused. MQTT.js stops publishing if it
+   * comes back here with an unacknowledged message.
+   */
   #moveIdle(error: unknown): void {
     for (const each of this.connections()) {
       const isIdle = each.ackedMs !== undefined && !each.isCommandOnly && each.pendingPublishes === 0;

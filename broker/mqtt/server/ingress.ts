@@ -152,7 +152,7 @@ export class Ingress {
     const kind = parseMeshTopic(packet.topic)?.kind;
     if (record.receipt !== undefined) recorder.noteUnwritten(encodeRecord(record));
     if (packet.qos > 0 && !record.will) held.noteRefused(connection, packet, record.receipt?.receivedMs);
-    // Gateways get these by subscription, and a repeat is harmless.
+    // Deliver availability and health without storing them: gateways subscribe to them, and a later resend is harmless.
     if (held.isActive && (kind === 'availability' || kind === 'health'))
       this.#routeVolatile(volatileMessage(packet.topic, Buffer.from(packet.payload)));
   }
@@ -193,7 +193,10 @@ export class Ingress {
     else this.#takeDurable(connection, packet, isWill, done);
   }
 
-  /** Whether a QoS 0 message must be journalled to stay behind an earlier one: over links, or without ending its wait for a sync. */
+  /**
+   * Whether a QoS 0 message must go through the journal so as not to overtake an earlier message. That applies if other brokers want
+   * it, or if it can share the sync that the earlier message is waiting for.
+   */
   #mustFollow({ pendingPublishes }: Connection, { topic, payload }: IncomingPacket): boolean {
     const { mustFollow, isWantedElsewhere, sharedSync } = this.#options;
     return mustFollow(topic) || (pendingPublishes > 0 && (sharedSync?.mayJoin(payload) || isWantedElsewhere(topic)));
@@ -251,7 +254,7 @@ export class Ingress {
         };
         store.commitWith(record, committed, (error) => {
           if (!isReplay) store.state.feed.forgetBridged(packet.topic);
-          // The remote broker resends any other message, whose age is then unknown.
+          // Pass only QoS 0 messages to the rules. The remote broker resends the others, so they may be old readings.
           if (packet.qos === 0) recorder.noteUnwritten(encodeRecord(record));
           reject(error);
         });

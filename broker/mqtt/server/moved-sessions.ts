@@ -81,7 +81,8 @@ export class MovedSessions implements MoveStore {
     const records = chunksOf(ids, IDS_PER_RECORD);
     await Promise.all(records.map((some) => this.#store.commit({ kind: 'given', clientId, ids: some })));
     if (!this.#isOffered?.(clientId)) return;
-    // A group's message goes to only one of the two offline sessions, and this one would drop it if it came after the last page.
+    // Leave shared subscriptions now. A message for the group goes to either the old session or the new one, and would be lost if it
+    // reached the old one after its queue was handed over.
     const filters = [...(this.#sessionOf(clientId)?.subscriptions.keys() ?? [])].filter((each) =>
       each.startsWith('$share/'),
     );

@@ -2,9 +2,9 @@ import { hash } from 'node:crypto';
 import { type Clock, HOUR_MS } from '../../../core/time/index.ts';
 import type { Connection } from './connection.ts';
 
-/** Arrivals are thinned out at the limit, to at most `gapIdsMax` packet ids apart. All are forgotten `ms` after the last fault. */
+/** At `messagesMax`, only some arrival times are kept, at most `gapIdsMax` packet ids apart. All expire `ms` after the last fault. */
 const MEMORY = { messagesMax: 100_000, gapIdsMax: 256, ms: HOUR_MS };
-/** A client resends first [MQTT-4.6.0-1], so it has finished when its messages have been unknown for this long. */
+/** A client resends before it sends anything new [MQTT-4.6.0-1], so it is done once no message has been recognized for this long. */
 const UNKNOWN_MS = 10_000;
 /** A larger change of the wall clock is a correction, which also applies to earlier receive times. */
 const STEP_MS = 5_000;
@@ -61,13 +61,13 @@ export class Resends {
     return this.#arrivals.size > 0;
   }
 
-  /** Call while the fault lasts. */
+  /** Postpones the expiry of the arrival times. Call it regularly while the disk fault lasts. */
   keep(): void {
     this.#keptMs = this.#clock.monotonicMs();
     this.#followClock();
   }
 
-  /** Ignores a `sent` that `firstReceivedMs` has recognized. */
+  /** Records when a message arrived, unless `firstReceivedMs` has recognized it as a resend. */
   noteUnacknowledged(connection: Connection, sent: Sent, receivedMs: number): void {
     this.keep();
     if (sent.messageId === undefined || this.#recognized.has(sent)) return;
@@ -81,7 +81,7 @@ export class Resends {
     if (this.#arrivals.set(key, arrival).size > MEMORY.messagesMax) this.#thin();
   }
 
-  /** Undefined for a new message. Call it once for each packet. */
+  /** When a resent message first arrived; undefined for a new message. Call it once for each packet. */
   firstReceivedMs(connection: Connection, sent: Sent): number | undefined {
     const { messageId, dup } = sent;
     if (messageId === undefined || !(connection.mayResend || dup)) return undefined;
@@ -100,7 +100,7 @@ export class Resends {
     return atMs + this.#stepsMs;
   }
 
-  /** In a gap, the time is interpolated by packet id. */
+  /** Looks up a message's first arrival time. If `#thin` dropped it, the time is interpolated by packet id. */
   #find(connection: Connection, sent: Sent, id: number): number | undefined {
     const { client, number } = connection;
     const known = this.#arrivals.get(keyOf(connection, sent));
@@ -129,7 +129,7 @@ export class Resends {
     this.#onForgotten(before - arrivals.size);
   }
 
-  /** Unlinks it too, or a reference to it would keep all later ones in memory. */
+  /** Also clears the arrival's `next`, or a remaining reference to it would keep all later arrivals in memory. */
   #forget(arrival: Arrival): void {
     this.#arrivals.delete(arrival.key);
     arrival.next = undefined;

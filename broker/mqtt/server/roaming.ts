@@ -180,7 +180,7 @@ export class Roaming {
     await Promise.all([
       store.commit({ kind: 'session', clientId, username, isGateway: false }),
       isLatest && store.commit({ kind: 'expiry', clientId, expiry }),
-      // A migrating session is not evicted.
+      // Installing an empty image marks the session as migrating, which protects it from eviction.
       this.sessions.install(clientId, from, { subscriptions: [], incoming: [], inflight: [], known: [] }),
     ]);
     if (this.isClaimed(clientId)) return;

@@ -137,8 +137,8 @@ export class Subscriptions {
   }
 
   /**
-   * The stored subscriptions that will replace those of a session in memory. A change to them takes effect, but is not acknowledged.
-   * A gateway subscribes again on each connection.
+   * For a client with a temporary session in memory: the stored subscriptions that it gets back when the journal recovers. A change to
+   * one of them takes effect, but is not acknowledged. Gateways are exempt, since they subscribe on each connection.
    */
   #storedFor({ isCommandOnly, isResumed, expiryS, identity, client }: Connection) {
     const willResume = isCommandOnly && (isResumed || expiryS) && identity?.role !== 'gateway';
@@ -191,7 +191,7 @@ export class Subscriptions {
     const pending = this.#pendingOf(sender);
     const done: Promise<void> = Promise.all([pending.last, change]).then(() => {
       if (pending.last === done) this.#pending.delete(sender);
-      // The change may have been applied without a second copy.
+      // The change may not have been replicated, so close the connection instead of acknowledging it.
       if (connection.isCommandOnly && sender.isPersistent) connection.client.close();
       else if (connection.sender !== undefined) send();
     });
@@ -241,7 +241,7 @@ export class Subscriptions {
     return { filter, code, reason: "The account has used up its share of the broker's filters." };
   }
 
-  /** Filters end in many ways, so they are recounted at the limit instead of being released one by one. */
+  /** Charges one filter to the account's quota. Filters end in many ways, so they are recounted at the limit rather than released. */
   #takeShare(account: string): boolean {
     const { config, counters, store, messageRouter, clock } = this.#options;
     const { connectionsMax, subscriptionsPerClientMax } = config.limits;

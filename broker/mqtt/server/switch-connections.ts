@@ -28,7 +28,7 @@ const TICK_MS = 1_000;
 const SUBSCRIBE_MS = 10_000;
 /** A broker that is cut off cannot tell whether the others are down, so after this long a switch is sent to try them. */
 const CUT_OFF_MS = 30_000;
-/** A client that is back this soon after being sent away has no other broker. At the limit, all are forgotten. */
+/** A client that returns within `withinMs` of being sent away has no other broker. At `clientsMax`, the list of clients is cleared. */
 const RETURN = { withinMs: 300_000, clientsMax: 10_000 };
 /** A full disk still takes some small writes, so one success does not end the fault. */
 const FAULT_MS = 3_000;
@@ -39,7 +39,7 @@ const FAULT_MS = 3_000;
  */
 export class SwitchConnections {
   readonly #options: SwitchConnectionsOptions;
-  /** The latest list, which one packet limits. It outlives its sender, which disconnects while it drives no switch. */
+  /** The switches that the automations last registered; the packet size limits them. They are kept when the automations disconnect. */
   #switches: ListedSwitch[] = [];
   #automations: Connection[] = [];
   readonly #kept = new Map<Connection, { sinceMs: number; hasReturned: boolean }>();
@@ -70,7 +70,7 @@ export class SwitchConnections {
     connection.isReported =
       this.#isReporting && this.#switches.some(({ topic }) => permissions?.isDevice && permissions.mayRead(topic));
     if (this.#switches.length === 0 || !(this.#cannotWrite() || isDraining())) return false;
-    // A gateway reads the switches' confirmations.
+    // Without another broker, let a gateway in too, since it must read the switches' confirmations.
     if (identity?.role === 'gateway') return !hasAlternative();
     const mayBeSwitch =
       permissions?.isDevice || identity?.role === 'client' || (identity?.role === 'operator' && !client.clean);
@@ -205,7 +205,7 @@ export class SwitchConnections {
   }
 }
 
-/** Not the client id, which some clients choose again for each connection. */
+/** Identifies a client by address and login, since some clients choose a new client id for each connection. */
 function keyOf({ identity, address }: Connection): string {
   return `${address} ${identity?.username}`;
 }

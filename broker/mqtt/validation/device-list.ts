@@ -5,7 +5,7 @@ import { propertiesEnd } from '../../properties/index.ts';
  * all its readings. Journals and links cannot carry more than the packet limit, so a longer list is cut to the keys that matter.
  */
 
-/** How many times the packet limit a list may have as it arrives. */
+/** An incoming device list may be this many times the packet limit. */
 export const DEVICE_LIST_FACTOR = 8;
 /** Parsing costs most for each object and array, so a list that is denser than a real one is rejected first. */
 const BYTES_PER_CONTAINER_MIN = 32;

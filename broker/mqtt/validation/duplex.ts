@@ -56,7 +56,7 @@ const DISCONNECT_LINGER_MS = 30_000;
 const PACKETS_PER_TURN = 1_000;
 /** After a TCP read shorter than this, there is no need to yield to the event loop: Node moves on to the next socket anyway. */
 const SHORT_READ_BYTES = 32 * 1_024;
-/** A partial packet up to this size counts as part of its connection, so that an ordinary reading is never refused. */
+/** A partial packet up to this size is not charged to the memory quota, so that an ordinary reading is never refused. */
 const UNCHARGED_BYTES = 4 * 1_024;
 
 /**

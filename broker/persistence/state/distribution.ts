@@ -74,7 +74,7 @@ export class Distribution {
     const delivery = createDelivery(id, message, topic, qos);
     delivery.share = share;
     if (session.move !== undefined && !isNewToMove(session.move, delivery)) return;
-    // An origin that was unreachable during a migration sends its copy afterwards.
+    // Skip a duplicate: a broker that was unreachable during the migration may now send a message that came with the session.
     if (message.source !== undefined && session.queue.hasMigrated(delivery)) return;
     applied.dropped += session.queue.push(delivery);
     applied.woken.push(session);
