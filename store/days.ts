@@ -24,7 +24,7 @@ export function daysReader(engine: Engine, { database, group }: StoreProcessConf
       owners?.[partOf(measurement, tags.get(group?.placedBy ?? ''))] ?? [];
     const request = { database, measurement, isHashed: false, nowMs: clock.wallMs(), placement, ownersOf, ...rest };
     const days = { ...own, placement, ...(await engine.days.read(request)) };
-    // Replicas are compared day by day.
+    // Only a lone store adds up its days, since the replicas in a group must be compared day by day.
     return isSummed && own.members === 1 ? { ...days, summaries: sumBySite(days.summaries) } : days;
   };
 }

@@ -12,7 +12,7 @@ export interface ScrubberOptions {
   log: Pick<Logger, 'info' | 'warn' | 'error'>;
 }
 
-/** A turn each minute verifies about 750 MB a day. Beyond 22 GB they come faster, so that a pass takes a month, up to 10 MB/s. */
+/** One turn a minute verifies about 750 MB a day. Above 22 GB, turns come faster (up to 10 MB/s), so that a pass takes a month. */
 const TURN = { bytes: 512 * 1024, pauseMsMax: 60_000, pauseMsMin: 50 };
 const PASS_MS_MAX = 30 * 86_400_000;
 /** `whole` is the rollup checker's interval, so that both share a wakeup of the store's thread. */

@@ -92,7 +92,7 @@ export async function startStore(
     const startMs = clock.monotonicMs();
     if (startMs < summarizeAtMs) return;
     summarizeAtMs = Number.POSITIVE_INFINITY;
-    // A request that needs the summaries reports the error.
+    // Ignore a failure here: the next request that needs the summaries will report it.
     await days({}).catch(() => {});
     summarizeAtMs = startMs + (clock.monotonicMs() - startMs) / SUMMARIES.dutyCycle;
   });

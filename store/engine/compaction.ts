@@ -13,7 +13,7 @@ const MERGES = {
   past: { filesMin: 2, filesMax: 64, largestShareMax: 0.9, countedBytesMin: 0 },
   all: { filesMin: 2, filesMax: Number.POSITIVE_INFINITY, largestShareMax: 1, countedBytesMin: 0 },
 };
-/** A larger file is split in steps, from its end. Steps shrink with the free space, but each adds files. */
+/** A file above `bytesMax` is split in steps from its end. Less free space means smaller steps, up to `stepsMax`, as each adds files. */
 const SPLIT = { bytesMax: 32 * 1024 * 1024, stepsMax: 64 };
 /** The most rows in a merged file; larger merges are slow and gain nothing. */
 const ROWS_MAX = 64_000_000;
@@ -30,7 +30,7 @@ export interface Rewrite {
   inputs: readonly StoredFile[];
   /** The months of each output. Default: one output. */
   parts?: (readonly number[])[];
-  /** The chunks before this one stay in the only input. */
+  /** For a partial split of one file: the first chunk to move. Earlier chunks stay in that file. */
   firstChunk?: number;
 }
 
@@ -96,7 +96,8 @@ function longest(
       end++;
       bytes += Math.max(next.file.bytes, countedBytesMin);
       largest = Math.max(largest, next.file.bytes, countedBytesMin);
-      // The output takes the last generation, so another file of that generation would no longer be newer than the first inputs.
+      // Never end a merge between two files of one generation. The output takes that generation, so its older points would tie with
+      // those of the file left out.
       if (largest <= largestShareMax * bytes && files[end]?.generation !== next.generation) bestEnd = end;
     }
     if (bestEnd - start >= filesMin) return files.slice(start, bestEnd);

@@ -22,9 +22,9 @@ export interface CompactorOptions extends SealerOptions {
   compactor: JobRunner;
 }
 
-/** A file is rewritten once this share of it is gone. Otherwise one future point would keep a whole file. */
+/** A file is rewritten once this share of it is expired or deleted. Otherwise one point dated in the future would keep it all. */
 const GONE_SHARE_MIN = { usual: 0.5, onLowDisk: 0.05 };
-/** It is also rewritten under this many tombstones, since every read checks them. */
+/** A file is also rewritten once this many tombstones apply to it, since every read checks them. */
 const TOMBSTONES_MAX = 64;
 /** A rewrite holds its points twice for a while. On a low disk, it may take this share of the free space. */
 const FREE_SHARE_MAX = 1 / 8;
@@ -39,7 +39,7 @@ export class Compactor {
   readonly #closing = new AbortController();
   /** Serializes jobs that read or remove chunk files. */
   readonly #queue = serial();
-  /** False after a failure, since each further attempt would copy the same chunks again. */
+  /** Whether files may be split in steps. False once truncating one has failed, since each retry would copy the same chunks again. */
   #canShorten = true;
   #isTidyQueued = false;
   #heldUntilMs = Number.NEGATIVE_INFINITY;
@@ -79,7 +79,7 @@ export class Compactor {
       const before = new Set(this.#state.points.files);
       while (await this.#rewriteSome(true));
       for (const policy of this.#policies()) {
-        // The estimate misses a dropped series that shares its chunks.
+        // If any series was dropped, rewrite every file, since `#goneIn` misses a dropped series that shares chunks with others.
         const hasDropped = [...policy.measurements.values()].some((one) => one.seriesByKey.size < one.nextSeries);
         for (const { file, share, tombstones } of this.#goneIn(policy, false)) {
           const isStale = before.has(file) && (hasDropped || share > 0 || tombstones > 0);
@@ -194,7 +194,7 @@ export class Compactor {
     return hasWorked;
   }
 
-  /** Rejects with DISK_FULL instead of returning false if `isRequired`. */
+  /** Whether the disk has room for the rewrite. If not and `isRequired`, rejects with DISK_FULL. */
   async #fits(rewrite: Rewrite, isRequired: boolean): Promise<boolean> {
     const [bytes, freeBytes] = [bytesOf(rewrite), await this.#options.reserve.freeBytes()];
     if (bytes <= FREE_SHARE_MAX * freeBytes) return true;
@@ -262,7 +262,7 @@ export class Compactor {
     return result.files.reduce((sum, { rows }) => sum + rows, 0);
   }
 
-  /** A kill before this leaves the same points in two files of one generation, which reads and merges treat as one. */
+  /** Truncates a file whose last chunks were copied to new files. A crash before this leaves duplicates, which reads and merges drop. */
   #shorten({ file }: StoredFile, chunks: number): void {
     try {
       shortenChunkFile(file, chunks);

@@ -169,7 +169,7 @@ export class ColumnarEngine implements Engine {
 
   async move(request: MoveStepRequest): Promise<MoveStep> {
     const { points, catalogue } = this.#state;
-    // An earlier step that failed is in memory only, and would pass for done.
+    // Flush first if an earlier step failed to reach the log. Its result is only in memory, and a retry would take it for done.
     if (points.frozen.some(({ unloggedRewrites }) => unloggedRewrites > 0)) await this.#sealer.seal();
     while (this.#sealer.isFull) await this.#sealer.room();
     const database = catalogue.databases.get(request.database);

@@ -33,7 +33,7 @@ import type { Database, Field, Measurement, ScanRange, ScanRow, Series } from '.
 
 /** A step ends with the hour of this many rows. */
 const STEP_ROWS = 4_000;
-/** The same where nothing is written back. */
+/** Replaces STEP_ROWS for a step that deletes whole rows, and so has no surviving values to write back. */
 const WHOLE_STEP_ROWS = 16_000;
 /** A step searches this many rows for a selected value. */
 const SEARCH_ROWS = 250_000;

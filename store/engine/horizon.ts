@@ -15,7 +15,10 @@ export function isRollupPolicy({ name, isDefault }: PolicyRecord): boolean {
 export const isMinutes = ({ name, policy }: MeasurementRecord): boolean =>
   name === MEASUREMENTS.reading && policy.name === '1m';
 
-/** The readings from which a measurement's unwritten minutes are computed. It ignores `unwritten`, which a replayed log may not have yet. */
+/**
+ * The raw measurement from which minute rollups are computed where they are not stored. It does not consult `backlog.unwritten`, which
+ * may be incomplete while the log is replayed.
+ */
 export function readingsBehind(measurement: MeasurementRecord): MeasurementRecord | undefined {
   const { policies } = measurement.policy.database;
   if (!isMinutes(measurement) || !hasRollups(measurement.policy.database)) return undefined;
@@ -23,7 +26,7 @@ export function readingsBehind(measurement: MeasurementRecord): MeasurementRecor
   return undefined;
 }
 
-/** Records that rollups and readings differ where a policy's points may have expired, and returns that time. */
+/** Marks the span in which a policy's points may have expired as one where rollups may differ from readings, and returns it. */
 export function noteExpired(policy: PolicyRecord): Span {
   const { backlog } = policy.database;
   const span: Span = [ALL_TIME[0], Math.max(ALL_TIME[0], (backlog.time.nowMs ?? ALL_TIME[1]) - keepMsOf(policy))];

@@ -98,7 +98,7 @@ function* sizesOf(points: Points, parts: Part[]): Generator<number, undefined> {
   }
 }
 
-/** Whether one side fits in a step and is the smaller one. Reads no more of the larger side than that takes. */
+/** Compares two running counts: whether `one` ends below `other` and within STEP_VALUES. It reads only as far as needed. */
 function isSmaller(one: Iterable<number>, other: Iterator<number, undefined>): boolean {
   let otherSize: number | undefined = 0;
   for (const size of one) {
@@ -113,7 +113,7 @@ interface Removals {
   dropEmpty(measurement: MeasurementRecord, keys: string[]): void;
 }
 
-/** The active batch must be empty, so that the tombstones spare the copies. */
+/** The active batch must be empty, so that the tombstones for the originals do not also delete the copied points. */
 export function applyMove(
   { points, catalogue }: { points: Points; catalogue: Catalogue },
   database: DatabaseRecord,

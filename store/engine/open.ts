@@ -95,7 +95,7 @@ export async function openEngine(options: EngineOptions): Promise<Engine> {
     const damage = new Damage({ state, scrub, compactor, logLoss, nowNs: (policy) => expiry.nowNs(policy) });
     scrub.start();
     await replay({ state, compactor, log, expiry }, { position, logLoss });
-    // A lost record may have held rollups that a later one counts as written.
+    // Recompute all rollups after log damage: a lost record may have held rollups that a later record reports as written.
     if (logLoss.records > 0) for (const { backlog } of state.catalogue.databases.values()) backlog.add([ALL_TIME]);
     const { writeQueueBytesMax } = limits;
     const catalogueFile = places.catalogue;

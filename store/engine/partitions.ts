@@ -18,7 +18,7 @@ export class Partitions {
   readonly #fullEras: ReadonlySet<number>;
 
   constructor(files: readonly StoredFile[]) {
-    // Counted by era, since a chunk can span months: a count that a split changed could undo that split.
+    // Count rows by era, not by month. A chunk can span months, so a split would change monthly counts, and might then be undone.
     const rows = new Map<number, number>();
     for (const { eraRows } of files) for (const [era, count] of eraRows) rows.set(era, (rows.get(era) ?? 0) + count);
     const full = [...rows].filter(([, count]) => count >= ERA_ROWS_MIN).sort((a, b) => b[1] - a[1] || b[0] - a[0]);

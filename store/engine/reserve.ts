@@ -19,7 +19,7 @@ export class Reserve {
   readonly #directory: string;
   readonly #path: string;
   readonly #inTurn = serial();
-  /** Released, and not yet taken back. */
+  /** The bytes released from the reserve and not yet refilled. */
   #lentBytes = 0;
 
   constructor(directory: string) {
@@ -35,7 +35,7 @@ export class Reserve {
     return (await this.freeBytes()) < keepBytesFor();
   }
 
-  /** Releases as much as is missing to write `bytes` and record the change. */
+  /** Shrinks the reserve until the disk has room to write `bytes` and to log the change. */
   release(bytes = 0): Promise<void> {
     return this.#inTurn(async () => {
       const missing = Math.ceil(bytes) + WORKING_BYTES - (await this.freeBytes());
@@ -55,7 +55,7 @@ export class Reserve {
       this.#lentBytes = Math.max(0, Math.min(this.#lentBytes, wanted - size));
       // The margin avoids a rewrite each time that the log is trimmed.
       if (size > wanted + (free < keepBytesFor() ? min : max)) return truncate(this.#path, wanted);
-      // A low disk gives only the minimum and what was lent, in case the owner has to delete more.
+      // On a nearly full disk, refill only to the minimum size or by what was released, so that the owner can still delete more.
       const spare = free - (free < FREE_BYTES_MIN ? 2 * WORKING_BYTES : FREE_BYTES_MIN + 2 * min);
       const allowed = Math.max(free - keepBytesFor() - min, Math.min(spare, Math.max(min - size, this.#lentBytes)));
       for (let left = Math.min(wanted - size, allowed, Math.max(max, this.#lentBytes)); left >= MIB; left -= MIB) {

@@ -9,7 +9,7 @@ const NOTED_MAX = 1_024;
 
 /** The form stored in the log and the catalogue. */
 export interface StoredBacklog {
-  /** `stale` and `unwritten` together, so that 0.4.0, which knows neither, writes those minutes. */
+  /** The union of `stale` and `unwritten`. Release 0.4.0 reads only this field, and so writes the minute rollups of both. */
   spans: Span[];
   stale?: Span[];
   unwritten?: Span[];
@@ -26,7 +26,7 @@ export interface TakenBacklog {
   spans: Span[];
   /** The part of `spans` that concerns every series. */
   shared: Span[];
-  /** The rest concerns only these raw series, by id, each from its oldest late minute on. */
+  /** The rest of `spans` concerns only series with late readings. Maps each one's id to its oldest late minute. */
   lateFromMs: ReadonlyMap<number, number>;
 }
 
@@ -38,9 +38,9 @@ export class RollupBacklog {
   time: SiteTime = { disputedMs: 0 };
   hold: StoredBacklog['hold'];
   expiredBeforeMs = ALL_TIME[0];
-  /** The time whose minute rollups are computed from the readings unless stored. Those readings do not expire. */
+  /** The spans whose minute rollups may not be stored, and are computed from the readings on demand. Those readings must not expire. */
   unwritten: Span[] = [];
-  /** The time in which no run has found the rollups equal to the readings. It is left to the checker. */
+  /** The spans in which no rollup run has confirmed that the rollups equal the readings. The rollup checker verifies them. */
   unmatched: Record<RollupLevel, Span[]> = { '1m': [ALL_TIME], '1h': [ALL_TIME] };
   /** Counts renames and changes of policies, so that a run notices one. */
   edits = 0;
@@ -117,7 +117,10 @@ export class RollupBacklog {
     return taken;
   }
 
-  /** Late readings are known by their series, which a move changes. A run in progress may have passed the new name. */
+  /**
+   * Queues the pending spans again for all series, after readings moved to another device. Late readings are tracked by series id,
+   * which a move changes, and a run in progress may have handled the target device already.
+   */
   noteMove(): void {
     this.edits++;
     this.#fold();

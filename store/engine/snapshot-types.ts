@@ -1,6 +1,6 @@
 export interface FileFacts {
   id: number;
-  /** The summaries of past days are valid only while this stays the same. */
+  /** The file's modification time. Cached day summaries are valid only while it stays the same. */
   mtimeMs: number;
   /** False if chunks of unknown contents are lost. */
   isComplete: boolean;
@@ -14,7 +14,7 @@ export interface ListedFile extends FileFacts {
 }
 
 export interface Listing {
-  /** These two are gzipped, in Base64. */
+  /** `catalogue` and `days` are gzipped, in Base64. */
   catalogue: string;
   days?: string | undefined;
   files: ListedFile[];

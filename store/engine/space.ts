@@ -5,7 +5,7 @@ import type { StoreSpace } from './types.ts';
 
 /** On a low disk, the write-ahead log is flushed after growing this much, since chunk files are many times smaller. */
 const LOG_GROWTH_BYTES = 4 * 1024 * 1024;
-/** Minute rollups never take the last of the free space and the reserve. */
+/** Writing minute rollups always leaves this much of the free space and the reserve together. */
 const LAST_BYTES = 2 * 1024 * 1024;
 
 interface Parts {
@@ -48,7 +48,7 @@ export class Space implements StoreSpace {
     if (!(await reserve.isDiskLow())) return true;
     this.#reserveBytesMax = Math.max(this.#reserveBytesMax, await reserve.size());
     await this.prepareDeletion();
-    // The owner must still be able to delete, which rewrites files.
+    // Keep room to rewrite the largest file, so that the owner can still delete data.
     const fileBytesMax = state.points.files.reduce((max, { file }) => Math.max(max, file.bytes), 0);
     const keptBytes = Math.max(LAST_BYTES, Math.min(LAST_BYTES + fileBytesMax, this.#reserveBytesMax / 2));
     return (await reserve.freeBytes()) + (await reserve.size()) >= keptBytes;
@@ -67,7 +67,7 @@ export class Space implements StoreSpace {
     const { state, log, compactor, reserve } = this.#parts;
     await this.#flushLog();
     if (this.#isDeleting) {
-      // A deletion has many steps. Waiting for a pause rewrites each file once.
+      // Wait until the deletion's steps have paused, so that each file is rewritten once instead of after every step.
       this.#isDeleting = false;
       return this.onDeletion?.();
     }

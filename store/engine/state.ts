@@ -30,7 +30,7 @@ export const DEFAULT_POLICY = 'autogen';
 
 const NS_PER_MS = 1_000_000n;
 const ALL_NS = { fromNs: -(2n ** 63n), toNs: 2n ** 63n - 1n };
-/** A series is idle after a day without a point. They are counted hourly, from this share of the series limit. */
+/** A series is idle after a day without a point. Idle series are counted hourly, once `fromShare` of the series limit is in use. */
 const IDLE = { afterMs: 86_400_000, recountMs: 3_600_000, fromShare: 0.75 };
 
 type ExpiryTime = (policy: PolicyRecord) => bigint;
@@ -79,7 +79,10 @@ export class StoreState {
     this.#ingest(request, nowMs, { ...this.#unbounded, expiryNs: undefined, isInTurns: false, requiresUtf8: false });
   }
 
-  /** Passers-by keep their readings, but must not lock out new devices. Their series take memory, so at most the limit is exempt. */
+  /**
+   * Exempts idle series, such as those of passing Bluetooth devices, from the series limit, so that they do not lock out new devices.
+   * They still take memory, so at most `seriesMax` are exempt.
+   */
   #countIdle(nowMs: number): void {
     const { seriesMax } = this.#limits;
     if (this.catalogue.seriesCount < IDLE.fromShare * seriesMax) this.catalogue.idleSeries = 0;
@@ -180,7 +183,7 @@ export class StoreState {
         // Freezes first, so that no flush holds one of the tombstones without the rewritten points.
         if (change.rewrite !== undefined && this.points.active.tables.size > 0) this.freeze();
         this.#deleteRollups(database, change.measurement, range);
-        // A series of minutes lasts as long as its readings, which the rewrite may bring back.
+        // Handle minute rollups first, while their readings still keep their series alive: the rewrite may bring readings back.
         const all = measurementsOf(database, change.measurement);
         for (const measurement of new Set([...all.filter(isMinutes), ...all])) this.#deleteRange(measurement, range);
         for (const { policy, lines } of change.rewrite ?? []) {

@@ -289,6 +289,6 @@ export interface StoredWatch {
   state?: string | undefined;
   /** The store's number of lost parts at the last `take`. */
   lost?: number;
-  /** By policy, the first change that was taken although it was due to expire. */
+  /** By policy, the time of the earliest changed point that the watcher was given although it was already past its retention. */
   overdueMs?: Record<string, number>;
 }

@@ -77,7 +77,7 @@ function measurementView(record: MeasurementRecord, context: ViewContext): Measu
       oldestNs > range.fromNs ? { ...range, fromNs: oldestNs } : range,
     );
   };
-  // The cache of newest values follows only written points.
+  // Omit the cache of newest values, which does not include the rollups that are computed on demand.
   const { newest: _, ...rest } = stored;
   return { ...rest, stored, runs, page: (series, some, range) => pageOf(runs(series, range), some, range) };
 }

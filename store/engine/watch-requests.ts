@@ -32,7 +32,7 @@ export async function answerWatch({ tags, action, token, state }: WatchRequest, 
     else await host.change({ type: 'watched', database: name, tags, saved });
     return { changed: [] };
   }
-  // In a damaged store, only a query of the readings can warn of what is missing.
+  // In a damaged store, report everything as changed. The caller then queries the readings, and gets the warning about the loss.
   if (action === 'peek' && (watch === undefined || lost > 0 || watch.lost)) return { changed: [ALL_TIME] };
   watch ??= watches.put({ tags, changed: [ALL_TIME], lost });
   if (watch.lost !== lost) watches.invalidate([watch]);
@@ -56,8 +56,9 @@ const dueMsOf = (policy: PolicyRecord): number =>
   (policy.database.backlog.time.nowMs ?? ALL_TIME[0]) - keepMsOf(policy);
 
 /**
- * Ordinary expiry is no change: figures keep the precision of their readings. But a late point that only awaits its rollup hides
- * the coarser rollups after it, so that time changes again when the point expires.
+ * Expiry normally does not count as a change, so figures computed from raw readings keep their precision. The exception is a point that
+ * arrived already past its retention. Until it expires, it hides the coarser rollups after it, so that span is then marked as changed
+ * again.
  */
 function followExpiry(watch: Watch, host: Host): void {
   const overdueMs: Record<string, number> = {};

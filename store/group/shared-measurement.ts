@@ -229,7 +229,7 @@ export class SharedMeasurement implements RemoteMeasurement {
     const { parts, idsOf } = this.#loaded;
     const { order, isUnited } = this.#reading.sourcesOf(parts[series] as number);
     const has = (member: number): boolean => (idsOf.get(member)?.[series] ?? NONE) !== NONE;
-    // Repair skips the sensor list, so a member that was offline may lack the newest.
+    // Read the sensor list from all members: repair skips it, so a member that was offline may lack the newest version.
     if (isUnited || this.name === MEASUREMENTS.sensors) return order.filter(has);
     const first = order.find(has);
     return first === undefined ? [] : [first];

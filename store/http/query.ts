@@ -54,7 +54,7 @@ export function queryRoutes(app: FastifyInstance, deps: StoreAppDeps): void {
         policy: parameters.get('rp') || undefined,
         isOwn: parameters.get('own') === 'true',
         allowsParts: parameters.get('partial') === 'true',
-        // Lattice's own client sends no User-Agent, and that of 0.4.0 does not know the views.
+        // Without a User-Agent, this may be Lattice's own repair, which in release 0.4.0 would copy views as if they were stored data.
         mayCopy: request.headers['user-agent'] === undefined,
         encoder: encoderFor(request, parameters),
         running,

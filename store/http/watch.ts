@@ -22,7 +22,7 @@ export function watchRoute(app: FastifyInstance, { engine, authenticator, shared
     const asked = tryParseJson(String(request.body), watchRequestSchema);
     if (asked === undefined) return sendError(reply, 400, 'invalid watch request');
     const member = asked.action === 'peek' ? await shared?.group.memberFor(asked.tags.device) : undefined;
-    // In the same tick as the `take`.
+    // Read the end in the same tick as the `take`, so that no write can come between them.
     const endMs = asked.action === 'take' ? endMsOf(engine, asked) : undefined;
     return { ...(await engine.watch(asked)), member, endMs };
   });

@@ -25,7 +25,7 @@ export interface QueryContext {
   accounts: readonly Pick<Account, 'username' | 'role'>[];
   /** For a user with a scope: the visible part of a measurement, if any. */
   narrow?: ((measurement: Measurement) => Measurement[]) | undefined;
-  /** The same for the sensors of a view. */
+  /** For a user with a scope: whether a view may show this device or metric. */
   sees?: ((site: string, device: string, metric?: string) => boolean) | undefined;
   /** Whether the client may be a repair, which copies each measurement that a plain SHOW MEASUREMENTS lists. */
   mayCopy?: boolean;

@@ -57,7 +57,7 @@ const fieldsOf = (metric: string): string[] =>
 
 /** A query reaches points only through `series()`, on this store and on the others of a group. */
 function withSeries(measurement: Measurement, series: readonly Series[], notes: string[]): Measurement {
-  // A damage report may name any series.
+  // Replace the damage warnings with a generic one, since they may name series outside the user's scope.
   const warnings: Measurement['warnings'] = (...asked) =>
     measurement.warnings?.(...asked).length ? [...notes, 'the store is damaged, so points may be missing'] : notes;
   return new Proxy(measurement, {
@@ -68,7 +68,7 @@ function withSeries(measurement: Measurement, series: readonly Series[], notes: 
   });
 }
 
-/** Every field or tag that the statement reads. All devices share one list of fields, so it must name them. */
+/** Every field or tag that the statement reads. It must name them, since a wildcard would reveal the fields of hidden devices. */
 function namesIn(statement: Statement, allowed: string[]): string[] {
   if (readsOnlyViews(statement)) return [];
   if (!STATEMENTS.test(statement.type)) refuse('this statement covers all of them');
@@ -83,7 +83,7 @@ function namesIn(statement: Statement, allowed: string[]): string[] {
   return [...selected, statement.where].flatMap((expr) => refsOf(expr).map(({ name }) => name)).concat(inner);
 }
 
-/** A view's fields are the same for everyone. */
+/** Whether a statement reads only views. Their fields are fixed, so listing them reveals nothing about hidden devices. */
 function readsOnlyViews(statement: Statement): boolean {
   if (!('sources' in statement) || !/^(?:select|show)/.test(statement.type) || statement.sources.length === 0)
     return false;

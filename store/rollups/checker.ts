@@ -57,7 +57,7 @@ export class RollupChecker {
     }
   }
 
-  /** Chooses the coarsest level for each piece. Otherwise an import's minutes would delay its hours, which long queries need. */
+  /** Checks hourly rollups before minute rollups. Otherwise an import's many minutes would delay its hours, which long queries need. */
   async #check(source: Measurement): Promise<void> {
     const always = [Number.NEGATIVE_INFINITY, Number.POSITIVE_INFINITY] as [number, number];
     const failed = new Set<Rollup['level']>();

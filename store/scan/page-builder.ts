@@ -6,7 +6,7 @@ const MINUTE_NS = 60_000 * NS_PER_MS;
 /** A page ends after about this many stored rows, which take some 10 ms to read. */
 const ROWS_READ_MAX = 262_144;
 
-/** The page being built, row after row. Pages share it, since each is built without a pause. */
+/** The buffer for the page being built, row after row. All pages share it, which is safe because each is built synchronously. */
 const cells = new Float64Array(2 * SCAN_VALUES_MAX);
 
 type Values = Float64Array | undefined;

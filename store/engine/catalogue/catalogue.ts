@@ -205,7 +205,7 @@ export class Catalogue {
   addField(measurement: MeasurementRecord, name: string, type: FieldType): Field {
     const known = measurement.fields.get(name);
     if (known !== undefined) measurement.layouts.clear();
-    // Booleans have no rollups, and need them as floats.
+    // Booleans have no rollups, so queue the whole history for rollup when a boolean field becomes a float.
     if (known?.type === 'boolean') measurement.policy.database.backlog.add([ALL_TIME]);
     const field: Field = { id: known?.id ?? measurement.fields.size, name, type };
     measurement.fields.set(name, field);

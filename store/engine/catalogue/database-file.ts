@@ -68,7 +68,7 @@ const SCHEMA = `
   CREATE TABLE state(name TEXT PRIMARY KEY, value INTEGER NOT NULL) STRICT, WITHOUT ROWID;
   ${ROLLUP_TABLE}
 `;
-/** Format 1 had no rollups. 3 has the tables of 2, and announces short minute rollups and more encodings of columns. */
+/** Format 1 had no rollups. Format 3 has the tables of format 2, but its data may use shortened minute rollups and newer encodings. */
 const FORM = 3;
 const USER_VERSION_OFFSET = 60;
 const SQLITE_IOERR_SHMSIZE = 4874;

@@ -57,7 +57,7 @@ export class Watches {
     this.#bySeries = new WeakMap();
   }
 
-  /** This is a hot path. The store's own rollups say nothing new. */
+  /** Records a written reading as a change; this is a hot path. Rollups that the store writes itself are ignored. */
   noteWrite(series: SeriesRecord, era: number, offsetNs: number): void {
     if (this.#byDevice.size === 0) return;
     const { name, policy } = series.measurement;

@@ -7,7 +7,7 @@ import { besideOf, tryRead, tryWrite } from './index-copy.ts';
 /** For each `measurement:field` of a chunk file, the inclusive ranges of series ids that may have a value. */
 export type FieldIndex = Record<string, [first: number, last: number][]>;
 
-/** Beyond this, a field's last range widens. */
+/** The most id ranges for one field. Further series are covered by widening the last range. */
 const RANGES_MAX = 64;
 const loaded = new WeakMap<ChunkFile, FieldIndex | undefined>();
 
@@ -32,7 +32,7 @@ export function writeFieldIndex(file: ChunkFile, index: FieldIndex): void {
   if (!readFieldIndex(file)) tryWrite(besideOf(file.path, 'fields'), `${checksumOf(file, text)}\n${text}`);
 }
 
-/** Undefined if it is missing, damaged or that of another file. */
+/** Undefined if the index is missing, is damaged or belongs to another chunk file. */
 export function readFieldIndex(file: ChunkFile): FieldIndex | undefined {
   const [checksum, text = ''] = String(tryRead(besideOf(file.path, 'fields'))).split('\n');
   loaded.delete(file);

@@ -5,8 +5,8 @@ import { encodeFooter, HEADER_BYTES } from './frame.ts';
 import { syncIndexCopy } from './index-copy.ts';
 
 /**
- * Cuts a file down to its first `count` chunks; reopen it afterwards. The shorter index is appended first, so that nothing refers
- * to the chunks that its second copy overwrites. A torn append leaves all chunks and the old index, from which the file opens whole.
+ * Cuts a file down to its first `count` chunks; reopen it afterwards. The new index is written twice: first at the end of the file, and
+ * then over the dropped chunks, to which nothing refers by then. After a crash in the first write, the old index still works.
  */
 export function shortenChunkFile({ path, entries, bytes }: ChunkFile, count: number): void {
   const index = entries.bytes.subarray(0, count * HEADER_BYTES);
@@ -23,7 +23,7 @@ export function shortenChunkFile({ path, entries, bytes }: ChunkFile, count: num
     try {
       writeTail(bytes);
     } catch (error) {
-      // Repairing a torn append would rewrite the whole file, on a disk that is probably full.
+      // Undo the partial append now. Repairing it later would rewrite the whole file, on a disk that is probably full.
       ftruncateSync(file, bytes);
       throw error;
     }

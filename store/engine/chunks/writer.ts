@@ -149,7 +149,7 @@ export class ChunkFileWriter {
       else if (time > lastNs) lastNs = time;
     }
     this.#section.reset();
-    // A run has the columns of every series that shared its chunk, and would pass them on with each merge.
+    // Drop empty columns. A series inherits them from others in its old chunk, and they would spread further with each merge.
     const columns = this.#columns.map((one) => (one?.values.subarray(0, rows).every(Number.isNaN) ? undefined : one));
     writeChunk(this.#section, { rows, series: this.#series, counts: this.#counts, timesNs: times, columns });
     const payload = this.#section.bytes;

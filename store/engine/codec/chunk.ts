@@ -12,7 +12,7 @@ import { SectionReader, type SectionWriter } from './words.ts';
  *   per column  u32 x 2: field id, byte length; then the column
  */
 const UNIT_EXPONENTS = [9, 6, 3];
-/** Most readings have no more fields than this. Rollups have many more, of which a query decodes few. */
+/** A chunk's memory estimate includes this many columns before any is decoded. Most queries decode no more. */
 const RESERVED_COLUMNS = 4;
 
 /** Rows sorted by series and time. */
@@ -80,7 +80,7 @@ export class Chunk {
     const firsts = new Float64Array(seriesCount);
     unpackIntegers(from, firsts, seriesCount);
     this.timesNs = new Float64Array(rows);
-    // Each step is read before a timestamp overwrites it.
+    // The time deltas are unpacked into the timestamps' own array. That is safe, as each is read before it is overwritten.
     const steps = this.timesNs.subarray(seriesCount);
     if (steps.length > 0) unpackIntegers(from, steps, steps.length);
     this.#starts = new Uint32Array(seriesCount + 1);

@@ -109,7 +109,7 @@ export class Damage implements StoreDamage {
     return { loss, chunks };
   }
 
-  /** A loss may include readings, or the figures that were computed from them. */
+  /** Has every meter's consumption recomputed, since the lost points may be its readings or its stored figures. */
   #invalidateWatches(): Promise<void> {
     for (const { watches } of this.#parts.state.catalogue.databases.values()) watches.invalidate();
     return this.#parts.compactor.sealer.seal();

@@ -19,7 +19,7 @@ const EARLIEST_NS = -(2n ** 63n);
 const TURN_ROWS = 65_536;
 /** Looking up a series costs about as much as reading this many rows. */
 const SERIES_ROWS = 64;
-/** A restart repeats at most this much reading. */
+/** The summaries are saved once this many rows have been scanned, which limits the work that a restart repeats. */
 const UNSAVED_ROWS_MAX = 200_000;
 const ID_RANGES_MAX = 16;
 
@@ -111,7 +111,7 @@ export class DaySummaries {
     const [versions, placed] = [dayVersions(this.#state.points, measurement, ...days), crc32(placement)];
     const all = versions.size > 0 ? [...measurement.seriesByKey.values()] : [];
     const keys = nameSums(all.map(({ id, key }) => [id, key]));
-    // Counts outlive a device's rename.
+    // Summaries without hashes depend only on each series' site and owners, so renaming a device does not invalidate them.
     const places = nameSums(all.map((series) => [series.id, `${series.tags.get('site')}/${ownersOf(series)}`]));
     const names = nameSums([...measurement.fields].map(([name, { id }]) => [id, name]));
     const of = (day: number, { ids, fields, isHashed }: Entry): number => {
@@ -159,7 +159,7 @@ export class DaySummaries {
     }
   }
 
-  /** Gzip adds a checksum. */
+  /** Saves the summaries with gzip, whose checksum reveals a damaged file. */
   async #save(): Promise<void> {
     if (this.#unsavedRows < UNSAVED_ROWS_MAX) return;
     this.#unsavedRows = 0;
@@ -167,7 +167,7 @@ export class DaySummaries {
   }
 }
 
-/** The summary for a series' points, which also notes its id. Ids must ascend. */
+/** Finds or creates the summary that a series counts towards, and adds the series to `ids`. Call it in ascending order of id. */
 function summaryIn(
   { ids, summaries }: Entry,
   id: number,

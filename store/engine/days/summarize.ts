@@ -33,7 +33,7 @@ function hashOf({ timesNs, from, to }: Run, { values, texts, wide }: Column, see
     if (Number.isNaN(value)) continue;
     if (texts) ofTexts[value] ??= crc32(texts[value] as string);
     pair[0] = timesNs[at] as number;
-    // A copy through JSON turns -0 into 0.
+    // Hash -0 as 0, since a replica that was copied through JSON has 0 there.
     pair[1] = (texts ? ofTexts[value] : wide?.has(at) ? crc32(`${wide.get(at)}`) : value) || 0;
     let hash = seed | 0;
     for (let word = 0; word < 4; word++) {

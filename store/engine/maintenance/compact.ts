@@ -51,7 +51,7 @@ function writeMeasurement(
   files: readonly { file: ChunkFile; generation: number }[],
 ): void {
   const cache = new ChunkCache(CACHE_BYTES);
-  // Only a chunk that the next series shares is read again. Any other would outlive the young generation for nothing.
+  // Cache only chunks with several series. The others are read once, and keeping them would only add garbage collection work.
   const read: ChunkCache['read'] = (file, at) =>
     file.entries.firstSeries(at) === file.entries.lastSeries(at) ? file.read(at) : cache.read(file, at);
   const eras = new Set(files.flatMap(({ file }) => file.groups(id).map((group) => group.era)));

@@ -32,7 +32,7 @@ export interface CompactJob {
   places: Places;
   /** Without `months`, an output takes all points. */
   outputs: { id: number; months: readonly number[] | undefined }[];
-  /** The chunks before this one stay in the only input. */
+  /** For a partial split of one file: the first chunk to move. Earlier chunks stay in that file. */
   firstChunk?: number | undefined;
   /** The files to merge, oldest writes first. */
   inputs: { id: number; generation: number }[];

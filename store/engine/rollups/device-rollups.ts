@@ -35,7 +35,7 @@ const GROUPED_BY = ['device', 'site'];
 /** Matches a series key with only the device and site tags, as gateways write it. */
 const GATEWAY_KEY = /^reading,device=[\w.-]+,site=[\w.-]+$/;
 
-/** A level stands for its stored rollups; `view` also has the unwritten minutes. */
+/** What to read: the readings, a level's stored rollups, or (`view`) the minute rollups including those computed on demand. */
 type Source = 'raw' | 'view' | RollupLevel;
 
 /** One device's rollups to write, as line protocol with ms timestamps. */
@@ -68,7 +68,7 @@ export interface RollupRules {
 export class DeviceRollups {
   /** Maps a device's rollup series key to its raw series keys. */
   readonly #devices = new Map<string, string[]>();
-  /** The metrics known to have their fields among the minutes, which the view needs. */
+  /** The metrics whose rollup fields are known to exist in the `1m` measurement. Computing minutes on demand needs those fields. */
   readonly #declared = new WeakMap<Measurement['fields'], Set<string>>();
   readonly #labels = new Map<string, string[]>();
   readonly #database: Database;
@@ -84,7 +84,7 @@ export class DeviceRollups {
       const [device, { key }] = [rollupKey(series), series];
       if (!this.#devices.get(device)?.push(key)) this.#devices.set(device, [key]);
     }
-    // Of values with the same time, the last is that of the last key.
+    // Sort a device's series by key, so that the last key wins when several have a value with the same timestamp.
     for (const keys of this.#devices.values()) if (keys.length > 1) keys.sort(compareBytes);
     for (const level of ROLLUP_LEVELS)
       for (const { key } of this.#measurement(level)?.series() ?? []) getOrCreate(this.#devices, key, () => []);
@@ -150,7 +150,7 @@ export class DeviceRollups {
     return update;
   }
 
-  /** Fast path: the hours straight from the readings, if none of their minutes is stored or has to be. */
+  /** Fast path: computes hourly rollups straight from the readings, if no minute rollup in the span is stored or has to be. */
   #hoursAlone(device: string, span: Span): Buckets | undefined {
     const [home] = this.#series('1m', device);
     if (home === undefined || span[0] < this.#rules.writtenBeforeMs || this.#isMerged(device)) return undefined;
@@ -260,7 +260,10 @@ export function rollupKey(series: Series): string {
   return MEASUREMENTS.reading + kept.join('');
 }
 
-/** A minute of several values can be larger than they are. If it waited, a shorter retention could take space. */
+/**
+ * Whether to store a minute rollup now rather than when its readings expire. A rollup of several readings can be larger than those
+ * readings, so postponing it could make a shorter retention use more disk space.
+ */
 const isWorthWriting = ({ sum, count, minutes }: Summary): boolean => count > minutes || !Number.isFinite(sum);
 
 function fieldsOf(labels: readonly string[], { sum, count, min, max, last }: Summary, mayBeShort: boolean): string {

@@ -49,7 +49,7 @@ export function* completed(runs: Iterable<Run>, fields: Fields): Generator<Run> 
   }
 }
 
-/** A device's stored minutes and, between them, those that its readings in the `unwritten` spans give. */
+/** A device's stored minute rollups. Within the `unwritten` spans, the missing ones are computed from its readings. */
 export function* withUnwritten(
   stored: Iterable<Run>,
   { fields, raw, key, unwritten }: { fields: Fields; raw: Measurement; key: string; unwritten: readonly Span[] },

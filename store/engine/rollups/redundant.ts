@@ -10,8 +10,9 @@ import { runsIn } from './summaries.ts';
 export type IsRedundant = (series: Series, line: ParsedLine, timeNs: bigint) => boolean;
 
 /**
- * Detects written minutes that the readings give anyway, so that a copy of a store is no larger than the original. It is valid for
- * one slice of a request, which must store all other lines. An hour with a stored minute takes every line.
+ * Returns a test for incoming minute rollups that can be computed from the readings and need not be stored, so that a copy of a store
+ * is no larger than the original. It is valid for one slice of a request, which must store all other lines. Nothing is skipped in an
+ * hour that already has a stored minute.
  */
 export function redundantIn(minutes: Measurement): IsRedundant {
   const hours = new Map<string, Run[]>();

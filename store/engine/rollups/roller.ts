@@ -28,7 +28,7 @@ const REST_MS = 10_000;
 /** Time and output budget between yields to other requests. */
 const TURN_MS = 10;
 const TURN_CHARACTERS = 64 * 1024;
-/** Unwritten minutes are written in steps of this length, each of which lets its readings expire. */
+/** Postponed minute rollups are written for this much time in each step, after which that time's readings may expire. */
 const STEP_MS = 4 * DAY_MS;
 const HOLD_MS = HOUR_MS;
 /** The longest that a forward clock jump is distrusted when raw readings are kept forever, so that rollups do not expire early. */
@@ -77,7 +77,7 @@ export class Roller {
     return this.#inTurn(() => this.#run(request, reportedAtMs, progress));
   }
 
-  /** Writes all unwritten minutes, and then makes a change that separates them from their readings. */
+  /** Writes all postponed minute rollups, and then runs `change`, after which they could no longer be computed from the readings. */
   detach(change: () => Promise<void>): Promise<void> {
     return this.#inTurn(async () => {
       await this.#writeMinutes(() => ALL_TIME[1], { minutes: 0, hours: 0 });
@@ -241,7 +241,7 @@ export class Roller {
       updates.flatMap(({ unmatched }) => unmatched[level]),
     );
     backlog.unmatch('1m', minutes);
-    // Hours are computed from those minutes.
+    // Hourly rollups are computed from minute rollups, so a mismatch in a minute also affects its hour.
     backlog.unmatch('1h', minutes.concat(hours));
   }
 

@@ -29,7 +29,7 @@ export interface MetricSource {
 
 export const isMetric = ({ name, type }: Field): boolean => (type === 'float' || type === 'integer') && name !== 'seq';
 
-/** Line protocol has no infinity, and a sum that overflows must not stop retention. */
+/** Clamps to a finite number. Line protocol has no infinity, and a rollup that cannot be written would block retention. */
 export const finite = (value: number): number => Math.max(-Number.MAX_VALUE, Math.min(Number.MAX_VALUE, value || 0));
 
 /** Whether a metric has all its rollup fields, with the types that the store writes. */
@@ -63,7 +63,7 @@ export function runsIn(measurement: Measurement, series: Series, [fromMs, toMs]:
   return measurement.runs(series, range);
 }
 
-/** Chunks hold series by id, so in any other order a large fleet has a chunk decoded for each series. */
+/** Sorts series by id, as chunks store them. In any other order, a large fleet's chunks would be decoded again for each series. */
 export function inStoredOrder(series: readonly Series[] = []): Series[] {
   return series.toSorted((a, b) => a.id - b.id);
 }

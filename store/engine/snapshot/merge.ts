@@ -28,7 +28,7 @@ export async function mergeStore(
     for (const { name, durationNs, isDefault } of policies)
       if (isNew || !home(name)) await into.createPolicy(database, name, { durationNs, isDefault: isNew && isDefault });
     for (const policy of policies) {
-      // Members expire points at different times; one that awaits its rollup must not be refused.
+      // Suspend retention while copying: the other member may still hold overdue points that await their rollup.
       const durationNs = home(policy.name)?.durationNs;
       if (durationNs) await into.alterPolicy(database, policy.name, { durationNs: 0n });
       for (const { name } of home(policy.name)?.measurements() ?? [])

@@ -25,12 +25,13 @@ export function snapshotSource(points: Points, compactor: Compactor, cataloguePa
   return {
     async list(): Promise<Listing> {
       const [image, files, unflushed] = await compactor.holdFiles(HOLD_MS, async () => {
-        // Follows the merges, which drop values that a deletion has moved to the log. A failing disk's files are still worth saving.
+        // Flush after the merges, which may drop values that survive a deletion only in the log. If the flush fails, go on: a failing
+        // disk's files are still worth saving.
         const failure = await compactor.sealer.sealForCopy().then(() => undefined, messageOf);
         const key = keyFor(cataloguePath);
         const found = key ? readImage(cataloguePath, key) : readCopy(cataloguePath);
         if (found === undefined) throw new LatticeError('DISK_FAILED', `${cataloguePath} has no intact copy.`);
-        // The image may list the files of a flush that has not reported back. A store removes unlisted files at its start.
+        // Wait for a flush in progress, whose files the catalogue's copy may already list. Extra files are removed when a store starts.
         await compactor.sealer.flushed();
         const listed: ListedFile[] = [];
         for (const { file } of points.files) listed.push(await setImmediate(describe(file)));
@@ -58,7 +59,7 @@ export function snapshotSource(points: Points, compactor: Compactor, cataloguePa
 }
 
 function describe({ id, path, entries, isComplete }: ChunkFile): ListedFile {
-  // An id repeats in other stores and after a restore, and a split shortens a file in place.
+  // The id alone does not identify the contents: ids repeat in other stores and after a restore, and a split truncates a file.
   const { ino, mtimeMs = 0 } = statSync(path, { throwIfNoEntry: false }) ?? {};
   const identity = [id, ino, mtimeMs, hash('sha256', entries.bytes)];
   const pieces: ListedFile['pieces'] = [];

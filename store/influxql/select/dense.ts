@@ -70,7 +70,7 @@ function axisOf(options: Options) {
     for (let atNs = first * grid.lengthNs + grid.offsetNs; atNs <= range.toNs; atNs += grid.lengthNs) starts.push(atNs);
     return { grid, range, shift };
   });
-  // influxd fills windows by a rule of its own at a change of the zone's offset.
+  // Use the general path to fill windows across a daylight saving change, where influxd has a special rule.
   if (grids === undefined || (grids.length > 1 && options.fill !== 'none')) return undefined;
   return { starts, grids, shape: shapeOf(options), empty: (): number[] => Array(starts.length).fill(Number.NaN) };
 }
@@ -86,7 +86,7 @@ function planCalls(
 ): Compute | undefined {
   if (calls.length === 0 || beside.length > 0 || shapeOf(options) !== axis.shape) return undefined;
   if (options.groupBy.length > options.dimensions.length) return undefined;
-  // A rate qualifies if it cannot read the window before the range.
+  // A derivative can use this path only if it has no access to the window before the range, which is not computed here.
   const hasRates = options.fill === 'none' && options.fromNs === run.fromNs;
   const aggregates = calls.map((call) =>
     hasRates && call.name.endsWith('derivative') ? (call.args[0] as CallExpr) : call,

@@ -123,7 +123,7 @@ async function gridsOf(
   range: FoldRange,
 ): Promise<GridRange[] | undefined> {
   if (interval !== undefined && computedOf(measurement) && (timeZone !== undefined || !isExact(interval))) {
-    // A view cannot fall back on rows, since they may have expired.
+    // A view must get grids even for irregular windows. It cannot fall back on raw rows, which may have expired.
     const fromNs = range.fromNs <= TIME_MIN_NS ? 0n : range.fromNs;
     return zonedGrids(interval, timeZone ?? 'UTC', { ...range, fromNs }, true);
   }

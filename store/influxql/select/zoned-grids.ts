@@ -14,8 +14,8 @@ const DAYS_MAX = 40_000n;
 const known = new WeakMap<Grid, Map<string, GridRange[] | undefined>>();
 
 /**
- * Splits a range at windows that a DST change resizes, so that each part is a uniform grid and can use columns and rollups.
- * Undefined if windows are too many or overlap. With `takesOdd`, a window that fits no grid is a part without one.
+ * Splits a range at windows that a DST change resizes, so that each part is a uniform grid and can use columns and rollups. Undefined
+ * if windows are too many or overlap. With `takesOdd`, a window that fits no grid becomes its own part, with no `grid`.
  */
 export function zonedGrids(
   interval: Grid,

@@ -19,7 +19,7 @@ const ROLLED_UP: ReadonlySet<string> = new Set(['count', 'sum', 'mean', 'spread'
 const ROLLED_UP_BY_TIME: ReadonlySet<string> = new Set([...ROLLED_UP, 'min', 'max', 'last']);
 /** The shortest time span read from rollups; for shorter ones, raw readings are just as fast. */
 const SPAN_NS_MIN = 1_800_000_000_000n;
-/** The shortest window that is worth splitting where it starts inside a bucket, as a day at UTC+05:30 does. */
+/** Windows at least this long use rollups even if they start inside a rollup's bucket, as a day at UTC+05:30 does. */
 const WINDOW_NS_MIN = 86_400_000_000_000n;
 const NS_PER_MS = 1_000_000n;
 
@@ -45,7 +45,7 @@ export function partsOf(
   return parts;
 }
 
-/** The hours whose rollups match the readings, so that none of those has expired. */
+/** The hours whose rollups are known to match the readings, which shows that no reading in them has expired. */
 export function matchedHours(measurement: Measurement): Span[] {
   return (
     measurement

@@ -37,7 +37,7 @@ export function measurementAt(home: Database, level: Level, name: string): Measu
   return (level === 'raw' ? home.defaultPolicy : home.policy(level))?.measurement(name);
 }
 
-/** By site. */
+/** Each site's sensor list, by the site's name. */
 export async function listsOf(context: ViewContext): Promise<Map<string, SensorList>> {
   const [lists, measurement] = [new Map(), measurementAt(context.home, 'raw', MEASUREMENTS.sensors)];
   for (const series of measurement?.series() ?? []) {

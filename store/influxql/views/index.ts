@@ -30,7 +30,7 @@ export async function openViews(
     const isCopy = isList && context.mayCopy && statement.sources.length + statement.rows.limit === 0;
     if (isCopy || (isList && !measurementAt(home, 'raw', MEASUREMENTS.sensors))) continue;
     const own = { ...context, home, warnings: new Set<string>(), devices: new Map(), hasCalls: hasCalls(statement) };
-    // SHOW MEASUREMENTS lists those that have any series.
+    // A plain SHOW MEASUREMENTS lists only measurements with a series, so give the view a placeholder.
     const series =
       isList && !statement.where ? [{ id: 0, key: name, tags: new Map() }] : await seriesIn(name, own, reader);
     views.set(database, [...opened, viewOf(name, series, own)]);
@@ -69,7 +69,7 @@ function viewOf(name: string, series: Series[], context: ViewContext): View {
     runs: () => [],
     warnings(range) {
       const levels = (['raw', ...ROLLUP_LEVELS] as const).map((level) => measurementAt(context.home, level, source));
-      // A damage report may name series outside the user's scope.
+      // Give only a generic warning, since a damage report may name series outside the user's scope.
       const isDamaged = levels.some((one) => one?.warnings?.(range).length);
       return [...context.warnings, ...(isDamaged ? ['the store is damaged, so points may be missing'] : [])];
     },

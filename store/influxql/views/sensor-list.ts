@@ -17,7 +17,7 @@ export interface Facts
   /** A value in `unit` is `stored × scale + shift`. */
   scale: number;
   shift: number;
-  /** Earlier readings have another unit. */
+  /** When the sensor began to report in its present unit. */
   startNs: bigint;
   /** The times at which a counter had another scale. */
   rescaled: Span[];
@@ -36,10 +36,10 @@ const COLUMNS = 'device metric label location title quantity held live start sym
 const PLAIN_QUANTITY = /^(?:temperature|humidity|co2|moisture|power)$/;
 const spansSchema = z.array(z.tuple([z.number(), z.number()])).catch([]);
 
-/** The facts that follow from a sensor's names. */
+/** Default facts for a sensor, derived from its device and metric names alone. */
 export function plainFacts(site: string, device: string, metric: string): Facts {
   const quantity = PLAIN_QUANTITY.test(metric) ? metric : '-';
-  // A battery may be in percent or in volts.
+  // Assume no unit for `battery`, which may be in percent or in volts.
   const unit = metric === 'battery' ? '' : (metricOf(metric)?.symbol ?? '');
   const names = { site, device, metric, label: device, location: '-', title: metric, quantity, unit };
   return { ...names, isState: false, isLive: false, scale: 1, shift: 0, startNs: TIME_MIN_NS, rescaled: [] };
@@ -55,7 +55,7 @@ export async function readList(stored: Stored, nowNs: bigint): Promise<SensorLis
   const cached = known.get(series);
   if (endNs === undefined) return list;
   if (cached?.endNs === endNs) return cached.list;
-  // A list starts on a second, and has a point for each nanosecond.
+  // A list's rows are 1 ns apart, starting on a whole second, so the nanoseconds of its end give the number of rows.
   const count = endNs % NS_PER_S;
   const range = { fromNs: endNs - count, toNs: endNs - 1n, descending: false, rowsMax: Number(count) };
   const rows = await stored.page(
@@ -72,7 +72,7 @@ export async function readList(stored: Stored, nowNs: bigint): Promise<SensorLis
       label: String(label ?? device),
       location: String(location ?? '-'),
       title: String(title ?? metric),
-      // A list of 0.4.0 has no conversions, so a probe in °F must not pass for a temperature.
+      // A list from 0.4.0 has no unit conversions. Omit a quantity that may need one, or a probe in °F would be charted as °C.
       quantity: scale !== null || isState || quantity === metric ? String(quantity) : '-',
       unit: String(symbol ?? plain.unit),
       isState,

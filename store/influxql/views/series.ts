@@ -14,7 +14,7 @@ const RECENT_MAX = 8;
 /** Keeps an entry for as long as a statement reads its series. */
 const inUse = new WeakMap<Series[], object>();
 
-/** A series for each sensor. Pass only those that the user may see, since a name shows whether others resemble it. */
+/** A series for each sensor. Pass only those that the user may see: names are lengthened to be unique, which could reveal others. */
 export async function seriesOf(view: string, sensors: readonly Described[], reader: Reader): Promise<Series[]> {
   const isSame = (others: readonly Described[]) =>
     others.length === sensors.length && others.every((one, at) => one === sensors[at]);
@@ -70,7 +70,7 @@ function displayNames(sensors: readonly Described[]): string[] {
   for (const some of siblings.values())
     for (const one of some)
       if (some.length > 1 || ['-', 'door'].includes(one.sensor.quantity)) one.name += `: ${one.sensor.title}`;
-  // A longer name may in turn be another sensor's label.
+  // Repeat until nothing changes, since a lengthened name may collide with another sensor's label.
   for (let isChanged = true; isChanged; ) {
     isChanged = false;
     for (const some of Map.groupBy(named, ({ sensor, name }) => `${sensor.quantity}\n${name}`).values()) {

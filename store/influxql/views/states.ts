@@ -14,7 +14,7 @@ import { Values } from './values.ts';
 type Series = SeriesOf<Facts>;
 
 const FUNCTIONS = ['last', 'min', 'max'] as const;
-/** How long a state holds whose device is gone, or was only imported. */
+/** How long after its last reading a state is still shown, if its device is gone or was only imported. */
 const HISTORY_HOLD_NS = 30n * 86_400_000_000_000n;
 
 /** `lattice_state`: a state holds until its next reading, or until now. */
@@ -64,7 +64,7 @@ export class States implements Computed<Series> {
     });
   }
 
-  /** The state at the start of a range. If that cuts a rollup, which the range then omits, it is the state at the rollup's end. */
+  /** The state at the start of a range. If the range starts inside a rollup's bucket, it is that bucket's last state. */
   async #before(series: Series, fromNs: bigint) {
     if (fromNs === TIME_MIN_NS || fromNs > this.#context.nowNs) return undefined;
     const [tier] = await tiersOf(this.#context, withLevels(this.#context, series.sensor), { fromNs, toNs: fromNs }, {});

@@ -6,7 +6,7 @@ import { asRemote, type EndPoint } from '../remote.ts';
 import { endOf } from '../select/index.ts';
 import { type FoldRange, foldSeries, type Grid, type Part, partsOf, type VectorWindow } from '../vector/index.ts';
 
-/** The mean time between the readings of a sparse series. */
+/** A series is sparse if its readings are at least this far apart on average. */
 const SPARSE_NS = 20e9;
 
 /** Some series of a measurement, read in the same way from this store or from a group. A missing field or a text has no numbers. */
@@ -37,7 +37,7 @@ export class Stored {
     const typed = wanted.flatMap(([name], at) => (fields[at] ? { name, field: fields[at], size: 0 } : []));
     if (typed.length === 0 || range.fromNs > range.toNs) return wanted.map(() => []);
     const calls = typed.map((call) => ({ ...call, field: { ...call.field, type: 'float' as const } }));
-    // A reader of its own applies the limit on rows to each sensor, so that a large fleet has a chart too.
+    // Use a new reader, so that the row limit applies to each sensor separately and a large fleet's chart does not exceed it.
     const reader = new Reader(this.#context);
     const passed = (rows: number, level = this.#level) => reader.passed(rows, level);
     try {

@@ -14,7 +14,7 @@ export class Summaries {
     this.#reader = reader;
   }
 
-  /** Keeps and changes the figures. Throws QUERY_LIMIT. */
+  /** Takes ownership of `figures`, which later calls may modify. Throws QUERY_LIMIT. */
   add(part: RollupPart, figures: readonly Figure[]): void {
     this.#parts[part] ??= new Map();
     const all = this.#parts[part];

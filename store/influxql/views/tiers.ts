@@ -1,6 +1,7 @@
 /*
- * Decides where a sensor's history is read. Retention settings cannot say, because they change and imports fill old hours. So where
- * the store has not verified that rollups and readings match, their counts are compared: a level that counts fewer has lost some.
+ * Decides which parts of a sensor's history come from readings, minute rollups or hourly rollups. Retention settings cannot tell,
+ * because they change and imports fill old hours. So unless the store has verified that two levels match, their counts of readings are
+ * compared: the level with the lower count is incomplete.
  */
 
 import { ROLLUP_BUCKET_MS, type RollupLevel, rollupField } from '../../../core/protocol/index.ts';
@@ -14,7 +15,7 @@ import type { Level, Sensor, ViewContext } from './catalogue.ts';
 export interface Tier {
   level: Level;
   range: FoldRange;
-  /** The rollups that a window's edge or the range's may cut. */
+  /** The spans in which a rollup's bucket may straddle the edge of a window or of the range. */
   cut: Span[];
 }
 
@@ -28,7 +29,7 @@ export const bucketsAround = ({ fromNs, toNs }: FoldRange, bucketMs: number): Sp
   bucketStart(msOf(toNs), bucketMs) + bucketMs,
 ];
 
-/** A range that ends at 23:59:59 has the day's last bucket. */
+/** The whole buckets within a range. A range that ends at 23:59:59 counts as including the day's last bucket. */
 export const bucketsWithin = ({ fromNs, toNs }: FoldRange, bucketMs: number): Span => [
   bucketStart(msOf(fromNs - 1n), bucketMs) + bucketMs,
   bucketStart(msOf(toNs) + 1_000, bucketMs),

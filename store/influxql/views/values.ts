@@ -15,7 +15,7 @@ import { bucketsAround, bucketsWithin, nsOf, rangeOf, type Tier, tiersOf } from 
 type Series = SeriesOf<Facts>;
 type Request = Omit<Aggregation, 'calls'> & { isFinest: boolean };
 
-/** The store takes extremes from its rollups only if there are windows. */
+/** A grid for queries that have none, since the store takes minima and maxima from rollups only when it groups by time. */
 const LONG_WINDOWS: Grid = { lengthNs: nsOf(1_000 * HOUR_MS), offsetNs: 0n };
 const EXPIRED = 'some readings in this range have expired';
 
@@ -73,11 +73,11 @@ export class Values implements Computed<Series> {
   async fold(series: readonly Series[], { calls, grid, range }: Aggregation): Promise<Figure[][] | undefined> {
     const names = calls.map(({ name }) => name);
     if (!names.every((name) => PARTS.has(name))) return undefined;
-    // The last of several sensors depends on the times within a rollup.
+    // `last` across several sensors needs the finest data, since a rollup does not show which sensor reported last.
     const isFinest = series.length > 1 && names.includes('last');
     const results = await this.summarize(series, names, { grid, range, isFinest });
     const timeNs = grid === undefined && names.length === 1 ? results[0]?.[0]?.timeNs : undefined;
-    // A lone selector returns the time of its reading.
+    // A lone selector such as `max` returns its reading's time, so search the winning hour again at the finest level.
     return timeNs === undefined
       ? results
       : this.summarize(series, names, { grid, range: hourOf(timeNs, range), isFinest: true });
@@ -93,7 +93,7 @@ export class Values implements Computed<Series> {
         const range = sinceStart(sensor, request.range);
         const tiers = await filled(sensor, await tiersOf(this.#context, sensor, range, request));
         const isPlain = sensor.scale === 1 && sensor.shift === 0 && tiers.every(({ level }) => level === 'raw');
-        // Most lines of a chart have nothing to combine.
+        // Fast path: most lines of a chart are one sensor's readings, with no partial results to combine.
         if (isPlain && grid && series.length === 1 && sensor.levels.raw)
           return (await sensor.levels.raw.fold(
             names.map((name) => [name, sensor.metric]),
@@ -144,7 +144,7 @@ export class Values implements Computed<Series> {
   }
 }
 
-/** Omits the tiers of rollups that have none. */
+/** Drops the rollup tiers in whose range the sensor has no rollups. */
 async function filled(sensor: Sensor, tiers: Tier[]): Promise<Tier[]> {
   const kept: Tier[] = [];
   for (const tier of tiers) if (tier.level === 'raw' || (await hasRollups(sensor, tier))) kept.push(tier);
