@@ -48,7 +48,7 @@ export async function awaitDisk(options: DiskWaitOptions): Promise<boolean> {
   return isRepaired;
 }
 
-/** Notifies the owner and sends the safe states. Resolves with a function that stops the latter. Throws PORT_TAKEN. */
+/** Notifies the owner, and serves the switches their safe states. Resolves with a function that stops serving. Throws PORT_TAKEN. */
 async function standIn(configs: PartConfigs, summary: string, signal: AbortSignal): Promise<() => Promise<void>> {
   const log = createNodeLog({ level: LOG_LEVEL, base: null });
   const config = gatewayConfigSchema.parse(configs.gateway);

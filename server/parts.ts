@@ -83,9 +83,9 @@ export class Parts {
     if (checker === 'peer') return reason;
     this.#checks.note(checker, clock.monotonicMs());
     if (broker.isWatchingAlone()) {
-      // Without the floating address, the sensors would lose the only node that can still watch them.
+      // Report healthy to keep the floating address, since this is the only node that can still raise alerts for the sensors.
       if (checker.startsWith('floating')) return undefined;
-      // An uptime monitor cuts nothing off, so it must not stop the automations.
+      // A checker through which no switch connects is probably an uptime monitor, so it must not suspend the automations.
       const carriesSwitch = broker.switchAddresses().some((address) => checker === `balancer ${unmapped(address)}`);
       if (this.#isOnlyBroker && !carriesSwitch) return reason;
     }

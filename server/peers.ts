@@ -55,7 +55,7 @@ export class Peers {
     return this.#last.get(nodeName(node));
   }
 
-  /** Skips a node for which `isSteady` holds if it has recently had the same message. That node sends its own changes. */
+  /** Exchanges state with the other nodes. Skips a node if `isSteady` holds for it and it was recently sent the same message. */
   async exchange(isSteady = (_node: NodeRecord): boolean => false): Promise<void> {
     const { others } = this;
     if (others.length === 0) return;

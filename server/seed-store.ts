@@ -17,7 +17,7 @@ export async function seedStore(storeConfig: unknown, signal: AbortSignal): Prom
   const own = sides[members.findIndex((member) => member.name === name)];
   try {
     for (const { from, to, ...filter } of pairs) {
-      // The leader's repair starts at the newest day. From the same end, both would copy every day.
+      // Copy the oldest days first. The leader's repair starts with the newest, so the two meet instead of both copying every day.
       if (to === own) await repair(from, to, { ...filter, clock, signal, span: [0, END_MS], isOldestFirst: true });
     }
     await own?.noteComplete(signal);

@@ -306,7 +306,7 @@ export class SiteNode {
     void run();
   }
 
-  /** Returns an `isDue` that holds on every QUIET_TICKS-th call, and on each unless this node is unchanged and `isSteady`. */
+  /** Returns an `isDue` for `#loop`: always true, except that while nothing changes and `isSteady`, only every QUIET_TICKS-th call is. */
   #unlessQuiet(isSteady: () => boolean): () => boolean {
     let last: unknown[] = [];
     let ticks = 0;

@@ -10,7 +10,10 @@ const KEEPS_STORE = 'keep-store';
 export const markSeparated = (dataDir: string, keepStore: boolean): Promise<void> =>
   writeFileAtomic(join(dataDir, FILE), keepStore ? KEEPS_STORE : '');
 
-/** A cloned service still has the original's options. Any address is refused, since one server may have several names. */
+/**
+ * Keeps a cloned site from using the original's external servers or floating address, which its copied options may still name. Any
+ * address is refused, since one server may have several names.
+ */
 export function checkSeparated(dataDir: string, options: EngineOptions & { floatingAddress?: string }): void {
   const [file, { store, etcd, zookeeper, floatingAddress }] = [join(dataDir, FILE), options];
   if (!existsSync(file)) return;
