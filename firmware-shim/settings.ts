@@ -32,7 +32,7 @@ export function calibrated(values: Values, { calibration = {} }: Settings): Reco
   const entries = Object.entries(values).map(([metric, value]): [string, MetricValue | null] => {
     const by = Object.hasOwn(calibration, metric) ? calibration[metric] : undefined;
     if (by === undefined || typeof value !== 'number') return [metric, value];
-    // An offset would disguise the marker, which the gateway reports.
+    // Leave a probe's error value, such as -127, uncalibrated, so that the gateway can recognize and report it.
     if (isProbeMarker(metric, value) && !rescalesMarker(by.scale)) return [metric, value];
     const scaled = Number((value * (by.scale ?? 1) + (by.offset ?? 0)).toPrecision(12));
     const limited = isHumidity(metric) ? limitHumidity(value, scaled) : scaled;

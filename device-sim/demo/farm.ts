@@ -20,7 +20,7 @@ export class DemoFarm {
   #meterKwh = 8_640;
   /** How far the fan has cooled the greenhouse. */
   #ventedCel = 0;
-  /** Devices that the site lacks, as one of release 0.3.0 does. Such a plug switches itself, and such a door stays shut. */
+  /** Devices missing from a demo site that release 0.3.0 created. The model switches a missing plug, and keeps a missing door shut. */
   #absent: DemoDevice[] = [];
   readonly #utcOffsetMs: number;
 
@@ -104,7 +104,7 @@ export class DemoFarm {
       const all = this.read(tsMs);
       yield [tsMs, isRecent ? all : { 'demo-cold': all['demo-cold'], 'demo-meter': all['demo-meter'] }];
     }
-    // No automation would end a watering that is in progress.
+    // End the history with the pump off, since no automation would stop a watering that it did not start.
     this.plugs['demo-pump'].isOn = false;
   }
 
@@ -135,7 +135,7 @@ export class DemoFarm {
     return this.#outsideCel(tsMs) + 3 + 13 * this.#sun(tsMs) + 0.3 * wave(tsMs, 0.7) - this.#ventedCel;
   }
 
-  /** The plugs, and the freezer and other loads that have none. */
+  /** The farm's power: the plugs, plus the freezer and other loads without a plug. */
   #totalW(tsMs: number): number {
     return DEMO_PLUGS.reduce((sum, name) => sum + this.#powerW(name, tsMs), 340 + 120 * wave(tsMs, 77));
   }

@@ -59,7 +59,7 @@ export async function launchRelease(options: LaunchOptions): Promise<number | un
   try {
     let record = await folder.loadLaunched();
     await endOrphan(record?.child, clock);
-    // A buffer that another process has locked must not count as the release's failure.
+    // Fail now if another shim has locked the buffer. Otherwise the release would exit on that, and be blamed for it.
     await (await lock(options.bufferDirectory))();
     for (const signal of STOP_SIGNALS) process.on(signal, onSignal);
     for (;;) {
