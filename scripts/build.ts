@@ -57,7 +57,7 @@ const { output } = await build({
   },
   output: {
     dir: 'dist',
-    // For each import of a .js file, Node.js would consult package.json.
+    // Use .mjs, since Node.js would look up package.json for each imported .js file.
     chunkFileNames: 'chunks/[name].mjs',
     keepNames: true,
     comments: false,
