@@ -8,14 +8,14 @@ const IS = / is (?=(?:too \w+|open|closed|wet|not reporting)(?: \(\d+\))?$)/;
 export function titleOf(notification: Worded): string {
   const { state, severity = 'critical', site, summary, count, devices, isMissing, isPast } = notification;
   const { rule, device } = notification.words ?? notification;
+  const isGroup = notification.device === 'site';
   if (state === 'test') return `Test: ${rule}`;
   if (notification.silencedRule) return /^.*?”/.exec(summary)?.[0] ?? summary;
   // Such a notice only borrows a rule's destinations, so the rule's name would mislead.
-  if (notification.when === SITE_PROBLEM || (devices.length === 0 && count === 1)) {
+  if (notification.when === SITE_PROBLEM || (isGroup && devices.length === 0 && count === 1)) {
     if (isPast) return outageTitle(summary);
     return `Lattice at ${site}${state === 'firing' ? ' needs attention' : ': a problem is over'}`;
   }
-  const isGroup = notification.device === 'site';
   // The action of an automation.
   if (isGroup && count === 0) return `${rule} is ${state === 'firing' ? 'on' : 'off'}`;
   const subject = count > 1 ? `${count} ${isMissing ? 'devices' : 'alerts'}` : isGroup ? '' : device;
@@ -24,7 +24,7 @@ export function titleOf(notification: Worded): string {
   const again = notification.escalatedTo ? 'Nobody has answered: ' : notification.reminder ? 'Reminder: ' : '';
   if (notification.isUnwatched) return `No longer watched: ${topic()}`;
   if (isMissing)
-    return `${again}${state === 'firing' ? 'No data' : 'Data again'}${subject && ` from ${subject}`} for the alarm “${rule}”`;
+    return `${again}${state === 'firing' ? 'No data' : 'Data again'}${subject && ` from ${subject}`} for the alarm "${rule}"`;
   if (isPast) return `During an outage: ${topic(rule.replace(IS, ' was '))}`;
   if (state === 'firing')
     return (again || (severity === 'critical' && IS.test(rule) ? '' : `${LEVELS[severity]}: `)) + topic();

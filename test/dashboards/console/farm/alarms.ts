@@ -71,6 +71,9 @@ export default (farm: Farm): void => {
       await field(page, 'When').selectOption('leak');
       await page.getByText(/^Tell nobody when .* is wet\.$/).waitFor();
       await field(page, 'Is').selectOption('not reporting');
+      await page.getByRole('button', { name: 'Set up your phone' }).click();
+      await page.getByRole('dialog', { name: 'Your phone' }).waitFor();
+      await page.keyboard.press('Escape');
       await page.getByText(/stops reporting for 1 hour\.$/).waitFor();
       await page.getByText('In the last 7 days it would').waitFor();
     });

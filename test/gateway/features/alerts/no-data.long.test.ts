@@ -52,9 +52,9 @@ describe('a phone gets no false all-clear', () => {
 
   it('when a dead sensor returns warm', async () => {
     await wait(5 * MINUTE);
-    expect(await last()).toContain('No data from a for the alarm “rule”\n');
+    expect(await last()).toContain('No data from a for the alarm "rule"\n');
     await report('a', 30 * S, { temperature: 4 });
-    expect(await last()).toMatch(/^Data again from a for the alarm “rule”\n.*\nStill firing: .* is 4 °C/);
+    expect(await last()).toMatch(/^Data again from a for the alarm "rule"\n.*\nStill firing: .* is 4 °C/);
     expect((await site.service.view()).active).toMatchObject([{ value: -10, currentValue: 4 }]);
   });
 

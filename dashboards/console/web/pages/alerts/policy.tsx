@@ -15,12 +15,12 @@ const SEVERITIES = [
 
 /** The rule form's fields for severity, contacts, reminders and escalation. `read` omits unused keys, which older gateways refuse. */
 export function usePolicy(rule: AlertRule | undefined, isWarning: boolean) {
-  const known: { name: string; isMine?: boolean | undefined; isDefault?: boolean | undefined }[] =
-    useAlerts().data?.contacts ?? [];
+  const known = useAlerts().data?.contacts ?? [];
   const names = known.map(({ name }) => name);
   const [severity, setSeverity] = useState(rule?.severity);
   const [picked, setContacts] = useState<string[]>();
-  const first = known.find(({ isDefault }) => isDefault) ?? known[0];
+  const first = known.find(({ isDefault }) => isDefault) ?? known.find(({ staff }) => !staff);
+  const isReachable = (name: string): boolean => known.some((each) => each.name === name && !each.hasLeft);
   const contacts = picked ?? (rule ? rule.contacts : first && [first.name]);
   const wordOf = (list: string): string =>
     list
@@ -89,7 +89,10 @@ export function usePolicy(rule: AlertRule | undefined, isWarning: boolean) {
     fields,
     tell,
     read,
-    who: wordOf(told),
-    later: steps?.map(({ contact, after }) => `${wordOf(contact)} after ${after}`) ?? [],
+    who: wordOf(contacts?.filter(isReachable).join() ?? ''),
+    later:
+      steps
+        ?.filter(({ contact }) => isReachable(contact))
+        .map(({ contact, after }) => `${wordOf(contact)} after ${after}`) ?? [],
   };
 }

@@ -12,6 +12,7 @@ import { exactDuration } from '../../format.ts';
 import { durationMsOf, FieldError, nameFor, numberOf, optional } from '../../input.ts';
 import { unitSystem } from '../../units.ts';
 import { useHasSites } from '../chosen-site/chooser.tsx';
+import { ContactDialog } from './contact-dialog.tsx';
 import { DestinationFields, destinationsOf, NO_DESTINATIONS } from './destinations.tsx';
 import { LastWeek } from './last-week.tsx';
 import { AddPicker, Checklist, ConditionField } from './pickers.tsx';
@@ -73,6 +74,7 @@ export function RuleDialog({ rule, about, onSaved, onClose }: Props) {
   const labels = rule?.destinations.map(({ label }) => label) ?? [];
   const [devices, hasSites, alerts] = [useDeviceRows(), useHasSites(), useAlerts()];
   const [initial] = useState(() => rule && formOf(rule));
+  const [isAddingPhone, setAddingPhone] = useState(false);
   const [edits, setEdits] = useState<Partial<Form>>({});
   // The suggestions must not change when a device reports.
   const firstRows = useRef(devices);
@@ -192,6 +194,7 @@ export function RuleDialog({ rule, about, onSaved, onClose }: Props) {
     form.when === SILENT
       ? `${sensor} stops reporting`
       : worded(form.when).replace(/^(?:Any )?(.*) is /, (_, label) => `${isMain ? '' : `${label} at `}${sensor} is `);
+  if (isAddingPhone) return <ContactDialog isMine onClose={() => setAddingPhone(false)} />;
   return (
     <FormDialog
       title={rule ? `Edit ${rule.label ?? rule.name}` : 'New rule'}
@@ -219,6 +222,11 @@ export function RuleDialog({ rule, about, onSaved, onClose }: Props) {
       )}
       {alerts.data && !who && (
         <p class="hint warning">This alarm will tell nobody. It only shows in the console and on MQTT.</p>
+      )}
+      {!rule && alerts.data?.contacts?.length === 0 && (
+        <button type="button" class="quiet" onClick={() => setAddingPhone(true)}>
+          Set up your phone
+        </button>
       )}
       <details
         class="rule-advanced"
