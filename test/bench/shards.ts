@@ -61,7 +61,7 @@ async function run(quick: boolean, kills: number, json: boolean): Promise<void> 
     const fleet = runFleet(mesh);
     await eventually(async () => {
       if ((await countOf(mesh)) < DEVICES * 3) throw new Error('The fleet has not begun.');
-    }, 20_000);
+    });
     const handOvers: HandOver[] = [];
     // performance.now() counts from the start of this process.
     const hasTimeUntil = (atMs: number): boolean => !quick || performance.now() < atMs;
@@ -88,6 +88,7 @@ function runFleet(mesh: TestMesh): { counts: Promise<FleetCounts>; stop: () => v
   writeFileSync(scenario, stringify({ brokers: ['mqtt://127.0.0.1:1'], fleets: [fleet] }));
   const args = ['sim', scenario, '--data', mesh.dataDir, '--duration-s', String(FLEET_S), '--json'];
   const child = spawn(process.execPath, [ENTRY, ...args], { stdio: ['ignore', 'pipe', 'inherit'] });
+  process.once('exit', () => child.kill('SIGKILL'));
   let stdout = '';
   child.stdout.on('data', (chunk) => {
     stdout += chunk;

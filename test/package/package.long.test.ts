@@ -6,6 +6,7 @@ import { VERSION } from '../../core/version.ts';
 import { loadAssets, loadScript } from '../../dashboards/console/http/assets.ts';
 import { BOOT_FILES, makePiImage } from '../firmware-shim/flash/pi-image.ts';
 import { eventually } from '../support/eventually.ts';
+import { freePortBase } from '../support/free-port.ts';
 import { TestCommand } from '../support/in-process/index.ts';
 import {
   copyCheckout,
@@ -175,6 +176,11 @@ describeWithPeers('flash from the package', ['mcopy', 'fsck.fat', 'sfdisk'], () 
 test('runs from a local install, with its exit codes', async () => {
   await expectWorking(lattice);
   await expect(output(lattice, '--no-such-option')).rejects.toMatchObject({ code: 2 });
+});
+
+test('shows a timeline of real processes', async () => {
+  const printed = await output(lattice, 'chaos', '--show', 'buffering', '--port-base', `${await freePortBase()}`);
+  expect(printed).toContain('returns 500 readings: 0 missing, 0 twice');
 });
 
 test('runs from a global install', async () => {

@@ -3,12 +3,16 @@ import { io } from '../../../core/command/io.ts';
 import { count, table } from '../../../core/command/output.ts';
 import { EXIT } from '../../../core/errors/index.ts';
 import { statusText } from '../status/status.ts';
+import { freePorts } from '../up/free-ports.ts';
 import { EXIT_INTERRUPTED, runDrill } from './drill.ts';
 import { type ModelOptions, runModel } from './model/run.ts';
 import { type PlanOptions, planFaults } from './plan.ts';
+import type { ShowName } from './show/names.ts';
+import { show } from './show/show.ts';
 
 export interface ChaosOptions extends Omit<PlanOptions, 'seed'>, ModelOptions {
   model?: boolean;
+  show?: ShowName;
   entry: string;
   seed?: string;
   tempDir?: string;
@@ -24,6 +28,8 @@ export async function chaos({
   json,
   ...options
 }: ChaosOptions): Promise<number> {
+  if (options.show)
+    return show(options.show, { ...options, tempDir, json, portBase: options.portBase ?? (await freePorts()) });
   const print = (text: string): void => void (json ? io().stderr : io().stdout).write(`${text}\n`);
   print(`Repeat these faults with --seed ${seed}`);
   if (options.model) {

@@ -2,11 +2,12 @@ import { type Command, InvalidArgumentError, Option } from 'commander';
 import { jsonOption, run, whole } from '../../../core/command/options.ts';
 import { durationMs } from '../../arguments/duration.ts';
 import { MODEL_FAULTS } from './model/fault-kinds.ts';
+import { SHOW_NAMES } from './show/names.ts';
+
+const FAULT_RATES = ['freezeEvery', 'wipeEvery', 'damageEvery', 'clockEvery'];
 
 const modelOption = (flags: string, description: string): Option =>
-  new Option(flags, description)
-    .implies({ model: true })
-    .conflicts(['freezeEvery', 'wipeEvery', 'damageEvery', 'clockEvery']);
+  new Option(flags, description).implies({ model: true }).conflicts([...FAULT_RATES, 'show']);
 
 function parseDuration(text: string): number {
   if (durationMs(text) > 0) return durationMs(text);
@@ -18,6 +19,11 @@ export function addChaosCommand(program: Command, entry: string): void {
   program
     .command('chaos')
     .description('run a failure drill on a throwaway mesh')
+    .addOption(
+      new Option('--show <name>', 'cause one fault, and print a timeline of what the nodes did')
+        .choices(SHOW_NAMES)
+        .conflicts([...FAULT_RATES, 'faults', 'ack', 'seed']),
+    )
     .option('--faults <n>', 'number of faults, 1 to 200', whole(1, 200), 10)
     .addOption(
       new Option('--ack <mode>', 'replicated: three brokers, and a wiped one must lose nothing')
@@ -53,8 +59,12 @@ a wipe excuses nothing. With --json, progress goes to standard error.
 
 With --model, exit code 1 if a stored value, login, alert or switch differs from the model.
 
+--show takes under a minute. Lines marked >>> are the drill's actions; the others come from the nodes' logs and APIs.
+Exit code 1 if the nodes do not recover. docs/concepts.md explains each timeline.
+
 Examples:
   $ lattice chaos
+  $ lattice chaos --show election
   $ lattice chaos --faults 30 --seed 7 --logs chaos-logs
   $ lattice chaos --ack replicated --wipe-every 3
   $ lattice chaos --wipe-every 0 --damage-every 1 --json

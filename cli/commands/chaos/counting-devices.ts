@@ -29,6 +29,8 @@ export interface DeviceOptions {
   retain?: boolean;
   /** Adds ts, boot and seq, retries until acknowledged, and sends every tenth reading twice. Otherwise each is sent once. */
   isNumbered?: boolean;
+  /** Backdates numbered readings by this much. */
+  ageMs?: number;
 }
 
 /** Third-party devices that remember every reading, so that the store can be checked without trusting Lattice's counters. */
@@ -42,7 +44,7 @@ export class CountingDevices {
   constructor(mesh: Pick<LocalMesh, 'endpoints'>, prefix: string, options: DeviceOptions = {}) {
     this.#mesh = mesh;
     this.prefix = prefix;
-    this.#options = { devices: 20, qos: 1, retain: false, isNumbered: false, ...options };
+    this.#options = { devices: 20, qos: 1, retain: false, isNumbered: false, ageMs: 0, ...options };
   }
 
   /** Publishes readings at once, from each device in turn. Rejects if the connection fails. */
@@ -88,7 +90,7 @@ export class CountingDevices {
   async #publishOne(client: MqttClient, broker: number): Promise<void> {
     const { devices, qos, retain, isNumbered } = this.#options;
     const v = this.sent.length;
-    const publication: Publication = { v, broker, sentMs: Date.now() };
+    const publication: Publication = { v, broker, sentMs: Date.now() - this.#options.ageMs };
     this.sent.push(publication);
     const topic = meshTopic(this.#mesh.endpoints.site, `${this.prefix}-${v % devices}`, 'state');
     const header = isNumbered ? { ts: publication.sentMs, boot: 'a', seq: Math.floor(v / devices) + 1 } : {};

@@ -37,7 +37,11 @@ export class SteppedClocks {
 
   /** Makes the clocks of these processes wrong by `offsetMs`, and all others right. */
   set(names: readonly string[], offsetMs: number): void {
-    writeFileSync(`${this.#file}.tmp`, JSON.stringify(Object.fromEntries(names.map((name) => [name, offsetMs]))));
+    this.setEach(Object.fromEntries(names.map((name) => [name, offsetMs])));
+  }
+
+  setEach(offsetsMs: Record<string, number>): void {
+    writeFileSync(`${this.#file}.tmp`, JSON.stringify(offsetsMs));
     renameSync(`${this.#file}.tmp`, this.#file);
   }
 }

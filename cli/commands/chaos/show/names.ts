@@ -1,0 +1,2 @@
+export const SHOW_NAMES = ['election', 'berkeley', 'partition', 'buffering', 'repair', 'commit'] as const;
+export type ShowName = (typeof SHOW_NAMES)[number];
