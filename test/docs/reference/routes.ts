@@ -264,7 +264,13 @@ const CONSOLE: Api = {
     'GET /api/history/consumption': {
       summary: "A counter's consumption in each period of the site's time zone, as start in Unix ms, amount and notes.",
       query: consumptionQuery,
-      response: outline<Consumption>({ timeZone: 'string', periods: 'array', costs: 'array', warnings: 'array' }),
+      response: outline<Consumption>({
+        timeZone: 'string',
+        periods: 'array',
+        costs: 'array',
+        lacksPrice: 'boolean',
+        warnings: 'array',
+      }),
     },
     'GET /api/stream': {
       summary: 'Server-sent `mesh` events with the fields that changed, or `alive` after 2 idle seconds.',
