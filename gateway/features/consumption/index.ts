@@ -1,3 +1,3 @@
 export { ConsumptionJob, type ConsumptionJobOptions } from './job.ts';
-export { openStored } from './reader.ts';
+export { openStored, readOnce } from './reader.ts';
 export { openTargets, type Target } from './targets.ts';

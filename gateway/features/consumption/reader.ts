@@ -1,3 +1,4 @@
+import { getOrCreate } from '../../../core/collections/index.ts';
 import { type ExportSite, encodeSteps, type TimeRange } from '../../../core/history/index.ts';
 import { outputOf, type StoreConfig } from '../../../core/store-client/index.ts';
 import { type Clock, type Span, union } from '../../../core/time/index.ts';
@@ -42,6 +43,15 @@ export function openStored({ site, store, clock }: { site: string; store: StoreC
       async (...asked) =>
         hasFailed ? undefined : read(asked, timeZone).catch(fail),
     close: () => void targets?.map((target) => target.close()),
+  };
+}
+
+/** Serves all ranges within `whole` from one read of each meter. */
+export function readOnce(read: Read, whole: TimeRange): Read {
+  const reads = new Map<string, ReturnType<Read>>();
+  return async (meter, { fromMs, toMs }) => {
+    const found = await getOrCreate(reads, `${meter.device}:${meter.field}`, () => read(meter, whole));
+    return found && { ...found, days: new Map([...found.days].filter(([ms]) => ms >= fromMs && ms < toMs)) };
   };
 }
 

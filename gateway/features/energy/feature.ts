@@ -17,7 +17,7 @@ import { METERS } from '../../../core/operations/energy.ts';
 import { actorOf, adminAccess, type Route, router } from '../../api/index.ts';
 import { factsOf, isStoredNumber, openSource } from '../../history/index.ts';
 import type { Feature, Site } from '../../wiring/index.ts';
-import { openStored } from '../consumption/index.ts';
+import { openStored, readOnce } from '../consumption/index.ts';
 import { siteViewOf } from '../export/site-view.ts';
 import { balanceOf } from './balance.ts';
 import { METER_LIST } from './collection.ts';
@@ -64,7 +64,7 @@ function serve(route: Route, site: Site, running: Quota): void {
     const describe = (device: string, metric: string) =>
       factsOf(metric, view.device(device), view.setting(device, metric));
     const history = {
-      stored,
+      stored: period === 'year' ? stored : readOnce(stored, { fromMs: before.fromMs, toMs: now.toMs }),
       storedDays: storedDays(timeZone),
       source,
       timeZone,

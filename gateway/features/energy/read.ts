@@ -39,9 +39,10 @@ export async function readMeter(site: ExportSite, meter: Meter, window: Window, 
     ? fromMs
     : Math.max(fromMs, (rows[0] && (await firstAfter(ALL_TIME.fromMs))) ?? Number.POSITIVE_INFINITY);
   const lagMs = Math.min(DAY_MS, Math.max(SLACK_MS, LAG_SHARE * (untilMs - fromMs)));
+  const late = { ...ALL_TIME, device, fields: [metric], fromMs: Math.floor(Math.min(untilMs, site.nowMs - lagMs)) };
   const reachesEnd =
     isWhole(byStart.get(bars.at(untilMs - 1).fromMs)) ||
-    (rows.length > 0 && (await firstAfter(Math.floor(Math.min(untilMs, site.nowMs - lagMs)))) !== undefined);
+    (rows.length > 0 && ((await site.source.firstMs(late)) ?? (await firstAfter(late.fromMs))) !== undefined);
   const notes = new Set(
     rows.flatMap(({ note }) => note.split(' ')).filter((note) => !/^$|partial|price|cost/.test(note)),
   );

@@ -30,6 +30,7 @@ export default (farm: Farm): void => {
   describe('the Energy page', () => {
     it("takes a role, and shows a month's balance and bill on a phone", async () => {
       await addMeters({ roof: 12, out: 6, dairy: 18, chiller: 12 });
+      await expect.poll(() => run('jobs run consumption --wait')).toMatchObject({ code: 0 });
       const page = await farm.open('/energy', { width: 360 });
       const press = (name: string) => page.getByRole('button', { name, exact: true }).click();
       const textOf = (name: string) =>
