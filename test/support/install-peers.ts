@@ -6,6 +6,7 @@ import {
   type CondaPeer,
   condaCommand,
   condaPrefix,
+  FULL_PEERS,
   isInstalled,
   missingPackages,
   type Peer,
@@ -23,6 +24,7 @@ export default function installPeers({ name }: TestProject): void {
   if (!name.startsWith('quick')) for (const peer of Object.keys(CONDA_PEERS)) installFromConda(peer as CondaPeer);
   if (process.getuid?.() !== 0) return;
   const packages = ARE_PEERS_REQUIRED || !name.startsWith('quick') ? missingPackages() : missingPackages(QUICK_PEERS);
+  if (name === 'full') packages.push(...missingPackages(FULL_PEERS));
   if (packages.length === 0 || !aptGet('--version')) return;
   process.stdout.write(`Installing test peers (LATTICE_TEST_INSTALL=0 disables this): ${packages.join(' ')} …\n`);
   // A CI machine is discarded, so dpkg need not sync each file.

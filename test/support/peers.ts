@@ -58,9 +58,16 @@ const PEERS = {
   '/usr/lib/python3/dist-packages/configobj': 'python3-configobj',
   '/usr/lib/python3/dist-packages/jsonpatch.py': 'python3-jsonpatch',
   'qemu-aarch64-static': 'qemu-user-static',
+  'firefox-esr': 'firefox-esr',
+  WebKitWebDriver: 'webkit2gtk-driver',
+  Xvfb: 'xvfb',
 } as const;
 
 export type Peer = keyof typeof PEERS;
+
+/** Large packages, which only the `*.full.test.ts` files need. */
+export const FULL_PEERS: readonly Peer[] = ['firefox-esr', 'WebKitWebDriver', 'Xvfb'];
+const USUAL_PEERS = (Object.keys(PEERS) as Peer[]).filter((peer) => !FULL_PEERS.includes(peer));
 
 /** Makes tests fail instead of skipping when a peer is missing. */
 export const ARE_PEERS_REQUIRED = process.env['LATTICE_TEST_REQUIRE_PEERS'] === '1';
@@ -94,7 +101,7 @@ export function isInstalled(peer: Peer | (string & {})): boolean {
 }
 
 /** The packages to install so that no peer is missing. */
-export function missingPackages(peers: readonly Peer[] = Object.keys(PEERS) as Peer[]): string[] {
+export function missingPackages(peers: readonly Peer[] = USUAL_PEERS): string[] {
   const missing = peers.filter((peer) => !isInstalled(peer));
   return [...new Set(missing.map((peer) => PEERS[peer]))];
 }

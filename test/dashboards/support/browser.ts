@@ -21,7 +21,7 @@ export interface Browser {
 
 /** Debian's Chromium with a fresh profile. */
 export async function launchBrowser(
-  options: { ignoreHTTPSErrors?: boolean; timezoneId?: string; reducedMotion?: 'no-preference' } = {},
+  options: Parameters<typeof chromium.launchPersistentContext>[1] = {},
 ): Promise<Browser> {
   const dir = mkdtempSync(join(tmpdir(), 'lattice-chromium-'));
   const context = await chromium.launchPersistentContext(dir, {
