@@ -12,6 +12,8 @@ import { sharedCommands } from './webdriver.ts';
 
 const REPORTER = `for (const type of ['error', 'unhandledrejection'])
   addEventListener(type, (event) => navigator.sendBeacon('/script-error', String(event.reason ?? event.message)));`;
+/** A screenshot waits for the next paint, which a still page never has. */
+const REPAINT = 'void document.body.animate({ opacity: [0.99, 1] }, 3000)';
 
 /** WebDriver has no log, so a proxy puts a reporter before the console's script. Resolves with its port. */
 async function reportingProxy(port: number, errors: string[]): Promise<number> {
@@ -22,6 +24,7 @@ async function reportingProxy(port: number, errors: string[]): Promise<number> {
       return void outgoing.end();
     }
     const forwarded = request({ host: '127.0.0.1', port, path, method, headers, agent: false }, (response) => {
+      if (outgoing.destroyed) return void response.destroy();
       delete response.headers['content-length'];
       outgoing.writeHead(response.statusCode!, response.headers);
       if (path?.endsWith('.js')) outgoing.write(REPORTER);
@@ -61,14 +64,15 @@ export const webkit: Launch = async (sandbox, consolePort) => {
   const capabilities = { alwaysMatch: { 'webkitgtk:browserOptions': { binary, args: ['--automation'] } } };
   base += `/session/${(await send('/session', { capabilities })).sessionId}`;
   await send('/window/rect', SCREEN);
+  const evaluate = (expression: string) => send('/execute/sync', { script: `return ${expression}`, args: [] });
   return {
     open: (url) => send('/url', { url }),
-    evaluate: (expression) => send('/execute/sync', { script: `return ${expression}`, args: [] }),
+    evaluate,
     errors: () => errors,
     ...sharedCommands(
       'webkit',
       (actions) => send('/actions', { actions }),
-      () => send('/screenshot'),
+      () => evaluate(REPAINT).then(() => send('/screenshot')),
     ),
   };
 };
