@@ -93,6 +93,8 @@ describeWithPeers('the pages of the console, on a real site', ['chromium'], () =
   });
 
   it('leads from an empty site to adding a device', async () => {
+    await button('Dismiss').click();
+    await page.locator('#setup').waitFor({ state: 'detached' });
     await press(page.getByRole('link', { name: 'Add your first device' }));
     await page.getByRole('heading', { name: /^Add (a )?device/ }).waitFor();
   });
