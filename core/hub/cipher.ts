@@ -12,7 +12,7 @@ import {
 export const KEY_BYTES = 32;
 export const TAG_BYTES = 16;
 const CIPHER = 'aes-256-gcm';
-/** RFC 8410, section 7. */
+/** The DER header that turns a raw X25519 private key into PKCS #8 (RFC 8410, section 7). */
 const PKCS8_PREFIX = Buffer.from('302e020100300506032b656e04220420', 'hex');
 
 /** One end of a session. Encrypt with each counter only once. */
@@ -50,7 +50,7 @@ export class KeyPair {
   }
 }
 
-/** A hub's key is derived, so that every node has it and no store holds it. */
+/** Derives the hub's key pair from its site key, so that every node of the hub has the pair without storing it. */
 export const hubKeyOf = (siteKey: string): KeyPair => new KeyPair(deriveKey(siteKey, 'identity'));
 
 export function deriveKey(secret: Buffer | string, purpose: string, salt: Buffer | string = ''): Buffer {

@@ -14,7 +14,7 @@ export const RUN_BYTES = 6;
 const POSITION_BYTES = 6;
 const FLAG = { isBehind: 1, isContested: 2 };
 
-/** The hub's time in milliseconds, except that it always rises. */
+/** A position is the hub's time in milliseconds, raised where necessary to exceed every earlier position. */
 const position = z.int().min(0).max(9e12);
 const id = z.string().regex(/^[\w.-]{1,64}$/);
 const identitySchema = z.object({
@@ -25,9 +25,9 @@ const identitySchema = z.object({
 export type Identity = z.infer<typeof identitySchema>;
 
 const claimSchema = identitySchema.extend({
-  /** Its backups have no readings, so after a restore it may lack any of them. */
+  /** Backups of a site with an external store hold no readings, so after a restore the site may lack readings of any age. */
   hasExternalStore: z.boolean().optional(),
-  /** Random for each process. */
+  /** A random id of the sending process. */
   run: id,
   position,
   /** The highest position of any node of the site, as far as this one knows. */
@@ -45,7 +45,7 @@ export interface Admission {
   position: number;
   /** The hub has lost its record of earlier requests, and so perhaps their readings. */
   isBehind: boolean;
-  /** Another process claims the site. The node settles that by presenting this position at once. */
+  /** Another process claims to be this site. The node proves that it still runs by sending the new position back at once. */
   isContested: boolean;
   identity?: Identity | undefined;
 }

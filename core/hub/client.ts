@@ -26,7 +26,7 @@ export class HubClient {
   readonly #node: string;
   readonly #own: KeyPair;
   readonly #pins: NoisePins;
-  /** The first is in use. */
+  /** One connection for each of the hub's URLs. Requests use the first. */
   readonly #connections: Connection[];
   readonly #closing = new AbortController();
   #session: (Channel & { ticket: Uint8Array; counter: number; isLegacy: boolean }) | undefined;
@@ -111,7 +111,8 @@ export class HubClient {
     if (isLegacy) {
       if (this.#pins.has(id) || requiresNoise(secret))
         throw new Error('the handshake was refused (HTTP 400); if the hub went back to 0.4.0, invite this site again');
-      // Anyone can forge that status, but only a hub of 0.4.0 accepts a legacy hello that has `noise`.
+      // Falls back to the 0.4.0 handshake. A forged HTTP status cannot force a downgrade: the hello says that this node supports Noise, and
+      // a newer hub refuses such a hello in the old handshake.
       greeting = greet(this.#own, key, hello, legacy);
       response = await this.#post(greeting.request, timeoutMs);
     }

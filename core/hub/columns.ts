@@ -7,9 +7,9 @@ export type Value = Point['fields'][string];
 export const COLUMN_TYPES = ['number', 'bigint', 'string', 'boolean'] as const;
 export type ColumnType = (typeof COLUMN_TYPES)[number];
 
-/** Decimals are sent as integers, times the first of these that is exact. 0 stands for 8 bytes a value. */
+/** Decimals are multiplied by the first scale that makes them exact integers: 21.5 is sent as 215. Scale 0 means 8-byte doubles. */
 const SCALES = [1, 10, 100, 1e3, 1e4, 1e5, 1e6, 0];
-/** The difference of two such integers still fits a varint. */
+/** The limit for a scaled value, chosen so that the difference between two values still fits in a varint. */
 const INTEGER_MAX = 2 ** 50;
 
 /** Zigzag encoding, as in Protocol Buffers. */

@@ -79,7 +79,7 @@ export class Connection {
     this.#agent.destroy();
   }
 
-  /** If a new socket works right after an idle one failed, a NAT probably dropped it. Probes keep the next one's mapping. */
+  /** Starts TCP keepalive probes sooner if an idle socket failed and a new one worked, since a NAT has probably dropped the idle one. */
   #adaptProbing(): void {
     const nowMs = this.#clock.monotonicMs();
     if (nowMs > this.#probing.untilMs) this.#probing.afterMs = PROBE_MS.max;

@@ -14,7 +14,7 @@ const [PLAIN, DEFLATE, BROTLI] = [0, 1, 2];
 const BROTLI_BYTES_MAX = 2_048;
 const BROTLI_OPTIONS = { params: { [constants.BROTLI_PARAM_LGWIN]: 16 } };
 
-/** Release 0.4.0 cannot read Brotli. */
+/** Encodes and compresses sections. Leave `mayUseBrotli` off for a hub of 0.4.0, which cannot read Brotli. */
 export function packSections(sections: readonly Section[], mayUseBrotli = false): Buffer {
   const writer = new ByteWriter();
   writer.list(sections, (_, { kind, body }) => {

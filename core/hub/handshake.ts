@@ -39,13 +39,13 @@ export interface Greeting extends Pick<ReturnType<Protocol['accept']>, 'respond'
   publicKey: string;
 }
 
-/** The site's side. */
+/** Starts a handshake on the site's side. */
 export function greet(own: KeyPair, hubKey: Buffer, hello: Hello, protocol = noise) {
   const { message, finish } = protocol.initiate(own, hubKey, Buffer.from(JSON.stringify(hello)));
   return { request: Buffer.concat([Buffer.of(protocol.type), message]), finish };
 }
 
-/** The hub's side. Undefined if the request is invalid, or for another key. */
+/** Reads a site's hello on the hub's side. Undefined if the request is invalid, or was encrypted for another hub's key. */
 export function readGreeting(hub: KeyPair, request: Buffer): Greeting | undefined {
   try {
     const { payload, publicKey, respond } = (request[0] === legacy.type ? legacy : noise).accept(

@@ -7,9 +7,14 @@ import { HOUR_MS } from '../time/units.ts';
 /* The requests by which a site keeps the hub's copy of its history equal to its own. See docs/design/hub.md. */
 
 export const SUSPECTS_MAX = 5_000;
-/** Starts the problem that a site reports, and that the hub repeats in exports and records. */
+/**
+ * The first words of the problem that a site reports when its readings differ from the hub's. The hub repeats it in exports and records.
+ */
 export const DIFFERS = 'The site and its hub have different readings';
-/** Holds the tokens of requests and applied edits. They are in the store, so that they are restored or lost with its readings. */
+/**
+ * The measurement in which the hub stores an id (token) for each request and edit that it has run. Tokens share the store with the
+ * readings, so a missing token shows that readings were lost too.
+ */
 export const TOKENS = 'lattice_hub_sync';
 const HASHES = 2 ** 48;
 const METADATA = new Set(['seq', 'boot', 'tq']);
@@ -22,7 +27,10 @@ const edit = z.union([
   erasureSchema.extend({ kind: z.literal('delete'), devices: patterns, metrics: patterns.optional() }),
   z.object({ kind: z.enum(['rename', 'merge']), atMs: time, from: name, to: name }).refine((is) => is.from !== is.to),
 ]);
-/** A reading to delete: if the site has it, unless it has this fingerprint; otherwise only if it has, where 0 matches any. */
+/**
+ * A reading that may be stale at the hub: [key, fingerprint, whether the site has a reading with that key]. If the site has one, the hub
+ * deletes its copy if the fingerprint differs. If not, the hub deletes its copy if the fingerprint matches, or is given as 0.
+ */
 const suspect = z.tuple([z.string(), z.number(), z.boolean()]);
 export type Suspect = z.infer<typeof suspect>;
 
@@ -30,7 +38,7 @@ const task = z.discriminatedUnion('type', [
   z.object({ type: z.literal('edit'), id: z.string(), edit, isRepeated: z.boolean() }),
   z.object({ type: z.literal('compare'), windows: z.array(z.tuple([span, z.number(), z.number()])).max(28) }),
   z.object({ type: z.literal('prune'), span, suspects: z.array(suspect).max(SUSPECTS_MAX) }),
-  /** With `isOrdered`, it has all of the site's readings in each of its milliseconds. */
+  /** `isOrdered` promises that the site's readings of one millisecond are never split between requests. */
   z.object({ type: z.literal('write'), span, isOrdered: z.boolean().optional() }),
   /** The tokens of all renames and merges that the site has. */
   z.object({ type: z.literal('align'), moves: z.array(z.number()).max(5_000) }),
@@ -43,7 +51,7 @@ export const requestSchema = z.object({
   /** The hub stores `token` with the readings. If it lacks `after`, an earlier token, it has lost data. */
   token: z.uint32(),
   after: z.uint32().optional(),
-  /** One side keeps only numbers, to the millisecond and about 12 digits. */
+  /** Set if the site or the hub runs on VictoriaMetrics, which keeps only numbers, with about 12 digits and millisecond timestamps. */
   isNumeric: z.boolean(),
 });
 export type HistoryRequest = z.infer<typeof requestSchema>;
@@ -53,15 +61,15 @@ export type HistoryRequest = z.infer<typeof requestSchema>;
  * hub may have left a part of it out.
  */
 export const VERDICT = { done: 0, busy: 1, lost: 2, numeric: 3, unsupported: 4 } as const;
-/** A `shared` window differs too, but the hub may rightly have more in it. */
+/** The result of comparing a time window. `shared`: it differs, but the hub may hold extra readings, as from before a reinstallation. */
 export const WINDOW = { equal: 0, different: 1, shared: 2 } as const;
 
 export const hashOf = (text: string): number => Number.parseInt(hash('sha1', text).slice(0, 12), 16);
 
-/** VictoriaMetrics keeps 12 digits. */
+/** The token that identifies an edit at the hub. It has at most 12 digits, since VictoriaMetrics rounds longer numbers. */
 export const tokenOf = (editId: string): number => hashOf(editId) % 1e12;
 
-/** For each name in the moves, all names that they connect it with. */
+/** Groups the device names that renames and merges link. After a -> b and b -> c, each of the three names maps to all three. */
 export function relatedNames(moves: readonly string[][]): Map<string, string[]> {
   const related = new Map<string, string[]>();
   for (const ends of moves) {
@@ -74,7 +82,7 @@ export function relatedNames(moves: readonly string[][]): Map<string, string[]> 
 export const keyOf = (point: Pick<Point, 'tags' | 'timeNs'>, isNumeric: boolean): string =>
   `${point.tags['device']} ${isNumeric ? msOf(point) : point.timeNs}`;
 
-/** Each distinct value of the points, by a text that both sides derive alike. */
+/** The distinct values of the points, keyed by a string that is the same at the site and at the hub. */
 export function valuesOf(points: readonly Point[], isNumeric: boolean): Map<string, [field: string, value: number]> {
   const values = new Map<string, [string, number]>();
   for (const [field, value] of points.flatMap(({ fields }) => Object.entries(fields))) {
@@ -92,7 +100,10 @@ export const byKey = (points: readonly Point[], isNumeric: boolean): Map<string,
 export const fingerprintOf = (points: readonly Point[], isNumeric: boolean, key = ''): number =>
   hashOf(key + [...valuesOf(points, isNumeric).keys()].sort().join());
 
-/** Independent of order. Rounded numbers cannot be hashed, so they go into a sum with a weight for each device, time and field. */
+/**
+ * A digest of the points that does not depend on their order. Numbers that a store may have rounded cannot be hashed, so they go into a
+ * weighted sum instead, with a weight for each device, time and field.
+ */
 export function digestOf(points: readonly Point[], isNumeric: boolean): [hash: number, sum: number] {
   let [hashes, sum] = [0, 0];
   for (const [key, same] of byKey(points, isNumeric)) {

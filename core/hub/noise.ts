@@ -47,7 +47,7 @@ class SymmetricState {
   }
 }
 
-/** Section 7.5: `-> e, es, s, ss` and `<- e, ee, se`. */
+/** The IK handshake pattern (section 7.5 of the Noise specification): `-> e, es, s, ss` and `<- e, ee, se`. */
 export const noise: Protocol = {
   type: 3,
   initiate(own, hubKey, payload) {

@@ -89,7 +89,7 @@ export function encodeBatch(points: readonly Point[], known: Uint8Array = new Ui
   return { layout: layout.copy(), columns: columns.copy() };
 }
 
-/** As decodePoints. */
+/** Like `decodePoints`, for a batch that is already split into its layout and its columns. */
 export function decodeBatch({ layout, columns }: Batch, site: string): Point[] {
   const reader = batchReader(columns);
   const used = readLayout(layout)

@@ -10,7 +10,7 @@ import { type Batch, batchReader, encodeBatch } from './points.ts';
  *     ack    a receipt; or nothing, if the hub does not have that layout
  */
 
-/** A longer layout is not remembered. */
+/** The largest layout that is cached between requests. A larger one is sent in full each time. */
 export const LAYOUT_BYTES_MAX = 16 * 1024;
 const REASON_LENGTH_MAX = 200;
 
@@ -67,7 +67,7 @@ export class ReadingsEncoder {
   }
 }
 
-/** `known` is the layout of the sender's last section. Undefined if the body builds on another. */
+/** Parses a section. `known` is the layout of the sender's last section. Undefined if the body extends a layout other than `known`. */
 export function readSection(body: Uint8Array, known?: Uint8Array): (Batch & { mustFlush: boolean }) | undefined {
   const reader = batchReader(body);
   const [mustFlush, checksum, added] = [reader.flag(), reader.uint(4), reader.sized()];

@@ -88,10 +88,10 @@ export const RECORDS = {
     isUnproven: flag,
     name: text,
     label,
-    /** Of two rules with the same limit, a record names the later. */
+    /** The rule's order. If two rules have the same limit, a monthly record names the later rule. */
     rank: z.int(),
     selector: z.object({ devices: texts, exclude: texts, locations: texts }),
-    /** Only those that make the rule fire by themselves. */
+    /** The rule's comparisons that are each enough to make it fire. */
     checks: z.array(z.object({ inputs: z.array(input), operator: z.enum(['<', '<=', '>', '>=']), limit: z.number() })),
   }),
   /** The name and location that a device had in a period. */

@@ -22,7 +22,7 @@ export class HubClock {
     this.#sample = hubMs === undefined ? undefined : { hubMs, askedMs, heardMs: this.#clock.monotonicMs() };
   }
 
-  /** Counts only the offset that the round trip cannot explain. */
+  /** Describes a difference between the two clocks, if there is one beyond what the request's round trip can explain. */
   get problem(): string | undefined {
     const [sample, nowMs] = [this.#sample, this.#clock.monotonicMs()];
     if (sample === undefined || nowMs - sample.heardMs > SAMPLE_AGE_MS_MAX) return undefined;

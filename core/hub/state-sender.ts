@@ -4,7 +4,7 @@ import { ACK_BYTES, digestOf, hashOf, LAST_KEY } from './state.ts';
 export interface StatePiece {
   body: Uint8Array;
   hasMore: boolean;
-  /** Returns false if the hub has something else, and so needs the whole state again. */
+  /** Returns false if the hub's digest differs from this node's, in which case the whole state must be sent again. */
   onAck(ack: Uint8Array): boolean;
 }
 

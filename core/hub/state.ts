@@ -11,7 +11,7 @@ import { UNIT_SYSTEMS } from '../units/index.ts';
  * map again, in ranges of keys, so that the hub's copy is never empty in between.
  */
 
-/** For one node. An item must fit in a CRDT value, even with every character escaped. */
+/** Limits on one node's state. An item must fit in a CRDT value, even with every character escaped. */
 export const STATE_LIMITS = { items: 10_000, bytes: 4 * 1024 * 1024, itemBytes: 30_000, problems: 20 };
 
 /** A node compares digests at least once in this many heartbeat intervals. */
@@ -59,7 +59,7 @@ export const ITEMS = {
     severity: z.enum(ALERT_SEVERITIES),
     ack: z.object({ atMs: timeMs, by: text.optional() }).optional(),
     text,
-    /** The text in the systems of units in which it differs. */
+    /** The alert's text in each unit system where it differs from `text`, such as with °F for °C. */
     texts: z.partialRecord(z.enum(UNIT_SYSTEMS), text).optional(),
   }),
   device: z.object({
@@ -70,9 +70,9 @@ export const ITEMS = {
     /** The account's name, if the device was renamed, and those of the devices that were merged with it. */
     ownName: text.optional(),
     merged: z.array(text).optional(),
-    /** It has never reported, but its imported readings need its settings. */
+    /** Set for a device that has never reported. It is listed because the hub needs its settings to interpret imported readings. */
     isHistoryOnly: z.boolean().optional(),
-    /** The values themselves travel as readings. */
+    /** The type of each metric's latest value. The values themselves are sent as readings. */
     types: byMetric(z.enum(['number', 'boolean', 'string', 'unavailable'])),
     label: text.optional(),
     location: text.optional(),
@@ -99,7 +99,7 @@ export const stateSectionSchema = z.object({
     .array(z.tuple([key, z.unknown()]))
     .max(3 * STATE_LIMITS.items)
     .default([]),
-  /** `set` has every item whose key is above the first and up to the second. */
+  /** If present as [after, last], `set` lists every item whose key is above `after` and at most `last`. */
   range: z.tuple([z.string(), z.string()]).optional(),
   figures: siteFiguresSchema.optional(),
   /** Asks for the hub's time, which follows the digest if the hub knows it. */
@@ -112,7 +112,7 @@ export const hashOf = (itemKey: string, json: string): number =>
 
 export const ACK_BYTES = { digest: 4, time: 6 };
 
-/** The acknowledgement. */
+/** Combines the items' hashes into the digest with which the hub acknowledges a state section. */
 export function digestOf(hashes: Iterable<number>): Buffer {
   const digest = Buffer.alloc(ACK_BYTES.digest);
   digest.writeUInt32BE([...hashes].reduce((sum, each) => (sum + each) >>> 0, 0));

@@ -21,7 +21,10 @@ export type Credential = z.infer<typeof credentialSchema>;
 /** An enrolment's id is a hash of its token's secret, so the hub stores nothing secret. */
 export const idOf = (secret: string): string => deriveKey(secret, 'id').toString('hex', 0, 16);
 
-/** A longer secret means that the whole hub supports Noise. 0.4.0 accepts any length, and the mark cannot be removed. */
+/**
+ * An invitation's secret has 18 bytes instead of 16 if every node of the hub supports Noise. The length serves as the flag because 0.4.0
+ * accepts any length, and nobody can clear the flag without invalidating the secret.
+ */
 export const newSecret = (isUpgraded: boolean): string => randomBytes(isUpgraded ? 18 : 16).toString('base64url');
 export const requiresNoise = (secret = ''): boolean => Buffer.byteLength(secret, 'base64url') > 16;
 

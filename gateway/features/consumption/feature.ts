@@ -54,7 +54,7 @@ function start({ config, deps: { clock }, cluster, decoding, devices, state }: S
   });
   return {
     onEdit(event) {
-      // Otherwise the leader's scheduled runs find the new readings.
+      // Runs the job now if this gateway leads. If not, the leader's scheduled runs find the imported readings.
       if (event.kind === 'import') cluster.leaderTasks?.tryRun(NAME);
       if (event.kind !== 'history') return;
       job.noteEdited(event.devices);

@@ -18,13 +18,19 @@ import type { Survey } from './survey.ts';
 import { AMOUNTS, type Target } from './targets.ts';
 import { type Meter, pagesOf, updateMeter } from './update.ts';
 
-/** A turn computes this much and its reach: little at first, so that every meter soon has its newest days. */
+/**
+ * How much history one turn computes, before adding the neighbouring days that it depends on. The first slice is short, so that every meter
+ * soon has its newest days.
+ */
 const SLICE_MS = { newest: 3 * DAY_MS, older: 120 * DAY_MS };
 
 /** Yields the number of days that are left before each further turn. Returns the number of quarter hours that changed. */
 export type Turns = AsyncGenerator<number, number>;
 
-/** Appends the new readings, and computes what is pending, newest first. Without a survey, it compares checksums instead. */
+/**
+ * Adds a meter's new readings to its stored consumption, and then computes the pending days, newest first. Falls back to `updateMeter` if
+ * the store does not record its changes.
+ */
 export async function* followMeter(target: Target, meter: Meter, survey: Survey | undefined, nowMs: number): Turns {
   const [{ tags, query }, { source, watcher }] = [meter, target];
   if (survey === undefined || watcher === undefined) return await updateMeter(target, meter);
@@ -33,7 +39,7 @@ export async function* followMeter(target: Target, meter: Meter, survey: Survey 
   const watch = await watcher.ask({ tags, action: 'take' });
   const { token, keptFromMs = ALL_TIME.fromMs } = watch;
   const { state, days } = await catchUp(source, query, watch);
-  // Expired days stay pending, since the clock may be ahead.
+  // Days beyond the retention are skipped but stay pending: they may only look expired because the clock is ahead.
   const due = () => without(state.pending, [ALL_TIME.fromMs, Math.max(ALL_TIME.fromMs, keptFromMs)]);
   const isLive = due().length === 0 && watch.endMs !== undefined;
   const firstMs = isLive ? nowMs : await historyStartMs(source, { ...query, ...ALL_TIME });
@@ -53,7 +59,7 @@ export async function* followMeter(target: Target, meter: Meter, survey: Survey 
   if (watch.changed.length > 0 || JSON.stringify(state) !== watch.state) {
     const [fromMs] = days.keys();
     if (fromMs !== undefined) await write(days, { ...ALL_TIME, fromMs }, fromMs !== state.open?.dayMs);
-    // Days are saved as pending before they are overwritten, in case the cause is undone after a crash.
+    // Saves the list of pending days before overwriting them, so that they are recomputed even if the change is undone after a crash.
     await save();
   }
   for (let span = due().at(-1); span !== undefined; span = due().at(-1)) {

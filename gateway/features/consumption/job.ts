@@ -35,7 +35,7 @@ type Progress = (done: number, total: number, what: string) => void;
 interface Visit {
   device: string;
   atMs: number;
-  /** The meter's settings at that time, as JSON. */
+  /** The meter's settings when it was last updated, as JSON. */
   settings: string;
 }
 
@@ -48,7 +48,7 @@ const isUnreadable = (error: unknown): boolean =>
 /** Finds the counters in each store, and updates their stored consumption, those that have waited longest first. */
 export class ConsumptionJob {
   readonly #options: ConsumptionJobOptions;
-  /** By store and meter. They only decide the order, so a new leader can start without them. */
+  /** Each meter's last update, by store and meter. It only decides the order of work, so a new leader can start without it. */
   readonly #visits = new Map<string, Map<string, Visit>>();
 
   constructor(options: ConsumptionJobOptions) {

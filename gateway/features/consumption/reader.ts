@@ -5,7 +5,7 @@ import { type Clock, type Span, union } from '../../../core/time/index.ts';
 import { AMOUNTS, openTargets, type Tags, type Target, tagsOf, type Watcher } from './targets.ts';
 
 type Read = NonNullable<ExportSite['stored']>;
-/** `storedDays` is faster over months, but exact only for whole days of the site's zone, and for the last one. */
+/** `storedDays` is faster than `stored` over months, but is exact only for whole days in the site's time zone and for the last day. */
 type Reader = { stored: Read; storedDays(timeZone: string): Read; close(): void };
 
 const STEP_QUERIES_MAX = 6;
@@ -21,7 +21,7 @@ export function openStored({ site, store, clock }: { site: string; store: StoreC
     const member = store.group && (await nearest?.watcher?.ask(request))?.member;
     const { watcher } = (store.group ? targets.find(({ name }) => name === member) : nearest) ?? {};
     if (watcher === undefined) return undefined;
-    // The days belong to a state only if the job did not save another while they were read.
+    // Reads the job's state before and after the days, and retries if it has changed, so that the state and the days are consistent.
     for (let [attempts, before] = [3, await watcher.ask(request)]; attempts > 0 && before.state; attempts--) {
       const days = await (timeZone && kind !== 'amount'
         ? readDays(watcher, request.tags, range, timeZone)
@@ -32,7 +32,8 @@ export function openStored({ site, store, clock }: { site: string; store: StoreC
     }
     return undefined;
   };
-  // The caller then computes from readings, which survives the failure of a member, or reports the store's error.
+  // After an error, returns undefined so that the caller computes from raw readings. That query either succeeds on another member of the
+  // store group, or reports the store's error.
   const fail = (): undefined => {
     hasFailed = true;
   };
@@ -55,7 +56,10 @@ export function readOnce(read: Read, whole: TimeRange): Read {
   };
 }
 
-/** A whole day without notes becomes one step in each direction, from the store's sums. The other days keep their own steps. */
+/**
+ * Reads consumption by day. A complete day without notes is reduced to two steps, its import and its export, which the store sums up. All
+ * other days are read with their individual steps.
+ */
 async function readDays(
   watcher: Watcher,
   tags: Tags,

@@ -45,7 +45,7 @@ export async function surveyOf(
   return { devices, watched: watch.meters ?? [], forget, save };
 }
 
-/** Removes a site's steps and states, which an update by checksums would leave outdated. */
+/** Deletes a site's saved consumption steps and job states. `updateMeter` does not maintain them, so they would go stale. */
 export async function stopWatching(target: Target, site: string): Promise<void> {
   for (const tags of (await surveyOf(target, site, []))?.watched ?? []) {
     await target.drop?.(INPUTS, tags);

@@ -82,7 +82,7 @@ interface Context extends StoreDeps {
 
 const TIMEOUT_MS = 120_000;
 
-/** None for an output that cannot be queried. */
+/** Opens a target for a store, or one for each member of a group. Returns none for an output that cannot be queried. */
 export function openTargets(given: StoreConfig, context: Context): Target[] {
   const config = { ...given, timeoutMs: Math.max(given.timeoutMs, TIMEOUT_MS) };
   const { language } = outputOf(config);
@@ -142,13 +142,13 @@ function overwritingTarget(config: StoreConfig, context: Context, member: string
       return series?.values.map((row) => row.map(Number)) ?? [];
     },
     async ask(request) {
-      // A new policy changes all time.
+      // Creates the retention policies before taking the list of changes, since a new policy marks the whole history as changed.
       if (request.action === 'take' && request.tags.device !== undefined) await settlePolicies();
       return watch(request, signal);
     },
     async replaceSteps(tags, range, wanted) {
       const stored = await readSteps(tags, range);
-      // A day is emptied, since the store would take its deletion for a change.
+      // Overwrites an unwanted day with an empty list, since the store would record a DELETE as a change that needs recomputing.
       const points = [...new Set([...stored.keys(), ...wanted.keys()])].flatMap((ms) => {
         const steps = wanted.get(ms) ?? '[]';
         return steps === stored.get(ms)
@@ -270,7 +270,7 @@ function pointsOf({ measurement }: Table, tags: Tags, slots: Slots, timeOf: (slo
   return Array.from(slots, ([ms, fields]) => ({ measurement, tags, fields, timeNs: nsOf(timeOf(ms)) }));
 }
 
-/** The oldest day may begin before the store's retention does. */
+/** Throws if the store rejected a point, unless the point is older than the retention, as the start of the oldest day may be. */
 function checkWritten({ rejected }: WriteResult): void {
   const refusal = rejected.find(({ reason }) => !/beyond .*retention/.test(reason));
   if (refusal !== undefined) throw new LatticeError('STORE_REJECTED', refusal.reason);

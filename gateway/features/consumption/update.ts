@@ -46,11 +46,12 @@ export async function updateMeter(target: Target, meter: Meter): Promise<number>
   const days = query ? await daysOf(target.source, query.device, query.field) : [];
   const kept = { ...ALL_TIME, fromMs: Math.max(ALL_TIME.fromMs, target.keptFromMs ?? ALL_TIME.fromMs) };
   const checksums: Slots = new Map();
-  // A volatile store cannot mark an update as begun, so there a setting that is undone must not restore the old checksums.
+  // A volatile store cannot mark days as UNVERIFIED before an update. Its checksums therefore include the time of the last change of
+  // settings, so that changing a setting and changing it back still causes a recomputation.
   const ofSettings = crc32(JSON.stringify([RULES_VERSION, query, target.isVolatile && meter.changedMs]));
   for (const [at, day] of days.entries()) {
     if (day.timeMs < kept.fromMs) continue;
-    // More readings of an idle meter cause no work, unless they begin one of the site's days.
+    // An idle meter's checksum omits the count and sum, so that more equal readings cause no work until a new local day begins.
     const isIdle = query && at === days.length - 1 && !isMoving(days, at, query.kind);
     const size = isIdle ? [await firstAfterMidnight(target, query, day)] : [day.count, Number(day.sum).toPrecision(12)];
     const text = [day.widthMs, day.min, day.max, day.last, ...size].join();
@@ -61,7 +62,8 @@ export async function updateMeter(target: Target, meter: Meter): Promise<number>
     (ms) => (checksums.get(ms)?.['checksum'] ?? 0) !== (stored.get(ms)?.['checksum'] ?? 0),
   );
   if (changed.length === 0) return 0;
-  // If this update is interrupted and the edit is then undone, the old checksums would match beside the new figures.
+  // Invalidates the checksums first. If this update were interrupted and the edit then undone, the old checksums would match again although
+  // the figures have changed.
   if (!target.isVolatile && changed.some((ms) => ms !== days.at(-1)?.timeMs)) {
     for (const ms of changed) stored.set(ms, { checksum: UNVERIFIED });
     await target.replace(INPUTS, tags, kept, stored);
@@ -144,7 +146,7 @@ export async function* pagesOf(
       }
     }
     quarters.clear();
-    // The next era's first day may overlap this one.
+    // A page must not end near the start of an era (a change of unit, kind or zone), whose first day may overlap this day.
     const isShared = query?.eras?.some((era) => Math.abs(era.fromMs - day.toMs) < 2 * INPUTS.slotMs);
     if (slots.size < PAGE_SLOTS || isShared || day.toMs > range.toMs) continue;
     yield [{ fromMs, toMs: day.toMs }, slots];

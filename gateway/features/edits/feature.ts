@@ -149,7 +149,7 @@ class Edits implements Running {
       this.#seen.set(edit.id, seen);
       if (seen.position === undefined && nowMs - seen.atMs >= FETCHED_INTERVALS * readings.fetchMs) {
         seen.position = readings.buffer.end;
-        // The leader would take a store with a deferred write for one that is catching up.
+        // Flushes deferred writes now. Otherwise the report would list the store as behind, and the leader would wait for it.
         await readings.outputs.flushDeferred();
       }
       if (seen.position !== undefined) report[edit.id] = readings.replicator.lacking(seen.position);
@@ -189,7 +189,7 @@ class Edits implements Running {
   /** Copies the metric settings before the name changes, so that no reading goes uncorrected. */
   async #start(move: Omit<Move, 'id'>, add: (atMs?: number) => Promise<string>): Promise<string> {
     const { site } = this.#site.config;
-    // The records under a name that is still being vacated are about to follow their device.
+    // Releases the records that an earlier device left under the new name, unless an unfinished rename is about to move them away.
     if (move.kind === 'rename' && move.from !== move.to && !this.#site.fleet.edits.moving(move.to))
       await this.#site.collections.release(move.to, 'reused');
     const [replaced, successor] = move.untilMs === undefined ? [move.to, move.from] : [move.from, move.to];

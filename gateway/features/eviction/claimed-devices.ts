@@ -15,10 +15,10 @@ const RANGES = [
   ['lattice/alerts/v1/events0', 'lattice/ledger/'],
   ['lattice/ledger0', 'lattice0'],
 ] as const;
-/** A name or pattern, and a name within an expression. */
+/** Two ways to find device names in a record's text: as a whole name or pattern, and as a name inside an expression. */
 const WORDS = [/[\w.*-]+/g, /\w+(?:[.-]+\w+)*/g];
 const PAGE_KEYS = 200;
-/** A pattern or metric that matches more passers-by, such as `radio.*`, is not about any one of them. */
+/** A pattern or metric that matches more candidates than this, as `radio.*` may, is too broad to protect them from eviction. */
 const PATTERN_MATCHES_MAX = 100;
 
 /** Those of the devices that a user has claimed, or that have an open alert. Rejects without a quorum. */

@@ -13,7 +13,10 @@ const ROUND_MS = { usual: 60_000, soon: 1_000 };
 /** A round blocks ingestion while it deletes this many devices. */
 const PER_ROUND_MAX = 1_000;
 
-/** Near a limit, the leader removes unclaimed passers-by from the registry. Their readings stay, and they may come back. */
+/**
+ * Near a limit, the leader removes passers-by from the registry: devices that were only heard in passing, such as a car's tyre sensor, and
+ * that no record names. Their readings stay, and they are added again if they report.
+ */
 export const eviction: Feature = { name: 'eviction', start };
 
 function start(site: Site): Running | undefined {
@@ -50,7 +53,7 @@ async function evict(site: Site, group: Coordinator, onEvicted: (count: number) 
   const { config, state } = site;
   const surplus = (isKept?: (device: string) => boolean) => state.budget.surplus(config.site, isKept);
   if (surplus().length === 0) return;
-  // The administrator's removal also applies to a name that a bridge holds.
+  // Connects as the administrator, whose removals also apply to devices that report through a bridge.
   await withBrokers({ ...config, brokers: brokersOf(config.broker) }, async ([client]) => {
     const candidates = state.budget.passersBy(config.site).map(({ device }) => device);
     const claimed = await claimedAmong(site, group, candidates);

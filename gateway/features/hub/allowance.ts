@@ -3,7 +3,7 @@ import type { Clock } from '../../../core/time/index.ts';
 
 const BYTES_PER_MS = 2_048;
 const BURST_BYTES = 2 * BODY_BYTES_MAX;
-/** Each request also costs this, which limits a site to 32 a second. */
+/** A fixed charge for each request, on top of its size. It limits a site to 32 requests a second. */
 const REQUEST_BYTES = 64_000;
 const IN_FLIGHT_MAX = 16;
 

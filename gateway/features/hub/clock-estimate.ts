@@ -1,16 +1,16 @@
 import { msOf } from '../../../core/history/index.ts';
 import type { Point } from '../../../core/protocol/index.ts';
 
-/** No live reading takes as long as `behindMs` to arrive. */
+/** A clock counts as wrong beyond `aheadMs` or `behindMs`. `behindMs` is longer than any live reading takes to arrive. */
 const LIMITS = { aheadMs: 60_000, behindMs: 600_000, jitterMs: 120_000 };
 
-/** Estimates the clock of a 0.4.0 node from its live readings. Unlike a backlog, a wrong clock keeps its distance as it advances. */
+/** Estimates the clock error of a 0.4.0 node from its live readings. A wrong clock gives a steady offset, whereas a backlog's changes. */
 export class ClockEstimate {
   #first: { newestMs: number; aheadMs: number } | undefined;
 
   /** Returns how far the clock is ahead once that has held for `steadyMs`, 0 if it is right, and undefined if that is unknown. */
   note(points: readonly Point[], nowMs: number, steadyMs: number): number | undefined {
-    // An estimated timestamp comes from a device's own clock.
+    // Skips estimated timestamps, which come from a device's clock and say nothing about the node's.
     const timed = points.filter(({ fields }) => fields['tq'] !== 'est');
     if (timed.length === 0) return undefined;
     const newestMs = timed.reduce((most, point) => Math.max(most, msOf(point)), 0);

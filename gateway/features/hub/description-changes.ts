@@ -10,7 +10,7 @@ import type { PastDescriptions } from './past-descriptions.ts';
 
 /** A CRDT document for each site. It has the last audited JSON under `last/NAME`, and earlier ones under `DELETION/BRANCH/NAME`. */
 const COLLECTION = 'hub-redescribed';
-/** No device has these names. */
+/** Reserved keys, which cannot collide with a device's name. */
 const [LAST, ZONE, INSTALLATION] = ['last/', '#zone', '#installation'];
 const BYTES = { leaf: 200, max: 6 * STATE_LIMITS.bytes };
 
@@ -23,7 +23,7 @@ interface Options {
 
 /** Audits and undoes the changes to a site's description that alter past figures. It watches the merged view of the site's nodes. */
 export class DescriptionChanges {
-  /** The sites that have no room for more. Their last audited description stays, and any undo returns to it. */
+  /** The sites whose saved descriptions exceed BYTES.max. No more are saved, so any undo returns to the last saved description. */
   readonly full = new Set<string>();
   readonly #options: Options;
   readonly #revisions = new Map<string, string>();
@@ -32,13 +32,13 @@ export class DescriptionChanges {
     this.#options = options;
   }
 
-  /** `open` returns the id of a deletion. Throws STATE_FULL. */
+  /** Saves what an undo needs if the site's description has changed. `open` returns the deletion id to save it under. Throws STATE_FULL. */
   note(site: string, open: () => string): void {
     const { directory, past, shared } = this.#options;
     const revision = directory.revision(site);
     if (this.#revisions.get(site) === revision || !directory.presentZone(site)) return;
     const changes = this.#changes(site);
-    // A new installation does not describe the earlier ones' readings.
+    // A reinstallation needs no audit entry: earlier readings keep their own description, so no past figure changes.
     const audited = changes.some(([name]) => name === INSTALLATION)
       ? []
       : changes.filter((each) => altersPast(...each));
@@ -55,7 +55,7 @@ export class DescriptionChanges {
     this.#revisions.set(site, revision);
   }
 
-  /** Also corrects the branches of the same installation that have ended since. */
+  /** Restores the description from before a deletion, also in the installation's branches that a restore has ended since. */
   undo(site: string, deletion: string): void {
     const { nodes, past } = this.#options;
     const kept = [...this.#read(site, `${deletion}/`)].map(([key, json]) => [json, ...key.split('/')]);
@@ -97,7 +97,10 @@ export class DescriptionChanges {
   }
 }
 
-/** A metric that a device begins to report has no past, but one that a user describes may have been imported. */
+/**
+ * Whether a change of description alters past figures. A newly reported metric does not, since it has no history. A new user setting may,
+ * since it can apply to imported readings.
+ */
 function altersPast(name: string, last = '{}', present = '{}'): boolean {
   if (name === ZONE) return true;
   const [before, after]: [Item<'device'>, Item<'device'>] = [JSON.parse(last), JSON.parse(present)];

@@ -10,7 +10,7 @@ import type { NodeState, NodeStates } from './node-states.ts';
 import type { PastDescriptions } from './past-descriptions.ts';
 import type { Branch, ReceiverContext } from './receiver.ts';
 
-/** For a node that has not stated its own. */
+/** The heartbeat interval that is assumed for a node that has not reported its own. */
 const HEARTBEAT_MS = 240_000;
 /** A node is silent after this many heartbeat intervals, which leaves time to retry a failed request. */
 const SILENT_HEARTBEATS = 1.5;
@@ -33,7 +33,7 @@ interface Contents extends Pick<SiteSummary, 'devices' | 'offline'> {
 
 const silentMsOf = (node?: NodeState): number => SILENT_HEARTBEATS * (node?.about?.heartbeatMs ?? HEARTBEAT_MS);
 
-/** Heartbeats alone do not keep a node's state current. */
+/** Whether a node's state was confirmed shortly before its last contact. Heartbeats without a state section do not confirm it. */
 const isCurrent = ({ about, contactMs, wholeMs = 0 }: NodeState): boolean =>
   about !== undefined && contactMs - wholeMs < 2 * CHECK_HEARTBEATS * about.heartbeatMs;
 
@@ -64,20 +64,23 @@ export class SiteDirectory {
     return this.presentZone(site) ?? this.#options.past.lastTimeZone(site);
   }
 
-  /** Undefined until the present branch has described itself in full. */
+  /** The site's time zone. Undefined until the site has sent its whole state since it was last connected, reinstalled or restored. */
   presentZone(site: string): string | undefined {
     const whole = this.#options.nodes.of(site).filter(({ wholeMs }) => wholeMs !== undefined);
     return whole.findLast(({ about }) => about?.timeZone)?.about?.timeZone;
   }
 
-  /** If this branch ends another, keeps that one's description and forgets its nodes. `stored` are the devices with readings. Throws STATE_FULL. */
+  /**
+   * Notes the sender's branch. After a reinstallation or restore, it archives the previous branch's description and forgets its nodes.
+   * `stored` lists the devices that have readings. Throws STATE_FULL.
+   */
   enter(site: string, branch: Branch, stored: string[] = []): void {
     const { past, nodes, clock } = this.#options;
     const last = () => (this.presentZone(site) ? { ...this.descriptions(site), stored } : undefined);
     if (past.enter(site, branch, clock.wallMs(), last)) nodes.forget(site);
   }
 
-  /** The last branch stands in for one that has not described itself yet. */
+  /** The site's present and past descriptions. Until a reinstalled or restored site has sent its own, the previous one is used. */
   descriptions(site: string): Descriptions {
     const devices = this.presentZone(site) ? this.allDevices(site) : undefined;
     const past = this.#options.past.of(site, devices);
@@ -95,7 +98,7 @@ export class SiteDirectory {
     return new Map([...this.allDevices(site)].filter(([, { isHistoryOnly }]) => !isHistoryOnly));
   }
 
-  /** Also those that have only history. In a partition, each node knows best about the devices that it still receives. */
+  /** All devices, including those with only imported history. If nodes disagree, as in a partition, `online` wins over `silent`. */
   allDevices(site: string): Map<string, Item<'device'>> {
     const devices = new Map<string, Item<'device'>>();
     for (const node of this.#reporting(site).sort((one, other) => one.revision - other.revision)) {
@@ -106,7 +109,7 @@ export class SiteDirectory {
     return devices;
   }
 
-  /** For `site silent` and `site alert`. */
+  /** The silence and the alerts of each connected site, as input for `site silent` and `site alert` rules. */
   contacts(): SiteContacts {
     const { members, clock } = this.#options;
     const listenedMs = clock.monotonicMs() - this.#startedMs;
@@ -121,7 +124,7 @@ export class SiteDirectory {
     );
   }
 
-  /** A lost node's alerts count until another has reported after it. Those of a node that returns count once it has reported. */
+  /** A site's firing alerts. A silent node's alerts count until another node sends a newer state, and again once it has sent its own. */
   #alerts(member: HubMember) {
     const [{ nodes, past, clock }, { quietMs, limitMs }] = [this.#options, this.#silence(member)];
     const reporting = this.#reporting(member.name);

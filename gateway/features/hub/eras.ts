@@ -13,7 +13,10 @@ export function everyDevice({ devices, past = [] }: Descriptions): Devices {
   return all;
 }
 
-/** Describes each period of a site's history as the branch did that sent it. If that lacked a device, the next one that had it does. */
+/**
+ * Builds a view in which each period of a site's history has the units, kinds and time zone of the branch (installation or restore) that
+ * sent it. A device that this branch did not know takes its description from the next branch that did.
+ */
 export function describeHistory(site: string, described: Descriptions): Omit<SiteView, 'store' | 'clock'> {
   const { past = [], timeZone } = described;
   const view = { ...describeDevices(site, everyDevice(described)), timeZone };
@@ -43,10 +46,10 @@ export function describeHistory(site: string, described: Descriptions): Omit<Sit
       const [of, last] = [asOf(fromMs, device), eras.at(-1)];
       const facts = meaningOf(metric, factsOf(metric, of.device(device), of.setting(device, metric)));
       const all = of.calibrations(device, metric).filter((each) => each.fromMs < toMs);
-      // A daily counter that resets at another midnight is of another kind.
+      // A change of time zone starts a new era for a daily counter, since it then resets at a different midnight.
       const isSameKind = last?.facts.kind === facts.kind && (facts.kind !== 'daily' || last.timeZone === of.timeZone);
       if (isSameKind && last.facts.unit === facts.unit) {
-        // The meter is counted on, with the calibrations of each period.
+        // With the same unit and kind, the previous era continues, and gets this period's calibrations.
         const [first, before] = [all.findLast((each) => each.fromMs <= fromMs), last.calibrations.at(-1)];
         if (JSON.stringify(first) !== JSON.stringify(before)) last.calibrations.push({ ...first, fromMs });
         last.calibrations.push(...all.filter((each) => each.fromMs > fromMs));

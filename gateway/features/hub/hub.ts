@@ -78,7 +78,7 @@ export class Hub implements ReceiverContext {
     return this.#lineage.admit(from, sections).then(
       async ({ branch, ack, isFirst }) => {
         if (ack === undefined) return this.#deliver({ ...from, branch }, sections);
-        // A whole claim comes alone. As contact, it would make the site's outdated state look current.
+        // A full claim is sent without other sections. It does not count as contact, or the site's outdated state would look current.
         return [ack, ...(isFirst ? [] : await this.#deliver({ ...from, branch }, sections.slice(1)))];
       },
       (error: Error) => sections.map(() => error),

@@ -53,7 +53,7 @@ function warningsOf(urls: string[], listenHost: string): string[] {
   ];
 }
 
-/** This node comes first. */
+/** The URLs at which sites can reach the hub's nodes, starting with this node's. */
 function ownUrls({ config }: Site): string[] {
   const { gateways, deviceHosts: [host] = [] } = adminAccess(config).describe();
   return gateways.slice(0, URLS_MAX).map(({ id, http }) => {

@@ -7,9 +7,9 @@ import type { Site } from '../../wiring/index.ts';
 
 /* Latest values come from the store, which every node of a hub shares, and in which backlog and edits are already in order. */
 
-/** A later timestamp is from a wrong clock, and must not hide the readings that follow it. */
+/** A reading that is further in the future than this has a wrong clock. It is ignored, or it would hide the later readings. */
 const AHEAD_MS_MAX = 60_000;
-/** Each field takes one InfluxQL query. */
+/** Limits the fields whose latest value is read, since each takes one InfluxQL query. */
 const FIELDS_MAX = 500;
 
 /** By `DEVICE/FIELD`. */

@@ -33,7 +33,7 @@ export interface NodeState {
   site: string;
   node: string;
   contactMs: number;
-  /** The same on the monotonic clock, so that a clock step does not change its age. */
+  /** `contactMs` on the monotonic clock, so that a clock step does not change the age of the last contact. */
   heardMs: number;
   about?: Item<'about'> | undefined;
   figures?: SiteFigures | undefined;
@@ -67,7 +67,7 @@ export class NodeStates {
     });
   }
 
-  /** The most recently heard last. */
+  /** A site's nodes, ordered by their last contact, with the most recent last. */
   of(site: string): NodeState[] {
     return [...(this.#sites.get(site)?.values() ?? [])].sort((one, other) => one.heardMs - other.heardMs || 0);
   }
@@ -108,7 +108,10 @@ export class NodeStates {
     if (found !== ahead) this.#write(site, node, AHEAD, found);
   }
 
-  /** Sets a device's JSON, or else the time zone. The digest then differs, so a node that is still connected sends its own again. */
+  /**
+   * For an undo: overwrites a device's description, or the time zone if `device` is undefined. The digest then differs, so a node that is
+   * still connected sends its own version again.
+   */
   revert(site: string, device: string | undefined, value: string | undefined): void {
     for (const { node, about } of this.of(site)) {
       if (device) this.#write(site, node, `${ITEM}device/${device}`, value ? [0, value] : undefined);
@@ -149,7 +152,7 @@ export class NodeStates {
     return digestOf([...after.values()].map(([hash]) => hash));
   }
 
-  /** Removed items count until they are pruned, which waits for every node of the hub. */
+  /** The size of a site's state. It includes removed items, whose tombstones stay until every node of the hub has seen them. */
   #bytesOf(site: string): number {
     let bytes = 0;
     for (const key of this.#docKeys.get(site) ?? []) {

@@ -9,7 +9,7 @@ const COLLECTION = 'hub-described';
 const [BRANCH, DEVICE, UNDESCRIBED] = ['=branch', '=d.', '=u.'];
 /** Stands for the devices with readings if the store could not list them. */
 export const ANY_DEVICE = '*';
-/** For one site. The oldest stay, so that a site cannot push them out. */
+/** Limits on one site's past descriptions. Beyond them new ones are dropped, so that a site cannot push out the old ones. */
 const LIMITS = { branches: 100, bytes: 2 * STATE_LIMITS.bytes };
 
 export interface Description {
@@ -30,7 +30,7 @@ interface Head extends Branch {
   reverts?: number;
 }
 
-/** Keeps how the ended branches of each site described their devices. */
+/** Keeps the time zone and device descriptions that each site had before a reinstallation or restore ended a branch of its history. */
 export class PastDescriptions {
   readonly #shared: Pick<SharedState, 'state' | 'write'>;
 
@@ -82,8 +82,8 @@ export class PastDescriptions {
   }
 
   /**
-   * Sets a device's JSON, or else the time zone, in the ended branches of one installation from the number `first` on. Returns whether
-   * that is the present installation.
+   * For an undo: overwrites a device's description, or the time zone if `device` is undefined, in ended branch number `first` and in the
+   * later ones of the same installation. Returns whether that installation is the present one.
    */
   revert(site: string, first: number, device: string | undefined, value: string | undefined): boolean {
     const head = this.head(site);
@@ -136,7 +136,10 @@ export class PastDescriptions {
   }
 }
 
-/** An installation's readings have the names of its newest branch. If that lacks a device, its rename may have been undone. */
+/**
+ * Rekeys an ended branch's devices by their names in `later`, the installation's newest branch, under which their readings are stored. A
+ * device that `later` lacks is listed under both its name and its original name, since its rename may have been undone.
+ */
 function renamed(devices: Devices, later: Devices): Devices {
   const names = new Map([...later].map(([name, { ownName = name }]) => [ownName, name]));
   return new Map(

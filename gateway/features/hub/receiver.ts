@@ -14,10 +14,10 @@ export interface Sender {
   branch?: Branch;
 }
 
-/** One line of a site's history. A reinstallation or a restore starts another. */
+/** An unbroken stretch of a site's history. Reinstalling the site or restoring it from a backup starts a new branch. */
 export interface Branch {
   id: string;
-  /** A restore keeps it. */
+  /** The installation's id, which changes with a reinstallation but not with a restore. */
   installation: string;
   /** The periods in which the hub heard from an earlier installation, or from this one after the backup that it was restored from. */
   others: Span[];

@@ -37,7 +37,7 @@ interface Body {
 /** One enrolled site. */
 interface Peer {
   requests: Allowance;
-  /** Separate, so that a replayed hello takes nothing from a running session. */
+  /** Handshakes have their own rate limit, so that replayed hellos cannot use up a running session's allowance. */
   hellos: Allowance;
   /** By node: the tickets of its session, and of a newer one that it has not used yet. */
   nodes: Map<string, { used: string; offered: string; isBusy: boolean }>;
@@ -130,7 +130,7 @@ export class Sessions {
     node.isBusy = true;
     try {
       const results = await this.#options.deliver(from, sections);
-      // A copy has the same node id, and must not end the original's session.
+      // The new session replaces the old one only if its claim was admitted: a cloned site has the same node id as the original.
       if (ticket === node.offered && !['HUB_COPY', 'HUB_CHECKING'].includes(codeOf(results[0]))) {
         this.#sessions.delete(node.used);
         [node.used, node.offered] = [ticket, ''];

@@ -8,7 +8,7 @@ import { own } from '../alerts/core/index.ts';
 
 export type Devices = ReadonlyMap<string, Item<'device'>>;
 
-/** A description has types instead of values. 50 is neither a state nor a battery's voltage. */
+/** Stand-in values, since a site describes only its metrics' types. 50 cannot be mistaken for an on/off state or a battery voltage. */
 const PLACEHOLDERS = { number: 50, boolean: false, string: '', unavailable: null };
 
 /** Describes a connected site's devices as the site itself does. */

@@ -1,7 +1,7 @@
 import { type Clock, delay } from '../../../core/time/index.ts';
 
 const PAUSE_FACTOR = 9;
-/** Shorter than a site's timeout, even after the process was suspended during the work. */
+/** Limits a site's wait to less than its request timeout, even if the work seemed long because the process was suspended. */
 const PAUSE_MS_MAX = 10_000;
 
 /** Limits each site to a tenth of the event loop, for work whose cost does not follow from the size of the request. */

@@ -41,7 +41,7 @@ export function lineEditor(
   for (const [start, { edit, names: given, isVacated }] of (log ?? []).entries()) {
     if (edit.kind === 'delete') continue;
     if (!names.has(edit.to)) former.delete(edit.to);
-    // A merge that gives no names leaves the replaced sensor its name, but not its history.
+    // After a merge with empty `names`, the replaced sensor still reports under its name, but its earlier history has moved.
     if (!names.has(edit.from) && (isVacated || given.length === 0))
       former.set(edit.from, { own: given[0]?.[0] ?? '', start });
   }

@@ -6,7 +6,7 @@ import { isRawField, MEASUREMENTS, metricOf, ROLLUP_BUCKET_MS } from '../../../c
 import { guessedKindOf, isNumberKind, NUMBER_KINDS, type NumberKind } from '../../../core/protocol/number-kinds.ts';
 import type { ImportPiece } from './bodies.ts';
 
-/** Each setting is one replicated write. */
+/** Limits the metrics whose kind an import sets, since each costs a replicated write. */
 const METRICS_MAX = 10_000;
 
 export interface KindSetting {
@@ -47,7 +47,7 @@ export class ImportKinds {
     const imported = [...this.#imported.values()];
     const metrics = [...new Set(imported.map(({ metric }) => metric))];
     const kinds = new Map<string, NumberKind>();
-    // A temperature beside the consumption stays a measurement.
+    // A `--kind` for the whole file skips well-known measurements, such as a temperature column beside an energy column.
     const isOpen = (metric: string): boolean =>
       metrics.length === 1 || metricOf(metric) === undefined || guessedKindOf(metric) !== 'measurement';
     for (const { name, kind } of this.given) {

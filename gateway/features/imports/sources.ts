@@ -92,7 +92,7 @@ export async function* pointLines(
   { site, report, devices }: { site: string; report: FileReport; devices: Set<string> },
 ): AsyncGenerator<string[]> {
   const timestamps = new RecentTimestamps(RECENT_ROWS);
-  /** Each timestamp plus a short checksum of its row, which keeps most files in order and so needs little memory. */
+  /** Detects repeated rows. The key is the timestamp plus a short checksum of the row, so keys mostly ascend, which saves memory. */
   const contents = new RecentTimestamps(RECENT_ROWS);
   const lastNs = new Map<string, bigint>();
   const starts = new Map<string, ReturnType<typeof encodeSeries>>();
@@ -115,7 +115,8 @@ export async function* pointLines(
       const key = series === '' ? device : `${device} ${series}`;
       const repeats = timestamps.count(key, timeNs);
       const isSeen = contents.count(key, timeNs + BigInt(crc32(encoded) >>> 8)) > 0;
-      // Overlapping downloads would count an amount twice. Equal neighbours are kept: a logger may be faster than its timestamps.
+      // Skips a repeated row, as from overlapping downloads, which would count an amount twice. Consecutive equal rows are kept, since a
+      // logger may write several rows with one timestamp.
       const isDuplicate = repeats > 0 && isSeen && lastNs.get(key) !== timeNs;
       if (isDuplicate) {
         lastNs.delete(key);

@@ -61,7 +61,7 @@ export class PolledDevice {
     this.#messages = new StateMessages(this.#points, () =>
       Object.entries(host.latestOf(name).values).flatMap(([metric, value]) => (value === null ? [] : metric)),
     );
-    // New settings may bring other fields.
+    // Ignores the fields from before a change of the polling settings, since the device may now return different ones.
     const { values, poll } = host.latestOf(name);
     this.#usual = new UsualFields(poll?.revision === assignment.revision ? values : {});
     this.#link = new BrokerLink({

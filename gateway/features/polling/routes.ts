@@ -27,7 +27,7 @@ export function add(site: Site, input: Input, request: FastifyRequest) {
   });
 }
 
-/** It is audited, as is every address that an operator makes a gateway connect to. */
+/** Polls a device once to try its settings. The request is audited, since it makes the gateway connect to an operator's address. */
 export async function preview(site: Site, input: Input, request: FastifyRequest, service: PollingService) {
   const { config, admin, clock, decoding } = site;
   const accounts = adminAccess(config).accountSite();
@@ -47,7 +47,7 @@ export async function preview(site: Site, input: Input, request: FastifyRequest,
 function settingsOf({ config, devices }: Site, editor: AccountEditor, { params, body }: Input) {
   const device = devices.inPath(params);
   editor.assertAvailable(params.device);
-  // The console derives the name from a label, so its user would not notice that two devices share a history.
+  // Refuses a name that is in use. The console derives names from labels, so its user would not notice two devices sharing a history.
   if (devices.ownName(device) !== device || devices.entry(device))
     throw new LatticeError('ACCOUNT_EXISTS', `There is a device named ${params.device}.`);
   const gateways = [

@@ -2,7 +2,7 @@ import { LatticeError } from '../../../core/errors/index.ts';
 import type { Poll } from '../../../core/polling/index.ts';
 import { PAYLOAD_LIMITS } from '../../../core/protocol/index.ts';
 
-/** Fields that an error response has too. */
+/** Matches generic fields, such as `status` or `uptime`, which error responses have too and which therefore are no measurements. */
 const ENVELOPE =
   /(?:^|[._])(?:err(?:ors?|no)?|(?:status|error)?code?|status|success|ok|result|message|msg|reason|detail|id|name|version|(?:up)?time(?:stamp)?|retry(?:_?(?:after|in))?|busy|ready|booting|starting|loading)(?:\.value)?$/i;
 

@@ -34,7 +34,7 @@ function shakeHands(site: Site, credential: Credential): Promise<void> {
   return client.enrol().finally(() => client.close());
 }
 
-/** A link's state lags by minutes, so a good one is checked. */
+/** Whether the link works now. A healthy `state` may be minutes old, so it is confirmed with a handshake. */
 async function isWorking(site: Site, credential: Credential, state = 'connecting'): Promise<boolean> {
   if (!['connecting', 'connected', 'over-quota'].includes(state)) return false;
   const tries = await Promise.allSettled(
@@ -53,7 +53,7 @@ export async function connect(site: Site, token: string, actor: Actor, state?: U
   const old = read(site, entry?.value);
   if (old?.id === id || hasEnded(site, id))
     throw new LatticeError('HUB_REFUSED', 'This site has already used this token.');
-  // A hub's key changes with its site key.
+  // A matching URL also identifies the same hub, since rotating the hub's site key changes its public key.
   const isSameHub = old?.hubKey === hubKey || old?.urls.some((url) => urls.includes(url));
   const isBound = old && state !== 'revoked' && !hasEnded(site, old.id);
   if (isBound && (old.name !== name || (!isSameHub && (await isWorking(site, old, state)))))

@@ -15,7 +15,7 @@ export class Pace {
 
   onResponse(bytes: number, elapsedMs: number): void {
     const fitting = (bytes * TARGET_MS) / Math.max(1, elapsedMs);
-    // A small request that was quick shows the latency rather than the rate.
+    // Only a slow request shrinks the batch size. A small, quick one measures the link's latency rather than its bandwidth.
     this.#resize(elapsedMs > TARGET_MS ? fitting : Math.max(this.bytesMax, Math.min(fitting, 4 * bytes)));
     this.#slack = Math.max(1, Math.min(this.#slack, (2 * elapsedMs) / TIMEOUT_MS.min));
   }

@@ -146,7 +146,7 @@ export class SendLoop {
     }
     if (!isProbe) this.#pace.onResponse(bytes, clock.monotonicMs() - startMs);
     this.#contact = { wallMs: Math.round(clock.wallMs()), monotonicMs: clock.monotonicMs() };
-    // A probe does not prove that data gets through.
+    // Only a real request clears the link's failures, since an empty probe does not prove that data gets through.
     if (!isProbe) this.#failures.delete('link');
     this.#wasProbed = isProbe;
     for (const [at, [source, outgoing]] of items.entries()) {

@@ -24,7 +24,7 @@ const SOURCES: readonly SourceFactory[] = [
   recordsSource,
 ];
 
-/** The site's side of one node. */
+/** One node's link to its site's hub. */
 export class Uplink implements SourceContext {
   readonly id: string;
   readonly name: string;

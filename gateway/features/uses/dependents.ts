@@ -16,7 +16,7 @@ export interface Dependent {
 
 export const namesOf = (all: Dependent[]): string[] => all.map(({ name }) => name).sort();
 
-/** Empty if there are none. */
+/** Formats `HEAD: a, b. `, or returns an empty string if there are no dependents. */
 export const sentence = (head: string, all: Dependent[]): string =>
   all[0] ? `${head}: ${namesOf(all).join(', ')}. ` : '';
 
@@ -53,7 +53,9 @@ function formulasOf(
   return Array.from(found, ([name, refs]) => ({ name, refs }));
 }
 
-/** What uses the subject of a query, and which of those would have a name that matches nothing after the change. */
+/**
+ * Finds the rules, boards and other records that use the query's subject, and which of them would match nothing after its removal or move.
+ */
 export async function findUses(site: Site, query: Output<typeof USES.find, 'query'>) {
   const [{ devices, authenticator }, { metric, contact, remove, moveTo }] = [site, query];
   const [stored] = await Promise.all([dependentsOf(site, authenticator.directory), devices.labels.load()]);

@@ -31,7 +31,10 @@ const SETTLE = { ms: 2_000, attemptsMax: 15 };
 
 type Rename = Output<typeof USES.rename, 'body'>;
 
-/** `labelled` includes removed devices, whose history a scope shows. No rule or scope applies to a `declared` location. */
+/**
+ * `labelled` lists the devices that a user has put in this location, including removed ones, whose history a scope still shows. `declared`
+ * lists the devices that state the location themselves, which no rule or scope takes into account.
+ */
 const emptyPlace = (name: string) => ({
   name,
   labelled: [] as string[],
@@ -40,7 +43,7 @@ const emptyPlace = (name: string) => ({
 });
 type Place = ReturnType<typeof emptyPlace>;
 
-/** By `locationKey`. */
+/** Every location with its devices and the records that use it, keyed by `locationKey`. */
 export async function placesOf(site: Site, accounts: AccountDirectory): Promise<Map<string, Place>> {
   const places = new Map<string, Place>();
   const at = (name?: string) => (name ? getOrCreate(places, locationKey(name), () => emptyPlace(name)) : undefined);
@@ -113,7 +116,7 @@ export async function renameLocation(site: Site, rename: Rename, actor: Record<s
     const directory = await readAccounts();
     for (const { username, role, scope, passwordHash } of directory.users.values()) {
       if (!scope?.locations.some(isOld)) continue;
-      // With the lowest newer version, a concurrent removal or new password wins.
+      // Raises the account's version by only 1 ms, so that a concurrent removal or password change wins over this write.
       const updatedMs = directory.updatedMs(username) + 1;
       const moved = { role, passwordHash, scope: movedScope(scope, change), isRemoved: false, updatedMs };
       await changeAccount(accounts, username, changedRecord(username, directory.records.get(username), moved));

@@ -20,7 +20,7 @@ export const deletionsReceiver: ReceiverFactory = (site, context) =>
 
 /** Lists, undoes and expires the deletions of connected sites. See docs/design/hub.md. */
 export class Deletions implements Receiver {
-  /** No section has this kind. */
+  /** A placeholder that matches no section: this class needs only the other hooks of a Receiver. */
   readonly kind = -1;
   readonly receive = async () => new Uint8Array();
   readonly #site: Site;
@@ -77,7 +77,7 @@ export class Deletions implements Receiver {
         throw new LatticeError('USAGE', `Undo ${next.id} first: it changed ${to ?? 'the records'} after ${id}.`);
       records.update(deletion, { state: 'undoing' });
       await records.saved();
-      // A record's alert events follow the readings.
+      // Undoing a rename or merge also returns the alert events in monthly records to the old name.
       if (to) store.forgetMoved(deletion.devices[0] as string, to);
       if (isRecords) {
         store.undo(id);
@@ -97,7 +97,7 @@ export class Deletions implements Receiver {
     return { ...hubDeletionSchema.parse(deletion), restored };
   }
 
-  /** The record of an undone deletion stays, since it protects the restored readings. */
+  /** Discards the copies of expired deletions. An undone deletion stays listed, since its record protects the restored readings. */
   async sweep(): Promise<void> {
     const { cluster, clock, state } = this.#site;
     for (const deletion of this.list()) {
@@ -113,7 +113,7 @@ export class Deletions implements Receiver {
   }
 
   findings(): Finding[] {
-    // A site that no longer retries here was revoked, or has turned to another node.
+    // Ignores faults over 15 minutes old: a site that has stopped retrying was revoked, or now uses another hub node.
     const waiting = [...this.#keeper.faults.values()].filter(
       ({ atMs }) => atMs > this.#site.clock.monotonicMs() - HOUR_MS / 4,
     );

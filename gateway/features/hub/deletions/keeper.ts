@@ -29,9 +29,9 @@ import {
 import { concerns, type Deletion, deviceOf, fewNames, includes, KEEP_MS, type Records } from './records.ts';
 import { checksumOf, encodePage, type Page, type PageRef, type Vault } from './vault.ts';
 
-/** Younger readings are written without a query for the values that they replace. */
+/** Readings younger than this are written without first looking up and copying the values that they overwrite. */
 const LIVE_MS = 600_000;
-/** A site's copies may take this much for each value of its daily quota. */
+/** The room for copies of a site's deleted readings, in bytes for each value of its daily quota. */
 const BYTES_PER_VALUE = 100;
 
 /** Copies and audits the values that sites remove, and protects those that an undo has restored. */
@@ -83,7 +83,9 @@ export class Keeper {
     return deletion.id;
   };
 
-  /** A deletion that can still grow gets an entry without a count. The hourly sweep adds one with the total. */
+  /**
+   * Writes a deletion's audit entry. If the deletion can still grow, the entry has no count, and the hourly sweep adds one with the total.
+   */
   async audit(deletion: Deletion, isSweep = false): Promise<void> {
     const [log, { id, site: name, kind, devices, to, readings, range, audited }] = [
       auditLogOf(this.#site.admin),
@@ -107,7 +109,7 @@ export class Keeper {
     const [records, vault, { site }] = [this.#records, this.#vault, from];
     if (records.undone(site).some((one) => one.edit === editHash)) return false;
     const about = edit.kind === 'delete' ? { devices: fewNames(edit.devices) } : { devices: [edit.from], to: edit.to };
-    // A retry continues its deletion, also that of a move whose end follows the clock.
+    // A retry must get the same deletion id. A move that ends in the future has a new `atMs` each time, so the id omits that time.
     const previous = records.of(site).findLast((one) => one.edit !== undefined && one.edit !== editHash);
     const identity = [previous?.id, editHash, edit.atMs > this.#site.clock.wallMs() ? { ...edit, atMs: 'now' } : edit];
     const deletion = this.#open(from, edit.kind === 'delete' ? editHash : identity, {
@@ -115,7 +117,7 @@ export class Keeper {
       edit: editHash,
       ...about,
     });
-    // An earlier attempt may have changed the rollups.
+    // A retry does not copy the rollups again, since the first attempt may already have changed them.
     const [{ parts = [] }, part] = [deletion, edit.fromMs ?? 0];
     const isRetry = parts.includes(part) && (await vault.list(deletion)).length > 0;
     const expiringMs = isRetry ? undefined : await vault.archive.floorMs(this.#site.clock.wallMs() + KEEP_MS);
@@ -146,7 +148,7 @@ export class Keeper {
     const [dropped, before, added] = [new Set<Point>(), new Set<Point>(), [] as Point[]];
     for (const point of late) {
       const own = held.get(keyOf(point, isNumeric)) ?? [];
-      // Enough new readings replace a rollup whose own have expired.
+      // A write into an hour whose raw readings have expired also counts as an overwrite, since it may replace that hour's rollup.
       const replaces = own.length > 0 ? conflicts(own, [point], isNumeric) : expired.has(hourKey(point));
       const isDouble = originsOf(point).some((one) => byMs.has(keyOf(one, true)));
       if (isDouble || (replaces && undoneAt(point).length > 0)) dropped.add(point);
@@ -183,12 +185,12 @@ export class Keeper {
       const [devices, isFirst] = [fewNames([...deletion.devices, ...points.map(deviceOf)]), !deletion.isKept];
       if (deletion.kind === 'correction') this.#records.update(deletion, { devices, names: devices });
       await this.#keep(from, deletion, pages(), this.#signal);
-      // Readings do not wait for a quorum; the hourly sweep tries again.
+      // Not awaited, since the audit log needs a quorum and readings must not wait for one. The hourly sweep retries a failure.
       if (isFirst) this.audit(deletion).catch(() => {});
     });
   }
 
-  /** The changes of up to an hour are one deletion. Those to readings must stay in order. */
+  /** Groups up to an hour of changes into one deletion. An edit in between starts a new correction, so that undos keep their order. */
   #openHourly(from: Sender, kind: 'correction' | 'records'): Deletion {
     const nowMs = this.#site.clock.wallMs();
     const last = this.#records.of(from.site).findLast((one) => (one.kind === 'records') === (kind === 'records'));
@@ -205,7 +207,8 @@ export class Keeper {
     const all = this.#records.of(site).filter(({ isExpired }) => !isExpired);
     const known = all.find((one) => one.id === id);
     if (known) return known;
-    // A description cannot wait, since alerts travel with it. There is one such deletion an hour.
+    // Changes to records and descriptions are exempt from the limit: refusing them would hold up alerts, and they add only one deletion an
+    // hour.
     if (about.kind !== 'records' && all.length >= Math.max(QUOTA_DEFAULTS.seriesMax, quota.seriesMax ?? 0))
       throw new LatticeError(
         'HUB_OVER_QUOTA',

@@ -58,7 +58,7 @@ export async function storedAt(
   return found.flat();
 }
 
-/** These hourly rollups, and the same fields of their minutes. */
+/** Yields undo pages for these hourly rollups, and for the same fields of the minute rollups in those hours. */
 export async function* rollupPages(archive: Archive, hours: Point[], isBacked: boolean): AsyncGenerator<Page> {
   for (let at = 0; at < hours.length; at += 48) {
     const part = new Map(hours.slice(at, at + 48).map((hour) => [hourKey(hour), hour]));
@@ -69,7 +69,10 @@ export async function* rollupPages(archive: Archive, hours: Point[], isBacked: b
   }
 }
 
-/** Rollups are included only if their readings are gone, or are from before `expiringMs`; without it, none are. */
+/**
+ * Yields undo pages for everything that an edit will change. They include the rollups that an undo could not recompute: those whose
+ * readings are gone or older than `expiringMs`. Without `expiringMs`, they include no rollups.
+ */
 export async function* pagesOfEdit(vault: Vault, site: string, edit: Edit, expiringMs?: number): AsyncGenerator<Page> {
   const { archive } = vault;
   const [device, toMs] = edit.kind === 'delete' ? [edit.devices, edit.toMs] : [[edit.from, edit.to], edit.atMs + 1];
@@ -118,7 +121,7 @@ function readingsPage(points: Point[], edit: Edit, isNumeric: boolean): Page {
     return { before };
   }
   const [held, moved] = [byKey(points, isNumeric), points.filter((point) => deviceOf(point) === edit.from)];
-  // A reading whose timestamp is taken goes a nanosecond later.
+  // If the target already has a reading at that timestamp, the moved reading is stored a nanosecond later.
   const added = moved
     .map((point): Point => ({ ...named(point, edit.to), fields: {} }))
     .flatMap((one) => (held.has(keyOf(one, isNumeric)) ? [one, { ...one, timeNs: one.timeNs + 1n }] : one));

@@ -14,9 +14,9 @@ export interface Deletion extends HubDeletion {
   edit?: number;
   /** The devices, and the names that they have had since. */
   names: string[];
-  /** Set if the site lists some of the readings in this range afterwards. */
+  /** The deletion's time range, if the hub skipped a part of it, for which the site will list the readings to delete one by one. */
   range?: [fromMs: number, toMs: number];
-  /** Where the parts of the edit start that have been copied. */
+  /** An edit may be applied in several time ranges. These are the start times of the ranges that have been copied. */
   parts?: number[];
   /** Whether the copy is complete. */
   isKept?: boolean;

@@ -43,7 +43,7 @@ export async function revert(deletion: Deletion, options: UndoOptions): Promise<
     [before, added] = [new Map(), []];
   }
   await revertReadings(before, added, options);
-  // Last, since removing a reading removes its rollups.
+  // Rollups are restored last, since removing a reading also removes its rollups.
   for await (const page of pages(true)) await revertRollups(deletion.site, page, options);
   return found;
 }
@@ -55,7 +55,8 @@ async function revertReadings(before: Map<string, Point[]>, added: Point[], { va
   const points = [...before].flatMap(([key, same]) => {
     const present = gone.has(key) ? [] : (held.get(key) ?? []);
     const fields = Object.assign({}, ...present.map((one) => one.fields));
-    // VictoriaMetrics would keep both values, also two equal ones.
+    // VictoriaMetrics would keep both the old and the new sample. So a conflicting value is removed first, and an equal one is not
+    // rewritten.
     if (conflicts(same, present, isNumeric)) gone.set(key, present);
     else if (isNumeric) return same.map((one) => only(one, (field) => !(field in fields)));
     return same.map((one) => ({ ...one, fields: { ...fields, ...one.fields } }));

@@ -14,7 +14,7 @@ import { decryptPage, encryptPage } from './page-cipher.ts';
 import type { Deletion } from './records.ts';
 
 const [CHUNKS, PAGES] = ['lattice_hub_kept', 'lattice_hub_pages'];
-/** Fits a label's value in VictoriaMetrics, which stores no other text. */
+/** Splits a page into chunks that fit in a label value, which is the only text that VictoriaMetrics stores. */
 const CHUNK = /.{1,4000}/g;
 
 /** A part of a deletion. To undo it, remove `added` and write `before`. */
@@ -27,7 +27,7 @@ export interface Page {
 }
 export type PageRef = Pick<Page, 'policy'> & { atMs: number; hash: number };
 
-/** VictoriaMetrics keeps 12 digits. */
+/** The checksum has at most 12 digits, since VictoriaMetrics rounds longer numbers. */
 export const checksumOf = (text: string): number => hashOf(text) % 1e12;
 const seriesOf = ({ site, id }: Deletion, measurement: string, policy?: string): Series => ({
   tags: { site: [site], device: [id] },
@@ -103,7 +103,7 @@ export class Vault {
     assertStored(await this.archive.writeTo(points, { policy, signal: this.#signal }));
   }
 
-  /** In every retention policy. VictoriaMetrics deletes whole series. */
+  /** Deletes a time range in every retention policy. On VictoriaMetrics, which cannot delete a range, it deletes the whole series. */
   async delete(series: Series, span: Span): Promise<void> {
     if (this.archive.victoria)
       return dropSeries(this.#site.config.store, this.#site, this.archive.selector(series), this.#signal);

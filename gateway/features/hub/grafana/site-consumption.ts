@@ -7,12 +7,12 @@ import { Budget } from './budget.ts';
 import type { DescribedSite, SiteTask } from './task.ts';
 
 const INTERVAL_MS = 30 * 60_000;
-/** Then it is the next site's turn. The meters that were finished cost little in the next run. */
+/** A run is aborted after this long to give the next site its turn. Meters that it has finished cost little in the next run. */
 const RUN_MS_MAX = 120_000;
-/** Two readings years apart fill every quarter hour between them, so those are limited to this share of the site's values. */
+/** Limits the quarter hours written to this share of the site's daily quota, since two readings years apart fill all between them. */
 const SLOTS_SHARE = 0.05;
 
-/** Stores one connected site's consumption, with the job of the own site. */
+/** Stores one connected site's consumption, using the same ConsumptionJob as for the hub's own meters. */
 export class SiteConsumption implements SiteTask {
   readonly #site: string;
   readonly #open: ConsumptionJobOptions['open'];
@@ -52,7 +52,7 @@ export class SiteConsumption implements SiteTask {
       const job = new ConsumptionJob({ ...view, describe, clock, open, statedCounters: () => counters });
       const late = new AbortController();
       const timer = clock.setTimer(RUN_MS_MAX, () => late.abort(new Error('Its consumption takes long to compute.')));
-      // A failed run is repeated.
+      // Assumes that there are counters until the run succeeds, so that a failed run is repeated.
       this.#last = { ...next, hasCounters: true };
       this.#run = job.run(AbortSignal.any([signal, late.signal]), false).finally(() => timer.cancel());
       await this.#run;
@@ -78,7 +78,7 @@ export class SiteConsumption implements SiteTask {
           return watcher.ask(request);
         },
       },
-      // The store's list has the fields of all sites.
+      // Lists only this site's counters, since the store's own list of fields covers all sites.
       source: { ...target.source, fieldNames: async () => [...counters] },
       async list(table) {
         const found = await target.list(table);

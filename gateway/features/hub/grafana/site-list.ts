@@ -5,7 +5,7 @@ import { Budget } from './budget.ts';
 import { siteSensors } from './site-sensors.ts';
 import type { DescribedSite, SiteTask } from './task.ts';
 
-/** Keeps an unchanged list within the store's retention. */
+/** An unchanged list is rewritten this often, so that the store's retention does not delete it. */
 const REWRITE_MS = DAY_MS / 2;
 /** As multiples of the site's `seriesMax`. On VictoriaMetrics, each changed row starts new series. */
 const ROWS_MAX = { writtenPerDay: 8, changedPerMonth: 2 };
@@ -31,7 +31,7 @@ export class SiteList implements SiteTask {
     const [last, atMs, { store, descriptor }] = [this.#last, this.#clock.wallMs(), this.#output];
     const isRecent = atMs >= last.atMs && atMs < last.atMs + REWRITE_MS;
     if (isRecent && revision === last.revision) return;
-    // Each version needs a second of its own.
+    // Writes at most one version of the list a second, since versions are distinguished by their time in seconds.
     if (Math.floor(atMs / 1_000) === Math.floor(last.atMs / 1_000)) return;
     const sensors = siteSensors(this.#site, descriptions()).slice(0, seriesMax);
     const tariff = descriptor.isEmbedded && sensors.length > 0 ? site.tariff?.() : undefined;

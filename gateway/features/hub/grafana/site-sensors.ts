@@ -17,7 +17,7 @@ export function siteSensors(site: string, descriptions: Descriptions): Sensor[] 
     const { device, metric } = sensor;
     const eras = (view.erasOf?.(device, metric) ?? []).flatMap(({ fromMs, toMs, facts }) => {
       const entries = [fromMs, toMs - 1].map((atMs) => view.asOf?.(atMs, device).device(device));
-      // No reading is from before 1970, from after the site lost the device, or of a metric that the device lacked.
+      // Skips eras that can have no readings: before 1970, after the site lost the device, or while the device lacked this metric.
       const isLost = toMs === ALL_TIME.toMs && !descriptions.devices.has(device);
       const isLacked = !facts.unit && entries.every((entry) => entry && own(entry.metrics, metric) === undefined);
       if (toMs <= 0 || isLost || isLacked) return [];

@@ -4,7 +4,10 @@ import type { Point } from '../../../../core/protocol/index.ts';
 import type { Span } from '../../../../core/time/index.ts';
 import type { WriteResult } from '../../../outputs/index.ts';
 
-/** Holds the readings that must survive a coarse deletion. They are already edited, so it is always safe to write them back. */
+/**
+ * A temporary measurement for stores that can delete only whole points or series. It holds the readings that must survive such a deletion.
+ * They already have the edit applied, so it is always safe to write them back.
+ */
 export const STAGED = 'lattice_staged';
 export const ALWAYS: Span = [0, ALL_TIME.toMs];
 

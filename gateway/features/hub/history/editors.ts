@@ -34,7 +34,7 @@ export function editorsOf(config: { store: StoreConfig; copies: readonly StoreCo
       async apply(site, edit, signal) {
         const hasHints = await store.probe(signal);
         if (influx && edit.kind === 'delete' && !isWholeReading(edit)) return influx.erase(site, edit, signal);
-        // With one time for all deletions, a site cannot add a series of marks with each.
+        // Deletion marks are tagged with the edit's time. A constant `atMs` keeps a site from creating new series with every deletion.
         const whole = { ...edit, atMs: 1, untilMs: edit.atMs + 1 } as Edit;
         await store.apply(whole, { site, signal, onProgress: () => {}, limitMsOf: () => ALL_TIME.toMs });
         if (hasHints) throw new LatticeError('STORE_BUSY', `${client.name} holds writes for another store.`);

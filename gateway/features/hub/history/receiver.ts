@@ -22,7 +22,7 @@ import { type Caller, HistoryTasks } from './tasks.ts';
 /** A longer task continues in the background, so that it does not hold up the site's live readings. */
 const RESPONSE_MS = 3_000;
 const SYNC_TIMEOUT_MS = 10_000;
-/** In values of the day's quota. */
+/** What each operation is charged against the site's daily quota, in values. */
 const COST = { request: 500, valueRead: 0.05, change: 5_000 };
 
 export interface EditsReceiver extends Receiver {
@@ -45,7 +45,7 @@ export function historyReceivers(site: Site, context: ReceiverContext): [EditsRe
     ...writer.guardOf?.(from),
     site: from.site,
     ownership: lineage.ownershipOf(from.site),
-    // The request's token is written later, so a store that loses these readings loses it too.
+    // No flush is needed: the request's token is written afterwards, so a store that loses the readings loses it too, and the site resends.
     write: (points) => writer.write(from, points, { mustFlush: false }),
     charge: (values) => charge(from, values * COST.valueRead),
     drained,
@@ -63,7 +63,7 @@ export function historyReceivers(site: Site, context: ReceiverContext): [EditsRe
       const session = cluster.agreement && (await Session.open(cluster.agreement.coordinator, deps, { ttlMs: 30_000 }));
       try {
         const lock = session && (await new Lock(session, `hub/${from.site}`).acquire({ timeoutMs: MINUTE_MS }));
-        // Staging would lose the readings that arrive meanwhile.
+        // Pauses the site's writes. An external store is edited by copying, deleting and copying back, which would lose new readings.
         if (!outputOf(config.store).isEmbedded) writer.paused.add(from.site);
         await work(lock?.lost ?? new AbortController().signal);
       } finally {

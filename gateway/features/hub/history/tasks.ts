@@ -31,20 +31,23 @@ const POLL_MS = 1_000;
 /** The hub's services for one site's request. */
 export interface Caller extends Partial<Guard> {
   site: string;
-  /** Without it, all of the site's readings are the caller's. */
+  /** Protects other branches' readings from the caller's edits. If undefined, the caller may edit all of the site's readings. */
   ownership?: Ownership | undefined;
   write(points: Point[]): Promise<{ rejected?: number }>;
   /** Charges the site for values that the hub reads. */
   charge(values: number): void;
   /** Runs work while no other node edits this site. */
   exclusively(work: (signal: AbortSignal) => Promise<void>): Promise<void>;
-  /** Waits for the readings that are queued for extra outputs, which would undo a change. */
+  /** Waits until the extra outputs have their queued readings. Written after an edit, those would bring deleted values back. */
   drained?(): Promise<void>;
   onChanged(span: Span): void;
   onMoved?(from: string, to: string): Promise<void>;
 }
 
-/** Runs sites' requests against the hub's stores. It deletes for an edit, or readings that the site lists or replaces; never for a difference. */
+/**
+ * Runs sites' history requests against the hub's stores. Readings are deleted only by an edit, or if the site lists or replaces them. A
+ * comparison that finds a difference deletes nothing.
+ */
 export class HistoryTasks {
   readonly #store: TimeSeriesStore;
   readonly #clock: Clock;
@@ -101,7 +104,7 @@ export class HistoryTasks {
       await this.#remove(caller, task.span, duplicates ?? []);
       if (rejected) ack.push(1);
     } else if (task.type === 'align') await this.#align(caller, task.moves);
-    // The token of an edit that old may have expired.
+    // Skips a repeated edit that is older than the retention: its token may have expired, and it must not be applied twice.
     else if (!task.isRepeated || task.edit.atMs >= floorMs) {
       await this.#edit(caller, task);
       if (caller.ownership?.shared.length) ack.push(1);
@@ -124,14 +127,14 @@ export class HistoryTasks {
     const [token, moves] = [tokenOf(id), caller.ownership?.moves];
     return this.#change(caller, async (signal) => {
       const known = moves?.get(token);
-      // A move that one restore lost can come back with another.
+      // A move that was reversed after a restore is applied again despite its token, since restoring another backup can bring it back.
       const isDone = known?.lostMs === undefined && (await this.#hasToken(caller, 'edit', token));
       if (isDone && (known || edit.kind === 'delete')) return;
       if (edit.kind === 'delete') await this.#apply(caller, id, edit, signal);
       else {
         const mixed =
           edit.kind === 'merge' && moves && !known ? await mixedSpanOf(this.#archive, caller.site, edit) : undefined;
-        // A move is saved after its marks, so a retry has them.
+        // The merge's marks are written before the move is saved, so a retry that finds the move need not write them again.
         if (edit.kind === 'merge' && moves && !isDone && (!known || known.lostMs))
           for await (const marks of marksOf(this.#archive, caller.site, id, edit, known !== undefined))
             await this.#store.write(marks, signal);
@@ -145,7 +148,10 @@ export class HistoryTasks {
     });
   }
 
-  /** Takes back the moves that a restored site does not have. The mixed part of a merge comes apart as the site resends its readings. */
+  /**
+   * Reverses the renames and merges that a restored site no longer has. Times in which both merged devices had readings are skipped here,
+   * and are separated when the site resends its readings.
+   */
   async #align(caller: Caller, tokens: number[]): Promise<void> {
     const moves = caller.ownership?.moves;
     if (!moves?.missingFrom(tokens).length) return;
@@ -193,7 +199,9 @@ export class HistoryTasks {
     if (given.kind !== 'delete' && !skipped) await caller.onMoved?.(given.from, given.to);
   }
 
-  /** Skips stored readings, which would be doubled, and deletes those whose values are all replaced. */
+  /**
+   * For VictoriaMetrics, which does not overwrite: returns the points that the hub lacks, and deletes the stored ones that they replace.
+   */
   async #missing(caller: Caller, span: Span, points: Point[]): Promise<Point[]> {
     const held = byKey((await this.#read(caller, span)) ?? [], true);
     const [missing, replaced]: [Point[], Point[]] = [[], []];
@@ -214,7 +222,8 @@ export class HistoryTasks {
     if (points.length === 0) return;
     const tags = { site: [caller.site], device: [...new Set(points.map((one) => one.tags['device'] as string))] };
     if (this.#archive.victoria) caller.charge(await this.#archive.count({ tags }, ALWAYS));
-    // A retry would not find these readings in the main store, so nothing is removed while a queue may hold them.
+    // Drains the queue to the extra outputs first. Once the main store has lost these readings, a retry could not find them to delete them
+    // there.
     await caller.drained?.();
     await this.#change(caller, async (signal) => {
       const gone = (await caller.beforeRemove?.(points)) ?? points;

@@ -17,7 +17,7 @@ type Change = (point: Point) => Point | undefined;
 export function victoriaEditor(config: StoreConfig, deps: StoreDeps): Editor {
   const archive = new Archive(config, deps);
   const monitored = new VictoriaStore(config, deps);
-  // The samples were admitted when they were first written.
+  // Writes plain line protocol, without the VictoriaMetrics driver's checks, which these samples passed when they were first written.
   const writer = createStore({ ...config, driver: 'line-protocol' }, deps);
   const drop = (series: Series, signal: AbortSignal) => dropSeries(config, deps, archive.selector(series), signal);
 

@@ -6,7 +6,7 @@ import type { JsonDoc } from '../../../cluster/crdt/index.ts';
 import type { Branch } from '../receiver.ts';
 
 const [BRANCH, LATE, NEWEST] = ['=branch', '=late.', '=newest'];
-/** A reading is on time if its timestamp is this close to the position at which it arrives. */
+/** A reading is on time if its timestamp is within this much of the hub's time (the position) when it arrives. */
 const ON_TIME_MS = 600_000;
 const NEWEST_STEP_MS = ON_TIME_MS / 2;
 const KEPT = { tenures: 32, lateHours: 64, spansPerHour: 8 };
@@ -14,20 +14,20 @@ const KEPT = { tenures: 32, lateHours: 64, spansPerHour: 8 };
 export interface SavedBranch extends Branch {
   enrolment: string;
   gaps: Span[];
-  /** The earlier installations in order, each with its last position and the time of that. */
+  /** The site's earlier installations, oldest first, each with the position and the time at which it ended. */
   tenures: [installation: string, end: number, endMs: number][];
   /** See `Handover.unknownUntilMs`. */
   unknownMs: number | undefined;
-  /** The timestamps that readings of other installations may have. */
+  /** The time ranges in which the hub may have readings from other installations of the site. */
   foreign: Span[];
-  /** Those of any other branch, which include `foreign`. */
+  /** `foreign`, plus the time ranges in which the hub may have readings that this installation lost in a restore. */
   shared: Span[];
 }
 
 export type Successor = Pick<Claim, 'installation' | 'gaps' | 'hasExternalStore'> & { enrolment: string };
 
 interface Handover {
-  /** The present position, and the time. Positions stay ahead of a clock that was set back. */
+  /** The hub's present position. It follows `wallMs`, but does not go back when the clock is set back. */
   now: number;
   wallMs: number;
   /** The last position of the previous sender. */
@@ -109,7 +109,9 @@ export class Branches {
     return this.#doc.read(NEWEST) ?? 0;
   }
 
-  /** In whole hours, so that no rollup is split. It may include too much, but never too little. */
+  /**
+   * The time ranges of the readings that arrived during `periods`. They are rounded outwards to whole hours, so that no rollup is split.
+   */
   #timestampsOf(periods: Span[], latestMs: number): Span[] {
     const late = this.#doc
       .entries<Late[]>(LATE)
@@ -127,7 +129,7 @@ function merged(all: Late[]): Late {
   return [union(arrivals, [], 1)[0] as Span, union(timestamps, [], KEPT.spansPerHour)];
 }
 
-/** Merges the neighbours that lose the least precision, so that a large backfill stays apart from later hours. */
+/** Shortens the list by merging the two adjacent entries that lose the least precision. A large backfill thus keeps its own entry. */
 function mergeCheapest(list: Late[]): void {
   const areaOf = ([[from, to], spans]: Late): number =>
     (to - from) * spans.reduce((sum, [start, end]) => sum + end - start, 0);

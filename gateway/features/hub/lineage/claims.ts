@@ -9,16 +9,16 @@ import { Branches, type SavedBranch, type Successor } from './branches.ts';
 const [HEAD, RIVALS] = ['=head.', '=rivals'];
 const KEPT = { heads: 64, rivals: 16 };
 /**
- * In send intervals. A node counts as stopped after `silent`, since it calls at least every fourth. A rival always has to `wait`, so that
- * a node which has just started, or has found the hub offline, can call first.
+ * In send intervals. A node calls at least every fourth interval, so it counts as stopped after `silent`. A rival (another process that
+ * claims the site) is refused for at least `wait`, so that an original which has just started or reconnected can call first.
  */
 const INTERVALS = { silent: 4.5, wait: 1.25 };
 
 type Enrolment = Pick<Member, 'name' | 'id' | 'connectedMs'>;
 
-/** What else is known at an enrolment's first request. */
+/** What the hub can find out about a site, apart from its claim, at the first request of an enrolment. */
 export interface Evidence {
-  /** It has only just enrolled. */
+  /** The site enrolled within the last hour. */
   isNew?: boolean;
   /** An earlier enrolment may have sent readings under this name. */
   hasPast?: boolean;
@@ -64,14 +64,14 @@ export class Claims {
     return this.#highest('issued') || this.now;
   }
 
-  /** Whether a rival is still calling. It is a copy once an admitted node has called after it. */
+  /** Undefined unless a refused process is still calling. `copy` if the original has called since the refusal, and `waiting` until then. */
   get rival(): 'copy' | 'waiting' | undefined {
     const calling = this.#rivals.filter(({ untilMs }) => this.#clock.wallMs() < untilMs);
     if (calling.length === 0) return undefined;
     return calling.some(({ since }) => this.#highest('position') > since) ? 'copy' : 'waiting';
   }
 
-  /** Throws HUB_COPY or HUB_CHECKING. */
+  /** Checks a node's claim, and issues its next position. Throws HUB_COPY or HUB_CHECKING. */
   admit(member: Enrolment, node: string, given: Claim | Renewal, evidence: Evidence = {}): Admission {
     const known = this.branches.current?.enrolment === member.id ? this.branches.current : undefined;
     const head = known && this.#doc.read<Head>(HEAD + node);
@@ -79,9 +79,10 @@ export class Claims {
       if (head?.run !== given.run) throw unidentified();
       return this.#advance(node, { ...head, ...given }, given.position > head.issued);
     }
-    // Only one installation has an enrolment's credential, whatever name it has guessed for itself.
+    // The hub's recorded installation id overrides the claimed one, since an enrolment belongs to exactly one installation.
     const claim = { ...given, enrolment: member.id, installation: known?.installation ?? given.installation };
-    // Within a run, the issued position comes back in a claim whenever a request is lost.
+    // The hub is behind if the node presents a position beyond its records. The same process may present the last issued position, as it
+    // does after a lost request.
     const isBehind =
       claim.position > (head?.run === claim.run ? head.issued : (head?.position ?? this.#highest('position')));
     const key = hashOf(`${node} ${claim.place} ${claim.position}`);
@@ -118,13 +119,15 @@ export class Claims {
   }
 
   #continues(claim: Claim, head: Head | undefined, rival: Rival | undefined): boolean {
-    // Only a peer of an admitted node can know a position that was issued after its own refusal.
+    // A refused node that knows a position issued after its refusal has it from an admitted node, and so belongs to the same site.
     if (rival && claim.sitePosition > rival.since) return true;
     if (head) return head.place === claim.place && claim.position >= head.position;
     return claim.sitePosition >= this.#highest('position');
   }
 
-  /** A restored or moved site looks like a copy, until the admitted nodes have had time to call and have not. */
+  /**
+   * The reason to refuse a rival, if any. A restored or moved site looks like a copy, so it is refused until the known nodes stay silent.
+   */
   #refusalOf({ name }: Enrolment, claim: Claim, since: number): LatticeError | undefined {
     if (this.#highest('position') > since)
       return new LatticeError(
@@ -155,7 +158,7 @@ export class Claims {
     const isSame = old.installation === next.installation;
     const hasReturned = position > 0 && old.tenures.some(([whose]) => whose === next.installation);
     const isRestored = isSame ? position < this.#highest('position') : hasReturned;
-    // A backup knows its own earlier gaps. The hub's may be those of a branch that the backup is not part of.
+    // After a restore, the hub's recorded gaps are dropped, since they may belong to another branch. The claim lists the backup's own.
     const added: Span[] = isRestored ? [[position, end]] : isSame ? old.gaps : [];
     this.branches.follow({ ...next, gaps: [...next.gaps, ...added] }, { ...this.#present, end });
     for (const [leaf] of this.#doc.entries(HEAD)) this.#doc.write(leaf, undefined);

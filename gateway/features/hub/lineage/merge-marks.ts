@@ -5,10 +5,10 @@ import type { Point } from '../../../../core/protocol/index.ts';
 import { HOUR_MS, inBuckets, minus, type Span, union } from '../../../../core/time/index.ts';
 import type { Archive } from '../../../archive/archive.ts';
 
-/* A merge leaves a mark for each reading that it moves. Any other reading of its target may be the target's own. */
+/* A merge stores a mark for each reading that it moves, so that it can be reversed. Unmarked readings may be the target device's own. */
 
 const measurement = 'lattice_hub_merged';
-/** Each range costs an edit of the store. */
+/** Limits the time ranges that reversing a merge skips, since each one costs another edit of the store. */
 const SPANS_MAX = 16;
 
 export interface Marks {
@@ -18,13 +18,13 @@ export interface Marks {
   moved: ReadonlySet<string>;
 }
 
-/** VictoriaMetrics keeps 12 digits. */
+/** A reading's fingerprint, cut to the 12 digits that VictoriaMetrics keeps. */
 const printOf = (point: Point): number => fingerprintOf([point], false) % 1e12;
 
 export const wasMoved = ({ moved }: Marks, token: number, time: string | bigint, point: Point): boolean =>
   moved.has(`${token} ${time} ${printOf(point)}`);
 
-/** Call it before the merge. */
+/** Yields a mark for each reading that a merge will move. Call it before the merge. */
 export async function* marksOf(
   archive: Archive,
   site: string,
@@ -41,7 +41,7 @@ export async function* marksOf(
     if (moved.length === 0) continue;
     const held = new Map((await archive.read(seriesOf(to), page)).map(({ timeNs, fields }) => [timeNs, fields]));
     yield moved.map((point) => {
-      // After an interrupted merge, the target has copies.
+      // When an interrupted merge is retried, an identical reading at the target is a copy from the first attempt, not the target's own.
       const isCopy = isRepeated && isDeepStrictEqual(held.get(point.timeNs), point.fields);
       const fields = { moved: printOf(point), ...(held.has(point.timeNs) && !isCopy && { both: 1 }) };
       return { measurement, tags, timeNs: point.timeNs, fields };

@@ -7,9 +7,9 @@ import type { JsonDoc } from '../../../cluster/crdt/index.ts';
 import { type Marks, wasMoved } from './merge-marks.ts';
 
 const MOVES = '=moves';
-/** This many fit in a CRDT value. */
+/** The hub remembers this many moves of a site, which is what fits in one CRDT value. */
 const MOVES_KEPT = 150;
-/** A key's time is in nanoseconds if it is longer. */
+/** A timestamp in a key is in milliseconds if it has up to this many digits, and otherwise in nanoseconds. */
 const MS_DIGITS = 13;
 
 export interface AppliedMove {
@@ -20,7 +20,7 @@ export interface AppliedMove {
   to: string;
   atMs: number;
   installation: string;
-  /** For a merge: outside this range, the readings that `to` has right after it are those of `from`. */
+  /** For a merge: the time range in which `to` may have readings of its own. All its readings outside the range came from `from`. */
   mixed?: Span | undefined;
   /** When the hub found that the site no longer has this edit. */
   lostMs?: number | undefined;
@@ -31,9 +31,9 @@ export class Moves {
   readonly #doc: JsonDoc;
   readonly #installation: string;
   readonly #flush: () => Promise<void>;
-  /** As of the start of the request. */
+  /** The device names that any moves link with each other, as of the start of the request. */
   readonly #related: Map<string, string[]>;
-  /** This installation's lost merges, and the names that the other moves relate. */
+  /** `#lost` has the merges that this installation lost in a restore. `#aliases` has the device names that all other moves link. */
   readonly #lost: AppliedMove[];
   readonly #aliases: Map<string, string[]>;
 
@@ -62,14 +62,14 @@ export class Moves {
     return this.#lost.length > 0;
   }
 
-  /** The further keys under which a lost merge has left a reading. `held` has the stored readings by key. */
+  /** The keys to which a reading was moved by merges that the site has since lost in a restore. `held` has the stored readings by key. */
   mergedKeysOf(key: string, marks: Marks, held: ReadonlyMap<string, Point[]>): string[] {
     const [device = '', time = ''] = key.split(' ');
     if (!/^\d+$/.test(time)) return [];
     return this.#lost.flatMap(({ token, from }) => {
       const isTaken = marks.both.has(`${token} ${time}`);
       if (!this.#isSame(device, from) || (isTaken && time.length <= MS_DIGITS)) return [];
-      // A reading whose timestamp was taken went a nanosecond later.
+      // If the target already had a reading at that timestamp, the merge stored this one a nanosecond later.
       const keys = this.#related.get(device)?.map((name) => `${name} ${BigInt(time) + BigInt(isTaken)}`) ?? [];
       return keys.filter((each) => held.get(each)?.every((point) => wasMoved(marks, token, time, point)));
     });
@@ -108,7 +108,7 @@ export class Moves {
     );
   }
 
-  /** Whether the key had a reading of its own, beside the device's, when the device was merged into it. */
+  /** Whether the reading at `key` was already the target's own when `device` was merged into it, and so is no duplicate. */
   #isTargetsOwn(key: string, device: string, marks: Marks): boolean {
     const [name = '', time] = key.split(' ');
     const merges = this.#lost.filter(({ from, to }) => this.#isSame(device, from) && this.#isSame(name, to));
@@ -128,7 +128,10 @@ export class Moves {
   }
 }
 
-/** Call it before the merge. The device that has the first reading also has the earlier rollups, and a successor goes on reporting. */
+/**
+ * The time range in which a merge's target may have data of its own. Call it before the merge. The range has no start if the target
+ * reported first, since older rollups are then its own, and no end unless its readings stop before those of `from` begin.
+ */
 export async function mixedSpanOf(
   archive: Archive,
   site: string,

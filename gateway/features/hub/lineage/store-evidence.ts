@@ -19,9 +19,10 @@ const TOKEN_WAIT_MS = 10_000;
 export async function evidenceOf(site: Site, member: Member, sections: readonly Section[]): Promise<Evidence> {
   const ageMs = Math.abs(site.clock.wallMs() - (member.connectedMs ?? 0));
   const series = { tags: { site: [member.name] }, measurement: TOKENS };
-  // Otherwise it has been sending to this hub under 0.4.0.
+  // An older enrolment without a recorded branch is not new: the site was already sending while this hub ran 0.4.0.
   const isNew = ageMs < HOUR_MS;
-  // The replaced invitation may never have been used, and a new hub may have the external store of an old one.
+  // Only the store knows whether the name has earlier readings: a replaced invitation may never have been used, and a new hub may use an
+  // old hub's external store.
   const mayHavePast = !!member.replaces || (isNew && !outputOf(site.config.store).isEmbedded);
   const hasPast = mayHavePast && (await ask(site, (all) => all.devices(member.name)))?.length !== 0;
   if (!hasPast || sections[0]?.kind === SECTION.claim) return { isNew, hasPast };

@@ -46,7 +46,8 @@ export class CopyQueue {
     for (const { copy, name } of named) {
       const known = before.find((cursor) => cursor.name === name);
       const cursor = known ?? (await log.cursor(name));
-      // An output may only have changed its address. Earlier records may hold readings that were deleted since.
+      // A new output may be an old one at a new address, so it resumes from the oldest abandoned cursor. It must not start earlier, since
+      // those records may hold readings that were deleted since.
       if (!known) cursor.advance(Math.min(log.durablePosition, ...former.map(({ position }) => position)));
       await cursor.flush();
       queue.#readers.push({ cursor, done: queue.#follow(copy, cursor) });

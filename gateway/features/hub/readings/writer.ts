@@ -24,7 +24,7 @@ export interface WriterOptions {
 export interface WriteOptions {
   /** Live readings may use all of the day's quota. */
   isLive?: boolean;
-  /** If false, the caller must follow the receipt's `flush`. */
+  /** If false, the write may resolve before it is durable, and the caller must confirm it through the receipt's `flush`. */
   mustFlush?: boolean;
 }
 
@@ -101,7 +101,7 @@ export class HubWriter {
     try {
       if (checkSpace && valid.length > 0) await checkSpace(isLive);
       const charge = (read: number): void => usage.chargeWork(from, read * READ_COST, nowMs);
-      // An omitted reading would revert an undo. It counts as stored, so that the site does not report it.
+      // The guard drops readings that would revert an undo. They count as stored, so that the site does not report them as rejected.
       const allowed = this.guardOf ? await this.guardOf(from).beforeWrite(valid, charge) : valid;
       const isGrouped = valid.length <= GROUPED.pointsMax && valid.every((one) => msOf(one) > nowMs - GROUPED.ageMsMax);
       const { rejected, flush } = await (isGrouped ? outputs.writeGrouped(allowed) : outputs.write(allowed));

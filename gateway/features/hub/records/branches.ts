@@ -6,16 +6,16 @@ import { DeviceNames, type Move } from '../../../edits/index.ts';
 import type { Head, RecordStore } from './store.ts';
 
 const ALWAYS: Span[] = [[ALL_TIME.fromMs, ALL_TIME.toMs]];
-/** No real site has more, and they multiply the cost of a request. */
+/** Limits on the moves and prices that are read. No real site has more, and each one adds to the cost of every request. */
 const READ_MAX = { moves: 5_000, prices: 250 };
 
 export const within = (spans: Span[], others: Span[]): Span[] => minus(spans, minus(spans, others));
 const pastOf = ({ others }: Head): Span[] => others.map(([, toMs]) => [ALL_TIME.fromMs, toMs]);
 
-/** A site's branches, oldest first, each with the periods that it speaks for and the moves of its installation. */
+/** A site's branches, oldest first, each with the periods in which its records apply, and its installation's renames and merges. */
 export function branchesOf(store: RecordStore) {
   const heads = store.heads().filter(({ whole }) => whole);
-  // A hub that met the site after its restore has no other branch for the lost period.
+  // The first branch also covers periods that it lost in a restore, since the hub has no earlier branch with records for them.
   if (heads[0]) heads[0].others = heads[0].others.filter(([fromMs]) => fromMs === 0);
   const moves = new Map<string, ReturnType<typeof movesOf>>();
   let left = ALWAYS;
@@ -36,7 +36,10 @@ export function branchesOf(store: RecordStore) {
     .reverse();
 }
 
-/** A move since the first contact counts once the readings have moved too. Otherwise a site could hide events under another name. */
+/**
+ * An installation's renames and merges. One made after the first contact counts only once the hub has moved the readings too. Otherwise a
+ * site could hide alert events by reporting a rename that never happened.
+ */
 function movesOf(store: RecordStore, line: Head[]) {
   const listOf = (head: Head | undefined, doc: 'items' | 'kept', arrivedMsMax?: number) =>
     head ? store.list(head, doc, 'move', arrivedMsMax).sort((a, b) => a.atMs - b.atMs) : [];
@@ -65,7 +68,10 @@ function movesOf(store: RecordStore, line: Head[]) {
   return { edits: edits.slice(0, READ_MAX.moves) as Move[], parted };
 }
 
-/** The past keeps an earlier branch's prices. Outside `others`, a price that a user changes after a restore still applies. */
+/**
+ * The prices of all branches, each with the periods in which it applies. The time before a reinstallation or restore keeps its old prices.
+ * A price that a user changes after a restore also applies to the past, except to other branches' periods (`others`).
+ */
 export function pricesOver(store: RecordStore): Price[] | undefined {
   let all: Price[] | undefined;
   for (const branch of branchesOf(store)) {
@@ -73,7 +79,7 @@ export function pricesOver(store: RecordStore): Price[] | undefined {
       store.list(branch, 'items', 'price').slice(0, READ_MAX.prices),
       store.list(branch, 'kept', 'price'),
     ];
-    // Without the device, since a rename is no change.
+    // The key omits the device, so that renaming a meter does not count as changing its price.
     const slotOf = ({ quantity, metric, from }: Price): string => `${quantity} ${metric} ${from}`;
     const [now, then] = [own, first].map(
       (prices) =>

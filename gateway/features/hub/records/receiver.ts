@@ -13,7 +13,7 @@ const UNNAMED: Branch = { id: '-', installation: '-', others: [] };
 
 export type RecordsReceiver = Receiver & { openDeletion?(from: Sender): string };
 
-/** A refusal reaches the hub's `status` as a problem of the site. */
+/** Receives the sites' records sections. If it refuses one, the site reports a problem, which the hub's `status` then shows. */
 export function recordsReceiver({ clock, state: { shared } }: Site): RecordsReceiver {
   const share = new TimeShare(clock);
   const receiver: RecordsReceiver = {

@@ -15,8 +15,8 @@ import type { SharedState, StateValue } from '../../../cluster/crdt/index.ts';
 import type { Branch } from '../receiver.ts';
 
 /**
- * A site has the CRDT documents `heads` and `moved`. Each branch has `items`, a copy of the site's, and `kept`, to which the site
- * can only add. That also has the earlier items of each deletion, under `DELETION/KEY`.
+ * Each site has the CRDT documents `heads` and `moved`. Each branch has `items`, which mirrors the site's items, and `kept`, to which the
+ * site can only add. `kept` also holds the earlier versions of items for an undo, under `DELETION/KEY`.
  */
 const COLLECTION = 'hub-records';
 const KEPT = /^(?:event|act|move)\//;
@@ -35,7 +35,7 @@ export interface Head extends Branch {
   cursor: Cursor;
   /** The periods of which the hub has all alert events. */
   covered: Span[];
-  /** When the hub first and last had all that the site had, and the site's last alert event then. */
+  /** When the hub's copy of the records was first and last complete, and the number of the site's newest alert event at `lastMs`. */
   whole?: { firstMs: number; lastMs: number; sequence: number };
   isWhole?: boolean;
   hasInvalid?: boolean;
@@ -50,14 +50,14 @@ export class RecordStore {
     [this.#shared, this.site] = [shared, site];
   }
 
-  /** The present branch last. */
+  /** The head of each branch, oldest first. */
   heads(): Head[] {
     return Array.from(this.#read('heads').values(), ([, json]): Head => JSON.parse(json)).sort(
       (a, b) => a.rank - b.rank,
     );
   }
 
-  /** The `kept` prices are those with which the branch began. */
+  /** A branch's items of one kind. For prices, `kept` has the prices with which the branch began. */
   list<K extends Kind>(
     { id }: Head,
     doc: 'items' | 'kept',
@@ -112,7 +112,7 @@ export class RecordStore {
         head.hasInvalid = true;
         return '';
       }
-      // The first version of an event stands.
+      // An event is keyed by its id and not its content, so that a site cannot alter it by sending another version.
       const keptKey = keyOf(kind, kind === 'event' ? key : json);
       if (KEPT.test(key) && !shown.some(({ id }) => this.#has(`${id}/kept`, keptKey))) kept.set(keptKey, [nowMs, json]);
       return kind === 'event' ? '' : json;
@@ -127,7 +127,7 @@ export class RecordStore {
     head.isWhole = end?.digest === digest.readUInt32BE() && end.cursor === head.cursor[0];
     if (end && head.isWhole) {
       const { whole } = head;
-      // A site trims an event only when it has that many newer ones.
+      // A site keeps its last ALERT_HISTORY_MAX events, so none was missed unless more than that have occurred since the last full copy.
       const isUnbroken = whole && end.sequence - whole.sequence <= ALERT_HISTORY_MAX;
       const added = minus([[isUnbroken ? whole.lastMs : Math.max(end.sinceMs, head.cursor[2]), nowMs]], head.others);
       head.covered = union(head.covered, added, Number.POSITIVE_INFINITY).slice(-500);
@@ -154,7 +154,8 @@ export class RecordStore {
     for (const key of deletion ? undoable : [])
       if (!this.#has(`${head.id}/kept`, `${deletion}/${key}`))
         kept.set(`${deletion}/${key}`, before.get(key) ?? [0, '']);
-    // The head comes first, so that all of a branch is counted, and last, so that it never claims more than is there.
+    // An empty head is saved before the items, so that they count towards the quota. The real head is saved after them, so that it never
+    // claims items that are missing.
     if (!known) this.#save({ ...branch, rank: head.rank, cursor: START, covered: [] });
     for (const [key, saved] of kept) this.#write(`${head.id}/kept`, key, saved);
     for (const [key, saved] of changed) this.#write(`${head.id}/items`, key, saved);
@@ -163,7 +164,7 @@ export class RecordStore {
     return Buffer.concat([digest, Buffer.from(JSON.stringify(head.cursor))]);
   }
 
-  /** Removed items count until they are pruned. */
+  /** The size of the site's records, including removed items whose tombstones have not been pruned yet. */
   #bytes(heads: Head[]): number {
     let bytes = heads.length * BYTES.branch;
     for (const doc of heads.flatMap(({ id }) => [`${id}/items`, `${id}/kept`]))

@@ -9,7 +9,7 @@ import type { Head, RecordStore } from './store.ts';
 
 /** A connected site's records, computed by the code that the site itself runs. */
 export function recordsOf(store: RecordStore, view: SiteView): Records & Required<Pick<SiteView, 'prices'>> {
-  /** An earlier build stored its items without periods. */
+  /** Lists items by start time. An item without a period, as an earlier build stored it, applies to all time. */
   const listOf = <K extends 'rule' | 'place' | 'silence'>(head: Head, kind: K) =>
     store
       .list(head, 'items', kind)
@@ -56,7 +56,8 @@ export function recordsOf(store: RecordStore, view: SiteView): Records & Require
       const all = branchesOf(store).flatMap((branch) =>
         store
           .list(branch, 'items', 'note')
-          // A restored site has the notes from before its backup, and may remove them.
+          // An ended branch adds only the notes from its own periods. Older notes were in the backup, and the restored site may have
+          // deleted them.
           .filter(({ createdAtMs: ms }) => branch.isLast || branch.during.some(([from, to]) => from <= ms && ms < to))
           .filter((note) => branch.nameOf(note.device) === device && note.atMs >= fromMs && note.atMs < toMs),
       );

@@ -9,7 +9,7 @@ export type Build = (bytesMax: number) => [HistoryRequest, Point[]];
 export class Outbox {
   readonly #wake: () => void;
   #pending: ({ build: Build; isEdit: boolean; busyBytes?: number } & PromiseWithResolvers<Uint8Array>) | undefined;
-  /** Whether the send loop will ask again after its pause, which limits the rate. */
+  /** Whether the send loop will poll again after its pause. If so, a new request must not wake it, which would bypass the rate limit. */
   #isPaced = false;
 
   constructor(wake: () => void) {
@@ -32,7 +32,7 @@ export class Outbox {
     const pending = this.#pending;
     if (pending === undefined) this.#isPaced = false;
     if (pending?.isEdit !== isEdit) return undefined;
-    // The hub recognises a running request by its bytes, so one of another size would start over.
+    // A retry keeps its size limit. The hub recognises a running request by its bytes, and would start a different one from scratch.
     const bytesMax = pending.busyBytes ?? roomBytes;
     delete pending.busyBytes;
     try {

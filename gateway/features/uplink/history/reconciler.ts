@@ -20,9 +20,9 @@ const BLOCK_DAYS = 28;
 const SUMMED = { recentMs: DAY_MS, stepMs: 7 * DAY_MS, values: 5_000_000 };
 const BYTES = { value: 4, reading: 56, suspect: 56 };
 
-/** The leader's progress. An older copy only repeats work. */
+/** The leader's progress in syncing history with the hub. Resuming from an outdated plan is safe, and only repeats work. */
 export interface Plan {
-  /** The enrolment. */
+  /** The id of the enrolment that this plan belongs to. */
   id: string;
   fromMs: number;
   comparedMs: number;
@@ -45,7 +45,7 @@ export interface Plan {
   early?: Span[];
   differing: Span[];
   accepted: Span[];
-  /** Where the hub has all of the site's readings, and rightly more. */
+  /** The ranges in which the hub has all of the site's readings and may keep others too, as from before a reinstallation. */
   shared?: Span[];
   /** A checksum for each day before `comparedMs`, which shows direct writes to the store. */
   days: [day: number, checksum: number][];
@@ -84,14 +84,14 @@ export interface ReconcilerOptions {
   nowMs(): number;
   retimings(): Retiming[];
   send: Outbox['send'];
-  /** False at a hub of 0.4.0. */
+  /** Whether the hub can reverse the renames and merges that the site has lost in a restore. A hub of 0.4.0 cannot. */
   canAlign?(): boolean;
   /** Waits until a write at the hub shows in its queries. */
   settle(): Promise<void>;
   onProgress(): void;
 }
 
-/** Ends a step whose premises no longer hold. */
+/** Aborts a step that must be planned again, for example because a new edit must be sent first or the hub has lost data. */
 class Outdated extends Error {}
 
 /** Sends the site's edits in order, and then compares and repairs the ranges that are due. */
@@ -133,7 +133,10 @@ export class Reconciler {
     return this.plan.token !== undefined;
   }
 
-  /** Makes the time up to `toMs` due, with the days that have changed and a part of the older history. A backfill sums all days. */
+  /**
+   * Queues a round of comparisons: the new time up to `toMs`, the days whose checksums have changed, and a slice of older history. With
+   * `isBackfill`, the checksums of all days are recomputed.
+   */
   async beginRound(toMs: number, isBackfill = false): Promise<void> {
     const { plan } = this;
     const [startMs] = await this.#wanted();
@@ -144,7 +147,7 @@ export class Reconciler {
       .slice(-DAYS_WATCHED)
       .filter(([day, sum]) => Math.abs(sum - (known.get(day) ?? 0)) > 1e-13 * Math.abs(sum))
       .map(([day]): Span => [day * DAY_MS, (day + 1) * DAY_MS])
-      // The day that is expiring changes all the time.
+      // Skips the day that retention is deleting, since its checksum changes in every round.
       .filter(([dayMs]) => dayMs >= startMs || startMs === plan.fromMs);
     const added: Span = [Math.max(plan.fromMs, plan.comparedMs), toMs];
     await this.#addChecksums(checksums, added);
@@ -170,7 +173,7 @@ export class Reconciler {
         .then(() => true);
     const edit = this.#nextEdit;
     const status = edit && this.#options.log.statusOf(edit.id);
-    // An edit that waits for a lost node has been applied to the other stores.
+    // An edit that only waits for an offline node can be sent, since the site's other stores have applied it.
     const isReady = status
       ? status.state === 'done' || (status.state === 'waiting' && status.passes > 0)
       : this.plan.due.length + (this.plan.early?.length ?? 0) > 0;
@@ -198,7 +201,7 @@ export class Reconciler {
     return [Math.max(this.plan.fromMs, await archive.floorMs(nowMs())), this.plan.comparedMs];
   }
 
-  /** The plan's checksums, with this round's share of them read again. A day with the same hash as at its last sum is skipped. */
+  /** Recomputes this round's share of the daily checksums. Skips each day whose hash in the store is unchanged since it was last summed. */
   async #refreshedDays(isWhole: boolean) {
     const { fromMs, comparedMs, days, summedMs } = this.plan;
     const checksums = new Map(days);
@@ -244,7 +247,7 @@ export class Reconciler {
   /** Resolves with the number of values in the range. */
   async #addChecksums(checksums: Map<number, number>, span: Span): Promise<number> {
     const [{ archive }, series] = [this.#options, { tags: { site: this.plan.tags } }];
-    // A sum can overflow.
+    // If the sum fails, as on an overflow, the checksum uses the counts alone.
     const sums = await archive.days(series, span, 'sum').catch(() => undefined);
     const counts = [...(await archive.days(series, span))];
     for (const [ms, count] of counts)
@@ -282,7 +285,10 @@ export class Reconciler {
     plan.edits = { ...plan.edits, sent: id, everSent: isRepeated ? plan.edits.everSent : id };
   }
 
-  /** Only time in which the site has readings, marks or retimed readings is compared: elsewhere, the hub may rightly have more. */
+  /**
+   * Compares the newest page that is due. It skips times in which the site has no readings, deletion marks or retimed readings, since the
+   * hub may keep readings that the site no longer has.
+   */
   async #compareNewest(): Promise<void> {
     const [{ plan }, { archive, tags, retimings }] = [this, this.#evidence];
     const [due, wanted] = [plan.due.at(-1) as Span, await this.#wanted()];
@@ -320,7 +326,7 @@ export class Reconciler {
     plan.early?.shift();
   }
 
-  /** Resolves with the windows that still differ. One that is not wanted is only pruned. */
+  /** Compares and resends windows, and resolves with those that still differ. If `isWanted` is false, it only deletes stale readings. */
   async #repair(all: Span[], isWanted: (span: Span) => boolean): Promise<Span[]> {
     const rejected = new Set<Span>();
     for (let spans = all, attempt = 0; ; attempt++) {

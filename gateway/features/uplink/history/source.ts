@@ -103,12 +103,12 @@ export class HistorySource implements Source {
   async next(bytesMax: number): Promise<Outgoing | undefined> {
     this.#recheckLateEdits();
     this.#saveEarly();
-    // A comparison would find the readings that the buffer is about to send.
+    // No comparison runs during a backlog: it would find the buffered readings missing at the hub, and send them twice.
     if (this.#context.source<Source & { counts(): ReadingCounts }>(SECTION.live)?.counts().backlog) return undefined;
     return this.outbox.take(false, bytesMax);
   }
 
-  /** Has a range compared soon. `isMissed` if the hub is known to lack readings in it. */
+  /** Asks the leader to compare a time range with the hub soon. Set `isMissed` if the hub is known to lack readings in it. */
   recheck([fromMs, toMs]: Span, isMissed = false): void {
     const added: Span[] = [[Math.max(0, Math.floor(fromMs)), Math.min(ALL_TIME.toMs, Math.ceil(toMs) + 1)]];
     this.#note(({ spans = [], missed = [] }) => ({
@@ -189,7 +189,10 @@ export class HistorySource implements Source {
     return reasons.flatMap((reason) => (reason ? { code: 'HUB_DIFFERS', reason } : []));
   }
 
-  /** This node's earlier batches lack the edits that are new to it, and may have arrived after the leader's comparisons. */
+  /**
+   * Requests another comparison for each edit that this node learned of late. It may have sent unedited readings after the leader's last
+   * one.
+   */
   #recheckLateEdits(): void {
     const { fleet, clock, config } = this.#site;
     const { edits } = fleet.edits;
@@ -266,7 +269,7 @@ export class HistorySource implements Source {
             0,
             200,
           );
-          // Readings from before the connection are not in flight.
+          // The round omits the newest readings, which may still be in flight. Those from before the connection never are.
           const settledMs = Math.max(
             this.#context.connectedMs,
             doubtedMs,
@@ -301,7 +304,8 @@ export class HistorySource implements Source {
   async #adopt(reconciler: Reconciler): Promise<void> {
     const [plan, { id, name, branch }]: [Saved, SourceContext] = [reconciler.plan, this.#context];
     if (plan.id !== id) {
-      // Under the same name, a new or restored hub gets all that the last one had. A plan of 0.4.0 has no name.
+      // If the site keeps its name, it keeps its plan, so that a new or restored hub gets all that the old hub had. A plan of 0.4.0 has no
+      // name, so the hub is asked whether it has the plan's token.
       const isSameName = plan.name ? plan.name === name : plan.token !== undefined && (await reconciler.probe());
       for (const [leaf] of isSameName ? [] : this.#doc.entries(EARLY)) this.#doc.write(leaf, undefined);
       if (!isSameName) Object.assign(plan, this.#newPlan);
@@ -344,7 +348,7 @@ export class HistorySource implements Source {
         return { retimings: [...retimings.filter((each) => each[2] !== shiftMs), joined].slice(-RETIMINGS_KEPT) };
       });
       for (const span of [[fromMs, toMs] as Span, wrongSpanOf([fromMs, toMs, shiftMs])]) this.recheck(span);
-      // The site connected while its clock was ahead.
+      // If the clock was ahead when the site connected, the corrected readings fall before the plan's start, so the start is moved back.
       if (shiftMs > 0 && fromMs < this.#plan.fromMs)
         await this.backfill(Math.max(fromMs, this.#context.connectedMs - shiftMs));
     }

@@ -6,7 +6,7 @@ import type { Span } from '../../../../core/time/index.ts';
 import type { Archive } from '../../../archive/archive.ts';
 import type { Edit } from '../../../edits/index.ts';
 
-/** The true time of readings that were first stored `shiftMs` later. */
+/** A clock correction: the true time range of readings whose timestamps were first `shiftMs` too late. */
 export type Retiming = [fromMs: number, toMs: number, shiftMs: number];
 
 export interface Evidence {
@@ -60,7 +60,7 @@ export async function suspectsIn(evidence: Evidence, span: Span): Promise<Suspec
       );
       if (!isErased && shiftMs === 0 && names.length === 1) continue;
       const hash = isErased ? 0 : fingerprintOf(same, isNumeric);
-      // A move puts a reading a nanosecond later if its timestamp is taken.
+      // Also checks a nanosecond either side, since a merge shifts a reading by that much if the target has one at the same time.
       for (const offsetNs of names.length > 1 && !isNumeric ? [-1n, 0n, 1n] : [0n]) {
         for (const device of names) {
           const key = keyOf(

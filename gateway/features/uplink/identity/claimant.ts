@@ -75,7 +75,7 @@ export class Claimant {
 
   async #claim(timeoutMs?: number): Promise<void> {
     const { client, doc, shared, node, hasExternalStore, intervalMs, clock, onAdmitted } = this.#options;
-    // If only this node was rolled back, its peers have its latest position.
+    // Waits for the peers' state: if only this node's folder was rolled back, they have its latest position.
     await shared.caughtUp();
     const identity = doc.read<Identity>(IDENTITY) ?? (await this.#options.firstIdentity());
     const body = encodeClaim({

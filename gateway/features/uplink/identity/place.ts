@@ -6,7 +6,7 @@ import { machineBoot } from '../../../../core/files/index.ts';
 import type { Claim, Identity } from '../../../../core/hub/claim.ts';
 import type { Plan } from '../history/reconciler.ts';
 
-/** A cloned SD card keeps the first, but a Raspberry Pi's serial number is in its board. */
+/** Files that identify the machine. /etc/machine-id is not enough, since a cloned SD card has it too; a board's serial number differs. */
 const MACHINE_FILES = [
   '/etc/machine-id',
   '/sys/firmware/devicetree/base/serial-number',
@@ -18,7 +18,7 @@ export async function placeOf(dataDir: string, salt: string): Promise<Pick<Claim
   const folder = await realpath(dataDir);
   const digest = (parts: string[]): string => hash('sha256', JSON.stringify([salt, folder, parts])).slice(0, 16);
   const files = [...MACHINE_FILES, join(dataDir, 'restored')];
-  // Containers share a boot id, and may mount different folders at one path.
+  // The PID namespace distinguishes containers, which share a boot id and may mount different folders at the same path.
   const container = await readlink('/proc/self/ns/pid').catch(() => '');
   return {
     place: digest(await Promise.all(files.map((file) => readFile(file, 'latin1').catch(() => '')))),
@@ -26,7 +26,10 @@ export async function placeOf(dataDir: string, salt: string): Promise<Pick<Claim
   };
 }
 
-/** An installation is named after its first enrolment. A backup of 0.4.0 has no position, so its last comparison stands in for one. */
+/**
+ * The identity of a site that has saved none. The installation id is that of its first enrolment. A restored backup of 0.4.0 has no
+ * position, so the time of its last comparison with the hub is used instead.
+ */
 export async function firstIdentityOf(dataDir: string, enrolment: string, plan: Plan | undefined): Promise<Identity> {
   const restoredMs = await readFile(join(dataDir, 'restored'), 'utf8').then(Number, () => 0);
   const isRestored = plan !== undefined && plan.comparedMs < restoredMs;

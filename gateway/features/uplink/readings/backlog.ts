@@ -29,7 +29,7 @@ export const progressSchema = z.object({
   /** By node: how many of its inherited readings have been looked up. */
   takeovers: z.record(z.string(), count).optional(),
   reason: z.string().optional(),
-  /** The times for which only a comparison of the stores can complete the hub. */
+  /** The time range in which the hub may lack readings that the buffer cannot supply. Comparing the two stores fills it. */
   gap: span.optional(),
 });
 
@@ -97,7 +97,7 @@ export class Backlog {
     for (const run of this.waiting) if (run.to <= firstPosition || run.to > end) this.#miss(run);
     if (progress.scanned < firstPosition || progress.scanned > end) {
       this.noteGap(hull([nowMs, nowMs + 1], [progress.scannedMs, progress.scannedMs]));
-      // These records are gone unread, so each must count as a reading.
+      // These records were trimmed before they were scanned. Their types are unknown, so each counts as a missed reading.
       progress.missed += Math.max(0, firstPosition - progress.scanned);
       progress.scanned = progress.scanned > end ? end : firstPosition;
     }
@@ -150,7 +150,7 @@ export class Backlog {
         runs.splice(runs.indexOf(run) + 1, 0, rest);
         run.to = rest.from;
       }
-      // If it is sent again, `peek` finds the deleted readings again, so they stay in the count until the acknowledgement.
+      // Deleted readings stay in the run's count until it is acknowledged, since `peek` would return them again for a retry.
       return Object.assign(run, {
         readings: own.length,
         deleted: own.length - own.filter(isSent).length,
@@ -181,7 +181,7 @@ export class Backlog {
     return isLost;
   }
 
-  /** Joins waiting neighbours, so that there is about one run for each segment. */
+  /** Appends a run, and merges it with the previous one if both are unsent and adjacent, which leaves about one run per segment. */
   #append(run: Run): void {
     const last = this.progress.runs.at(-1);
     if (last?.to === run.from && !last.state && !run.state && this.#isOneSegment(last.from, run.to - 1))

@@ -50,7 +50,7 @@ export class ReadingsSender {
       return this.#outgoing(encoder, all.body, this.#backlog.take(all.items, isSent), newest);
     }
     if (newest.length === 0) return undefined;
-    // Half of the request is left, so that the backlog always advances.
+    // The live section takes only half of the request, so that the backlog always advances.
     const { body, items } = this.#fit(
       encoder,
       newest.map((reading) => ({ reading })),

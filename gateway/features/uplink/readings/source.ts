@@ -93,7 +93,7 @@ export class ReadingsSource implements Source {
       this.#currentUntilMs = Number.NEGATIVE_INFINITY;
       const lateMs = clock.wallMs() - LATE_INTERVALS * config.uplink.intervalMs;
       const late = this.#backlog.waiting.filter(({ span }) => span[0] < lateMs);
-      // The comparison also catches edits that overtook a long backlog.
+      // A late backlog's time range is compared afterwards, since an edit may have reached the hub before the readings that it affects.
       if (this.#sender.isBehind) for (const { span } of late) this.#backlog.noteGap(span);
       else this.#repairGap();
       if (outgoing === undefined) return void noteCurrent();
@@ -133,14 +133,14 @@ export class ReadingsSource implements Source {
     return point.measurement === MEASUREMENTS.reading ? pointForHub(this.#site.config.site, point) : undefined;
   }
 
-  /** Has the gap compared, and forgets it once the stores agree there. */
+  /** Requests a comparison of the gap's time range, and clears the gap once the site's and the hub's stores match there. */
   #repairGap(): void {
     const { progress } = this.#backlog;
     const [{ gap }, repairs] = [progress, this.#context.source<HistorySource>(SECTION.digests)];
     if (gap === undefined || repairs === undefined) return;
     if (gap !== this.#recheckedGap) {
       repairs.recheck(gap, progress.missed > 0);
-      // Comparisons would never reach the timestamps of a clock that was far ahead.
+      // Ends the gap at the present. Comparisons do not cover the future, so a gap from a clock that was far ahead would never close.
       gap[1] = Math.min(gap[1], this.#site.clock.wallMs());
     }
     this.#recheckedGap = gap;

@@ -10,8 +10,8 @@ const COLLECTION = 'hub-takeovers';
 const HASHES_MAX = 4_000;
 
 /**
- * A shard's new owner reads again what the last one had not committed, so both may send a reading. The new owner lists what it
- * inherited in the shared state, and the last one stops counting those that it finds in its own buffer.
+ * Keeps a reading from counting as sent twice after a failover. A shard's new owner rereads what the previous owner had not committed, and
+ * lists those inherited readings in the shared state. The previous owner subtracts those that are in its own buffer.
  */
 export class Takeovers {
   readonly #shared: Pick<SharedState, 'state' | 'write'>;
@@ -28,7 +28,7 @@ export class Takeovers {
       if (batch.has(at, FLAGS.inherited)) this.#added.push(hashOf(identityOf(batch.reading(at))));
   }
 
-  /** Call it after a scan of the backlog. */
+  /** Publishes this node's inherited readings, and subtracts those that other nodes have listed. Call it after a scan of the backlog. */
   async exchange(backlog: Backlog): Promise<void> {
     const [{ state }, { progress }, added] = [this.#shared, backlog, this.#added.splice(0)];
     const before = (state.leaf(this.#place)?.value as List | undefined) ?? { total: 0, hashes: [] };
@@ -38,7 +38,7 @@ export class Takeovers {
       const [{ total, hashes }, seen] = [value as List, progress.takeovers?.[leaf] ?? 0];
       if (leaf === this.#place.leaf || total <= seen) continue;
       const theirs = new Set(hashes.slice(seen - total));
-      // If both have listed a reading, neither would count it.
+      // Skips readings that this node has listed too. Otherwise both nodes would subtract them, and neither would count them.
       for (const hash of own) theirs.delete(hash);
       let { repeats = 0 } = progress;
       for await (const { reading } of backlog.recent()) repeats += Number(theirs.delete(hashOf(identityOf(reading))));

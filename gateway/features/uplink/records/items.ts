@@ -22,7 +22,7 @@ export function itemsOf(
 ) {
   const items = new Map<string, string>();
   const add = (kind: Kind, value: object, id?: string): void => {
-    // The hub's record says that an invalid item is missing.
+    // An invalid item is sent as `{}`, so that the hub's monthly record can warn that something is missing.
     const json = JSON.stringify(RECORDS[kind].safeParse(value).data ?? {});
     items.set(keyOf(kind, id ?? json), json);
   };

@@ -17,7 +17,10 @@ import { actsAfter, itemsOf } from './items.ts';
 
 /** Digests are compared at least once in this many intervals. */
 const CHECK_INTERVALS = 16;
-/** The send loop forgets an older hub's refusal during its pause, and so never reports it. It does report the quota. */
+/**
+ * How many send intervals to pause after each error. The first outlasts the send loop's memory of a failure, so an older hub's refusal is
+ * never reported as a problem. The second does not, so an exceeded quota is reported.
+ */
 const PAUSE_INTERVALS: Record<string, number> = { HUB_REFUSED: 60, HUB_OVER_QUOTA: 8 };
 const READ_TIMEOUT_MS = 2_000;
 
@@ -35,7 +38,7 @@ export function recordsSource(site: Site): Source {
     [isLeader, cursor] = [token !== undefined, undefined];
   });
 
-  /** Undefined while anything is unknown, which must not be sent as nothing. */
+  /** Reads what there is to send. Undefined while any part has not loaded, since the hub would take a missing part for an empty one. */
   async function read(bytesMax: number) {
     const [log, service, prices] = [
       auditLogOf(site.admin),
@@ -46,7 +49,7 @@ export function recordsSource(site: Site): Source {
     const range: Coordinator['range'] = (keys, options) =>
       log.group.range(keys, { ...options, timeoutMs: READ_TIMEOUT_MS });
     const audit = cursor && (await actsAfter({ range }, cursor, settings.current.timeZone, bytesMax));
-    // Each change of a note is audited.
+    // Every change of a note adds an audit entry, so the notes are reread only when the audit log has advanced.
     if (!audit || notes.version !== String(audit.to))
       notes = { version: String(audit?.to), all: (await notesOf(site)?.all()) ?? [] };
     const [{ engine }, { edits, names }] = [service, site.fleet];

@@ -18,7 +18,7 @@ const VALUE_FRESH_MS = 300_000;
 export type Encoded = [key: string, json: string | undefined];
 
 export function alertItems({ mirror, directory }: AlertService['engine'], { config, clock }: Site): Encoded[] {
-  // Two sites that are each other's hub would echo a `site alert` for ever.
+  // `site alert` alerts are not forwarded: two sites that are each other's hub would pass them back and forth for ever.
   const firing = activeAlerts(mirror, clock.wallMs()).filter(
     ({ state, rule }) => state === 'firing' && mirror.rules.get(rule)?.condition.kind !== 'site alert',
   );
@@ -41,7 +41,7 @@ export function alertItems({ mirror, directory }: AlertService['engine'], { conf
       ...(us !== text && { texts: { us } }),
     };
     const id = hash('sha256', JSON.stringify([rule, device, metric, isMissing]), 'base64url').slice(0, 12);
-    // The hub would take an omitted alert for a recovery.
+    // An invalid alert is sent as `{}`. If it were omitted, the hub would conclude that the alert has ended.
     return [`alert/${id}`, JSON.stringify(ITEMS.alert.safeParse(item).data ?? {})];
   });
 }

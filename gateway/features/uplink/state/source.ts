@@ -17,10 +17,10 @@ import { alertItems, deviceItems, type Encoded } from './items.ts';
 import { problemsOf } from './problems.ts';
 
 const WATCH_MS = 1_000;
-/** A large site is not scanned again for each piece or alert. */
+/** The device list is cached this long per device, so that a large site is not rescanned for every request. */
 const CACHED_MS_PER_DEVICE = 100;
 
-/** Changes with a text's words and the magnitude of its numbers, but not with each tick of a counter. */
+/** Replaces each nonzero number by its count of digits, so that "12 dropped" equals "13 dropped" and is not sent as a change. */
 const outline = (value: unknown): string =>
   JSON.stringify(value).replace(/(?<![\w-])(?!0\b)\d+/g, (digits) => `#${digits.length}`);
 
