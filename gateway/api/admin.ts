@@ -43,7 +43,7 @@ export function adminRoutes(app: FastifyInstance, api: AdminApi & BackupParts & 
   route(SITE.describe, async ({ sees }) => {
     const timeZone = api.timeZone?.();
     const site = describe(agreement === undefined || (await agreement.status()).leader !== undefined, timeZone);
-    // Input rules and trusted accounts may name devices.
+    // A user with a scope gets only the time zone, since input rules and trusted accounts may name devices outside the scope.
     return sees ? { ...site, settings: { gateway: { timeZone } } } : site;
   });
   route(ADMIN.publicKeys, async () => ({ ...(await keys.publicKeys()), keyState: mesh.keyStateOf(config) }));

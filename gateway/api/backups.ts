@@ -19,7 +19,8 @@ export function backupRoutes(route: Route, api: AdminApi & { backups?: Scheduled
   route(BACKUPS.set, async ({ body: { password, ...body } }, request) => {
     const shown = JSON.parse(JSON.stringify({ ...body, remote: body.remote && addressOf(body.remote) }));
     const change = () => backups().change(body);
-    // These decide who gets the site's keys. Unless it follows a restore, `resume` keeps the recovery key after a rotation.
+    // These changes need the password, since they decide who can read the site's keys from a backup. That includes `resume` after a key
+    // rotation, which keeps the old recovery key, but not `resume` after a restore.
     return body.remote || body.newKey || (body.resume && !(await backups().view()).isPaused)
       ? confirmedRequest(api, request, password, change, shown)
       : auditedRequest(api, request, shown, change);

@@ -20,11 +20,11 @@ export async function confirmedRequest<T>(
   requireOperator(request);
   adminAccess(api.config).assertAdmin(request);
   const caller = request.delegation?.username;
-  // Any other caller has sent its password with this request.
+  // A request that does not come through the console has already authenticated with its password.
   if (caller === undefined) return auditedRequest(api, request, details, action);
   const { users, records } = api.authenticator.directory;
   const username = users.has(caller) && records.get(caller)?.['sso'] === undefined ? caller : 'operator';
-  // Throttled by caller: the address is the console's, so guesses would lock out the commands on its machine.
+  // Throttles by user and not by address. The address is the console's, so wrong guesses would lock out the CLI on that machine.
   const result = await api.authenticator.login({ address: `console ${caller}`, username, password: password ?? '' });
   if (result.outcome === 'throttled')
     throw new LatticeError('QUOTA_EXCEEDED', 'Too many attempts. Wait half a minute.');

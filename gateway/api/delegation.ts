@@ -58,7 +58,7 @@ export function acceptDelegation(app: FastifyInstance, keys: SiteKeyRing, parts:
     if (audit === undefined || isSelfAudited) return;
     const begin = async () => failures.set(request, await beginAudit(parts, request, detailsOf(request)));
     if (request.delegation) await begin();
-    // Staff cannot write their own entry, and must be able to stop a pump without a quorum.
+    // Staff cannot write audit entries, so the gateway does. It waits only briefly, since a pump must stop even without a quorum.
     else if (request.identity?.role === 'staff') await waitAtMost(parts.clock, AUDIT_WAIT_MS, begin()).catch(() => {});
   });
   app.addHook('onError', async (request, _reply, error) => failures.get(request)?.(error));

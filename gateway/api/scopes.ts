@@ -32,7 +32,7 @@ export function applyScopes(app: FastifyInstance, scopes: ScopesApi | undefined)
   });
 }
 
-/** The part of an entry of the own site that a user sees. */
+/** Reduces a local device's entry to what a user with a scope may see. Undefined if the device is outside the scope. */
 export function visibleEntry(entry: DeviceEntry, sees: Sees): DeviceEntry | undefined {
   if (!sees(entry.device)) return undefined;
   const has = (metric: string): boolean => sees(entry.device, metric);

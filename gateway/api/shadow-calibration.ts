@@ -22,7 +22,7 @@ export function assertReadsCalibration(entry: DeviceEntry | undefined, desired: 
 /** The reported settings that may have been deleted, if the device runs a shim or library that ignores deletions. */
 function keptSettings({ state, version }: ShadowDocument, meta: DeviceEntry['meta']): string[] {
   const isOld = /^lattice-(shim|mesh) 0\.[0-3]\./.test(`${meta?.manufacturer} ${meta?.software}`);
-  // A deletion is a shadow's second change at the earliest.
+  // Nothing can have been deleted before version 2, since a setting must first be set.
   if (!isOld || version < 2) return [];
   const { release, update, refused, ...kept } = mergePatch(state.reported ?? {}, state.desired ?? {});
   return Object.keys(kept).filter((name) => !isSame(kept[name], state.desired?.[name]));

@@ -31,7 +31,7 @@ export function clauseOf({ tags, measurement, policy }: Series, [fromMs, toMs]: 
 /** Reads whole points from any engine that can be queried. Methods reject with the store's errors. */
 export class Archive {
   readonly victoria: MetricsQlReader | undefined;
-  /** One for each member of a group, any of which responds for all. */
+  /** A client for each member of a store group. Any member answers queries for the whole group. */
   readonly #members: { client: EmbeddedStoreClient; reader: EngineReader }[];
 
   constructor(config: StoreConfig, deps: StoreDeps) {
@@ -43,7 +43,7 @@ export class Archive {
     this.victoria = this.#members.map(({ reader }) => reader).find((reader) => reader instanceof MetricsQlReader);
   }
 
-  /** Earlier readings have expired, or will within minutes. */
+  /** The start of the store's retention: earlier readings have expired, or will within minutes. */
   async floorMs(nowMs: number): Promise<number> {
     const keptMs = (await this.#any(({ reader }) => reader.retentionMs())) ?? Number.POSITIVE_INFINITY;
     return Math.max(0, Math.ceil(nowMs - keptMs) + 600_000);
@@ -111,7 +111,7 @@ export class Archive {
     });
   }
 
-  /** Includes deleted devices, which a replica or a copy may still have. */
+  /** A site's device names. The list includes deleted devices, which a replica or an extra output may still have. */
   async devices(site: string): Promise<string[]> {
     if (this.victoria) return this.victoria.labelValues('device', MEASUREMENTS.reading, { site });
     const from = `"${MEASUREMENTS.reading}", "${MEASUREMENTS.deletion}"`;

@@ -5,13 +5,13 @@ import { type CollectionDeps, type Declaration, recordIn, storedValue } from './
 /** One attempt at a change. It commits only if nothing that it has read or set has changed meanwhile. */
 export interface Draft<T> {
   get(id: string): Promise<T | undefined>;
-  /** Guarded by the declaration's `head`. */
+  /** Reads all records. A concurrent change to any of them is detected through the declaration's `head` key. */
   all(): Promise<Map<string, T>>;
   /** Undefined deletes the record. */
   set(id: string, record: T | undefined): void;
   /** Further writes in the same transaction. */
   writes: Operation[];
-  /** Without it, the change is not audited. */
+  /** The audit event to commit with the change. If unset, the change is not audited. */
   act?: Act | undefined;
 }
 
@@ -53,7 +53,7 @@ export class Collection<T = unknown> {
     return { records, damaged, revision };
   }
 
-  /** Replaces a record by `next` of the latest one, or deletes it if that is undefined. */
+  /** Replaces a record with what `next` returns for its latest version. If `next` returns undefined, the record is deleted. */
   change<After extends T | undefined>(id: string, act: Act | undefined, next: Next<T, After>): Promise<After> {
     return this.transact(async (draft, entryOf) => {
       const revision = (await entryOf(this.declaration.prefix + id))?.modRevision ?? 0;
@@ -97,7 +97,7 @@ export class Collection<T = unknown> {
         ? await auditedTransaction(this.#deps, act, { compare, operations: writes })
         : await group.transaction({ compare, success: writes, failure: [] });
       if (!outcome.succeeded) continue;
-      // The change has committed, whatever becomes of this call.
+      // Ignores a failure to save the commit index, since the change itself has committed.
       await group.saveCommitIndex?.().catch(() => {});
       await this.#deps.onCommit?.(outcome.revision);
       return result;

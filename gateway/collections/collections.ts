@@ -6,7 +6,7 @@ import { followName, type Release, refsOf, releaseName } from './names.ts';
 export interface Use {
   declaration: Declaration;
   id: string;
-  /** It may hold secrets. */
+  /** The whole record, which may hold secrets. */
   record: unknown;
   refs: Ref[];
 }
@@ -25,7 +25,7 @@ export class Collections {
     return [...this.#byPrefix.values()];
   }
 
-  /** Replaces a listed collection by one that needs its running feature, as for `moved` or `onCommit`. */
+  /** Replaces a statically declared collection with a running feature's own, whose hooks (`moved`, `onCommit`) can use that feature. */
   add<T>(collection: Collection<T>): Collection<T> {
     this.#byPrefix.set(collection.declaration.prefix, collection as Collection);
     return collection;
@@ -43,7 +43,7 @@ export class Collections {
     );
   }
 
-  /** Every record that depends on a name. One that is keyed by a device only describes it. */
+  /** Every record that refers to a name. Records keyed by a device, such as labels, are omitted: they describe it rather than use it. */
   async uses(): Promise<Use[]> {
     const naming = this.all.filter(({ declaration }) => declaration.refs && !declaration.isKeyedByDevice);
     const found = naming.map(async (collection) => {
@@ -53,7 +53,7 @@ export class Collections {
     return (await Promise.all(found)).flat().filter(({ refs }) => refs.length > 0);
   }
 
-  /** Follows a rename or merge, in the order of the list. Repeat it if it rejects. */
+  /** Applies a rename or merge to each collection, in the order of their declarations. Call it again if it rejects. */
   async move(change: NameChange, only = ({ grantsAccess }: Declaration): unknown => !grantsAccess): Promise<void> {
     for (const collection of this.all) if (only(collection.declaration)) await followName(collection, change);
   }

@@ -39,11 +39,11 @@ export interface CollectionDeps {
 export interface Declaration<T = unknown> {
   /** What a user calls one record, such as `alert rule`. */
   name: string;
-  /** A record's key is this and its id. Without a final slash it is the key of the only record, whose id is ''. */
+  /** A record's KV key is this prefix plus its id. A prefix without a final slash is the key of a single record, whose id is ''. */
   prefix: string;
-  /** A key that is written with every change. A change that has read all records is tried again if it moves. */
+  /** A key that every change writes. A transaction that has read all records is retried if this key has changed meanwhile. */
   head?: string;
-  /** A record that fails it is damaged. Fields that it does not know are kept. */
+  /** A record that fails this schema counts as damaged. Fields that the schema does not know are kept. */
   schema: z.ZodType<T>;
   /** Default: JSON. */
   encode?(record: T, keys?: SiteKeyRing): string;
@@ -52,22 +52,25 @@ export interface Declaration<T = unknown> {
   isTombstone?(value: string, keys?: SiteKeyRing): boolean;
   /** The parts of the record that name something. A rename assigns to their fields, unless `moved` is given. */
   refs?(record: T, id: string): Ref[];
-  /** For names inside a text or list. It gets every record, and must be idempotent. */
+  /** Applies a rename to a record that has names inside a text or list. It is called for every record, and must be idempotent. */
   moved?(record: T, change: NameChange, all: T[]): T;
   /** The audit event of a rename. */
   moveAct?: string;
-  /** Adds to that event. Each record then gets its own. */
+  /** Extra details for the `moveAct` audit event. If this is given, each changed record gets its own event. */
   moveDetails?(after: T | undefined, id: string, change?: NameChange): Act['details'];
-  /** An id is a device's name, or begins with one and a slash. */
+  /** Set if each record's id is a device's name, or begins with a device's name and a slash. */
   isKeyedByDevice?: boolean;
-  /** What such an id holds after a merge. Default: its own record, or else the moved one. */
+  /** With `isKeyedByDevice`: the target device's record after a merge. Default: its own record if it has one, or else the moved one. */
   merged?(moved: T, own: T | undefined): T | undefined;
-  /** What becomes of such a record when its device is removed, and when another is renamed to its name. Default: it stays. */
+  /**
+   * With `isKeyedByDevice`: a device's record after the device is `removed`, or after a rename has `reused` its name for another device.
+   * Undefined deletes the record. By default it stays unchanged.
+   */
   removed?(record: T): T | undefined;
   reused?(record: T): T | undefined;
   /** The records give access, and so follow a rename only on request. */
   grantsAccess?: boolean;
-  /** What is kept of a record that may be outdated. */
+  /** What to keep of a record after a restore or rollback, when it may be outdated. Undefined drops it. */
   restored?(record: T, cause: RestoreCause): T | undefined;
   /** A gateway keeps a copy on its disk for serializable reads, even with etcd or ZooKeeper. */
   isSaved?: boolean;
@@ -87,7 +90,7 @@ export function recordIn<T>(
     const stored: unknown = decode ? decode(value, keys) : JSON.parse(value);
     const { data, error } = schema.safeParse(stored);
     if (error === undefined) return withUnknownFields(data, stored) as T;
-    // In a grant, the unknown field may be a restriction.
+    // Unknown fields are tolerated, except in a record that grants access, where one may be a newer release's restriction.
     return !grantsAccess && error.issues.every(({ code }) => code === 'unrecognized_keys') ? (stored as T) : undefined;
   } catch {
     return undefined;

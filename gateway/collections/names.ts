@@ -20,7 +20,7 @@ export function refsOf<T>({ refs, isKeyedByDevice }: Declaration<T>, record: T, 
 export const scopeRefs = (scope: Scope | undefined): Ref[] =>
   scope ? [...scope.devices.map((device) => ({ device })), ...scope.locations.map((location) => ({ location }))] : [];
 
-/** A scope follows only locations. One that has no room for both names waits for the last step. */
+/** Applies a location's rename to a user's scope. A scope too full to list both names stays unchanged until the rename's last step. */
 export function movedScope(scope: Scope | undefined, { kind, from, to, keepsFrom }: NameChange): Scope | undefined {
   if (scope === undefined || kind !== 'location') return scope;
   const moved = (name: string) => (locationKey(name) !== locationKey(from) ? name : keepsFrom ? [name, to] : to);

@@ -6,7 +6,7 @@ import type { Move } from './log.ts';
 export type EditEvent =
   /** A rename or merge, on the leader. It is retried until every feature has succeeded. */
   | { kind: 'move'; move: Move }
-  /** The same at a hub, for a device of a connected site. */
+  /** On a hub: a rename or merge of a connected site's device. It is retried like `move`. */
   | { kind: 'siteMove'; site: string; from: string; to: string }
   /** On every gateway when it learns of a rename or merge, for state in its memory. */
   | { kind: 'moveSeen'; move: Move }

@@ -39,13 +39,13 @@ export async function moveHistory(move: Move, options: MoveOptions): Promise<voi
     const step = store === target ? await store.move({ site, from, to, fromMs, toMs }, signal) : undefined;
     if (step !== undefined && step.span === undefined) break;
     const [startMs, endMs] = step?.span ?? [fromMs, toMs];
-    // Each copy in a row is twice as long, so that a long overlap of two histories takes few steps.
+    // Each consecutive copy covers about twice the time of the last, so that a long overlap of two histories takes few steps.
     fromMs = step?.isMoved ? endMs : Math.min(toMs, endMs + copiedMs);
     copiedMs = step?.isMoved ? 0 : copiedMs + fromMs - startMs;
     if (step?.isMoved) onProgress(`readings moved up to ${dayOf(endMs)}`);
     else await copyReadings(move, during(startMs, fromMs), options);
   }
-  // The alerts of groups and of the whole site are stored under the name `site`.
+  // Alerts of groups and of the whole site are stored under the device name `site`, so a device of that name leaves its alerts behind.
   for (const measurement of from === 'site' ? [MEASUREMENTS.gap] : [MEASUREMENTS.gap, MEASUREMENTS.alert]) {
     await copy(move, during(firstMs, toMs), undefined, { ...options, measurement });
     await store.query(`DELETE FROM "${measurement}" WHERE ${during(firstMs, toMs)}`, signal);
@@ -58,7 +58,7 @@ async function copyReadings(move: Move, where: string, options: MoveOptions): Pr
   const { store, signal } = options;
   const countReadings = () => store.query(`SELECT count(*) FROM ${sourceOf()} WHERE ${where}`, signal);
   const before = await countReadings();
-  // DELETE covers every policy, also those that a user has added.
+  // Copies every retention policy, including those that a user has added, since the DELETE below removes from all of them.
   const others = (await readPolicies(store, store.database, signal)).filter(({ isDefault }) => !isDefault);
   for (const policy of [undefined, ...others.map(({ name }) => name)]) await copy(move, where, policy, options);
   if (!isDeepStrictEqual(await countReadings(), before))
@@ -110,7 +110,10 @@ async function copy({ to }: Move, where: string, policy: string | undefined, opt
 
 const keyOf = ({ timeNs, tags }: Point): string => `${timeNs} ${JSON.stringify(Object.entries(tags).sort())}`;
 
-/** Gives a reading the first nanosecond that is free or holds its own copy, which a replica may lack. */
+/**
+ * Shifts a moved reading by nanoseconds until it overwrites no different reading. An identical one is from an earlier attempt, and is
+ * written again in case a replica lacks it.
+ */
 function beside(point: Point, taken: Map<string, Point>): Point {
   const key = keyOf(point);
   const known = taken.get(key);
@@ -121,8 +124,8 @@ function beside(point: Point, taken: Map<string, Point>): Point {
 }
 
 /**
- * Keeps the summaries that count at least as much as the target's. Adding them up could not be repeated; the rollup job recomputes a shared
- * bucket from the readings.
+ * Where both devices have a rollup for one bucket, keeps the moved metrics that summarize at least as many readings as the target's. Adding
+ * the two would not be idempotent. The rollup job later recomputes such a bucket from the readings.
  */
 function fuller(point: Point, known: Point | undefined): Point {
   if (known === undefined) return point;

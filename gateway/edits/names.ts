@@ -29,7 +29,7 @@ export class DeviceNames {
     return this.#moves.length;
   }
 
-  /** Each own name that differs from the present name, with that name. Of two with one name, its holder comes first. */
+  /** Each renamed device's own name and present name. If two devices share a present name, the one that took it last comes first. */
   get renamed(): [own: string, name: string][] {
     this.#refresh();
     const rank = ([own, name]: [string, string]): number => Number(this.#present.get(name) !== own);
@@ -75,19 +75,20 @@ export class DeviceNames {
   }
 
   /**
-   * The own name for a device that a decoder has named. It gets a suffix if a device of another hub, or of none, was renamed to
-   * that name. Otherwise the two would share their history, and the topic for their commands.
+   * The own name for a device that a decoder has named, such as `zigbee.door`. It gets the suffix `-namesake` if an unrelated device was
+   * renamed to that name (see `isBorrowed`). Otherwise the two would share their history and their command topic.
    */
   distinct(name: string): string {
     this.#refresh();
     if (this.#names.size === 0 || this.#names.has(name)) return name;
     const other = `${name.slice(0, 55)}-namesake`;
-    // Moves of 0.3.0 have no `eras`. That release shared the history, which a site may rely on to continue an import.
+    // A move made by 0.3.0 (it has no `eras`) adds no suffix: that release shared the history, which a site may rely on to continue an
+    // import.
     const isApart = this.isBorrowed(name) && this.moveOnto(name, -1)?.eras !== undefined;
     return isApart || this.#names.has(other) ? other : name;
   }
 
-  /** Whether a device of another hub, or of none, was renamed to this name. */
+  /** Whether a device with a different `ACCOUNT.` prefix, or with none, was renamed to this name, as `door` to `zigbee.door`. */
   isBorrowed(name: string): boolean {
     const own = this.ownName(name);
     return own !== name && hubOf(own) !== hubOf(name);

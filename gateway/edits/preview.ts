@@ -75,7 +75,10 @@ export async function previewDeletion(store: Reader, site: string, deletion: Omi
 
 const during = ([fromMs, toMs]: Span): string => `time >= ${fromMs}ms AND time < ${toMs}ms`;
 
-/** Trims a span to the windows whose extremes allow a selected value. Rollups give those, whereas a condition reads every row. */
+/**
+ * Trims a time range to the windows whose minimum and maximum could include a value to delete. Those come cheaply from rollups, whereas a
+ * condition on the value reads every row.
+ */
 async function narrowed(
   store: Reader,
   column: string,

@@ -40,7 +40,9 @@ export async function endMsOf(store: Reader, where: string, order: 'ASC' | 'DESC
   return found?.values[0]?.[0] as number | undefined;
 }
 
-/** The parts of a deletion's range between a device's readings that arrived after it, for engines that delete only ranges. */
+/**
+ * Splits a deletion's range around the readings that arrived after the deletion and must stay, for stores that delete only whole ranges.
+ */
 export async function unkeptRanges(store: Pick<Reader, 'query'>, where: string, { fromMs, toMs, atMs }: Erasure) {
   const marks = `"${MEASUREMENTS.deletion}" WHERE ${where} AND ("edit" = '${atMs}' OR "receivedMs" > ${atMs}) AND time < ${toMs}ms`;
   const keptMs = (await store.query(`SELECT "kept" FROM ${marks}`))[0]?.values.map(([ms]) => Number(ms)) ?? [];

@@ -74,7 +74,7 @@ export class EditedStore {
     await Promise.all([this.client.close(), this.#group.close()]);
   }
 
-  /** Marks the readings first, so that an interruption does not show as a loss. */
+  /** Writes deletion marks before it deletes, so that `status` does not report an interrupted deletion as lost readings. */
   async #deleteInInflux(edit: Deletion, device: string, { site, signal, onStaleRollups }: Work): Promise<void> {
     const { client } = this;
     const place = { policy: '', measurement: MEASUREMENTS.reading, fields: [] };
@@ -93,7 +93,7 @@ export class EditedStore {
       // Skips the short, empty ranges within a backfill, since each DELETE is slow.
       const isLong = toMs - fromMs >= Math.min(ROLLUP_BUCKET_MS['1h'], edit.toMs - edit.fromMs);
       if (after === '' && !isLong) continue;
-      // The buckets at the ends lose only some of their readings.
+      // The rollups at both ends of the range lose only some of their readings, so they must be recomputed.
       await onStaleRollups?.([fromMs, toMs].filter((atMs) => atMs > ALL_TIME.fromMs && atMs < ALL_TIME.toMs));
       if (after !== '' && fromMs > ALL_TIME.fromMs)
         await this.#dropFirstRollups(ofDevice(site, device), fromMs, signal);

@@ -9,18 +9,18 @@ export interface Subject extends TimeRange {
   site: string;
   timeZone: string;
   metrics: { field: string; label: string; unit: DisplayUnit }[];
-  /** For a record of the whole device: describes a deleted metric that has no section, since none of it may be left. */
+  /** In a record of a whole device: the label for a deleted metric that has no section of its own, as when all its readings are gone. */
   otherMetric?: ((pattern: string) => string) | undefined;
   /** The names under which the device's history was stored at that time. */
   namesAt(atMs: number): string[];
   /** The name in the device's topics. */
   ownName: string;
-  /** Decides about an acknowledgement that names no single device. */
+  /** Whether a rule was firing for this device. It decides if an acknowledgement that names no single device belongs in the record. */
   wasFiring?(rule: string, atMs: number): boolean;
 }
 
 export type DeviceMonth = Omit<Subject, 'site' | 'ownName' | 'namesAt'> & { device: string };
-/** Alert events may be missing in the `gaps`. With a `caveat`, anything may be. */
+/** The events that a monthly record lists. Alert events may be missing during `gaps`. If `caveat` is set, any list may be incomplete. */
 type History = {
   /** The changes in the audit log, which lacks those of the `lost` periods. */
   entries: LogEntry[];
@@ -35,7 +35,7 @@ type History = {
 
 /** What a record needs besides readings, from the own site or a connected one. */
 export interface Records {
-  /** Each with the part of the month that it speaks for, and the device's name in it. */
+  /** The history of rules, locations and silences. Each entry has the part of the month that it covers, and the device's name then. */
   pasts(query: TimeRange & { device: string }): (Past & typeof query)[];
   notes(query: { device: string; fromMs?: number | undefined; toMs?: number | undefined }): Promise<Note[]>;
   history(subject: DeviceMonth): History;

@@ -11,7 +11,7 @@ export interface SiteView extends Pick<ExportSite, 'sees' | 'erasOf'> {
   timeZone: string;
   store: StoreConfig;
   device: (name: string) => DeviceEntry | undefined;
-  /** Also for a device that has only imported history, and so no entry. */
+  /** The user's setting for a metric. It also works for a device that has only imported history, and so no directory entry. */
   setting: (device: string, metric: string) => MetricSetting | undefined;
   calibrations: NonNullable<ExportSite['calibrations']>;
   prices?: () => Promise<ExportSite['prices']>;
@@ -34,7 +34,7 @@ export function factsOf(
   const own = <T>(all: Record<string, T> = {}): T | undefined => (Object.hasOwn(all, metric) ? all[metric] : undefined);
   const hasOtherRole = (own(roles) ?? 'counter') !== 'counter';
   const kind = own(kinds) ?? statedKindOf(metric, setting, hasOtherRole ? 'measurement' : undefined);
-  // A Modbus device declares nothing itself, and its map makes a counter of any energy unit.
+  // A Modbus metric's kind is a guess unless it is stated, since register maps treat every value in an energy unit as a counter.
   const isModbus = meta?.poll !== undefined && !/^https?:/i.test(meta.poll.source);
   const isGuess = guessed.includes(metric) || (isModbus && statedKindOf(metric, setting) === undefined);
   return { unit: own(units) ?? setting?.unit, kind, isGuess };

@@ -38,7 +38,7 @@ export class Samples {
     this.#leaves = leaves;
   }
 
-  /** A view whose own samples are neither saved nor visible here. */
+  /** Returns a copy that can read this object's samples. Samples added to the copy are not saved, and do not affect this object. */
   fork(): Samples {
     return new Samples({ get: (key, leaf) => this.find({ key, leaf, metric: '' }), set() {} });
   }

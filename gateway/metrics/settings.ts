@@ -197,7 +197,7 @@ export class MetricSettings {
       // A device that still exists needs its past calibrations for its consumption.
       if ([...(shared.state.doc('device', doc.key)?.leaves() ?? [])].length > 0) continue;
       for (const { leaf, value } of [...doc.leaves()]) {
-        // A past formula decides who may see its stored results.
+        // Past formulas are kept, since their inputs decide which users may see their stored results.
         if (leaf.startsWith('=formula.')) continue;
         const last = versionsOf(value).at(-1);
         if (last?.[1] === null && last[0] < nowMs() - CLEARED_AGE_MS_MAX)
@@ -230,7 +230,8 @@ export class MetricSettings {
     if (doc === undefined) return undefined;
     const aheadMs = this.#options.nowMs() + AHEAD_MS_MAX;
     const [settings, sinceMs] = [new Map<string, MetricSetting>(), new Map<string, number>()];
-    // A reading from before the clock was set back has the same clock as the versions that now seem to be in the future.
+    // A receive time in the future is from before the clock was set back. So are future-dated versions, so the two can be compared as
+    // usual.
     const isAhead = atMs > aheadMs;
     let [fromMs, untilMs, isEarly] = [isAhead ? aheadMs : Number.NEGATIVE_INFINITY, Number.POSITIVE_INFINITY, false];
     for (const { leaf, value } of doc.leaves()) {

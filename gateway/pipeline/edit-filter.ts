@@ -52,7 +52,9 @@ export class EditFilter {
     return (ms) => (ms > lastMs ? undefined : this.idBefore((_, at) => ms <= (times[at] as number)));
   }
 
-  /** Whether any edit's devices and time range include a reading, under any of its device's names. One comparison for a live reading. */
+  /**
+   * Whether any edit's devices and time range include a reading, under any of its device's names. Fast for a reading newer than all edits.
+   */
   concerns(source: Source, tsMs: number): boolean {
     const { edits, endMs } = this.#indexed;
     if (tsMs >= endMs || !this.appliesTo(source)) return false;
@@ -65,7 +67,9 @@ export class EditFilter {
     return this.#indexed.former.get(device) ?? [];
   }
 
-  /** The receipt of a device's reading that arrived just before the deletion made at `editMs`. */
+  /**
+   * Builds the receipt (last edit and device name on arrival) that a reading would have if it arrived just before the deletion at `editMs`.
+   */
   receiptBefore(editMs: number, device: string): Receipt | undefined {
     const after = this.idBefore(({ kind, atMs }) => kind === 'delete' && atMs === editMs);
     const [own = device] = this.formerNames(device);
@@ -86,7 +90,10 @@ export class EditFilter {
     return names;
   }
 
-  /** Dates a buffered reading. If it has no receipt, it arrived before any edit that concerns it. 0.3.0 gave no receipts. */
+  /**
+   * Gives a buffered reading a receipt if it has none, which means that it arrived before every edit that concerns it. Edits made by 0.3.0
+   * are ignored, since that release gave no receipts.
+   */
   withReceipt(reading: StampedReading): StampedReading {
     const { device, tsMs } = reading;
     const after = this.idBefore((edit) => edit.eras !== undefined && concerns(edit, device, tsMs)) ?? this.latestId;

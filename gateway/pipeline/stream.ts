@@ -105,7 +105,7 @@ export class ReadingStream {
   }
 }
 
-/** A metric must not take a key of the envelope, from which subscribers read the time and brokers the ACL that applies. */
+/** Appends `.value` to a metric that is named like a reserved key, from which subscribers read the time and brokers the ACL to apply. */
 const keyOf = (name: string): string => (/^(?:ts|seq|boot|tq|_via|_original)$/.test(name) ? `${name}.value` : name);
 
 function payloadOf(batch: ReadingBatch, index: number, ownName: string): string {

@@ -6,9 +6,9 @@ export type BatteryScale = 'percent' | 'volts' | 'lithium-ion';
 
 /** The voltage of one or two cells lies strictly between these. */
 const CELL_VOLTS = { min: 1, max: 4.5 };
-/** Above a new 3.6 V primary cell. */
+/** A higher voltage means a lithium-ion cell, since even a new 3.6 V primary cell stays below it. */
 const LITHIUM_ION_VOLTS = 3.8;
-/** Above the voltage of a USB charger. */
+/** A higher value must be a percentage, since it exceeds even the voltage of a USB charger. */
 const PERCENT_MIN = 6;
 
 /** Whether a field's name leaves open if it is in percent or in volts. */

@@ -7,12 +7,12 @@ import { Column, DeviceRow, type Shape } from './rows.ts';
  * measured, so its lag changes, while that of a slow clock stays the same. A stopped clock gives new values with the same timestamp.
  */
 
-/** A smaller lag is taken as it is. */
+/** A timestamp that lags its receive time by no more than this is not corrected. */
 const LAG_MS_MIN = 30_000;
 /** A lag must be steady over several spans of this length, since one stall of the link can make a backlog look steady. */
 const SPAN_MS_MIN = 4_000;
 const SPANS_MIN = 3;
-/** Timestamps may be in whole seconds. */
+/** How much a steady lag may vary, since timestamps may be in whole seconds. */
 const JITTER_MS = 1_500;
 const CHANGES_MIN = 3;
 
@@ -60,7 +60,7 @@ export function takenMsOf(batch: ReadingBatch, index: number): number {
   return Math.min(atMs, tsMs + clock.offsetMs);
 }
 
-/** The same for any reading, by the offset that is known so far. */
+/** When a reading was taken, by the site's clock. Unlike `takenMsOf`, it works for any reading, and only applies the known offset. */
 export function correctedMsOf(batch: ReadingBatch, index: number): number {
   const tsMs = batch.tsMs[index] as number;
   const clock = CLOCKS.get((batch.shapes[index] as Shape).device);

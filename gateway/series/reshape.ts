@@ -9,7 +9,7 @@ export interface Stage {
    * the device's key at that time, if it may have been renamed or merged since.
    */
   apply(batch: ReadingBatch, index: number, atMs: number, formerKey?: string): void;
-  /** Whether the stage judges a marker, such as -127 °C, in this metric of the device `key`, so that decoding must keep it. */
+  /** Whether the stage itself checks error values, such as -127 °C, in this metric of the device `key`. If so, decoding must keep them. */
   keepsMarker?(key: string, metric: string, atMs: number): boolean;
   /** For a stage that remembers readings: a copy with a separate memory. */
   fork?(): Stage;

@@ -115,7 +115,7 @@ export class DeviceRow implements Row {
   #shapes: Shape | readonly Shape[] = [];
 
   constructor(site: string, device: string) {
-    // Shares the string, of which each parsed topic has a copy.
+    // Reuses one string for the site's name to save memory, since each parsed topic has its own copy.
     this.site = site === lastLayout.site ? lastLayout.site : site;
     this.device = device;
     this.key = deviceKey(site, device);

@@ -10,7 +10,7 @@ const COPY_WAIT_MS = 1_000;
 export interface LiveSettingsOptions {
   config: SettingsConfig;
   defaultZone: string;
-  /** Its wallMs() is mesh time. */
+  /** A clock whose wallMs() returns mesh time. */
   clock: Clock;
   log?: Logger;
 }
@@ -49,7 +49,7 @@ export class LiveSettings {
         await this.#raiseRetention(group, records.get(KEYS.value('retentionDays')));
       },
     });
-    // `follow` has begun the same read, so it has applied the copy when this one ends.
+    // Repeats the read that `follow` has just begun. By the time this read ends, `follow` has applied the saved copy.
     await waitAtMost(
       clock,
       COPY_WAIT_MS,
@@ -65,12 +65,12 @@ export class LiveSettings {
     this.#listeners.push(listener);
   }
 
-  /** Also reports changes outside `current`, such as those of prices. */
+  /** Calls the listener when the settings record changes, including the parts that are not in `current`, such as prices. */
   onRecord(listener: () => void): void {
     this.#recordListeners.push(listener);
   }
 
-  /** The zone for a message, so that decoding it again after a change gives the same point. */
+  /** The time zone that applied when a message was received, so that decoding it again after a change gives the same point. */
   readonly timeZoneAt = (receivedMs: number): string => {
     const { config, defaultZone, clock } = this.#options;
     // A change that is dated in the future was made under a wrong clock, and is in force already.
@@ -79,7 +79,7 @@ export class LiveSettings {
     return this.current.timeZone;
   };
 
-  /** Includes every acknowledged change, and so rejects without a quorum. Call it after `open`. */
+  /** Reads the settings with every acknowledged change, and so rejects without a quorum. Call it after `open`. */
   async read(options?: ReadOptions): Promise<SettingsRecord> {
     const found = await this.#group?.range({ prefix: PREFIX }, options);
     return recordOf(found?.keyValues ?? [], this.#options.config);

@@ -38,11 +38,11 @@ export interface SettingsRecord {
   saved: SavedSettings;
   /** The settings whose saved values are invalid, and therefore not in `saved`. */
   unreadable: string[];
-  /** Those of every gateway. */
+  /** The settings that any gateway's settings.yaml overrides. */
   overrides: Override[];
   /** Oldest first. */
   formerZones: z.output<typeof formerZonesSchema>;
-  /** Undefined if they are damaged. */
+  /** Undefined if the saved prices are damaged. */
   prices: Price[] | undefined;
   meters: Meter[] | undefined;
   /** Undefined until the checklist is first read. */
@@ -92,7 +92,7 @@ export function inForce(
   config: SettingsConfig,
   defaultZone: string,
 ): SiteSettings {
-  // Any gateway may lead, and must not delete by the saved retention what another's settings.yaml keeps.
+  // Takes the longest retention that any gateway's settings.yaml names, so that no leader deletes readings that another gateway keeps.
   const named = overrides.flatMap(({ name, value }) => (name === 'retentionDays' ? Number(value) : []));
   const days = typeof saved.retentionDays === 'number' ? Math.max(saved.retentionDays, ...named) : saved.retentionDays;
   return {

@@ -7,7 +7,7 @@ const HISTORY_DAYS = { min: 3, max: 90 };
 
 type Store = Pick<TimeSeriesStore, 'query'>;
 
-/** Counts the raw values before a time. Fields such as `seq` only describe a reading. */
+/** Counts the raw values before a time, without metadata fields such as `seq`. */
 export async function countBefore(store: Store, beforeMs: number): Promise<Pick<Expiring, 'values' | 'devices'>> {
   const series = await store.query(
     `SELECT count(*) FROM "${MEASUREMENTS.reading}" WHERE time < ${beforeMs}ms GROUP BY "device"`,

@@ -1,6 +1,6 @@
 /*
- * Release 0.4.0 ignores the fields of a price that it does not know, and would show a wrong cost. A price that has any is therefore
- * stored inside a placeholder, whose unit fits no counter.
+ * Release 0.4.0 ignores the fields of a price that it does not know, and would show a wrong cost. A price with such fields is therefore
+ * stored inside a placeholder price, whose unit matches no counter.
  */
 import { z } from 'zod';
 import { namesIn, type Price } from '../../core/history/index.ts';

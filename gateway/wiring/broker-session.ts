@@ -62,7 +62,7 @@ export class BrokerSession {
   /** Rejects while the broker is unreachable. */
   readonly publish = async (topic: string, payload: string, retain = false, qos: 0 | 1 = 1): Promise<void> => {
     const isUnwanted = qos === 0 && !retain && this.client.localFeed?.hasSubscribers(topic) === false;
-    // At QoS 1, an alert would wait until the disk is repaired.
+    // While the disk fails, alerts are published at QoS 0. At QoS 1, the broker would hold them until it can write its journal.
     const skipsJournal = this.#site.readings.isDiskUnwritable && topic.startsWith(ALERT_TOPIC_PREFIX);
     if (!isUnwanted) await this.client.publish(topic, payload, { qos: skipsJournal ? 0 : qos, retain });
   };

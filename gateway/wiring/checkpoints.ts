@@ -6,7 +6,7 @@ import { PACES } from './paces.ts';
 import type { Readings, ReadingsOptions } from './readings.ts';
 
 const PROGRESS_CHECK_MS = 1_000;
-/** A restart replays so few records at once, so they justify a checkpoint only at this interval. */
+/** With fewer new records than this, a checkpoint is saved only at this interval, since a restart replays them quickly anyway. */
 const QUIET = { records: 5_000, intervalMs: 60_000 };
 
 export const progressFileOf = ({ dataDir }: GatewayConfig): string => join(dataDir, PROGRESS_FILE);

@@ -11,7 +11,7 @@ export function noteMarkedSince({ config: { id, machines }, clock, state: { shar
   if (shared.state.leaf(place)?.value !== undefined) return;
   const newestMs = [...devices.known()].reduce((ms, { lastSeenMs = 0 }) => Math.max(ms, lastSeenMs), 0);
   const isPaired = machines && Object.keys(machines).every((part) => part.replace('broker', 'gateway') in machines);
-  // The clock may be behind after a reboot.
+  // The time must be after every known reading, even if the clock is behind after a reboot.
   const sinceMs = Math.max(clock.wallMs(), newestMs + 1) + (newestMs > 0 && !isPaired ? UPGRADE_MS : 0);
   try {
     shared.write(place, Math.round(sinceMs));
@@ -38,7 +38,8 @@ export function claimEvidence(own: Site): ClaimEvidence {
     originOf(site, device, login) {
       const name = own.devices.nameOf(device, site);
       const seenMs = own.devices.entryIn(site, name)?.lastSeenMs;
-      // An earlier device with a login may always have reported over the bridge. If not, its next reading takes the name back.
+      // A device last seen before bridged messages were marked is `unknown`, even with a login: it may always have used the bridge. If it
+      // is in fact local, its next reading takes the name back.
       if (seenMs) return seenMs >= markedSinceMs(login) && login !== device ? 'local' : 'unknown';
       return login !== device && hasLogin(own, site, own.devices.ownName(name, site)) ? 'local' : 'new';
     },

@@ -93,10 +93,10 @@ export function liveStateSink(parts: Parts): IntakeOptions['registry'] {
       if ((input ?? reading) && account !== device && parts.isHub?.(account) && !registry.find(site, device))
         devices.state?.budget.admitDevice(deviceKey(site, device), account);
       if (input ?? ownName) registry.noteInput(site, device, input, shard);
-      // A device that shares the name of a renamed one must not get its commands.
+      // If another device was renamed to this name, the command address is not saved, or this device would get the other's commands.
       if (input !== undefined && (ownName || !devices.names?.isBorrowed(device)))
         devices.state?.noteInput(site, device, input, address);
-      // Under 0.3.0, a hub's device may have left its command topic under the name that this one was given.
+      // This device was renamed to an `ACCOUNT.NAME`. Clears any command topic that 0.3.0 saved there for that account's own device.
       else if (ownName && device.includes('.') && !ownName.includes('.')) devices.state?.clearInput(site, device);
       if (meta ?? label) describe(site, device, { name: label ?? device }, meta);
       if (availability !== undefined) sink.noteAvailability(site, device, availability);

@@ -73,7 +73,7 @@ export function deviceDirectory(
     for (const each of listed()) if (isCurrent(each)) yield each;
     for (const own of accounts.records.keys()) if (has(nameOf(own))) yield { site: ownSite, device: nameOf(own) };
   }
-  /** Some names of the site's devices, or undefined if one matches. */
+  /** Undefined if a device matches the name or pattern. Otherwise, known device names from which to suggest a correction. */
   const unmatched = (site: string, name: string): string[] | undefined => {
     const names = new Set<string>();
     for (const each of allNames()) {
@@ -127,17 +127,19 @@ export interface DeviceDirectory {
   entry: (device: string) => DeviceEntry | undefined;
   /** This site's devices, most recently seen first. */
   entries: () => DeviceEntry[];
-  /** Their names, in no particular order; far cheaper. */
+  /** The names of this site's devices, in no particular order. Far cheaper than `entries`. */
   names: () => string[];
   /** Like `entry` and `entries`, but including the devices of linked sites. */
   entryIn: (site: string, device: string) => DeviceEntry | undefined;
   ofAllSites: () => DeviceEntry[];
-  /** The same, built lazily for `inSlices`. */
+  /** Like `ofAllSites`, but yields the entries one by one, for `inSlices`. */
   scan: () => Generator<DeviceEntry | undefined>;
   /** The mutable state of a device that this gateway ingests. */
   live: (device: string) => LiveDevice | undefined;
   labels: LabelMirror;
-  /** `site` defaults to this gateway's. An own name that no other device has taken stands for itself. */
+  /**
+   * Maps a device's present name to the name in its login and topics. Any other name is returned as it is. `site` defaults to this site.
+   */
   ownName: (device: string, site?: string) => string;
   nameOf: (ownName: string, site?: string) => string;
   mergedWith: (device: string, site: string, sinceMs: number) => string[];

@@ -28,7 +28,7 @@ export interface Running {
   observeUnstored?(batch: ReadingBatch, index: number): void;
   /** Whether `observeNewest` must get live readings while the disk fails. */
   hasRules?(): boolean;
-  /** A returned promise is awaited. */
+  /** Called when a device or its history changes. A returned promise is awaited. */
   onEdit?(event: EditEvent): unknown;
   findings?(): Finding[];
   /** The feature's own sections of `GET /status`. The `limits` of all features are joined. */

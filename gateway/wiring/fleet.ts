@@ -117,7 +117,8 @@ export class FleetParts implements DeviceNotes {
       owns,
       ownName: (row) => (row.site === config.site ? this.names.ownName(row.device) : row.device),
       position: () => {
-        // A counted reading that a crash removed from the buffer would be counted again on redelivery.
+        // Syncs the buffer before the statistics are saved. A counted reading that a crash removed from it would be counted again on
+        // redelivery.
         synced = syncBuffer();
         return takenPosition();
       },

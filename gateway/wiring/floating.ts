@@ -2,7 +2,7 @@ import { networkInterfaces } from 'node:os';
 import { loadEndpoints } from '../../core/local-mesh/index.ts';
 import type { Site } from './site.ts';
 
-/** Undefined without a floating address, or if a node that has no gateway to report it might hold it. */
+/** Whether this node holds the floating address. Undefined if there is none, or if a node without a gateway might hold it unreported. */
 export function holdsFloatingAddress({ config: { admin } }: Site): boolean | undefined {
   try {
     const mesh = admin?.meshDir === undefined ? undefined : loadEndpoints(admin.meshDir);
@@ -11,7 +11,7 @@ export function holdsFloatingAddress({ config: { admin } }: Site): boolean | und
       .flat()
       .some((each) => each?.address === mesh.floatingAddress);
   } catch {
-    // An unreadable mesh.json must not keep the alerts from the hub.
+    // Ignores an unreadable mesh.json, which must not stop the site from sending its alerts to the hub.
     return undefined;
   }
 }

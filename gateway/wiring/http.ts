@@ -85,7 +85,7 @@ function renamedShadows(shadows: Shadows, { devices }: Site): Pick<Shadows, 'get
   };
 }
 
-/** The same for desired settings. The response has the names that the request gave. */
+/** Translates renamed devices to the names under which their desired settings are stored. The response uses the request's names. */
 function renamedFleet(sites: NonNullable<ApiOptions['fleet']>, { devices: { ownName } }: Site): typeof sites {
   return {
     status: () => sites.status(),

@@ -44,7 +44,7 @@ export function createInputParts(
     }
   };
   const table: UnreadTopics = new UnreadTopics(clock, isUnread, isAnnounced);
-  // A table of its own, so that topics that are partly stored never displace those that are not.
+  // Partly stored topics get their own table, so that they never displace the topics of which nothing is stored.
   const partial: UnreadTopics = new UnreadTopics(
     clock,
     isUnread,

@@ -100,7 +100,7 @@ export class LeaderTasks {
       jobs: this.#jobs(),
       random: random.fork('jobs'),
     });
-    // A hand-written configuration can point the default driver at InfluxDB.
+    // The driver alone does not prove that the store is embedded, since a hand-written configuration can point it at InfluxDB.
     const isEmbedded = config.admin?.meshDir !== undefined && outputOf(config.store).isEmbedded;
     this.#reporter = this.#rollsUp
       ? new TouchReporter({ touched, coordinator, gateway: config.id, isEmbedded, clock: meshClock, log })
@@ -141,7 +141,7 @@ export class LeaderTasks {
     this.#stopListening = this.#options.agreement.onMembers((names) => this.#shards.setMembers(names));
   }
 
-  /** For a feature's `start`. */
+  /** Registers a scheduled job. Call it from a feature's `start`. */
   addJob(job: Job): void {
     this.#runner.add(job);
   }

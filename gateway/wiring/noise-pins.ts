@@ -5,7 +5,10 @@ const FLUSH_TIMEOUT_MS = 2_000;
 const placeOf = (key: 'nodes' | 'pins', id: string) => ({ collection: 'hub-noise', key, leaf: `=${id}` });
 type Mark = Parameters<typeof placeOf>;
 
-/** Marks this node as upgraded. Pins are in the CRDT state, which needs no quorum and outlasts a rollback of the KV store. */
+/**
+ * Opens the list of enrolments that must use the Noise handshake, and marks this node as supporting it. The list is in the CRDT state,
+ * which needs no quorum and survives a rollback of the KV store.
+ */
 export function openNoisePins({ config, log, state: { shared } }: Site): NoisePins {
   const has = (...mark: Mark): boolean => shared.state.leaf(placeOf(...mark))?.value === true;
   async function add(...mark: Mark): Promise<void> {
@@ -14,7 +17,7 @@ export function openNoisePins({ config, log, state: { shared } }: Site): NoisePi
       shared.write(placeOf(...mark), true);
       await shared.flushed(FLUSH_TIMEOUT_MS);
     } catch (err) {
-      // The link must outlast a full disk, since it reports that fault.
+      // Only logs the error: the link must keep working with a full disk, since it reports that fault to the hub.
       log.warn({ err }, "failed to save the hub link's protocol");
     }
   }

@@ -7,7 +7,7 @@ import type { Site } from './site.ts';
 type Hooks = Pick<Running, 'observe' | 'findings' | 'status' | 'stop'>;
 
 interface Loaded {
-  /** They are stopped in reverse, also after a failed start. */
+  /** The feature's parts. They are stopped in reverse order, even after a failed start. */
   parts: Hooks[];
   /** The signal aborts before the parts are stopped. */
   start(signal: AbortSignal): Promise<void>;

@@ -83,7 +83,7 @@ export class ShardParts {
       isAlone: config.members.length === 1,
       // `lattice serve` sets `machines`, and its sites always begin with one node.
       mayBootstrap: config.machines === undefined,
-      // The time zone is in the KV store too, and shapes points.
+      // Also waits for the site's settings from the KV store, since the time zone affects how readings are decoded.
       hasShardMap: () => this.service.roles.map !== undefined && cluster.settings.state === 'current',
     });
     let peers: string[] = [];

@@ -53,7 +53,7 @@ export class Site {
   readonly broker: BrokerSession;
   /** What devices have declared about their messages, such as Home Assistant discovery. */
   readonly declarations: SharedStore;
-  /** Also has what was declared in messages that could not be stored. */
+  /** Like `declarations`, plus what was declared in messages that could not be stored. */
   readonly liveDeclarations: ScratchStore;
   readonly claims: NameClaims;
   readonly inputs: InputParts;
@@ -67,9 +67,9 @@ export class Site {
   shards: ShardParts | undefined;
   /** Asks the site's other gateways and its brokers about a device or topic. Set by `open`. */
   inspector!: SiteInspector;
-  /** Set by the feature that provides it, as it starts. */
+  /** Set by the hub feature as it starts. */
   connected: ConnectedSites | undefined;
-  /** Likewise. Undefined without consensus. */
+  /** Set by the automations feature as it starts. Undefined without consensus. */
   switches: Switches | undefined;
   readonly #accounts: ReturnType<typeof followAccounts>;
   readonly #outputs: readonly TimeSeriesStore[];
@@ -192,7 +192,7 @@ export class Site {
     });
     await fleet.open();
     if (fleet.edits.edits.length > 0) {
-      // The buffer may still hold readings that were deleted or renamed in the stores.
+      // A new store skips the records that were already delivered, since they may hold readings that were deleted or renamed since.
       replicator.skipDelivered();
       await checkpoints.save();
     }

@@ -71,7 +71,7 @@ export class Detector {
     for (const [key, { shard }] of this.#devices) if (shards.has(shard)) this.#remove(key);
   }
 
-  /** Keeps what was learned about a device under its new name. Without one, the device is learned again. */
+  /** Moves what was learned about a device to its new name. Without `to`, it is discarded, and learning starts again. */
   move(site: string, from: string, to?: string): void {
     const watched = this.#remove(deviceKey(site, from));
     if (watched === undefined || to === undefined) return;

@@ -77,7 +77,7 @@ export class DeviceSeries {
     return verdict;
   }
 
-  /** The result is valid until the next call. */
+  /** Unpacks a series into a shared object, which the next call overwrites. */
   #unpack(slot: number): Series {
     unpacked.level = this.#forecasts[3 * slot] as number;
     unpacked.scale = this.#forecasts[3 * slot + 1] as number;

@@ -36,7 +36,7 @@ const COMPACT_INTERVAL_MS = 60_000;
 const SET_BACK_MS = HOUR_MS;
 /** An idle gateway still flushes this often, so that the saved buffer position of its statistics does not expire. */
 const IDLE_FLUSH_MS = HOUR_MS;
-/** With readings, such a gateway skips every other flush, since each syncs several logs. */
+/** With `isUnobserved`, a gateway that has readings skips every other flush, since each flush syncs several logs. */
 const LONE_FLUSH_MS = 1.5 * FLUSH_INTERVAL_MS;
 /** How long after a restart the brokers may still send readings again. */
 const REREADS_MS = HOUR_MS;
@@ -93,7 +93,7 @@ export class Gatherer {
    * or a restart would count that reading again.
    */
   #hasSkipped = false;
-  /** Counted once in a flush or compaction, at its first new series. */
+  /** The cached number of series. A flush or compaction counts them once, when it first meets a new series. */
   #seriesCount: number | undefined;
   #window: Window | undefined;
 
@@ -131,7 +131,7 @@ export class Gatherer {
   start(): void {
     const { clock, isAlone } = this.#options;
     if (!isAlone) this.#stallDetector.start();
-    // Recovery needs a saved position.
+    // Saves a first buffer position now, since recovery after a crash starts from the saved one.
     if (!this.#hasSaved && this.#options.shared.isWhole) this.#saveCounted();
     this.#timers.push(
       repeat(clock, FLUSH_INTERVAL_MS, () => (this.#maySkipFlush() ? undefined : this.flush())),
@@ -221,7 +221,7 @@ export class Gatherer {
     this.#seriesCount = undefined;
     this.#readOthers();
     this.#doubtful.settle(clock.monotonicMs());
-    // The saved position must not pass readings that another crash would have to recover again.
+    // No flush while recovered readings are uncounted: it would save a position beyond them, and a second crash would lose them.
     if (this.#doubtful.hasRecovered) return;
     this.#numbers.flush((key, add) => this.#writeSeries(key, () => add(windowCells(shared, key))));
     this.#devices.flush((key, add) => this.#writeSeries(key, () => add(windowCells(shared, key))));

@@ -41,7 +41,7 @@ export class ShardStarts {
     this.#hasChanged = false;
   }
 
-  /** Another replica's times. They are 0 if unknown, as for 0.3.0. */
+  /** Another gateway's start time for each shard; 0 if unknown, as for a gateway of 0.3.0. */
   of(replica: string): number[] {
     return decode([...this.#cells.cells()].find((cell) => cell.replica === replica)?.value);
   }

@@ -99,7 +99,7 @@ export class Master {
   #stableRounds = 0;
   /** Whether the last round got a probe's reply from every member. If not, the next one is not delayed. */
   #isSampled = false;
-  /** How many times `roundMs` the last round stood for. */
+  /** The length of the last round, as a multiple of `roundMs`. */
   #weight = 1;
   epoch: string | undefined;
   round = 0;
@@ -184,7 +184,7 @@ export class Master {
     return measured.map((member) => this.#correction(member, nowMs));
   }
 
-  /** A site with an external reference always gets the full precision. */
+  /** Whether a round counts towards slowing down. None does with an external time reference, so that such a site keeps full precision. */
   #isStableRound(measured: Measured[]): boolean {
     const { uncertaintyMsMax } = this.#options;
     const isClose = ({ view, estimate, clock }: Measured): boolean =>

@@ -3,8 +3,8 @@ import type { Coordinator, KeyValue } from '../coordination/types.ts';
 import { HEAD_KEY, LOSSES_PREFIX } from './keys.ts';
 
 /**
- * The key to add to a KV state that has lost its latest changes, which the hash chain cannot show. Without `untilMs`, the loss
- * lasts until the next entry.
+ * A KV entry that records that the newest audit entries were lost, as in a restore. The hash chain cannot show a missing tail. Without
+ * `untilMs`, the lost period lasts until the next audit entry.
  */
 export function lossMark(state: readonly KeyValue[], untilMs = 0): KeyValue[] {
   const head = state.find(({ key }) => key === HEAD_KEY);
@@ -12,7 +12,7 @@ export function lossMark(state: readonly KeyValue[], untilMs = 0): KeyValue[] {
   return head ? [{ ...head, key: `${LOSSES_PREFIX}${sequence}/${untilMs}`, value: '' }] : [];
 }
 
-/** Marks the loss in an engine that was rolled back, unless its log has continued beyond `revision`. */
+/** Records lost audit entries after etcd or ZooKeeper was rolled back, unless the audit log was appended to after `revision`. */
 export async function markRollback(engine: Coordinator, revision: number, nowMs: number): Promise<void> {
   const { keyValues } = await engine.range({ key: HEAD_KEY });
   for (const { key, modRevision } of lossMark(keyValues, nowMs)) if (modRevision <= revision) await engine.put(key, '');

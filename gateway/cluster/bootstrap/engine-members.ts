@@ -4,7 +4,7 @@ import type { ExternalConsensusConfig } from './config.ts';
 import type { ConsensusOptions } from './types.ts';
 
 const PROBE_INTERVAL_MS = 30_000;
-/** Failed probes in a row. They span a minute, so that a member's restart is not reported. */
+/** A member is reported after this many failed probes in a row. They span a minute, so that a restart is not reported. */
 const FAILURES_MIN = 3;
 
 /** Probes each endpoint of etcd or ZooKeeper, because the drivers hide a dead member until the quorum is lost. */
@@ -26,7 +26,7 @@ export async function watchMembers(
     const hasFailed = (await Promise.allSettled(config.endpoints.map(probe))).map(
       ({ status }) => status === 'rejected',
     );
-    // That is reported as an outage of the engine, and says nothing about any one member.
+    // If all probes fail, no single member is blamed. An outage of the whole engine is reported elsewhere.
     if (hasFailed.every(Boolean)) continue;
     failures = hasFailed.map((isFailure, at) => (isFailure ? (failures[at] ?? 0) + 1 : 0));
     const down = config.endpoints.filter((_, at) => (failures[at] as number) >= FAILURES_MIN);

@@ -16,7 +16,7 @@ export function guardEngine(engine: Coordinator, detector: RollbackDetector, dep
   const closed = new AbortController();
   const maintaining = (async (): Promise<void> => {
     while (!closed.signal.aborted) {
-      // Callers get the same errors, and `status` reports them.
+      // Errors can be ignored here, since callers run into the same ones and `status` reports them.
       await detector.maintain().catch(() => {});
       await delay(deps.clock, CHECK_INTERVAL_MS, closed.signal);
     }
@@ -36,7 +36,7 @@ export function guardEngine(engine: Coordinator, detector: RollbackDetector, dep
       const keys = keysOf(result);
       if (result.revision < seen + Math.sign(keys.length))
         await verify(options).catch((cause: unknown) => {
-          // COORDINATION_UNAVAILABLE would promise that nothing was written.
+          // Reports a timeout, since the write may have been applied. COORDINATION_UNAVAILABLE would promise that it was not.
           throw new LatticeError('COORDINATION_TIMEOUT', messageOf(cause), { cause });
         });
       await detector.observe(result.revision, keys);
@@ -86,7 +86,7 @@ export function guardEngine(engine: Coordinator, detector: RollbackDetector, dep
       const ended = AbortSignal.any([signal, closed.signal]);
       const isContinuous = !options.fromRevision || options.fromRevision > detector.floor;
       for await (const batch of isContinuous ? engine.watch(keys, { ...options, signal }) : []) {
-        // The deletion may be that of the whole site, as by `etcdctl del --prefix`.
+        // Verifies the engine before passing on a deletion, in case all of the site's keys were wiped, as by `etcdctl del --prefix`.
         if (batch.events.some(({ type }) => type === 'delete'))
           await retrying(deps, ended, () => verify({ signal })).catch((error: unknown) => {
             if (!signal.aborted) throw error;

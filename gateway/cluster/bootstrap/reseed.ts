@@ -18,7 +18,7 @@ export interface OfflineKv extends Pick<Coordinator, 'get' | 'transaction'> {
   reseed(entries: readonly KeyValue[]): Promise<void>;
 }
 
-/** Undefined if the keys are not in the folder. Rejects with RAFT_STORAGE_DAMAGED. */
+/** Loads a stopped gateway's KV store from its data folder. Undefined if it is not kept there. Rejects with RAFT_STORAGE_DAMAGED. */
 export async function openOfflineKv(dataDir: string, usesRaft: boolean, clock: Clock): Promise<OfflineKv | undefined> {
   const [directory, discarded] = [join(dataDir, 'consensus'), join(dataDir, 'consensus.discarded')];
   const machine = new GroupMachine({ client: randomUUID() });

@@ -71,7 +71,7 @@ export class RollbackDetector {
     return this.#history.signal;
   }
 
-  /** Await it before passing a revision on to a caller. */
+  /** Records a revision, so that a later rollback below it is detected. Await it before passing the revision on to a caller. */
   async observe(revision: number, changedKeys: readonly string[] = []): Promise<void> {
     this.#progress.revision = Math.max(this.revision, revision);
     for (const key of changedKeys)

@@ -35,9 +35,9 @@ const TICK_MS = 500;
 const LONE_TICK_MS = 1_000;
 /** How long a peer's writes to `lazyCollections` may stay unsaved. The peer has them on disk, and resends them after a crash. */
 const LAZY_MS = 5_000;
-/** After this many flush intervals without one, the next flush starts at once, which saves a wakeup. */
+/** After this many intervals without a flush, the next flush starts at once instead of on a timer, which saves a wakeup. */
 const IDLE_INTERVALS = 10;
-/** Each retry encodes every unsaved write again, and a disk may fail for days. */
+/** The pause after a failed flush. It is long because each retry encodes every unsaved write, and a disk may fail for days. */
 const RETRY_MS = 1_000;
 const DURABLE_POLL_MS = 20;
 /** Time allowed for the final flush on stop. */
@@ -322,7 +322,10 @@ export class SharedState {
     else if (event.type !== 'tick' && event.type !== 'persisted') this.#flushSoon();
   }
 
-  /** Whether the event needs no flush of its own. A delta does if it must be relayed to another site, or releases held ones. */
+  /**
+   * Whether saving this event can wait for a later flush. A delta cannot wait if it must be relayed to another site, or unblocks held
+   * deltas.
+   */
   #isLazy(event: SyncEvent): boolean {
     if (event.type !== 'message' || event.message.type !== 'delta') return false;
     if (this.#peers.some(isSite) || this.#node.heldCount > 0 || !this.#node.isUpToDate) return false;

@@ -49,7 +49,7 @@ const IN_DOUBT_MS = 120_000;
 export class Recovery {
   readonly #options: RecoveryOptions & typeof DEFAULTS;
   readonly #stopping = new AbortController();
-  /** The KV revision at which there was last no record. */
+  /** The last KV revision at which no transaction record was found. Sweeps are skipped until the revision changes. */
   #emptyRevision = -1;
   #seen: Seen = new Map();
   #timer: Timer | undefined;
@@ -106,7 +106,7 @@ export class Recovery {
 
   async #records(): Promise<KeyValue[]> {
     const records: KeyValue[] = [];
-    // A local read costs no round of messages, and there is usually no record.
+    // Reads the local replica first, which needs no network round trip and usually finds no transaction.
     const local = await this.#group().range(
       { prefix: TRANSACTIONS_PREFIX },
       { ...this.#call(), limit: 1, consistency: 'serializable' },

@@ -9,7 +9,7 @@ import { BATTERY_PREFIX, metricLeaf, RAW_PREFIX, SEEN_LEAF, TYPE_PREFIX } from '
 const PENDING_MAX = 1.25 * DEVICES_MAX;
 /** A large fleet is written in slices of at least this many devices, spread over the interval, so that no PUBACK waits for it. */
 const SLICES = { devicesMin: 250, perInterval: 25 };
-/** The most devices that are written for a reader. */
+/** `refresh` does nothing if more devices than this are pending, so that a query cannot cause a large write. */
 const REFRESHED_MAX = 1_000;
 /** Without peers, changing numbers are written only this often. A longer interval would cause false `silent` alerts after a crash. */
 const ALONE_MS = 30_000;
@@ -17,12 +17,12 @@ const ALONE_MS = 30_000;
 const aloneMs = (devices: number): number => Math.max(ALONE_MS, devices);
 /** Devices become due together, up to this much early, so that they share a sync. */
 const GRID_MS = 10_000;
-/** A percentage from here up cannot be taken for a voltage, so its scale is not worth a leaf. */
+/** A battery percentage of at least this cannot be mistaken for a voltage, so its scale need not be saved. */
 const PLAIN_PERCENT = 10;
 
 /**
- * How much more a large fleet's saved last-seen times may lag after a restart. Only devices that report within their save interval
- * are affected, so it ends once they have had time to reconnect and do so.
+ * The extra time by which a large fleet's saved last-seen times may be out of date after a restart. It drops to 0 once the affected
+ * devices, which report more often than they are saved, have had time to reconnect and report.
  */
 export function restartLagMs(devices: number, uptimeMs: number): number {
   return uptimeMs < aloneMs(devices) + ALONE_MS ? aloneMs(devices) - ALONE_MS : 0;
@@ -101,7 +101,7 @@ export class LastValues {
     return this.#options.isAlone() ? this.#pending.get(key) : undefined;
   }
 
-  /** Writes the device `site/device`, or all. */
+  /** Writes the pending values of the device `key` (`site/device`), or of all devices if no key is given. */
   flush(key?: string): void {
     if (key === undefined) this.#completeMs = this.#options.clock.monotonicMs();
     this.#write(key === undefined ? this.#pending.values() : [this.#pending.get(key)]);

@@ -11,13 +11,15 @@ import { ACCOUNT_LEAF, DEVICES, INPUT_LEAF, metricOf, SEEN_LEAF } from './places
 const SMALL_DEVICE_NAMES = 64;
 /** The fleet's metric names are recounted this often, to notice those that other gateways add or remove. */
 const RECOUNT_MS = 10_000;
-/** A recount reads every device, so a large fleet's are further apart. */
+/** The pause between recounts grows by this much per device, since a recount reads every device. */
 const RECOUNT_MS_PER_DEVICE = 5;
 /** The cost of a name that is new to its device or to the fleet, in the units of `spend`. */
 const NAME_WORK = { device: 300, fleet: 1_500 };
 /** Passers-by are evicted above this share of a limit, which is below the share at which `status` warns. */
 const CROWDED_SHARE = 0.75;
-/** Up to this share of the limit, passers-by are not charged, so that a new device need not wait for their eviction. */
+/**
+ * Passers-by (see passers-by.ts) do not count towards the limit, up to this share of it, so a new device need not wait for their eviction.
+ */
 const UNCHARGED_SHARE = 1 / 8;
 
 export interface MetricBudgetOptions {
@@ -140,7 +142,7 @@ export class MetricBudget {
     this.#names.add(name);
   }
 
-  /** A name is charged to the account of the first device that has it. */
+  /** Recounts the usage from the CRDT state. Each metric name is charged to the account of the first device that has it. */
   #recount(): void {
     const nowMs = this.#options.clock.monotonicMs();
     if (nowMs < (this.#recountMs ?? nowMs)) return;

@@ -12,9 +12,12 @@ import {
 } from './places.ts';
 
 const VISIT_MS_MAX = HOUR_MS;
-/** A passer-by has been silent this long, and for a multiple of its visit, so that an alert for a real sensor opens first. */
+/**
+ * A device that was briefly overheard, such as a passing car's tyre sensor, is a passer-by once it has been silent for `msMin` and for
+ * `visits` times as long as it reported. A real sensor's silence alert opens before that.
+ */
 const SILENCE = { msMin: 3 * HOUR_MS, visits: 24 };
-/** A device that came back, or that somebody set up, may be the owner's and be used once a year. */
+/** The silence needed if a device came back or was set up by someone, since it may be the owner's and be used only once a year. */
 const GONE_MS = 400 * DAY_MS;
 
 export type DeviceDoc = NonNullable<ReturnType<SharedState['state']['doc']>>;
@@ -30,7 +33,7 @@ export interface PasserBy {
 /** Undefined unless the device was only overheard or seen briefly, and long ago. A user may still have claimed it. */
 export function passerBy(doc: DeviceDoc, nowMs: number): PasserBy | undefined {
   const [input, seenMs] = [doc.leaf(INPUT_LEAF)?.value, doc.leaf(SEEN_LEAF)?.value];
-  // Both leaves are written with the first reading. A clock step in either direction makes the visit look longer.
+  // Either leaf dates the first reading. Math.abs below makes a clock step in either direction lengthen the visit, which keeps the device.
   const first = doc.leaf(input === undefined ? ACCOUNT_LEAF : INPUT_LEAF);
   if (first?.value === undefined || typeof seenMs !== 'number') return undefined;
   const [visitMs, silentMs, isOverheard] = [Math.abs(seenMs - first.stampMs), nowMs - seenMs, hearsPassersBy(input)];
@@ -40,7 +43,7 @@ export function passerBy(doc: DeviceDoc, nowMs: number): PasserBy | undefined {
   return silentMs < limitMs || isInstalled(doc, isOverheard) ? undefined : { doc, isOverheard, visitMs, seenMs };
 }
 
-/** Whether it announces itself, may be a switch, or has reported to an alert rule. */
+/** Whether a device looks deliberately installed: it announces itself, may be a switch, or is watched by an alert rule. */
 function isInstalled(doc: DeviceDoc, isOverheard: boolean): boolean {
   const has = (leaf: string): boolean => doc.leaf(leaf)?.value !== undefined;
   const reporting = doc.leaf(REPORTING_LEAF)?.value as { knownMs: number } | undefined;

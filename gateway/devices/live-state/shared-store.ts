@@ -110,7 +110,7 @@ export class SharedStore implements DeclarationStore {
     const growth = bytes - bytesOf(place.leaf, before);
     const isHistory = name.startsWith(HISTORY_PREFIX);
     const added = isHistory ? 0 : Number(before === undefined) - Number(value === undefined);
-    // A history of one element is only the date of a value that was just admitted.
+    // A one-element history is exempt from the limit, since it only holds the date of a value that has just been admitted.
     if (isCounted && growth > 0 && !(isHistory && Array.isArray(value) && value.length === 1))
       this.#admit(scope, growth, added);
     this.#shared.write(place, value as StateValue | undefined);

@@ -49,7 +49,7 @@ export class AuditNotes {
   readonly #options: AuditNotesOptions;
   #timer: Timer | undefined;
   #looking: Promise<void> = Promise.resolve();
-  /** The KV revision at which there was last no note. */
+  /** The last KV revision at which no note was found. Polls are skipped until the revision changes. */
   #emptyRevision = -1;
   #isStopped = false;
 
@@ -76,7 +76,7 @@ export class AuditNotes {
   async #look(): Promise<void> {
     const { group, log } = this.#options;
     try {
-      // A local read costs no round of messages. It may be stale, but each write compares the note.
+      // Reads the local replica, which needs no network round trip. A stale note is harmless, since each write is conditional on it.
       const options = { limit: NOTES_PER_LOOK, timeoutMs: APPEND_TIMEOUT_MS, consistency: 'serializable' } as const;
       const { keyValues, revision } = await group.range({ prefix: NOTES_PREFIX }, options);
       if (keyValues.length === 0) this.#emptyRevision = revision;

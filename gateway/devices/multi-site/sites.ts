@@ -127,7 +127,7 @@ export class Sites {
     return desiredIn(found);
   }
 
-  /** Only the leader has any. */
+  /** Reports the transactions that are stuck in the prepared state. Only the leader knows of them. */
   problems(): { code: string; reason: string }[] {
     return (this.#recovery?.overdue ?? []).slice(0, PROBLEMS_MAX).map(({ id, sites }) => ({
       code: 'TRANSACTION_IN_DOUBT',

@@ -68,7 +68,7 @@ export class Discovery {
 
   noteDescribed(device: LiveDevice): void {
     if (!isAnnounced(device) || this.#deferred.has(device)) return;
-    // Looking for subscribers is costly, so a flood of new devices is left to the rounds.
+    // Looking for subscribers is costly, so during a flood of new devices, announcing them is left to the periodic rounds.
     if (this.#deferred.size >= FLOOD_DEVICES) this.#deferred.add(device);
     else this.#enqueue(device);
     this.#timer.arm();
@@ -107,7 +107,7 @@ export class Discovery {
     this.#timer.arm();
   }
 
-  /** Takes a step for each device, so that the rounds can spread a large fleet's work. */
+  /** Yields after each device, so that a large fleet's work can be spread over several rounds. */
   *#restoreAll(): Generator<void> {
     const { registry, shared } = this.#options;
     for (const entry of shared?.owned() ?? []) yield entry.input === undefined ? registry.restore(entry) : undefined;

@@ -40,7 +40,7 @@ const ARRIVAL = 2;
 const INTERVAL = 3;
 const WIDTH = 4;
 const EMPTY_SLOT = [0, Number.NaN, Number.NaN, 0];
-/** The device's own times follow the slots, since V8 would box each as a field. The offsets count from the end. */
+/** Offsets of the device's timestamps from the end of `#cells`. As object fields, each would cost a heap allocation in V8. */
 const TIME = { saved: 4, late: 3, seen: 2, reading: 1 } as const;
 const NO_TIMES = [Number.NEGATIVE_INFINITY, Number.NEGATIVE_INFINITY, Number.NEGATIVE_INFINITY, Number.NaN];
 

@@ -47,13 +47,14 @@ export function outcomeIn(
   const hasMovedOn = report.version > version;
   // Also counts a later version as updated, since the device may have received one meanwhile.
   if (report.state === 'done' && report.version >= version) {
-    // The default outlasts the 10 s in which any launcher restarts a confirmed release.
+    // How long the device must stay connected. The default is longer than the 10 s within which a launcher restarts a confirmed release.
     const { stayMs } = report.restarted?.version === report.version ? report.restarted : GATE_LIMITS;
     const isUpdated = isReporting(device, Math.min(stayMs, GATE_LIMITS.stayMs));
     return { is: isUpdated ? 'updated' : 'waiting', isInstalled: true, hasMovedOn };
   }
   const isOver = report.state === 'refused' || report.state === 'returned';
-  // A device that was updated before a resume falls back under its earlier attempt. Until the end, that may precede a retry.
+  // A device that was updated before the rollout was resumed reports a fallback under its earlier attempt number. That counts as a failure
+  // only once the rollout is done, since until then the device may still retry.
   const isCurrent = report.attempt === attempt || phase === 'done';
   if (!isOver || report.version !== version || !isCurrent) return { is: 'waiting', hasMovedOn };
   return { is: 'failed', reason: `${report.code ?? ''} ${report.reason ?? ''}`.trim() };

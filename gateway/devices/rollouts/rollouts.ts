@@ -47,7 +47,7 @@ export interface RolloutRequest {
 
 const DEVICES_MAX = 5_000;
 const FAILURES_MAX = 20;
-/** The device in the reason for a halt. */
+/** Extracts the first failed device's name from the text that explains a halt. */
 const FIRST_FAILED = /(?<=failed\. )[^ :]+/;
 /** The retry interval while a multi-site change locks the rollout's progress record, which can last some seconds. */
 const HELD_RETRY_MS = 100;

@@ -30,7 +30,7 @@ export interface RolloutRunnerOptions {
   addresses: (site: string) => Promise<string[]>;
   outcomeOf: (device: string, plan: Plan, progress: Progress) => Outcome;
   isOffline: (device: string) => boolean;
-  /** Called on the leader at each poll, and with none when it steps down. */
+  /** Called on the leader with all rollouts at each poll, and with an empty list when it steps down. */
   onRead?: (all: readonly Rollout[]) => Promise<void>;
   /** A clock whose wallMs() returns mesh time. */
   clock: Clock;
@@ -88,7 +88,7 @@ export class RolloutRunner {
       const revision = group.localRevision;
       if (revision === idleRevision) continue;
       try {
-        // A local read costs no round of messages, and is enough to notice a new rollout.
+        // While idle, reads the local replica, which needs no network round trip and is enough to notice a new rollout.
         known = await readRollouts(group, { signal, known, ...(isIdle && { consistency: 'serializable' }) });
         await onRead?.(known);
         const underWay = known.filter(({ progress }) => !isOver(progress));

@@ -97,7 +97,7 @@ export class DeltaPublisher {
       const { timestamp, ...current } = shadow;
       const documents = { previous: this.#documents.get(key), current, timestamp };
       this.#documents.set(key, current);
-      // Only a document shows a deletion, so it is also sent after a restart, a shard move or a failed publish.
+      // A delta cannot show a deleted setting, so the full document is also sent after a restart, a shard move or a failed publish.
       if (isChanged || (documents.previous === undefined && shadow.version > 0))
         this.#publish(device, 'shadow/update/documents', documents).catch(() => this.#documents.delete(key));
       this.#tellDevice(key, device, shadow);

@@ -21,7 +21,7 @@ export async function changeDestination(
   const folder = remote ? addressOf(remote) : (given ?? old?.folder ?? join(meshDir, 'backups'));
   const isRemote = isRemoteAddress(folder);
   const kind = change.kind ?? (old && !isRemote ? kindOf(old) : 'snapshots');
-  // The address is saved, so it must be readable again.
+  // Checks that the address can be parsed again once it has been saved.
   if (remote && folder.length > 1_024) throw new LatticeError('USAGE', 'The address is too long.');
   if (remote) parseAddress(folder);
   if (remote && given) throw new LatticeError('USAGE', 'Give a folder or a remote, not both.');
@@ -41,12 +41,13 @@ export async function changeDestination(
   else if (saved?.login && !isRemote)
     snapshots.secret = encryptSecret('backups', { recoveryKey: saved.recoveryKey }, keys);
   else if (saved && resume) snapshots.secret = encryptSecret('backups', saved, keys);
-  // A new key has its own folder on a remote, so even a trial copy may write there.
+  // Only these changes resume backups that a restore has paused. A new key does because it gets its own folder on the remote, where a trial
+  // restore cannot overwrite the original site's backups.
   if (old && !(remote || given || resume || (newKey && isRemote))) return { snapshots };
   const { isMounted, isDrive } = isRemote
     ? { isMounted: false, isDrive: false }
     : await checkFolder(folder, meshDir, old);
-  // A desktop can leave a mount point behind. Below /mnt, a plain folder may be meant.
+  // Refuses an empty mount point that a desktop has left under /media. Under /mnt, the user may really mean a plain folder.
   if (folder !== old?.folder && /^(\/run)?\/media\//.test(folder) && (await lacksDrive(folder)))
     throw new LatticeError('USAGE', `Cannot use the folder ${folder}: its disk is not mounted.`);
   return {

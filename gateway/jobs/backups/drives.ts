@@ -46,12 +46,12 @@ function disksBelow(link: string): string[] {
   return below.length > 0 ? below : [device].filter((each) => !/\/z?ram\d+$/.test(each));
 }
 
-/** None for a file system in memory. */
+/** The disks that hold a mounted file system; none if it is in memory. */
 function disksOf(mount: Mount | undefined): string[] {
   if (mount === undefined) return [];
   const { device, fileSystem, source } = mount;
   if (fileSystem === 'zfs') return source.split('/', 1);
-  // Btrfs has no device number of its own.
+  // Looks the device up by number, or else by name, since Btrfs reports no real device number.
   const link = [`/sys/dev/block/${device}`, `/sys/class/block/${basename(source) || '-'}`].find(existsSync);
   if (link !== undefined) return disksBelow(link);
   return NETWORK.test(fileSystem) || source.startsWith('/dev/') ? [source] : [];
@@ -75,7 +75,7 @@ export async function listDrives(meshDir: string): Promise<Drive[]> {
     .filter((mount) => isApart(mount, data) && isApart(mount, '/'));
   return Promise.all(
     drives.map(async ({ path, fileSystem }) => {
-      // A server that is down would block a thread that the node's own files need.
+      // Skips statfs on a network drive: if its server is down, the call would block a thread that the node's own file I/O needs.
       if (NETWORK.test(fileSystem)) return { path, fileSystem };
       const space = await statfs(path).catch(() => undefined);
       const sizes = space && { totalBytes: space.blocks * space.bsize, freeBytes: space.bavail * space.bsize };

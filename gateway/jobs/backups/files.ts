@@ -44,7 +44,9 @@ export async function writeToFolder(setting: Setting, run: FolderRun) {
   return { ...written, isOffDisk: await isOffDisk(folder, run.meshDir).catch(() => false) };
 }
 
-/** Given a whole drive, it writes to a subfolder, which also vanishes if the drive drops out during the run. */
+/**
+ * If the destination is a drive's root, writes to a subfolder. That vanishes if the drive drops out, so nothing lands on the disk below.
+ */
 async function writeSnapshot({ folder, keep }: Setting, run: FolderRun, isDrive: boolean) {
   const file = isDrive ? join(folder, DRIVE_FOLDER) : folder;
   // An existing folder has passed the checks above.

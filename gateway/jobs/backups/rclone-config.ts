@@ -27,7 +27,7 @@ const CAUSES: [log: RegExp, cause: string][] = [
   [/SSH_FX_FAILURE|405 Method/, 'the server refuses without a reason; it may be full or read-only'],
 ];
 
-/** Never quotes the log: it holds the server's responses, which may repeat a password or be a private page. */
+/** Derives an error from rclone's log without quoting it, since the server's responses in it may hold a password or a private page. */
 export function failureOf(login: RemoteLogin, log: string): LatticeError {
   const status = /: ([45]\d\d)[ ,]/.exec(log)?.[1];
   const other = status ? `the server responds with HTTP status ${status}` : 'the request failed';
@@ -68,7 +68,7 @@ export async function checkedHostKeys(login: RemoteLogin, fingerprint: string): 
   );
 }
 
-/** `rclone serve` lists a missing bucket as empty. */
+/** Checks that an S3 bucket exists, since `rclone serve` would list a missing bucket as empty. */
 export async function assertBucket(login: RemoteLogin): Promise<void> {
   if (login.type !== 's3') return;
   const { env, root } = await rcloneConfig({ ...login, path: '' });
@@ -96,12 +96,12 @@ async function optionsOf(login: RemoteLogin, knownHostsFile: string) {
       ACCESS_KEY_ID: login.user,
       SECRET_ACCESS_KEY: login.password,
       ENV_AUTH: false,
-      // Otherwise a typing error creates a bucket.
+      // Keeps rclone from creating the bucket, as it would for a mistyped name.
       NO_CHECK_BUCKET: true,
     };
   const account = { USER: login.user, PASS: await outputOf('rclone', ['obscure', '-'], login.password) };
   if (login.type === 'webdav') {
-    // rclone creates missing folders only below its URL.
+    // Passes the URL's path as the root folder instead, since rclone creates missing folders only below its URL.
     const { origin, pathname } = new URL(login.url);
     return { ...account, root: posix.join(querystring.unescape(pathname), '/'), URL: origin, VENDOR: 'other' };
   }

@@ -21,7 +21,7 @@ const UPLOAD_BYTES_PER_MS_MIN = 5;
 const LOG_DELAY_MS = 100;
 
 interface Options {
-  /** As known_hosts lines. Without them, any SFTP server is accepted. */
+  /** The SFTP server's pinned keys, as known_hosts lines. If undefined, any server is accepted. */
   hostKeys?: string | undefined;
   /** How long a request may be silent. */
   timeoutMs?: number;
@@ -35,7 +35,7 @@ async function startRclone(
 ) {
   const { env, root } = await rcloneConfig(login, knownHostsFile);
   const { connect } = await import('node:http2');
-  // With ListR, the log lacks the cause of a failed listing.
+  // Disables recursive listing (ListR), with which rclone does not log why a listing failed.
   const flags = ['--stdio', '--disable=ListR', `--low-level-retries=${attempts}`];
   const child = spawn('rclone', ['serve', 'restic', ...flags, root], { env });
   await once(child, 'spawn');
@@ -56,7 +56,7 @@ async function startRclone(
     child.kill('SIGKILL');
     await closed;
   };
-  /** Undefined if it fails. */
+  /** Resolves with the response's body, or with undefined if the request fails. */
   async function request(method: string, path: string, body?: Buffer): Promise<Buffer | undefined> {
     if (session.destroyed || session.closed) return undefined;
     const length = body?.length ?? 0;
@@ -77,7 +77,7 @@ async function startRclone(
     await delay(systemClock, LOG_DELAY_MS);
     throw failureOf(login, log);
   }
-  // rclone has read its configuration once it responds.
+  // Waits for a first response, which shows that rclone has read its configuration.
   await request('OPTIONS', '/');
   const isBroken = (): boolean => session.destroyed || session.closed;
   const hasStarted = !isBroken();
@@ -106,7 +106,7 @@ export async function openRemote(login: RemoteLogin, key: EncryptionKey, options
   let rclone = Promise.resolve(await startPinned(login, options));
   const fail = async (): Promise<never> => (await rclone).fail();
   async function request(method: string, path: string, body?: Buffer): Promise<Buffer | undefined> {
-    // A failed download contradicts its Content-Length, which ends the whole HTTP/2 session.
+    // Restarts rclone if needed: a failed download is shorter than its Content-Length, which ends the whole HTTP/2 session.
     rclone = rclone.then((old) => (old.needsRestart() ? old.close().then(() => startPinned(login, options)) : old));
     return (await rclone).request(method, path, body);
   }
@@ -126,7 +126,7 @@ export async function openRemote(login: RemoteLogin, key: EncryptionKey, options
     read: (name: string) => unlessMissing('GET', name),
     remove: async (name: string) => void (await unlessMissing('DELETE', name)),
     async write(name: string, bytes: Buffer): Promise<void> {
-      // rclone cannot repeat an upload that it streams.
+      // Retries here, since rclone cannot repeat an upload that it streams.
       for (let left = options.attempts ?? 3; left > 0; left--) if (await request('POST', folder + name, bytes)) return;
       await fail();
     },
@@ -134,7 +134,7 @@ export async function openRemote(login: RemoteLogin, key: EncryptionKey, options
   };
 }
 
-/** Does all that a backup will, with one small file. Returns the host keys to pin. Throws USAGE. */
+/** Tests a remote by running each operation of a backup on one small file. Returns the host keys to pin. Throws USAGE. */
 export async function testRemote(login: RemoteLogin, key: EncryptionKey): Promise<string | undefined> {
   let remote: Awaited<ReturnType<typeof openRemote>> | undefined;
   try {

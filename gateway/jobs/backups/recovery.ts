@@ -16,7 +16,7 @@ const withCheck = (digits: string): string => digits + digitsOf(hashOf('check', 
 export const newRecoveryKey = (bytes: Buffer = randomBytes(DIGITS.random)): string =>
   withCheck(digitsOf(bytes).slice(0, DIGITS.random)).replace(/.{4}\B/g, '$&-');
 
-/** Derived, so that a download from before the first remote opens with that remote's sheet. */
+/** The first recovery key derives from the site key, so that the first recovery sheet also opens backups that were downloaded earlier. */
 export const firstRecoveryKey = (siteKey: string): string => newRecoveryKey(hashOf('first', siteKey));
 
 /** Accepts any case and spacing. Throws USAGE for a typing error. */
@@ -33,7 +33,7 @@ export function readRecoveryKey(typed: string): EncryptionKey {
 
 export const HOST_KEY_MARK = '?hostkey=';
 
-/** Of all keys in the known_hosts lines, since rclone may choose any. It leaves out the host's name, which may change. */
+/** One fingerprint over all keys in the known_hosts lines, since rclone may choose any. It omits the host's name, which may change. */
 export function fingerprintOf(hostKeys: string): string {
   const keys = (hostKeys.match(/^[^#\n].*/gm) ?? []).map((line) => line.split(' ')[2]);
   return hashOf('host', [...new Set(keys)].sort().join()).toString('hex', 0, 10);

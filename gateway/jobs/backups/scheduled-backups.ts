@@ -23,7 +23,7 @@ const PRESETS = new Map([
 /** The wait after a start, for the node's other services; it doubles with each failure. */
 const RETRY_MS = { min: 10_000, max: HOUR_MS };
 const OVERDUE_MS = 15 * 60_000;
-/** Allows for a monthly schedule. */
+/** An older backup no longer counts as a copy of the site. The limit allows for a monthly schedule. */
 const COPY_AGE_MS_MAX = 32 * DAY_MS;
 const LARGE_FILE_BYTES = 50_000_000;
 const ROTATED =
@@ -38,7 +38,7 @@ export interface ScheduledBackupsOptions {
   group: Pick<Coordinator, 'get' | 'range' | 'watch' | 'transaction'>;
   keys: SiteKeyRing;
   write: WriteBackup;
-  /** Whether a month of readings would be lost with one disk, but for the backups. */
+  /** Whether the site has a month of readings on only one disk, and so depends on its backups. */
   needsCopy?: (() => Promise<boolean>) | undefined;
   clock: Clock;
   random: Random;
@@ -117,7 +117,9 @@ export class ScheduledBackups {
     return listDrives(this.#options.meshDir);
   }
 
-  /** For a download. A key from before a rotation is not used, since it would reveal the new site key. */
+  /**
+   * The key for a downloaded backup. A recovery key from before a site key rotation is not used, since it would expose the new site key.
+   */
   async recoveryKey(): Promise<string> {
     const { siteKey } = this.#options.keys;
     return secretsOf(await this.#read(), { siteKey })?.recoveryKey ?? firstRecoveryKey(siteKey);
@@ -166,14 +168,20 @@ export class ScheduledBackups {
     });
   }
 
-  /** The data folder's own backups are shared with no other site. A rotation takes precedence, since it needs a choice of key. */
+  /**
+   * Whether snapshots are paused after a restore, since the original site may still write to the same destination. That cannot apply to the
+   * data folder's own `backups`. After a key rotation, the pending choice of a recovery key is reported instead.
+   */
   #isPaused(setting: Setting): boolean {
     if (this.#predatesRotation(setting)) return false;
     const isOwn = setting.folder === join(this.#options.meshDir, 'backups');
     return setting.snapshots.isRestored === true && kindOf(setting) === 'snapshots' && !isOwn;
   }
 
-  /** The old site key decrypts the remote's secrets, which would reveal the new site key in the next backup. */
+  /**
+   * Whether the saved secrets are from before a site key rotation. With the old key, anyone could then open a new backup and get the new
+   * key.
+   */
   #predatesRotation(setting: Setting): boolean {
     const { keys } = this.#options;
     return (
@@ -188,7 +196,7 @@ export class ScheduledBackups {
       return 'Backups are paused since the restore. Unless this is a trial copy, resume them in the console or with `lattice backups --resume`.';
     if ((withError || setting.snapshots.isRestored) && this.#predatesRotation(setting)) return ROTATED;
     if (error !== undefined && withError) return `The scheduled backup failed, and is retried: ${error}`;
-    // A first upload can take hours.
+    // A backup that is making progress is not overdue, since a first upload can take hours.
     if (this.#progress && this.#options.clock.monotonicMs() - this.#progress.atMs < OVERDUE_MS) return undefined;
     const lateMs = this.#options.clock.wallMs() - dueMs;
     if (lateMs <= OVERDUE_MS + 2 * (last?.durationMs ?? 0)) return undefined;

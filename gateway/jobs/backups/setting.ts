@@ -6,11 +6,11 @@ import { type Backups, backupsSchema } from '../../../core/operations/backups.ts
 import type { KeyValue } from '../../cluster/coordination/index.ts';
 
 export const KEY = 'lattice/backups';
-/** A key of its own, because release 0.4.0 drops unknown fields when it rewrites the first. */
+/** Snapshot settings have their own KV key, because release 0.4.0 drops unknown fields when it rewrites KEY. */
 export const SNAPSHOTS_KEY = `${KEY}/snapshots`;
 
 const snapshotsSchema = z.looseObject({
-  /** The schedule makes snapshots while this is its folder. */
+  /** Scheduled backups are snapshots for as long as their destination equals this folder. */
   folder: z.string().optional(),
   /** The folder, if it was a mount point when it was chosen. */
   drive: z.string().optional(),
@@ -21,7 +21,10 @@ const snapshotsSchema = z.looseObject({
 });
 export type Setting = Backups & { snapshots: z.output<typeof snapshotsSchema> };
 
-/** The password is kept with its host, so that it cannot be sent to another. The key outlives a change of destination. */
+/**
+ * The password is encrypted together with its host, so that it cannot be sent to another. The recovery key survives a change of
+ * destination.
+ */
 export interface Secrets {
   recoveryKey: string;
   login?: RemoteLogin | undefined;

@@ -21,7 +21,7 @@ const MESH_TIME_POLL_MS = 200;
 export interface StoreMaintenanceOptions extends QueryRollupsOptions {
   /** The TSDB, or each replica of a replicated one. */
   members: readonly RollupMember[];
-  /** Of the rollups. */
+  /** How long the rollups are kept. */
   retention: RetentionConfig;
   /**
    * The retention of raw readings. It must reject unless a quorum confirms it. An embedded store's expiry advances only with these
@@ -87,7 +87,7 @@ export class StoreMaintenance {
         const kept = currentMs === FOR_EVER ? 'readings are kept for ever' : 'the store has a retention of its own';
         return [kept, ...notes].join('; ');
       }
-      // Rolling up can take long, and an operator may have taken the change back meanwhile.
+      // Reads the retention again, since rolling up can take long and an operator may have reverted the change meanwhile.
       if (keepMs !== (await this.#keepMs(context))) return 'the retention changed during this run';
       let isChanged = false;
       for (const { member, readings } of visits) {
@@ -96,7 +96,7 @@ export class StoreMaintenance {
         if (await settlePolicy(member, policy, [readings], context.signal)) isChanged = true;
       }
       if (isChanged && isComplete) await saveDurations(coordinator, [secondsOf(keepMs)], context);
-      // An embedded store expires the readings once it has written their minutes.
+      // Runs the rollups again, since an embedded store expires readings only after it has written their minute rollups.
       if (isChanged && visits.some(({ outcome }) => outcome !== undefined)) await this.#visitAll(context);
       const kept = `readings are kept for ${keepMs / DAY_MS} days${isChanged ? ' from now on' : ''}`;
       return [kept, ...notes].join('; ');

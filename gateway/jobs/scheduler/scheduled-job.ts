@@ -177,7 +177,7 @@ export class ScheduledJob {
     let running = start;
     let saving: Promise<void> | undefined;
     const timer = new OnDemandTimer(this.#deps.clock, PROGRESS_MS, () => {
-      // A failure shows when the result is saved.
+      // Ignores a failure to save progress. A lasting fault is reported when the run's result is saved.
       saving = this.#save({ ...this.#record, running }).catch(() => {});
       return saving;
     });

@@ -10,7 +10,7 @@ export interface StoreRepairsOptions {
   clock: Clock;
   /** Total records that this gateway dropped because a TSDB was offline too long. */
   missed: () => number;
-  /** The oldest timestamp that was written past the buffers since a time. */
+  /** The oldest timestamp that was written directly to a store since `sinceMs`, bypassing the gateways' buffers, as a hub does. */
   lateFromMs?: ((sinceMs: number) => number) | undefined;
   /** A device with an unfinished deletion or move is not repaired, since a replica may still have its old points. */
   edits?: { unfinished: readonly { id: string }[]; removing(device: string): unknown };

@@ -141,7 +141,7 @@ export class EmbeddedStoreClient implements FencedStore, RepairSide {
   async days(rp: string, measurement: string, signal: AbortSignal): Promise<StoreDays | undefined> {
     if (!outputOf(this.#config).isEmbedded) return undefined;
     const days = await readDays(this.#http, { db: this.database, rp, measurement, hash: 'true' }, signal);
-    // A member's summaries do not describe its whole group.
+    // A group member's day summaries cover only its own data, so they are not returned for a query about the whole group.
     return days?.member && !this.#own['own'] ? undefined : days;
   }
 

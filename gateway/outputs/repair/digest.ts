@@ -109,7 +109,7 @@ export function pointsStatement(
 
 export const groupOf = (tags: Readonly<Record<string, string>>): string => tags[GROUP] ?? '';
 
-/** A pattern matches only a stored measurement, never the view of the same name. */
+/** The source for a FROM clause. If a view has the measurement's name, it uses a regular expression, which matches only stored data. */
 export function sourceOf(policy: string, measurement: string): string {
   return `${quoteIdentifier(policy)}.${isView(measurement) ? `/^${measurement}$/` : quoteIdentifier(measurement)}`;
 }

@@ -55,8 +55,8 @@ export interface RepairOptions {
   /** Changes or omits each point, for a source that has not had the site's deletions and renames. */
   edit?: (points: Point[], policy: string) => Promise<Point[]>;
   /**
-   * By day, both stores' hashes of the minute rollups when the target last lacked none. Pass the same map to later runs: one store
-   * may compute a minute that the other has stored, so the hashes of equal days can differ for good.
+   * By day, both stores' hashes of the minute rollups when a run last found the target complete. Pass the same map to later runs. Equal
+   * days can have different hashes for good, since one store may compute on demand a minute that the other has stored.
    */
   equalMinutes?: Map<number, number>;
   /** Called with the timestamp of each copied reading. */
@@ -139,7 +139,7 @@ class Repair {
   #oldestMs({ keepMs, isDefault }: Pick<Place, 'keepMs' | 'isDefault'>): number {
     const expiredMs = this.#options.clock.wallMs() - keepMs;
     if (!this.#isEmbedded) return bucketStart(expiredMs + DAY_MS, HOUR_MS);
-    // The copied minutes complete the hour.
+    // Readings may start mid-hour if minute rollups are kept longer, since those are copied too and supply the rest of the hour.
     const stepMs = isDefault && this.#minutesKeepMs >= keepMs + DAY_MS ? MINUTE_MS : HOUR_MS;
     return bucketStart(expiredMs + MINUTE_MS + stepMs, stepMs);
   }
@@ -151,7 +151,8 @@ class Repair {
     const target = await to.days?.(other, measurement, signal);
     const source = target && (await this.#from.days?.(policy, measurement, signal));
     if (!source) return [stretch];
-    // Computed minutes have no hash, and the target cannot compute those whose readings are not copied.
+    // Hashes omit minute rollups that are computed on demand. Before `rawFromMs` the target lacks the readings to compute them, so that
+    // range is compared even if the hashes match.
     const { unwrittenFromMs = rawFromMs } = source;
     const unchanged = isMinutes({ policy, measurement }) ? this.#unchangedDays(source, target, stretch) : [];
     const equal = union(equalSpans([source], [target]), unchanged);

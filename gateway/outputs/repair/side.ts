@@ -13,7 +13,7 @@ export interface RepairSide extends Pick<TimeSeriesStore, 'name' | 'query' | 'cl
   readonly database: string;
   /** Like `query`, but with ns timestamps and exact integers. */
   readExact(statement: string, signal?: AbortSignal): Promise<ExactSeries[]>;
-  /** A page of one device's numbers; undefined if they need `query`. */
+  /** Reads a page of one device's numeric values. Undefined if the store cannot scan them, in which case use `query`. */
   scan?(request: Omit<ScanRequest, 'database'>, signal?: AbortSignal): Promise<ScanPage | undefined>;
   /** The hashes of a measurement's past days; undefined if the store has none. */
   days?(policy: string, measurement: string, signal: AbortSignal): Promise<StoreDays | undefined>;

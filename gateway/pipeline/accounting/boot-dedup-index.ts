@@ -29,7 +29,10 @@ export const bootFatesSchema = z.object({
 });
 export type BootFates = z.infer<typeof bootFatesSchema>;
 
-/** From an external store: the time of the device's newest reading and, if its boot is unknown, the median time per number. */
+/**
+ * After a restore with an external store: the time of the device's newest reading and, if its boot is unknown, its median reporting
+ * interval.
+ */
 const restoredSchema = z.object({ newestMs: z.number().optional(), stepMs: z.number().optional() });
 export type Restored = z.infer<typeof restoredSchema>;
 
@@ -86,7 +89,10 @@ export class BootDedupIndex {
   #bufferedBelow = 0;
   /** How many numbers below the floor were skipped by a jump larger than GAP_MAX, or were in `#plain`. */
   #skipped = 0;
-  /** Numbers that are only not missing: restored ones, and those since a rename, whose readings the feed cursors count. */
+  /**
+   * Sequence numbers that are tracked only so that they do not count as missing: restored ones, and those received since a rename. The feed
+   * cursors count their readings.
+   */
   #plain: IntervalSet | undefined;
 
   /**
@@ -100,7 +106,7 @@ export class BootDedupIndex {
     else this.declareDropped(seq, droppedUpTo);
   }
 
-  /** Notes the ascending ranges that a backup holds, and the numbers before them. */
+  /** Marks the sequence numbers in a backup as received, and those before its first range too. `ranges` must ascend. */
   noteRestored(ranges: IntervalSet['ranges'], timing: Restored = {}): void {
     for (const [from, to] of ranges.slice(-RANGES_MAX))
       this.#addPlain(this.#max() === 0 || this.#isJump(from) ? 1 : from, to);
@@ -112,7 +118,7 @@ export class BootDedupIndex {
     const { newestMs, stepMs } = this.restored ?? {};
     if (newestMs === undefined || this.hasTaken) return false;
     if (seq <= this.#max()) return seq > 1 && tsMs <= newestMs;
-    // About halfway between this boot's `seq - max` steps and a new boot's `seq`.
+    // The restored boot would reach `seq` after `seq - max` intervals, and a new boot after `seq`. The threshold is about halfway between.
     return stepMs === undefined || tsMs - newestMs < (seq - 1 - this.#max() / 2) * stepMs;
   }
 

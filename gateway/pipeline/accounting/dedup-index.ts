@@ -111,7 +111,7 @@ export class DedupIndex {
     this.touch(device);
   }
 
-  /** `key` has the name in the device's topics, under which its numbers from before the rename are. */
+  /** Notes a renamed device's sequence number. `key` has the name in the device's topics, under which its earlier numbers are indexed. */
   noteRenamed(key: ReadingKey, droppedUpTo?: number): void {
     this.bootOf(key)?.noteRenamed(key.seq, droppedUpTo);
     this.touch(key);
@@ -131,7 +131,10 @@ export class DedupIndex {
     this.bootOf(key)?.run.noteSeen(key.seq);
   }
 
-  /** Gives a device's first boot since the restore the numbers that it continues: those of UNKNOWN_BOOT, or of another name. */
+  /**
+   * If the first boot seen after a restore continues a restored one, takes over that boot's sequence numbers. They are indexed under
+   * UNKNOWN_BOOT, or under another name of the device.
+   */
   adoptUnknown(key: string, boot: BootDedupIndex, seq: number, tsMs?: number): void {
     const own = this.#get(key)?.boots;
     if (boot.restored || own?.size !== (own?.has(UNKNOWN_BOOT) ? 2 : 1)) return;
@@ -143,7 +146,7 @@ export class DedupIndex {
     boot.merge({ ...restored.fates(name), run: undefined });
   }
 
-  /** An external store keeps a rename that the backup lacks, so only the boot identifies the device. */
+  /** Finds a restored boot under another device name, since an external store may have a rename that the backup lacks. */
   #bootsUnderOtherName(name: string, seq: number, tsMs?: number): DeviceEntry['boots'] | undefined {
     const boots = this.#get(this.#restoredUnder.get(name) ?? '')?.boots;
     return boots?.get(name)?.isContinuedBy(seq, tsMs) ? boots : undefined;
@@ -237,13 +240,13 @@ export class DedupIndex {
     for (const { key, boots } of fates) {
       const [site, device] = key.split('/');
       if (site === undefined || device === undefined || shardOf(site, device) !== shard) continue;
-      // An evicted device's numbers are in the totals already.
+      // A full index skips unknown devices: they may have been evicted, in which case the totals include their counts already.
       if (this.#isFull && !this.#devices.has(key)) continue;
       for (const of of boots) this.bootOf({ site, device, boot: of.boot })?.merge(of);
     }
   }
 
-  /** The devices' part of a snapshot, as JSON, as of the first step. The index may change meanwhile. Run one at a time. */
+  /** Yields each device as JSON, as it was when the iteration began, even if the index changes meanwhile. Iterations must not overlap. */
   *serializeDevices(): Iterable<string> {
     const devices = [...this.#devices.values()];
     for (const device of devices) device.json = null;
@@ -374,7 +377,7 @@ export interface ReadingKey {
 
 interface DeviceEntry {
   key: string;
-  /** The device in the snapshot that is being read; null while it is unchanged. */
+  /** For `serializeDevices`: the JSON from before a change, null while the device is unchanged, or undefined if no snapshot needs it. */
   json: string | null | undefined;
   boots: Map<string, BootDedupIndex>;
   closed: Set<string>;

@@ -217,7 +217,7 @@ function originOf(journal: Journal, owns: (shard: number) => boolean, isContinue
     const { counts, unread, numbered } = partition.totals(owns(shard));
     if (!isReadable(journal)) {
       counts.queued -= unread;
-      // After a rollback their fate is unknown: the next epoch may have them, or their gateway has forgotten that it stored them.
+      // After a rollback, unread messages do not count as dropped: the next epoch may have them, or a gateway may have stored them already.
       if (isContinued) counts.received -= unread;
       else counts.dropped += unread;
     }

@@ -53,7 +53,7 @@ export class IntervalSet {
     const last = this.#ranges.at(-1);
     if (last !== undefined && value <= last[1]) return this.addRange(value, value) === 1;
     if (value - 1 === last?.[1]) last[1] = value;
-    // A first `push` would reserve 16 more elements in each device.
+    // Uses a literal, since `push` on an empty array would make V8 reserve 16 more elements for each device.
     else if (last === undefined) this.#ranges = [[value, value]];
     else this.#ranges.push([value, value]);
     this.#size++;

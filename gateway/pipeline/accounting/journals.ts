@@ -27,7 +27,7 @@ type JournalsSnapshot = z.infer<typeof journalsSchema>;
 export interface Journal {
   readonly broker: string;
   readonly epoch: string;
-  /** The records that the offsets refer to. Only a replicated journal reports it. */
+  /** Identifies the branch of the journal to which the offsets refer. Only a replicated journal reports it. */
   lineage?: Lineage | undefined;
   state: OriginDelivery['state'];
   /** Whether other brokers may hold copies that have to be read if the journal is not up. */

@@ -16,7 +16,7 @@ const OUTCOMES = [
   'uncertain',
   /** An offset, set by the broker: the messages below it are from its previous epoch, as after a rollback. */
   'carriedEnd',
-  /** At most this many `plain` readings came from those messages, and so may be counted in both epochs. */
+  /** At most this many `plain` readings came from messages below `carriedEnd`, and so may be counted in both epochs. */
   'carried',
 ] as const;
 export type Outcomes = Record<(typeof OUTCOMES)[number], number>;

@@ -9,7 +9,7 @@ type Reader = () => Promise<number>;
 
 /** How long records are kept for a reader that has not started yet, or has stopped. */
 const GRACE_MS = 600_000;
-/** Well below the half at which the buffer starts to drop records for an offline store. */
+/** Records are held for the hub only up to this share of the buffer. At 50%, it would start to drop records for an offline store. */
 const BUFFER_SHARE = 0.25;
 
 /** Keeps stored records in the buffer for the hub, but only while the site has no need of the room. */

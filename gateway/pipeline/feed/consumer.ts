@@ -35,7 +35,7 @@ const TIMEOUT_MS = 5_000;
 const REFRESH_WAIT_MS = 500;
 /** The cursor commit interval grows with the number of devices, so that commits take at most `costShare` of the time. */
 const COMMIT = { intervalMsMin: 500, intervalMsMax: 5_000, costShare: 0.02 };
-/** While the settled position stands, a cursor moves only over messages without records, so rounds look less often. */
+/** The longer commit interval while nothing new is stored. Cursors can then only advance over messages that produced no records. */
 const UNCHANGED_COMMIT_MS = 2_000;
 
 /** Consumes the feeds of all brokers, and commits a cursor once the store has everything below it. */
@@ -207,7 +207,7 @@ export class FeedConsumer {
         void this.#discover();
       }
       if (this.#isIdle && !signal.aborted) await new Promise<void>((resolve) => (this.#wake = resolve));
-      // A cursor that stands needs no haste, unless another gateway may take over from it.
+      // A site's only gateway waits twice as long after a round without a commit, since no other gateway will resume from its cursors.
       const intervalMsMin =
         COMMIT.intervalMsMin * (this.#options.isOnlyGateway && this.#lastCommit.atMs !== startMs ? 2 : 1);
       await delay(clock, Math.min(COMMIT.intervalMsMax, Math.max(intervalMsMin, pauseMs)), signal, 'coarse');

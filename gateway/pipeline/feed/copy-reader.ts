@@ -38,7 +38,7 @@ export class CopyReader extends OriginReader {
     const journal = this.#journal;
     const found = await this.#findCopies(signal);
     if (found === undefined || signal.aborted) return undefined;
-    // The next request shows the holder of another branch that it has to list its copy under a new epoch.
+    // Skips copies from another branch of the journal. Their holders learn of that from the next request, and list them under a new epoch.
     const copies = found.filter(({ lineage }) => followLineage(journal, lineage));
     this.#commit(copies);
     if (!this.isNeeded()) return undefined;

@@ -208,7 +208,7 @@ export class OriginReader {
       hasMore = batch.hasMore;
       if (hasMore) continue;
       journal.caughtUpMs = requestedMs;
-      // A batch that has waited for the disk was not the last one.
+      // Stops reading ahead for alerts only if this batch was ingested quickly. If it waited for the disk, newer messages have queued up.
       if (clock.monotonicMs() - startMs - waitedMs < LIVE_MS) this.#live.stopReadingAhead();
       this.#timeoutMs = TIMEOUT_MS.min;
       const pauseMs = pacer.pauseMs(waitedMs);

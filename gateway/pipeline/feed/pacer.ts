@@ -7,7 +7,7 @@ import type { Clock } from '../../../core/time/index.ts';
  */
 const ROUND = { messages: 1_500, bytes: 256 * 1_024 };
 const HALVINGS_MAX = 4;
-/** After waiting this share of the interval for one message, a pause would collect nothing and cost a wakeup. */
+/** If one message took this share of the interval to arrive, the pause is skipped: it would collect nothing, and cost a wakeup. */
 const SPARSE_SHARE = 0.9;
 
 /**

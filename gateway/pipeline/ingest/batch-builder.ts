@@ -73,9 +73,8 @@ export class BatchBuilder {
   takeReading(index: number, era: ClockEra | undefined, mayBeReplay: boolean, { counts, resumedMs }: Counting): void {
     const { batch, eras } = this.decoded;
     const { device: row } = batch.shapes[index] as Shape;
-    // The dedup index is partitioned by the device's own shard, so a reading that came through another shard is not tracked in
-    // it.
-    // Of a renamed device, it only notes which sequence numbers have arrived, under the name in its topics.
+    // The dedup index is partitioned by the device's own shard, so it does not track a reading that came through another shard. For a
+    // renamed device, it only notes which sequence numbers have arrived, under the name in the device's topics.
     const isRenamed = Boolean(this.namesRevision) && this.#options.names?.isRenamed(row.device) === true;
     if (isRenamed && isTracked(batch, index)) {
       const [site, device] = [row.site, this.#options.names!.ownName(row.device)];
@@ -142,7 +141,7 @@ function emptyDecoded(capacity: number): Decoded {
 /** Whether only the store knows if a point with the reading's timestamp exists. */
 function isOld(batch: ReadingBatch, index: number, resumedMs = 0): boolean {
   if (batch.tieBreak[index] !== NONE || isTracked(batch, index)) return false;
-  // A message that was read before a crash or failover would find its own point.
+  // No lookup for a message from before a crash or failover: it may be stored already, and would count as overwriting itself.
   if ((batch.receivedMs[index] as number) < resumedMs) return false;
   return (
     (batch.tsMs[index] as number) < resumedMs || isBeyondMemory(batch, index) || batch.receipts?.has(index) === true

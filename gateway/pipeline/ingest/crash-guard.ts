@@ -1,7 +1,7 @@
 import { closeSync, constants, openSync, readFileSync, rmSync, writeSync } from 'node:fs';
 import { LatticeError } from '../../../core/errors/index.ts';
 
-/** One crash may be a SIGKILL that had nothing to do with the message. */
+/** A message is rejected after this many crashes. A single crash may be a SIGKILL that had nothing to do with it. */
 const CRASHES_MAX = 2;
 const BLANK = ' '.repeat(64);
 

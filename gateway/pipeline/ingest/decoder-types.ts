@@ -92,14 +92,14 @@ export interface IntakeObserver {
 export interface DecoderOptions {
   /** Only updates the live state from readings; see LiveIntake. */
   isLiveOnly?: boolean;
-  /** Gets each reading of such a decoder. */
+  /** With `isLiveOnly`: called with each decoded reading. */
   onUnstored?: (batch: Decoded['batch'], index: number) => void;
   /** Gets each message from the feed that was rejected for its timestamp in the future, unless it is a backfill. */
   onFuture?: ((arrival: Arrival) => void) | undefined;
   observer?: IntakeObserver;
   guard?: CrashGuard | undefined;
   onBrokerHealth?: (site: string, health: BrokerHealth) => void;
-  /** Messages under such a site's name are rejected. */
+  /** Whether a site is connected to this hub. Local messages under its name are rejected. */
   isRemoteSite?: ((site: string) => boolean) | undefined;
   table: SeriesTable;
   dedupIndex: DedupIndex;

@@ -70,7 +70,7 @@ export class Decoder {
     const { from = 0, resumed, workMax = Infinity, usesPlans = true } = slice;
     const { origin, messages, eras, rules = NO_HISTORY, shards, backlogEndMs } = fetched;
     const workEnd = countWork() + workMax;
-    // Later slices tend to be short, and their columns can grow.
+    // Later slices start with a small capacity, since they tend to be short and the batch can grow.
     const decoded = this.#builder.begin(from === 0 ? messages.length : SLICE_CAPACITY, nowMs);
     const { batch } = decoded;
     const observer = this.#options.observer?.isTracing ? this.#options.observer : undefined;
@@ -101,7 +101,7 @@ export class Decoder {
       }
       const index = batch.count;
       const afterEdit = hasEdits ? orders[messages.eraTag[at] as number]?.(receivedMs) : undefined;
-      // A message from before a merge may have another name than the device's later ones, so it has no plan.
+      // A message from before an edit uses no cached plan, since it may belong under a different device name than later messages.
       const mayPlan = usesPlans && observer === undefined && afterEdit === undefined;
       const isPlanned = mayPlan && this.#plans.read(scanner, messages, at, batch, nowMs);
       if (isPlanned && this.#names.isRemote((batch.shapes[index] as Shape).device)) batch.pop();

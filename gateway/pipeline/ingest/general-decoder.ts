@@ -74,7 +74,8 @@ export class GeneralDecoder {
     const topic = parseMeshTopic(arrival.topic);
     const isBackfill = topic?.kind === 'backfill';
     countWork(ITEM_WORK + arrival.topic.length + arrival.payload.length);
-    // A message that crashed the process is read again after the restart, so newer ones need no guard.
+    // Only messages that may have been read before need the crash guard, since one that crashes the process is read again after the
+    // restart.
     const guard =
       arrival.mayBeReplay || arrival.receivedMs < (arrival.resumedMs ?? 0) ? this.#options.guard : undefined;
     const { batch, refusals } = this.#builder.decoded;

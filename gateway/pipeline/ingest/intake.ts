@@ -140,7 +140,10 @@ export class Intake extends Appender {
     return decoded.refusals;
   }
 
-  /** Counts resent readings as overwrites. One that was deleted is dated back to before its deletion, unless it is a backfill. */
+  /**
+   * Counts resent readings as overwrites. One that a user has deleted is treated as having arrived before the deletion, so that it stays
+   * deleted, unless it comes in a backfill.
+   */
   async #findResent({ batch, old, repeated }: Decoded): Promise<void> {
     const { lookupStore, filter = NO_EDITS, onRepeated } = this.#options;
     const store = lookupStore?.();

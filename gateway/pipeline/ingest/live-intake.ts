@@ -34,7 +34,7 @@ export class LiveIntake {
     this.#decoder = this.#create((arrival) => this.takeFuture(arrival));
   }
 
-  /** Takes a reading from a device whose clock is ahead as of its receive time. */
+  /** Applies a reading whose timestamp is in the future to the live state, using its receive time instead. */
   takeFuture({ slice: _, ...arrival }: Arrival): void {
     this.#future ??= this.#create(undefined);
     this.#future.decode({ ...arrival, counts: undefined }, Number.POSITIVE_INFINITY);

@@ -25,7 +25,7 @@ export interface MeshClientOptions {
   clock: Clock;
   random: Random;
   log: Logger;
-  /** Its brokers are the seeds; others are discovered. */
+  /** The connector's brokers are the seeds, from which the others are discovered. */
   connector: BrokerConnector;
   gatewayId: string;
   password: string;
@@ -110,7 +110,7 @@ export class MeshClient {
     const client = this.#client;
     if (client === undefined || !client.connected || this.#isLeaving)
       throw new LatticeError('UNREACHABLE', 'The broker is unreachable.');
-    // QoS 0 has room of its own, since feed requests must pass while a broker's disk fails.
+    // QoS 0 has twice the limit, so that feed requests still pass when a broker with a failing disk stops acknowledging.
     if (this.#unacknowledged.size >= UNACKNOWLEDGED_MAX * (options.qos === 0 ? 2 : 1))
       throw new LatticeError('UNREACHABLE', 'The broker is too slow.');
     const body = typeof payload === 'string' ? payload : asBuffer(payload);

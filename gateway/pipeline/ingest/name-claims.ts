@@ -20,7 +20,7 @@ export interface Claim {
   source: string;
   sinceMs: number;
   isSeparate?: true;
-  /** The device was known before sources were told apart, so it may be a local one. */
+  /** The device dates from before gateways could distinguish bridges from local clients, so this claim may be wrong. */
   isGuess?: true;
   /** When this source lost the name, under which its earlier readings remain. */
   heldUntilMs?: number;
@@ -38,7 +38,7 @@ type Message = Pick<InputMessage, 'account' | 'receivedMs' | 'isOffDelay'>;
 
 export const CLAIMS = 'claims';
 const SCOPE = 'claims/$bridges/';
-/** A local device that reports within this time corrects a guess. */
+/** If a local client reports under a name within this time of a guessed claim (`isGuess`), it takes the name back from the bridge. */
 const GUESS_MS = 86_400_000;
 
 export class NameClaims {
@@ -46,7 +46,7 @@ export class NameClaims {
   revision = 0;
   /** The keys (`site/device`) that have claims. */
   readonly keys = new Set<string>();
-  /** The decoder calls it for a message that got a separate name, but is on the holder's Lattice topic. */
+  /** Called for a message that is stored under a separate name, but was published on the Lattice topic of the name's holder. */
   onSeparated: (wanted: Named) => void = () => {};
   /** Those of the keys for which a source has a separate name. */
   readonly #contested = new Set<string>();

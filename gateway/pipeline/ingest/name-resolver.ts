@@ -30,7 +30,7 @@ export class NameResolver {
     const device = this.#options.claims?.place(update, message) ?? update.device;
     if (device === update.device) return;
     if (update.input === undefined) this.#options.claims?.onSeparated({ site: update.site, device: update.device });
-    // A command to a bridged device's address would switch the device that has the name, unless the two were merged.
+    // Drops a bridged device's command address, since commands to it would switch the other device of that name. A merged device keeps it.
     const isMerged = this.nameOf({ site: update.site, device }) === update.device;
     if (sourceOfAccount(account) !== LOCAL_SOURCE && !isMerged) update.address = undefined;
     Object.assign(update, { device, input: update.input ?? 'lattice' });

@@ -4,7 +4,7 @@ import { type Clock, OnDemandTimer } from '../../../core/time/index.ts';
 import type { SharedStore } from '../../devices/live-state/index.ts';
 
 const CHECK_MS = 500;
-/** The pause between an account's messages, while the earlier one has not ended its timers. */
+/** How long to wait before sending an account's message again, if its timers have still not ended. */
 const RETRY_MS = 2_000;
 
 export interface OffDelaysOptions {

@@ -22,7 +22,7 @@ export function reportOf({ site, device, kind }: MeshTopic, { payload, receivedM
   };
 }
 
-/** Records a renamed device's gap by its size, since a `gap` record would open its sequence numbers under the new name. */
+/** Replaces a renamed device's gap by a plain count. A `gap` record would start tracking its sequence numbers under the new name. */
 export function unnumbered(record: Readable, node: string): Readable {
   if (record.type !== 'gap') return record;
   const { site, atMs, gap } = record;

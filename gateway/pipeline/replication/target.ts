@@ -69,7 +69,7 @@ interface Share {
 
 const NOTHING_REJECTED: ReadonlyMap<number, string> = new Map();
 
-/** A sync writes at least a page, so smaller writes share one per interval if the store's queries see them anyway. */
+/** Writes below `bytesMax` are combined into one per interval, since each sync writes a whole page. Queries flush them first. */
 const DEFERRAL = { intervalMs: 5_000, bytesMax: 8 * 1024 };
 /** Single readings this many times `lingerMs` apart are written at once, since no other is likely to join them. */
 const SPARSE_LINGERS = 10;

@@ -97,7 +97,7 @@ export async function move(batches: AsyncIterable<StampedReading[]>, options: Mo
   for await (const readings of batches) {
     signal.throwIfAborted();
     const own = writes ? readings.filter((one) => isOwner({ ...one, ...edits.pointOf(one, era).tags })) : [];
-    // A pass that did not know of a deletion yet may have written its values at the true time, which a write would not remove.
+    // Deletes these points before rewriting them. An earlier pass may have stored since-deleted values, which an overwrite would keep.
     const reduced = readings.filter((reading) => writes && reading.receipt && edits.losesValues(reading, era));
     for (const one of reduced) for (const name of namesOf(one)) noteStale(MEASUREMENTS.reading, name, one, [offsetMs]);
     if (reduced.length > 0) await removeStale();

@@ -78,7 +78,7 @@ const markOf = ({ era, end }: HeldEra): Mark => ({ steps: era.offsetsMs.length, 
 export class Retimer {
   /** Called at least once with the true time of moved readings, and how much later their old points were. */
   onMoved: ((span: Span, shiftsMs: number[]) => Promise<void>) | undefined;
-  /** The latest moves from while there was no `onMoved`. */
+  /** The latest corrections that were made before `onMoved` was set, for a listener to collect later. */
   readonly unreported: [span: Span, shiftsMs: number[]][] = [];
   readonly #options: RetimerOptions;
   /** The clock eras that brokers have reported, by broker and then by `eraKey`. */
@@ -134,7 +134,7 @@ export class Retimer {
   eraTimes(nowMs: number): EraTimes {
     const recent = [...this.#known.values()].flatMap((known) => [...known.values()].slice(-ERAS_PER_EDIT));
     const eras = [...[...this.#options.provisional.eras.values()].map(({ era }) => era), ...recent];
-    // All of an ended run is in the past, even if the machine then booted with an earlier time.
+    // A broker run that has ended counts as wholly before the edit, even if the machine then booted with an earlier time.
     const timeIn = ({ run, offsetsMs }: ClockEra): number =>
       this.#endedRuns.has(run) ? Number.MAX_SAFE_INTEGER : nowMs - (offsetsMs.at(-1) ?? 0);
     return Object.fromEntries(eras.map((era) => [eraKey(era), [timeIn(era), correctionOf(era)?.offsetMs ?? 0]]));

@@ -27,7 +27,10 @@ export function handOverLosses(
   return { send, stop };
 }
 
-/** Shares a lost journal's last counts. If they were lost with this gateway's disk, its stored readings would count as dropped. */
+/**
+ * Sends a lost journal's last counts to the peers. If this gateway's disk were lost too, the stored readings would otherwise count as
+ * dropped.
+ */
 export function shareLostCounts(
   transport: Pick<Transport, 'send'>,
   delivery: Delivery,

@@ -50,7 +50,7 @@ export class MapReconciler {
   #watching: Promise<void> = Promise.resolve();
   #timer: Timer | undefined;
   #changed = new AbortController();
-  /** The KV revision at which the map was right and no gateway busy. Load reports are in the KV store, so they change it. */
+  /** The last KV revision at which the shard map needed no change and no gateway was busy. A new load report changes the revision. */
   #settledRevision = -1;
   #isStopped = false;
   #isWorking = false;

@@ -164,7 +164,7 @@ export class ShardService {
 
   #watch(): Promise<void> {
     return follow(this.#options, { key: SHARDS_KEY }, this.#stopped.signal, {
-      // `savedMap` applies in both cases.
+      // Until the current map has been read, the gateway keeps using `savedMap`.
       unloaded: 'wait',
       saved: 'wait',
       current: ({ records }) => {

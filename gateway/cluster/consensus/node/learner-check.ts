@@ -42,7 +42,7 @@ export class LearnerCheck {
     return !this.#unchecked.has(id);
   }
 
-  /** Repeats the requests. Returns whether the replica may tick. */
+  /** Asks the learners that have not responded again. Returns whether the replica may tick. */
   onTick(): boolean {
     const { clock, transport } = this.#deps;
     const nowMs = clock.monotonicMs();

@@ -13,7 +13,10 @@ const HEARTBEAT_TYPES = new Set<Message['type']>(['MsgHeartbeat', 'MsgApp', 'Msg
 export const STEADY_TICK_MS = 200;
 /** A heartbeat interval from this up to COARSE_GRID_MS is rounded up to the grid. */
 const BATCHED_MS_MIN = 400;
-/** A batch counts for a little less than its length. A heartbeat may arrive just before one, so four must not make a timeout. */
+/**
+ * What a batch of ticks counts towards the election timeout: a little less than its real length. A heartbeat may arrive just before a batch
+ * runs, so four batches must not add up to the 2 s timeout.
+ */
 const BATCH_COUNTS_MS = 480;
 
 export interface Tick {

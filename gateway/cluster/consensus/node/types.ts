@@ -57,7 +57,7 @@ export interface GroupEvents {
   members: [members: Member[]];
   /** This member is inactive until its disk recovers or, if the disk was lost, until it is added under a new id. */
   outside: [error: LatticeError];
-  /** The state will be replaced by a peer's, in which the same revisions may be other changes. */
+  /** This member's storage was rolled back. A peer's state will replace it, in which a revision number may mean a different change. */
   rolledBack: [];
   /** This member has stopped permanently; the others can continue. */
   failed: [error: unknown];

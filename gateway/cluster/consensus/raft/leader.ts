@@ -105,7 +105,8 @@ function handleAppendRejected(raft: Raft, message: Message, progress: Progress):
    *   follower   1 1 1 1 2 2          hint 2/6: the next probe is at 1, not at 6.
    */
   const nextProbe = logTerm > 0 ? raft.log.findConflictByTerm(rejectHint, logTerm).index : rejectHint;
-  // The rejection of an acknowledged entry is stale, or the follower was rolled back and would reject each retry.
+  // Ignores the rejection of an entry that the follower has acknowledged. It is stale, or the follower was rolled back and retries are
+  // futile.
   if (index <= progress.match || !progress.maybeDecrTo(index, nextProbe)) return;
   if (progress.state === 'StateReplicate') progress.becomeProbe();
   sendAppend(raft, from);

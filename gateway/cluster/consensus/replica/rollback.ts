@@ -13,7 +13,10 @@ export interface CommitMark {
   checksum?: number | undefined;
 }
 
-/** A heartbeat's commit index is at most the index that the receiver has acknowledged, and so has stored, in that term. */
+/**
+ * Whether a heartbeat proves that this member has lost entries. A leader never sends a commit index beyond what the receiver has
+ * acknowledged, so the receiver's log must reach that index.
+ */
 export function provesRollback({ type, term, commit }: Message, replica: Replica): boolean {
   if (type !== 'MsgHeartbeat' || commit === 0 || term < replica.term) return false;
   return term > replica.term || commit > replica.storage.lastIndex();

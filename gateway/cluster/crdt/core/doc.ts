@@ -48,7 +48,7 @@ export class Doc {
     } else if (at >= 0) {
       list[at] = first;
     } else {
-      // `push` would reserve 16 more elements in each document.
+      // Copies the array to its exact size, since `push` would make V8 reserve 16 more elements in each document.
       const longer = list.toSpliced(list.length, 0, first);
       this.#leaves = list.length < LIST_MAX ? longer : new Map(longer.map((entry) => [entry.leaf, entry]));
     }

@@ -125,7 +125,7 @@ export class Entries {
   }
 }
 
-/** Copies a register's new entry into the one that it replaces, which only a full garbage collection would free. */
+/** Reuses the replaced entry's object for a register's new value, since only a full garbage collection would free the old object. */
 function reuse(replaced: Entry | undefined, entry: Entry): Entry {
   return replaced === undefined || keepsSiblings(entry.leaf) ? entry : replaced.assign(entry);
 }

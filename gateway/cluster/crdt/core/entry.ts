@@ -4,7 +4,10 @@ import type { Doc } from './doc.ts';
 import type { StateValue } from './path.ts';
 import type { ReplicaId } from './version-vector.ts';
 
-/** The fields that a replica's writes share for about half an hour. An entry adds a small integer, which V8 does not box. */
+/**
+ * Fields that about half an hour of a replica's entries share, to save memory. Each entry keeps its timestamp as an offset from `stampMs`:
+ * a small integer, which V8 stores without a heap allocation.
+ */
 interface Base {
   readonly history: History;
   readonly epoch: number;
@@ -90,7 +93,7 @@ export class History {
   /** Counter of the replica's newest known write, even if that was overwritten. */
   counter = 0;
   newest: Entry | undefined;
-  /** The latest base of epoch 0, and of any other, since their writes may alternate. */
+  /** Two cached bases, one for epoch 0 and one for any other epoch, since writes may alternate between the two. */
   readonly #bases: Base[] = [];
 
   constructor(replica: ReplicaId) {

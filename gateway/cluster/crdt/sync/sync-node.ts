@@ -281,7 +281,10 @@ export class SyncNode {
     if (!this.#isPushing(this.#peers.get(name) as PeerState, nowMs)) this.#ask(name, nowMs, effects);
   }
 
-  /** Whether a peer's deltas show that nothing is missing. Pulls also relay for other sites and for unreachable gateways. */
+  /**
+   * Whether a pull from this peer can be skipped, because its pushed deltas show that nothing is missing. Pulls are still needed to relay
+   * the writes of other sites and of unreachable gateways.
+   */
   #isPushing({ askedMs, joinedMs = Number.NEGATIVE_INFINITY }: PeerState, nowMs: number): boolean {
     const { pullIntervalMs } = this.#config;
     if (!this.stability.required?.every((name) => !isSite(name) && this.#peers.has(name))) return false;

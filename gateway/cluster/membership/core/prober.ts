@@ -9,7 +9,7 @@ import { isLive, type MemberTable, type MemberView } from './table.ts';
 
 type PingReq = Extract<SwimMessage, { type: 'pingReq' }>;
 
-/** How long other traffic replaces a probe. The excess allows for the jitter of a heartbeat with the same period. */
+/** For this many probe periods after other traffic from a member, no probe is sent to it. The extra 10% allows for heartbeat jitter. */
 const HEARD_PERIODS = 1.1;
 
 /** Probes one member per period in turn, and relays indirect pings for other members. */

@@ -13,8 +13,8 @@ export class RaftCoordinator extends LogCoordinator {
   }
 
   /**
-   * A member writes its commit index only with an entry, which halves the writes of leases and failovers. This empty entry changes
-   * no key or revision, and commits once the index is on this member's disk and a majority's, whichever release they run.
+   * Forces the commit index to disk by committing an empty transaction, which changes no key or revision. Members of any release save the
+   * index with a log entry. It is not saved otherwise, which halves the disk writes for leases and failovers.
    */
   async saveCommitIndex(): Promise<void> {
     await this.transaction({ compare: [], success: [], failure: [] });
