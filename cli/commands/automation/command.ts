@@ -47,6 +47,12 @@ ${examples(
   'automation add lamp --between 22:00-06:00 --switch plug-lamp',
 )}`;
 
+/** A second --days would seem to belong to the second time, as a second --duration does. */
+function daysOf(text: string, before: string[] | undefined): string[] {
+  if (before) throw new InvalidArgumentError('Give --days once, for all times. For different days, repeat --cron.');
+  return gatherList(text);
+}
+
 export function addAutomationCommands(program: Command): void {
   const group = program
     .command('automation')
@@ -64,7 +70,7 @@ export function addAutomationCommands(program: Command): void {
     .option('--hysteresis <amount>', 'how far back past the threshold to switch off (default: by metric)', amountOf)
     .option('--between <window>', 'only at these times of day, as in 22:00-06:00; repeatable', gatherList)
     .option('--at <times>', 'only for --duration from these times of day, as in 06:00,18:30; repeatable', gatherList)
-    .option('--days <days>', 'the weekdays of --at, as in mon,thu (default: all)', gatherList)
+    .option('--days <days>', 'the weekdays of --at, as in mon,thu (default: all)', daysOf)
     .option('--cron <expression>', 'instead of --at: the times as a cron expression; repeatable', gather)
     .option('--duration <duration>', 'how long a run lasts; give one for all times, or one for each', gatherDuration)
     .option('--switch <device>', 'the plug or relay, as DEVICE or DEVICE:OUTPUT')
