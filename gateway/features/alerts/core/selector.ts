@@ -1,20 +1,15 @@
+import { matches, type Selector, selects } from '../../../../core/protocol/alert-selection.ts';
 import { locationKey } from '../../../../core/protocol/index.ts';
 import type { NameChange, Ref } from '../../../collections/index.ts';
 import type { Condition } from './condition.ts';
+
+export { matches, type Selector, selects };
 
 /*
  * The devices that a rule covers, as one comma-separated text: patterns, `!exclusions` and percent-encoded `@locations`, such as
  * `freezer-*,fridge,!freezer-9,@Cold%20room`. No name has a comma, so a 0.2.0 gateway, which reads the text as one pattern, matches
  * nothing with it rather than too much.
  */
-
-export interface Selector {
-  /** Name patterns, of which one must match. */
-  devices: string[];
-  exclude: string[];
-  /** If there are any, the device must also be in one of them. Case is ignored. */
-  locations: string[];
-}
 
 export function selectorText(selector: { [Key in keyof Selector]?: readonly string[] | undefined }): string {
   const { devices = [], exclude = [], locations = [] } = selector;
@@ -28,13 +23,6 @@ export function parseSelector(text: string): Selector {
   const marked = (mark: string): string[] => terms.flatMap((term) => (term.startsWith(mark) ? term.slice(1) : []));
   const devices = terms.filter((term) => !/^[!@]/.test(term));
   return { devices, exclude: marked('!'), locations: marked('@').map(decodeURIComponent) };
-}
-
-/** An exact name in `devices` overrides an exclusion that has a wildcard. */
-export function selects({ devices, exclude, locations }: Selector, name: string, location?: string): boolean {
-  if (!devices.some((pattern) => matches(pattern, name))) return false;
-  if (devices.includes(name) ? exclude.includes(name) : exclude.some((pattern) => matches(pattern, name))) return false;
-  return locations.length === 0 || locations.some((each) => locationKey(each) === locationKey(location ?? ''));
 }
 
 /** The selector that treats `to` as this one treated `from`. In a merge, `to` never loses its coverage. */
@@ -65,20 +53,4 @@ export function selectedRefs({ devices, exclude, locations }: Selector, conditio
     return device === undefined ? selected(metric, anyOf) : { device, metric, anyOf };
   });
   return condition.inputs.every(({ device }) => device) ? [...refs, ...selected()] : refs;
-}
-
-/** `*` matches any characters. Linear, unlike a regular expression with many wildcards. */
-export function matches(pattern: string, name: string): boolean {
-  if (pattern === '*') return true;
-  if (!pattern.includes('*')) return pattern === name;
-  const [head = '', ...parts] = pattern.split('*');
-  const tail = parts.pop() ?? '';
-  if (!name.startsWith(head)) return false;
-  let at = head.length;
-  for (const part of parts) {
-    const found = name.indexOf(part, at);
-    if (found < 0) return false;
-    at = found + part.length;
-  }
-  return name.length - at >= tail.length && name.endsWith(tail);
 }

@@ -62,6 +62,23 @@ export default (farm: Farm): void => {
       await page.getByRole('heading', { name: 'Cold room is too cold' }).waitFor();
     });
 
+    it('shows on a tile the limits of rules for a pattern or a location', async () => {
+      const selectors = [
+        { locations: ['Elsewhere'] },
+        { exclude: ['cold-*'] },
+        { devices: ['cold-*'] },
+        { locations: ['Cold store'] },
+      ];
+      for (const [at, selector] of selectors.entries()) {
+        await farm.call(ALERTS.add, { body: { name: `wide${at}`, when: `any temperature > 9${at}`, ...selector } });
+        undo(`alert remove wide${at}`);
+      }
+      const page = await farm.open('/', { width: 360 });
+      const limits = page.locator('[data-key=cold-room] .alarm-limits');
+      await expect.poll(() => limits.innerText()).toBe('Alarm when above 92 °C or above 93 °C');
+      await farm.check(page, 'alarm-limits');
+    });
+
     it('words doors, leaks and silence, and says that nobody is told', async () => {
       const page = await farm.open('/alerts', { width: 360 });
       await page.getByRole('button', { name: 'New rule' }).click();

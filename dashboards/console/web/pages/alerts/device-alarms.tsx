@@ -1,4 +1,5 @@
 import { useState } from 'preact/hooks';
+import { selects } from '../../../../../core/protocol/alert-selection.ts';
 import { COMPARISON, unquoted } from '../../../../../core/units/conditions.ts';
 import type { DeviceRow } from '../../../model/types.ts';
 import { useAlerts } from '../../alerts.tsx';
@@ -23,16 +24,17 @@ export function AlarmButton(about: About) {
   );
 }
 
-/** The limits of the rules that name a device. Those of `metric` are shown without its label. */
+/** The limits of the rules that cover a device. Those of `metric` are shown without its label. */
 export function AlarmLimits({ row, metric, isOnly }: { row: DeviceRow; metric: string | undefined; isOnly?: boolean }) {
   const [rules = [], site] = [useAlerts().data?.rules, useSite()];
-  const limits = rules.flatMap(({ when, devices, exclude, locations }) => {
+  const limits = rules.flatMap(({ when, devices = [], exclude = [], locations = [] }) => {
     // A hub's own rules say nothing about a connected site's device of the same name.
-    if (site !== undefined || !devices?.includes(row.id) || exclude?.includes(row.id) || locations?.length) return [];
+    if (site !== undefined || row.isAway || !selects({ devices, exclude, locations }, row.id, row.location)) return [];
     const plain = when.replace(/^any /, '');
     const read = unquoted(COMPARISON.exec(plain)?.[1] ?? '');
     if (isOnly && read !== metric) return [];
-    if (when === SILENT) return 'not reporting';
+    // A rule for all silent devices would add the same line to every tile.
+    if (when === SILENT) return devices.includes(row.id) ? 'not reporting' : [];
     if (!Object.hasOwn(row.values, read) || (plain !== when && row.roles?.[read] === 'diagnostic')) return [];
     return sentenceOf(when, [row])?.replace(read === metric ? /^.* is / : /^Any /, '') ?? [];
   });
