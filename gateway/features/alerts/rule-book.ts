@@ -158,13 +158,13 @@ export class RuleBook {
     await this.#change(name, act, (_, { revision }) => void existing(name, revision || undefined));
   }
 
-  /** `devices` replaces the request's pattern. `alongside` may add writes to the transaction. */
+  /** `devices` replaces the request's pattern. `alongside` may change the record, and add writes to the transaction. */
   silence(
     name: string,
     request: AlertSilenceRequest,
     by: string,
     devices?: string[],
-    alongside?: (rule: RuleRecord, draft: Draft) => Promise<void>,
+    alongside: (rule: RuleRecord, draft: Draft) => Promise<RuleRecord> = async (rule) => rule,
   ): Promise<RuleRecord> {
     const { forMs, between, days, device = '*', reason } = request;
     if ((forMs === undefined) === (between === undefined) || (days && !between))
@@ -178,8 +178,7 @@ export class RuleBook {
     const recurring = between && { ...note, between, ...(days && { days }) };
     const details = { ...(recurring || once), ...(devices && { devices }) };
     return this.#change(name, { act: ALERTS.silence.audit, details }, async (known, draft) => {
-      const rule = existing(name, known);
-      await alongside?.(rule, draft);
+      const rule = await alongside(existing(name, known), draft);
       const patterns = devices ?? this.#patternsOf(rule, device);
       const added = <T extends Silence>(silence: T, list: T[] = []): T[] => {
         const others = list.filter((each) => each.between !== between || !patterns.includes(each.device));

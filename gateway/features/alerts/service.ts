@@ -60,7 +60,7 @@ import { deviceLabel, plainWords } from './plain-words.ts';
 import { type EventRecord, HEAD_KEY, put, stateWrites, targetsOf } from './records.ts';
 import { existing, plain, RuleBook, type RuleChange, type RuleRequest } from './rule-book.ts';
 import { Scoped } from './scoped.ts';
-import { silenceNotice } from './silence-notice.ts';
+import { silenceNotice, tallyOf } from './silence-notice.ts';
 import { activeAlerts, activeText, deliveriesOf, type HistoryQuery, historyOf, ruleView } from './views.ts';
 import { ALIKE_MAX, type WarningSources, warningsOf } from './warnings.ts';
 
@@ -243,16 +243,14 @@ export class AlertService {
     const [{ site, clock }, { mirror, evaluator, directory }] = [this.#options, this.engine];
     const device = (devices ?? [request.device ?? '*']).map((each) => deviceLabel(each, directory)).join(', ');
     const record = await this.#book.silence(name, request, by, devices, async (rule, { writes, entryOf }) => {
-      if (!isStaff) return;
+      if (!isStaff) return rule;
+      const atMs = Math.floor(clock.wallMs());
       const contact = tryParseJson((await entryOf(SETTING_KEYS.value('notify')))?.value ?? '', z.string());
-      const notice = silenceNotice(
-        rule,
-        { ...request, device },
-        { site, by, contact, atMs: Math.floor(clock.wallMs()) },
-      );
-      if (!notice) return;
+      const notice = silenceNotice(rule, { ...request, device }, { site, by, contact, atMs });
+      if (!notice) return { ...rule, staffSilences: tallyOf(rule, request.forMs ?? 0, atMs) };
       const head = { ...mirror.head, ...JSON.parse((await entryOf(HEAD_KEY))?.value ?? '{}') };
       writes.push(...evaluator.enqueue(notice, head), put(HEAD_KEY, head));
+      return { ...rule, staffSilences: undefined };
     });
     return this.#shown(record, sees);
   }

@@ -7,17 +7,27 @@ import type { NewEvent } from './evaluator.ts';
 import { contactTarget } from './records.ts';
 import { problemEvent } from './site-notices.ts';
 
-/** Reports a silence that recurs or lasts a day. If the site has no contact, it goes to those of the rule. */
+/** Adds a silence to those before it, unless a day has passed since they ended. Overlapping time counts once. */
+export function tallyOf({ staffSilences: before }: RuleRecord, forMs: number, atMs: number) {
+  const isChained = before !== undefined && Math.abs(atMs - before.untilMs) < DAY_MS;
+  const [totalMs, fromMs] = isChained ? [before.totalMs, Math.max(before.untilMs, atMs)] : [0, atMs];
+  const untilMs = Math.max(fromMs, atMs + forMs);
+  return { totalMs: totalMs + untilMs - fromMs, untilMs };
+}
+
+/** Reports a silence that recurs, or brings the tally to a day. If the site has no contact, it goes to those of the rule. */
 export function silenceNotice(
   rule: RuleRecord,
   { forMs = 0, between, days, device = '*', reason }: AlertSilenceRequest,
   { site, contact, by, atMs }: { site: string; contact: string | undefined; by: string; atMs: number },
 ): NewEvent | undefined {
   const contacts = contact === undefined ? contactsOf(rule) : [contact];
-  if (contacts.length === 0 || (between === undefined && forMs < DAY_MS)) return undefined;
+  if (contacts.length === 0 || (between === undefined && tallyOf(rule, forMs, atMs).totalMs < DAY_MS)) return undefined;
+  const again =
+    between === undefined && forMs < DAY_MS ? ' With earlier silences by staff, that makes a day or more.' : '';
   const time = between ? `at ${recurrenceText({ between, days, device, by })}` : `for ${duration(forMs)}`;
   const [where, why] = [device === '*' ? '' : ` on ${oneLine(device, 200)}`, reason ? `: ${oneLine(reason, 200)}` : ''];
-  const summary = `${by} silenced the alarm “${rule.label ?? rule.name}”${where} ${time}${why}. You can end this under Alerts.`;
+  const summary = `${by} silenced the alarm “${rule.label ?? rule.name}”${where} ${time}${why}.${again} You can end this under Alerts.`;
   const event = problemEvent('', { site, state: 'firing', severity: 'warning', summary, sinceMs: atMs, atMs }, [
     summary,
   ]);

@@ -104,9 +104,14 @@ export class Targets {
       const device = isAboutSites(sent.when) ? sent.device : deviceLabel(sent.device, directory);
       const { text, when } = plainWords(sent, directory, units);
       const lines = [text];
-      const open = (sent.isMissing && sent.state === 'resolved' ? activeAlerts(mirror, nowMs) : []).find(
+      const mayBePartial = sent.state === 'resolved' && !sent.isPast && (sent.isMissing || sent.metric !== undefined);
+      const open = (mayBePartial ? activeAlerts(mirror, nowMs) : []).find(
         (each) =>
-          each.rule === sent.rule && each.state === 'firing' && !each.isMissing && sent.devices.includes(each.device),
+          each.rule === sent.rule &&
+          each.state === 'firing' &&
+          !each.isMissing &&
+          sent.devices.includes(each.device) &&
+          (sent.isMissing || each.metric !== sent.metric),
       );
       // The other alert may be about a hidden metric.
       if (open && isForStaff) lines.push('The alert is still firing.');
@@ -115,7 +120,9 @@ export class Targets {
         lines.push(
           `Delayed since ${time(sent.atMs)}${sent.currentValue === undefined ? '' : '; the value is the latest'}.`,
         );
-      return { words: { text: lines.join('\n'), when, rule, device, since: time(sent.sinceMs) } };
+      return {
+        words: { text: lines.join('\n'), when, rule, device, since: time(sent.sinceMs), isStillFiring: !!open },
+      };
     } catch {
       // Wording must never keep an alert quiet, as with a time zone that this node does not know.
       return undefined;

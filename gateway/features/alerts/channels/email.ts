@@ -41,11 +41,20 @@ export async function sendEmail(email: Email, notification: Worded): Promise<voi
   ];
   if (notification.url !== undefined) facts.push(notification.url);
   const refusal = await sendMail(email, id, {
-    subject: titleOf(notification),
+    subject: `${titleOf(notification)} [${tagOf(notification).toUpperCase()}]`,
     date: new Date(atMs),
     text: [words?.text ?? summary, '', ...facts, ''].join('\n'),
   });
   if (refusal !== undefined) throw new PartialDelivery(refusal, true);
+}
+
+/** Mail filters depend on these words, and many can match only the subject. */
+function tagOf({ state, severity = 'critical', isUnwatched, isPast, escalatedTo, reminder }: Worded): string {
+  if (isUnwatched) return 'not watched';
+  if (isPast) return 'past';
+  if (escalatedTo) return 'escalated';
+  if (reminder) return 'reminder';
+  return state === 'firing' && severity !== 'critical' ? severity : state;
 }
 
 /** Resolves with a reason if the server accepted only some recipients. Rejects with a DeliveryError. */

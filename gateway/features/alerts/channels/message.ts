@@ -19,7 +19,9 @@ export class DeliveryError extends Error {
 }
 
 /** `words` is for people, and is not part of the JSON payload. */
-export type Worded = AlertNotification & { words?: Record<'rule' | 'device' | 'when' | 'text' | 'since', string> };
+export type Worded = AlertNotification & {
+  words?: Record<'rule' | 'device' | 'when' | 'text' | 'since', string> & { isStillFiring?: boolean };
+};
 
 /** The user and password of a URL. An invalid `%` escape is kept literally. */
 export function loginOf({ username, password }: URL): { user: string; pass: string } | undefined {

@@ -28,8 +28,9 @@ export function titleOf(notification: Worded): string {
   if (isPast) return `During an outage: ${topic(rule.replace(IS, ' was '))}`;
   if (state === 'firing')
     return (again || (severity === 'critical' && IS.test(rule) ? '' : `${LEVELS[severity]}: `)) + topic();
-  // The rest of a group may still be firing.
-  if (isGroup && /; \d+ still firing$/.test(summary)) return `Partly over: ${topic()}`;
+  // The rest of a group, or another probe of the device, may still be firing.
+  if (isGroup ? /; \d+ still firing$/.test(summary) : notification.words?.isStillFiring)
+    return `Partly over: ${topic()}`;
   // An alert may end without a normal reading.
   if (!IS.test(rule) || isGroup || count === 0 || /(?:new sensor|was deleted)$/.test(summary))
     return `Over: ${topic()}`;

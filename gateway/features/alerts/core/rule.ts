@@ -16,6 +16,8 @@ export interface RuleRecord extends Omit<AlertRule, 'warnings' | 'isUnconfirmed'
   secret: string;
   /** The hash of `device` as a user last chose it, if a rename has changed it since. */
   selection?: number | undefined;
+  /** The silences by staff that the site's contact has not been told of: their length, and the end of the last. */
+  staffSilences?: { totalMs: number; untilMs: number } | undefined;
 }
 
 /** Its `when` is as the user wrote it. */

@@ -277,3 +277,37 @@ it.each(['restarts', 'stays down'])("reports a brief breach beyond a rule's limi
   await until();
   expect(owner.states).toEqual(['firing', 'resolved']);
 });
+
+it.each([
+  ['just under a day', { hours: 23, everyHours: 23, times: 2 }, 1],
+  ['each night', { hours: 10, everyHours: 24, times: 4 }, 1],
+  ['that overlap', { hours: 10, everyHours: 1, times: 4 }, 0],
+  ['days apart', { hours: 23, everyHours: 48, times: 2 }, 0],
+])('adds up silences by staff: %s', async (_, { hours, everyHours, times }, notices) => {
+  await site.add({ when: WARM, contacts: ['owner'] });
+  for (let count = 0; count < times; count++) {
+    if (count > 0) site.stepClock(everyHours * 3_600 * S);
+    await site.settle(site.service.silence('rule', { forMs: hours * 3_600 * S }, 'ben', undefined, true));
+    await site.pass(S);
+    await until();
+  }
+  expect(owner.requests.filter(({ body }) => body.includes('makes a day or more'))).toHaveLength(notices);
+});
+
+it('gives no all-clear while another probe of the device is firing', async () => {
+  const destinations = [{ channel: 'webhook', format: 'ntfy', url: owner.url } as const];
+  await site.add({ when: 'any temperature > -15', label: 'freezer is too warm', destinations });
+  for (const [top, bottom] of [
+    [0, 0],
+    [-20, 0],
+    [-20, -20],
+  ] as const) {
+    site.send('freezer', { temperature_1: top, temperature_2: bottom });
+    await site.pass(60 * S);
+    await until();
+  }
+  expect(owner.requests.slice(-2)).toMatchObject([
+    { headers: { title: 'Partly over: freezer is too warm' }, body: expect.stringContaining('Still firing') },
+    { headers: { title: 'freezer is no longer too warm' } },
+  ]);
+});

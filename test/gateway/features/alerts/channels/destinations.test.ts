@@ -258,7 +258,7 @@ describe('an e-mail', () => {
     const [headers, body] = mails[0]?.split('\r\n\r\n') ?? [];
     expect(headers?.split('\r\n')).toEqual(
       expect.arrayContaining([
-        'Subject: Alarm: mode (freezer)',
+        'Subject: Alarm: mode (freezer) [FIRING]',
         'To: ops@example.com',
         'Message-ID: <abc-7@example.com>',
       ]),
