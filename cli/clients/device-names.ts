@@ -30,7 +30,7 @@ export async function ownName(
     const params = { site: site ?? endpoints.site, device: name };
     const ask = (at: { http: string }) => callGateways(endpoints, DEVICES.name, { at, params });
     const warning = endpoints.gateways[0] && `No gateway responded; assuming that ${name} was not renamed.`;
-    // Only a network failure has a cause. Gateways of 0.3.0 respond, but have only the list of renames.
+    // Only a network failure gives an error with a `cause`. Gateways of 0.3.0 respond, but offer only the list of renames.
     const unchecked = ({ errors }: AggregateError) =>
       errors.every(({ cause }) => cause) ? { ownName: name, warning } : undefined;
     const found = isNew ? undefined : await Promise.any(endpoints.gateways.map(ask)).catch(unchecked);
@@ -48,7 +48,10 @@ export async function ownName(
   }
 }
 
-/** Warns of what a change would leave with nothing. The change must also work without a gateway, or with an older one. */
+/**
+ * Warns of the rules and other records that a change would leave with nothing to refer to. The change must also work without a gateway, or
+ * with an older one.
+ */
 export async function warnOfUses({ data }: { data: string }, query: Input<typeof USES.find, 'query'>): Promise<void> {
   const endpoints = loadEndpoints(resolve(data));
   const requests = endpoints.gateways.map((at) => callGateways(endpoints, USES.find, { at, query, ...QUICK_READ }));

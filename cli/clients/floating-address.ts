@@ -2,7 +2,7 @@ import { codeOf, messageOf } from '../../core/errors/index.ts';
 import type { Endpoints } from '../../core/local-mesh/index.ts';
 import { type Clock, delay } from '../../core/time/index.ts';
 
-/** A failover leaves the address without a holder, or with two, for less than this. */
+/** During a failover, no node or two nodes may hold the floating address, but for less than this time. */
 const SETTLE_MS = 5_000;
 /** The node itself waits 5 s for an offline peer. */
 const LIST_TIMEOUT_MS = 15_000;

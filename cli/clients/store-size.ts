@@ -8,7 +8,10 @@ const TIMEOUT_MS = 5_000;
 const LARGE_ROWS = 20_000_000;
 const sizeSchema = z.object({ rows: z.number(), scannedMax: z.int() });
 
-/** The rows of readings in the embedded stores' indexes, if a scan may fail on so many and every store responds. A scan skips `days`. */
+/**
+ * Counts the reading rows in the embedded stores' indexes. Undefined unless every store responds, and there are so many rows that a scan
+ * may fail. `days` are the summarized days, which a scan skips.
+ */
 export async function largeStore(
   endpoints: Endpoints,
   days?: Promise<Days>,

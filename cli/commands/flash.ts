@@ -107,7 +107,7 @@ Examples:
         }),
         checkNames: async (names) =>
           (await import('../clients/account-admin.ts')).AccountAdmin.assertDeviceNames(options.data, names),
-        // A renamed device's new card gets its login and topics.
+        // A renamed device's new card uses the original name, which its login and topics still have.
         ...(options.reprovision &&
           own !== options.name && { name: own, presentName: options.name, checkNames: async () => {} }),
         lockOut: (device, issuedSince) => lockOut(device, issuedSince, audited),

@@ -29,7 +29,7 @@ interface SettingOptions extends Options, DestinationOptions {
   hysteresis?: number | 'default';
   severity?: AlertRuleRequest['severity'];
   contact?: string[];
-  /** 0: never. */
+  /** The interval between reminders; 0 turns them off. */
   repeat?: number;
   ackExpires?: number;
   escalate?: AlertRuleRequest['escalations'];

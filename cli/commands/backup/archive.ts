@@ -18,7 +18,7 @@ import { snapshotRecordSchema } from '../../../gateway/admin/index.ts';
 
 /* A backup is gzipped NDJSON: a format line, the records, and a line with the SHA-256 of all lines before it. It may be encrypted as a whole. */
 const FORMAT = { format: 'lattice-backup', version: 1 } as const;
-/** Each chunk is a round trip to zlib's thread. */
+/** Chunks are large, because each one costs a round trip to zlib's thread. */
 const CHUNKS = { chunkSize: 256 * 1024 };
 
 export const recordSchema = z.discriminatedUnion('type', [
@@ -28,7 +28,7 @@ export const recordSchema = z.discriminatedUnion('type', [
     createdAt: z.string(),
     externalStore: z.string().optional(),
     hasNodes: z.boolean().optional(),
-    /** A snapshot has these two in its manifest instead. */
+    /** A snapshot keeps `wasEncrypted` and `missing` in its manifest instead. */
     wasEncrypted: z.boolean().optional(),
     missing: z.array(z.string()).optional(),
   }),
@@ -81,7 +81,7 @@ export async function* readArchive(
   file: string,
   keyOf: () => EncryptionKey | undefined = () => undefined,
 ): AsyncGenerator<BackupRecord> {
-  // With the launcher's small heap, every few records would cost a full collection.
+  // Lets the heap grow faster. With the launcher's small heap, every few records would cause a full garbage collection.
   setFlagsFromString('--heap-growing-percent=200');
   const hash = createHash('sha256');
   let version: number | undefined;

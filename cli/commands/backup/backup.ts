@@ -85,7 +85,7 @@ async function exportSite(
       }
       if (store !== undefined) yield* exportStore(endpoints, store);
       await verify();
-      // A reader takes the last of these records.
+      // Repeats the site record with the final list of missing parts. A reader uses the last site record.
       if (site && missing.size !== site.missing?.length) yield { ...site, missing: [...missing] };
     }
     await save(summary.track(records(), (lines) => progress(lines, total)));
@@ -95,7 +95,7 @@ async function exportSite(
   return { summary, missing };
 }
 
-/** An estimate, to which a store of an earlier release adds nothing. */
+/** Estimates the number of lines in the stores. A store of an earlier release counts as 0. */
 async function linesIn(stores: readonly StoreRemote[]): Promise<number> {
   const sizes = stores.map((store) => (store.isOffline ? {} : store.ask('GET', '/store/size').catch(() => ({}))));
   return (await Promise.all(sizes)).reduce<number>((sum, size) => sum + (Object(size).exportLines ?? 0), 0);

@@ -16,11 +16,14 @@ const isRunning = ({ state }: EditView): boolean => state === 'running';
 const markOf = (edits: { id: string; state: string }[]): string =>
   edits.map(({ id, state }) => `${id} ${state}`).join();
 
-/** Changes when a hub starts, finishes or undoes a site's edit. The site repeats an edit that is unfinished throughout. */
+/**
+ * A fingerprint that changes when a hub starts, finishes or undoes a connected site's edit. An edit that stays unfinished throughout the
+ * backup does no harm, since the site sends it again.
+ */
 async function hubMarkOf(endpoints: Endpoints): Promise<string> {
   if (externalStoreOf(endpoints)) return '';
   const found = await atAnyGateway(endpoints, (at) => findAtGateways(endpoints, HUB.deletions, { at }));
-  // Records are only in the state, and corrections are routine on a large hub.
+  // Ignores two kinds of kept deletion: `records` touches no readings, and `correction` is routine on a large hub.
   const edits = found?.deletions.filter((one) => one.state !== 'kept' || !['records', 'correction'].includes(one.kind));
   if (!edits?.length) return '';
   const finished = await queryStore(endpoints, `SELECT count("edit") FROM "${TOKENS}"`).catch(() => []);

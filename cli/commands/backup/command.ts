@@ -7,12 +7,12 @@ import type { Command } from '../../arguments/lattice-command.ts';
 
 const progressOption = () => new Option('--progress', 'write the progress to standard error as lines of JSON');
 
-/** Takes a quarter of a busy core; a slower backup would pause the store's merges for longer. */
+/** Lowers this process's priority to about a quarter of a busy core. A slower backup would pause the store's merges for longer. */
 function lowerPriority(): void {
   try {
     if (ownsProcess()) setPriority(Math.min(19, getPriority() + 5));
   } catch {
-    // A sandbox may forbid it.
+    // A sandbox may forbid changing the priority.
   }
 }
 

@@ -53,7 +53,10 @@ async function* fromInflux(reader: EngineReader, site: string): AsyncGenerator<S
   }
 }
 
-/** VictoriaMetrics stores no `boot`, which is text. The latest boot reaches back as far as the numbers descend. */
+/**
+ * VictoriaMetrics does not store `boot`, which is text. So, going back in time, readings count as the latest boot's for as long as their
+ * sequence numbers descend.
+ */
 async function* fromVictoria(reader: MetricsQlReader, site: string): AsyncGenerator<Sequences> {
   for (const device of await reader.labelValues('device', MEASUREMENTS.reading, { site })) {
     const series = { measurement: MEASUREMENTS.reading, tags: { site, device }, fields: ['seq'] };

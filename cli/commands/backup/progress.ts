@@ -19,7 +19,7 @@ export function progressOf(activity: string, options: { progress?: boolean }, cl
     if (first === undefined || done < first.done) first = { atMs, done };
     if (total === 0 || atMs - shownMs < INTERVAL_MS) return;
     shownMs = atMs;
-    // A total may be an estimate.
+    // Stops at 99%, since the total may be an estimate.
     const percent = Math.min(99, Math.floor((100 * done) / total));
     const isKnown = done > first.done && done < total;
     const leftMs = isKnown ? Math.ceil(((atMs - first.atMs) * (total - done)) / (done - first.done)) : undefined;

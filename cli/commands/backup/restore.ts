@@ -34,7 +34,7 @@ import { keysIn, prefixOf } from './snapshots/repository.ts';
 import { folderTarget, type Target } from './snapshots/target.ts';
 import { Summary } from './summary.ts';
 
-/** The features read their own options from it too. */
+/** The features' restore policies also read their own options from this object. */
 export interface RestoreOptions extends ReadOptions {
   list?: boolean;
   recoveryKey?: boolean;

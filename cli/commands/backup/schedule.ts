@@ -37,7 +37,7 @@ export async function backups(
   if (isRemoteAddress(folder ?? '')) throw new LatticeError('USAGE', "Give a server's address with --remote.");
   if (folder !== undefined && isLocal && at !== undefined) {
     folder = resolve(folder);
-    // The gateway reports what is wrong with a folder that is not created.
+    // A failure to create the folder is ignored here, since the gateway reports what is wrong with it.
     if (!(await lacksDrive(folder))) await makePrivateDirectory(folder, serviceOwnerOf(options.data)).catch(() => {});
   }
   const remote =

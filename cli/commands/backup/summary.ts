@@ -78,7 +78,7 @@ export class Summary {
     if (record.type === 'file') this.files.push(record.name);
     if (record.type === 'key' && !record.key.startsWith('lattice/')) this.keys++;
     if (record.type === 'key') policyOf(record.key)?.summarize?.(record, this);
-    // The restored site also applies it to an external store, which may have been given a longer one since.
+    // The restored site applies this retention to an external store too, although that store may have a longer retention by now.
     if (record.type === 'key' && record.key === SETTING_KEYS.value('retentionDays') && this.externalStore)
       this.retentionDays = Number(record.value) || undefined;
     if (record.type === 'retained') this.retained++;

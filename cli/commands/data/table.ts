@@ -15,7 +15,7 @@ export function tableEncoder({ timeZone, everyMs = 0, extra = [] }: ExportStart)
   const line = (time: string, cells: string[], note: unknown = ''): string =>
     `${`${time.padEnd(timeLength)}${cells.map((cell) => ` ${cell.padStart(12)}`).join('')}  ${note}`.trimEnd()}\n`;
   let title = '';
-  /** A sum over an unknown figure is NaN. */
+  /** A total is NaN if any of its figures is unknown. */
   let totals: number[] = [];
   let costs: Cost[] = [];
   const money = (all: Cost[]): string[] => (all.length > 0 ? [costText(all) ?? '?'] : []);

@@ -40,7 +40,7 @@ export async function removeMatching(
   let issue = 0;
   while (matching.length > 0) {
     const batch = matching.splice(0, size);
-    // Passers-by have no login or retained message, and a revocation for each would slow down every later command.
+    // Devices that a radio receiver merely overheard have no login or retained message. Revoking each would slow down later commands.
     const { heard = [], others = [] } = Object.groupBy(batch, ({ account, input }) =>
       isBulk && account === 'none' && input !== 'rule' && hearsPassersBy(input) ? 'heard' : 'others',
     );

@@ -39,7 +39,7 @@ export function setMetric(device: string, metric: string, options: Options): Pro
 
 export async function clearMetric(device: string, metric: string, options: Options): Promise<number> {
   const named = SETTABLE.filter((name) => options[name] === true);
-  // Clearing `counter` clears the kind too, and a gateway of 0.3.0 rejects `kind` and `states`.
+  // A gateway of 0.3.0 rejects `kind` and `states`. So `states` is cleared only if set, and `kind` is cleared through `counter`.
   const views = await callSite(options, METRIC_SETTINGS.list, { query: { device: deviceId(device) } }).catch(() => []);
   const hasStates = views.some((view) => view.metric === metric && view.settings.states);
   const all = SETTABLE.filter((name) => name !== 'kind' && (name !== 'states' || hasStates));

@@ -8,9 +8,9 @@ const UNKNOWN = Number.POSITIVE_INFINITY;
 
 const sum = (numbers: number[]): number => numbers.reduce((total, each) => total + each, 0);
 
-/** What the first broker and gateway would miss without the others. Emptying one backlog may add to a later one. */
+/** The backlogs that must be empty before only the first broker and gateway remain. Emptying one may add to a later one in this list. */
 const BACKLOGS: Record<string, (mesh: MeshStatus) => number[]> = {
-  // The first gateway's own counts matter, because they become the final ones.
+  // Uses the first gateway's delivery counts, because they are the counts that the node keeps.
   'readings are still queued': ({ brokers, gateways }) =>
     brokers.map(({ id, bridges }, at) => {
       const journal = gateways[0]?.delivery?.origins.find(({ broker, state }) => broker === id && state === 'up');

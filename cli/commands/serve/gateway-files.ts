@@ -7,7 +7,7 @@ import { DeadLetterStore } from '../../../gateway/pipeline/dead-letters/index.ts
 
 const PAGE = 100;
 
-/** Gives one stopped gateway the data of another that is not replicated to all. Can be repeated. */
+/** Gives a stopped gateway another gateway's OTA chunks and dead letters, which not every gateway has. Can be repeated. */
 export async function handOverFiles(fromDir: string, toDir: string): Promise<void> {
   await copyChunks(join(fromDir, 'artifacts'), join(toDir, 'artifacts'));
   await moveLetters(join(fromDir, 'dead-letters'), join(toDir, 'dead-letters'));

@@ -25,7 +25,7 @@ export async function serveAsService(
 ): Promise<number> {
   const args = process.argv.slice(2);
   await makePrivateDirectory(dataDir);
-  // Its result is ignored, since a running node may remove a file meanwhile.
+  // A failure of chown is ignored, since a running node may remove a file meanwhile.
   spawnSync('chown', ['-R', 'lattice:', `${dataDir}/`]);
   if (!hasSystemd()) return runNode([...args, '--data', dataDir], 'inherit');
   if (args.some((word) => /^--(?!json$|data\b)/.test(word))) {

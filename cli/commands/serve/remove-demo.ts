@@ -21,7 +21,7 @@ export function removeDemo(data: string, signal: AbortSignal): Promise<string> {
     const shim = (await devicesOf(admin)).find(({ device }) => device === 'this-machine');
     if (shim?.account === 'derived') await forgetDevices(admin, [shim.device]);
     if (devices.length === 0) return 'There are no simulated devices.';
-    // The devices go last, since their mark identifies the rest.
+    // Removes the devices last, since their "simulated" mark is what identifies the demo's settings.
     await callSite({ data }, DEVICES.removeSimulated, { body: {} });
     const deletion = pasteableCommand(data)("data delete --device 'demo-*'");
     return `Removed the demo and ${devices.length} simulated devices. Their readings stay. To delete the farm's:\n  ${deletion}`;

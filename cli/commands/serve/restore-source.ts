@@ -40,7 +40,7 @@ export async function findBackups(job: Job): Promise<FoundBackup[]> {
     const path = join(source, name);
     if (name.endsWith('.backup')) found.push({ source: path, atMs: (await stat(path)).mtimeMs });
     else if (name.endsWith('.snapshot')) folders.add(dirname(path));
-    // The service's user may have had another number on the old machine.
+    // The folder may be unreadable, because the service's user may have had another uid on the old machine.
     else
       await access(path, constants.R_OK).catch(() =>
         refuse(`Lattice's user cannot read ${path}. Run: sudo chown -R lattice ${path}`),

@@ -22,7 +22,7 @@ import { partId, removedParts } from '../../../server/roster.ts';
 import { DEPS } from '../../clients/site.ts';
 import { reencrypted, separateKeys } from './separate-keys.ts';
 
-/** Credentials, caches under the former keys, and progress in the former cluster; with their mirrors. */
+/** The files to delete, with their mirror copies: credentials, caches under the former keys, and progress in the former cluster. */
 const PART_FILES = /^(ledger\.key|(accounts|sessions|shards|kv-copy|engine-progress)\.json)/;
 const SITE_FILES = /^(config|(operator\.key|mesh\.json)(\.mirror)?)$/;
 const deps = { ...DEPS, log: pino({ level: 'silent' }) };
@@ -58,7 +58,7 @@ export async function separateFolder(setup: NodeSetup, kv: OfflineKv, keepStore:
   await loadSecrets(dataDir);
 }
 
-/** A broker does this as it opens its journal, but only logs a failure. So the result is read back without the former keys. */
+/** A broker re-encrypts the accounts as it opens its journal, but only logs a failure. So they are read back without the former keys. */
 async function reencryptAccounts(setup: NodeSetup): Promise<void> {
   const config = {
     ...brokerConfigSchema.parse(partConfigs(setup).broker),

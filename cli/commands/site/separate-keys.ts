@@ -27,7 +27,7 @@ export async function separateKeys(kv: OfflineKv, keys: SiteKeyRing): Promise<vo
   await kv.reseed(kept.map((entry) => ({ ...entry, value: ownValue(entry) })));
 }
 
-/** The store stays, and so does the progress of its rollups. */
+/** Whether a KV entry survives the separation. The rollups' progress does, since the copy keeps its store. */
 function isKept({ key, leaseId }: KeyValue): boolean {
   return leaseId === '' && (!CLUSTER_KEYS.test(key) || key.startsWith('lattice/rollups/'));
 }

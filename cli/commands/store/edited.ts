@@ -47,7 +47,7 @@ export async function copyEditor(endpoints: Endpoints, isFormer = false, newestM
     if (point.measurement !== MEASUREMENTS.reading || point.tags['site'] !== endpoints.site) return [point];
     const level = ROLLUP_LEVELS.find((each) => each === policy);
     const endMs = msOf(point) + (level ? ROLLUP_BUCKET_MS[level] : 1);
-    // If a rename has brought the point to its name, the earlier edits of that name were about another device.
+    // If the point got its device name from a rename, earlier edits of that name were about another device, and are skipped.
     const moved = due.findLastIndex(
       ({ edit, firstMs }) =>
         edit.kind !== 'delete' && edit.to === point.tags['device'] && edit.atMs < newestMs && firstMs < endMs,

@@ -18,7 +18,7 @@ export async function startRecomputing(dataDir: string): Promise<void> {
   const endpoints = loadEndpoints(dataDir);
   if (!outputOf(endpoints.store).isEmbedded && !(await startJob(endpoints, 'rollups', ATTEMPTS)))
     printWarning('the rollups do not include these points yet; run `lattice jobs run rollups`');
-  // The scheduled runs of both find the new points too, only later.
+  // Failures are ignored: the scheduled hub check and consumption job also find the new points, only later.
   await callGateways(endpoints, HUB_HISTORY.check).catch(() => {});
   await startJob(endpoints, 'consumption', 2);
 }

@@ -38,7 +38,7 @@ const COOLING = settingsSchema.parse({
   devices: ['demo-cold'],
   switch: 'demo-cooler:relay',
 });
-/** As release 0.3.0 added it. */
+/** The demo's cooling automation as release 0.3.0 added it. */
 const OLD_COOLING = settingsSchema.parse({ ...COOLING, label: undefined, until: undefined, hysteresis: 2 });
 
 /**
@@ -63,7 +63,7 @@ export function prepareDemo(
       devices.some(({ account }) => account === 'registered') ||
       NAMES.some((name) => known(name)?.lastSeenMs !== undefined);
     const isSetUp = existsSync(join(data, IS_SET_UP));
-    // A marked device can be removed in bulk, so one with an account or a maker of its own is never marked.
+    // Devices marked as simulated can be removed in bulk, so a device with its own account or manufacturer is never marked.
     const isUnclaimed = (name: string): boolean =>
       known(name) ? known(name)?.account !== 'registered' && !known(name)?.meta?.['manufacturer'] : !isSetUp;
     for (const [dialect, names] of isSetUp || !isInUse ? Object.entries(THIRD_PARTY) : [])

@@ -10,7 +10,7 @@ import { BROKER_SEMI_SPACE_MIB, GATEWAY_SEMI_SPACE_MIB, Supervised } from '../..
 const STOP_STAGES = [
   { kinds: ['sim'], byMs: 2_000 },
   { kinds: ['gateway', 'console'], byMs: 6_500 },
-  // After the gateways, whose automations put the shim's outputs in their safe state.
+  // The shim stops after the gateways, whose automations put its outputs in their safe state.
   { kinds: ['shim'], byMs: 8_000 },
   { kinds: ['broker', 'store'], byMs: 9_200 },
 ] as const;

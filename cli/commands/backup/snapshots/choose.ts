@@ -33,7 +33,7 @@ export function listSnapshots(repository: Repository, json: boolean): number {
   return printResult(json, { snapshots }, table(['SNAPSHOT', 'SITE', 'HOST', 'TAKEN', 'SIZE', 'STATE'], rows));
 }
 
-/** Without a number, the newest snapshot, unless that could be the wrong one. */
+/** Returns the snapshot with this number. Without a number, returns the newest, and throws if that could be the wrong choice. */
 export function chooseSnapshot({ snapshots, unreadable, target }: Repository, number: number | undefined): Manifest {
   const remedy = 'See the snapshots with --list, and choose one with --snapshot.';
   if (snapshots.length === 0 || (number === undefined && unreadable.length > 0))

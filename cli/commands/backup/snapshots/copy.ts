@@ -25,7 +25,7 @@ export async function copyState(
   const state: Ref[] = [];
   let [text, artifact, identity] = ['', '', ''];
   for await (const record of records) {
-    // The CA comes later in the records, and outlasts a change of the site key.
+    // The CA identifies the site if there is one, since it survives a change of the site key. Its record follows secrets.json.
     if (record.type === 'file' && ['secrets.json', 'node/ca.crt'].includes(record.name)) identity = record.data;
     const next = record.type === 'chunk' ? record.artifact : '';
     if (next !== artifact || text.length >= STATE_CHARACTERS) {
@@ -56,7 +56,7 @@ export async function copyStores(
         files.flatMap(({ id, mtimeMs, pieces }) => pieces.map((piece) => ({ ...piece, id, mtimeMs, source }))),
       )
       .filter(({ version }) => !known.has(version))
-      // The newest files are the first to be merged away.
+      // Copies the newest files first, since the store's merges replace them soonest.
       .sort((a, b) => b.mtimeMs - a.mtimeMs);
     let done = 0;
     for (const { id, version, bytes, source } of wanted) {

@@ -6,17 +6,17 @@ import { machineBoot, startOf } from '../../../../core/files/index.ts';
 import type { Clock } from '../../../../core/time/index.ts';
 import type { Target } from './target.ts';
 
-/*
- * A target has no atomic operation, so a run writes an empty file and then looks for others, as `lockDirectory` does. A lock of this
- * machine ends with its process, and that of another when it is not renewed. Since a wrong clock can break a live lock, its holder
- * looks for it before each removal and each manifest.
+/**
+ * A backup target has no atomic operation, so a run writes an empty lock file and then looks for other lock files, as `lockDirectory` does.
+ * A lock from this machine expires when its process ends; a lock from another machine expires when it is not renewed. A wrong clock can
+ * make another run remove a live lock, so the holder checks its lock before it removes a file or writes a manifest.
  */
 const NAME = /^lock-([0-9a-f]{8})-([0-9a-f]+)-(\d+)-(\d+)-(\d+)-[0-9a-f]{8}(\..*(?:tmp|partial))?$/;
 const RENEW_MS = 5 * 60_000;
 const STALE_MS = 30 * 60_000;
 const held = new Set<string>();
 
-/** Empty in a container, whose host name changes with each upgrade. */
+/** The contents of /etc/machine-id. Empty in a container, where the host name also changes with each upgrade. */
 export function machineId(): string {
   const id = existsSync('/etc/machine-id') ? readFileSync('/etc/machine-id', 'latin1').trim() : '';
   return id && `${id}/${hostname()}`;
@@ -45,7 +45,7 @@ export async function withLock<T>(target: Target, clock: Clock, work: (locked: T
     const isDue = clock.monotonicMs() - renewedMs > RENEW_MS;
     if (isDue) await add();
     if ((isDue || isNeeded) && !(await target.read(names[0] as string))) {
-      // A drive that has dropped out fails here, with the true cause.
+      // If the drive has disconnected, this call reports that, instead of a misleading lock error.
       await target.list();
       throw busy();
     }

@@ -35,7 +35,7 @@ export const manifestSchema = z.object({
   readings: z.number(),
   retentionDays: z.number().optional(),
   missing: z.array(z.string()),
-  /** The hash after which the next run goes on rereading. */
+  /** Each run verifies some old objects, in the order of their hashes. The next run continues after this hash. */
   rereadTo: z.string(),
   /** The damaged objects of earlier snapshots that this run could not replace. */
   damaged: z.array(z.string()),

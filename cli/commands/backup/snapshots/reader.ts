@@ -49,7 +49,7 @@ export class SnapshotReader {
     }
   }
 
-  /** Of a group, it takes the largest intact member's files, and adds the points that only the others have. */
+  /** Restores the store. For a store group, takes the largest intact member's files, and adds the points that only other members have. */
   async restoreStore(dataDir: string): Promise<void> {
     const { stores, group } = this.#manifest;
     const damageOf = ({ files }: Store): number => Number(files.some(isDamaged));

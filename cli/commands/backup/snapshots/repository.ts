@@ -35,7 +35,7 @@ export class Repository {
   readonly #key: EncryptionKey | undefined;
   readonly #hashes = new Map<Manifest, string>();
   readonly #repairs = new Map<string, Buffer>();
-  /** Whether an object is intact. Those of snapshots count as such until they are read. */
+  /** Whether each object is intact. An object that a snapshot refers to is assumed to be intact until it is read. */
   readonly #isIntact = new Map<string, boolean>();
   #sizes = new Map<string, number>();
 
@@ -144,7 +144,7 @@ export class Repository {
 
   async #write(name: string, bytes: Buffer): Promise<void> {
     const stored = this.#key?.encrypt(bytes, CONTEXT) ?? bytes;
-    // Noted first, so that `prune` also finds a failed write.
+    // Records the name before writing, so that `prune` also removes what a failed write leaves behind.
     this.#sizes.set(name, -1);
     await this.target.write(name, stored);
     this.#sizes.set(name, stored.length);

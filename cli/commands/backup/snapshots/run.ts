@@ -20,7 +20,7 @@ export interface Source {
   records: AsyncIterable<BackupRecord>;
   /** Rejects if the records and the stores, once copied, may disagree. */
   verify?: () => Promise<void>;
-  /** Complete after `verify`. */
+  /** Describes the parts that the snapshot lacks. The list is final only after `verify`. */
   missing: Iterable<string>;
   stores: readonly SourceStore[];
   clock: Clock;
@@ -66,7 +66,7 @@ export function runSnapshot(target: Target, key: EncryptionKey | undefined, sour
         throw new LatticeError('BACKUP_FAILED', `${target.title} lost files while the snapshot was written.`);
       await repository.commit(manifest);
     } catch (error) {
-      // Frees this run's files, and the snapshots that have expired. After other failures, the files stay for the next run.
+      // On a full disk, removes this run's files and the expired snapshots. After other failures, the files stay for the next run.
       const last = repository.snapshots.find((one) => one.origin === origin);
       if (codeOf(error) === 'DISK_FULL')
         await repository.prune(last ? surplusOf(repository, last, options, source.clock.wallMs()) : []).catch(() => {});
@@ -89,7 +89,7 @@ export function runSnapshot(target: Target, key: EncryptionKey | undefined, sour
   });
 }
 
-/** Goes round the objects in the order of their hashes. */
+/** Verifies stored objects by reading them again. Successive runs cycle through all objects, in the order of their hashes. */
 async function reread(repository: Repository, all: Ref[], options: RunOptions) {
   const { rereadAll, rereadBytesMin = REREAD.bytesMin } = options;
   const total = Math.min(bytesOf(all), Math.max(rereadBytesMin, bytesOf(all) * (rereadAll ? 1 : REREAD.share)));
@@ -105,7 +105,7 @@ async function reread(repository: Repository, all: Ref[], options: RunOptions) {
   return { rereadTo, rereadBytes };
 }
 
-/** An incomplete or damaged snapshot never displaces a complete one. */
+/** The snapshots to remove. An incomplete or damaged snapshot never displaces a complete one. */
 function surplusOf(
   repository: Repository,
   { origin, siteId }: Manifest,

@@ -27,7 +27,7 @@ export interface SnapshotOptions extends RunOptions {
   force?: boolean;
 }
 
-/** Providers charge for downloads. */
+/** A run verifies less old data on a remote, because storage providers charge for downloads. */
 const REMOTE_REREAD_BYTES_MIN = 8 * 1024 * 1024;
 
 export function snapshotTo(path: string, options: SnapshotOptions & KeyOptions): Promise<number> {

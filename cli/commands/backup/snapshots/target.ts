@@ -19,7 +19,7 @@ export interface Target {
   close(): Promise<void>;
 }
 
-/** It never creates the folder, so a drive that drops out does not become a folder on the disk below. */
+/** A target in a local folder. It never creates the folder, so backups for a disconnected drive cannot land on the system disk. */
 export function folderTarget(folder: string, guard?: SpaceGuard): Target {
   const unlessLost = (error: unknown): undefined => {
     if (!['ENOENT', 'EIO'].includes(errnoOf(error) ?? '')) throw error;

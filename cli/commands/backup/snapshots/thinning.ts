@@ -13,14 +13,14 @@ type Dated = { createdMs: number };
 export interface Retention {
   /** The number of newest snapshots to keep. */
   keep?: number | undefined;
-  /** False keeps none by day, week or month. */
+  /** If false, no daily, weekly or monthly snapshots are kept. */
   history?: boolean | undefined;
 }
 
 /**
- * The snapshots to keep, of those given newest first. A period keeps its first snapshot, which a clock that is set back cannot
- * displace. It ends only when it is old by the clock and enough later periods have snapshots, and never right after a jump.
- * The days up to `failedMs` count as if they had snapshots, so that history also expires on a full target.
+ * Chooses the snapshots to keep from `taken`, which is newest first. Each day, week or month keeps its first snapshot, so a clock that is
+ * set back cannot displace it. That snapshot expires only when it is old by the clock and enough later periods have snapshots, and never
+ * right after a clock jump. The days up to `failedMs` count as having snapshots, so that history also expires on a full target.
  */
 export function keptOf(taken: readonly Dated[], { keep = 7, history = true }: Retention, failedMs = 0): Dated[] {
   const lastMs = taken[0]?.createdMs ?? 0;

@@ -88,7 +88,7 @@ export const ACTIONS = {
   },
   async remove(scene, sensor) {
     const { sensors, automation, revoked } = scene.model;
-    // An automation without its input rightly fails `lattice status`.
+    // Keeps the automation's sensor, since an automation without its input rightly fails `lattice status`.
     if (sensors.length < SENSORS.min || automation?.device === sensor.name) return;
     await retire(scene, sensor);
     await call(scene, DEVICES.remove, of(sensor.name));

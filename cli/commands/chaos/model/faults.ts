@@ -8,14 +8,14 @@ import type { ModelFault } from './fault-kinds.ts';
 import type { Node } from './nodes.ts';
 import { pick, retry, type Scene, until } from './scene.ts';
 
-/** With `--ack local`, a lost disk may take the readings that its node acknowledged from this long before the last comparison. */
+/** With `--ack local`, losing a disk may lose the readings that its node acknowledged since this long before the last comparison. */
 const UNCOPIED_MS = 5_000;
 
 /** `act` runs the given action of the user, or the next one. Resolves with true if the site may rightly report a gap. */
 type Inject = (scene: Scene, node: Node, act: (action?: Action) => Promise<void>) => Promise<unknown>;
 
 export const FAULTS: Record<ModelFault, Inject> = {
-  /** Strikes while a change is still being applied. */
+  /** Kills the node while a user's change is still being applied. */
   async kill(scene, node, act) {
     await act();
     await sleep(scene.random.below(1_500));
@@ -24,7 +24,7 @@ export const FAULTS: Record<ModelFault, Inject> = {
     await scene.nodes.stop(victims);
     await Promise.all(victims.map((each) => scene.nodes.start(each)));
   },
-  /** The node misses a change, if the others have a quorum for one. */
+  /** Stops the node so that it misses a user's change, provided that the other nodes have the quorum to make a change. */
   async outage(scene, node, act) {
     const signal = pick(scene, ['SIGKILL', 'SIGTERM'] as const);
     scene.trace(`stop ${node.name} with ${signal}`);
@@ -95,7 +95,10 @@ async function joinNode(scene: Scene, ...flags: string[]): Promise<void> {
   await scene.nodes.start(scene.nodes.add(), '--join', `${token}`, ...flags);
 }
 
-/** Resolves with false if the other nodes must account for all its readings, which takes replication and two survivors. */
+/**
+ * Stops a node and discards its disk. Resolves with whether the site may report a gap: false if replication and two surviving nodes must
+ * account for all of the node's readings.
+ */
 async function loseNode(scene: Scene, node: Node, signal: NodeJS.Signals): Promise<boolean> {
   const { nodes, model, ack } = scene;
   const sinceMs = Date.now();

@@ -14,7 +14,7 @@ export interface Scene {
   nodes: Nodes;
   devices: Devices;
   ack: Ack;
-  /** No draw depends on timing, so that a seed repeats the steps. */
+  /** No random draw depends on timing, so the same seed repeats the same steps. */
   random: Random;
   trace(text: string): void;
   /** A name that has not been used yet. */
