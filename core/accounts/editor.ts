@@ -72,7 +72,7 @@ export abstract class AccountEditor {
   }
 
   #changed(name: string, change: AccountChange): AccountRecord {
-    // An edit dates from before the record was read, so that brokers refuse it if the account has since been removed.
+    // An edit is timestamped before the record was read, so that brokers refuse it if the account has since been removed.
     const isEdit = !change.isRemoved && this.directory.records.get(name)?.isRemoved === false;
     const atMs = isEdit ? this.#openedMs : this.clock.wallMs();
     const updatedMs = Math.max(Math.round(atMs), this.directory.updatedMs(name) + 1);

@@ -31,7 +31,7 @@ export interface DelegatedRequest {
 }
 
 export function signDelegation(keys: KeySource, delegation: Delegation, request: DelegatedRequest): string {
-  // A 0.3.0 gateway would ignore the scope, but rejects this nesting.
+  // Nests a scoped delegation so that a 0.3.0 gateway rejects it. Otherwise that gateway would accept it and ignore the scope.
   const body = Buffer.from(JSON.stringify(delegation.scope ? { limited: delegation } : delegation)).toString(
     'base64url',
   );

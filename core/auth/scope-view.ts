@@ -14,7 +14,7 @@ export interface ScopeView {
   seesSite(site: string, ownSite: string): boolean;
   /** The present name for the name in a device's topics. */
   nameOf(own: string): string;
-  /** The computed metrics of a device that read a hidden one. */
+  /** The device's computed metrics whose formulas read a device outside the scope. */
   hiddenMetrics(device: string): readonly string[];
   /** The visible devices that have a location. */
   located: readonly string[];

@@ -10,7 +10,7 @@ export function viewerClientId(
   { username, role }: { username: string; role: 'operator' | 'staff' | 'reader' },
   unique: string,
 ): string {
-  // Staff read as readers do. A 0.3.0 broker would take an id with another role for the console's own.
+  // Staff get the reader's role here. A 0.3.0 broker would mistake a client id with an unknown role for the console's own.
   return `viewer/${role === 'staff' ? 'reader' : role}/${Buffer.from(username).toString('base64url')}/${unique}`;
 }
 

@@ -7,9 +7,9 @@ export interface Summary {
   sum: number;
   count: number;
   last: number;
-  /** The most readings in one of its minutes, if the store has counted them. */
+  /** The highest number of readings in any one minute of this summary, if the store has counted them. */
   peakCount?: number;
-  /** Only from `packSteady`: the `count` readings from this one on. The times end with that of the next summary. */
+  /** Set by `packSteady`: the `count` readings that this summary stands for. `timesMs` ends with the time of the next summary. */
   steady?: { timesMs: Float64Array; values: Float64Array };
   /** Set if its readings probably came in bursts. */
   hasBursts?: boolean;

@@ -10,7 +10,7 @@ export type PlainSource = SurveySource & Required<Pick<SurveySource, 'steps'>>;
 
 /** Reads numbers from the embedded store as binary columns. `plain` serves everything else, and whatever the store declines. */
 export function columnSource(plain: PlainSource, read: ReadScan, site: string): SurveySource {
-  /** Requests grow, since many callers stop early. */
+  /** Starts with a small request and enlarges the later ones, since many callers stop early. */
   async function* pages(scan: Scan, rest: SurveySource['rows'], valuesMax: number, stepMs?: number) {
     const { device, fields, level, toMs, pageValues = PAGE_VALUES } = scan;
     const readFrom = (fromMs: number) => read({ site, device, fields, level, fromMs, toMs, stepMs, valuesMax });
@@ -18,7 +18,7 @@ export function columnSource(plain: PlainSource, read: ReadScan, site: string): 
     for (let { fromMs } = scan; fromMs < toMs && fields.length > 0; ) {
       const page = await (ahead ?? readFrom(fromMs));
       if (page === undefined) return yield* rest({ ...scan, fromMs });
-      // The store works on a long scan's next page meanwhile.
+      // Prefetches the next page of a long scan.
       ahead =
         fromMs > scan.fromMs && (stepMs || toMs < ALL_TIME.toMs) && page.nextMs !== undefined
           ? readFrom(page.nextMs)
@@ -71,7 +71,7 @@ function rowsOf(columns: Float64Array[], from: number, to: number): FieldRow[] {
   const [times, a, b, c, d, e, f] = columns;
   const rows: FieldRow[] = [];
   for (let at = from; at < to; at++) {
-    // Literals of numbers, for single fields and steps, are several times faster to build.
+    // Array literals are several times faster to build, so the two common row shapes (one field, or a step summary) use them.
     if (columns.length === 2) rows.push([times![at]!, a![at]!]);
     else if (columns.length === 7 && !Number.isNaN(a![at]! + b![at]! + c![at]! + d![at]! + e![at]! + f![at]!))
       rows.push([times![at]!, a![at]!, b![at]!, c![at]!, d![at]!, e![at]!, f![at]!]);

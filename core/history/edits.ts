@@ -48,7 +48,10 @@ export function applyEdits<T extends PointEdit>(
   return { measurement, tags, fields, timeNs };
 }
 
-/** A note on one reading for one deletion. It has the reading's timestamp, so writing it twice changes nothing. */
+/**
+ * Builds a mark: a point that records what one deletion does to one reading. It has the reading's timestamp, so writing it twice changes
+ * nothing.
+ */
 export function markOf(
   reading: Pick<Point, 'tags' | 'timeNs'>,
   edit: { atMs: number },

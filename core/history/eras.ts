@@ -6,9 +6,9 @@ import { clipped, type TimeRange } from './selection.ts';
 import type { Scan, Source } from './source.ts';
 import { type FieldRange, summariesOf } from './summaries.ts';
 
-/** A time in which a metric has one unit and kind. At a hub, a reinstalled site's metric may have several. */
+/** A period in which a metric's unit and kind stay the same. At a hub, a reinstalled site's metric may have several eras. */
 export interface Era extends TimeRange {
-  /** At its end. */
+  /** The site's time zone at the end of the era. */
   timeZone: string;
   facts: MetricFacts;
   calibrations: Calibration[];

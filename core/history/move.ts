@@ -17,7 +17,7 @@ export type MoveStepRequest = z.output<typeof moveStepRequestSchema>;
 export const moveStepSchema = z.object({
   /** The next stretch of the device's history; absent at the end. */
   span: z.tuple([z.number(), z.number()]).optional(),
-  /** Otherwise the caller must copy that stretch. */
+  /** Whether the store has moved `span` itself. If not, the caller must copy it. */
   isMoved: z.boolean(),
 });
 export type MoveStep = z.output<typeof moveStepSchema>;

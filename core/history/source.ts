@@ -13,7 +13,7 @@ export interface Scan extends TimeRange {
   level?: RollupLevel | undefined;
   /** Asks for pages of this many values, where that takes no further requests. */
   pageValues?: number;
-  /** Makes the pages of one field, if the source has it as a column. */
+  /** Builds the pages of rows for a single field, if the source can read that field as a binary column. */
   pack?(timesMs: Float64Array, values: Float64Array): Iterable<PackedRow[]>;
 }
 
@@ -27,7 +27,7 @@ export const READING = MEASUREMENTS.reading;
 export interface Source {
   readonly hasRollups: boolean;
   devices(): Promise<string[]>;
-  /** Each field that the device has ever had, and whether it is numeric. It may omit those that are not among the words `only`. */
+  /** Each field that the device has ever had, and whether it is numeric. With `only`, fields not listed there may be omitted. */
   fields(device: string, only?: readonly string[]): Promise<Map<string, boolean>>;
   /** `fields` for one or more devices in one query, if the store can do that. */
   fieldsOfEach?(devices: readonly string[]): Promise<Map<string, Map<string, boolean>>>;

@@ -27,7 +27,10 @@ export function summariesOf(source: Source, range: FieldRange, stepMs?: number):
   return summaryReader(source, range)(range, stepMs);
 }
 
-/** `summariesOf` for many ranges of one field. A part of the range read last shares its tiers, which take several queries to find. */
+/**
+ * Like `summariesOf`, for many ranges of one field. Finding a range's tiers (raw readings or rollups) takes several queries, so a range
+ * within the previous one reuses them.
+ */
 export function summaryReader(source: Source, { device, field }: FieldRange) {
   let known: (TimeRange & { tiers: Tier[] }) | undefined;
   return async function* (range: TimeRange, stepMs?: number): AsyncGenerator<Summary[]> {
@@ -97,7 +100,7 @@ function holesOf(source: Source, tier: Tier, days?: Summary[]): Promise<TimeRang
   return holesIn(source, scanOf(tier), scanOf({ ...tier, level: '1h' }), counts && new Map(counts));
 }
 
-/** Gives each hole in the range to the next coarser level. Returns the same array if there is none. `days` are those of `tiers`. */
+/** Covers each hole in the range with the next coarser rollups. Without holes, returns `tiers` itself. `days` summarizes `tiers`. */
 async function filled(source: Source, tiers: Tier[], range: TimeRange, days?: Summary[]): Promise<Tier[]> {
   for (const [at, level] of levelsOf(source).entries()) {
     const finer = partsIn(tiers, range).filter((tier) => tier.level === ROLLUP_LEVELS[at - 1]);
@@ -116,7 +119,7 @@ async function* filledInParts(source: Source, tiers: Tier[], range: FieldRange):
     const nextMs = source.hasRollups ? await source.firstMs(scanOf({ ...range, fromMs, level: '1h' })) : undefined;
     if (nextMs === undefined) return yield* partsIn(tiers, { ...range, fromMs });
     const toMs = bucketStart(nextMs + spanMs, DAY_MS);
-    // Parts overlap, or a hole's last hour could seem to be a single one.
+    // Each part overlaps the previous one. Otherwise a hole's last hour could look like an isolated hour, which `holesIn` ignores.
     yield* partsIn(await filled(source, tiers, { fromMs: fromMs - DAY_MS, toMs }), { fromMs, toMs });
     fromMs = toMs;
   }

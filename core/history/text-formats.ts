@@ -16,7 +16,7 @@ export const BYTE_ORDER_MARK = '\uFEFF';
  * line despite the quotes. https://owasp.org/www-community/attacks/CSV_Injection
  */
 const FORMULA_START = /(?<=^|[;\t\r\n])(?=[\s\p{Cc}\p{Cf}"]*[=+\-@＝＋－＠])/gu;
-/** A file with semicolons may also be split at its commas. */
+/** A spreadsheet may also split a semicolon-separated file at its commas, so text after a comma could become a formula. */
 const FORMULA_AFTER_COMMA = /(?<=,)(?=[\s\p{Cc}\p{Cf}"]*[=+\-@＝＋－＠])/gu;
 const PLAIN = /^[\w°%][\w./-]*$/;
 

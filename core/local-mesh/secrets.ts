@@ -18,7 +18,7 @@ const accountSchema = z.object({
 });
 
 export const secretsSchema = z.object({
-  /** Absent for the default name. It is here since it must reach every joining node and backup together with the key. */
+  /** The site's name; absent for the default. It is in this file since it must reach every joining node and backup with the site key. */
   site: z.string().optional(),
   /** Machine passwords are derived from it. */
   siteKey: z.string().min(16),

@@ -29,7 +29,7 @@ export const POLLING = {
 
 export interface ImportResult {
   series: { device: string; metric: string; count: number; fromMs: number; toMs: number; min: number; max: number }[];
-  /** The caller sets these, once the readings are stored. */
+  /** The metric kinds that the caller must set once the readings are stored. */
   kinds: { site: string; device: string; metric: string; kind: NumberKind }[];
   /** Everything that was assumed, skipped or rejected. */
   notes: string[];

@@ -35,7 +35,7 @@ export interface RestoreState extends Work {
   isConfirmed?: boolean;
   /** The backups in the source, newest first. */
   found?: FoundBackup[];
-  /** The contents of the first. */
+  /** The contents of the first backup in `found`. */
   backup?: {
     site: string;
     createdAt: string;

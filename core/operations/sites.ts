@@ -90,7 +90,7 @@ export interface SiteContact {
     unreadable: string[];
     generation: number;
     isCurrent: boolean;
-    /** How long it has been in contact without a current state. */
+    /** How long the site has been in contact while the hub lacks its current state. */
     statelessMs: number;
   };
 }

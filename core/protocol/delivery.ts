@@ -30,7 +30,7 @@ const shardSchema = z.object({
   offsets: z.object({ settled: count, end: count }),
   /** The stored readings that have a sequence number, and how many of those may be retries. */
   numbered: z.object({ stored: count, uncertain: count }).optional(),
-  /** At most this many stored readings without one are from messages that the broker's previous journal had too. */
+  /** An upper bound on the stored readings without a sequence number whose messages were also in the broker's previous journal. */
   carried: count.optional(),
 });
 

@@ -46,7 +46,7 @@ export type InputsQuery = z.infer<typeof inputsQuerySchema>;
 
 /** Asks `origin` for its copy of a lost broker's journal, instead of its own journal; see broker/feed/stand-in.ts. */
 const copy = z.object({ broker: name, epoch: name }).optional();
-/** The records that the consumer's offsets refer to, as far as responses have reported them. */
+/** Identifies the journal history that the consumer's offsets refer to, as far as responses have reported it; see lineage.ts. */
 const lineage = lineageSchema.optional();
 
 export const feedRequestSchema = z.discriminatedUnion('type', [

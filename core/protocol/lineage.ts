@@ -8,7 +8,7 @@ import { z } from 'zod';
 const RUNS_MAX = 32;
 const position = z.int().nonnegative();
 
-/** Identifies the records below `end`. */
+/** Identifies the history of a journal's records before the position `end`. */
 export const lineageSchema = z.object({
   end: position,
   /** The id and first position of the latest runs, oldest first. Absent in data from 0.3.0. */
@@ -25,7 +25,7 @@ export function runBefore(runs: Runs | undefined, end: number): string | undefin
   return runs?.findLast(([, from]) => from < end)?.[0];
 }
 
-/** Whether it is certain that neither is a prefix of the other. */
+/** Whether two journals have certainly diverged, so that neither is a prefix of the other. */
 export function isForked(a: Lineage | undefined, b: Lineage | undefined): boolean {
   const end = Math.min(a?.end ?? 0, b?.end ?? 0);
   const [one, other] = [runBefore(a?.runs, end), runBefore(b?.runs, end)];
@@ -42,7 +42,7 @@ export function appendRuns(earlier: Runs, later: Runs): Runs {
   return [...earlier.filter(([, from]) => from < (later[0]?.[1] ?? 0)), ...later].slice(-RUNS_MAX);
 }
 
-/** The longer of two lineages that are not forked. `next` may be a tip. */
+/** The longer of two lineages that are not forked. `next` may have been shortened by `tipOf`. */
 export function extendLineage(known: Lineage | undefined, next: Lineage | undefined): Lineage | undefined {
   if (next?.runs === undefined || next.end < (known?.end ?? 0)) return known;
   return { end: next.end, runs: appendRuns(known?.runs ?? [], next.runs) };

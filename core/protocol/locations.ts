@@ -1,4 +1,4 @@
-/** Locations with the same key are one. Scopes depend on it, so a looser key would widen users' access. */
+/** Locations with the same key count as the same location. Scopes depend on this, so a looser key would widen users' access. */
 export function locationKey(location: string): string {
   return location.normalize().toLowerCase();
 }

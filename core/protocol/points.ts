@@ -79,7 +79,7 @@ export interface StampedReading {
     | {
         after: string;
         device: string;
-        /** Set for a backfill that a cut-off gateway took, since there may have been edits that it did not know. */
+        /** Set for a backfill that a gateway received while cut off from its peers, since it may have missed edits. */
         receivedMs?: number | undefined;
       }
     | undefined;

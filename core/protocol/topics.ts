@@ -87,7 +87,7 @@ export function meshFilter(parts: { site?: string; device?: string; kind?: Topic
 
 const PARSED_MAX = 10_000;
 const parsed = new Cache<string, Readonly<MeshTopic>>(PARSED_MAX);
-/** One message's topic is parsed several times in a row, also when the cache is full. */
+/** Caches the last result, since one message's topic is parsed several times in a row, and the main cache may be full. */
 let last: { topic: string; found: MeshTopic } | undefined;
 
 export function parseMeshTopic(topic: string): Readonly<MeshTopic> | undefined {

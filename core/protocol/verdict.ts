@@ -21,9 +21,9 @@ export interface SiteFacts {
 
 export interface Problem {
   code: string;
-  /** For the site's owner. */
+  /** The problem in words for the site's owner. */
   reason: string;
-  /** For an operator, with the next step. Absent if the tables of `status` show the problem. */
+  /** The problem in words for an operator, with the next step. Absent if the tables of `status` show the problem. */
   line?: string;
   /** The broker or gateway that reported it, or that is down. */
   part?: string;

@@ -14,10 +14,10 @@ import type { Conversion } from '../units/index.ts';
 import { minuteAt } from './calendar.ts';
 import type { Band, CheckedLimit, Day, Excursion, Limit, Section } from './types.ts';
 
-/** A month of readings every 10 s. More are checked by the minute. */
+/** Enough for a month of readings every 10 s. With more readings, limits are checked against one-minute summaries. */
 const EXACT_READINGS_MAX = 270_000;
 const EXCURSIONS_MAX = 2_000;
-/** A longer pause is a gap even among others like it, unless the sensor is that slow on its best day too. */
+/** A longer pause counts as a gap even if nearby pauses are as long, unless the sensor reports that slowly on its best day too. */
 const PAUSE_MS_MAX = 2 * HOUR_MS;
 
 /** The limits are in the stored unit. */

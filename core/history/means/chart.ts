@@ -12,7 +12,7 @@ const MINUTES_MAX = 100_000;
 
 export interface ChartMeans {
   buckets: Bucket[];
-  /** Of the whole range up to now; absent without readings. */
+  /** The mean of the whole range up to now; absent without readings. */
   overall?: PeriodMean;
 }
 
@@ -43,7 +43,7 @@ export async function chartMeans(
   const byStart = new Map(buckets.map((bucket) => [bucket.startMs, bucket]));
   for await (const { fromMs, mean } of weightedMeans(pages, { at }, whole, nowMs)) {
     const bucket = byStart.get(fromMs);
-    // A point stays within its band, so that a single reading is drawn as it was measured.
+    // Clamps the mean to the bucket's minimum and maximum, so that a single reading is drawn as it was measured.
     if (bucket !== undefined) bucket.mean = Math.max(bucket.min, Math.min(bucket.max, mean));
   }
   for await (const overall of weightedMeans(pages, { at: () => whole }, whole, nowMs)) return { buckets, overall };

@@ -6,7 +6,7 @@ import { withPackedReadings } from './steady.ts';
 import { COARSE_STEP_MS, timelineOf } from './timeline.ts';
 import { type PeriodMean, weightedMeans } from './weighted.ts';
 
-/** Up to this many readings are weighted one by one. The store summarizes more. */
+/** Up to this many readings are weighted one by one. For more, the store's summaries are used. */
 const EXACT_READINGS_MAX = 100_000;
 
 /** A measurement's mean in each period that has readings. */

@@ -11,21 +11,24 @@ const GAP_PAUSES = 3.5;
 /** Nearby pauses are those within this time, and two more on each side. */
 export const NEAR_MS = 30 * 60_000;
 export const NEAR_EXTRA = 2;
-/** A load is idle at this share of an adjacent reading above `LOAD_MIN`, which no air temperature or percentage reaches. */
+/**
+ * A reading counts as an idle load if it is at most this fraction of an adjacent reading above `LOAD_MIN`, such as 1 W next to 2,000 W. No
+ * air temperature or percentage reaches `LOAD_MIN`.
+ */
 const IDLE_SHARE = 0.002;
 const LOAD_MIN = 150;
 const IDLE_MS_MAX = 25 * 3_600_000;
 
 export interface Hold {
   summary: Summary;
-  /** When its last value stops counting. */
+  /** The time until which the summary's last value counts. */
   untilMs: number;
   isUneven: boolean;
-  /** Whether it is held through a silence that could also be an outage. */
+  /** Whether the value is carried through a silence that could also be an outage. */
   isAssumed: boolean;
 }
 
-/** Whether the rate of readings changes around a summary, so that its own are probably not evenly spaced. */
+/** Whether the rate of readings changes around a summary, so that the readings within it are probably not evenly spaced. */
 export function isUneven(all: readonly Summary[], at: number): boolean {
   const own = all[at] as Summary;
   return own.hasBursts || (at > 0 && hasOtherRate(own, all[at - 1])) || hasOtherRate(own, all[at + 1]);

@@ -6,7 +6,7 @@ import type { Source } from '../source.ts';
 import type { FieldRange } from '../summaries.ts';
 import { type Stretch, stretchesOf } from './stretches.ts';
 
-/** Limits the periods of a gap, which cost work without any data. */
+/** Limits the number of empty periods in a gap, since each costs work although it has no data. */
 const GAP_PERIODS_MAX = 1_000_000;
 
 /** `sign` is 1 for the time above the value, and -1 for the time below it. */
@@ -19,7 +19,7 @@ interface LimitTotals extends TimeRange {
   /** For each limit: the time beyond it, and the integral of the distance to it. */
   beyond: (Limit & { hours: number; degreeDays: number })[];
   knownHours: number;
-  /** Up to now. */
+  /** The hours in which the value is unknown, excluding the future. */
   gapHours: number;
   isEstimated: boolean;
 }

@@ -5,12 +5,15 @@ import { GAP_MS_MIN, type Hold, NEAR_EXTRA, NEAR_MS } from './holds.ts';
 /** Limits the work and the results of one page. */
 const PAGE_READINGS_MAX = 8 * PAGE_VALUES;
 
-/** Its summaries must be read with `eachHold`. */
+/** Wraps a source so that it packs runs of raw readings with `packSteady`. Read the resulting summaries with `eachHold`. */
 export function withPackedReadings(source: Source): Source {
   return { ...source, rows: (scan) => source.rows(scan.level ? scan : { ...scan, pack: packSteady }) };
 }
 
-/** Pages in which one row stands for the middle of each run of readings without a long pause. A run's ends may be near a gap. */
+/**
+ * Yields pages in which the middle of each run of readings without a long pause is packed into one row. The readings at a run's ends stay
+ * separate rows, since they may be near a gap.
+ */
 export function* packSteady(timesMs: Float64Array, values: Float64Array): Generator<PackedRow[]> {
   const rows: PackedRow[] = [];
   let pageStart = 0;
@@ -33,7 +36,10 @@ export function* packSteady(timesMs: Float64Array, values: Float64Array): Genera
   if (rows.length > 0) yield rows;
 }
 
-/** Visits the holds, and those of packed readings. Each of these is valid only until the next but one. */
+/**
+ * Visits each hold, and expands a packed summary into one hold per reading. Those objects are reused, so `visit` may keep only the current
+ * and the previous one.
+ */
 export function eachHold(holds: Hold[], visit: (hold: Hold) => void): void {
   for (const hold of holds) {
     const { steady } = hold.summary;

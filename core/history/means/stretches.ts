@@ -5,7 +5,7 @@ import { type Hold, holdsOf } from './holds.ts';
 import { eachHold, withPackedReadings } from './steady.ts';
 import { timelineOf } from './timeline.ts';
 
-/** `widthMs` is that of the summary behind it, and 0 for a value that is held. */
+/** A time range in which the value is known. `widthMs` is the width of its source summary, or 0 for a value carried forward. */
 export type Stretch = TimeRange & Record<'min' | 'mean' | 'max' | 'widthMs', number> & { isAssumed?: boolean };
 
 /** The times in which a metric's value is known, as in a mean. They are in order, may be empty, and extend beyond the range. */
@@ -17,7 +17,7 @@ export async function* stretchesOf(source: Source, series: FieldRange, nowMs: nu
   }
 }
 
-/** The same without keeping them, which is faster. */
+/** Like `stretchesOf`, but passes each stretch to a callback instead of collecting them, which is faster. */
 export async function eachStretch(
   of: Parameters<typeof stretchesOf>,
   visit: (stretch: Stretch) => void,

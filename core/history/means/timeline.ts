@@ -3,7 +3,7 @@ import type { Summary } from '../aggregate.ts';
 import { ALL_TIME, type TimeRange } from '../selection.ts';
 import { isUneven } from './holds.ts';
 
-/** Pages of one metric's summaries, oldest first. Without `stepMs`, each reading is one. */
+/** Reads pages of one metric's summaries, oldest first. Without `stepMs`, each reading is its own summary. */
 export type ReadSummaries = (range: TimeRange, stepMs: number | undefined) => AsyncIterable<Summary[]>;
 
 export const COARSE_STEP_MS = 5 * MINUTE_MS;
@@ -15,7 +15,7 @@ const CONTEXTS = [
 const CONTEXT_SUMMARIES_MIN = 4;
 /** Limits the minutes in one query. */
 const REREAD_SPAN_MS = 6 * DAY_MS;
-/** A minute with this many times its share of a step's readings is a burst. */
+/** A minute is a burst if it has this many times the step's average number of readings per minute. */
 const BURST_FACTOR = 1.25;
 
 interface Resolution {
@@ -58,8 +58,8 @@ export async function* timelineOf(
 }
 
 /**
- * A burst that recurs in every step, as from a pump on a timer, leaves their counts equal. So the fullest of the steps that look even
- * is read by the minute, as a sample of them all.
+ * A burst that recurs in every step, as from a pump on a timer, gives all steps equal counts, so they look evenly spaced. To detect that,
+ * the step with the most readings is read by the minute, as a sample of them all.
  */
 async function markBursts(read: ReadSummaries, page: Summary[], stepMs = 0): Promise<void> {
   const even = page.filter(({ widthMs, min, max }, at) => widthMs === stepMs && min < max && !isUneven(page, at));

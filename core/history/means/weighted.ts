@@ -6,7 +6,7 @@ import { type Hold, holdsOf } from './holds.ts';
 import { eachHold } from './steady.ts';
 
 const PARTIAL_BELOW = 0.99;
-/** A summary hides how long each reading lasted. That matters once their ranges exceed this share of their means. */
+/** A summary hides how long each reading lasted. That matters once the spread (max - min) exceeds this fraction of the mean. */
 const SPREAD_SHARE_MAX = 0.25;
 
 /** A measurement in one period. `min`, `max` and `count` are those of the period's own readings. */
@@ -19,11 +19,11 @@ export interface PeriodMean extends TimeRange, Pick<Summary, 'min' | 'max' | 'co
 }
 
 interface Totals extends TimeRange, Pick<Summary, 'min' | 'max' | 'sum' | 'count'> {
-  /** Of the difference from `base`, which keeps the mean of a constant exact. */
+  /** The time integral of (value - `base`). Subtracting `base` keeps the mean of a constant value exact. */
   integral: number;
   base: number;
   coveredMs: number;
-  /** The integral of the summaries' ranges, less what `SPREAD_SHARE_MAX` allows. */
+  /** The time integral of the summaries' spread (max - min), less the spread that `SPREAD_SHARE_MAX` allows. */
   excess: number;
   isEstimated: boolean;
 }

@@ -9,7 +9,7 @@ const OWN_BRIDGE = '$bridge/';
 /** The source of every message that did not arrive over a bridge. A bridge's source is its account. */
 export const LOCAL_SOURCE = '';
 
-/** The removed account in whose record gateways send `BridgedName`s to the brokers, like the facts behind scopes. */
+/** Gateways send the `BridgedName`s to the brokers in the record of this pseudo-account, which is marked as removed, like FACTS_ACCOUNT. */
 export const BRIDGED_NAMES_ACCOUNT = '$bridged-names';
 export type BridgedName = [source: string, deviceKey: string, storedAs: string];
 
@@ -17,7 +17,7 @@ export function sourceOfAccount(account: string): string {
   return account.startsWith(REMOTE_BRIDGE) || account.startsWith(OWN_BRIDGE) ? account : LOCAL_SOURCE;
 }
 
-/** The account that prefixes, declarations and quotas go by. */
+/** The account without the remote bridge marker. Prefixes, declarations and quotas are looked up by this name. */
 export function plainAccount(account: string): string {
   return account.startsWith(REMOTE_BRIDGE) ? account.slice(REMOTE_BRIDGE.length) : account;
 }
@@ -27,7 +27,7 @@ export function sourceName(source: string): string {
   return source.slice(source.indexOf('/') + 1) || 'local';
 }
 
-/** The name of a source's device whose own name belongs to another source. */
+/** The name `SOURCE.DEVICE`, which a device gets if another source (a bridge, or the local clients) already uses its name. */
 export function separateName(source: string, device: string): string {
   return deviceId(`${sourceName(source)}.${device}`);
 }

@@ -39,7 +39,7 @@ export function withBudget<T>(bytes: number, decode: () => T): T {
   if (bytes > TRACED_BYTES_MAX) Error.stackTraceLimit = 0;
   try {
     const result = decode();
-    // A decoder that skips an invalid part may have caught the error.
+    // Throws again if the budget is exhausted, since a decoder that skips an invalid part may have caught the first error.
     spend(0, 'parts');
     return result;
   } finally {

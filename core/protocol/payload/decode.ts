@@ -21,7 +21,7 @@ export interface DecodeOptions {
   inputs?: InputDecoder | undefined;
   /** Accounts whose messages may name any device. Default: all. */
   trustedAccounts?: readonly string[] | undefined;
-  /** The name that a device gets instead, if its name belongs to another source. It saves nothing. */
+  /** Returns the name to store a device under, which differs if another source, such as a bridge, owns its name. Saves nothing. */
   placeOf?: (named: { site: string; device: string }, message: InputMessage) => string;
   /** Whether the user's settings decide what a marker, such as -127 °C, means in this field. Default: never. */
   keepsMarker?: (update: DeviceUpdate, field: string, message: InputMessage) => boolean;

@@ -5,7 +5,7 @@ import { convertUnit } from './units.ts';
 
 /* Drivers report -127 °C, which is -196.6 °F, for a DS18B20 that does not answer. Many firmwares pass it on as a measurement. */
 
-/** In °C, and in °F also rounded to a whole degree. */
+/** The unplugged-probe values as devices send them: in °C, in °F, and in whole °F. */
 const SENT = [-127, -196.6, -197];
 const CONVERTED = SENT.map((value) => ((value - 32) * 5) / 9);
 /** Allows for a 32-bit float. */
@@ -21,7 +21,7 @@ const OTHER_QUANTITY =
 /** A name that ends like this is a temperature whatever comes before, as in `current_temp`. */
 const TEMPERATURE_LAST = /(?:temp(?:eratur[ae]?)?|tmp)_?[cf]?[\d._]*$/i;
 
-/** Whether a number, as it was sent, may be a marker. */
+/** Whether a number, as it was sent, may be the marker of an unplugged probe, such as -127. */
 export function isMarkerNumber(value: number): boolean {
   return value <= MARKER_MAX && isAmong(value, SENT);
 }
@@ -41,7 +41,7 @@ export function isProbeMarker(name: string, value: unknown, unit?: string, isCon
   const zeroCel = unit === undefined ? undefined : convertUnit('temperature', 0, unit);
   const isNamed = metric ? metric.unit === 'Cel' : isTemperatureName(name);
   if (unit === undefined ? !isNamed : zeroCel === undefined) return false;
-  // In stated °C, -196.6 is liquid nitrogen.
+  // If the unit is stated as °C, only -127 is a marker: -196.6 °C is a real temperature, that of liquid nitrogen.
   return isAmong(value, zeroCel === 0 ? SENT.slice(0, 1) : isConverted ? CONVERTED : SENT);
 }
 
