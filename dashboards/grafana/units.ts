@@ -10,7 +10,7 @@ export function formatOf({ symbol, decimals }: Metric): { unit: string; decimals
 export function metricOverrides(): FieldConfigSource['overrides'] {
   const groups = new Map<string, string[]>();
   for (const [name, metric] of Object.entries(METRICS)) {
-    // A device that states no unit may send its battery in volts.
+    // `battery` gets no unit, since a device that states none may send volts instead of a percentage.
     if (name === 'battery') continue;
     const format = JSON.stringify(formatOf(metric));
     groups.set(format, [...(groups.get(format) ?? []), name]);

@@ -8,7 +8,7 @@ const READY_TIMEOUT_MS = 2_000;
 export interface Running {
   /** Resolves once the first data has arrived. Never rejects. */
   ready: Promise<unknown>;
-  /** How much longer to wait for it, asked when the usual wait is over. */
+  /** How much longer to wait for `ready`. Called when the usual wait is over. */
   extraMs?(): number;
   stop(): void;
 }

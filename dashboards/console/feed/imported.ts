@@ -5,7 +5,7 @@ import type { StoreReader } from './store.ts';
 const POLL_MS = 10_000;
 /** Devices are looked up again after this many polls, to pick up later imports. */
 const POLLS_PER_REFRESH = 30;
-/** A poll lists every device in the store, so a larger fleet skips some. */
+/** A poll lists every device in the store, so a fleet with more devices than this is polled less often. */
 const DEVICES_PER_POLL = 10_000;
 
 /** Lists the devices that have only imported history, from when `after` resolves until the timer is cancelled. */

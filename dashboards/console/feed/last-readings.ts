@@ -30,7 +30,7 @@ export function followLastReadings(options: LastReadingsOptions): Timer & { read
   let pauseMs = PAUSE_MS_MIN;
   let { renamed } = options.devices;
   const attempt = async (): Promise<void> => {
-    // A device has no values under its new name yet.
+    // Polls at once after a rename, since the device has no values under its new name yet.
     if (renamed !== options.devices.renamed) [renamed, dueMs, pauseMs] = [options.devices.renamed, 0, PAUSE_MS_MIN];
     if (clock.monotonicMs() < dueMs || !(await restore(options).catch(() => false))) return;
     dueMs = clock.monotonicMs() + Math.max(pauseMs, options.devices.size * PAUSE_MS_PER_DEVICE);

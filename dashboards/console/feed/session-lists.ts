@@ -21,7 +21,7 @@ const fileSchema = z.object({
 
 interface Copy {
   sessions: SessionEntry[];
-  /** Whether the KV store lacks some of it. */
+  /** Whether this copy has changes that the KV store lacks. */
   isPending: boolean;
   triedMs: number;
   hasFailed?: boolean;

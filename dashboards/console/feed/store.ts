@@ -60,7 +60,7 @@ export class StoreReader {
     const reader = createReader(this.#stores[this.#current]!.target, { clock });
     try {
       const range = { ...wanted, measurement: MEASUREMENTS.reading };
-      // A mean also reads before its range.
+      // A time-weighted mean also reads before its range, so each read is clipped to `earliestMs`.
       const read: typeof reader.buckets = async (part, ...rest) => {
         const fromMs = Math.max(part.fromMs, earliestMs ?? part.fromMs);
         return fromMs > part.toMs ? [] : reader.buckets({ ...part, fromMs }, ...rest);

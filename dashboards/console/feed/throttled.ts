@@ -2,7 +2,7 @@ import { type Clock, waitAtMost } from '../../../core/time/index.ts';
 
 /** Requests without a login cause at most one read of the gateways in this time. */
 const REFRESH_MS = 1_000;
-/** While reads keep ending, a slow one does not hold up requests. After a pause, requests wait for it. */
+/** Requests wait at most `waitMs` for a slow read. If no read has ended within `pauseMs`, they wait until it ends. */
 const SLOW_READ = { waitMs: 1_000, pauseMs: 15_000 };
 
 /** Shares one `load` among its callers, and ignores its failure. */

@@ -67,7 +67,7 @@ export class Tiles {
     return periodsOf('1d', this.#timeZone).at(nowMs);
   }
 
-  /** One export serves all tiles. Each takes only the counters of its row, which has no hidden metric. */
+  /** Adds consumption to all tiles from one export. Each tile takes only the counters in its row, which already omits hidden metrics. */
   async #addAmounts(tiles: TileData[], { fromMs, toMs }: TimeRange): Promise<void> {
     const wanted = tiles.flatMap((tile) =>
       mainCountersOf(tile.row).map((metric) => ({ tile, device: tile.row.id, metric })),

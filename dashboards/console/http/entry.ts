@@ -64,7 +64,7 @@ export function checkEntry(app: FastifyInstance, names: readonly string[], setti
       request.entry = entryOf(request, names, settings);
       return;
     }
-    // The request was routed by outdated settings.
+    // The request was routed with outdated proxy settings, so it is routed again.
     reply.hijack();
     app.routing(Object.assign(request.raw, { url: request.originalUrl }), reply.raw);
   });

@@ -28,7 +28,7 @@ export function forwardRoutes(gateways: Pick<GatewayClient, 'send'>): FastifyPlu
     const route: RouteOptions = {
       method: ['GET', 'POST', 'DELETE'],
       url: `${PREFIX}/*`,
-      // The gateway applies the operation's own rule.
+      // The console checks no scope here, since the gateway applies the operation's own scope rule.
       ...SCOPE.open,
       bodyLimit: BODY_BYTES_MAX,
       async handler(request, reply) {

@@ -1,6 +1,6 @@
 import { escapeHtml } from '../../../core/bytes/index.ts';
 
-/** Adds the public URL's path to a page's URLs, and names both for web/base.ts. */
+/** Adds the public URL's path to a page's URLs, and writes that path and the public URL into the page for web/base.ts. */
 export function rebaseHtml(html: string, base: string, publicUrl: string): string {
   return html
     .replace(/ (href|src|action)="(?=\/)/g, (attribute) => attribute + escapeHtml(base))

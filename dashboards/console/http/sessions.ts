@@ -64,7 +64,7 @@ export class Sessions {
     return [false, true].map((isSecure) => this.#setCookie('', 0, isSecure));
   }
 
-  /** Returns false if the other nodes learn of it only later, when there is a quorum. */
+  /** Ends the sessions. Returns false if the other nodes will learn of that only later, when there is a quorum. */
   async end(username: string, entries: SessionEntry[]): Promise<boolean> {
     const ended = entries.map((entry) => ({ ...entry, isEnded: true }));
     await this.lists.change(username, ended);
@@ -136,7 +136,7 @@ export class Sessions {
   }
 }
 
-/** Such as "Firefox on Android". Browsers also name those they descend from, so the order matters. */
+/** Such as "Firefox on Android". A user agent also names other browsers (Edge's has "Chrome"), so the order of the checks matters. */
 function browserOf(userAgent: string): string {
   const text = userAgent.replace('Edg', 'Edge').replace('CriOS', 'Chrome').replace('FxiOS', 'Firefox');
   const first = (...names: string[]) => names.find((name) => text.includes(name));

@@ -21,7 +21,7 @@ export interface SeriesData extends Pick<DeviceRow, 'name' | 'state'> {
 export type PinView = Board['pins'][number] & {
   tile?: TileData | undefined;
   series?: SeriesData;
-  /** For a connected site's tile, in place of the board's. */
+  /** Set for a connected site's tile, which shows these alerts instead of the board's. */
   alerts?: BoardView['alerts'];
   /** Why its connected site cannot be shown. */
   fault?: string;
@@ -29,7 +29,7 @@ export type PinView = Board['pins'][number] & {
 
 export interface BoardView {
   name: string;
-  /** The site of the pins that name none. */
+  /** The default site, for pins that do not name one. */
   site: string;
   units?: Board['units'];
   atMs: number;

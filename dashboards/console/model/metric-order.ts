@@ -99,7 +99,7 @@ function rankOf(metric: string, kind: MetricKind): number {
   return kind === 'text' && RANKS[rank] === undefined ? DETAIL_RANK : rank;
 }
 
-/** The roles that follow from stated kinds: whatever has a consumption is charted as a counter. A diagnostic measurement stays one. */
+/** The chart roles that follow from stated kinds. A metric with consumption is a counter; a diagnostic measurement stays diagnostic. */
 export function chartRolesOf(
   kinds: Record<string, NumberKind | undefined> = {},
   roles: Readonly<Record<string, string>> = {},

@@ -19,7 +19,7 @@ export function useResource<Data>(
   const [reloads, setReloads] = useState(0);
   const latest = useRef(load);
   latest.current = load;
-  // Before the paint, so that the server works while the browser lays out the page.
+  // Starts the request before the paint, so that the server works while the browser lays out the page.
   useLayoutEffect(() => {
     if (key === undefined) return;
     const aborter = new AbortController();

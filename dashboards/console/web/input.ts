@@ -9,7 +9,7 @@ export class FieldError extends Error {
   }
 }
 
-/** A lone capital M could be a month. */
+/** A lone capital M is not accepted for minutes, since it could mean months. */
 const UNITS_MS: [RegExp, number][] = [
   [/^(ms|milliseconds?)$/i, 1],
   [/^(s|secs?|seconds?)$/i, 1_000],

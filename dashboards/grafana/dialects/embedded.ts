@@ -14,7 +14,7 @@ function lines(call: string, selection: Selection, kind?: 'number' | 'state'): q
   const { by, name = PICKED } = selection;
   const select = { ...picked(selection), calls: [call] };
   if (kind) select.filters.push(['kind', '=', kind]);
-  // `sensor` is unique only within a quantity, and a metric's name may stand for several.
+  // The `sensor` tag is unique only within a quantity, and one metric name may stand for several quantities.
   const tags = by ? ['sensor', 'device'] : ['title'];
   // Grafana picks a state's words by the metric that ends its name.
   if (kind === 'state') return { ...select, by: tags, alias: by ? `$tag_sensor: ${PICKED}` : PICKED };
@@ -98,6 +98,6 @@ export const embedded: Dialect = {
     const metric = { ...ql.tagValues(view, 'metric', scope), usual: 'temperature' };
     return [ql.tagValues(view, 'site', []), ...(scope.includes('device') ? devices : []), metric];
   },
-  // An account with a scope may not read alerts. A pattern gives it no markers, whereas the name would give it an error.
+  // An account with a scope may not read alerts. Selecting the measurement by pattern gives it an empty result instead of an error.
   alerts: (state, scope) => ql.alertsFrom(`/^${ALERT_MEASUREMENT}$/`, state, scope),
 };

@@ -6,7 +6,7 @@ type Filter = [tag: string, operator: '=' | '!=' | '=~', value: string];
 /** A statement that Grafana's query builder can show. */
 export interface Select {
   field: string;
-  /** One column for each. Default: the field itself. */
+  /** The functions to apply to the field, one column for each. Default: the field itself. */
   calls?: string[];
   math?: string;
   policy?: string;
@@ -70,7 +70,7 @@ export function textOf(select: Select, clauses: Clauses = {}): string {
   return parts.filter(Boolean).join(' ');
 }
 
-/** Opens in the query builder unless it has `clauses`. It has the text in either case, which `lattice doctor` runs. */
+/** Builds a query that opens in Grafana's query builder, unless it has `clauses`. It always includes the text, for `lattice doctor`. */
 export function target(select: Select, clauses?: Clauses): Target {
   const {
     field,

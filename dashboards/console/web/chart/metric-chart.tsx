@@ -7,7 +7,7 @@ import { Timeline } from './timeline.tsx';
 interface MetricChartProps extends Omit<BandsProps, 'devices' | 'label' | 'latest'> {
   device: string;
   kind: MetricKind;
-  /** The words for true and false. They make a number a state. */
+  /** The words for true and false, such as `open/closed`. With them, a numeric metric is charted as a state. */
   states?: string | undefined;
   label?: string | undefined;
   value?: number | boolean | string | null | undefined;

@@ -19,7 +19,7 @@ export function labelIn(row: DeviceRow | undefined, metric: string): string {
   return row?.labels && Object.hasOwn(row.labels, metric) ? row.labels[metric]! : metricLabel(metric);
 }
 
-/** Also shows a value that is not on offer, and distinguishes equal labels. */
+/** A list to choose from. It also shows a current value that is not among `options`, and distinguishes options with equal labels. */
 export function Picker({ options, ...props }: PickerProps & { options: (readonly [string, string])[] }) {
   const byLabel = Map.groupBy(options, ([, label]) => label);
   const all = options.map(

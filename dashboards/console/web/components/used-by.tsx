@@ -2,7 +2,7 @@ import type { Input } from '../../../../core/gateway-client/index.ts';
 import { USES } from '../../../../core/operations/uses.ts';
 import { useGateway } from '../hooks.ts';
 
-/** For operators. With `remove` or `moveTo`, it warns of what the change would leave with nothing. */
+/** Shows operators what uses a device, metric or contact. With `remove` or `moveTo`, it warns of the uses that the change would break. */
 export function UsedBy(query: Input<typeof USES.find, 'query'>) {
   const { data, error } = useGateway(USES.find, { query });
   if (error) return <p class="hint">Lattice could not check what uses this.</p>;

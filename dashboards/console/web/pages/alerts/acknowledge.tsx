@@ -17,7 +17,7 @@ export function Acknowledge({
 }: Partial<ActiveAlert> & { rule: string }) {
   const { data, reload } = useAlerts();
   const forMs = data?.rules.find(({ name }) => name === rule)?.ackForMs;
-  // Keeps the firing for which the dialog was opened.
+  // Holds the request from when the dialog opened, so that it does not acknowledge a later firing.
   const [body, setBody] = useState<AlertAckRequest>();
   const heading = `Acknowledge ${useRuleLabel()(rule)}`;
   const title = `${heading} on ${label ?? 'all devices'}`;

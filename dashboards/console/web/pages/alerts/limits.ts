@@ -23,7 +23,7 @@ export const shownLimits = (when: string, unitOf: UnitOf): string =>
     unit.show(1) === 1 || symbol ? number + symbol : amountIn(unit, +number),
   );
 
-/** The inverse. Throws if a converted limit lacks its unit, since the manual's examples are metric. */
+/** The inverse of `shownLimits`. Throws if a limit that needs converting lacks its unit, since the manual's examples are metric. */
 export const storedLimits = (text: string, unitOf: UnitOf): string =>
   withLimits(text, unitOf, (unit, number, symbol = '') => {
     const [typed, isConverted] = [numberOf('A limit', number), unit.show(1) !== 1];

@@ -38,7 +38,7 @@ export function wordingOf(subject: string, rows: readonly DeviceRow[]): Wording 
 export const sentenceOf = (when: string, rows: readonly DeviceRow[]): string | undefined =>
   conditionText(when, (subject) => wordingOf(subject, rows));
 
-/** The unit of a condition's hysteresis. That of a formula is not converted. */
+/** The unit of a condition's hysteresis. A formula's hysteresis is not converted. */
 export const marginUnitOf = (when: string, rows: readonly DeviceRow[]) =>
   wordingOf(
     unquoted(COMPARISON.exec(when.split(/ and | or /).find((part) => /[<>]/.test(part)) ?? '')?.[1] ?? ''),

@@ -24,7 +24,7 @@ export function Backups() {
   const progress = (useGateway(BACKUPS.get, maker, REFRESH_MS).data ?? view)?.progress;
   const linked = useUrl().searchParams.has('restore') ? 'restore' : undefined;
   const [dialog, setDialog] = useState<'schedule' | 'sheet' | 'download' | 'restore' | undefined>(linked);
-  // The restored site's login returns to this address.
+  // Removes `restore` from the URL, since the login after a restore returns here and would reopen the dialog.
   useEffect(() => linked && setParams({ restore: undefined }, { replace: true }), []);
   useEffect(() => void (view && rememberNotice(view)), [view]);
   const show = (next?: typeof dialog): void => {

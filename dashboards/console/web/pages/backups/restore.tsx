@@ -63,7 +63,7 @@ export function RestoreDialog({ onClose }: { onClose: () => void }) {
     });
     return setFound(problem && all.length < 2 ? [] : all);
   };
-  // A restore goes on without its page.
+  // A restore continues when the page is closed, so this looks for one in progress.
   useEffect(() => {
     void gateway(RECOVERY.restoreState).then(
       (now) => now.isConfirmed && action.run(() => follow(now)),

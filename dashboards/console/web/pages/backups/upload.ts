@@ -1,7 +1,7 @@
 import { RECOVERY, type Work } from '../../../../../core/operations/recovery.ts';
 import { ApiError, gateway } from '../../api.ts';
 
-/** In Base64, it stays below the 1 MB that nginx accepts by default. */
+/** A part of this size, in Base64, stays below the 1 MB that nginx accepts by default. */
 const PART_BYTES = 720 * 1024;
 const RETRY_MS = 1_000;
 

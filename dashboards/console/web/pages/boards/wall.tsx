@@ -45,7 +45,7 @@ export function Wall() {
     const observer = new ResizeObserver(() => requestAnimationFrame(fitToScreen));
     observer.observe(document.body);
     return () => observer.disconnect();
-    // Content that shrinks leaves the page's size alone, so the text grows again each minute.
+    // Shrinking content does not resize the page, so the text size is also refitted each minute.
   }, [view?.pins.length, Math.floor((view?.atMs ?? 0) / 60_000)]);
   return (
     <main class="wall">

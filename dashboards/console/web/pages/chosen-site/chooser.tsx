@@ -10,7 +10,7 @@ import { atSite, SITE_REFRESH_MS, SiteContext } from '../../site.ts';
 import { unitSystem } from '../../units.ts';
 import { HealthBadge } from './health.tsx';
 
-/** The others are found on the Sites page. */
+/** The most sites that the chooser lists. The rest are on the Sites page. */
 const CHOICES_MAX = 200;
 
 export const SiteDetailContext = createContext<SiteDetail | undefined>(undefined);
