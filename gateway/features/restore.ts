@@ -9,7 +9,7 @@ import { backupsRestore } from './recovery/restore.ts';
 import { releasesRestore } from './updates/restore.ts';
 import { uplinkRestore } from './uplink/restore.ts';
 
-/** Their texts are printed in this order. */
+/** The policies' messages are printed in this order. */
 export const RESTORE_POLICIES: readonly RestorePolicy[] = [
   uplinkRestore,
   hubRestore,

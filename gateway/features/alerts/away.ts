@@ -15,9 +15,9 @@ export function awayChanges(
 ): Operation[] {
   const changes = [...away].flatMap(([device, record]): Operation[] => {
     const [key, seenMs] = [awayKey(device), seen.get(device)];
-    // A device that is being renamed is briefly absent too.
+    // Keeps an absent device's record for a long time, since a device that is being renamed is briefly absent too.
     if (seenMs === undefined) return nowMs - record.sinceMs > REMOVED_MS ? [{ op: 'delete', range: { key } }] : [];
-    // A clock step also moves the last-seen time of a device that is off.
+    // Follows the last-seen time while the device is off, since a clock step moves that time and must not look like a return.
     if (isOff(device)) return record.offMs === seenMs ? [] : [put(key, { ...record, offMs: seenMs })];
     const isBack = record.offMs ? Math.abs(seenMs - record.offMs) > 1_000 : seenMs - record.sinceMs > SWITCH_OFF_MS;
     // A record from the future was made under a wrong clock, and would never end.

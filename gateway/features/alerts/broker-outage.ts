@@ -53,7 +53,7 @@ export class BrokerOutage {
 
   #reaches(rule: Rule, reportedBy: readonly Rule[]): boolean {
     if (rule.contacts?.some((name) => !reportedBy.some(({ contacts }) => contacts?.includes(name)))) return false;
-    // A suppressed alert would never be followed up.
+    // A rule with reminders or escalations is never suppressed, since they would not be sent.
     if (rule.repeatMs !== undefined || rule.escalations?.length) return false;
     try {
       const notified = reportedBy.flatMap(({ secret }) => decryptDestinations(secret, this.#keys));

@@ -8,28 +8,31 @@ import type { Mirror } from './mirror.ts';
 import { presentName } from './moves.ts';
 import type { EventRecord } from './records.ts';
 
-/** Older events may have been trimmed. One that awaits delivery outlives newer ones, so the last gap counts. */
+/**
+ * The time since which the event history is complete. Old events are trimmed, but an undelivered event outlives newer ones, so the history
+ * is complete only after the last gap in the sequence numbers.
+ */
 export function completeSinceMs({ events, head }: Pick<Mirror, 'events' | 'head'>): number {
   const kept = [...events.values()].sort((a, b) => a.sequence - b.sequence);
   const first = kept.findLast(({ sequence }, at) => {
     const expected = (kept[at - 1]?.sequence ?? 0) + 1;
-    // A newer gap is a reminder, which is deleted on delivery.
+    // Ignores a gap among the recent events: it was left by a reminder, which is deleted on delivery.
     return sequence !== expected && expected <= head.sequence - ALERT_HISTORY_MAX;
   });
   return first?.queuedMs ?? 0;
 }
 
-/** `copiedMs` marks an event that was made from an `alert` point, and has its device's name of that time. */
+/** `copiedMs` is set on an event that was rebuilt from an `alert` point. Such an event has the name that its device had at `copiedMs`. */
 export type Archived = Recorded<'event'> & { copiedMs?: number };
 
 export const isRecorded = ({ isReminder, notification: { devices, when, ack } }: EventRecord): boolean =>
   devices.length > 0 && !isAboutSites(when) && (ack !== undefined || !isReminder);
 
-/** The last version of a rule that began by a time, or else its first. */
+/** The last version of a rule that began by `atMs`, or else its first version. */
 export const versionAt = <T extends Recorded<'rule'>>(rules: T[], name: string, atMs: number): T | undefined =>
   rules.findLast((each) => each.name === name && each.fromMs <= atMs) ?? rules.find((each) => each.name === name);
 
-/** The events of a range that may concern a device. Those that name it get its present name, and the others none. */
+/** The events in a range that may concern a device. An event that names the device lists its present name; any other lists no device. */
 export function eventsOf(events: Archived[], names: DeviceNames, query: TimeRange & { device: string }): Archived[] {
   return events.flatMap(({ notification: sent, ...event }) => {
     if (sent.atMs < query.fromMs || sent.atMs >= query.toMs) return [];
@@ -44,7 +47,7 @@ export function eventsOf(events: Archived[], names: DeviceNames, query: TimeRang
   });
 }
 
-/** Words the result of `eventsOf`, in which an event may occur twice. */
+/** Turns the result of `eventsOf`, in which an event may occur twice, into log entries for people. */
 export function deviceLog(rules: Past['rules'], events: Archived[]): LogEntry[] {
   const alike = Map.groupBy(events, ({ notification: sent }) => `${sent.rule} ${sent.state} ${sent.atMs} ${!sent.ack}`);
   const distinct = [...alike.values()].flatMap((all) => {

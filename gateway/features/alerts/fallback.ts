@@ -23,7 +23,7 @@ export interface FallbackOptions {
   group: Coordinator;
   mirror: Mirror;
   disk: { load(): Promise<SavedAlerts | undefined>; save(text: string): Promise<void> };
-  /** The probe then writes, so that a leader finds its full disk before it proposes an alert. */
+  /** If true, the KV store is probed with a write, so that a leader discovers its full disk before it proposes an alert. */
   isDiskUnwritable?: () => boolean;
   /** Called when the mirror or the mode has changed. */
   onChange: () => void;

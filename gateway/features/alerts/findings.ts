@@ -13,7 +13,7 @@ const LISTED_MAX = 20;
 const UNDELIVERED_MS = 60_000;
 const CLOCK = { offsetMsMax: 300_000, recentMs: 600_000 };
 
-/** One for each firing, so that a sensor which died months ago does not hide the next from the site's contact. */
+/** One finding for each "no data" firing, so that a sensor which died months ago does not hide the next failure from the site's contact. */
 export function noDataFindings(mirror: Mirror, names: Naming, nowMs: number, isSilenced = false): Findings {
   const missing = activeAlerts(mirror, nowMs).filter(
     (each) => each.isMissing && each.state === 'firing' && each.isSilenced === isSilenced,
@@ -30,7 +30,7 @@ export function noDataFindings(mirror: Mirror, names: Naming, nowMs: number, isS
   });
 }
 
-/** One for each destination that notifications are waiting for. */
+/** One finding for each destination that has notifications waiting. */
 export function undeliveredFindings(
   { queue, head }: Mirror,
   targets: Pick<Targets, 'labelOf'>,

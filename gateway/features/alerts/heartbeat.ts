@@ -25,7 +25,7 @@ export interface HeartbeatOptions {
   log: Logger;
 }
 
-/** Calls an outside monitor while readings are being stored and watched. Of the gateways that can, the first by name does. */
+/** Calls an outside monitor while readings are being stored and watched. Only the first gateway by name that is able to call does so. */
 export class Heartbeat {
   readonly own: HeartbeatCalls = { calls: 0, failures: 0, paused: 'no reading has been stored yet' };
   readonly #options: HeartbeatOptions;

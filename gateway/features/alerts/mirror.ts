@@ -23,7 +23,7 @@ export interface RuleState {
   ruleId: string;
   when: string;
   alerts: Map<string, Alert>;
-  /** How many of them are pending or firing. */
+  /** How many of the rule's alerts are pending or firing. */
   active: number;
 }
 

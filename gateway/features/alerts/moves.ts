@@ -3,7 +3,7 @@ import { type Alerts, isAboutSites, type Observation, subjectOf } from './core/i
 import type { Mirror } from './mirror.ts';
 import type { EventRecord } from './records.ts';
 
-/** Ignores a move that a wrong clock has dated in the future, since it would apply to every new alert until then. */
+/** Returns the rename or merge unless a wrong clock has dated it in the future, where it would apply to every new alert until then. */
 export const past = (move: Move | undefined, nowMs: number): Move | undefined =>
   move && move.atMs <= nowMs + 1_000 ? move : undefined;
 
@@ -33,7 +33,8 @@ export function movedAlerts(before: Alerts, names: DeviceNames, nowMs: number): 
 
 /** The present name of the device that had a name at a time. */
 export const presentName = (names: DeviceNames, name: string, atMs: number): string =>
-  // The second needs no time, and so also covers a rename under a wrong clock: an original name that nobody else has taken.
+  // The fallback, `nameOf`, resolves an original name that no other device has taken. It needs no time, so it also covers a rename made
+  // under a wrong clock.
   names.moveSince(name, atMs)?.to ?? (names.isRenamed(name) ? undefined : names.nameOf(name)) ?? name;
 
 /** The alert history with the devices' present names. The stored events stay as they were sent. */

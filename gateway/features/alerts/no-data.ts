@@ -39,7 +39,7 @@ import { assumedReporting, type ReportingStore } from './reporting-log.ts';
 
 /** After a start, devices get this long to reconnect. */
 const RECONNECT_MS = 120_000;
-/** A device that has been silent for this share of its limit is nearly due, and the others wait for it to form a group. */
+/** A device that has been silent for this fraction of its limit is nearly due. Devices that are due wait for it, to alert as a group. */
 const NEARLY = 0.75;
 /** A new rule gets this long to find its first device. */
 const UNMATCHED_MS = 3_600_000;
@@ -49,7 +49,10 @@ const RETIRED_MS = 30 * 86_400_000;
 const SLEEP_MS = 600_000;
 /** Readings that keep arriving too old are reported after this long at the latest. */
 const SKIPPED_MS_MAX = 900_000;
-/** Leaves room for the rule's other alerts, and keeps unclaimed devices from crowding out the owner's. */
+/**
+ * Limits a rule's open alerts when "no data" alerts are added. This leaves room for its other alerts, and keeps unclaimed devices from
+ * crowding out the owner's.
+ */
 const OPEN_MAX = { unclaimed: 5_000, claimed: 8_000 };
 
 export interface NoDataOptions {
@@ -65,7 +68,7 @@ export interface NoDataOptions {
 interface Device {
   entry: DeviceEntry;
   reporting: Reporting;
-  /** When it last sent a reading that could be evaluated, and for how long the site has run since. */
+  /** When the device last sent a reading that could be evaluated, and for how long the site has run since. */
   seenMs: number;
   silentMs: number;
   offlineMs: number | undefined;
@@ -78,7 +81,10 @@ interface Silent {
   isClaimed: boolean;
 }
 
-/** `watching`: the rule has a device that belongs to the site. `guests`: it has only others, of which one is fresh. */
+/**
+ * `watching`: the rule has a device that belongs to the site. `guests`: it has only devices that may be passers-by, and at least one of
+ * them still reports.
+ */
 type Coverage = 'watching' | 'guests' | 'none';
 
 /**
@@ -178,7 +184,7 @@ export class NoData {
           }
         }
       }
-      // A rule's only device is no passer-by.
+      // If the rule has only one device, that device is watched even if it looks like a passer-by.
       if (guests.length === 1) getOrCreate(silent, rule.id, () => []).push(...guests);
       const isFresh = guests.some((each) => share(each) < 1);
       if (guests.length === 1) return isFresh ? 'watching' : 'guests';
@@ -204,7 +210,7 @@ export class NoData {
           coverage: coverage.get(rule.id),
           recipients,
         });
-        // A breach is dated so that it cannot undo a recovery that is on its way.
+        // Dates a breach just after the alert's last observation, so that it cannot override a recovery that is still in flight.
         return change
           ? [{ device: key, atMs: change.level === 'breach' ? alert.lastMs + 0.001 : nowMs, ...change }]
           : [];
@@ -229,7 +235,7 @@ export class NoData {
         const keys = required(entry, each.fields).map((field) => missingKey(rule, entry.device, field));
         const key = keys.find((one) => !openKeys.has(one));
         if (key === undefined || reported.has(entry.device) || mirror.away.has(entry.device)) return [];
-        // The watcher's recovery may be ahead of the last-seen time.
+        // Skips an alert that changed recently: the watcher may report a recovery before the device's last-seen time is updated.
         const isBack = Math.abs(nowMs - (alerts.get(key)?.lastMs ?? 0)) < NEARLY * SILENCE_MS.periodic;
         return share(each) < NEARLY || isBack ? [] : { ...each, key };
       });
@@ -250,7 +256,7 @@ export class NoData {
     return { levels, writes: () => awayChanges(mirror.away, site.seenMs, isOff, nowMs) };
   }
 
-  /** What has become of an open alert. */
+  /** Checks an open alert again. Returns its change, or undefined if it stays as it is. */
   #review(
     rule: Rule,
     key: string,
@@ -266,7 +272,7 @@ export class NoData {
     if (key === NO_DEVICE) return scan.coverage === 'watching' ? { level: 'clear' } : undefined;
     const { device: name } = subjectOf(key);
     const away = this.#options.mirror.away.get(name);
-    // A fresh alert may be from the reading with which the device returns.
+    // Keeps a recent alert, since it may come from the first reading of a device that is back in use.
     const isOver = (): boolean => scan.isOff(name) && Math.abs(scan.nowMs - lastMs) > SILENCE_MS.periodic;
     if (away !== undefined && (noData || rule.condition.kind === 'silent' || isOver()))
       return { level: 'gone', detail: 'was put away' };
@@ -291,7 +297,7 @@ export class NoData {
     return skipped === noData.skipped ? undefined : { level: 'breach', noData: { ...noData, skipped } };
   }
 
-  /** Whether a device that the rule names has none of its values, wherever it is. */
+  /** Whether a device that the rule names has none of the metrics that the rule reads, regardless of its location. */
   #isAbsent(rule: Rule, name: string): boolean {
     const entry = this.#options.directory.entryOf(name);
     return entry === undefined || this.#read(rule, entry, rule.selector.locations[0]).length === 0;
@@ -344,7 +350,7 @@ const isNamed = (rule: Rule, device: string): boolean =>
 
 const isPattern = (name: string): boolean => name.includes('*');
 
-/** A rule for whatever may come, so that it is no fault if nothing has. */
+/** Whether this is a general `battery low` or `silent` rule, for which matching no device yet is not a fault. */
 function isCatchAll({ device, condition }: Rule): boolean {
   return (
     device === '*' &&
@@ -352,7 +358,7 @@ function isCatchAll({ device, condition }: Rule): boolean {
   );
 }
 
-/** The key of a failed probe, so that the watcher ends the alert with the field's next value. */
+/** Uses the same alert key as a failed probe does, so that the watcher ends the alert with the field's next value. */
 function missingKey({ condition }: Rule, device: string, field: string): string {
   return keyOf({ device, metric: condition.kind === 'threshold' ? field : undefined, isMissing: true });
 }

@@ -36,7 +36,7 @@ export interface OverflowOptions {
   bootId: string;
   /** Queues the events and applies the writes in one transaction. */
   commit: (events: NewEvent[], writes: Operation[]) => Promise<void>;
-  /** Whether this gateway should send the notifications that another run of that gateway still owes. */
+  /** Whether this gateway should send the notifications that were left unsent by another process of the given gateway. */
   isGone: (gateway: string) => boolean;
   onBusy: () => void;
   /** Whether a breach has ended without an observation here, as when its device was removed or moved to another gateway. */

@@ -23,7 +23,7 @@ export interface ReportingStore {
   freshness(device: string): Freshness | undefined;
 }
 
-/** Until a rule has watched a device, the live state's interval stands in for that of a climate sensor. */
+/** How a device is assumed to report until a rule has watched it. A climate sensor gets the interval that the live state has measured. */
 export function assumedReporting(store: ReportingStore, entry: DeviceEntry | undefined): Reporting {
   const isSampled = entry && !sendsOnChange(entry.input) && Object.keys(entry.metrics).some((name) => isClimate(name));
   const [staleMs = staleAfterMs(0)] = (isSampled && store.freshness(entry.device)) || [];
@@ -54,7 +54,7 @@ export class ReportingLog {
       const isLater = Number.isNaN(learner.atMs) ? !isPeriodic(learner.learned) : seenMs > learner.atMs + 5_000;
       if (isLater && seenMs < atMs - 1) {
         learner.atMs = seenMs;
-        // Another gateway gets the device's periodic topic.
+        // If another gateway receives the device's periodic topic, this gateway must not overwrite what that one has learned.
         isSecondary = reporting !== undefined && isPeriodic(reporting) && reporting.skippedMs === undefined;
       }
     }

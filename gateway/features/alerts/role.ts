@@ -61,7 +61,7 @@ export class Role {
   isMine({ condition }: Rule, device: string): boolean {
     if (!this.isAlone) return true;
     if (!isAboutDevices(condition) || condition.kind === 'silent') return this.isActing;
-    // It gets no readings, so it would notify from outdated state whenever a peer lags.
+    // A gateway that has handed its shards over gets no readings, so it would notify from outdated state whenever a peer lags.
     if (this.#hasHandedOver()) return false;
     const shard = shardOf(this.#options.site, this.#options.names.ownName(subjectOf(device).device));
     return !this.peers().some(({ currentShards }) => currentShards.includes(shard));

@@ -95,7 +95,7 @@ export class UnconfirmedNotice {
     const reaching = rules.filter((rule) => rule.destinations.length + contactsOf(rule).length > 0);
     if ((reaching.length > 0 ? reaching : rules).some(({ condition }) => condition.kind === 'automation fault'))
       return [];
-    // A silence was meant for its rule's condition, so it only counts while another rule reaches somebody.
+    // A silence was meant for its rule's condition, not this notice. So silenced rules are skipped only if another rule reaches somebody.
     const isAudible = ({ silences }: Rule): boolean => !isSilenced({ silences }, 'site', clock.wallMs());
     this.#open.rules = reaching.some(isAudible) ? rules.filter(isAudible) : rules;
     return this.#events('firing', reason);

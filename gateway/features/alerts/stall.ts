@@ -5,7 +5,7 @@ import type { InboxWriter } from './inbox-writer.ts';
 
 /** A loop that has not succeeded for this long is stuck. */
 const STUCK_MS = 30_000;
-/** More than a failover takes. Checks are counted, rather than time, so that a suspended machine does not wake up with a fault. */
+/** This many failed checks outlast a failover. Checks are counted, not timed, so that a suspended machine does not wake up with a fault. */
 const FAILED_CHECKS = 45;
 
 /** Notices when the site does not evaluate its rules, in which case it cannot report "no data" either. */

@@ -96,7 +96,7 @@ export function activeAlerts(mirror: Mirror, nowMs: number): ActiveAlert[] {
   return active.sort((a, b) => a.state.localeCompare(b.state) || b.sinceMs - a.sinceMs);
 }
 
-/** An active alert in the owner's words, with its present value, or the one that set it off if `atMs` is its start. */
+/** An active alert in the owner's words. It gives the present value, or the value that fired the alert if `atMs` is the alert's start. */
 export function activeText(
   active: ActiveAlert,
   mirror: Mirror,

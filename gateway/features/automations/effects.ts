@@ -150,7 +150,7 @@ export class MeshEffects implements Effects {
     });
   }
 
-  /** The connected ones, the preferred one first. */
+  /** The connected clients, with the preferred broker's first. */
   #clients(): MqttClient[] {
     return this.#options.connector.urls
       .flatMap((url) => this.#links.get(url)?.client ?? [])
@@ -184,7 +184,7 @@ export class MeshEffects implements Effects {
     const clients = this.#clients();
     for (const each of clients) each.on('message', hear);
     try {
-      // The broker handles the call after the subscription.
+      // There is no need to await the subscription, since the broker handles it before the call.
       client.subscribe(replyTopic, () => {});
       await this.#publish({ topic: meshTopic(site, device, 'cmd'), payload });
       await waitAtMost(clock, EXPIRY_S * 1_000, replied.promise);

@@ -128,14 +128,14 @@ export class Engine {
 
   /** Whether this gateway has rules that may have been changed or removed without its knowledge. */
   get isUnconfirmed(): boolean {
-    // Rules change only through a gateway, so the only one cannot have missed a change.
+    // Rules change only through a gateway, so a site's only gateway cannot have missed a change.
     if (this.#confirmedMs !== undefined && this.#peers().length === 0) return false;
     const { alone, connected } = START_WAIT_MS;
     const start = this.election.isActing || !this.#peers().some(({ isUp }) => isUp) ? alone : connected;
     return this.nowMs() >= (this.#confirmedMs === undefined ? this.#startedMs + start : this.#confirmedMs + REPORT_MS);
   }
 
-  /** Why no automation can follow its condition, if so. */
+  /** Why no automation can follow its condition at present; undefined if they can. */
   get obstacle(): string | undefined {
     const isUnattended = this.nowMs() - Math.max(this.#attendedMs, this.election.wokenMs) >= REPORT_MS;
     if (isUnattended) return 'no gateway can send commands';
@@ -322,7 +322,7 @@ export class Engine {
     }
   }
 
-  /** Without its rules, a gateway can carry out manual commands, but would take a peer's rule for a removed one. */
+  /** Until it has loaded the rules, a gateway can carry out manual commands, but would treat a rule that a peer runs as removed. */
   #hasRules(): boolean {
     if (this.#confirmedMs !== undefined) return true;
     if (!this.isLoaded) return [...this.table.outputs.values()].every(({ rule }) => rule === undefined);

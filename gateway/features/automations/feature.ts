@@ -24,7 +24,7 @@ async function start(site: Site): Promise<Running> {
     const message = { topic, payload, account: '', receivedMs: Math.round(clock.wallMs()), isTrial: true };
     try {
       for (const { device, reading } of decodeMessage(message, { ...decoding, inputs: site.inputs.decode })) {
-        // The message's source is unknown here.
+        // Skips a device name that several sources, such as bridges, use, since this message's source is unknown.
         if (site.claims.of(deviceKey(config.site, device)).length > 1) continue;
         for (const { target } of engine.table.outputs.values()) {
           const value = reading && target?.ownName === device ? valuesOf(reading)[target.output] : undefined;

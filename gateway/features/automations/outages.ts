@@ -9,7 +9,7 @@ const REFUSALS = { gapMs: 5_000, max: 100 };
  * unknown from the start of such a period until the device is heard again. Times are mesh time.
  */
 export class Outages {
-  /** Saved and sent to the other gateways, since a refused will is never published. */
+  /** The periods in which messages were refused. They are saved and sent to the other gateways, since a refused will is never published. */
   refusals: Span[] = [];
   /** By broker. A broker that returns publishes the wills of its clients. */
   readonly #downSinceMs = new Map<string, number>();
@@ -19,7 +19,7 @@ export class Outages {
     else if (!this.#downSinceMs.has(url)) this.#downSinceMs.set(url, atMs);
   }
 
-  /** Call first. A backup does not show what has happened since it was made. */
+  /** Treats all time before a restore as an outage, since a backup lacks what happened after it. Call it before the other methods. */
   noteRestore(atMs: number): void {
     this.refusals = [[0, atMs]];
   }

@@ -44,12 +44,15 @@ export function automationRoutes(
   );
   route(AUTOMATIONS.switch, async ({ params, body, user, sees }) => {
     const view = await service(params.site).switch(params.device, body, user);
-    // This problem is about the command alone.
+    // A user with a scope may see this `problem`, since it is about the command and names no other device.
     return sees ? { ...withoutOtherDevices(view), problem: view.problem } : view;
   });
 }
 
-/** A reason may name an automation's inputs, as METRIC@DEVICE, and a problem also the devices of its actions. */
+/**
+ * Hides other devices' names from a user with a scope. `reason` may name an automation's inputs, as METRIC@DEVICE, and `problem` also the
+ * devices of its actions.
+ */
 function withoutOtherDevices({ reason, problem, ...view }: SwitchView): SwitchView {
   return {
     ...view,

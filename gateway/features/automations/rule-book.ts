@@ -20,7 +20,7 @@ export interface RuleBookOptions extends AuditLogOptions {
 /** The automations in the KV store. Each change commits in one transaction with its audit entry. */
 export class RuleBook {
   readonly collection: Collection<Rule>;
-  /** Lets a rule take over the successor of its switch. */
+  /** Lets a rule move to the device that replaces its switch. */
   switches: Switches | undefined;
   readonly #options: RuleBookOptions;
   #revision = -1;
@@ -60,7 +60,7 @@ export class RuleBook {
   async rules(signal?: AbortSignal): Promise<Rule[]> {
     const before = this.#revision;
     const { records, damaged, revision } = await this.collection.read(signal && { signal });
-    // The engine would take a damaged rule for a removed one. This way it keeps its saved rules, and reports them.
+    // Fails the whole read, since the engine would treat a damaged rule as removed. It then keeps its saved rules, and reports them.
     if (damaged.length > 0) refuse(`The automation ${damaged[0]} cannot be read.`);
     const rules = [...records.values()];
     // Skips a read that a concurrent one has overtaken. Any other lower revision comes from a restored engine.

@@ -47,7 +47,7 @@ export function holdSafeStates(
       async run(action, { rule, isEntered }) {
         if (action.kind !== 'publish') return;
         const message = { topic: action.topic, payload: action.payload };
-        // Without a rule, it is part of a switch's command.
+        // A message without a rule is part of a switch's command.
         if (rule === undefined) return send(JSON.stringify(message), message);
         const [before, once] = [actions.get(rule.name), { ...message, isOnce: true }];
         actions.set(rule.name, {

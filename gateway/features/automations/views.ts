@@ -50,7 +50,9 @@ export function switchView(engine: Engine, target: Target): SwitchView {
   return { ...stateView(engine, key, target), switch: switchName(target), automation, automationLabel };
 }
 
-/** A device's rename keeps the id, but an edit that began before it would restore the old name. */
+/**
+ * Detects conflicting edits. It also changes with a rename, which keeps the rule's id, so that a stale edit cannot restore the old name.
+ */
 export const revisionOf = ({ id, formerNames = [], locations }: Rule): string =>
   `${id}.${formerNames.length}${locations.length > 0 ? `.${fnv1a(locations.join())}` : ''}`;
 

@@ -133,7 +133,7 @@ export class Boards {
     const moved = (pins: Pin[]): Pin[] =>
       pins.reduce((result: Pin[], pin) => {
         if (!follows(pin)) return indexOf(result, pin.item) < 0 ? withPin(result, pin) : result;
-        // A site may describe the new name only later.
+        // Changes only the name in a connected site's pin, since the site may describe the renamed device only later.
         if (site) return withPin(result, { ...pin, item: { ...pin.item, device: to } });
         return withPin(result, { ...this.#pinOf({ ...pin.item, device: to }), isSimulated: pin.isSimulated });
       }, []);

@@ -20,7 +20,7 @@ const RETRY_MS = 2_000;
 const FAILURES_MAX = 5;
 const LISTED_MAX = 5;
 
-/** Reports the device names that two sources use, and sends the brokers the separate names. */
+/** Reports device names that two sources, such as two bridges, both use, and sends the brokers the names that tell those devices apart. */
 export const bridgedNames: Feature = { name: 'bridged-names', start };
 
 function start(own: Site): Running {
@@ -61,7 +61,8 @@ function start(own: Site): Running {
   });
   const retry: OnDemandTimer = new OnDemandTimer(clock, RETRY_MS, () => send.arm());
 
-  // Until the brokers know a separate name, live views take its messages for the holder's, so they get the holder's values again.
+  // Until the brokers learn the second device's separate name, live views show its values under the device that holds the shared name. So
+  // the holder's own values are published again.
   const overwritten = new Map<string, { site: string; device: string }>();
   const restore = new OnDemandTimer(clock, SETTLE_MS, () => {
     for (const { site, device } of overwritten.values()) {

@@ -13,7 +13,7 @@ const FIELDS: [field: RegExp, names: RegExp][] = [
 const NAMES_MAX = 200;
 const STORED = /\/(data|device-metrics|metrics|rename|merge)\b/;
 const OWN = /^POST \/(devices\/:site\/:device(\/polling.*)?|inputs\/add)$/;
-/** These routes take logins or probes. The two lookups have their warnings in the body. */
+/** Routes that get no warning header: their names are logins or probes, or, for `/name` and `/uses`, the warning is in the body. */
 const SILENT = /\/v1\/(admin|store|coordination)|\/(name|uses)$/;
 
 /** The names and patterns in a part of a request, as `DEVICE` or `SITE/DEVICE`. */
@@ -38,7 +38,7 @@ export function warnOfNames(app: FastifyInstance, warningOf: (names: string[], u
     const warning = warningOf(names, OWN.test(op.name) ? 'own' : STORED.test(op.name) ? 'stored' : 'live');
     if (warning !== '') reply.header(WARNING_HEADER, warning);
   });
-  // Some alerts are about nodes or automations, which only the response shows.
+  // Drops the warning if the response shows that the name was valid: alerts can also be about nodes or automations.
   app.addHook('preSerialization', (request, reply, payload, done) => {
     const { when, length } = Object(reply.hasHeader(WARNING_HEADER) && request.url.startsWith('/alerts/') && payload);
     if (length > 0 || (when && !isAboutDevices(parseCondition(when)))) reply.removeHeader(WARNING_HEADER);

@@ -7,7 +7,7 @@ const SAMPLES_MAX = 3 * WEEK_DAYS + 1;
 const sampleSchema = z.object({ atMs: z.number(), usedBytes: z.number(), storeBytes: z.number() });
 type Sample = z.infer<typeof sampleSchema>;
 
-/** A disk's use, once a day. The retention ends the growth of `storeBytes` by `levelsAtMs`. */
+/** A disk's usage, sampled once a day. By `levelsAtMs`, the retention stops `storeBytes` from growing. */
 export const diskHistorySchema = z.object({ samples: z.array(sampleSchema), levelsAtMs: z.number().optional() });
 export type DiskHistory = z.infer<typeof diskHistorySchema>;
 

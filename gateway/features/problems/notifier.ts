@@ -16,17 +16,17 @@ import type { Survey, Surveyed } from './survey.ts';
 import { type Sighting, type Told, Tracker, toldSchema } from './tracker.ts';
 import { sightingOf } from './wording.ts';
 
-/** Whom the other keys were told to. It also stands in for the setting while that cannot be loaded. */
+/** Holds the contact that was notified of the problems under TOLD_PREFIX. It also stands in for the setting while that cannot be loaded. */
 const CONTACT_KEY = `${PROBLEMS_PREFIX}contact`;
 const TOLD_PREFIX = `${PROBLEMS_PREFIX}told/`;
-/** Problems that go without saying while their usual cause is reported. */
+/** Maps a problem's code to the codes of its usual causes. The problem is not reported while such a cause is. */
 const CAUSES: Record<string, RegExp> = {
   SINGLE_COPY: /^NODE_DOWN$/,
   STORE_DOWN: /^DISK_(?:FULL|FAILED)$/,
   JOB_FAILING: /^(?:NODE_DOWN|STORE_DOWN|DISK_FULL|DISK_FAILED)$/,
 };
 const FULL_IN_DAYS = { warn: 28, clear: 56 };
-/** Within the limit of every notification service. */
+/** A message of this length is within the limit of every notification service. */
 const LENGTH_MAX = 1_000;
 const RETURNED = 'This has happened again, so you will hear of its end once it stays away.';
 
@@ -71,11 +71,11 @@ export class Notifier {
     const surveyed = await this.#survey.run(engine.peers().map(({ gateway }) => gateway));
     const [told, nowMs] = [this.#told(), Math.floor(clock.wallMs())];
     const seen = this.#sightings(surveyed, told, contact);
-    // A silenced problem is neither news nor over.
+    // A silenced problem is reported neither as new nor as solved.
     for (const { code, rule, reason } of noDataFindings(engine.mirror, engine.directory, nowMs, true))
       seen.push({ key: `${code}/${rule}`, text: reason, cover: 'pending' });
     const { begun, ended, writes } = this.#tracker.step({ seen, told, unheard: surveyed.unheard, nowMs });
-    // While the contact is unreachable, news waits here, where it stays current and cannot pile up.
+    // While the contact is unreachable, no further message is queued, so that outdated messages cannot pile up.
     const isBehind = [...engine.mirror.queue.values()].some(
       ({ notification, targets }) => notification.when === SITE_PROBLEM && targets.includes(`contact/${contact}`),
     );
@@ -148,7 +148,7 @@ function summaryOf(problems: Told[], state: 'firing' | 'resolved'): string {
       : returns > 0
         ? `${text} ${RETURNED}`
         : text;
-  // One of each kind comes first, in case the message is cut.
+  // Lists one problem of each code first, in case the message is truncated.
   const kinds = [...Map.groupBy(problems, ({ key }) => key.split('/')[0]).values()];
   const lines = [...new Set([...kinds.flatMap((kind) => kind.slice(0, 1)), ...problems].map(lineOf))];
   const shown = lines.filter((_, at) => lines.slice(0, at + 1).join().length <= LENGTH_MAX);

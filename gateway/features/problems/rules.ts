@@ -12,7 +12,7 @@ const RULE_KINDS: Record<string, string> = {
   READINGS_LOST: 'readings dropped',
   AUTOMATION_FAULT: 'automation fault',
 };
-/** A full disk is news to somebody who heard of 80% longer ago than this. */
+/** A disk alert, such as at 80%, replaces the notice of a full disk only if the alert began within this time. */
 const DISK_RECENT_MS = 3_600_000;
 
 /** Returns a function that says whether an alert rule tells the contact of a problem. */
@@ -26,7 +26,7 @@ export function ruleCoverage(
   return ({ code, rule: name, automation, part }) => {
     if (code === 'ALERT_NO_DATA') return rules.some((rule) => rule.name === name) ? 'told' : undefined;
     if (code === 'ALERT_UNDELIVERED') {
-      // While the contact itself is unreachable, this message would only arrive with the alert.
+      // Holds the notice back if the contact itself is unreachable, since it would only arrive together with the undelivered alert.
       const isBehind = [...mirror.queue.values()].some(({ notification, targets }) => {
         const rule = mirror.rules.get(notification.rule);
         return rule && contacts.targetsTo(contact, rule).some((target) => targets.includes(target));
@@ -34,7 +34,7 @@ export function ruleCoverage(
       return isBehind ? 'pending' : undefined;
     }
     if (code === 'AUTOMATION_UNCONFIRMED') {
-      // Without an `automation fault` rule, it goes to the destinations of all rules.
+      // Without an `automation fault` rule, the notice of unconfirmed automations goes to the destinations of all rules.
       const own = all.filter(({ condition }) => condition.kind === 'automation fault');
       return rules.some((rule) => own.length === 0 || own.includes(rule)) ? 'told' : undefined;
     }

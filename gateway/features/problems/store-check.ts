@@ -38,7 +38,7 @@ export class StoreCheck {
       .finally(() => reader.close());
   }
 
-  /** A store that is down reports no damage, which must not count as its end. */
+  /** The damage that the stores report. A store that is down reports none, which must not count as a repair. */
   async damage(isAnyDown: boolean): Promise<string[]> {
     const found = (await this.#each((http) => readStoreDamage(http))).flat();
     if (found.length > 0 || !isAnyDown) this.#damage = found;
@@ -61,7 +61,7 @@ export class StoreCheck {
     const { username, password } = loadEndpoints(config.admin.meshDir);
     const path = `/store/size?db=${encodeURIComponent(config.store.database)}`;
     const sizes = await this.#each((http) => http.send({ method: 'GET', path }), { username, password });
-    // Counts every copy, since a new store has yet to receive its own.
+    // Multiplies by the number of copies, so that a new store which has yet to receive its copies does not look like a loss.
     const storePoints =
       sizes.reduce((sum, { body }) => sum + JSON.parse(body).rows, 0) * (config.store.group?.copies ?? 1);
     const [, numbered = 0, points = 0] = (await store.query(COUNT_DELETED))[0]?.values[0]?.map(Number) ?? [];

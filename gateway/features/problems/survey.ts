@@ -30,7 +30,7 @@ export interface Surveyed {
   unheard: string[];
 }
 
-/** Collects what `lattice status` does, over the gateways' own connections, which need no broker, store, disk or quorum. */
+/** Collects the same facts as `lattice status`, over the gateways' own connections, which need no broker, store, disk or quorum. */
 export class Survey {
   readonly #site: Site;
   readonly #disk: DiskWatch;

@@ -8,17 +8,23 @@ import { HOUR_MS } from '../../../core/time/units.ts';
  */
 
 export const CHECK_MS = 30_000;
-/** A reboot may take `whileDown`. The effects of one cause that are `slack` apart share a message. */
+/**
+ * Numbers of checks. A problem is reported after `due`, or `whileDown` to allow for a reboot, and ends after `over`. Problems that become
+ * due within `slack` of each other share a message, since they probably have one cause.
+ */
 const CHECKS = { due: 5, whileDown: 11, over: 5, slack: 2 };
-/** An absence cancels only a part of a sighting, so that an intermittent problem becomes due. Restarts do not add up like that. */
+/**
+ * A check without the problem cancels only this fraction of a check with it, so that an intermittent problem is reported eventually.
+ * Restarts do not accumulate in this way.
+ */
 const ABSENCE_WEIGHT = 0.25;
-/** The further wait for the end, by the number of returns. The last outlasts the pauses of a nightly problem. */
+/** The extra wait before a problem counts as over, by how often it has returned. The longest outlasts the pauses of a nightly problem. */
 const QUIET_MS = [0, HOUR_MS, 26 * HOUR_MS];
 const REMEMBER_MS = 48 * HOUR_MS;
 /** Problems of one code beyond this are tracked as one. */
 const PER_CODE_MAX = 20;
 const WRITES_MAX = 100;
-/** Several gateways report a problem of the whole site, each with its own amounts. Other numbers may be parts of names. */
+/** Matches amounts such as `5 min` or `80%`, in which several gateways' reports of one problem differ. Other numbers may be in names. */
 const AMOUNT = /\d[\d.]* ?(?:%|m?s|min|h|d|[KMG]i?B|(?:second|minute|hour|day)s?)(?!\w)/g;
 
 const sightingSchema = z.object({ key: z.string(), text: z.string(), part: z.string().optional() });
@@ -121,8 +127,8 @@ function dueOf<T>(items: T[], checksLeft: (item: T) => number): T[] {
 }
 
 /**
- * Gives each problem a lasting id. Figures and causes in a text change, so it continues the most similar known problem of its key;
- * only a surplus one is new.
+ * Gives each sighting a stable id. Figures and causes in a text change, so a sighting takes the id of the most similar known problem with
+ * its key. Only a sighting that is left over gets a new id.
  */
 function identify(sightings: readonly Sighting[], known: ReadonlyMap<string, Sighting>): Map<string, Sighting> {
   const left = new Set(new Map(sightings.map((each) => [each.key + each.text.replace(AMOUNT, ''), each])).values());

@@ -6,7 +6,7 @@ import type { Problem } from '../../../core/protocol/verdict.ts';
 import type { Sighting } from './tracker.ts';
 
 const LENGTH_MAX = 400;
-/** A node's broker and gateway both report these, each with its own files and system errors. */
+/** One wording per node for the problems that its broker and gateway both report, each with its own files and system errors. */
 const ABOUT_NODE: [code: RegExp, text: (node: string) => string][] = [
   [/^DISK_FULL$/, (node) => `The disk of ${node} is full, so it cannot save readings. Free some space.`],
   [

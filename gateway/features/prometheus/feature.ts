@@ -10,7 +10,7 @@ import type { Feature, Site } from '../../wiring/index.ts';
 
 /** Without a quorum, a scrape does not wait longer for the labels, and uses this node's copy. */
 const LABELS_TIMEOUT_MS = 2_000;
-/** Each holds a whole page in memory. */
+/** Limits concurrent scrapes, since each holds a whole page in memory. */
 const SCRAPES_MAX = 16;
 
 /** The devices' latest values, for Prometheus to scrape. */

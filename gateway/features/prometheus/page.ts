@@ -70,7 +70,10 @@ export async function readingsPage({ devices, nowMs, maxAgeMs, sees }: PageSourc
   return sorted.flatMap(([, { chunks, text }]) => [...chunks, Buffer.from(text)]);
 }
 
-/** A counter by name that only its device declares otherwise keeps its `_total` series beside the gauge, for queries written against 0.3.0. */
+/**
+ * If a metric is named like a counter and only its device declares otherwise, it is exported both as a gauge and as a `_total` series, for
+ * queries written against 0.3.0.
+ */
 function kindsOf({ metrics, roles, kinds, settings }: DeviceEntry, metric: string): Parameters<typeof familyOf>[1][] {
   if (typeof metrics[metric] !== 'number') return [typeof metrics[metric] === 'string' ? 'text' : 'boolean'];
   if (ownValue(roles, metric) === 'counter') return ['counter'];

@@ -3,7 +3,7 @@ import type { Collection } from '../../collections/index.ts';
 import type { Feature, Finding } from '../../wiring/index.ts';
 
 const CHECK_MS = 60_000;
-/** An intact collection is read only at every so many checks. */
+/** A collection that was intact is read again only once in this many checks. */
 const INTACT_EVERY = 60;
 const NAMED_MAX = 10;
 

@@ -37,7 +37,7 @@ function serve(app: FastifyInstance, { config, admin, clock, cluster, deps }: Si
   route(RECOVERY.download, ({ query, user }, _request, reply) => {
     if (allowed?.user !== user || !equalSecrets(query.ticket, allowed.ticket) || clock.monotonicMs() > allowed.untilMs)
       refuse('This download has expired. Start it again.');
-    // One at a time. The later one wins, since a phone may repeat the request from its download manager.
+    // Only one download runs at a time. The later request wins, since a phone may repeat the request from its download manager.
     running?.abort();
     const [closed, work] = [new AbortController(), { progress: {} } as Work];
     [running, download] = [closed, work];

@@ -12,7 +12,7 @@ import { MAILS_KEY, mailsIn, ReportMails } from './index.ts';
 import { reportOf } from './report.ts';
 
 const NAME = 'report-mails';
-/** As for exports, each holds one page of readings. */
+/** Limits concurrent reports, since each holds one page of readings in memory, as an export does. */
 const RUNNING_MAX = 32;
 
 /** A device's record of one month. */
@@ -72,7 +72,7 @@ function start(site: Site): Running {
         // Refuses an e-mail that could never be sent.
         await reportOf(site, subject);
         addressOf(site, contact);
-        // Given limits keep their meaning when the site's units change.
+        // Saves the units too, so that the given limits keep their meaning when the site's units change.
         await all().add(contact, { units: site.settings.current.units ?? 'metric', ...subject }, actorOf(request));
       });
     },

@@ -8,7 +8,9 @@ import type { Records } from '../../history/index.ts';
 import { matches, selects } from '../alerts/core/index.ts';
 import { checksOn } from '../alerts/index.ts';
 
-/** For one device and month. Beyond them the limits count as unknown, since their product is a record's cost. */
+/**
+ * Caps on what is read for one device and month, since a record's cost is their product. Beyond a cap, the alert limits count as unknown.
+ */
 const READ_MAX = { places: 100, versions: 10_000, limits: 100, silences: 1_000 };
 
 type Period = TimeRange & { by?: string | undefined; endedBy?: string | undefined };
@@ -17,7 +19,7 @@ type Metric = TimeRange & { field: string; label: string; unit: DisplayUnit };
 const spanOf = ({ fromMs, toMs }: TimeRange): Span => [fromMs, toMs];
 const spansOf = (periods: TimeRange[]): Span[] => union([], periods.map(spanOf), Number.POSITIVE_INFINITY);
 
-/** The parts of periods that lie in another. Each end keeps the user who caused it. */
+/** Clips the periods to `other`. Each start and end keeps the user who caused it. */
 function during<T extends Period>(periods: T[], other: Period): T[] {
   return periods
     .filter(({ fromMs, toMs }) => Math.max(fromMs, other.fromMs) < Math.min(toMs, other.toMs))
@@ -29,7 +31,10 @@ function during<T extends Period>(periods: T[], other: Period): T[] {
     }));
 }
 
-/** The rules as they applied to one device in a month. A hub has one past for each period of a restored or reinstalled site. */
+/**
+ * The rules as they applied to one device in a month. At a hub, `pasts` has a rule history for each period between a site's restores or
+ * reinstallations.
+ */
 export function rulesOf(pasts: ReturnType<Records['pasts']>, month: TimeRange) {
   const unknown = minus([spanOf(month)], spansOf(pasts));
   const limited = <T>(all: T[], max: number): T[] => {
@@ -57,10 +62,10 @@ export function rulesOf(pasts: ReturnType<Records['pasts']>, month: TimeRange) {
   const versions = limited(all, READ_MAX.versions).sort((a, b) => a.rank - b.rank);
 
   return {
-    /** Where the device was at the end; undefined if that is unknown. */
+    /** The device's location at the end of the month; undefined if that is unknown. */
     place: unknown.some(([fromMs, toMs]) => fromMs < toMs && toMs >= month.toMs) ? undefined : places.at(-1),
 
-    /** Omits the events of unnamed devices if their rule did not cover this one. */
+    /** Omits each event that names no device, unless its rule covered this device. */
     covered: (events: Recorded<'event'>[]) =>
       events.filter(
         ({ notification: { devices, rule, sinceMs, atMs } }) =>

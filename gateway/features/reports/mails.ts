@@ -11,13 +11,13 @@ export const MAILS_KEY = 'lattice/reports/v1/mails';
 const MAILS_MAX = 50;
 /** A month is sent this long after its end, so that buffered readings have arrived. */
 const SETTLE_MS = 6 * 3_600_000;
-/** After this time, a gateway that began to send is taken for dead. */
+/** A gateway's claim to send a month expires after this time, since the gateway has probably died. */
 const CLAIM_MS = 30 * 60_000;
 
 export interface ReportMailsOptions extends CollectionDeps {
   random: Random;
   stopped: AbortSignal;
-  /** `site` names a connected site, whose months may end much later. */
+  /** The time zone of this site, or of the connected site `site`, whose months may end much later. */
   timeZone(site?: string): string;
   /** Sends the record of `nextMonth`. Resolves with a reason if only some recipients were accepted. */
   send(mail: ReportMail): Promise<string | undefined>;
@@ -108,7 +108,7 @@ export class ReportMails {
     );
     const save = () =>
       change(({ nextMonth }) => (nextMonth === mail.nextMonth ? { ...outcome, sendingSinceMs: undefined } : {}));
-    // Outlasts an election, since a month that is not saved as sent is sent again.
+    // Retries through a leader election, since a month that is not saved as sent is sent again.
     await retrying(this.#options, this.#options.stopped, save);
   }
 

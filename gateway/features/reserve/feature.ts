@@ -10,7 +10,10 @@ const FREEING = new Set<unknown>([SETTINGS.preview, SETTINGS.set, EDITS.delete, 
 /** These copy a device's history. They are checked only at the start, since a paused edit would hold up every later deletion. */
 const COPYING = new Set<unknown>([EDITS.rename, EDITS.merge]);
 
-/** Has each store whose disk is full release a part of its reserve before space is freed, and refuses to copy history there. */
+/**
+ * Before an operation that frees space, has each store with a full disk release part of its reserved space. Also refuses renames and merges
+ * on such a disk, since they copy history.
+ */
 export const reserve: Feature = {
   name: 'reserve',
   start: ({ config: { store, buffer } }) => ({

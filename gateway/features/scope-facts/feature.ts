@@ -13,8 +13,9 @@ const RETRY_MS = 1_000;
 const FAILURES_MAX = 5;
 
 /**
- * Copies the facts behind scopes to the brokers and stores, while any user has a scope. Each gateway writes the changes that it
- * sees, since the leader may run an older version. Only the leader corrects the record, so two gateways never take turns.
+ * Copies the locations, formulas and renames that scopes depend on to the brokers and stores, while any user has a scope. Each gateway
+ * writes the changes that it sees, since the leader may run an older version. Only the leader corrects a differing record, so that two
+ * gateways never keep overwriting each other.
  */
 export const scopeFacts: Feature = { name: 'scope-facts', start };
 

@@ -24,11 +24,11 @@ export interface Sensor {
   quantity: string;
   scale: number;
   shift: number;
-  /** The unit of that column, or else of the stored values. */
+  /** The unit of the `quantity` column or, without a column, of the stored values. */
   symbol: string;
-  /** The times at which it had another calibrated scale than now. */
+  /** The periods in which the sensor's calibration had another scale than now. */
   rescaled?: Span[];
-  /** 0 for the device's main row in that table; otherwise identifies a row of its own. */
+  /** The sensor's row in the table of current values: 0 for the device's main row, otherwise the id of a separate row. */
   row: number;
   isState: boolean;
   /** False if it has only history, as after an import. */
@@ -50,7 +50,7 @@ export function sensorsOf(
     const value = own(entry?.metrics, metric) ?? undefined;
     const isState = isHeldState(metric, analog.includes(metric) ? Number.NaN : (value ?? 0), entry);
     const found = isState ? undefined : quantityOf(metric, entry);
-    // Conversions are linear, so two values determine one. A battery in volts has none.
+    // Unit conversions are linear, so converting two values gives the scale and shift. A battery in volts has no conversion.
     const [now, low = 50, high = 100] = [Number(value ?? 50), 50, 100].map((each) => found?.convert(each));
     const door = isState && DOOR.test(metric) ? (metric === 'contact' ? metric : 'door') : '-';
     const shown = found && now !== undefined && SHOWN.test(found.name) ? found.name : undefined;
@@ -73,13 +73,13 @@ export function sensorsOf(
   const byQuantity = Map.groupBy(sensors, ({ quantity }) => quantity);
   return sensors.map((sensor) => {
     const { metric, quantity } = sensor;
-    // A door's name says what "on" means, so it always shows.
+    // A door's metric name says what "on" means, so a door always gets its own row, which shows that name.
     const isMain = quantity !== 'door' && (metric === quantity || byQuantity.get(quantity)?.length === 1);
     return { ...sensor, row: isMain && !own(entry?.settings, metric)?.label ? 0 : fnv1a(metric) };
   });
 }
 
-/** Compares the calibrations of each era with its last. */
+/** Adds `rescaled`: the periods of each era in which the calibration's scale differed from that era's last one. */
 export function withRescaled(sensor: Sensor, eras: Pick<Era, 'fromMs' | 'calibrations'>[]): Sensor {
   const rescaled = eras.flatMap(({ fromMs: startMs, calibrations: all }) =>
     all.flatMap(({ fromMs: toMs }, at): Span[] => {

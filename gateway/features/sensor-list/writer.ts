@@ -14,7 +14,7 @@ import { sensorsOf, withRescaled } from './sensors.ts';
 
 /** `perDevice` slows the checks of a large site. `rewrite` keeps an unchanged list within the store's retention. */
 const INTERVAL_MS = { settle: 2_000, check: 60_000, perDevice: 100, lookup: 3_600_000, rewrite: 6 * 3_600_000 };
-/** Per site, by name. It limits the work at a site that is too large for a chart of all devices anyway. */
+/** Lists at most this many devices per site, in name order. A larger site is too large for a chart of all devices anyway. */
 const DEVICES_MAX = 5_000;
 /** A check is postponed if this many devices join in `settle`, since it would compete with them and be outdated at once. */
 const FLOOD_DEVICES = 1_000;
@@ -32,7 +32,7 @@ export interface SensorListOptions {
   deviceCount?: () => number;
   entryIn: (site: string, device: string) => DeviceEntry | undefined;
   labels: { isLoaded: boolean; labelOf: (device: string) => DeviceLabel | undefined };
-  /** These two are about the own site. */
+  /** `tariff` and `calibrations` cover only this site, not connected sites. */
   tariff?: () => Tariff;
   calibrations?: (device: string, metric: string) => Calibration[];
   source: Pick<Source, 'devices' | 'fields' | 'fieldsOfEach' | 'rows'>;

@@ -10,7 +10,7 @@ export const SESSIONS: Declaration<SessionEntry[]> = {
   prefix: 'lattice/users/v1/sessions/',
   schema: sessionListSchema,
   grantsAccess: true,
-  // A session may have ended since the backup. After a rollback, the consoles still know.
+  // A restore ends all sessions, since any may have ended after the backup. After a rollback, the consoles still know which have ended.
   restored: (all, cause) => (cause === 'rollback' ? all : all.map((session) => ({ ...session, isEnded: true }))),
 };
 

@@ -27,7 +27,7 @@ export const INVITATIONS: Declaration<Invitation> = {
   refs: ({ user }) => scopeRefs(user.scope),
   moved: (old, change) => ({ ...old, user: { ...old.user, scope: movedScope(old.user.scope, change) } }),
   grantsAccess: true,
-  // It may have been used or withdrawn since.
+  // A restore drops invitations, since they may have been used or withdrawn after the backup.
   restored: () => undefined,
 };
 

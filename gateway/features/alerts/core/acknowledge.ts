@@ -1,11 +1,14 @@
 import type { AlertAck } from '../../../../core/protocol/alert-rules.ts';
 import { type Alert, type Alerts, type Transition, transition } from './machine.ts';
 
-/** A rule's further alerts keep only the time, so that 10,000 fit their KV values. The history has the rest. */
+/**
+ * Beyond this many alerts of a rule, an acknowledgement keeps only its time, so that 10,000 alerts fit their KV values. The alert history
+ * has the details.
+ */
 const DETAILED_MAX = 200;
 const EVENTS_MAX = 20;
 
-/** Acknowledges the chosen firing alerts that nobody has; if there are none, takes over the others. */
+/** Acknowledges the chosen firing alerts that are unacknowledged. If there are none, replaces the acknowledgements of the chosen alerts. */
 export function acknowledge(
   before: Alerts,
   isChosen: (key: string, alert: Alert) => boolean,

@@ -12,7 +12,10 @@ const GAPS_OVERDUE = 2.5;
 const OUTAGE_MS = 3_600_000;
 /** Without a known period, a climate metric is overdue after this many regular messages that should have had it, or this long. */
 const UNLEARNED = { messages: 20, absentMs: 86_400_000 };
-/** The least time for which a device must report without a measurement, by whether the measurement's last gaps were equal. */
+/**
+ * How long a device must at least keep reporting without a metric before the metric is overdue. `regular` applies if the metric's last
+ * intervals were equal.
+ */
 const QUIET_MS = { regular: 120_000, unknown: 600_000 };
 /** Equal gaps in a row that make a metric regular. Firmware that sends on change has a few by chance. */
 const EQUAL_GAPS = { needed: 2, afterIrregular: 5 };
@@ -29,7 +32,7 @@ export class Cadence {
   isSampled = false;
   /** The age at which the metric went stale before this process first saw its device; 0 if unknown. */
   savedLimitMs = 0;
-  /** It came with every report of a periodic device before this process first saw that device. */
+  /** Whether the metric came with every report of a periodic device, before this process first saw that device. */
   wasPeriodic = false;
   #equalGaps = 0;
   #quietMs = 0;

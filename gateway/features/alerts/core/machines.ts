@@ -7,7 +7,7 @@ type Reading = Pick<Observation, 'value' | 'detail'> & { level: Observation['lev
 export type Machines = Readonly<Record<string, string>>;
 
 const CAUSE_SEPARATOR = '. ';
-/** The key of a lost quorum while the site's own alert is about something else. */
+/** The alert key for a lost quorum, used while the alert with the key `site` is about something else. */
 const QUORUM = 'site/quorum';
 
 const namesQuorum = (text = ''): boolean => text.includes('lost their quorum');
@@ -16,7 +16,10 @@ export function machineOf(machines: Machines | undefined, part: string): string 
   return machines !== undefined && Object.hasOwn(machines, part) ? machines[part] : undefined;
 }
 
-/** A pattern, and the parts that it covers only by their machine's name. Alerts are named after the parts. */
+/**
+ * Returns the pattern, plus the ids of the brokers, gateways and stores that it matches only by their machine's name. Alerts are named
+ * after those ids.
+ */
 export function withParts(pattern: string, machines: Machines = {}): string[] {
   const parts = Object.entries(machines).filter(
     ([part, machine]) => matches(pattern, machine) && !matches(pattern, part),

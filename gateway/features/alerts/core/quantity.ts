@@ -49,7 +49,7 @@ const NOT_MEASURED = word(
     'absolute|heat_?index|feels|feelslike|wind_?chill|wet_?bulb|apparent(?!_power)|mcu|soc|pcb|(?:cpu|chip|board|color|set|target)temp[a-z]*|' +
     '(?:id|status|count|time|timestamp|ts|interval|resolution|address|pin|channel|seq|ok|quality)$',
 );
-/** Without a unit, these are a sensor's flags and settings. */
+/** A field with such a name and no unit is a sensor's flag or setting, not a measurement. */
 const FLAG = word(
   '(?:flag|state|mode|enabled?|detected|valid|fault|failure|alert|warning|aqi|adc)(?:_?\\d+)?$|outage|behaviou?r|' +
     // Not `temp_unit_2` or an evaporator's `temp_air_off`, which are measurements.

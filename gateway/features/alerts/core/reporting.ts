@@ -9,19 +9,19 @@ import { isClimate, sendsOnChange } from './quantity.ts';
 
 const [MINUTE_MS, HOUR_MS, DAY_MS] = [60_000, 3_600_000, 86_400_000];
 const GAPS_MISSED = 3.5;
-/** The least silence that counts, by what is known of the device. */
+/** The shortest silence after which a device counts as missing, by what is known of how it reports. */
 export const SILENCE_MS = { periodic: 3 * MINUTE_MS, climate: 3 * HOUR_MS, unknown: 26 * HOUR_MS, level: 8 * DAY_MS };
 const LEARNING_MS = 3 * DAY_MS;
-/** Each regular gap adds one, and each irregular gap takes one away. */
+/** The score by which a device counts as periodic. Each regular gap adds one, and each irregular gap subtracts one. */
 const EVIDENCE = { first: 1, needed: 4, max: 20 };
 /** The longest gap is forgotten over this many periodic readings, or over this time. */
 const MEMORY = { readings: 2_000, ms: 60 * DAY_MS };
 /** Messages this close together are one report. */
 const BURST_MS = { min: 500, max: 3_000 };
-/** Outages that keep recurring, as an inverter's nights do, become normal. One counts twice if the last was half a day before. */
+/** Recurring outages, such as a solar inverter's nights, become normal. An outage counts twice if the last was half a day before. */
 const PAUSES = { needed: 5, withinMs: 3 * DAY_MS };
 const READINGS_MAX = 10;
-/** More readings that are too old, over a longer time, are not just a backlog. */
+/** If readings are too old to evaluate more often and for longer than this, the cause is not just a backlog. */
 const SKIPPED = { readings: 5, spanMs: MINUTE_MS };
 /** The decoders of radio receivers, which also hear the neighbours' and passing cars' sensors. */
 const RECEIVER = /^(?:rtl_433|openmqttgateway)$/;
@@ -34,7 +34,7 @@ export interface Reporting {
   /** How many readings were seen and over what time, each up to a limit. */
   readings: number;
   knownMs: number;
-  /** It has repeated unchanged values at regular intervals, so it is not silent just because nothing changes. */
+  /** Whether the device has repeated unchanged values at regular intervals. If so, its silence cannot just mean that nothing changed. */
   repeats?: boolean;
   pause?: { count: number; lengthMs: number; endMs: number };
   /** Since this time its readings have been too old to evaluate. */
@@ -43,7 +43,7 @@ export interface Reporting {
 
 export interface Message {
   atMs: number;
-  /** The first metric, and the sum of all numbers. */
+  /** `metric` and `value` are the message's first metric. `sum` adds up all of its numbers. */
   metric: string;
   value: MetricValue;
   sum: number;
@@ -53,20 +53,20 @@ export interface Message {
 export const isPeriodic = ({ evidence }: Reporting): boolean => evidence >= EVIDENCE.needed;
 export const isOverheard = (input = ''): boolean => RECEIVER.test(input);
 
-/** A device that no rule has watched yet. `intervalMs` is that of a sensor which is known to be periodic. */
+/** The initial state for a device that no rule has watched yet. Pass `intervalMs` if the sensor is known to be periodic. */
 export function firstReporting(intervalMs?: number): Reporting {
   if (intervalMs === undefined) return { gapMs: 0, evidence: EVIDENCE.first, readings: 0, knownMs: 0 };
   return { gapMs: intervalMs, evidence: EVIDENCE.needed, readings: 2, knownMs: 0 };
 }
 
-/** Whether a device has been here for long enough not to be a passer-by. */
+/** Whether a device has reported for long enough to belong to the site, unlike a passing car's sensor. */
 export function isEstablished({ readings, knownMs }: Reporting, input: string | undefined): boolean {
   return isOverheard(input) ? knownMs >= DAY_MS : readings >= READINGS_MAX || (readings >= 3 && knownMs >= HOUR_MS);
 }
 
 /**
- * `climate` never stays the same for long, a `level` may for days, and a `state`, which includes a power of 0, for ever. `held` is the
- * level of a device that says that it is online.
+ * How long a value can stay unchanged: `climate` never for long, a `level` for days, and a `state`, which includes a power of 0, for ever.
+ * `held` is a `level` whose device says that it is online.
  */
 export type ValueKind = 'climate' | 'level' | 'held' | 'state';
 
@@ -81,7 +81,7 @@ export function silenceLimitMs(reporting: Reporting, kind: ValueKind, seenMs: nu
   return atLeast(kind === 'climate' || repeats ? SILENCE_MS.unknown : SILENCE_MS.level);
 }
 
-/** No limit of `silenceLimitMs` is shorter. */
+/** The silence allowed by the device's learned gaps and pauses alone. It is a lower bound of `silenceLimitMs`. */
 export function learnedLimitMs({ gapMs, pause }: Reporting, seenMs: number): number {
   const limitMs = Math.max(SILENCE_MS.periodic, GAPS_MISSED * gapMs);
   if (pause === undefined || pause.count < PAUSES.needed) return limitMs;
@@ -140,7 +140,7 @@ export class ReportingLearner {
       else learned.skippedMs = Math.round(message.atMs);
       this.#savedStage = -1;
     }
-    // A backlog arrives at the speed of the link.
+    // Old readings say nothing about regularity, since a backlog arrives at the speed of the link.
     if (isFresh) this.#noteRegularity(message, burstMs);
   }
 
@@ -163,7 +163,7 @@ export class ReportingLearner {
       this.#savedStage = -1;
     }
     const plausibleMs = isRegular ? 0 : knownMs < LEARNING_MS ? SILENCE_MS.unknown : SILENCE_MS.climate / 2;
-    // Two long gaps in a row are a new interval.
+    // A second long gap in a row is accepted as the device's new reporting interval.
     const acceptedMs = Math.min(
       gapMs,
       Math.max(isRegular && isOutage ? 0 : 2 * knownGapMs, plausibleMs, this.#lastGapMs),
@@ -197,7 +197,7 @@ export class ReportingLearner {
       learned.evidence = Math.min(EVIDENCE.max, learned.evidence + 1);
       last.sameMs = isRepeat ? last.sameMs + gapMs : 0;
       if (++last.streak >= 3 && !learned.repeats) learned.repeats = this.#isRepeating(message, gapMs, last.sameMs);
-      // Forgets the pauses of the installation, or of a dying battery.
+      // After a long regular streak, forgets the long gaps from when the sensor was being installed or its battery was dying.
       if (last.streak >= EVIDENCE.max && (learned.knownMs < DAY_MS || last.streak * gapMs > 6 * HOUR_MS))
         learned.gapMs = Math.min(learned.gapMs, 4 * gapMs);
     } else if (!isSimilar && last.gapMs !== 0)

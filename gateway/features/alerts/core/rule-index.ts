@@ -9,7 +9,7 @@ export interface InputRules {
   low: number;
   high: number;
   rules: Rule[];
-  /** The rules read it for other devices, so only its absence is reported here. */
+  /** The rules use this input in other devices' conditions, so for this device only its absence is reported. */
   isRemote?: true;
 }
 

@@ -5,7 +5,7 @@ import { type Rule, severityOf } from './rule.ts';
 import { selects } from './selector.ts';
 import { keyOf, subjectOf } from './subject.ts';
 
-/** A site's further alerts share one, so that no site can fill the rule. */
+/** A site's alerts beyond this number are combined into one, so that no site can use up the rule's limit on alerts. */
 const PER_SITE_MAX = 100;
 const UNREADABLE: Partial<SiteAlert> = { text: 'An alert that the hub cannot read' };
 
@@ -16,8 +16,9 @@ export interface SiteAlertsView {
 }
 
 /**
- * Evaluates `site alert`. Each alert of a site is one at the hub, with the key `SITE/ID`. It is timed from when the hub learns of
- * it, and recovers only when the branch that last reported it is in contact and no longer does.
+ * Evaluates `site alert`. Each alert of a site becomes an alert at the hub, with the key `SITE/ID`, timed from when the hub learns of it.
+ * It recovers only when the branch (the installation or restored copy of the site) that last reported it is in contact and no longer lists
+ * it.
  */
 export function siteAlerts(rule: Rule, alerts: Alerts, view: SiteAlertsView, atMs: number): Observation[] {
   const sites = view.sites?.();

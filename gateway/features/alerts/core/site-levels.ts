@@ -45,7 +45,7 @@ export const reportSchema = z.object({
   upMs: z.number().optional(),
   /** The last time at which the gateway is known to have run before its start. */
   lastRanMs: z.number().optional(),
-  /** Absent in reports from 0.3.0 too. A fault is an automation's name and the reason. */
+  /** Absent in reports from 0.3.0. A fault is an automation's name and the reason. */
   automations: z
     .object({ faults: z.array(z.tuple([z.string(), z.string()])), unconfirmed: z.string().optional() })
     .optional(),
@@ -86,7 +86,7 @@ export interface SiteView extends SiteAlertsView {
   isCovered: (rule: Rule) => boolean;
   /** Whether the rule is full, and the device has been reported as beyond its limit. */
   isUntracked?: (rule: Rule, device: string) => boolean;
-  /** In the rounds that check for it: the changes in what a rule has no data of. */
+  /** Returns the observations that start or end a rule's "no data" alerts. Set only in the rounds that check for missing data. */
   noData?: ((rule: Rule, alerts: Alerts) => Observation[]) | undefined;
   isAway?: (device: string) => boolean;
   /** Present while this gateway is on its own. Noticing that takes time, so nodes count as down since `downSinceMs`. */

@@ -41,7 +41,10 @@ export interface Names {
   entryOf(device: string): FieldTexts;
 }
 
-/** `reason` replaces the recovery wording when the alert ended otherwise, as by removal of the rule, and `values` the values. */
+/**
+ * Builds a notification. `reason` replaces the recovery wording when the alert ended otherwise, as by removal of the rule. `values`
+ * replaces the text of the values.
+ */
 export function notificationOf(
   rule: Described,
   transition: Transition,

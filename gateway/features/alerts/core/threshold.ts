@@ -35,7 +35,7 @@ export interface Threshold {
   kind: 'threshold';
   test: Test;
   checks: Check[];
-  /** Includes those of `until`. */
+  /** The inputs that the condition reads, including the inputs of `until`. */
   inputs: Input[];
   /** Ends the condition, in place of a hysteresis. */
   until?: Threshold;

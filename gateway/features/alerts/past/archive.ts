@@ -29,7 +29,7 @@ export function backlogOf(mirror: Mirror) {
   return queued > ALERT_HISTORY_MAX || dropped > 0 ? { queued, dropped } : undefined;
 }
 
-/** Keeps alert events beside the hour rollups. A point with `completeSinceMs` says that none is missing up to its own time. */
+/** Stores alert events beside the hour rollups. A point with `completeSinceMs` says that no event is missing from then to its own time. */
 export class EventArchive {
   readonly #site: Host;
 
@@ -47,7 +47,7 @@ export class EventArchive {
       );
       const { rejected } = await this.#write(points, signal);
       const refused = rejected.filter(({ reason }) => !reason.includes('beyond retention'));
-      // A store that refuses them all, as at its series limit, may take them later.
+      // Throws in order to retry: a store that refuses every point, as at its series limit, may accept them later.
       if (refused[0] && refused.length === points.length) throw new Error(refused[0].reason);
       return refused.length === 0;
     };
@@ -68,7 +68,7 @@ export class EventArchive {
     return put(ARCHIVE_KEY, { sequence, atMs: nowMs });
   }
 
-  /** The events of a range that `pick` returns, and the periods of which none is missing. Rejects with the store's error. */
+  /** Reads the events in a range that `pick` selects, and the periods in which no event is missing. Rejects with the store's error. */
   async read(range: TimeRange, nowMs: number, pick: (page: Archived[]) => Archived[]) {
     const [events, complete, { store, retention }] = [[] as Archived[], [] as Span[], this.#site.config];
     const tables = (hasPolicies(store) ? ['', '"1h".'] : ['']).map((policy) => `${policy}"${MEASUREMENTS.alertLog}"`);

@@ -112,7 +112,7 @@ export function replay(changes: Change[], moves: Move[], present: Rule[], unknow
       if ('act' in step) apply(step);
       else move(step);
     } catch {
-      // Such as a condition that only a newer release can parse.
+      // The step cannot be replayed, as with a condition that only a newer release can parse. The rule is unknown until its next change.
       const name = 'act' in step && step.details.name;
       const next = changes.find(
         (each) => each.atMs > atMs && each.details.name === name && (each.details.when || each.act === 'alert.remove'),

@@ -10,10 +10,10 @@ import { type Details, replay } from './replay.ts';
 
 type Entry = { sequence: number; atMs: number; change: { act: string; details: Details } | false };
 const REPLAYED = /^(?:alert\.(?:add|edit|remove|silence|unsilence)|device\.set)$/;
-/** The acts that a record lists, besides calibrations that were sent to a device. */
+/** The audit log actions that a monthly record lists, besides calibrations that were sent to a device. */
 const LISTED = /^(?:metric\.|device\.merge|data\.delete|alert\.ack|fleet\.desired\.set\.failed)/;
 
-/** Reads what records need from the audit log, each entry once. */
+/** Reads what monthly records need from the audit log, each entry once. */
 export class RuleLog {
   readonly #inTurn = serial();
   #entries: Entry[] = [];

@@ -106,7 +106,7 @@ export class Actor {
       // A fault is about one command.
       if (mode === 'idle' || isOn !== before.isOn) output.fault &&= undefined;
       output = this.#drive(key, output, report, now, round.commands);
-      // The peers may have removed this rule. Its state must win the merge with theirs, or nobody would undo the command.
+      // The peers may have removed this rule. Raises the output's version so that it wins the merge, or nobody would undo the command.
       if (isCutOff && mode === 'rule' && onOff(isOn === true) !== rule?.safe && !this.#claimed.has(key)) {
         output.version = Math.max(output.version + VERSION_LEAD, Math.floor(wallMs));
         this.#claimed.add(key);

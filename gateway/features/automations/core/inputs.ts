@@ -15,7 +15,7 @@ import type { Report } from './relay.ts';
 import type { Now, Rule, Sample, Target } from './rule.ts';
 
 export const INPUT_DEVICES_MAX = 1_000;
-/** An eviction evaluates every rule, so it waits for this many further devices. */
+/** An eviction evaluates every rule, so it runs only once the limit is exceeded by this many devices. */
 const EVICTED_AT_ONCE = 250;
 const RANKS = { breach: 0, band: 1, clear: 2, unknown: 3 };
 /** Longer than the stored state takes to reach every gateway. */
@@ -50,8 +50,9 @@ export class Inputs {
   }
 
   /**
-   * Keeps the devices that rules name. The rules then choose in turn, so that a broad one cannot displace a narrow one's inputs.
-   * Each prefers the devices that meet its condition, and among equals those that it kept before, whose `forMs` is running.
+   * Evicts the inputs of surplus devices. Devices that rules name are kept. The rules then take turns to keep a device, so that a broad
+   * rule cannot displace a narrow rule's inputs. Each rule prefers devices that meet its condition, and then devices that it kept before,
+   * whose `forMs` is running.
    */
   #evict(): void {
     const [now, turns] = [this.#owner.now(), new Map<string | undefined, number>()];
@@ -98,7 +99,7 @@ export class Inputs {
         const mayHold = holdsStates && !isFreshNumber && limits.every((ms) => ms === undefined);
         const value = presentValue(sample, staleMs, mayHold ? entry() : undefined, now);
         if (value !== null) samples.fresh.push({ ...sample, value });
-        // A device or a metric that was deleted is not missed.
+        // A deleted device or metric does not count as a stale input.
         else if (own(entry()?.metrics, sample.metric) !== undefined) samples.stale.push(sample);
       }
     }

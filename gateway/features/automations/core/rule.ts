@@ -21,7 +21,10 @@ export interface Target {
   timer?: { ms: number; on: Message[]; release: Message[]; caveat?: string; isUncertain?: boolean } | undefined;
 }
 
-/** Whether the switch is known to go off without Lattice. If arming takes a second command, it may have ignored that one. */
+/**
+ * Whether the switch's own timer is sure to turn it off without Lattice. A timer that takes a second command to arm does not count, since
+ * the device may have ignored that command.
+ */
 export function isProtected(target: Target | undefined): boolean {
   return target?.timer?.on.length === 1;
 }
