@@ -192,7 +192,7 @@ describe('ack: replicated', () => {
     for (const [at, plug] of plugs.entries()) plug.send(publishPacket(topic, 'during', kinds[at]));
     await sensor.next('closed');
     await expect(connect(port, credentials('device', 'd2'))).rejects.toThrow('Server unavailable');
-    // It relies on its stored subscription.
+    // The returning plug relies on the subscription in its stored session.
     const returned = await eventually(async () => {
       const plug = await openSwitch(port, 'p3');
       expect(plug.connack).toMatchObject({ returnCode: 0, sessionPresent: true });

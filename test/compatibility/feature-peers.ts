@@ -12,7 +12,7 @@ export const MODBUS_PEER = `tcp://127.0.0.1:${PORTS.modbus}/1`;
 export const API_KEY = 'fixture-key';
 
 export interface Peers {
-  /** Each as the rule's name and its state. */
+  /** The notifications received, each as the rule's name and its state. */
   notifications: string[];
   stop(): void;
 }

@@ -28,7 +28,7 @@ describe.each(CASES)('%s of %s under lattice serve', (file, release) => {
 
   beforeAll(async () => {
     const isEncrypted = file === 'serve-encrypted.tar.gz';
-    // An encryption key applies to the whole process.
+    // An encrypted node runs as a separate process, since an encryption key applies to the whole process.
     node = await (isEncrypted ? prepareNode() : TestNode.prepare());
     if (file !== 'site.backup') extractData(release, node.dataDir, file);
     else

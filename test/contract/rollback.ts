@@ -99,7 +99,7 @@ export function rollbackContract(name: string, engineOf: () => RestorableEngine)
 
       await restore();
       await stopped.start();
-      // Other clients have passed the lost revisions before this gateway returns.
+      // Other clients advance the engine's revision beyond the lost revisions before this gateway returns.
       const other = await engine.connect('overtaken');
       onTestFinished(() => other.close());
       await fill(other, 700);

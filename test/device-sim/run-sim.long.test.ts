@@ -18,7 +18,7 @@ interface Run {
 }
 
 const SCRIPT = new URL('sim-entry.ts', import.meta.url).pathname;
-/** From the build, if that is up to date. */
+/** The simulator's module, taken from the build if that is up to date. */
 const SIMULATOR = ENTRY.replace(/lattice(?=\.[jt]s$)/, 'device-sim/index');
 
 function run(options: RunSimOptions): Run {

@@ -91,7 +91,7 @@ it('stores a retained reading once over two restarts, also through a bridge, and
   await mesh.spawn();
   await untilBridged();
   await kill(mesh);
-  // No other process runs from here on.
+  // No other process runs from here on, so the test can switch to a TestClock.
   TestClock.install();
   await mesh.up();
   await untilBridged();

@@ -121,7 +121,7 @@ describe('lattice up', () => {
       (await callGateways(mesh.endpoints, AUTOMATIONS.view)).automations.map(({ revision }) => revision);
     const before = await revisions();
     await withdrawCooling(mesh.dataDir, mesh.endpoints.site);
-    // The running demo adds it again, with another revision.
+    // The running demo adds the automation again, with another revision.
     await expect.poll(revisions).not.toEqual(before);
   });
 

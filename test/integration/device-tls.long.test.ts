@@ -127,7 +127,7 @@ describeWithPeers('devices of a mesh that requires TLS', ['mosquitto_pub', 'fake
   });
 
   it('get a certificate from a login context, and are simulated over an impaired network', TIMEOUT, async () => {
-    // Its commands are processes, which trust no CA at first.
+    // The laptop's commands run as separate processes, which trust no CA at first.
     const remote = new Laptop();
     onTestFinished(() => remote.destroy());
     const { gateways, password } = mesh.endpoints;

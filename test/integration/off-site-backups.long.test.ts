@@ -51,7 +51,7 @@ describeWithPeers('backups off the site', ['rclone', 'ssh-keyscan'], () => {
       expect((await run(`${command} /media/lattice-test-gone`)).stderr).toContain('not mounted');
     expect(existsSync('/media/lattice-test-gone')).toBe(false);
 
-    // Not due again during the test.
+    // Schedules the backup 12 hours away, so that it is not due again during the test.
     const set = `backups --schedule ${(new Date().getHours() + 12) % 24}:00 --remote ${addressOf(login)}`;
     expect((await run(set, 'a wrong pass=$word')).stderr).toContain('the user or the password is wrong');
     expect((await run(set, login.password)).stdout).toContain('lattice backups --sheet');

@@ -49,7 +49,7 @@ export class ServedSite {
     return JSON.parse(await this.machines[0].shell(`lattice ${command} --json`));
   }
 
-  /** Far cheaper than a command. The path begins with the port. */
+  /** Calls the HTTP API, which is far cheaper than a command. `path` begins with the port, as in `8181/hub/uplink/history`. */
   async api(path: string, ...more: string[]) {
     const options = ['-fsSg', '-m60', '--noproxy', '*', '-u', `operator:${this.#password}`, ...more];
     return JSON.parse(await this.machines[0].namespace.run('curl', ...options, `http://127.0.0.1:${path}`));
@@ -65,7 +65,7 @@ export class ServedSite {
         this.values.push({ device: storedAs, timeMs, metric, value });
       return `${JSON.stringify({ ts: timeMs, ...fields })}\n`;
     });
-    // An edit leaves out readings from the future.
+    // Waits until the timestamps are in the past, since a deletion or rename skips readings from the future.
     await eventually(() => expect(Date.now()).toBeGreaterThan(this.#lastMs));
     writeFileSync(join(machine.home, device), lines.join(''));
     const login = `-h 127.0.0.1 -p 1883 -u operator -P '${this.#password}'`;

@@ -46,7 +46,7 @@ it(`upgrades a three-node site from ${RELEASE}, one node at a time, under load`,
         const { gateways, brokersDown, gatewaysDown } = await fullStatus(node.dataDir);
         expect([...brokersDown, ...gatewaysDown]).toEqual([]);
         expect(gateways.map(({ shards }) => shards.length > 0)).toEqual([true, true, true]);
-        // Last, because it starts a process.
+        // This check comes last, because it starts a process.
         const listed = (await json(node, 'node list')).nodes;
         expect(listed).toMatchObject(versions.map((version) => ({ online: true, history: 'complete', version })));
         expect(listed.map(({ raft }) => raft).sort()).toEqual(['leader', 'voter', 'voter']);

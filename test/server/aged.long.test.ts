@@ -82,7 +82,7 @@ async function expectCheapJobs(meter: Meter, ...more: string[]): Promise<void> {
   }
 }
 
-/** With a reading that the jobs have not seen. */
+/** Adds a reading that the jobs have not seen, and expects the commands to read few rows all the same. */
 async function expectCheapCommands(meter: Meter, node = meter.node): Promise<void> {
   await addReadings(meter, 1);
   const isOwn = meter.site === 'home';

@@ -102,7 +102,7 @@ it.each(CASES.slice(0, sweep(2, CASES.length)))('recovers from a rollback of $na
   // A node that started alone gets the accounts once its broker has linked, which is independent of Raft.
   await eventually(async () => expect(await mqttLogin(node, guest)).not.toBe(0));
   await eventually(async () => expect(await node.cli('device list')).toContain('tank'));
-  // Nobody knows what only the lost folder held.
+  // Acknowledges the gaps, since no node can know which readings only the lost folder held.
   await eventually(async () => {
     for (const each of [node, peer]) await each.cli('gap ack --all');
     const { delivery, storeLacks } = await node.json('status');

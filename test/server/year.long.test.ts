@@ -33,7 +33,7 @@ async function startShop(size: number) {
     response.writeHead(world.isOnline ? 200 : 503).end();
   };
 
-  /** A day. Most of it is a pause of the machines, after which they run for `awakeMs`. Peers need a whole long poll to catch up. */
+  /** Simulates a day: the machines are paused for most of it, and then run for `awakeMs`. Peers need a whole long poll to catch up. */
   async function turn(awakeMs = size === 1 ? 5_000 : 12_500) {
     const calls = monitor.requests.length;
     if (!client.connected) client = await eventually(() => connect(node, node.endpoints, { keepalive: 0 }));
@@ -55,7 +55,7 @@ async function startShop(size: number) {
     world.turns++;
   }
 
-  /** Changes that must not disturb the watch. */
+  /** Changes after which the freezers must still be monitored. */
   const edits = {
     rename: async (freezer) => {
       await cli(`device rename ${freezer.name} ${freezer.id}${world.turns} --yes`);
@@ -86,7 +86,7 @@ async function startShop(size: number) {
     world.isFailingOver = size > 1;
     return () => disk.repair();
   };
-  /** Each returns its repair. */
+  /** Each function injects a fault, and returns a function that repairs it. */
   const faults = {
     'dead sensor': setting('fault', 'dead', ''),
     'failed probe': setting('fault', 'probe', ''),

@@ -12,7 +12,7 @@ import { gatewayAt, OPERATOR } from '../gateway/lone-gateway.ts';
 import { eventually } from './eventually.ts';
 
 interface NodeOptions {
-  /** With either list, the node runs no other features. Default: the product's lists and features. */
+  /** If `sources` or `receivers` is given, the node runs no other features. Default: the product's lists and features. */
   sources?: SourceFactory[];
   receivers?: ReceiverFactory[];
   /** Overrides of the gateway's configuration. Without `store`, the store is unreachable. */

@@ -8,7 +8,7 @@ import { TestCommand } from './in-process/command.ts';
 import { ENTRY, run } from './mesh.ts';
 import { withSnapshot } from './startup-snapshot.ts';
 
-/** The working directory and the environment belong to the whole process. */
+/** In-process commands run one at a time, since the working directory and the environment belong to the whole process. */
 const inTurn = serial();
 
 /** Runs commands in an empty folder with its own saved logins. A command line is split at spaces. */

@@ -37,7 +37,7 @@ export type SiteIdentity = typeof HOME;
 
 const DISKS = 'disks/';
 
-/** Makes the stream that a replica forks for its elections always draw that share of its range. */
+/** Fixes a replica's election timeout at the fraction `share` of its range, by replacing the random stream that it forks for elections. */
 function fixElectionTimeout(random: Random, share: number): void {
   const fork = random.fork.bind(random);
   random.fork = (name) => {

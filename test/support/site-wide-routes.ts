@@ -1,4 +1,4 @@
-/** The routes that a reader may call, and that are meant to refuse a user with a scope by having no rule. */
+/** The routes that a reader may call, but that deliberately have no scope rule, and so refuse a user with a scope. */
 export const SITE_WIDE = {
   gateway: [
     'GET /data/report-mails',

@@ -9,7 +9,7 @@ import { join } from 'node:path';
  * a run builds that snapshot once.
  */
 const BLOB = 'LATTICE_TEST_SNAPSHOT';
-/** V8 rejects code that was compiled under other flags. With this one, a mesh adds none of its own to its processes. */
+/** V8 rejects code that was compiled under other flags. Given this flag, a mesh adds no heap flag of its own to its processes. */
 const HEAP = '--max-semi-space-size=16';
 const ARGS = 'LATTICE_TEST_NODE_ARGS';
 /** Fewer garbage collections, at the cost of memory. */

@@ -15,12 +15,15 @@ import { BUSINESS, DAY_S, writeHistory } from './history.ts';
 import { command, databaseOf, type Sites, settle, untilIdle } from './sites.ts';
 
 const RESTORE_MB_MAX = 400;
-/** After a stall, ten alerts of one rule would form a group, which later ones join unnamed. Taking turns shows the stall's length. */
+/**
+ * The probes rotate through this many rules. With one rule, the alerts after a stall would be grouped without their devices' names, which
+ * would hide the stall's length.
+ */
 const RULES = 50;
 let probes = 0;
 const LATTICE = [process.execPath, join(ROOT, 'bin/lattice.js')];
 
-/** Runs a program under GNU time. The CPU includes its start-up, and that of the server meanwhile. */
+/** Runs a program under GNU time. The CPU time includes the program's start-up, and what the server used meanwhile. */
 async function costOf(args: string[], server?: { pid: number }) {
   const serverS = (): number => (server ? cpuMs(server.pid) / 1_000 : 0);
   const [beforeS, env] = [serverS(), { ...process.env, PATH: PEER_PATH }];

@@ -9,7 +9,7 @@ import { BUSINESS, type Database, KWH_PER_DAY, publish } from './history.ts';
 import { command, databaseOf, type Sites, untilIdle } from './sites.ts';
 
 const ROUNDS = 7;
-/** The release's rename is given up once it has taken this many times as long as ours. */
+/** The rename on release 0.4.0 is abandoned once it has taken this many times as long as on the current code. */
 const RENAME_PATIENCE = 60;
 
 const summary = (field: string): string => ['mean', 'min', 'max', 'count'].map((name) => `${name}(${field})`).join();
@@ -27,7 +27,7 @@ async function select({ url, db, authorization }: Database, q: string): Promise<
   return series?.[0].values ?? [];
 }
 
-/** A quick answer counts only if it is complete, and a meter's only if it is right. */
+/** Times a query by day. Also checks that the result is complete and, for a meter, correct. */
 function dailyMs(node: TestMesh, [verb, device, metric]: (typeof QUERIES)[number], days: number): Promise<number> {
   return timeMs(async () => {
     const line = `${verb} --device ${device} --metric ${metric} --from ${days - 1}d --every 1d --format ndjson`;

@@ -4,7 +4,7 @@ import { progress } from './sites.ts';
 
 export const short = (value: number): number => Number(value.toPrecision(3));
 
-/** Our figure, whose goal is at most `ratioMax` times the other's. */
+/** Builds a figure whose goal is at most `ratioMax` times the figure that it is compared with. */
 export function against(
   name: string,
   unit: string,

@@ -12,7 +12,7 @@ const PEAK_MB_MAX = 400;
 const counterOf = (pid: number, file: string, name: string): number =>
   Number(new RegExp(`^${name}:\\s+(\\d+)`, 'm').exec(readFileSync(`/proc/${pid}/${file}`, 'latin1'))?.[1]);
 
-/** Also replaces both cached histories. */
+/** Measures writing the history to Lattice and to InfluxDB, and replaces the cached history of both. */
 export async function writing(sites: Sites): Promise<OwnFigure[]> {
   const [node, influxd] = await Promise.all([sites.start('aged'), sites.influxd(true)]);
   await writeHistory([node, influxd].map(databaseOf), BUSINESS, sites.startS, sites.endS);

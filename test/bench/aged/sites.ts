@@ -44,7 +44,7 @@ export async function untilIdle({ pid }: { pid: number }): Promise<void> {
 /** Resolves once the rollups and the consumption are complete, and the node is idle. */
 export async function settle(node: TestMesh, jobs = ['rollups', 'consumption']): Promise<void> {
   for (const job of jobs) await eventually(() => command(node, `jobs run ${job} --wait --timeout-s 14400`), 30_000);
-  // The store would summarize its past days within ten minutes.
+  // Makes the store summarize its past days now. Otherwise it would do so within ten minutes, during a measurement.
   const { url, db, authorization } = databaseOf(node);
   await (await fetch(`${url}/store/days?db=${db}`, { headers: { authorization } })).text();
   await untilIdle(node);
@@ -55,7 +55,7 @@ export class Sites {
   readonly days: number;
   /** Where every cached history ends. */
   readonly endS: number;
-  /** The last whole month before that. */
+  /** The last whole month before `endS`. */
   readonly month: string;
   readonly #cache: string;
   readonly #folder: string;
@@ -86,7 +86,7 @@ export class Sites {
   async start(name: SiteName, from?: string, settings?: object): Promise<TestMesh> {
     const node = await TestMesh.prepare(this.#folder);
     if (from !== undefined) cpSync(from, node.dataDir, COPY);
-    // Its scheduled runs would take minutes from the other measurements.
+    // Turns off the release's consumption job, whose scheduled runs would slow the other measurements for minutes.
     if (name === 'release') node.configure({ gateway: { jobs: { consumption: '0 0 29 2 *' } } });
     if (settings) node.configure(settings);
     const entry = join(name === 'release' ? this.#release() : ROOT, 'bin/lattice.js');
@@ -95,7 +95,7 @@ export class Sites {
     return node;
   }
 
-  /** Without `isEmpty`, it has the history of `aged`. Stopping an empty one puts what it then has in the cache. */
+  /** Starts InfluxDB with the history of `aged`. With `isEmpty` it starts empty, and its data is cached when it stops. */
   async influxd(isEmpty = false): Promise<Contender> {
     const [cached, home] = [join(this.#cache, 'influxd'), join(this.#folder, 'influxd')];
     if (!isEmpty && !existsSync(cached)) {

@@ -21,7 +21,7 @@ export interface Node {
 }
 type Login = { username: string; password: string };
 
-/** Adds its account, and returns a function that sends the input. The input may last until the signal aborts. */
+/** A case adds its own account, and returns a function that sends the costly input. Sending may last until the signal aborts. */
 type Case = (node: Node) => Promise<(signal: AbortSignal) => Promise<unknown>>;
 
 const DAY_MS = 86_400_000;
@@ -51,7 +51,7 @@ const published =
     return () => publish(node, login, prepared);
   };
 
-/** Seconds over two years, which are refused, and over the ten days that a gateway still streams. */
+/** Exports by the second: over two years, which is refused, and over ten days, which a gateway still streams. */
 const longExport: Case = async (node) => {
   const { endpoints } = node;
   const { username, password } = await addAccount(node, 'user', 'rita', '--role', 'reader');
@@ -84,7 +84,7 @@ const stalledUploads: Case = async (node) => {
     const sockets = times(200, () => connect(node.port, '127.0.0.1').on('error', () => {}));
     signal.addEventListener('abort', () => sockets.map((socket) => socket.destroy()));
     for (const socket of sockets) socket.write(`POST ${path} HTTP/1.1\r\nContent-Length: ${UPLOAD_BYTES}\r\n\r\n`);
-    // One body in each turn, because the probe runs in this process too.
+    // Writes one body in each turn of the event loop, because the probe runs in this process too.
     for (const socket of sockets) await setImmediate(socket.write(body));
   };
 };

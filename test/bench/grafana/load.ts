@@ -9,11 +9,11 @@ const ROUNDS_MAX = 5;
 const CASE_MS = 20_000;
 
 export interface Load {
-  /** The median. */
+  /** The median load time. */
   ms: number;
   firstMs: number;
   rows: number;
-  /** Of the query that has the most. */
+  /** The number of lines in the largest query result. */
   lines: number;
   fault?: string | undefined;
 }

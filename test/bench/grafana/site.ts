@@ -14,7 +14,7 @@ const LIVE_STEP_MS = 10_000;
 export interface Site {
   sensors: number;
   meters: number;
-  /** A whole hour. */
+  /** The end of the history, on a whole hour. */
   endMs: number;
 }
 

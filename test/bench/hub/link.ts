@@ -10,7 +10,7 @@ import { figureOf, type OwnFigure } from '../tell.ts';
 const SENSORS = 25;
 const MINUTE_MS = 60_000;
 const MONTH_MINUTES = 30 * 24 * 60;
-/** Four heartbeats of an idle site, and one comparison of its state. */
+/** Long enough for four heartbeats of an idle site, and one comparison of its state with the hub's. */
 const WINDOW_MINUTES = 16;
 const ETHERNET_BYTES = 14;
 const DRAIN_TIMEOUT_MS = 18 * MINUTE_MS;

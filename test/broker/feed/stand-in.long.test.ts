@@ -126,7 +126,7 @@ it.each([
     await publish(site.b('b1'), 7);
     await untilStored(7);
     await gateway.stop();
-    // Each branch reaches one holder only.
+    // The old and the new history of the forked journal are each copied to only one broker.
     const [ofOld, ofNew] = ['b2', 'b3'];
     await stop('b1', ofNew);
     await site.copyFolder('b1', 'backup');

@@ -282,7 +282,7 @@ describe('a session that moves', () => {
   it('has one transfer in memory at the source, however often the import restarts', async () => {
     setFlagsFromString('--expose-gc');
     const collectGarbage = runInNewContext('gc') as () => void;
-    // With a changed flag, later files in this worker would miss the compile cache.
+    // Resets the V8 flag, or later test files in this worker would miss the compile cache.
     setFlagsFromString('--no-expose-gc');
     const image = { subscriptions: [], incoming: [], inflight: [], known: [] };
     const exporter = new SessionExporter({

@@ -57,7 +57,7 @@ describe.each([1, 3])('reading columns from %i stores', (stores) => {
       true,
       scan,
     );
-  /** Leaves the cost of the columns in `cost`. */
+  /** Compares a read through the column source with the same read through `plain`, and leaves the former's cost in `cost`. */
   async function compare<T>(read: (source: Source) => Promise<T>, source = fast!): Promise<T> {
     const expected = await read(plain!);
     Object.assign(cost, { queries: 0, scans: 0, rowsRead: 0 });
@@ -132,7 +132,7 @@ describe.each([1, 3])('reading columns from %i stores', (stores) => {
     expect((await compare(means))[6]?.max).toBe(5_000);
     expect(cost.queries).toBe(0);
     expect(cost.scans).toBeLessThan(50);
-    // Counted, since there are no rollups; in steps; and by the minute where those are uneven.
+    // Allows three passes: a count, since there are no rollups; a read in steps; and a read by the minute where the steps are uneven.
     expect(cost.rowsRead).toBeLessThan(3 * readings);
   }, 60_000);
 

@@ -33,7 +33,7 @@ it('takes only the listed fields, with plain values', () => {
 
 it('reads a recovery key as a person types it, and finds each wrong character', () => {
   expect(newRecoveryKey()).toMatch(/^(\w{4}-){7}\w{4}$/);
-  // Printed sheets must stay valid.
+  // The key is fixed, since recovery sheets that are already printed must stay valid.
   const key = '0149-VNS9-BXEB-E5C4-G3WE-2A41-RJ6F-7NBE';
   expect(readRecoveryKey(key.replaceAll('-', '\u2013\u200b')).id).toEqual(readRecoveryKey(key).id);
   expect(readRecoveryKey(key.toLowerCase().replaceAll('-', ' ').replace('01', 'ol')).id.toString('hex')).toBe(

@@ -23,7 +23,7 @@ const POLL = { timeout: 90_000, interval: 100 };
 const DAY_MS = 86_400_000;
 const LONG = { timeout: 300_000 };
 
-/** One site, whose card dies in each test. */
+/** The tests share one site. Each wipes it, as if its SD card had died, and restores it. */
 describeWithPeers('an owner with a phone', ['chromium', 'rclone'], () => {
   let node: TestMesh;
   let browser: Browser;
@@ -98,7 +98,7 @@ describeWithPeers('an owner with a phone', ['chromium', 'rclone'], () => {
     await openBackups();
     await page.getByRole('button', { name: /^(Set up|Change) backups/ }).click();
     await field('Back up to').selectOption(login.type);
-    // Not due again during the test.
+    // Schedules the backup 12 hours away, so that it is not due again during the test.
     await fill({ ...form, Schedule: `${(new Date().getHours() + 12) % 24}:00` });
     await fill({ 'Your password': node.endpoints.password });
     await click('Save');

@@ -76,7 +76,7 @@ const FLEET_CASES = sweep<[Span, metric: string][]>(
 const RECENT_SPANS = Object.keys(RECENT) as Span[];
 const NODE_BOARDS = ['gateways', 'brokers', 'time'];
 const RELEASED = releasedDashboards('0.3.0');
-/** Unlike those of 0.3.0, their panels have the definitions in PANEL_CHECKS. */
+/** The releases after 0.3.0, whose panels follow the definitions in PANEL_CHECKS. */
 const LATER_RELEASES = releases('dashboards.json.gz').slice(1);
 
 const SETS = { embedded: DASHBOARDS, influx: INFLUXDB_DASHBOARDS, victoriametrics: VICTORIAMETRICS_DASHBOARDS };
@@ -89,7 +89,7 @@ const [embedded, influx, victoria] = [
   new SeededSite('influx'),
   new SeededSite('victoriametrics'),
 ];
-// These start early, since they mostly wait for writes to become visible. Their suites report a failure.
+// Starts the sites early, since they mostly wait for writes to become visible. Each site's suite reports a failed start.
 beforeAll(() => {
   if (isInstalled('influxd')) influx.start().catch(() => {});
   if (isInstalled('victoria-metrics')) victoria.start().catch(() => {});

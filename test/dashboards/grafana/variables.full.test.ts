@@ -37,7 +37,7 @@ describe.each([
       const view = await DashboardView.open(dashboard, { url }, RANGE, picks);
       const scene = await openScene(dashboard, RANGE, picks, (query) => view.variable(query));
       expect(sets(scene.choices)).toEqual(sets(view.choices));
-      // Grafana's server fills in these.
+      // Removes the variables that Grafana's server fills in.
       const texts = textsIn(dashboard).map((text) => text.replace(/\$(?:timeFilter|__interval|__range)/g, ''));
       expect(texts.map(scene.filled)).toEqual(texts.map((text) => view.filled(text)));
     }

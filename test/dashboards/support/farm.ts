@@ -17,7 +17,7 @@ import { type ConsoleSession, consoleUrlOf, logIn } from './session.ts';
 
 /** A phone and a desktop, in pixels. */
 export const WIDTHS = [360, 1280] as const;
-/** For a scenario that is the same at both widths. */
+/** The widths for a scenario that does not depend on width: only the phone's, except in `test:full`. */
 export const SWEPT_WIDTHS = sweep<readonly number[]>([WIDTHS[0]], WIDTHS);
 const REPORT_INTERVAL_MS = 10_000;
 const ZIGBEE = ['door', 'leak'];

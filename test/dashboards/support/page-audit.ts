@@ -19,7 +19,7 @@ async function loadAxe(page: Page): Promise<void> {
   expect(exceptionDetails).toBeUndefined();
 }
 
-/** Runs in the page. A rule's impact is that of all its violations, so the lesser rules need not run. */
+/** Runs axe in the page. All violations of a rule have that rule's impact, so rules below "serious" are skipped. */
 async function seriousViolations(): Promise<string[]> {
   const loaded = Reflect.get(window, 'axe') as LoadedAxe;
   const lesser = loaded._audit.rules.filter(({ impact }) => impact === 'minor' || impact === 'moderate');

@@ -41,7 +41,7 @@ const deviceOf = ({ view }: Case, { tags }: Line): string => tags['device'] ?? v
 const isPlain = ({ set }: Case): boolean => set === 'influx' || set === 'victoriametrics';
 const heldFromMs = ({ set, range }: Case): number => range.fromMs - (set === 'influx' ? 2 : 30) * DAY;
 
-/** A figure that is not the command line's must be defined in the panel's description. */
+/** Expects a text in the panel's description, which must define any figure that differs from the command line's. */
 const says = ({ view, title }: Case, text: string): void => expect(view.panel(title).description).toContain(text);
 
 /** The readings of a column of the current values, in its unit. */

@@ -89,7 +89,7 @@ function messages(freezer: string): Message[] {
     ...times({ fromMs: midnight(6), toMs: midnight(0) - 6 * HOUR }, 30 * MINUTE).flatMap((ms, at) => [
       state('meter', ms, { energy: at % 48 === 4 || at % 48 === 5 ? 0 : 8_000 + at / 4 }),
       state('grid', ms, { energy: 500 + Math.abs((at % 48) - 24) + at / 8, $declare: { roles: { energy: 'net' } } }),
-      // Despite its name, this is no total.
+      // Despite its name, the heater's `energy` is not a running total.
       state('heater', ms, { energy: 5 + ((at * 7) % 11) }),
       state('well', ms, {
         water: at < 120 ? 900 + at : at - 120,
@@ -164,7 +164,7 @@ export class SeededSite {
   readonly driver: Driver;
   /** The account that Grafana would have. */
   reader!: Store;
-  /** Exported before any expired. */
+  /** The readings, exported before any of them expired. */
   readings: Exported[] = [];
   /** Where the hourly rollups before NOW_MS end. On InfluxDB, an hour gets its rollup only 3 minutes after it has ended. */
   rolledUpMs = 0;

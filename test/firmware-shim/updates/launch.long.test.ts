@@ -53,7 +53,7 @@ async function confirm(): Promise<void> {
   await take({ type: 'well' });
   await take({ type: 'well' });
 }
-/** By default, as under systemd's watchdog. */
+/** Runs the launcher, by default with the environment of systemd's watchdog. */
 const launch = (variable = 'WATCHDOG_USEC=1') =>
   run('env', [variable, process.execPath, LAUNCHER, directory], undefined, { env: withSnapshot() });
 

@@ -31,7 +31,7 @@ const read = async (declaration: Declaration, options?: ReadOptions) =>
 const refsIn = (declaration: Declaration, records: Map<string, unknown>) =>
   [...records].flatMap(([id, record]) => refsOf(declaration, record, id));
 
-/** The records about a device, after `next`. */
+/** A collection's example records about a device, transformed by `next`. */
 function about(declaration: Declaration, device: string, next = (record: unknown) => record, location = 'Cellar') {
   const id = declaration.isKeyedByDevice ? device : declaration.prefix.endsWith('/') ? 'example' : '';
   const record = next(exampleOf(declaration, { device, metric: 'temperature', location, contact: 'office' }));

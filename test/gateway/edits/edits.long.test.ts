@@ -63,7 +63,7 @@ describe('three stores with two replicas', () => {
     const olds = ['a', 'b', 'c', 'd'];
     await all.ensureDatabase();
     await all.query('CREATE RETENTION POLICY "1h" ON lattice DURATION INF REPLICATION 1');
-    // More than one page of a move.
+    // More readings than a rename moves in one page.
     const length = sweep(2_100, 4_500);
     const history = olds.flatMap((name) =>
       Array.from({ length: name === 'a' ? length : 9 }, (_, at) => point(name, at + 1, at === 3 ? -127 : 20)),

@@ -16,7 +16,7 @@ import { ARE_PEERS_REQUIRED, isInstalled } from '../../support/peers.ts';
 import { IS_FULL } from '../../support/tier.ts';
 import { USES, type Use } from './name-uses.ts';
 
-/** Each kind of change: its moves, and then the present name of each own name. A third word is what a merge keeps. */
+/** For each kind of change: its renames and merges, and then each original name's present name. A third word says what a merge keeps. */
 const CHANGES: Record<string, [moves: string[], names: Record<string, string>]> = {
   rename: [['pi pump-2'], { pi: 'pump-2' }],
   'chained rename': [['first second', 'second third'], { first: 'third' }],
@@ -41,7 +41,7 @@ const STRANGERS = [
 /** The full tier tries every use on every name. Otherwise, these uses get every name, and these names get every use. */
 const MAIN_USES = /^(device show|input add|device call|shadow set|POST \/data\/export|GET \S+\/name$)/;
 const MAIN_NAMES = ['pump-2', 'right', 'door', 'spore'];
-/** The limit for each user. */
+/** The limit on concurrent traces for each user. */
 const TRACES_MAX = 8;
 const CAN_FLASH = ARE_PEERS_REQUIRED || ['mcopy', 'mkfs.fat', 'sfdisk'].every(isInstalled);
 /** The ELF header of an arm64 program. */

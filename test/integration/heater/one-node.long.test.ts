@@ -174,7 +174,7 @@ describeWithPeers('a heater and a polled relay on one node', MODBUS_PEERS, () =>
     skip(!isMounted, 'needs permission to mount a tmpfs: run as root');
     await switchPump('on');
     await house.openDoor();
-    // Refills it, since the node frees a block now and then.
+    // Keeps refilling the disk, since the node frees a block now and then.
     const filling = setInterval(() => {
       expect(() => {
         for (;;) appendFileSync(`${disk}/filler`, Buffer.alloc(1024 * 1024));

@@ -50,7 +50,7 @@ describe('a simulated group of gateways', () => {
       expect(violation, `seed ${seed}`).toBeUndefined();
       outcomes.add(counts['rollbacksFound']);
     }
-    // A follower stays out. A former leader has acknowledged nothing to its successor, and catches up.
+    // A rolled-back follower stays out of the cluster. A former leader has acknowledged nothing to its successor, and catches up.
     expect(outcomes).toEqual(new Set([0, 1]));
   });
 

@@ -50,7 +50,10 @@ export class History {
   }
 }
 
-/** `six-months-0.4.0.tar.gz` is the folder that this left with the engine of 0.4.0, without its log: two files, and a tombstone between. */
+/**
+ * `six-months-0.4.0.tar.gz` is the folder that this function wrote with the engine of 0.4.0, without its log: two files, with a tombstone
+ * between them.
+ */
 export async function writeSixMonths(history: History): Promise<void> {
   for (let month = 0; month < 6; month++) await history.fill(month * MONTH_HOURS, MONTH_HOURS);
   await history.engine?.compact();

@@ -97,7 +97,7 @@ function monthsPerFile(): number[] {
   });
 }
 
-/** Returns its large file. */
+/** Extracts the store of 0.4.0, and returns the path of its large file. */
 async function extractOldStore(): Promise<string> {
   execFileSync('tar', ['-xzf', `${import.meta.dirname}/six-months-0.4.0.tar.gz`, '-C', dataDir]);
   await writeSixMonths(history);

@@ -61,7 +61,7 @@ export class TestClock implements Clock {
     this.#patches.assign(globalThis, { Date: new Proxy(Date, { construct }) });
     this.#patches.assign(AbortSignal, { timeout: (delayMs) => this.#timeout(delayMs) });
     this.#patches.assign(os, { uptime: () => this.#nowMs / 1_000 });
-    // All of this clock's time is idle time. By the real figure, every clock probe would be refused for lag.
+    // Reports the event loop as always idle. With the real utilization, every clock probe would be refused for lag.
     this.#patches.assign(performance, {
       eventLoopUtilization: () => ({ idle: this.#nowMs, active: 0, utilization: 0 }),
     });

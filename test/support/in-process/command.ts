@@ -10,7 +10,7 @@ export interface CommandResult {
   stderr: string;
 }
 
-/** Above Linux's highest process id, so that a signal to one of these reaches no process. */
+/** Fake process ids start above Linux's highest, so that a signal to one reaches no real process. */
 let lastPid = 2 ** 22;
 
 /** A `lattice` command that runs in the test's process. It emits `stdout` and `stderr` with the text that it prints. */
@@ -43,7 +43,7 @@ export class TestCommand extends EventEmitter implements CommandIo {
     });
   }
 
-  /** Ctrl-C. Only the first counts, since a second would end the test's process. */
+  /** Sends Ctrl-C. Only the first call has an effect, since a second Ctrl-C would end the test's process. */
   interrupt(): Promise<CommandResult> {
     if (!this.hasEnded) this.emit('SIGINT');
     this.removeAllListeners('SIGINT');

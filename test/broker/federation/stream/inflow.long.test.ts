@@ -9,7 +9,7 @@ import { Inflow } from '../../../../broker/federation/stream/index.ts';
 it('holds no references to processed frames', async () => {
   setFlagsFromString('--expose-gc');
   const collectGarbage = runInNewContext('gc') as () => void;
-  // With a changed flag, later files in this worker would miss the compile cache.
+  // Resets the V8 flag, or later test files in this worker would miss the compile cache.
   setFlagsFromString('--no-expose-gc');
   let until = 0;
   const port = { brokerId: 'b', accept: async () => {}, acceptedUntil: () => until } as unknown as FederationPort;

@@ -127,7 +127,7 @@ describeWithPeers('with an external store', ['influxd', 'victoria-metrics'], () 
     await send('rebooted', 2, 3);
     await send('level', 2, 4);
     await send('old', 3, 4);
-    // The Pi's 2 and 7 to 10, and the first two and three of the new boots.
+    // Missing are the Pi's readings 2 and 7 to 10, the first two readings of one new boot, and the first three of the other.
     expect(await missingAt(22)).toBe(10);
 
     await node.interrupt();

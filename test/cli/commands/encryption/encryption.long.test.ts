@@ -102,7 +102,7 @@ it('encrypts a node from its first start, a joining node with its own key, and b
   timeout: 10 * TIMEOUT_MS,
 }, async () => {
   const [node, second, restored] = [await prepared(TestNode), await prepared(TestNode), await prepared()];
-  // A process of its own has to find the key, and pass it to its threads.
+  // Runs the node as a separate process, which has to find the key itself and pass it to its threads.
   restored.command = 'serve';
   const [key, backupKey, folder] = [newKeyFile(), newKeyFile(), await scratchFolder()];
   await node.up('--encryption-key-file', key);

@@ -40,7 +40,7 @@ async function install(...args: string[]) {
 }
 
 beforeAll(async () => {
-  // The node starts its child processes from this.
+  // The node starts its child processes from the script in `process.argv[1]`.
   process.argv = argv.with(1, ENTRY);
   hub = await TestNode.start('--site', 'farm');
   const shop = await TestNode.start();
@@ -135,7 +135,7 @@ it('keeps the empty site if a backup is damaged or cannot run here, and then res
 
 it('keeps a site that came into use during the restore', async () => {
   const { node, start, outcome } = await install();
-  // The restore waits on this pipe to verify it, and then reads the file that has taken its place.
+  // The restore blocks on this pipe while it verifies the backup, and then reads the file that has replaced the pipe.
   const [source, backup] = [join(drive, 'pipe'), join(drive, 'copy')];
   execFileSync('mkfifo', [source]);
   copyFileSync(join(drive, 'shop.backup'), backup);

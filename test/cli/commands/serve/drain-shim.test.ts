@@ -10,7 +10,7 @@ import { shimConfigSchema, startShim } from '../../../../firmware-shim/index.ts'
 import { eventually } from '../../../support/eventually.ts';
 import { PlainBroker } from '../../../support/plain-broker.ts';
 
-/** Only the time that has passed is exaggerated, so a stall is reported at the first poll. */
+/** Elapsed time is multiplied by 1,000 while timers stay real, so a stall is reported at the first poll. */
 const HURRIED = { ...systemClock, monotonicMs: () => 1_000 * systemClock.monotonicMs() };
 
 let root: string;

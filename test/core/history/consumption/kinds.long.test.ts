@@ -11,7 +11,7 @@ import { consumption, DAY_MS, HOUR_MS, type Options, type Reading, START_MS } fr
 type Case = { id: string; metric: string; values: number[]; hours?: number[]; days: unknown[]; orNames?: string };
 const CASES: Case[] = JSON.parse(readFileSync(new URL('counters.json', import.meta.url), 'utf8'));
 
-/** At these hours, or 5 minutes apart. */
+/** Turns values into readings at the given hours, or else 5 minutes apart. */
 const timed = (values: number[], hours?: number[]): Reading[] =>
   values.map((value, at) => [START_MS + Math.round((hours?.[at] ?? at / 12) * HOUR_MS), value]);
 const series = (length: number, valueAt: (at: number) => number): number[] =>

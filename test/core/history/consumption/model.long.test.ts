@@ -30,7 +30,7 @@ test.each(CASES)(
     expect(wrong).toEqual([]);
     expect(tally.days).toBeGreaterThan(0.95 * METERS * (DAYS - 2));
     if (how === 'guessed' && (kind === 'net' || kind === 'amount')) return;
-    // Flagging every day must not pass. Three faults touch about a fifth of the days.
+    // An implementation that flags every day must fail. The three faults touch about a fifth of the days.
     expect(tally.right / tally.days).toBeGreaterThan(0.75);
     expect(tally.flagged / tally.days).toBeLessThan(0.35);
   },

@@ -18,7 +18,7 @@ it.each([1, 2, 3])('packs readings without changing a mean or a gap (seed %i)', 
   let toMs = START;
   while (readings.length < 40 * PAGE_ROWS) {
     readings.push([toMs, random.below(3) * 400 * random.next()]);
-    // Both between pages and within them.
+    // Long pauses occur both between pages and within them.
     const isLong = random.next() < (readings.length % PAGE_ROWS === 0 ? 0.7 : 0.002);
     toMs += 10_000 * (isLong ? 30 + random.below(120) : random.below(31));
   }

@@ -100,7 +100,7 @@ describe('a gateway gathering statistics', () => {
     async (isAlone) => {
       a.owns(nextReading());
       a.gatherer.start();
-      // Its timers outlive the simulated crash.
+      // Disables the gatherer's flush, since its timers outlive the simulated crash.
       vi.spyOn(a.gatherer, 'flush').mockReturnValue();
       for (let crashes = 0; crashes < 2; crashes++) {
         await a.take(nextReading());

@@ -49,7 +49,7 @@ export class Ensemble {
     await this.#leader();
   }
 
-  /** Resolves with its endpoint. */
+  /** Kills the leader, and resolves with its endpoint. */
   async killLeader(): Promise<string | undefined> {
     const at = await this.#leader();
     await this.#kill(at);

@@ -4,7 +4,7 @@ import { WebhookReceiver } from '../../../support/webhook.ts';
 import { TestHub } from '../hub/directory-fixture.ts';
 import { Site } from './site.ts';
 
-/** By the site's clock, it began in 1970. */
+/** An alert that began in 1970 by the site's clock. */
 const WARM = { rule: 'warm', device: 'cold', sinceMs: 1, isSilenced: false, severity: 'critical', text: 'Too warm' };
 const DOOR = { ...WARM, severity: 'warning', text: 'Door open' };
 

@@ -61,7 +61,7 @@ test.each(SEEDS)('a switch is on only while fresh inputs justify it (seed %i)', 
     sent: Number.NaN,
     sentMs: 0,
   }));
-  /** When each of these was last true. */
+  /** The time at which each of these conditions last held. */
   const last = { fault: 0, up: 0, justified: 0, unwanted: 0, rebooted: 0 };
   const world = { hasRule: true, hasRuleOnB: true, hasRunAlone: false, onSeconds: 0 };
   for (let second = 0; second < 2_400; second++) {

@@ -213,7 +213,7 @@ export class Site {
     this.nodes.delete(name);
   }
 
-  /** As SIGTERM, to all of them at once. */
+  /** Stops the named gateways together and gracefully, as SIGTERM would. */
   async shutDown(...names: string[]): Promise<void> {
     await this.settle(
       Promise.all(

@@ -31,7 +31,7 @@ const rename = (from: string, to: string, merge = false) =>
 const list = () => callGateways(site.node.endpoints, USES.locations);
 const place = async (name: string) => (await list()).locations.find((each) => each.name === name);
 
-/** Each pair of a rule or scope and a device that it has through a location. */
+/** Lists each rule or scope with each device that it covers through a location. */
 async function coverage(): Promise<string[]> {
   const [{ locations }, { labels = [] }] = await Promise.all([
     list(),

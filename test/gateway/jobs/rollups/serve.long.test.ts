@@ -164,7 +164,7 @@ describe('retention under lattice serve', () => {
   });
 });
 
-// It has its own node, since DROP SERIES and `doctor` would each go through the imported year again.
+// This suite has its own node, since DROP SERIES and `doctor` would each go through the imported year again.
 describe('a node with little history', () => {
   beforeAll(async () => {
     node = await TestNode.prepare();

@@ -3,7 +3,7 @@ import { DedupIndex, type Restored, UNKNOWN_BOOT } from '../../../../gateway/pip
 
 const key = { site: 'home', device: 'old', boot: 'a' };
 
-/** Each device has the numbers 1 to 100. */
+/** A restored index in which each device has the sequence numbers 1 to 100. */
 function restored(devices: string[], boot: string, timing?: Restored): DedupIndex {
   const index = new DedupIndex();
   for (const device of devices) index.bootOf({ ...key, device, boot })?.noteRestored([[1, 100]], timing);

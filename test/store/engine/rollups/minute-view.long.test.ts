@@ -75,7 +75,7 @@ it('keeps the minutes over a restart after a delete during the first run', async
   expect(store.rollups('1m')).toEqual(expectedRollups(left, MINUTE));
 });
 
-// Exact timestamps and no other fields make the readings as small as they get. A minute of one reading holds all of it.
+// Exact timestamps and no other fields make the readings as small as they get. The rollup of a minute with one reading saves nothing.
 it.each([
   [10, 0, 0.7],
   [30, 0, 0.9],

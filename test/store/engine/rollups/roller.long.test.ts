@@ -162,7 +162,7 @@ describe('retention', () => {
   });
 
   it('keeps readings whose rollups the store refuses, and says why', async () => {
-    // Leaves room for the minutes only. Idle series are counted before those exist, so that none is exempt.
+    // Leaves room only for the minute rollups' series. Idle series are counted before those exist, so that no series is exempt.
     await store.open({ seriesMax: 4 });
     await store.writeLines(['one', 'two'].map((name) => `${name} t=1 ${START_MS}`));
     await store.keep('autogen', 5);

@@ -95,7 +95,7 @@ async function undoesEverything(hub: TestHub): Promise<void> {
   await hub.deletions.sweep().finally(() => later.mockRestore());
   expect([hub.deletions.list(), await hub.read({ measurement: 'lattice_hub_kept' })]).toEqual([[], []]);
 
-  // The site repeats itself, and sends its merged history.
+  // The site sends the edit again, and then its merged history.
   await hub.edit('3', ALL);
   await hub.prune(9);
   const receipt = await hub.write(reading('a', START_MS, { t: 70 }), reading('b', START_MS + HOUR_MS, { h: 50 }));

@@ -93,7 +93,7 @@ it('sums a bounded part of a long history in each round, and finds a change in a
   const today = Math.floor(START_MS / DAY_MS);
   const counts = new Map(Array.from({ length: 1_000 }, (_, ago) => [(today - ago) * DAY_MS, 100_000]));
   let daysRead = 0;
-  // As an external store, which has no hashes.
+  // Makes the site's store act like an external store, which has no hashes.
   vi.spyOn(pair.site.archive, 'hashes').mockResolvedValue({ spans: [], byDay: new Map() });
   vi.spyOn(pair.site.archive, 'days').mockImplementation(async (_, [fromMs, toMs], call) => {
     const found = [...counts].filter(([ms]) => ms >= fromMs && ms < toMs);

@@ -55,7 +55,7 @@ async function sideOf({ driver, url, group }: Engine, site: string) {
   const flush = async () =>
     void (driver === 'victoriametrics' && (await (await fetch(`${url}/internal/force_flush`)).text()));
   let ticks = 0;
-  // Flushes instead of waiting for VictoriaMetrics. Its cache of selectors is bypassed by their second.
+  // Flushes instead of waiting for VictoriaMetrics. Each clock read adds a second, which bypasses its cache of selectors.
   const clock: Clock = Object.assign(Object.create(systemClock), {
     wallMs: () => Date.now() + (driver === 'victoriametrics' ? ticks++ * 1_000 : 0),
     setTimer(ms: number, fire: () => void) {

@@ -119,7 +119,7 @@ export class Estate {
 export const reachesState = (node: TestNode, state: string) =>
   eventually(async () => expect(await callGateways(node.endpoints, HUB.uplink)).toMatchObject({ state }), 60_000, 500);
 
-/** In the order of their values. */
+/** A site's stored readings, sorted by value. */
 export async function rowsOf(node: TestNode, site = 'home'): Promise<Row[]> {
   const [series] = await queryStore(node.endpoints, `SELECT "device", "energy" FROM reading WHERE "site" = '${site}'`);
   const rows = (series?.values ?? []).map(

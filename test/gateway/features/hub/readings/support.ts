@@ -9,7 +9,7 @@ import type { Volatility, WriteResult } from '../../../../../gateway/outputs/ind
 export const FLUSH_MS = 15_000;
 export const from = (site: string, quota: Sender['quota'] = {}): Sender => ({ site, node: 'n1', id: site, quota });
 
-/** It rejects a point with the field `bad`. If it is volatile, a restart loses its last writes. */
+/** A fake store that rejects any point with the field `bad`. If it is volatile, a restart loses its last writes. */
 export class ModelStore {
   writes: { atMs: number; points: Point[] }[] = [];
   isDown = false;

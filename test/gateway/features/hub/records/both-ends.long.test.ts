@@ -70,7 +70,7 @@ it('makes the same record and the same costs at a site and at its hub', async ()
       return own;
     });
 
-  // An older hub.
+  // Simulates an older hub, which refuses the records.
   const refusing = vi.spyOn(RecordStore.prototype, 'apply').mockImplementation(() => {
     throw new LatticeError('HUB_REFUSED', 'The hub is older than this site, and needs an upgrade.');
   });

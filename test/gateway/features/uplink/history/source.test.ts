@@ -27,7 +27,7 @@ it('asks once for a comparison after an edit that it learns of late', async () =
 
 it("wakes for a node's request, but not for a saved position", async () => {
   const { site } = await startNode({ sources: [], config: { uplink: {} } });
-  // Each pass of the loop reads the branch.
+  // Each pass of the source's loop reads the branch, so the calls of `get` count the passes.
   const get = vi.fn();
   const source = new HistorySource(
     site,
