@@ -3,6 +3,8 @@ import { join } from 'node:path';
 import type { Logger } from 'pino';
 import { startCommandServer } from '../broker/command-server.ts';
 import { brokerConfigSchema } from '../broker/index.ts';
+import { followAccounts } from '../core/accounts/index.ts';
+import { type AccountDirectory, Authenticator } from '../core/auth/index.ts';
 import { useEncryption } from '../core/encryption/index.ts';
 import { errnoOf, messageOf } from '../core/errors/index.ts';
 import { diskFailureOf, readMirrored } from '../core/files/index.ts';
@@ -68,10 +70,19 @@ async function standIn(configs: PartConfigs, summary: string, signal: AbortSigna
     holdSafeStates(readSaved(join(dataDir, 'automations.json'), log), { site, clock, log, send: server.send });
   const atMs = Math.floor(clock.wallMs());
   const notice = { id: randomUUID(), site, rule: 'site', when: 'node down', device: 'site', devices: [], count: 1 };
+  let cached: AccountDirectory | undefined;
+  const accounts = (): AccountDirectory => {
+    if (cached) return cached;
+    const { directory } = new Authenticator({ ...config, clock });
+    // A follower that is not started only reads the cache.
+    followAccounts({ ...config, directory, brokers: [], clock, log });
+    cached = directory;
+    return directory;
+  };
   void notifySaved(
     readSaved(join(dataDir, 'alerts.json'), log),
     { ...notice, state: 'firing', severity: 'critical', summary, sinceMs: atMs, atMs },
-    { keys: config, clock, log, signal },
+    { keys: config, accounts, clock, log, signal },
   );
   return async () => {
     await safe?.stop();

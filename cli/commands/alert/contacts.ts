@@ -51,9 +51,11 @@ function printSaved({ json }: Options, contact: AlertContact, address: ContactAd
 
 export async function listContacts(options: Options): Promise<number> {
   const { contacts = [] } = await callSite(options, ALERTS.view);
-  const rows = contacts.map(({ name, label, rules, hasLeft }) => [
+  const rows = contacts.map(({ name, label, rules, hasLeft, removedUser }) => [
     name,
-    hasLeft ? 'none: user removed' : label,
+    hasLeft
+      ? 'none: user removed'
+      : label + (removedUser ? ` (still notified, though ${removedUser} was removed)` : ''),
     rules.join(', '),
   ]);
   const text = rows.length === 0 ? 'There are no contacts.' : table(['CONTACT', 'DESTINATION', 'RULES'], rows);

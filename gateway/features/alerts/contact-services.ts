@@ -4,6 +4,8 @@ import type { AlertDestination } from '../../../core/protocol/index.ts';
 import { NTFY_SERVER, shownServer } from '../../../core/webhooks/index.ts';
 
 const PUSHOVER_SERVER = 'https://api.pushover.net';
+/** Release 0.4.0 posts plain JSON, which Pushover refuses without a message. Later releases replace both values. */
+const PUSHOVER_FALLBACK = 'priority=1&message=An+alarm+has+started+or+ended.+Open+Lattice.';
 
 export const ntfyServerOf = ({ ntfy }: ContactServices): string => shownServer(ntfy ?? NTFY_SERVER);
 
@@ -35,7 +37,7 @@ export function destinationAt(address: ContactAddress, services: ContactServices
   }
   if (address.service === 'pushover') {
     const { token, server = PUSHOVER_SERVER } = services.pushover ?? missing('Pushover token');
-    const url = `${shownServer(server)}/1/messages.json?token=${token}&user=${address.userKey}`;
+    const url = `${shownServer(server)}/1/messages.json?token=${token}&user=${address.userKey}&${PUSHOVER_FALLBACK}`;
     return { channel: 'webhook', format: 'pushover', url };
   }
   const { host, port, security, username, password = '', from, ca } = services.mail ?? missing('mail server');

@@ -29,7 +29,7 @@ export class Contacts {
   list(caller?: Caller): AlertContact[] {
     const all = [...this.#mirror.contacts.values()].sort((a, b) => (a.name < b.name ? -1 : 1));
     const mine = caller && all.find((each) => this.isOf(each, caller));
-    const shared = all.filter(({ staffSecret }) => !staffSecret);
+    const shared = all.filter((each) => !each.staffSecret && !hasLeft(each, this.#site.people));
     const offered = mine ?? shared.find(({ name }) => name === this.#site.siteContact?.()) ?? shared[0];
     return all.map((each) => ({
       ...this.viewOf(each),
@@ -113,7 +113,8 @@ export class Contacts {
 
   viewOf(contact: ContactRecord): AlertContact {
     const { name, label, service, user, staffSecret } = contact;
-    const limits = staffSecret && { staff: user, hasLeft: hasLeft(contact, this.#site.people) };
+    const isGone = hasLeft(contact, this.#site.people);
+    const limits = staffSecret ? { staff: user, hasLeft: isGone } : isGone && { removedUser: user };
     return { name, label, service, rules: this.#rulesOf(name), ...limits };
   }
 

@@ -131,9 +131,9 @@ export class Dispatcher {
       if (lastError !== undefined) head.lastError = lastError;
       const targets = event.targets.filter((each) => each !== target || isKept);
       // Keeps reminders from pushing the firings out of the history.
-      if (targets.length === 0 && event.notification.reminder && !event.notification.escalatedTo)
+      if (targets.length === 0 && (event.isJoin || (event.notification.reminder && !event.notification.escalatedTo)))
         return [{ op: 'delete', range: { key } }];
-      return [put(key, { ...event, targets, ...refused })];
+      return [put(key, { ...event, targets, ...refused, ...(targets.length === 0 && { unnamed: undefined }) })];
     };
     while (!signal.aborted) {
       try {

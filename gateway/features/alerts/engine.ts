@@ -90,7 +90,7 @@ export class Engine {
     const { entryOf, labels } = options;
     const directory = { entryOf, labelOf: labels.labelOf, locationOf: labels.locationOf };
     const inputs = { ...options, mirror, directory };
-    const targets = new Targets({ ...inputs, visiblePart: (to, sent) => visiblePart(to, sent, inputs) }, this.signal);
+    const targets = new Targets({ ...inputs, visiblePart: (to, event) => visiblePart(to, event, inputs) }, this.signal);
     this.#options = options;
     const reports = new Reports(agreement.transport, clock);
     const role = new Role({ ...options, fallback: group, reports });

@@ -9,6 +9,7 @@ import {
   type Audience,
   endAll,
   isAboutDevices,
+  joins,
   type Names,
   notificationOf,
   type Observation,
@@ -45,12 +46,14 @@ const UNARCHIVED_MAX = 10_000;
 /** Up to this many of the oldest are kept because their alerts still fire. */
 const SPARED_MAX = 500;
 /**
- * Observation batches consumed and old events deleted per commit. With at most 16 writes of alert state and 64 alert transitions,
+ * Observation batches consumed and old events deleted per commit. With at most 16 writes of alert state and 66 alert transitions,
  * a commit stays within the KV store's limit of 128 operations.
  */
 const PER_COMMIT = { inbox: 20, trimmed: 100 };
 /** For this long after a rename, rules and locations may still have the old name, which must not end the device's alerts. */
 const MOVE_MS = 30_000;
+/** Keeps an event small. Beyond it, staff get a general notice. */
+const UNNAMED_MAX = 500;
 
 export type NewEvent = Omit<EventRecord, 'sequence' | 'queuedMs'>;
 
@@ -142,6 +145,8 @@ export class Evaluator {
     const input = { nowMs, observations, isSettled: isCurrent, clockStep: this.clockStep };
     const { alerts, transitions, untracked } = step(rule, new Map(parts.get(true)), input);
     for (const observation of untracked) if (!observation.noData) this.#options.onUntracked(rule, observation, nowMs);
+    if (this.#staffAmong(targetsOf(rule, 0)).length > 0)
+      transitions.push(...joins(before, { alerts, transitions, untracked }, nowMs));
     const events = transitions.flatMap((transition) => this.record(rule, transition, head));
     return [...consumed, ...stateWrites(rule, stored, new Map([...(parts.get(false) ?? []), ...alerts])), ...events];
   }
@@ -164,7 +169,7 @@ export class Evaluator {
     head: Head,
     reason?: string,
   ): Operation[] {
-    const { isSilenced, isReminder, followUp, atMs } = transition;
+    const { isSilenced, isReminder, isJoin, followUp, atMs } = transition;
     const members = transition.members
       .map(
         ([device, { sinceMs, unmutedMs, noData, firedAtMs }]) =>
@@ -188,16 +193,28 @@ export class Evaluator {
       targets = targets.filter((target) => !waiting.some((event) => event.targets.includes(target)));
       if (targets.length === 0 && !followUp.escalatedTo) return [];
     }
-    return this.enqueue({ notification, isSilenced, isReminder, targets }, head);
+    if (isJoin) targets = this.#staffAmong(targets);
+    const devices = new Set(transition.members.map(([key]) => subjectOf(key).device));
+    const unnamed = [...devices].filter((device) => !notification.devices.includes(device));
+    return this.enqueue({ notification, isSilenced, isReminder, targets, unnamed, ...(isJoin && { isJoin }) }, head);
+  }
+
+  #staffAmong(targets: Target[]): Target[] {
+    const { contacts } = this.#options.mirror;
+    return targets.filter(
+      (each) => each.startsWith('contact/') && contacts.get(each.slice('contact/'.length))?.staffSecret,
+    );
   }
 
   /** The write that adds an event to the history and the delivery queue; none if the history has it already. */
-  enqueue(event: NewEvent, head: Head, stores = this.#options.stores): Operation[] {
+  enqueue({ unnamed = [], ...event }: NewEvent, head: Head, stores = this.#options.stores): Operation[] {
     const { mirror, nowMs } = this.#options;
     if (mirror.eventWithId(event.notification.id) !== undefined) return [];
     const sequence = ++head.sequence;
     const copies = Array.from({ length: event.isReminder ? 0 : stores }, (_, at): Target => `store/${at}`);
     const record: EventRecord = { ...event, sequence, queuedMs: nowMs(), targets: [...event.targets, ...copies] };
+    if (unnamed.length > 0 && this.#staffAmong(event.targets).length > 0)
+      record.unnamed = unnamed.slice(0, UNNAMED_MAX);
     return [put(eventKey(sequence), record)];
   }
 

@@ -276,7 +276,8 @@ export class Excursions {
       summary: `${name}: ${when} held during an outage, for ${span}${others}.${peak === undefined ? '' : ` ${peak.text}.`}${caveat}`,
     } as const;
     const firingMs = Math.max(...excursions.map(({ fromMs, toMs }) => toMs - fromMs)) - rule.forMs;
-    return { notification, isSilenced, isReminder: false, targets: isSilenced ? [] : targetsOf(rule, firingMs) };
+    const targets = isSilenced ? [] : targetsOf(rule, firingMs);
+    return { notification, isSilenced, isReminder: false, targets, unnamed: devices.slice(LIMITS.named) };
   }
 }
 

@@ -91,6 +91,10 @@ export interface EventRecord {
   targets: Target[];
   /** The targets that have rejected it, and are already counted as failed. */
   refused?: Target[];
+  /** The devices of a large group that the notification omits. Stored only for staff, while the event is queued. */
+  unnamed?: string[] | undefined;
+  /** The devices have joined a group late, which is news only to staff who see none of its earlier members. */
+  isJoin?: boolean;
 }
 
 export const contactTarget = (name: string): Target => `contact/${name}`;

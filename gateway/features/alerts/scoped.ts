@@ -1,6 +1,6 @@
 import type { Sees } from '../../../core/auth/index.ts';
 import type { SiteContacts } from '../../../core/operations/sites.ts';
-import type { AlertRule } from '../../../core/protocol/index.ts';
+import type { AlertNotification, AlertRule } from '../../../core/protocol/index.ts';
 import { type Condition, isAboutSites, matches, parseCondition, type Rule, readsField, selects } from './core/index.ts';
 import type { Directory } from './directory.ts';
 import type { Mirror } from './mirror.ts';
@@ -8,6 +8,14 @@ import type { EventRecord } from './records.ts';
 
 /** `site` decides about a hub's sites, which are hidden without it. */
 type SeesSites = Sees & { site?: (name: string) => boolean };
+
+function outcomeOf({ ack, state, when, isPast, isUnwatched, isMissing }: AlertNotification): string {
+  if (ack) return `acknowledged by ${ack.by}`;
+  if (isPast) return `${when} held during an outage`;
+  if (isUnwatched) return 'no longer watched';
+  if (state === 'resolved') return isMissing ? 'watched again' : 'the alert is over';
+  return isMissing ? 'no data' : when;
+}
 
 /** The alerts as a user with a scope sees them: none about nodes, and none whose condition reads a hidden value. */
 export class Scoped {
@@ -68,7 +76,7 @@ export class Scoped {
     const devices = sent.devices.filter((device) => this.shows({ ...sent, device }, sent.when));
     if (devices.length === 0) return [];
     if (sent.count === 1 && sent.device === devices[0]) return [event];
-    const summary = `${devices.join(', ')}: ${sent.ack ? `acknowledged by ${sent.ack.by}` : sent.when}`;
+    const summary = `${devices.join(', ')}: ${outcomeOf(sent)}`;
     return [
       {
         ...event,

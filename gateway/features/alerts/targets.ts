@@ -13,7 +13,7 @@ import { deviceLabel, type Naming, plainWords } from './plain-words.ts';
 import type { ContactRecord, EventRecord, Target } from './records.ts';
 import { activeAlerts, activeText } from './views.ts';
 
-type Event = Pick<EventRecord, 'notification' | 'sequence'> & Partial<Pick<EventRecord, 'queuedMs' | 'isReminder'>>;
+type Event = Pick<EventRecord, 'notification' | 'sequence'> & Partial<EventRecord>;
 
 /** A notification that has waited longer gets the present value. */
 const PROMPT_MS = 10_000;
@@ -28,7 +28,7 @@ export interface TargetsOptions {
   timeZone: () => string | undefined;
   directory: Naming;
   keys: SiteKeyRing;
-  visiblePart: (contact: ContactRecord, sent: AlertNotification) => Promise<AlertNotification | undefined>;
+  visiblePart: (contact: ContactRecord, event: Event) => Promise<AlertNotification | undefined>;
   /** QoS 1; rejects while the broker is unreachable. */
   publish: (topic: string, payload: string) => Promise<void>;
   stores: readonly HistoryStore[];
@@ -57,7 +57,9 @@ export class Targets {
     const whole = rule && isLate ? refreshed(stored, rule, mirror, directory) : stored;
     const isContact = target.startsWith('contact/');
     const contact = isContact ? mirror.contacts.get(nameOf(target)) : undefined;
-    const queued = contact?.staffSecret ? await this.#options.visiblePart(contact, whole) : whole;
+    const queued = contact?.staffSecret
+      ? await this.#options.visiblePart(contact, { ...event, notification: whole })
+      : whole;
     if (queued === undefined) return false;
     // A notice about the whole site only borrows a rule's destinations.
     const isOwn = rule !== undefined && (queued.devices.length > 0 || queued.state === 'test');

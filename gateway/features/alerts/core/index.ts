@@ -9,6 +9,7 @@ export {
   type Alert,
   type Alerts,
   endAll,
+  joins,
   type NoDataCause,
   type Observation,
   step,

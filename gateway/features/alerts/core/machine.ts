@@ -105,6 +105,7 @@ export interface Transition {
   followUp?: FollowUp;
   ack?: AlertAck;
   hasAckExpired?: true;
+  isJoin?: true;
   /** The alert began to flap at this time, or has breached steadily since then. */
   flapping?: { isOver: boolean; sinceMs: number };
 }
@@ -308,6 +309,20 @@ function fire(rule: Rule, alerts: Map<string, Alert>, input: Step, ofMissing: bo
   return [...Map.groupBy(fresh, ([, alert]) => alert.isMuted).values()].flatMap((members) =>
     announce(rule, alerts, members, nowMs),
   );
+}
+
+/** The alerts that a step has added to earlier groups, without a transition. */
+export function joins(before: Alerts, { alerts, transitions }: ReturnType<typeof step>, nowMs: number): Transition[] {
+  const announced = new Set(transitions.flatMap((each) => (each.isReminder ? [] : each.members.map(([key]) => key))));
+  const joined = [...alerts].filter(
+    ([key, { group }]) => group !== undefined && before.get(key)?.phase !== 'firing' && !announced.has(key),
+  );
+  return [...Map.groupBy(joined, ([key]) => isMissing(key)).values()].map((alike) => ({
+    ...transition('firing', nowMs, alike),
+    isGroup: alike.length > 1,
+    isReminder: true,
+    isJoin: true,
+  }));
 }
 
 /** Returns notifications for the alerts that are still firing when their silence ends. */

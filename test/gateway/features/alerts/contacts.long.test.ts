@@ -1,9 +1,11 @@
 import { once } from 'node:events';
+import { rm } from 'node:fs/promises';
 import type { AddressInfo } from 'node:net';
 import { SMTPServer } from 'smtp-server';
 import { afterAll, beforeAll, beforeEach, expect, it, onTestFinished } from 'vitest';
 import { basicAuthHeader } from '../../../../core/auth/index.ts';
 import { newNtfyTopic } from '../../../../core/webhooks/index.ts';
+import { awaitDisk } from '../../../../server/disk-wait.ts';
 import { connect } from '../../../server/served-node.ts';
 import { eventually } from '../../../support/eventually.ts';
 import { TestSite } from '../../../support/in-process/index.ts';
@@ -104,6 +106,7 @@ it("rings Pushover until that device's alert is acknowledged, over or silenced",
     await soon(() => expect(pushed()).toHaveLength(at));
   }
   expect(pushed()[0]).toMatchObject({ token: TOKEN, user: USER_KEY, priority: 2, retry: 60, expire: 3_000 });
+  expect(pushed()[0].message).toContain('sump-1');
   const cancels = pushed().map(({ tags }) => `/1/receipts/cancel_by_tag/${tags}.json`);
   const cancelled = (...counts: number[]) =>
     soon(() => expect(cancels.map((path) => bodiesAt(path).length)).toEqual(counts));
@@ -143,6 +146,48 @@ it("lets staff set only their own contact, from the site's services, if an opera
   for (const path of ['own-contact', 'contact-test']) expect(await status(path, { address })).toBe(403);
 });
 
+it('tells staff of their devices in a large group, also of one that joins late, and of the recovery', async () => {
+  const topics = [];
+  for (const name of ['xia', 'yan']) topics.push(await addStaff(name, `${name}-*`).then(() => ownTopic(name)));
+  const [xia, yan] = topics as [string, string];
+  const vaults = Array.from({ length: 30 }, (_, at) => `vault-${at}`);
+  const active = (state: string, count: number) => async () => {
+    const alerts: { rule: string; state: string }[] = (await api('/alerts')).body.active;
+    expect(alerts.filter((each) => each.rule === 'wet' && each.state === state)).toHaveLength(count);
+  };
+  await cli('alert add wet --contact xia --contact yan --when', 'damp > 5');
+  // The end of the silence announces them as one group, however they arrived.
+  await cli('alert silence wet --for 1h');
+  await publish({ damp: 9 }, 'xia-1', ...vaults);
+  await eventually(active('firing', 31));
+  await cli('alert silence wet --end');
+  await eventually(() => expect(bodiesAt(xia)).toHaveLength(1));
+  await site.clock.advance(1_000);
+  await publish({ damp: 9 }, 'xia-2', 'yan-1');
+  await eventually(active('firing', 33));
+  await eventually(async () => expect((await api('/alerts')).body.deliveries.queued).toBe(0));
+  await publish({ damp: 0 }, 'xia-1', 'xia-2', 'yan-1', ...vaults);
+  await eventually(() => expect(bodiesAt(xia)).toEqual(['xia-1: Damp is above 5', 'xia-1, xia-2: the alert is over']));
+  await eventually(() =>
+    expect(bodiesAt(yan)).toEqual([expect.stringMatching(/^yan-1: Damp/), 'yan-1: the alert is over']),
+  );
+
+  await publish({ damp: 9 }, 'vault-alone');
+  const unseen = { rule: 'wet', reason: expect.stringContaining('notifies nobody else') };
+  await eventually(async () => expect((await api('/alerts')).body.deliveries.lastError).toMatchObject(unseen));
+  await publish({ damp: 0 }, 'vault-alone');
+  await eventually(async () => expect((await api('/alerts')).body.deliveries.queued).toBe(0));
+});
+
+it("marks a removed operator's phone", async () => {
+  await cli(`user add abe --role operator --password ${PASSWORD}`);
+  await soon(async () => expect((await api('/alerts', undefined, 'abe')).status).toBe(200));
+  await ownTopic('abe');
+  await cli('user remove abe --yes');
+  const abe = expect.objectContaining({ name: 'abe', removedUser: 'abe' });
+  await soon(async () => expect(await site.node.json('alert contact list')).toContainEqual(abe));
+});
+
 it('sends staff only their own alerts, and nothing once they are removed', async () => {
   await addStaff('ben', 'z-*');
   const topic = await ownTopic('ben');
@@ -150,14 +195,9 @@ it('sends staff only their own alerts, and nothing once they are removed', async
   await publish({ heat: 9 }, 'vault');
   await publish({ heat: 9 }, 'z-bench');
   await soon(() => expect(bodiesAt(topic).join()).toContain('z-bench'));
-  const vaults = Array.from({ length: 80 }, (_, at) => `vault-${at}`);
-  await publish({ heat: 9 }, 'z-last', ...vaults);
-  await soon(() => expect(bodiesAt(topic).join()).toContain('z-last'));
-  await cli('alert add wet --contact ben --when', 'damp > 5');
-  await publish({ damp: 9 }, ...vaults);
-  await soon(() => expect(bodiesAt(topic).join()).toContain('Check your devices'));
   expect(JSON.stringify(mock.requests)).not.toContain('vault');
-  expect((await api('/alerts')).body.deliveries.lastError.reason).toContain('the rule notifies nobody else');
+  const unseen = { rule: 'hot', reason: expect.stringContaining('the rule notifies nobody else') };
+  expect((await api('/alerts')).body.deliveries.lastError).toMatchObject(unseen);
 
   await cli('user remove ben --yes');
   await addStaff('ben', 'z-*');
@@ -166,4 +206,41 @@ it('sends staff only their own alerts, and nothing once they are removed', async
   await soon(async () => expect((await api('/alerts')).body.deliveries.lastError.reason).toBe('its user was removed'));
   expect(bodiesAt(topic).join()).not.toContain('z-later');
   await expect(cli('status')).rejects.toThrow('The contact ben gets no alerts');
+});
+
+it('restores the services, and whose contacts still count', async () => {
+  const topics = [];
+  for (const name of ['gus', 'hal']) topics.push(await addStaff(name, 'shed').then(() => ownTopic(name)));
+  const [earlier, present] = topics as [string, string];
+  await cli('user remove gus --yes');
+  await addStaff('gus', 'shed');
+  await cli('alert add smoke --contact gus --contact hal --when', 'soot > 5');
+  const [file, services] = [`${site.node.dataDir}.backup`, await api('/alerts/services')];
+  onTestFinished(() => rm(file, { force: true }));
+  await cli('backup', file);
+  await site.node.interrupt();
+  await rm(site.node.dataDir, { recursive: true });
+  await cli('restore', file);
+  await site.node.up();
+  await soon(async () => expect(await api('/alerts/services')).toEqual(services));
+  await publish({ soot: 9 }, 'shed');
+  await soon(() => expect(bodiesAt(present).join()).toContain('shed'));
+  await expect(cli('alert contact test gus')).rejects.toThrow('was removed');
+  expect(bodiesAt(earlier)).toEqual([]);
+});
+
+it('tells present staff that the node cannot start on its disk', async () => {
+  const topics = [];
+  for (const name of ['dan', 'eve']) topics.push(await addStaff(name, 'bench').then(() => ownTopic(name)));
+  const [removed, present] = topics as [string, string];
+  await cli('user remove dan --yes');
+  await soon(async () => expect((await api('/alerts', undefined, 'dan')).status).toBe(401));
+  await site.node.interrupt();
+  const told = eventually(() => expect(bodiesAt(present).join()).toContain('your devices may not be watched'));
+  site.node.disk.break('EROFS');
+  onTestFinished(() => site.node.disk.repair());
+  const shutdown = told.catch(() => {});
+  await awaitDisk({ dataDir: site.node.dataDir, fault: 'read-only', tell: () => {}, shutdown });
+  await told;
+  expect(bodiesAt(removed)).toEqual([]);
 });

@@ -11,8 +11,10 @@ import { useRuleLabel } from './wording.ts';
 
 type Dialog = 'Your phone' | 'New contact' | 'Services' | 'Change' | 'Remove';
 
-const noteOf = ({ staff, hasLeft }: AlertContact): string =>
-  staff ? ` (${hasLeft ? `gets nothing: ${staff} was removed` : `only alerts that ${staff} may see`})` : '';
+function noteOf({ staff, hasLeft, removedUser }: AlertContact): string {
+  if (removedUser) return ` (still notified, though ${removedUser} was removed)`;
+  return staff ? ` (${hasLeft ? `gets nothing: ${staff} was removed` : `only alerts that ${staff} may see`})` : '';
+}
 
 export function Contacts({ contacts, onChange }: { contacts: AlertContact[]; onChange: () => void }) {
   const [isOperator, labelOf] = [useIsOperator(), useRuleLabel()];
