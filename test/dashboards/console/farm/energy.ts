@@ -88,6 +88,39 @@ export default (farm: Farm): void => {
       await chart.getByText('No cost, as this period has no price.').waitFor();
     });
 
+    it('shows water and gas in their own units', async () => {
+      const totalsAt = (hour: number) => ({ well: 90 + 100 * hour, drip: 90 + 25 * hour, boiler: 90 + hour / 4 });
+      await addMeters({}, 'shed');
+      await farm.write(
+        'shed',
+        Array.from({ length: days * 24 + 1 }, (_, at) => [lastMonthMs + at * HOUR_MS, totalsAt(at)]),
+      );
+      await farm.report('shed', totalsAt(days * 24));
+      onTestFinished(() => must('device remove shed --yes'));
+      for (const [metric, unit, role] of [
+        ['well', 'L', 'water'],
+        ['drip', 'L', 'water --parent shed:well'],
+        ['boiler', 'm³', 'gas'],
+      ]) {
+        await expect
+          .poll(() => run(`metric set shed ${metric} --unit ${unit} --kind total`), { timeout: 30_000 })
+          .toMatchObject({ code: 0 });
+        onTestFinished(() => must(`metric clear shed ${metric}`));
+        await must(`meter set shed:${metric} ${role}`);
+      }
+      await must('price set gas 1.5 --currency EUR --from 2020-01-01 --standing 1/day');
+      onTestFinished(() => must('price remove gas --from 2020-01-01'));
+      const date = new Date(lastMonthMs + 48 * HOUR_MS).toISOString().slice(0, 10);
+      const page = await farm.open(`/energy?date=${date}`, { width: 360 });
+      await expect
+        .poll(() => page.locator('.energy').allTextContents(), { timeout: 30_000 })
+        .toEqual([
+          expect.stringMatching(`${(24 * days) / 10} m³.*Costunknown.*Rest of shed: Well.*${(18 * days) / 10} m³`),
+          expect.stringMatching(`${6 * days} m³.*Cost€${10 * days}.00`),
+        ]);
+      await farm.check(page, 'energy-water-gas');
+    });
+
     it('refuses a cycle, follows a rename, and hides meters from a scoped user', async () => {
       await addMeters({ yard: 48 }, 'court');
       await must('meter set yard:energy consumer');
