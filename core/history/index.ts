@@ -7,6 +7,7 @@ export {
   computeDays,
   isMoving,
   isSilentFrom,
+  lastCountedMs,
   REACH_DAYS,
   RULES_VERSION,
   reachOf,

@@ -78,5 +78,12 @@ export {
 } from './target.ts';
 export { readTexts, TEXTS_MAX } from './texts.ts';
 export { flagDurationMs } from './victoria-duration.ts';
-export { WATCH_PATH, type WatchRequest, type WatchResponse, watchRequestSchema, watchResponseSchema } from './watch.ts';
+export {
+  PEEKS_MAX,
+  WATCH_PATH,
+  type WatchRequest,
+  type WatchResponse,
+  watchRequestSchema,
+  watchResponseSchema,
+} from './watch.ts';
 export { WriteDeferral } from './write-deferral.ts';

@@ -1,6 +1,7 @@
 import { z } from 'zod';
 
 export const WATCH_PATH = '/store/watch';
+export const PEEKS_MAX = 32;
 
 const tagsSchema = z.object({ site: z.string(), device: z.string(), metric: z.string(), unit: z.string() });
 
@@ -13,10 +14,12 @@ export const watchRequestSchema = z.object({
   token: z.string().optional(),
   /** The watcher's own state, to store with a `save`. Default: unchanged. */
   state: z.string().optional(),
+  /** Further meters to peek at. */
+  others: z.array(tagsSchema).max(PEEKS_MAX).optional(),
 });
 export type WatchRequest = z.output<typeof watchRequestSchema>;
 
-export const watchResponseSchema = z.object({
+const watchedSchema = z.object({
   changed: z.array(z.tuple([z.number(), z.number()])),
   /** What the watcher last saved. */
   state: z.string().optional(),
@@ -30,4 +33,5 @@ export const watchResponseSchema = z.object({
   /** For a `peek` in a group: the member from which queries read this device, if that is a single one. */
   member: z.string().optional(),
 });
+export const watchResponseSchema = watchedSchema.extend({ others: z.array(watchedSchema).optional() });
 export type WatchResponse = z.output<typeof watchResponseSchema>;

@@ -13,6 +13,12 @@ const NEWEST_FIRST = { fromNs: -(2n ** 63n), toNs: 2n ** 63n - 1n, descending: t
 
 /** POST /store/watch: the changes of a meter's readings in this store's own data. */
 export function watchRoute(app: FastifyInstance, { engine, authenticator, shared }: StoreAppDeps): void {
+  const watch = async (asked: WatchRequest) => {
+    const member = asked.action === 'peek' ? await shared?.group.memberFor(asked.tags.device) : undefined;
+    // Read the end in the same tick as the `take`, so that no write can come between them.
+    const endMs = asked.action === 'take' ? endMsOf(engine, asked) : undefined;
+    return { ...(await engine.watch(asked)), member, endMs };
+  };
   app.post(WATCH_PATH, async (request, reply) => {
     const identity = await authenticate(authenticator, request, reply, parametersOf(request));
     if (identity === undefined) return reply;
@@ -21,10 +27,9 @@ export function watchRoute(app: FastifyInstance, { engine, authenticator, shared
       return sendError(reply, 403, `"${identity.username}" is not a gateway`);
     const asked = tryParseJson(String(request.body), watchRequestSchema);
     if (asked === undefined) return sendError(reply, 400, 'invalid watch request');
-    const member = asked.action === 'peek' ? await shared?.group.memberFor(asked.tags.device) : undefined;
-    // Read the end in the same tick as the `take`, so that no write can come between them.
-    const endMs = asked.action === 'take' ? endMsOf(engine, asked) : undefined;
-    return { ...(await engine.watch(asked)), member, endMs };
+    const { database, others } = asked;
+    const peeked = others && (await Promise.all(others.map((tags) => watch({ database, tags, action: 'peek' }))));
+    return { ...(await watch(asked)), others: peeked };
   });
 }
 

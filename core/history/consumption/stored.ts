@@ -130,6 +130,15 @@ export async function computeDays(source: SurveySource, query: MeterQuery, range
   return { days, open: end?.tail && end.tail.lastMs >= range.fromMs ? openOf(end, days, query) : undefined };
 }
 
+/** The time of a reading that the job has counted and that has not changed since. */
+export function lastCountedMs({ state = '{}', changed }: WatchResponse): number | undefined {
+  const lastMs = (JSON.parse(state) as MeterState).open?.tail.lastMs;
+  return changed.every(([fromMs]) => fromMs > Number(lastMs)) ? lastMs : undefined;
+}
+
+/** Queries that share one read of a meter also share the scan of its newest readings. */
+const updates = new WeakMap<StoredMeter, ReturnType<typeof catchUp>>();
+
 /**
  * The query's steps from the stored days, and from readings where those are pending. Undefined if the stored days cannot give its
  * exact figures. `edgesMs` are further times at which steps must not be merged.
@@ -149,12 +158,17 @@ export async function storedSteps(
   const { keptFromMs = ALL_TIME.fromMs } = stored;
   const tail = saved.open?.tail;
   const changed = union(stored.changed, tail && 'isUnproven' in tail ? [[tail.lastMs, tail.lastMs + 1]] : []);
-  const { state, days } = await catchUp(source, daily, { ...stored, changed });
+  const update = updates.get(stored) ?? catchUp(source, daily, { ...stored, changed });
+  updates.set(stored, update);
+  const { state, days: newest } = await update;
+  const days = new Map(newest);
   const missing = union(state.pending, [[ALL_TIME.fromMs, keptFromMs]])
     .map(([fromMs, toMs]) => clipped({ fromMs, toMs }, range))
     .flatMap((part) => (part.fromMs < part.toMs ? widened(part, daily.periods) : []));
   if (query.approximate && missing.some(({ fromMs, toMs }) => toMs - fromMs > EXACT_MS_MAX)) return undefined;
-  for (const [ms, text] of stored.days) if (ms < (saved.open?.dayMs ?? range.toMs)) days.set(ms, decodeSteps(ms, text));
+  for (const [ms, text] of stored.days)
+    if (ms >= range.fromMs && ms < Math.min(range.toMs, saved.open?.dayMs ?? range.toMs))
+      days.set(ms, decodeSteps(ms, text));
   for (const ms of days.keys())
     if (ms < range.fromMs || ms >= range.toMs || missing.some((one) => ms >= one.fromMs && ms < one.toMs))
       days.delete(ms);

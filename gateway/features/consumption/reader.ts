@@ -16,17 +16,17 @@ export function openStored({ site, store, clock }: { site: string; store: StoreC
   let hasFailed = !outputOf(store).isEmbedded;
   const read = async ([{ device, field, unit, kind }, range]: Parameters<Read>, timeZone?: string) => {
     targets ??= openTargets(store, { site, clock, signal: new AbortController().signal });
-    const request = { tags: tagsOf(site, device, field, unit), action: 'peek' } as const;
+    const tags = tagsOf(site, device, field, unit);
     const nearest = targets[Math.max(0, store.group?.members.findIndex(({ url }) => url === store.url) ?? 0)];
-    const member = store.group && (await nearest?.watcher?.ask(request))?.member;
+    const member = store.group && (await nearest?.watcher?.peek(tags))?.member;
     const { watcher } = (store.group ? targets.find(({ name }) => name === member) : nearest) ?? {};
     if (watcher === undefined) return undefined;
     // Reads the job's state before and after the days, and retries if it has changed, so that the state and the days are consistent.
-    for (let [attempts, before] = [3, await watcher.ask(request)]; attempts > 0 && before.state; attempts--) {
+    for (let [attempts, before] = [3, await watcher.peek(tags)]; attempts > 0 && before.state; attempts--) {
       const days = await (timeZone && kind !== 'amount'
-        ? readDays(watcher, request.tags, range, timeZone)
-        : watcher.readSteps(request.tags, range));
-      const after = await watcher.ask(request);
+        ? readDays(watcher, tags, range, timeZone)
+        : watcher.readSteps(tags, range));
+      const after = await watcher.peek(tags);
       if (after.state === before.state) return { ...after, days };
       before = after;
     }
@@ -50,10 +50,7 @@ export function openStored({ site, store, clock }: { site: string; store: StoreC
 /** Serves all ranges within `whole` from one read of each meter. */
 export function readOnce(read: Read, whole: TimeRange): Read {
   const reads = new Map<string, ReturnType<Read>>();
-  return async (meter, { fromMs, toMs }) => {
-    const found = await getOrCreate(reads, `${meter.device}:${meter.field}`, () => read(meter, whole));
-    return found && { ...found, days: new Map([...found.days].filter(([ms]) => ms >= fromMs && ms < toMs)) };
-  };
+  return (meter) => getOrCreate(reads, `${meter.device}:${meter.field}`, () => read(meter, whole));
 }
 
 /**
@@ -75,7 +72,7 @@ async function readDays(
       days.set(fromMs, encodeSteps(fromMs, steps));
     } else others.push([fromMs, toMs ?? range.toMs]);
   }
-  for (const [fromMs, toMs] of union(others, [], STEP_QUERIES_MAX))
-    for (const day of await watcher.readSteps(tags, { fromMs, toMs })) days.set(...day);
+  const reads = union(others, [], STEP_QUERIES_MAX).map(([fromMs, toMs]) => watcher.readSteps(tags, { fromMs, toMs }));
+  for (const steps of await Promise.all(reads)) for (const day of steps) days.set(...day);
   return days;
 }

@@ -5,6 +5,7 @@ import {
   hasPolicies,
   MetricsQlReader,
   outputOf,
+  PEEKS_MAX,
   type StoreConfig,
   type StoreDeps,
   type WatchRequest,
@@ -21,6 +22,7 @@ import {
   VictoriaStore,
   type WriteResult,
 } from '../../outputs/index.ts';
+import { batched } from './batched.ts';
 
 /** A measurement that has one value of each field in each slot of time. A missing value is as good as 0, except in the first field. */
 export interface Table {
@@ -44,10 +46,11 @@ export function tagsOf(site: string, device: string, metric: string, unit: strin
   return { device, metric, site, unit: tagOf(unit) || '-' };
 }
 
-/** The embedded store's record of changes, and each day's encoded steps. */
+/** The embedded store's record of changes, and each day's encoded steps. Concurrent reads share a request. */
 export interface Watcher {
   /** Rejects with STORE_NOT_FOUND if the store keeps no such record for this account. */
   ask(request: Omit<WatchRequest, 'database'>): Promise<WatchResponse>;
+  peek(tags: Tags): Promise<WatchResponse>;
   readSteps(tags: Tags, range: TimeRange): Promise<Map<number, string>>;
   /** For each day that has amounts: its start, their number, and the sum of each field of AMOUNTS. */
   readSums(tags: Tags, range: TimeRange, timeZone: string): Promise<number[][]>;
@@ -80,7 +83,10 @@ interface Context extends StoreDeps {
   signal: AbortSignal;
 }
 
+type MeterSelect = { columns: string; table: Table; tags: Tags; range: TimeRange; grouping?: string };
+
 const TIMEOUT_MS = 120_000;
+const BY_METER = 'GROUP BY "device", "metric", "site", "unit"';
 
 /** Opens a target for a store, or one for each member of a group. Returns none for an output that cannot be queried. */
 export function openTargets(given: StoreConfig, context: Context): Target[] {
@@ -96,9 +102,10 @@ function overwritingTarget(config: StoreConfig, context: Context, member: string
   const { site, signal, rollupKeepMs } = context;
   const [store, side] = [createStore(config, context), repairSide(config, context, member)];
   const query = (statement: string) => (side ?? store).query(statement, signal);
+  const equal = (tags: Partial<Tags>) => Object.entries(tags).map(([key, value]) => `"${key}" = ${literal(value)}`);
   const where = (tags: Partial<Tags>, range?: TimeRange): string => {
     const times = range ? [`time >= ${nsOf(range.fromMs)}`, `time < ${nsOf(range.toMs)}`] : [];
-    return `WHERE ${[...Object.entries(tags).map(([key, value]) => `"${key}" = ${literal(value)}`), ...times].join(' AND ')}`;
+    return `WHERE ${[...equal(tags), ...times].join(' AND ')}`;
   };
   let hasHours: boolean | undefined;
   const policyOf = async (): Promise<string | undefined> => {
@@ -127,20 +134,30 @@ function overwritingTarget(config: StoreConfig, context: Context, member: string
       Object.fromEntries(table.fields.flatMap((field, at) => (row[at] === null ? [] : [[field, Number(row[at])]])));
     return new Map(series?.values.map(([timeMs, ...row]) => [Number(timeMs), valuesOf(row)]));
   };
+  const selectEach = batched(PEEKS_MAX, async (all: [MeterSelect, ...MeterSelect[]]) => {
+    const [{ columns, table, range, grouping = '' }] = all;
+    const anyOf = all.map(({ tags }) => `(${equal(tags).join(' AND ')})`).join(' OR ');
+    const found = await select(columns, table, `${where({}, range)} AND (${anyOf}) ${BY_METER}${grouping}`);
+    const isOf = (tags: Tags, other: Record<string, string> = {}) =>
+      Object.entries(tags).every(([key, value]) => other[key] === value);
+    return all.map(({ tags }) => found.find((series) => isOf(tags, series.tags))?.values ?? []);
+  });
+  const rowsOf = (one: MeterSelect) => selectEach(one, JSON.stringify({ ...one, tags: undefined }));
   const readSteps: Watcher['readSteps'] = async (tags, range) =>
-    new Map((await select('"steps"', INPUTS, where(tags, range)))[0]?.values as [number, string][] | undefined);
+    new Map((await rowsOf({ columns: '"steps"', table: INPUTS, tags, range })) as [number, string][]);
   const watch = outputOf(config).isEmbedded ? side?.watch?.bind(side) : undefined;
   const watcher: Watcher | undefined = watch && {
     readSteps,
     async readSums(tags, range, timeZone) {
       const columns = `count("amount"), ${AMOUNTS.fields.map((field) => `sum("${field}")`).join()}`;
-      const [series] = await select(
-        columns,
-        AMOUNTS,
-        `${where(tags, range)} GROUP BY time(1d) fill(none) tz(${literal(timeZone)})`,
-      );
-      return series?.values.map((row) => row.map(Number)) ?? [];
+      const grouping = `, time(1d) fill(none) tz(${literal(timeZone)})`;
+      return (await rowsOf({ columns, table: AMOUNTS, tags, range, grouping })).map((row) => row.map(Number));
     },
+    peek: batched<Tags, WatchResponse>(PEEKS_MAX, async ([tags, ...rest]) => {
+      const { others, ...first } = await watch({ tags, action: 'peek', others: rest }, signal);
+      // An older store ignores `others`.
+      return [first, ...(others ?? (await Promise.all(rest.map((tags) => watch({ tags, action: 'peek' }, signal)))))];
+    }),
     async ask(request) {
       // Creates the retention policies before taking the list of changes, since a new policy marks the whole history as changed.
       if (request.action === 'take' && request.tags.device !== undefined) await settlePolicies();
@@ -166,7 +183,7 @@ function overwritingTarget(config: StoreConfig, context: Context, member: string
     keptFromMs: side && rollupKeepMs && Math.floor(context.clock.wallMs() - rollupKeepMs['1h']),
     read,
     async list(table) {
-      const rest = `${where({ site })} GROUP BY "device", "metric", "site", "unit"`;
+      const rest = `${where({ site })} ${BY_METER}`;
       return (await select(`last("${table.fields[0]}")`, table, rest)).map(({ tags }) => tags as Tags);
     },
     async replace(table, tags, range, wanted) {

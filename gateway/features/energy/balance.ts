@@ -10,13 +10,13 @@ import {
   unitFactor,
 } from '../../../core/history/index.ts';
 import type { Balance, Line, Section } from '../../../core/operations/energy.ts';
-import { costsOf, isBilled, pricesIn } from './costs.ts';
+import { costsOf, isBilled, isCredited, isTimed, pricesIn } from './costs.ts';
 import { type Figure, minus, sum, total } from './figures.ts';
 import { type Reading, readMeter } from './read.ts';
 import type { Window } from './windows.ts';
 
-/** Each read may hold a year of quarter hours. */
-const READS_MAX = 4;
+/** Concurrent reads share their requests to the store, but each may hold a year of quarter hours. */
+const READS_MAX = { quarters: 4, other: 16 };
 
 export interface EnergySite extends ExportSite {
   /** Like `stored`, but exact only for whole days, and for the last one. */
@@ -25,28 +25,46 @@ export interface EnergySite extends ExportSite {
 
 /** `meters` is a result of `treeOf`. */
 export async function balanceOf(site: EnergySite, meters: Meter[], window: Window): Promise<Balance> {
-  const sections: Section[] = [];
   const prices = pricesIn(site.prices ?? [], window, site.timeZone);
-  const unpriced = { ...site, prices: undefined, stored: (window.every === '1mo' && site.storedDays) || site.stored };
-  for (const quantity of QUANTITIES) {
+  const ownUnit = ({ device, metric }: Meter): string => meaningOf(metric, site.describe(device, metric)).unit;
+  const unitOf = (meter: Meter): string => {
+    const main = meters.find(({ role, parent }) => role === meter.role && !parent) ?? meter;
+    return ROLE_UNITS[main.role].find((each) => unitFactor(ownUnit(main), each)) ?? ROLE_UNITS[main.role][0];
+  };
+  const isPriced = (meter: Meter): boolean => isBilled(meter, meters, prices);
+  const isYear = window.every === '1mo';
+  const { quarters = [], other = [] } = Object.groupBy(meters, (meter) =>
+    isYear && isPriced(meter) && isTimed({ ...meter, unit: ownUnit(meter) }, site.prices ?? []) ? 'quarters' : 'other',
+  );
+  const readings = new Map<Meter, Reading>();
+  const readAll = async (left: Meter[], readsMax: number, stored = site.stored): Promise<void> => {
+    const read = async (meter: Meter) => {
+      const own = { ...site, stored, prices: prices[0] && isPriced(meter) ? site.prices : undefined };
+      readings.set(meter, await readMeter(own, meter, window, unitOf(meter)));
+    };
+    while (left.length > 0) await Promise.all(left.splice(0, readsMax).map(read));
+  };
+  await Promise.all([
+    readAll(quarters, READS_MAX.quarters),
+    readAll(other, READS_MAX.other, isYear ? site.storedDays : undefined),
+  ]);
+  const sections = QUANTITIES.flatMap((quantity): Section | [] => {
     const own = meters.filter(({ role }) => (role === 'water' || role === 'gas' ? role : 'electricity') === quantity);
-    const main = own.find(({ parent }) => !parent);
-    if (main === undefined) continue;
-    const [units, mainUnit] = [
-      ROLE_UNITS[main.role],
-      meaningOf(main.metric, site.describe(main.device, main.metric)).unit,
-    ];
-    const unit = units.find((each) => unitFactor(mainUnit, each)) ?? units[0];
-    const isPriced = (meter: Meter): boolean => isBilled(meter, meters, prices);
-    const read = (meter: Meter) => readMeter(prices[0] && isPriced(meter) ? site : unpriced, meter, window, unit);
-    const all: Reading[] = [];
-    while (own.length > 0) all.push(...(await Promise.all(own.splice(0, READS_MAX).map(read))));
-    const lines = linesOf(all, site.sees !== undefined);
-    const hasExport = lines.some(({ kind, amount }) => kind === 'export' && amount);
+    if (own[0] === undefined) return [];
+    const all = own.map((meter) => readings.get(meter) as Reading);
     const ofSite = prices.filter((price) => price.quantity === quantity && !site.sees);
-    sections.push({ quantity, unit, lines, ...costsOf(all.filter(isPriced), ofSite, hasExport) });
-  }
+    const costs = costsOf(all.filter(isPriced), ofSite, exportersOf(all));
+    return { quantity, unit: unitOf(own[0]), lines: linesOf(all, site.sees !== undefined), ...costs };
+  });
   return { startsMs: window.startsMs, untilMs: window.untilMs, sections };
+}
+
+/** If every connection has a net meter, the export meters count the same energy again. Those that are credited are then preferred. */
+function exportersOf(all: Reading[]): Reading[] {
+  const [grid, separate] = [all.filter(({ role }) => role === 'grid'), all.filter(({ role }) => role === 'export')];
+  const net = grid.filter(({ exported }) => exported);
+  if (net.length < grid.length || separate.length === 0) return [...separate, ...net];
+  return net.some(isCredited) ? net : separate;
 }
 
 const lineOf = (kind: Line['kind'], { amount, notes, bars }: Figure): Line => ({ kind, amount, notes, bars });
@@ -54,10 +72,8 @@ const lineOf = (kind: Line['kind'], { amount, notes, bars }: Figure): Line => ({
 /** A user with a scope may not see every term of a difference, and so gets none. */
 function linesOf(all: Reading[], isScoped: boolean): Line[] {
   const ofRole = (role: string): Figure[] => all.flatMap((each) => (each.role === role ? each.figure : []));
-  const [grid, solar, separate] = [ofRole('grid'), ofRole('solar'), ofRole('export')];
-  const falls = all.flatMap(({ exported }) => exported ?? []);
-  // If every connection has a net meter, an export meter counts the same energy again.
-  const exports = falls.length === grid.length && separate.length > 0 ? separate : [...separate, ...falls];
+  const [grid, solar] = [ofRole('grid'), ofRole('solar')];
+  const exports = exportersOf(all).map(({ exported, figure }) => exported ?? figure);
   const flows = { grid, solar, export: exports };
   const below = (above?: Meter): Reading[] =>
     all.filter(({ role, parent }) => !(role in flows) && (parent && meterId(parent)) === (above && meterId(above)));

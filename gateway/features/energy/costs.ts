@@ -1,4 +1,4 @@
-import { localTime, type Meter, type MeterKey, type Price, targetId } from '../../../core/history/index.ts';
+import { localTime, type Meter, type MeterKey, type Price, pricesOf, targetId } from '../../../core/history/index.ts';
 import type { Section } from '../../../core/operations/energy.ts';
 import { total } from './figures.ts';
 import type { Reading } from './read.ts';
@@ -20,12 +20,21 @@ export function pricesIn(all: readonly Price[], { fromMs, untilMs }: Window, tim
 /** Whether a supplier charges or pays for a meter. Without a grid meter, the consumers stand in for it. */
 export function isBilled(meter: Meter, all: Meter[], prices: Price[]): boolean {
   if (meter.role === 'export' || meter.role === 'solar')
-    return prices.some((price) => isSame(meter, price.credit?.meter) || (isSame(meter, price) && price.amount < 0));
+    return pricesOf(prices, { ...meter, unit: 'kWh' }).some((price) =>
+      price.isExport ? price.credit : isSame(meter, price) && price.amount < 0,
+    );
   return !meter.parent && !(meter.role === 'consumer' && all.some(({ role }) => role === 'grid'));
 }
 
+/** Whether a meter's price may change within a day. */
+export const isTimed = (meter: MeterKey & { unit: string }, all: readonly Price[]): boolean =>
+  pricesOf(all, meter).some(({ isExport, rates, spot, credit }) => credit?.spot || (!isExport && (spot || rates[0])));
+
+export const isCredited = ({ role, rows }: Reading): boolean =>
+  rows.some(({ cost, credit }) => (role === 'export' ? cost !== undefined : credit));
+
 /** The standing charge is in the rows of one meter only. `prices` are those of the quantity. */
-export function costsOf(billed: Reading[], prices: Price[], hasExport: boolean): Costs {
+export function costsOf(billed: Reading[], prices: Price[], exporters: Reading[]): Costs {
   const unknown = (note: string): Costs => ({ costs: [], costNotes: [note] });
   const rows = billed.flatMap(({ rows }) => rows);
   if (rows.some(({ note, cost }) => cost === undefined || note.includes('no-price'))) return unknown('no-price');
@@ -40,7 +49,6 @@ export function costsOf(billed: Reading[], prices: Price[], hasExport: boolean):
     const of = (column: 'cost' | 'standing' | 'credit'): number => total(own.map((row) => row[column])) ?? 0;
     return { currency, total: of('cost'), standing: of('standing'), credit: of('credit') };
   });
-  if (hasExport && !costs.some(({ credit }) => credit) && !billed.some(({ role }) => role === 'export'))
-    notes.push('no-credit');
+  if (exporters.some((meter) => (meter.exported ?? meter.figure).amount && !isCredited(meter))) notes.push('no-credit');
   return { costs, costNotes: [...new Set(notes)] };
 }

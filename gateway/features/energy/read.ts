@@ -5,6 +5,7 @@ import {
   type ExportSite,
   exportEvents,
   historyStartMs,
+  lastCountedMs,
   type Meter,
   meaningOf,
   unitFactor,
@@ -31,7 +32,13 @@ export async function readMeter(site: ExportSite, meter: Meter, window: Window, 
   const [{ device, metric, role }, { fromMs, untilMs, startsMs, bars }] = [meter, window];
   const own = meaningOf(metric, site.describe(device, metric));
   const factor = unitFactor(own.unit, unit);
-  const byStart = await rowsOf(site, meter, window);
+  let countedMs: number | undefined;
+  const stored: ExportSite['stored'] = async (...asked) => {
+    const found = await site.stored?.(...asked);
+    countedMs = found && lastCountedMs(found);
+    return found;
+  };
+  const byStart = await rowsOf({ ...site, stored }, meter, window);
   const rows = [...byStart.values()];
   const isWhole = (row?: Row): boolean => row?.note.includes('partial') === false;
   const firstAfter = (fromMs: number) => historyStartMs(site.source, { device, field: metric, ...ALL_TIME, fromMs });
@@ -40,9 +47,10 @@ export async function readMeter(site: ExportSite, meter: Meter, window: Window, 
     : Math.max(fromMs, (rows[0] && (await firstAfter(ALL_TIME.fromMs))) ?? Number.POSITIVE_INFINITY);
   const lagMs = Math.min(DAY_MS, Math.max(SLACK_MS, LAG_SHARE * (untilMs - fromMs)));
   const late = { ...ALL_TIME, device, fields: [metric], fromMs: Math.floor(Math.min(untilMs, site.nowMs - lagMs)) };
-  const reachesEnd =
-    isWhole(byStart.get(bars.at(untilMs - 1).fromMs)) ||
-    (rows.length > 0 && ((await site.source.firstMs(late)) ?? (await firstAfter(late.fromMs))) !== undefined);
+  const isRecent = async (): Promise<boolean> =>
+    Number(countedMs) >= late.fromMs ||
+    ((await site.source.firstMs(late)) ?? (await firstAfter(late.fromMs))) !== undefined;
+  const reachesEnd = isWhole(byStart.get(bars.at(untilMs - 1).fromMs)) || (rows.length > 0 && (await isRecent()));
   const notes = new Set(
     rows.flatMap(({ note }) => note.split(' ')).filter((note) => !/^$|partial|price|cost/.test(note)),
   );

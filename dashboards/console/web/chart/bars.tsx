@@ -46,7 +46,7 @@ export const NOTES: Record<string, string> = {
   'old-scale': 'counted with an earlier scale',
   'cost-estimated': 'the split between rates is estimated',
   'no-price': 'a price is missing for some or all of this time',
-  'no-credit': 'export is not credited',
+  'no-credit': 'some or all export is not credited',
   'other-meter': 'the price names a meter that is not a main or export meter here',
   'unknown-kind': "the readings do not rise like a meter's",
   'wrong-unit': "a meter's unit does not fit",

@@ -1,9 +1,13 @@
+import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { cpSync, readdirSync, renameSync, rmSync, truncateSync } from 'node:fs';
 import { pino } from 'pino';
-import { describe, expect, it } from 'vitest';
-import { ALL_TIME, type Price } from '../../../../core/history/index.ts';
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { ALL_TIME, influxQlSource, type Price } from '../../../../core/history/index.ts';
 import { seededRandom } from '../../../../core/random/index.ts';
 import { systemClock as clock } from '../../../../core/time/index.ts';
+import { openStored, readOnce } from '../../../../gateway/features/consumption/index.ts';
+import { balanceOf } from '../../../../gateway/features/energy/balance.ts';
+import { windowsOf } from '../../../../gateway/features/energy/windows.ts';
 import { startStore } from '../../../../store/service.ts';
 import { KINDS, meterOf } from '../../../core/history/consumption/meters.ts';
 import { DAY_MS, HOUR_MS, type Reading, START_MS } from '../../../core/history/consumption/site.ts';
@@ -93,6 +97,58 @@ describe(`consumption in a store that records its changes (seed ${SEED})`, () =>
     expect(await rowsIn(site.run)).toBeLessThan(365 * 12);
     await site.store.query('DROP MEASUREMENT lattice_consumption_input');
     await site.checkReader('1mo', 'dropped');
+  });
+
+  it('gives the balance of the readings, with shared requests for the meters', async () => {
+    const timeZone = 'UTC';
+    const site = await siteOn(await restartable(), LOGIN, timeZone);
+    const meters = Array.from({ length: 3 }, (_, at) => ({
+      device: `m${at}`,
+      metric: 'energy',
+      role: 'consumer' as const,
+    }));
+    const write = (readings: Reading[]) =>
+      Promise.all(
+        meters.map(({ device }, at) =>
+          site.write(
+            device,
+            'energy',
+            readings.map(([ms, kWh]) => [ms, kWh * (at + 1)]),
+          ),
+        ),
+      );
+    const readings = steady(4);
+    await write(readings.slice(0, -2));
+    await site.run().then(() => site.run());
+    let requests = 0;
+    const count = () => requests++;
+    subscribe('http.client.request.start', count);
+    onTestFinished(() => void unsubscribe('http.client.request.start', count));
+    const flat: Price = {
+      quantity: 'electricity',
+      from: '2020-01-01',
+      amount: 0.3,
+      currency: 'EUR',
+      per: 'kWh',
+      rates: [],
+    };
+    const source = influxQlSource((text) => site.store.query(text), 'test', true);
+    const requestsOf = async (period: 'day' | 'year', hour: number) => {
+      const nowMs = site.startMs + (DAYS - 1) * DAY_MS + hour * HOUR_MS;
+      const windows = windowsOf(period, nowMs, timeZone, nowMs);
+      const plain = { source, timeZone, nowMs, describe: () => ({}), prices: [flat] };
+      const { stored, storedDays, close } = openStored({ site: 'test', store: site.config, clock });
+      const fast = { ...plain, stored: readOnce(stored, ALL_TIME), storedDays: storedDays(timeZone) };
+      const want = await Promise.all(windows.map((window) => balanceOf(plain, meters, window)));
+      requests = 0;
+      expect(await Promise.all(windows.map((window) => balanceOf(fast, meters, window))).finally(close)).toEqual(want);
+      return requests;
+    };
+    expect(await requestsOf('day', 21.25)).toBe(4);
+    await write(readings.slice(-2));
+    for (const period of ['day', 'year'] as const) await requestsOf(period, 23.25);
+    await site.store.query(`DELETE FROM reading WHERE time > ${site.startMs + (DAYS - 0.5) * DAY_MS}ms`);
+    await requestsOf('day', 21.25);
   });
 
   it.each([9_000, 8_036])('reads nothing of a counter that stopped at %d while its device reports', async (last) => {

@@ -198,6 +198,29 @@ describe('a day', () => {
     const [day] = await balances({ main, barn, out: steady('export', 1) }, { prices: [{ ...PRICE, ...price }] });
     expect(day!.sections[0]).toMatchObject({ costs, costNotes: [note] });
   });
+
+  it('says so if a second export meter is not credited', async () => {
+    const specs = { main, out: steady('export', 1), night: steady('export', 2) };
+    const own = (device: string): Price => ({ ...PRICE, quantity: undefined, ...key(device), amount: -0.1 });
+    const costsAt = async (...prices: Price[]) => (await balances(specs, { prices }))[0]!.sections[0];
+    expect(await costsAt(PRICE, own('out'))).toMatchObject({ costs: [{ total: 19.2 }], costNotes: ['no-credit'] });
+    expect(await costsAt(PRICE, own('out'), own('night'))).toMatchObject({ costs: [{ total: 14.4 }], costNotes: [] });
+  });
+
+  it.each([
+    ['kWh', 'Wh', 'kWh', 48_000, [{ total: 14_401, standing: 1 }]],
+    ['m³', 'L', 'm³', 48, [{ total: 15.4, standing: 1 }]],
+    ['m³', 'L', 'kWh', 48, []],
+  ] as const)(
+    'keeps gas in %s and %s, priced per %s, apart from electricity',
+    async (unit, small, per, amount, costs) => {
+      const gas = { pipe: steady('gas', 2_000, { unit }), boiler: steady('gas', 500, { unit: small, parent: 'pipe' }) };
+      const price: Price = { ...PRICE, quantity: 'gas', per, meter: key('pipe'), standing: { amount: 1, per: 'day' } };
+      const [day] = await balances({ ...gas, main, barn }, { prices: [PRICE, price] });
+      expect(amountsOf(day!)).toMatchObject({ used: 72, rest: 48, metered: amount, 'rest pipe': 0.75 * amount });
+      expect(day!.sections).toMatchObject([{ costs: [{ total: 21.6 }] }, { quantity: 'gas', unit, costs }]);
+    },
+  );
 });
 
 it.each([
