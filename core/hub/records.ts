@@ -113,7 +113,10 @@ export const RECORDS = {
     createdAtMs: timeMs,
     isFormer: z.boolean().exactOptional(),
   }),
-  price: priceSchema.extend({ applies: z.record(z.string(), z.boolean()).optional() }),
+  price: priceSchema.extend({
+    applies: z.record(z.string(), z.boolean()).optional(),
+    alsoCredited: priceSchema.shape.meter.unwrap().array().optional(),
+  }),
   about: z.object({
     site: text,
     checkMs: z.number().max(86_400_000),

@@ -53,14 +53,17 @@ export const priceSchema = z.object({
     })
     .default([])
     .describe('The first that matches replaces `amount`.'),
+  winterTime: z.boolean().optional().describe('Whether the rates ignore daylight saving.'),
   spot,
-  meter: name.optional().describe("A quantity's main meter, which bears the standing charge."),
+  meter: name.optional().describe("A quantity's main meter, which bears the standing charge. Default: by role."),
   standing: z.object({ amount, per: z.enum(STANDING_PERIODS) }).optional(),
   credit: z
     .object({
       amount,
       spot,
-      meter: name.optional().describe('A counter of export. Default: the main meter, which must be net.'),
+      meter: name
+        .optional()
+        .describe('A counter of export. Default: by role, or else the main meter, which must be net.'),
     })
     .optional()
     .describe('What an exported unit earns.'),

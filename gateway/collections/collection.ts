@@ -36,7 +36,7 @@ export class Collection<T = unknown> {
   }
 
   async get(id = '', options?: ReadOptions): Promise<T | undefined> {
-    return this.#recordIn(await this.#deps.group.get(this.declaration.prefix + id, options));
+    return this.#recordIn(await this.#deps.group.get(this.declaration.prefix + id, options), options);
   }
 
   /** The records whose ids begin with `under`, by id, and the ids of the damaged ones. */
@@ -46,7 +46,7 @@ export class Collection<T = unknown> {
     const { keyValues, revision } = await this.#deps.group.range(range, options);
     const [records, damaged] = [new Map<string, T>(), [] as string[]];
     for (const entry of keyValues) {
-      const [id, record] = [entry.key.slice(prefix.length), this.#recordIn(entry)];
+      const [id, record] = [entry.key.slice(prefix.length), await this.#recordIn(entry, options)];
       if (record !== undefined) records.set(id, record);
       else if (!isTombstone?.(entry.value, this.#deps.keys)) damaged.push(id);
     }
@@ -65,7 +65,7 @@ export class Collection<T = unknown> {
 
   /** Runs `plan` until its draft commits, in one transaction with the audit entry. `entryOf` reads and guards any key. */
   async transact<Result>(plan: (draft: Draft<T>, entryOf: EntryOf) => Promise<Result>): Promise<Result> {
-    const { prefix, head, auditsUnchanged } = this.declaration;
+    const { prefix, head, spare, auditsUnchanged } = this.declaration;
     const { group, keys } = this.#deps;
     for (;;) {
       const [seen, changed] = [new Map<string, KeyValue | undefined>(), new Map<string, T | undefined>()];
@@ -85,8 +85,10 @@ export class Collection<T = unknown> {
         const [key, before] = [prefix + id, await draft.get(id)];
         const isChanged = after === undefined ? seen.get(key) !== undefined : !isSame(before, after);
         if (!isChanged && !auditsUnchanged) continue;
-        if (after === undefined) writes.push({ op: 'delete', range: { key } });
-        else writes.push({ op: 'put', key, value: storedValue(this.declaration, after, keys) });
+        for (const each of spare ? [key, spare.key] : [key]) {
+          if (after === undefined) writes.push({ op: 'delete', range: { key: each } });
+          else writes.push({ op: 'put', key: each, value: storedValue(this.declaration, after, keys) });
+        }
       }
       if (writes.length === 0) return result;
       if (head) writes.push({ op: 'put', key: head, value: '' });
@@ -104,7 +106,10 @@ export class Collection<T = unknown> {
     }
   }
 
-  #recordIn(entry: KeyValue | undefined): T | undefined {
-    return entry && recordIn(this.declaration, entry.value, this.#deps.keys);
+  async #recordIn(entry: KeyValue | undefined, options?: ReadOptions): Promise<T | undefined> {
+    if (entry === undefined) return undefined;
+    const [{ spare }, { group, keys }] = [this.declaration, this.#deps];
+    const value = spare ? spare.mended(entry.value, (await group.get(spare.key, options))?.value) : entry.value;
+    return recordIn(this.declaration, value, keys);
   }
 }

@@ -10,7 +10,7 @@ import {
   savedSettingsSchema,
 } from '../../core/operations/settings.ts';
 import type { KeyValue } from '../cluster/coordination/index.ts';
-import { storedPricesSchema } from './stored-prices.ts';
+import { mended, storedPricesSchema } from './stored-prices.ts';
 
 export const PREFIX = 'lattice/site/';
 export const KEYS = {
@@ -20,6 +20,7 @@ export const KEYS = {
   userUnits: (username: string) => `${PREFIX}user-units/${username}`,
   formerZones: `${PREFIX}former-zones`,
   prices: `${PREFIX}prices`,
+  sparePrices: `${PREFIX}spare-prices`,
   meters: `${PREFIX}meters`,
   head: `${PREFIX}head`,
 };
@@ -56,6 +57,7 @@ export function recordOf(keyValues: readonly KeyValue[], config: SettingsConfig)
   const values = Object.entries(savedSettingsSchema.shape)
     .filter(([name]) => find(KEYS.value(name)))
     .map(([name, schema]) => [name, parse<unknown>(KEYS.value(name), schema)] as const);
+  const prices = find(KEYS.prices);
   const others = config.members.filter((id) => id !== config.id);
   return {
     saved: Object.fromEntries(values.filter(([, value]) => value !== undefined)),
@@ -65,7 +67,7 @@ export function recordOf(keyValues: readonly KeyValue[], config: SettingsConfig)
       ...others.flatMap((id) => parse(KEYS.overrides(id), overrideSchema.array()) ?? []),
     ],
     formerZones: parse(KEYS.formerZones, formerZonesSchema) ?? [],
-    prices: find(KEYS.prices) ? parse(KEYS.prices, storedPricesSchema) : [],
+    prices: prices ? tryParseJson(mended(prices.value, find(KEYS.sparePrices)?.value), storedPricesSchema) : [],
     meters: find(KEYS.meters) ? parse(KEYS.meters, meterSchema.array()) : [],
     hasChecklist: parse(KEYS.value('checklist'), z.boolean()),
     unitsOf: (username) => parse(KEYS.userUnits(username), savedSettingsSchema.shape.units),

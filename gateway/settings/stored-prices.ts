@@ -3,17 +3,31 @@
  * stored inside a placeholder price, whose unit matches no counter.
  */
 import { z } from 'zod';
-import { namesIn, type Price } from '../../core/history/index.ts';
+import { tryParseJson } from '../../core/bytes/index.ts';
+import { namesIn, type Price, priceId } from '../../core/history/index.ts';
 import { priceSchema } from '../../core/operations/prices.ts';
 
+const NO_UNIT = '(needs a release after 0.4.0)';
+const listSchema = z.array(z.custom<Price & { terms?: unknown }>((each) => each instanceof Object));
+
 const isBeyondOldNodes = (price: Price): boolean =>
-  Boolean(price.standing || price.credit || namesIn(price).length > 0) ||
+  Boolean(price.standing || price.credit || price.winterTime || namesIn(price).length > 0) ||
   price.rates.some(({ days, season }, at) => days || season || at >= 8);
 
 export function wrapped(terms: Price): object {
   const { quantity, device, metric, from, currency } = terms;
-  const placeholder = { quantity, device, metric, from, currency, amount: 0, per: '(needs a release after 0.4.0)' };
+  const placeholder = { quantity, device, metric, from, currency, amount: 0, per: NO_UNIT };
   return isBeyondOldNodes(terms) ? { ...placeholder, terms } : terms;
+}
+
+/** When 0.4.0 edits the list, it keeps only the placeholders. This takes their terms from the spare list. */
+export function mended(value: string, spare = value): string {
+  if (spare === value) return value;
+  const [all, spares = []] = [value, spare].map((text) => tryParseJson(text, listSchema));
+  const whole = all?.map((each) =>
+    each.per === NO_UNIT && !each.terms ? (spares.find((one) => priceId(one) === priceId(each)) ?? each) : each,
+  );
+  return whole ? JSON.stringify(whole) : value;
 }
 
 export const unwrapped = (all: unknown): unknown => (Array.isArray(all) ? all.map((each) => each?.terms ?? each) : all);

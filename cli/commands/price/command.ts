@@ -21,6 +21,7 @@ export function addPriceCommands(program: Command): void {
     .requiredOption('--from <date>', 'first day, such as 2026-01-01; it may be in the past')
     .option('--per <unit>', "kWh, MWh, m3, L, gal or ft3 (default: kWh, m3, or else the counter's unit)")
     .option('--rate <times=amount...>', "another amount for weekdays, a season or a time on the site's clock", ratesOf)
+    .option('--winter-time', 'the rates ignore daylight saving, as Economy 7 usually does')
     .option('--spot <source>', 'add a price that a device reports, such as an hourly one', spotOf)
     .option('--standing <amount/period>', 'standing charge per day, month or year', standingOf)
     .option('--meter <device:metric>', 'main meter, which bears the standing charge (default: by role)', meterOf)

@@ -7,6 +7,7 @@ type Options = { data: string; json: boolean } & Pick<Price, 'from' | 'currency'
   Partial<{
     per: string;
     rate: Price['rates'];
+    winterTime: boolean;
     credit: number;
     creditSpot: Price['spot'];
     exportMeter: Price['meter'];
@@ -17,10 +18,10 @@ export async function listPrices(options: Options): Promise<number> {
 }
 
 export async function setPrice(options: Options, target: string, amount: number): Promise<number> {
-  const { from, currency, per, rate: rates = [], spot, meter, standing, creditSpot, exportMeter } = options;
+  const { from, currency, per, rate: rates = [], winterTime, spot, meter, standing, creditSpot, exportMeter } = options;
   const isCredited = (options.credit ?? creditSpot ?? exportMeter) !== undefined;
   const credit = isCredited ? { amount: options.credit ?? 0, spot: creditSpot, meter: exportMeter } : undefined;
-  const body = { ...targetOf(target), from, amount, currency, per, rates, spot, meter, standing, credit };
+  const body = { ...targetOf(target), from, amount, currency, per, rates, winterTime, spot, meter, standing, credit };
   return print(options, await callSite(options, PRICES.set, { body }));
 }
 

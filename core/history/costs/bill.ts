@@ -28,6 +28,12 @@ function daysIn(per: 'day' | 'month' | 'year', localMs: number): number {
   return per === 'day' ? 1 : (Calendar.UTC(year, month + months) - Calendar.UTC(year, month)) / DAY_MS;
 }
 
+/** A zone's offset without daylight saving, in either hemisphere. */
+function winterOffsetMs(timeZone: string, atMs: number): number {
+  const year = new Calendar(atMs).getUTCFullYear();
+  return Math.min(...[0, 6].map((month) => utcOffsetMs(timeZone, Calendar.UTC(year, month))));
+}
+
 /** Prices the shares that `consumptionOf` reports, period by period. `prices` is the result of `pricesOf`. */
 export function billOf(
   prices: MeterPrice[],
@@ -65,14 +71,17 @@ export function billOf(
     // Time zone rules are slow, so they are looked up once for a day on which the clocks do not change.
     const dayMs = bucketStart(atMs, DAY_MS);
     const isSteady = utcOffsetMs(timeZone, dayMs) === utcOffsetMs(timeZone, dayMs + 2 * DAY_MS);
-    const localMs = atMs + utcOffsetMs(timeZone, isSteady ? dayMs : atMs);
-    const [tariff, clockMs, date] = [tariffAt(atMs), localMs - bucketStart(localMs, DAY_MS), new Calendar(localMs)];
+    const [tariff, wallMs] = [tariffAt(atMs), atMs + utcOffsetMs(timeZone, isSteady ? dayMs : atMs)];
+    const localMs = tariff?.winterTime ? atMs + winterOffsetMs(timeZone, atMs) : wallMs;
+    const [clockMs, date] = [localMs - bucketStart(localMs, DAY_MS), new Calendar(localMs)];
     const { amount, factor = Number.NaN, rates = [], credit, isExport } = tariff ?? {};
     const day = WEEKDAYS.at(date.getUTCDay() - 1) as Weekday;
     const rate = rates.find(
       (each) => isDuring(clockMs, each) && isOn(each, day, each.season ? date.toISOString().slice(5, 10) : ''),
     );
     let edgeMs = isSteady ? DAY_MS : bucketStart(clockMs, QUARTER_MS) + QUARTER_MS;
+    // The next price starts at the site's midnight, also where the rates are on winter time.
+    edgeMs = Math.min(edgeMs, clockMs + bucketStart(wallMs, DAY_MS) + DAY_MS - wallMs);
     for (const { from, to } of rates)
       edgeMs = Math.min(edgeMs, from > clockMs ? from : edgeMs, to > clockMs ? to : edgeMs);
     return {
@@ -96,6 +105,8 @@ export function billOf(
       const isCredit = isReturned || tariff?.isExport === true;
       const market = amount === 0 ? undefined : tariff?.markets[isCredit ? 1 : 0];
       let rate = isCredit ? known.credit : known.use;
+      // An export meter that runs backwards does not count only export.
+      if (isReturned && tariff?.isExport) rate = Number.NaN;
       if (market !== undefined) {
         const slot = Math.floor(atMs / market.slotMs);
         const value = market.table.values.get(slot);

@@ -30,6 +30,8 @@ export interface Price {
   currency: string;
   per: string;
   rates: Rate[];
+  /** The rates' days and times ignore daylight saving, as the clocks of many meters do. */
+  winterTime?: boolean | undefined;
   spot?: Spot | undefined;
   /** A quantity's main meter, which alone bears the standing charge. A counter's own price needs none. */
   meter?: MetricName | undefined;
@@ -38,6 +40,8 @@ export interface Price {
   credit?: { amount: number; spot?: Spot | undefined; meter?: MetricName | undefined } | undefined;
   /** From `withRoles`: whether it applies to a DEVICE:METRIC, where the names suggest otherwise. */
   applies?: Record<string, boolean> | undefined;
+  /** From `withRoles`: further export meters or, if the credit has none, further grid meters. */
+  alsoCredited?: MetricName[] | undefined;
   /** At a hub: the only periods in which it applies. */
   during?: [fromMs: number, toMs: number][];
 }
@@ -92,7 +96,21 @@ const BOUGHT: Partial<Record<Role, Quantity>> = {
   gas: 'gas',
 };
 
-/** Lets the meters' roles overrule their names. The result is all that a store or a hub needs. */
+/** Takes from the roles the main meter and the credited meters that a quantity's price does not name. */
+function withMeters(price: Price, all: Price[], meters: readonly Meter[]): Price {
+  const { quantity, standing, credit } = price;
+  if (!quantity || !(standing || credit)) return price;
+  const [mains = [], exporters = []] = (quantity === 'electricity' ? ['grid', 'export'] : [quantity]).map((wanted) =>
+    meters.flatMap(({ device, metric, role, parent }) => (role === wanted && !parent ? { device, metric } : [])),
+  );
+  // A meter's own price would replace the standing charge too.
+  const meter = price.meter ?? mains.find((one) => !all.some((own) => targetId(own) === targetId(one))) ?? mains[0];
+  if (!credit || credit.meter) return { ...price, meter };
+  const alsoCredited = exporters.length > 0 ? exporters.slice(1) : mains.filter((one) => one !== meter);
+  return { ...price, meter, credit: { ...credit, meter: exporters[0] }, alsoCredited };
+}
+
+/** Applies the meters' roles, which overrule their names. The result is all that a store or a hub needs. */
 export function withRoles(prices: Price[], meters: readonly Meter[]): Price[] {
   const exceptions = new Map(
     QUANTITIES.map((quantity) => {
@@ -104,7 +122,8 @@ export function withRoles(prices: Price[], meters: readonly Meter[]): Price[] {
       return [quantity, misnamed.map((meter) => [targetId(meter), BOUGHT[meter.role] === quantity] as const)];
     }),
   );
-  return prices.map((price) => {
+  return prices.map((saved) => {
+    const price = withMeters(saved, prices, meters);
     const own = price.quantity && exceptions.get(price.quantity);
     return own?.length ? { ...price, applies: Object.fromEntries(own) } : price;
   });
@@ -116,15 +135,17 @@ export function pricesOf(
   { device, metric, unit }: Record<'device' | 'metric' | 'unit', string>,
 ): MeterPrice[] {
   const isThis = (name?: Pick<Price, 'device' | 'metric'>) => name?.device === device && name.metric === metric;
+  const isCredited = ({ credit, alsoCredited = [] }: Price) => [credit?.meter, ...alsoCredited].some(isThis);
   // A price that names a meter says what it counts, also for the earlier and later ones.
-  const crediting = new Set(all.filter(({ credit }) => isThis(credit?.meter)).map(targetId));
+  const crediting = new Set(all.filter((price) => price.credit?.meter && isCredited(price)).map(targetId));
   const quantity = all.find(({ meter }) => isThis(meter))?.quantity ?? quantityOf(device, metric, unit);
   return all
     .flatMap((price): MeterPrice | [] => {
       const { credit, standing, ...use } = price;
       if (isThis(price) || isThis(price.meter)) return { ...price, credit: credit?.meter ? undefined : credit };
       if (crediting.has(targetId(price)))
-        return { ...use, spot: undefined, isExport: true, credit: isThis(credit?.meter) ? credit : undefined };
+        return { ...use, spot: undefined, isExport: true, credit: isCredited(price) ? credit : undefined };
+      if (isCredited(price)) return { ...use, credit };
       const applies = price.applies?.[`${device}:${metric}`] ?? (quantity && price.quantity === quantity);
       return applies && crediting.size === 0 ? use : [];
     })
@@ -132,8 +153,8 @@ export function pricesOf(
 }
 
 /** The metrics that a price names, besides the one that it is for. */
-export const namesIn = ({ meter, spot, credit }: Price): MetricName[] =>
-  [meter, spot, credit?.meter, credit?.spot].filter((name) => name !== undefined);
+export const namesIn = ({ meter, spot, credit, alsoCredited = [] }: Price): MetricName[] =>
+  [meter, spot, credit?.meter, credit?.spot, ...alsoCredited].filter((name) => name !== undefined);
 
 /** A copy with other names for its devices. */
 export function withDevices(price: Price, nameOf: (device: string) => string): Price {
@@ -163,6 +184,7 @@ export function priceText(price: Price, nameOf: (name: MetricName) => string = t
   const parts = [
     `${amount} ${currency} per ${per}${plus(price.spot)}`,
     ...rates.map(rateText),
+    price.winterTime && 'rates stay on winter time',
     meter && `billed at ${nameOf(meter)}`,
     standing && `standing charge ${standing.amount} a ${standing.per}`,
     credit && `export${credit.meter ? ` at ${nameOf(credit.meter)}` : ''} earns ${credit.amount}${plus(credit.spot)}`,

@@ -1,6 +1,6 @@
 import { getOrCreate } from '../../collections/index.ts';
 import { DAY_MS, inBuckets, minus, type Span, union } from '../../time/index.ts';
-import { MINUTE_MS } from '../../time/units.ts';
+import { HOUR_MS, MINUTE_MS } from '../../time/units.ts';
 import type { Summary } from '../aggregate.ts';
 import { type Price, type Spot, targetId } from './prices.ts';
 
@@ -27,9 +27,12 @@ export class SpotPrices {
     for (const spot of prices.flatMap(({ spot, credit }) => [spot ?? [], credit?.spot ?? []].flat())) {
       const [table, slotMs] = [this.of(spot), spot.minutes * MINUTE_MS];
       for (const part of span[0] < span[1] ? minus(inBuckets([span], DAY_MS), table.loaded) : []) {
-        for await (const page of this.#read(spot, part, slotMs)) {
+        const extremes = new Map<number, [min: number, max: number]>();
+        for await (const page of this.#read(spot, [part[0] - HOUR_MS, part[1]], slotMs)) {
           for (const { timeMs, widthMs, min, max, sum, count, last } of page) {
             const [first, slots] = [Math.floor(timeMs / slotMs), Math.max(1, widthMs / slotMs)];
+            const [low, high] = extremes.get(first) ?? [min, max];
+            if (timeMs >= part[0]) extremes.set(first, [Math.min(low, min), Math.max(high, max)]);
             // An hour's rollup does not say which of its quarters had which price, or none.
             for (let slot = first; slot < first + slots && count >= slots; slot++) {
               table.values.set(slot, slots > 1 ? sum / count : last);
@@ -37,6 +40,10 @@ export class SpotPrices {
             }
           }
         }
+        // A late poll repeats the previous price. Any other value suggests a wrong interval, or prices that were sent ahead.
+        for (const [slot, both] of extremes)
+          if (both.some((value) => value !== table.values.get(slot) && value !== table.values.get(slot - 1)))
+            table.estimated.add(slot);
         table.loaded = union(table.loaded, [part], Number.POSITIVE_INFINITY);
       }
     }

@@ -42,6 +42,7 @@ export function costsOf(billed: Reading[], prices: Price[], exporters: Reading[]
     [(standing && meter) ?? [], credit?.meter ?? []].flat(),
   );
   if (named.some((name) => !billed.some((meter) => isSame(meter, name)))) return unknown('other-meter');
+  if (prices.some(({ standing, meter }) => standing && !meter)) return unknown('no-main-meter');
   const notes = billed.flatMap(({ figure }) => figure.notes);
   if (rows.some(({ note }) => note.includes('cost-estimated'))) notes.push('cost-estimated');
   const byCurrency = Map.groupBy(rows.every(({ cost }) => cost !== null) ? rows : [], ({ currency }) => currency);

@@ -118,7 +118,9 @@ async function checkCounter(site: Site, { device, metric, role }: Meter): Promis
 /** If the meter had another role, its submeters move up. */
 function withMeter(all: Meter[], meter: Meter): Meter[] {
   const isOther = (each: Meter): boolean => meterId(each) !== meterId(meter);
-  const after = [...treeOf(all, (each) => isOther(each) || each.role === meter.role).filter(isOther), meter];
+  const kept = treeOf(all, (each) => isOther(each) || each.role === meter.role);
+  // The order decides which meter bears a standing charge.
+  const after = kept.every(isOther) ? [...kept, meter] : kept.map((each) => (isOther(each) ? each : meter));
   const above = ancestorsOf(meter, after);
   if (meter.parent && !(NESTING_ROLES.includes(meter.role) && above[0]))
     throw new LatticeError(

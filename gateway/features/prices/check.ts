@@ -8,6 +8,7 @@ import {
   UNITS_OF,
   unitFactor,
   unitsFor,
+  withRoles,
 } from '../../../core/history/index.ts';
 import { deviceKey } from '../../../core/protocol/index.ts';
 import { factsOf, isStoredNumber } from '../../history/index.ts';
@@ -15,20 +16,9 @@ import type { Site } from '../../wiring/index.ts';
 
 type Given = Omit<Price, 'per'> & { per?: string | undefined };
 
-/** Takes the main meter and the export meter of a quantity's price from the roles, unless it names them. */
-export function withMeters(given: Given, meters: readonly Meter[] = []): Given {
-  const { quantity, standing, credit } = given;
-  if (!quantity || !(standing || credit)) return given;
-  const [main, exporter] = (quantity === 'electricity' ? ['grid', 'export'] : [quantity]).map((role) => {
-    const found = meters.find((meter) => meter.role === role && !meter.parent);
-    return found && { device: found.device, metric: found.metric };
-  });
-  return { ...given, meter: given.meter ?? main, credit: credit && { ...credit, meter: credit.meter ?? exporter } };
-}
-
 /** Adds the default unit. Throws USAGE if a part of the price could never apply. */
-export async function checkedPrice(site: Site, given: Given): Promise<Price> {
-  const { quantity, device, metric, meter, standing, credit } = given;
+export async function checkedPrice(site: Site, given: Given, meters: readonly Meter[] = []): Promise<Price> {
+  const { quantity, device, metric, meter, standing, credit } = withRoles([{ ...given, per: '' }], meters)[0] as Price;
   const own = device && metric ? { device, metric } : undefined;
   if (quantity ? device || metric : !own) refuse('Name either a quantity, or a device and its metric.');
   if (own && meter) refuse("A counter's own price has no other main meter.");

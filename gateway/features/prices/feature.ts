@@ -4,7 +4,7 @@ import { namesIn, type Price, priceId, priceText } from '../../../core/history/i
 import { PRICES } from '../../../core/operations/prices.ts';
 import { actorOf, adminAccess, type Route, router } from '../../api/index.ts';
 import type { Feature, Site } from '../../wiring/index.ts';
-import { checkedPrice, withMeters } from './check.ts';
+import { checkedPrice } from './check.ts';
 import { changePrices, PRICE_LIST, readRecord } from './prices.ts';
 
 /** The prices from which an export computes costs. A removed device keeps them, as it keeps its history. */
@@ -21,7 +21,7 @@ function serve(route: Route, site: Site): void {
     throw new LatticeError('CONFIG_INVALID', 'The saved prices are damaged. Set them again; the audit log lists them.');
   });
   route(PRICES.set, async ({ body }, request) => {
-    const price = await checkedPrice(site, withMeters(body, (await readRecord(site.settings))?.meters));
+    const price = await checkedPrice(site, body, (await readRecord(site.settings))?.meters);
     const act = {
       act: PRICES.set.audit,
       details: { for: priceId(price), price: priceText(price), ...actorOf(request) },

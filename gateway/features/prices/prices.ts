@@ -5,7 +5,7 @@ import type { Act } from '../../cluster/audit-log/index.ts';
 import type { Collection, Declaration } from '../../collections/index.ts';
 import type { LiveSettings } from '../../settings/live-settings.ts';
 import { KEYS, type SettingsRecord } from '../../settings/record.ts';
-import { unwrapped, wrapped } from '../../settings/stored-prices.ts';
+import { mended, unwrapped, wrapped } from '../../settings/stored-prices.ts';
 
 /** They share one KV value, so that a damaged record cannot put an older price in force. */
 const PRICES_MAX = 250;
@@ -18,6 +18,7 @@ export const PRICE_LIST: Declaration<Price[]> = {
   schema: priceSchema.array(),
   encode: (prices) => JSON.stringify(prices.map(wrapped)),
   decode: (value) => unwrapped(JSON.parse(value)),
+  spare: { key: KEYS.sparePrices, mended },
   refs: (prices) =>
     prices.flatMap((price) => [price, ...namesIn(price).map((name) => ({ ...name, part: `for ${priceId(price)}` }))]),
   moved(prices, { kind, from, to, site, isMerge }) {

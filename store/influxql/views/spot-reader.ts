@@ -23,8 +23,10 @@ export function spotReader(context: ViewContext, site: string): SpotReader {
     const sensor = { ...plainFacts(site, device, metric), levels };
     for (const { level, range } of await tiersOf(context, sensor, rangeOf(span), { isFinest: true })) {
       const widthMs = level === '1h' ? HOUR_MS : slotMs;
-      const parts = PARTS.slice(0, widthMs > slotMs ? undefined : 1);
-      const calls = parts.map((part) => ['last', level === 'raw' ? metric : rollupField(metric, part)] as const);
+      const parts = PARTS.slice(0, widthMs > slotMs ? undefined : 3);
+      const calls = parts.map(
+        (part) => [widthMs > slotMs ? 'last' : part, level === 'raw' ? metric : rollupField(metric, part)] as const,
+      );
       const found = (await levels[level]?.fold(calls, range, { lengthNs: nsOf(widthMs), offsetNs: 0n })) ?? [];
       yield (found[0] ?? []).map(({ window }, at) => {
         const [last = 0, min = last, max = last, sum = last, count = 1] = found.map((each) => Number(each[at]?.value));

@@ -186,7 +186,9 @@ export class Usage implements Computed<Series> {
         return (bill.tariffAt(fromMs)?.currency ?? meter.currencies[0]) === meter.currency;
       });
       if (notes.has('cost-estimated'))
-        this.#context.warnings.add('costs are estimates where only hourly means of a price are left');
+        this.#context.warnings.add(
+          'costs are estimates where an interval has several market prices, or only their hourly mean',
+        );
       if (lastNs === undefined) return;
       [fromNs, toNs] = descending ? [fromNs, lastNs - 1n] : [lastNs + 1n, toNs];
     }

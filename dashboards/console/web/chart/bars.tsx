@@ -47,6 +47,7 @@ export const NOTES: Record<string, string> = {
   'cost-estimated': 'the split between rates is estimated',
   'no-price': 'a price is missing for some or all of this time',
   'no-credit': 'some or all export is not credited',
+  'no-main-meter': 'the standing charge needs a main meter',
   'other-meter': 'the price names a meter that is not a main or export meter here',
   'unknown-kind': "the readings do not rise like a meter's",
   'wrong-unit': "a meter's unit does not fit",

@@ -34,9 +34,12 @@ it.each([
   await client.endAsync();
   await eventually(() => farm.cli('metric set cabin energy --kind net'));
   await farm.cli('metric set well volume --kind total --unit L');
-  for (const role of ['mains:energy grid', 'roof:energy export', 'well:volume water'])
+  // The prices are saved under mistaken roles.
+  for (const role of ['barn:energy grid', 'mains:energy export', 'well:volume water'])
     await farm.cli(`meter set ${role}`);
   for (const price of prices) await farm.cli(`price set ${price}`);
+  for (const role of ['barn:energy consumer', 'mains:energy grid', 'roof:energy export', 'shed:energy export'])
+    await farm.cli(`meter set ${role}`);
 
   const known = Object.entries(costs).filter(([, cost]) => !Number.isNaN(cost));
   const expected = Object.fromEntries(known.map(([key, cost]) => [key, expect.closeTo(cost, 4)]));

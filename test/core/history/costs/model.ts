@@ -26,7 +26,7 @@ export function modelOf(seed: number, timeZone: string, start: string) {
   const readings: [device: string, values: object][] = [];
   /** By device and date; NaN where a price is missing. */
   const costs: Record<string, number> = {};
-  const totals = { mains: 5_000, roof: 800, barn: 300, cabin: 900, well: 70_000 };
+  const totals = { mains: 5_000, roof: 800, shed: 400, barn: 300, cabin: 900, well: 70_000 };
   for (let [ts, hourly] = [Date.parse(start), 0]; ; ts += QUARTER_MS) {
     const [date = '', time = ''] = clock.format(ts).split(' ');
     const [day, name] = [dates.indexOf(date), weekday.format(ts)];
@@ -44,6 +44,7 @@ export function modelOf(seed: number, timeZone: string, start: string) {
     const used = {
       mains: 3 * some(),
       roof: isSunny ? some() : 0,
+      shed: isSunny ? some() : 0,
       barn: some(),
       cabin: isSunny ? -some() : some(),
       well: day < 2 ? 20 * some() : 0,
@@ -53,9 +54,11 @@ export function modelOf(seed: number, timeZone: string, start: string) {
     if (!name.startsWith('S') && day === 0 && time >= '16:00' && time < '19:15') rate = peak;
     if (day >= 4) rate = (name === 'Tue' ? 0.01 : fee) + (1.19 * quarterly) / 1_000;
     const [once, monthDays] = [Number(time === '00:00'), /-(04|06|09|11)-/.test(date) ? 30 : 31];
+    const earned = day < 4 ? paid : hourly / 100 - 0.005;
     const bill = {
       mains: used.mains * rate + (once * (day < 4 ? 12.5 : 15)) / monthDays,
-      roof: -used.roof * (day < 4 ? paid : hourly / 100 - 0.005),
+      roof: -used.roof * earned,
+      shed: -used.shed * earned,
       barn: used.barn * rate,
       cabin:
         day < 4

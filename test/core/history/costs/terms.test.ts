@@ -67,7 +67,7 @@ it('neither uses nor names a price that the user may not see', async () => {
 });
 
 it.each([
-  ['1h', 4, 3.5, []],
+  ['1h', 4, 3.5, ['cost-estimated']],
   ['15m', 4, 2.5, ['cost-estimated']],
   ['15m', 3, null, ['no-price']],
 ])("takes a price of %s from an hour's rollup of %i readings", async (interval, count, cost, notes) => {
@@ -80,6 +80,83 @@ it.each([
   const bill = billOf(prices, METER, 'UTC', spots);
   bill.onShare(period.fromMs, period.toMs, 1, period.toMs);
   expect([bill.close(period)[0], [...period.notes]]).toEqual([cost, notes]);
+});
+
+async function billed(prices: Price[], timeZone: string, from: string, hours: number, market: number[][] = []) {
+  const fromMs = Date.parse(from);
+  const period = { fromMs, toMs: fromMs + hours * HOUR_MS, amount: hours, notes: new Set<string>() };
+  const reported = market.flatMap((values, hour) =>
+    values.map((last, at) => ({
+      timeMs: fromMs + (hour - 1) * HOUR_MS + at,
+      widthMs: 0,
+      min: last,
+      max: last,
+      sum: last,
+      count: 1,
+      last,
+    })),
+  );
+  const spots = new SpotPrices((_, [startMs]) => [reported.filter(({ timeMs }) => timeMs >= startMs)]);
+  await spots.load(prices, [fromMs, period.toMs]);
+  const bill = billOf(pricesOf(prices, METER), METER, timeZone, spots);
+  for (let ms = fromMs; ms < period.toMs; ms += HOUR_MS / 2) bill.onShare(ms, ms + HOUR_MS / 2, 0.5, ms + HOUR_MS / 2);
+  return [bill.close(period)[0], ...period.notes];
+}
+
+const TARIFFS = {
+  'Economy 7': ['Europe/London', true, '00:30-07:30=1'],
+  'Australian off-peak': ['Australia/Sydney', true, '22:00-07:00=1'],
+  'summer peak': ['America/Los_Angeles', false, '06-01..09-30 16:00-21:00=1000', '06-01..09-30=100', '16:00-21:00=1'],
+  'five nights': ['Europe/Berlin', false, 'mon-fri 22:00-24:00=1', 'tue-sat 00:00-06:00=1'],
+} as const;
+
+it.each([
+  ['Economy 7', '2026-01-15T00:30Z', 7, 7],
+  ['Economy 7', '2026-03-29T00:30Z', 7, 7],
+  ['Economy 7', '2026-07-15T01:30+01:00', 7, 7],
+  ['Economy 7', '2026-10-09T23:00+01:00', 2, 10.5],
+  ['Australian off-peak', '2026-01-15T23:00+11:00', 9, 9],
+  ['summer peak', '2026-09-30T20:00-07:00', 21, 1_461],
+  ['five nights', '2026-07-17T22:00+02:00', 25, 178],
+] as const)('bills 1 kW under %s from %s for %i hours', async (name, from, hours, cost) => {
+  const [timeZone, winterTime, ...texts] = TARIFFS[name];
+  const price = priceSchema.parse({ ...BASE, amount: 10, winterTime, rates: texts.flatMap((text) => ratesOf(text)) });
+  expect(await billed([price, { ...BASE, from: '2026-10-10' }], timeZone, from, hours)).toEqual([cost]);
+});
+
+it.each([
+  ['a late poll', [7, 2, 2], []],
+  ["tomorrow's prices", [3, 9, -1, 2], ['cost-estimated']],
+])('judges an hour that has %s', async (_, values, notes) => {
+  const prices = [{ ...BASE, spot: spotOf('market:price,1h') }];
+  expect(await billed(prices, 'UTC', '2026-03-02T00:00Z', 1, [[7], values])).toEqual([2.5, ...notes]);
+});
+
+it.each([
+  ['export', 'total', 4, -0.2],
+  ['grid', 'net', -4, -0.2],
+  ['export', 'net', -4, null],
+] as const)('credits a second %s meter of the kind %s', async (role, kind, rise, cost) => {
+  const price = { ...STANDING, meter: undefined, credit: { amount: 0.1 } };
+  const prices = withRoles(
+    [price],
+    ['first', 'meter'].map((device) => ({ ...NAME, device, role })),
+  );
+  const readings = READINGS.map(([ms], at): Reading => [ms, 100 + rise * at]);
+  expect((await costsOf(prices, { kind }, readings)).costs).toEqual([cost, cost]);
+});
+
+it("keeps the standing charge when a meter's night register has its own price", () => {
+  const night = { ...NAME, metric: 'night' };
+  const saved = [
+    { ...STANDING, meter: undefined },
+    { ...BASE, ...night, quantity: undefined },
+  ];
+  const prices = withRoles(
+    saved,
+    [night, NAME].map((name) => ({ ...name, role: 'grid' })),
+  );
+  expect(pricesOf(prices, METER)).toMatchObject([{ standing: STANDING.standing }]);
 });
 
 it('gives no cost at a node that does not know its terms', async () => {

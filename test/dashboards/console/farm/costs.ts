@@ -68,6 +68,7 @@ export default (farm: Farm): void => {
       for (const [label, text] of Object.entries(typed)) await field(label).fill(text);
       const chosen = {
         'Season from': '11-01',
+        'Times are in': 'winter',
         'Last day': '03-31',
         'Given in': 'cents/kWh',
         'Changes every': '60',
@@ -87,7 +88,7 @@ export default (farm: Farm): void => {
       await press('Save');
       await prices
         .getByText(
-          'per kWh; 0.1 from 22:00 to 06:00 on Mon to Fri, Sat, 1 Nov to 31 Mar; billed at Main meter: Energy; standing charge 12.5 a month',
+          'per kWh; 0.1 from 22:00 to 06:00 on Mon to Fri, Sat, 1 Nov to 31 Mar; rates stay on winter time; billed at Main meter: Energy; standing charge 12.5 a month',
         )
         .waitFor();
 

@@ -193,6 +193,7 @@ describe('a day', () => {
     ['no-credit', {}, [{ total: 21.6 }]],
     ['no-price', { from: '2026-03-02' }, []],
     ['no-price', { credit: { amount: 0, meter: key('out'), spot: { ...key('market'), minutes: 60 } } }, []],
+    ['no-main-meter', { standing: { amount: 1, per: 'day' } }, []],
     ['other-meter', { meter: key('barn'), standing: { amount: 1, per: 'day' } }, []],
   ] as const)('notes %s for the price %j', async (note, price, costs) => {
     const [day] = await balances({ main, barn, out: steady('export', 1) }, { prices: [{ ...PRICE, ...price }] });

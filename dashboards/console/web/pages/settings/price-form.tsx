@@ -33,6 +33,10 @@ const HINTS = {
   gas: 'For meters with the role Gas, or named for gas.',
   electricity: 'For all energy meters, except those for gas, heat, solar power or export.',
 };
+const CLOCKS: [string, string][] = [
+  ['', 'Local time'],
+  ['winter', 'Winter time all year'],
+];
 const BY_ROLE = ['', 'As on the Energy page'] as const;
 
 export function PriceForm({ price, rows, nameOf, onSaved, onClose }: Props) {
@@ -43,6 +47,7 @@ export function PriceForm({ price, rows, nameOf, onSaved, onClose }: Props) {
     currency,
     per,
     amount: String(amount),
+    clock: price.winterTime ? 'winter' : '',
     standing: String(price.standing?.amount ?? ''),
     period: price.standing?.per ?? 'month',
     credit: String(price.credit?.amount ?? ''),
@@ -81,6 +86,7 @@ export function PriceForm({ price, rows, nameOf, onSaved, onClose }: Props) {
       per: unit,
       amount: numberOf('Price', form.amount),
       rates: rates.flatMap((rate, at) => (rate.amount ? rateOf(`Rate ${at + 1}`, rate) : [])),
+      winterTime: (form.clock !== '' && rates.some((rate) => rate.amount)) || undefined,
       spot,
       meter,
       standing: form.standing ? { amount: numberOf('Standing charge', form.standing), per: form.period } : undefined,
@@ -113,7 +119,13 @@ export function PriceForm({ price, rows, nameOf, onSaved, onClose }: Props) {
         />
       ))}
       {rates.length > 0 && (
-        <p class="hint">The first matching rate applies. Equal times mean all day. An empty rate is removed.</p>
+        <>
+          <p class="hint">
+            The first matching rate applies. Equal times mean all day. Days end at midnight: Friday night's early hours
+            are Saturday's. An empty rate is removed.
+          </p>
+          <Picker label="Times are in" value={form.clock} options={CLOCKS} onChange={edit('clock')} />
+        </>
       )}
       <button type="button" class="quiet" onClick={addRate}>
         Add a rate by time, day or season
