@@ -3,4 +3,5 @@ export { diskStateOf } from './disk-state.ts';
 export { EXIT, errorLine, exitCodeOf } from './exit-codes.ts';
 export { codeOf, errnoOf, fetchFaultOf, LatticeError, messageOf, unsupportedFormat } from './lattice-error.ts';
 export { assertNesting, isNestedDeeper, NESTING_MAX } from './nesting.ts';
+export { otherSiteAdvice } from './other-site.ts';
 export { withoutUrls } from './without-urls.ts';

@@ -165,6 +165,12 @@ export const DEVICES = {
     console: true,
     response: z.object({ total: z.int(), batteries: z.array(objectOf<Battery>()) }),
   }),
+  otherSites: operation('GET /device-sites', 'Up to 20 other site names under which devices report here.', {
+    ...QUICK_READ,
+    scope: 'filter',
+    console: true,
+    response: z.array(z.string()),
+  }),
   decode: operation('POST /decode', 'Show how a message would be decoded.', {
     access: 'reader',
     console: true,

@@ -21,7 +21,7 @@ export interface SiteView extends Pick<ExportSite, 'sees' | 'erasOf'> {
   warnings?: string[];
   clock: Clock;
   labelOf(device: string): DeviceLabel | undefined;
-  /** Only for a connected site. */
+  /** Absent for the own site. */
   records?: Records;
 }
 

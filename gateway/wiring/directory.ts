@@ -1,5 +1,5 @@
 import type { AccountDirectory } from '../../core/auth/index.ts';
-import { LatticeError } from '../../core/errors/index.ts';
+import { LatticeError, otherSiteAdvice } from '../../core/errors/index.ts';
 import { matchesPattern, nearNames } from '../../core/history/index.ts';
 import { isRetired } from '../../core/operations/devices.ts';
 import { isProbe } from '../../core/protocol/index.ts';
@@ -105,6 +105,11 @@ export function deviceDirectory(
     entry: (device) => entryIn(ownSite, device),
     entries: () => ofAllSites().filter(({ site }) => site === ownSite),
     names: () => [...listed()].filter((each) => each.site === ownSite && isCurrent(each)).map(({ device }) => device),
+    otherSites() {
+      const sites = new Set<string>();
+      for (const each of listed()) if (each.site !== ownSite && each.lastSeenMs !== undefined) sites.add(each.site);
+      return [...sites].sort();
+    },
     labels,
     entryIn,
     ofAllSites,
@@ -118,7 +123,10 @@ export function deviceDirectory(
     warning,
     inPath({ site, device }) {
       if (site === ownSite) return device;
-      throw new LatticeError('USAGE', `This gateway manages the devices of the site ${ownSite}.`);
+      throw new LatticeError(
+        'USAGE',
+        `This gateway manages the devices of the site ${ownSite}. ${otherSiteAdvice(site)}`,
+      );
     },
   };
 }
@@ -129,6 +137,8 @@ export interface DeviceDirectory {
   entries: () => DeviceEntry[];
   /** The names of this site's devices, in no particular order. Far cheaper than `entries`. */
   names: () => string[];
+  /** The other site names under which devices have sent readings, as over a bridge. */
+  otherSites: () => string[];
   /** Like `entry` and `entries`, but including the devices of linked sites. */
   entryIn: (site: string, device: string) => DeviceEntry | undefined;
   ofAllSites: () => DeviceEntry[];

@@ -206,6 +206,7 @@ export class FleetParts implements DeviceNotes {
       agreement,
       author,
       isOwner,
+      sites: cluster.sites,
       publish: broker.publish,
       otherSites: otherSitesOf(config).map((other) => other.site),
       isOffline: (of, device) => devices.get(of, this.names.nameOf(device) ?? device)?.availability === 'offline',

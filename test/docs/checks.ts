@@ -138,9 +138,18 @@ export function invalidYaml(text: string): string[] {
     return Object.entries<Config>(example).flatMap(([name, section]) =>
       ['inputs', 'tls'].includes(name)
         ? configIssues('gateway', { [name]: name === 'tls' ? { siteDir: 'node', ...section } : section })
-        : configIssues(name.replace(/-\d+$/, ''), section),
+        : configIssues(name.replace(/-\d+$/, ''), withRaft(section)),
     );
   });
+}
+
+/** `lattice serve` supplies these keys, unless the settings name a driver. */
+function withRaft(section: Config): Config {
+  if (section['agreement'] === undefined || Object(section['agreement']).driver) return section;
+  return merged(
+    { agreement: { driver: 'raft', listen, members: [{ name: 'gateway-1', address: '127.0.0.1:8281' }] } },
+    section,
+  );
 }
 
 function configIssues(kind: string, example: Config): string[] {

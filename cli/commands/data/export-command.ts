@@ -8,7 +8,7 @@ export const FORMATS = ['csv', 'ndjson', 'parquet', 'table'] as const;
 
 function exportOptions(command: Command, every: string, format: string): Command {
   return meshOptions(selectionOptions(command))
-    .option('--site <name>', 'at a hub: a connected site (default: this site)')
+    .option('--site <name>', 'a bridged site, or a site of this hub (default: this site)')
     .option('--every <period>', `period in the site's time zone: 15m, 1h, 1d, 1w, 1mo, 1y (default: ${every})`)
     .option('--counter', 'treat the metrics as counters (default: as `lattice metric list` shows)')
     .addOption(kindOption('read the metrics as this kind; `lattice metric set --kind` keeps it').conflicts('counter'))

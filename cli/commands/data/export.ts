@@ -11,6 +11,7 @@ import { loadEndpoints } from '../../../core/local-mesh/index.ts';
 import { EXPORT } from '../../../core/operations/export.ts';
 import { GATEWAY } from '../../../core/operations/gateway.ts';
 import { systemClock } from '../../../core/time/index.ts';
+import { pointToOtherSites } from '../../clients/other-sites.ts';
 import { printJson, shutdownSignal } from '../../clients/site.ts';
 import type { FORMATS } from './export-command.ts';
 import { openSink, type Sink } from './sink.ts';
@@ -72,11 +73,13 @@ export async function exportData(options: ExportOptions): Promise<number> {
     const { rows, warnings } = await writeExport(history.readEvents(response), format, sink, dialect);
     if (rows === 0) warnings.push('No readings in this time range.');
     for (const warning of warnings) io().stderr.write(`${warning}\n`);
+    if (rows === 0) await pointToOtherSites(options);
     if (output !== undefined && options.json) printJson({ output, format, rows, warnings });
     else if (output !== undefined) io().stderr.write(`Exported ${count(rows)} rows to ${output}.\n`);
     return EXIT.ok;
   } catch (error) {
     await sink.abandon(INCOMPLETE[format]);
+    if (codeOf(error) === 'USAGE') await pointToOtherSites(options);
     // A closed pipe is not an error, as in `| head`.
     if (errnoOf(sink.fault) === 'EPIPE') return EXIT.ok;
     if (!signal.aborted || sink.fault !== undefined) throw error;

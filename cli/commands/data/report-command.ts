@@ -7,7 +7,7 @@ export function addReportCommand(data: Command): void {
   meshOptions(data.command('report'))
     .description("write a device's record of one month as a printable page")
     .requiredOption('--device <name>', 'the device')
-    .option('--site <name>', 'at a hub: a connected site (default: this site)')
+    .option('--site <name>', 'a bridged site, or a site of this hub (default: this site)')
     .option('--month <month>', "such as 2026-11, in the site's time zone (default: last month)")
     .option('--metric <name>', "only this metric (default: the device's measurements)")
     .option('--min <value>', "lower limit, in the record's units (default: from the alert rules)")

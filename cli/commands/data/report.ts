@@ -1,8 +1,9 @@
 import { printResult } from '../../../core/command/output.ts';
-import { EXIT, LatticeError } from '../../../core/errors/index.ts';
+import { codeOf, EXIT, LatticeError } from '../../../core/errors/index.ts';
 import { REPORTS, type ReportRequest } from '../../../core/operations/reports.ts';
 import { reportFileName, reportHtml, reportSummary } from '../../../core/report/index.ts';
 import { callSite } from '../../clients/gateway-api.ts';
+import { pointToOtherSites } from '../../clients/other-sites.ts';
 import { openSink } from './sink.ts';
 
 export async function writeReport(
@@ -11,7 +12,11 @@ export async function writeReport(
   const { site, device, month, metric, min, max, units, json } = options;
   if (/\.(?:pdf|csv|json|xlsx?|docx?)$/i.test(options.output ?? ''))
     throw new LatticeError('USAGE', 'A record is an .html file. For a PDF, open it in a browser and print it.');
-  const report = await callSite(options, REPORTS.get, { query: { site, device, month, metric, min, max, units } });
+  const query = { site, device, month, metric, min, max, units };
+  const report = await callSite(options, REPORTS.get, { query }).catch(async (error) => {
+    if (codeOf(error) === 'USAGE') await pointToOtherSites(options);
+    throw error;
+  });
   if (json && (options.output ?? '-') === '-') return printResult(json, report, '');
   const { output = reportFileName(report) } = options;
   const sink = await openSink(output === '-' ? undefined : output, options.data);

@@ -50,10 +50,12 @@ Examples:
   );
   meshOptions(device.command('list'))
     .description('list registered devices and those that have published')
+    .option('--site <name>', 'a site whose readings arrive over a bridge (default: this site)')
     .details('\nExample:\n  $ lattice device list')
     .run(async (options) => (await import('./list.ts')).deviceList(options));
   meshOptions(device.command('show <name>'))
     .description("show a device's account and latest values")
+    .option('--site <name>', 'a site whose readings arrive over a bridge (default: this site)')
     .details('\nExample:\n  $ lattice device show kitchen')
     .run(async (options, name) => (await import('./list.ts')).deviceShow(name, options));
   const set = meshOptions(device.command('set <name>'))

@@ -2,7 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { resolve } from 'node:path';
 import { printResult } from '../../../core/command/output.ts';
 import { callDevice } from '../../../core/device/calls/index.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
+import { LatticeError, otherSiteAdvice } from '../../../core/errors/index.ts';
 import { loadEndpoints } from '../../../core/local-mesh/index.ts';
 import { isObject, type Json } from '../../../core/protocol/index.ts';
 import { systemClock } from '../../../core/time/index.ts';
@@ -56,7 +56,11 @@ export async function deviceCall(options: DeviceCallOptions): Promise<number> {
     return printResult(json, { device, id, result }, () => textOf(result));
   } catch (error) {
     if (!(error instanceof LatticeError) || !error.code.startsWith('DEVICE_')) throw error;
-    throw new LatticeError(error.code, `${device}, call ${id}: ${error.message}`, { cause: error });
+    const advice =
+      options.site !== undefined && ['DEVICE_UNKNOWN', 'DEVICE_CALL_LATE'].includes(error.code)
+        ? ` Calls may not reach another site. ${otherSiteAdvice(site, `\`lattice device call ${device} ${method}\``)}`
+        : '';
+    throw new LatticeError(error.code, `${device}, call ${id}: ${error.message}${advice}`, { cause: error });
   } finally {
     await client.endAsync(true);
   }

@@ -17,6 +17,7 @@ import { ownName, ownNameIn, renamedDevices } from '../../clients/device-names.t
 import { externalTarget } from '../../clients/external-store.ts';
 import { gatewayDevices, type LiveDevice } from '../../clients/gateway-api.ts';
 import { inputsIfKnown } from '../../clients/inputs.ts';
+import { pointToOtherSites } from '../../clients/other-sites.ts';
 import { queryStore } from '../../clients/store-query.ts';
 import { settingText } from '../../views/metric-setting.ts';
 import { pollingLines } from '../../views/polling.ts';
@@ -35,14 +36,22 @@ interface Device extends LiveDevice, DeviceLabel {
   poll?: PollState | undefined;
 }
 
+type ListOptions = AccountOptions & { site?: string | undefined };
+
 const HEADINGS = ['DEVICE', 'ACCOUNT', 'AVAILABILITY', 'LAST READING'];
 const POLL_HEADINGS = ['POLLED FROM', 'BY', 'ERROR'];
 const STORE_TIMEOUT_MS = 3_000;
 
-export function deviceList(options: AccountOptions): Promise<number> {
+export function deviceList(options: ListOptions): Promise<number> {
   return AccountAdmin.run(options, async (admin) => {
+    const others = await ofOtherSite(admin, options);
+    if (others) return { json: others, text: table(HEADINGS, others.map(rowOf)) };
     const asked = renamedDevices(admin.endpoints);
-    const [all, renamed] = [await withLabels(admin.endpoints, withImported(admin)), await asked];
+    const [all, renamed] = await Promise.all([
+      withLabels(admin.endpoints, withImported(admin)),
+      asked,
+      pointToOtherSites(options),
+    ]);
     const retired = all.filter(({ device, lastSeenMs }) => isRetired(device, ownNameIn(renamed, device), lastSeenMs));
     const devices = all.filter((each) => !retired.includes(each));
     for (const { device } of retired.filter(({ account }) => account === 'registered'))
@@ -62,11 +71,13 @@ export function deviceList(options: AccountOptions): Promise<number> {
   });
 }
 
-export function deviceShow(name: string, options: AccountOptions): Promise<number> {
+export function deviceShow(name: string, options: ListOptions): Promise<number> {
   return AccountAdmin.run(options, async (admin) => {
     const asked = renamedDevices(admin.endpoints);
-    const device = named(await withLabels(admin.endpoints, withImported(admin, name)), name);
-    if (device === undefined) throw await notFound(admin, name);
+    const others = await ofOtherSite(admin, options);
+    const device = named(others ?? (await withLabels(admin.endpoints, withImported(admin, name))), name);
+    if (device === undefined)
+      throw (await Promise.all([notFound(admin, name, options.site), pointToOtherSites(options)]))[0];
     const own = ownNameIn(await asked, device.device);
     const sections = [
       table(
@@ -78,11 +89,27 @@ export function deviceShow(name: string, options: AccountOptions): Promise<numbe
     for (const [headings, rows] of detailsOf(device)) {
       if (rows.length > 0) sections.push(table(headings, rows));
     }
-    const all = (await inputsIfKnown(admin.endpoints))?.unread ?? [];
+    const all = others ? [] : ((await inputsIfKnown(admin.endpoints))?.unread ?? []);
     const unread = all.filter(({ account, keys }) => account === own || (keys && own.startsWith(`${account}.`)));
     sections.push(...(unread.length > 0 ? [unreadTable({ unread, omitted: 0 })] : []));
     return { json: { ...device, ...(unread.length > 0 && { unread }) }, text: sections.join('\n\n') };
   });
+}
+
+/** The devices that report here under another site's name; undefined for this site. Throws SITE_NOT_FOUND, UNREACHABLE. */
+async function ofOtherSite({ endpoints }: AccountAdmin, { site }: ListOptions): Promise<Device[] | undefined> {
+  if (site === undefined || site === endpoints.site) return undefined;
+  const all = await Promise.any(endpoints.gateways.map((at) => gatewayDevices(endpoints, at))).catch((cause) => {
+    throw new LatticeError('UNREACHABLE', 'No gateway responded.', { cause });
+  });
+  const found = all.filter((each) => each.site === site && !isProbe(each.device));
+  if (found.length === 0)
+    throw new LatticeError('SITE_NOT_FOUND', `No device publishes here under the site name ${site}.`, {
+      remedy: '`lattice device list` names the bridged sites, and `lattice hub sites` those of a hub.',
+    });
+  return found
+    .map((each): Device => ({ ...each, account: 'none', topic: meshTopic(site, each.device, 'state') }))
+    .sort((a, b) => (a.device < b.device ? -1 : 1));
 }
 
 /** Finds a device by id, or else by label. Throws USAGE. */
@@ -144,8 +171,8 @@ export async function assertDevice(admin: AccountAdmin, name: string): Promise<v
 }
 
 /** Also prints the directory's warning, which has the nearest name. */
-async function notFound({ endpoints }: AccountAdmin, name: string): Promise<LatticeError> {
-  await ownName({ data: endpoints.dataDir }, name);
+async function notFound({ endpoints }: AccountAdmin, name: string, site?: string): Promise<LatticeError> {
+  await ownName({ data: endpoints.dataDir, site }, name);
   return new LatticeError('ACCOUNT_NOT_FOUND', `There is no device named ${JSON.stringify(name)}.`);
 }
 

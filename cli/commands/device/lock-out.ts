@@ -1,10 +1,16 @@
 import { resolve } from 'node:path';
+import { io } from '../../../core/command/io.ts';
 import { printResult } from '../../../core/command/output.ts';
+import { LatticeError, otherSiteAdvice } from '../../../core/errors/index.ts';
 import { loadEndpoints } from '../../../core/local-mesh/index.ts';
-import { type DeviceAccess, meshTopic } from '../../../core/protocol/index.ts';
+import { type DeviceAccess, meshFilter, meshTopic } from '../../../core/protocol/index.ts';
 import { systemClock } from '../../../core/time/index.ts';
 import { ownName } from '../../clients/device-names.ts';
+import { connectClient, subscribe } from '../../clients/mqtt.ts';
 import { pub } from '../pub/pub.ts';
+
+/** Nodes publish their health every 5 s. */
+const HEALTH_TIMEOUT_MS = 7_000;
 
 /** Runs an operation and records it in the audit log; see cli/clients/audit-log.ts. */
 export type Audited = <T>(
@@ -46,10 +52,27 @@ export async function deviceLockOut(device: string, options: LockOutOptions, aud
   } else {
     await lockOut(target, issuedSince, audited);
   }
+  if (site !== loadEndpoints(resolve(data)).site) {
+    const remedy = otherSiteAdvice(site, `\`lattice device lock-out ${device}${undo ? ' --undo' : ''}\``);
+    const sent = `The request is published, but only the brokers of ${site} can apply it`;
+    if (!(await hearsSite(data, site)))
+      throw new LatticeError('UNREACHABLE', `${sent}, and none is known here.`, { remedy });
+    io().stderr.write(`Warning: ${sent}, and a bridge may not carry it there. ${remedy}\n`);
+  }
   const told = undo
     ? `${device} may connect again with its existing passwords and certificates.`
     : `${device} is locked out. To restore access, flash a new card or use --undo.`;
   return printResult(json, { site, device, isLockedOut: !undo }, told);
+}
+
+/** Whether another site's health messages arrive here, as they do over a broker link. */
+async function hearsSite(data: string, site: string): Promise<boolean> {
+  const client = await connectClient({ data });
+  const heard = Promise.withResolvers<boolean>();
+  const timer = systemClock.setTimer(HEALTH_TIMEOUT_MS, () => heard.resolve(false));
+  client.on('message', () => heard.resolve(true));
+  subscribe(client, [meshFilter({ site, kind: 'health' })], 0).catch(heard.reject);
+  return heard.promise.finally(() => Promise.all([timer.cancel(), client.endAsync(true)]));
 }
 
 async function publishAccess({ data, site, device }: DeviceOfMesh, message: string): Promise<void> {

@@ -3,7 +3,14 @@ import { resolve } from 'node:path';
 import { tryParseJson } from '../../../core/bytes/index.ts';
 import { io } from '../../../core/command/io.ts';
 import { oneLine, printResult, table } from '../../../core/command/output.ts';
-import { EXIT, isNestedDeeper, LatticeError, NESTING_MAX } from '../../../core/errors/index.ts';
+import {
+  codeOf,
+  EXIT,
+  isNestedDeeper,
+  LatticeError,
+  NESTING_MAX,
+  otherSiteAdvice,
+} from '../../../core/errors/index.ts';
 import { loadEndpoints } from '../../../core/local-mesh/index.ts';
 import { SHADOWS } from '../../../core/operations/desired-state.ts';
 import { meshTopic, type ShadowDocument, shadowDocumentSchema } from '../../../core/protocol/index.ts';
@@ -22,7 +29,12 @@ export interface ShadowOptions {
 
 /** Exit code 1 when there is no shadow, or a conflict in it. */
 export async function shadowGet(options: ShadowOptions, device: string): Promise<number> {
-  const found = await callSite(options, SHADOWS.get, ofDevice(options, device));
+  const found = await callSite(options, SHADOWS.get, ofDevice(options, device)).catch((error: Error) => {
+    const { site, data } = options;
+    if (codeOf(error) !== 'SHADOW_UNKNOWN' || !site || site === loadEndpoints(resolve(data)).site) throw error;
+    const remedy = otherSiteAdvice(site, `\`lattice shadow get ${device}\``);
+    throw new LatticeError('SHADOW_UNKNOWN', `${site}/${device} has no shadow here.`, { remedy });
+  });
   print(options, found);
   return found.conflicts === undefined ? EXIT.ok : EXIT.failed;
 }

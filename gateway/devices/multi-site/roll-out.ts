@@ -1,4 +1,4 @@
-import { codeOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
+import { codeOf, LatticeError, messageOf, otherSiteAdvice } from '../../../core/errors/index.ts';
 import type { Random } from '../../../core/random/index.ts';
 import { backoffMs, type Clock, delay } from '../../../core/time/index.ts';
 import { type AuditAuthor, type AuditLogOptions, auditedTransaction } from '../../cluster/audit-log/index.ts';
@@ -170,6 +170,7 @@ function ownSiteFirst(changes: readonly DeviceChange[], ownSite: string): Device
 
 function groupOf(sites: ReadonlyMap<string, SiteGroup>, site: string): SiteGroup {
   const group = sites.get(site);
-  if (group === undefined) throw new LatticeError('COORDINATION_REJECTED', `Unknown site ${site}.`);
+  if (group === undefined)
+    throw new LatticeError('COORDINATION_REJECTED', `Unknown site ${site}. ${otherSiteAdvice(site)}`);
   return group;
 }

@@ -1,5 +1,5 @@
 import type { Logger } from 'pino';
-import { codeOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
+import { codeOf, LatticeError, messageOf, otherSiteAdvice } from '../../../core/errors/index.ts';
 import type { Random } from '../../../core/random/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
 import type { AuditAuthor } from '../../cluster/audit-log/index.ts';
@@ -122,7 +122,8 @@ export class Sites {
   /** Rejects with TRANSACTION_IN_DOUBT during a change, COORDINATION_REJECTED for an unknown site, or a KV store error. */
   async desired(site: string, device: string): Promise<Desired | undefined> {
     const group = this.#groups.get(site);
-    if (group === undefined) throw new LatticeError('COORDINATION_REJECTED', `Unknown site ${site}.`);
+    if (group === undefined)
+      throw new LatticeError('COORDINATION_REJECTED', `Unknown site ${site}. ${otherSiteAdvice(site)}`);
     const [found] = await readCommitted(group, [desiredKey(site, device)], { signal: this.#stopped.signal });
     return desiredIn(found);
   }

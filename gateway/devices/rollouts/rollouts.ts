@@ -1,4 +1,4 @@
-import { LatticeError } from '../../../core/errors/index.ts';
+import { LatticeError, otherSiteAdvice } from '../../../core/errors/index.ts';
 import { matchesPattern } from '../../../core/history/index.ts';
 import type { RolloutView } from '../../../core/operations/updates.ts';
 import { delay } from '../../../core/time/index.ts';
@@ -175,7 +175,8 @@ export class Rollouts {
     const change = new Map<string, SiteChange>();
     for (const site of new Set(devices.map((device) => device.split('/')[0] as string))) {
       const group = sites.groups.get(site);
-      if (group === undefined) throw new LatticeError('COORDINATION_REJECTED', `Unknown site ${site}.`);
+      if (group === undefined)
+        throw new LatticeError('COORDINATION_REJECTED', `Unknown site ${site}. ${otherSiteAdvice(site)}`);
       const one = await planPublish(group, site, release, clock.wallMs());
       if (one.operations.length > 0) change.set(site, one);
     }

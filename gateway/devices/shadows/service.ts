@@ -8,11 +8,12 @@ import { Fleet } from '../desired-config/index.ts';
 import { DeltaPublisher } from './delta-publisher.ts';
 import { ShadowRequests } from './requests.ts';
 import { ShadowReconciler } from './shadow-reconciler.ts';
-import { Shadows } from './shadows.ts';
+import { Shadows, type ShadowsOptions } from './shadows.ts';
 
 export interface ShadowServiceOptions {
   site: string;
   otherSites: readonly string[];
+  sites?: ShadowsOptions['sites'];
   shared: SharedState;
   agreement: Pick<Consensus, 'coordinator' | 'onLeadership'>;
   author: AuditAuthor;

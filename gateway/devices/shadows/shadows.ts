@@ -1,4 +1,4 @@
-import { codeOf, LatticeError } from '../../../core/errors/index.ts';
+import { codeOf, LatticeError, otherSiteAdvice } from '../../../core/errors/index.ts';
 import {
   type Json,
   mergePatch,
@@ -10,6 +10,7 @@ import type { Clock } from '../../../core/time/index.ts';
 import type { AuditAuthor } from '../../cluster/audit-log/index.ts';
 import type { SharedState } from '../../cluster/crdt/index.ts';
 import type { Desired, Fleet } from '../desired-config/index.ts';
+import type { Sites } from '../multi-site/index.ts';
 import { ShadowRecords } from './records.ts';
 import { desiredNow, documentOf, fateOf, isEmptyShadow, type ShadowParts } from './view.ts';
 
@@ -19,6 +20,8 @@ export interface ShadowsOptions {
   shared: Pick<SharedState, 'doc' | 'state' | 'durable'>;
   /** Commits this site's desired state. Its timeout should be a few seconds. */
   fleet: Pick<Fleet, 'change'>;
+  /** Commits at another site that does not share its state with this one. */
+  sites?: Pick<Sites, 'rollOut' | 'desired'> | undefined;
   author: AuditAuthor;
   /** A clock whose wallMs() returns mesh time. */
   clock: Clock;
@@ -109,6 +112,15 @@ export class Shadows {
   async #change(change: DesiredChange): Promise<ShadowDocument> {
     const key = `${change.site}/${change.device}`;
     const seen = this.records.waiting(key);
+    const { sites, otherSites } = this.#options;
+    if (sites && otherSites.includes(change.site) && !this.#sharesStateWith(change.site)) {
+      const agreed = await commitAt(sites, change);
+      for (const setting of Object.keys(change.settings)) this.records.settle(key, setting, seen.get(setting));
+      const advice = otherSiteAdvice(change.site, `\`lattice shadow get ${change.device}\``);
+      const warning = `The change is committed, but the device's reports do not come here. ${advice}`;
+      // A copy kept here would never learn of later changes.
+      return { ...documentOf({ ...this.#parts(key), agreed }), warning };
+    }
     const agreed = await this.#agree(change);
     if (agreed === 'apart') {
       await this.#wait(key, change);
@@ -119,11 +131,17 @@ export class Shadows {
     return documentOf(this.#parts(key));
   }
 
+  /** Pending values travel over broker links, which two `lattice serve` sites do not have. */
+  #sharesStateWith(site: string): boolean {
+    return [...this.#options.shared.state.vector().keys()].some((replica) => replica.startsWith(`${site}/`));
+  }
+
   async #agree({ site, device, settings, isWhole = false, version, by }: DesiredChange) {
     const { fleet, author, otherSites } = this.#options;
     // Leaves another site's change pending; that site commits it once the CRDT state has replicated there.
     if (otherSites.includes(site)) return 'apart';
-    if (site !== this.#options.site) throw new LatticeError('SHADOW_INVALID', `Unknown site ${site}.`);
+    if (site !== this.#options.site)
+      throw new LatticeError('SHADOW_INVALID', `Unknown site ${site}. ${otherSiteAdvice(site)}`);
     const checked = (desired: Desired | undefined): ShadowState => {
       checkVersion(desired, version);
       return settings;
@@ -163,6 +181,14 @@ export class Shadows {
     const { shared } = this.#options;
     return shared.durable(shared.state.vector(), DURABLE_TIMEOUT_MS);
   }
+}
+
+async function commitAt(sites: NonNullable<ShadowsOptions['sites']>, change: DesiredChange) {
+  const { site, device, settings, version, isWhole, by } = change;
+  if (version !== undefined || isWhole)
+    throw new LatticeError('SHADOW_INVALID', `Only ${site} can check versions and conflicts. ${otherSiteAdvice(site)}`);
+  await sites.rollOut([{ site, device, settings }], by);
+  return sites.desired(site, device);
 }
 
 function checkVersion(desired: Desired | undefined, version: number | undefined): void {

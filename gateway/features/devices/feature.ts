@@ -9,6 +9,7 @@ import { warnOfNames } from './name-warnings.ts';
 import { reserveName } from './new-name.ts';
 import { deviceRoutes } from './routes.ts';
 
+const SITES_LISTED_MAX = 20;
 const ADVICE = {
   devices: 'more are stored, but cost more CPU: add memory or a node',
   documents: 'further devices are stored, but not listed: remove retired ones, or raise gateway.state.docsMax',
@@ -42,6 +43,7 @@ function start(parts: Site): Running {
         const { total, batteries } = await listBatteries(devices.entries(), sees);
         return { total, batteries: batteries.map((each) => ({ ...each, ...devices.labels.labelOf(each.device) })) };
       });
+      router(app)(DEVICES.otherSites, ({ sees }) => (sees ? [] : devices.otherSites().slice(0, SITES_LISTED_MAX)));
       router(app)(DEVICES.name, ({ params: { site, device }, sees }) => ({
         ownName: devices.ownName(device, site),
         warning: sees ? '' : devices.warning([`${site}/${device}`]),

@@ -9,7 +9,7 @@ import {
   rotateDevice,
 } from '../../../core/accounts/index.ts';
 import { type AccountDirectory, issuedPassword, mergeGrants } from '../../../core/auth/index.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
+import { LatticeError, otherSiteAdvice } from '../../../core/errors/index.ts';
 import { type Convention, type HttpKindName, isHttpKind } from '../../../core/inputs/index.ts';
 import { isLoopback } from '../../../core/net/index.ts';
 import { DEVICES } from '../../../core/operations/devices.ts';
@@ -44,7 +44,11 @@ export function deviceRoutes(
   const { required, assertAdmin, describe, accountSite } = adminAccess(config);
   const route = router(app, { assertAdmin });
   const deviceOf = (params: { site: string; device: string }): string => {
-    if (params.site !== site) throw new LatticeError('USAGE', `This gateway manages the devices of the site ${site}.`);
+    if (params.site !== site)
+      throw new LatticeError(
+        'USAGE',
+        `This gateway manages the devices of the site ${site}. ${otherSiteAdvice(params.site)}`,
+      );
     assertName(params.device);
     return params.device;
   };

@@ -1,6 +1,6 @@
 import type { FastifyInstance, FastifyRequest } from 'fastify';
 import { assertName } from '../../../core/accounts/index.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
+import { LatticeError, otherSiteAdvice } from '../../../core/errors/index.ts';
 import { EDITS } from '../../../core/operations/edits.ts';
 import type { AdminApi } from '../../api/admin.ts';
 import { auditedRequest } from '../../api/audit.ts';
@@ -30,7 +30,11 @@ export function editRoutes(
       directory.users.has(name) ? 'user' : directory.records.get(name)?.isRemoved === false ? 'device' : undefined,
   });
   const checked = (params: { site: string; device: string }, to: string): string => {
-    if (params.site !== site) throw new LatticeError('USAGE', `This gateway manages the devices of the site ${site}.`);
+    if (params.site !== site)
+      throw new LatticeError(
+        'USAGE',
+        `This gateway manages the devices of the site ${site}. ${otherSiteAdvice(params.site)}`,
+      );
     for (const name of [params.device, to]) assertName(name);
     return params.device;
   };

@@ -1,25 +1,37 @@
 import { type Scope, type Sees, seesSite } from '../../../core/auth/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { deviceKey } from '../../../core/protocol/index.ts';
-import type { SiteView } from '../../history/index.ts';
+import type { Records, SiteView } from '../../history/index.ts';
 import type { Site } from '../../wiring/index.ts';
 import { readPrices } from '../prices/prices.ts';
 
-/** The own site, or a site that is connected to this hub. Throws SITE_NOT_FOUND, alike for an unknown site and a hidden one. */
+const CAVEAT = 'These readings came from another site, without its alerts, notes and changes.';
+const NO_RECORDS: Records = {
+  pasts: () => [],
+  notes: async () => [],
+  history: () => ({ entries: [], lost: [], units: [], acks: [], events: [], gaps: [], caveat: CAVEAT }),
+};
+
+/** The own site, a site of this hub, or a bridged one. Throws SITE_NOT_FOUND, alike for an unknown site and a hidden one. */
 export async function siteViewOf(site: Site, name = site.config.site, scope?: Scope, sees?: Sees): Promise<SiteView> {
-  if (name === site.config.site) return { ...ownView(site), sees };
+  if (name === site.config.site) return { ...localView(site, name), sees };
   const view = seesSite(scope, name, site.config.site) && site.connected?.view(name);
   if (view) return view;
+  // No scope covers a bridged site: its `sites` are those of a hub, and its devices are the own site's.
+  if (scope === undefined && !site.connected?.has(name) && site.devices.otherSites().includes(name)) {
+    // This site's labels, prices and rules belong to its own devices, even if a name is the same.
+    return { ...localView(site, name), labelOf: () => undefined, prices: async () => [], records: NO_RECORDS };
+  }
   throw new LatticeError('SITE_NOT_FOUND', `No connected site is named ${JSON.stringify(name)}.`);
 }
 
-function ownView({ config: { site, store }, clock, decoding, devices, settings, state }: Site): SiteView {
+function localView({ config: { store }, clock, decoding, devices, settings, state }: Site, site: string): SiteView {
   return {
     site,
     store,
     clock,
     timeZone: decoding.timeZone,
-    device: devices.entry,
+    device: (device) => devices.entryIn(site, device),
     labelOf: (device) => devices.labels.labelOf(device),
     prices: () => readPrices(settings),
     setting: (device, metric) => state.settings.latest(deviceKey(site, device))?.settings.get(metric),

@@ -72,6 +72,7 @@ POST /devices/:site/:device/call operator console device.call
 POST /devices/:site/:device/label operator console device.set
 POST /device-names admin console device.set
 GET /device-batteries reader console
+GET /device-sites reader console
 GET /device-labels reader console
 POST /data/delete operator console data.delete
 POST /devices/:site/:device/rename operator console device.rename

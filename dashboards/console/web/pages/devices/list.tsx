@@ -9,6 +9,7 @@ import { useUrl } from '../../router.ts';
 import { useIsOperator } from '../../session.ts';
 import { atSite, useSite } from '../../site.ts';
 import { LabelDialog } from './label-dialog.tsx';
+import { OtherSites } from './other-sites.tsx';
 import { StateBadge, Values } from './row-parts.tsx';
 import { useDeviceSearch } from './search.tsx';
 import { ADD_DEVICE_URL, HEALTH_URL } from './urls.ts';
@@ -83,6 +84,7 @@ export function DeviceList() {
           <p>Their history is kept.</p>
         </FormDialog>
       )}
+      <OtherSites />
       <Card id="devices">
         <div class="card-head device-search">
           {input}

@@ -14,6 +14,7 @@ import { useSite } from '../../site.ts';
 import { AlarmButton } from '../alerts/device-alarms.tsx';
 import { SiteDetailContext } from '../chosen-site/chooser.tsx';
 import { SiteAttention } from '../chosen-site/health.tsx';
+import { OtherSites } from '../devices/other-sites.tsx';
 import { useDeviceSearch } from '../devices/search.tsx';
 import { PinButton } from '../explore/pin-button.tsx';
 import { Attention, FirstDevice, OVERVIEW_URL } from '../overview/index.tsx';
@@ -78,6 +79,7 @@ export function HomePage() {
       {overview && <Attention overview={overview} />}
       {connected && <SiteAttention {...connected} />}
       {overview && <SetupChecklist site={overview.site} />}
+      {isEmpty && <OtherSites />}
       {isEmpty && <FirstDevice />}
       {!isEmpty && rows.length === 0 && (
         <Card>
