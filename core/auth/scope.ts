@@ -67,11 +67,11 @@ export function visibility(scope: Scope | undefined, facts: ScopeFacts | undefin
     if (!covers(device)) return false;
     if (metric === undefined || inputs.size === 0) return true;
     // A stored field with one of these suffixes holds values of the same metric.
-    const reached = new Set([`${device}/${metric.replace(/(~raw|_text)$/, '')}`]);
+    const reached = new Set([`${device}/${metric.replace(/(~raw|_text)$/, '').normalize()}`]);
     for (const key of reached) {
       for (const input of inputs.get(key) ?? []) {
         if (!covers(input[0])) return false;
-        reached.add(input.join('/'));
+        reached.add(input.join('/').normalize());
       }
     }
     return true;
@@ -90,7 +90,7 @@ function indexOf(facts: ScopeFacts): Index {
   const index: Index = { locations: new Map(), inputs: new Map() };
   for (const [device, location] of facts.locations) index.locations.set(device, locationKey(location));
   for (const [device, metric, read] of facts.formulas)
-    getOrCreate(index.inputs, `${device}/${metric}`, () => []).push(...read);
+    getOrCreate(index.inputs, `${device}/${metric.normalize()}`, () => []).push(...read);
   indexes.set(facts, index);
   return index;
 }

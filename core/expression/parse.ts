@@ -26,8 +26,13 @@ type Parsed =
   | { type: 'BinaryExpression'; operator: string; left: Parsed; right: Parsed }
   | { type: 'ConditionalExpression'; test: Parsed; consequent: Parsed; alternate: Parsed };
 
-/** The state of the one parse in progress. `devices` has the position of each device name. */
-let state: { references: Reference[]; devices: { name: string; from: number; to: number }[]; depth: number };
+/** The state of the one parse in progress. `metrics` and `devices` have the position of each name. */
+let state: {
+  references: Reference[];
+  metrics: (Reference & { from: number; to: number })[];
+  devices: { name: string; from: number; to: number }[];
+  depth: number;
+};
 let isConfigured = false;
 
 /** Throws USAGE, with a caret under the fault. */
@@ -36,7 +41,7 @@ export function parseExpression(text: string): Expression {
     throw invalid(`The expression is longer than ${EXPRESSION_LENGTH_MAX} characters.`);
   }
   if (!isConfigured) configure();
-  state = { references: [], devices: [], depth: 0 };
+  state = { references: [], metrics: [], devices: [], depth: 0 };
   const scope = new (jsep as unknown as { Jsep: new (text: string) => Scope }).Jsep(text);
   try {
     const root = expression(scope);
@@ -69,6 +74,13 @@ export function renameDevice(text: string, from: string, to: string): string {
   parseExpression(text);
   const places = state.devices.filter(({ name }) => name === from);
   return places.reduceRight((result, at) => result.slice(0, at.from) + quoted(to, DEVICE) + result.slice(at.to), text);
+}
+
+/** The expression with each metric's name replaced by `nameOf`. */
+export function respell(text: string, nameOf: (reference: Reference) => string): string {
+  parseExpression(text);
+  const places = state.metrics.filter((at) => nameOf(at) !== at.metric);
+  return places.reduceRight((all, at) => all.slice(0, at.from) + quoted(nameOf(at), METRIC) + all.slice(at.to), text);
 }
 
 function quoted(name: string, pattern: RegExp): string {
@@ -108,7 +120,7 @@ function unexpected(scope: Scope, expected: string): never {
     '@': 'Put spaces around a minus that follows a device name.',
   };
   return scope.throwError(
-    `Expected ${expected}. ${hints[scope.char] ?? (/[.#:/[]/.test(scope.char) ? NAMES_HINT : '')}`.trim(),
+    `Expected ${expected}. ${hints[scope.char] ?? (/[.#:/[\p{M}]/u.test(scope.char) ? NAMES_HINT : '')}`.trim(),
   );
 }
 
@@ -150,7 +162,9 @@ function primary(scope: Scope): ExpressionNode {
   }
   if (word !== undefined && take(scope, /\s*\(/y)) return call(scope, word, from);
   const metric = word ?? take(scope, QUOTED)?.slice(1, -1) ?? unexpected(scope, 'a number or a metric');
+  const to = scope.index;
   const device = take(scope, /@/y) ? deviceName(scope) : undefined;
+  state.metrics.push({ metric, ...(device && { device }), from, to });
   const known = state.references.findIndex((other) => other.metric === metric && other.device === device);
   const index = known >= 0 ? known : state.references.push(device === undefined ? { metric } : { metric, device }) - 1;
   return { type: 'reference', index };

@@ -7,6 +7,7 @@ import {
   guessedKindOf,
   isMeshName,
   isRawField,
+  isSameText,
   metricOf,
   type NumberKind,
 } from '../protocol/index.ts';
@@ -214,7 +215,7 @@ async function namedNumbers({ device, metric = [], every }: ExportRequest, site:
 }
 
 function isSelected(patterns: readonly string[] | undefined, name: string): boolean {
-  return !patterns?.length || patterns.some((pattern) => matchesPattern(pattern, name));
+  return !patterns?.length || patterns.some((pattern) => matchesPattern(pattern.normalize(), name.normalize()));
 }
 
 /** The candidates that match, and a warning if some patterns match nothing. Throws USAGE if all do. */
@@ -222,7 +223,7 @@ async function select(kind: string, patterns: readonly string[] = [], candidates
   const [selected, unused] = [[] as string[], new Set(patterns)];
   const namesPerTurn = Math.ceil(PATTERN_CHARS_PER_TURN / patterns.join().length);
   for (const [at, name] of candidates.entries()) {
-    const matching = patterns.filter((pattern) => matchesPattern(pattern, name));
+    const matching = patterns.filter((pattern) => isSelected([pattern], name));
     for (const pattern of matching) unused.delete(pattern);
     if (matching.length > 0 || patterns.length === 0) selected.push(name);
     if ((at + 1) % namesPerTurn === 0) await nextTurn();
@@ -262,7 +263,7 @@ function columnsOf(request: ExportRequest, site: Describer, device: string, fiel
   return [...fields.keys()].sort().flatMap((field): Column[] => {
     const isNumeric = fields.get(field) === true;
     const name = isNumeric ? field : field.replace(/_text$/, '');
-    const isNamed = request.metric?.includes(field) === true;
+    const isNamed = request.metric?.some((typed) => isSameText(field, typed)) === true;
     const isByNameOnly = BOOKKEEPING.has(field) || (request.every !== undefined && isRawField(field));
     if (!isNamed && (isByNameOnly || !isSelected(request.metric, name))) return [];
     return (site.erasOf?.(device, name) ?? [undefined]).flatMap((era) => {

@@ -1,5 +1,6 @@
 import type { Recorded } from '../../../core/hub/records.ts';
 import type { MetricAlerts } from '../../../core/operations/alerts.ts';
+import { isSameText } from '../../../core/protocol/index.ts';
 import { quantityOf, type Rule, selects } from './core/index.ts';
 import type { Directory } from './directory.ts';
 import type { Mirror } from './mirror.ts';
@@ -26,7 +27,7 @@ export function checksOn(
   return checks.flatMap((check) => {
     const input = check.inputs.find(
       (each) =>
-        each.metric === (each.isQuantity ? quantity?.name : metric) &&
+        isSameText(each.metric, each.isQuantity ? quantity?.name : metric) &&
         (each.device === undefined ? isCovered : each.device === device),
     );
     if (input === undefined) return [];

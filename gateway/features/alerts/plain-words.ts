@@ -1,6 +1,6 @@
 import { oneLine } from '../../../core/command/output.ts';
 import { plainReason } from '../../../core/protocol/automation-text.ts';
-import { type AlertNotification, metricLabel, stateWord } from '../../../core/protocol/index.ts';
+import { type AlertNotification, metricLabel, stateWord, storedName } from '../../../core/protocol/index.ts';
 import {
   amountIn,
   asWritten,
@@ -107,7 +107,7 @@ function wordingOf(metric: string, entry: DeviceEntry | undefined, units: UnitSy
 
 /** Rewords the phrases of core/wording.ts about an input, such as "Temperature is 9 °C, above 8 °C" and "Contact is false". */
 function withValues(summary: string, input: Input, entry: DeviceEntry | undefined, units: UnitSystem): string {
-  const fields = input.isQuantity ? Object.keys(entry?.metrics ?? {}) : [input.metric];
+  const fields = input.isQuantity ? Object.keys(entry?.metrics ?? {}) : [storedName(input.metric, entry?.metrics)];
   return fields.reduce((text, metric) => {
     const subject = storedLabel(metric, entry) + (input.device ? ` of ${input.device}` : '');
     if (!text.includes(subject) || !readsField(input, metric, entry)) return text;

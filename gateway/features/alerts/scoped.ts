@@ -1,6 +1,6 @@
 import type { Sees } from '../../../core/auth/index.ts';
 import type { SiteContacts } from '../../../core/operations/sites.ts';
-import type { AlertNotification, AlertRule } from '../../../core/protocol/index.ts';
+import { type AlertNotification, type AlertRule, isSameText } from '../../../core/protocol/index.ts';
 import { type Condition, isAboutSites, matches, parseCondition, type Rule, readsField, selects } from './core/index.ts';
 import type { Directory } from './directory.ts';
 import type { Mirror } from './mirror.ts';
@@ -90,7 +90,8 @@ export class Scoped {
     const { entryOf } = this.#site.directory;
     const hiddenOf = (device: string): string[] =>
       Object.keys(entryOf(device)?.metrics ?? {}).filter((field) => !this.#sees(device, field));
-    if (condition.kind === 'anomaly') return hiddenOf(subject).every((field) => field !== (condition.metric ?? field));
+    if (condition.kind === 'anomaly')
+      return hiddenOf(subject).every((field) => !isSameText(field, condition.metric ?? field));
     if (condition.kind !== 'threshold') return condition.kind === 'silent';
     return condition.inputs.every((input) => {
       const [{ metric, isQuantity }, device] = [input, input.device === undefined ? subject : nameOf(input.device)];

@@ -20,6 +20,8 @@ import {
   type AlertsView,
   type AlertTestResult,
   isProbe,
+  isSameText,
+  storedName,
 } from '../../../core/protocol/index.ts';
 import { randomDigits } from '../../../core/random/index.ts';
 import { minus } from '../../../core/time/index.ts';
@@ -268,7 +270,7 @@ export class AlertService {
     const [scoped, patterns] = [this.#scoped(sees), withParts(pattern, this.#options.machines)];
     const isChosen = (key: string, alert: Alert): boolean => {
       const subject = { rule: name, ...subjectOf(key) };
-      if (metric !== undefined && metric !== subject.metric) return false;
+      if (metric !== undefined && !isSameText(metric, subject.metric)) return false;
       if (firedAtMs !== undefined && firedAtMs !== Math.floor(alert.firedAtMs ?? 0)) return false;
       return patterns.some((each) => matches(each, subject.device)) && scoped?.shows(subject) !== false;
     };
@@ -396,7 +398,7 @@ export class AlertService {
   #clarified(when: string): string {
     return clarifiedWhen(when, (metric) =>
       [...this.#options.devices.entries()].some(
-        (entry) => this.#hasReported(entry) && Object.hasOwn(entry.metrics, metric),
+        (entry) => this.#hasReported(entry) && Object.hasOwn(entry.metrics, storedName(metric, entry.metrics)),
       ),
     );
   }

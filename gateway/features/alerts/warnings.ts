@@ -1,5 +1,6 @@
 import { duration, oneLine } from '../../../core/command/output.ts';
 import { selectionText } from '../../../core/protocol/alert-selection.ts';
+import { isSameText, storedName } from '../../../core/protocol/index.ts';
 import type { Detector } from '../../analytics/anomalies/index.ts';
 import type { DeviceEntry } from '../../devices/registry/index.ts';
 import {
@@ -183,7 +184,7 @@ function missedFields(
 ): string[] {
   const local = inputs.filter(({ device }) => device === undefined);
   const isRead = (field: string, quantity: string): boolean =>
-    local.some((input) => input.metric === (input.isQuantity ? quantity : field));
+    local.some((input) => isSameText(input.metric, input.isQuantity ? quantity : field));
   const byQuantity = Map.groupBy(local, ({ metric, isQuantity }) =>
     isQuantity ? undefined : quantityOf(metric)?.name,
   );
@@ -217,7 +218,8 @@ function has(entry: DeviceEntry | undefined, input: Input): boolean {
   const { metric, isQuantity } = input;
   if (isBatteryLow(input)) return Object.keys(entry?.metrics ?? {}).some((field) => readsField(input, field, entry));
   return (
-    entry !== undefined && (isQuantity ? fieldsOf(entry, metric).length > 0 : Object.hasOwn(entry.metrics, metric))
+    entry !== undefined &&
+    (isQuantity ? fieldsOf(entry, metric).length > 0 : Object.hasOwn(entry.metrics, storedName(metric, entry.metrics)))
   );
 }
 

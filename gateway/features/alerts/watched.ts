@@ -1,3 +1,4 @@
+import { isSameText } from '../../../core/protocol/index.ts';
 import { ageLimitOf, type Freshness } from '../../devices/live-state/index.ts';
 import { type DeviceEntry, liveValue } from '../../devices/registry/index.ts';
 import {
@@ -109,7 +110,7 @@ export class Field extends Cadence {
   isReadBy(input: Input): boolean {
     return isBatteryLow(input)
       ? this.gauge !== undefined
-      : input.metric === (input.isQuantity ? this.quantity?.name : this.name);
+      : isSameText(input.metric, input.isQuantity ? this.quantity?.name : this.name);
   }
 
   isNormal({ input, low, high }: DeviceRules['thresholds'][number]): boolean {

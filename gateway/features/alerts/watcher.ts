@@ -1,7 +1,7 @@
 import { getOrCreate } from '../../../core/collections/index.ts';
 import { oneLine } from '../../../core/command/output.ts';
 import { DEVICES_MAX } from '../../../core/process/index.ts';
-import { isProbe, type MetricValue } from '../../../core/protocol/index.ts';
+import { isProbe, isSameText, type MetricValue } from '../../../core/protocol/index.ts';
 import type { Detector } from '../../analytics/anomalies/index.ts';
 import { ageLimitOf } from '../../devices/live-state/index.ts';
 import { type DeviceEntry, liveValue } from '../../devices/registry/index.ts';
@@ -260,7 +260,8 @@ export class Watcher {
     if (site !== this.#options.site || this.#nowMs - tsMs > LATE.afterMs) return;
     const watched = this.#watched(device);
     for (const rule of watched.rules.anomalies) {
-      const metric = 'metric' in rule.condition ? rule.condition.metric : undefined;
+      const typed = 'metric' in rule.condition ? rule.condition.metric : undefined;
+      const metric = typed && (watched.fields.find(({ name }) => isSameText(typed, name))?.name ?? typed);
       const found = this.#options.detector()?.anomalyOf(site, device, metric);
       if (found === undefined) continue;
       const seen =

@@ -1,6 +1,6 @@
 import { duration } from '../../../core/command/output.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
-import { type ExpressionNode, referenceText, type Value } from '../../../core/expression/index.ts';
+import { type ExpressionNode, referenceText, respell, type Value } from '../../../core/expression/index.ts';
 import type { AddRequest, MetricChanged, MetricView, SetRequest } from '../../../core/operations/metrics.ts';
 import { decodeMessage, deviceKey, isMetricName, isProbe, meshTopic } from '../../../core/protocol/index.ts';
 import type { DeviceEntry } from '../../devices/registry/index.ts';
@@ -40,7 +40,8 @@ export class SiteFormulas {
   async add(device: string, request: AddRequest, audit: Audit): Promise<MetricChanged> {
     const { site, state, metrics, create } = this.#options;
     const { metric, label, maxAgeMs = null } = request;
-    const formula = compileFormula(deviceKey(site, device), metric, { formula: request.formula });
+    const text = respell(request.formula, (input) => metrics.nameOf(input.device ?? device, input.metric));
+    const formula = compileFormula(deviceKey(site, device), metric, { formula: text });
     const entry = this.#options.device(device);
     const reported = Object.keys(entry?.metrics ?? {}).filter(
       (name) => !state.formulas.get({ ...formula.output, metric: name }),
@@ -52,7 +53,7 @@ export class SiteFormulas {
     const oldRoot = state.formulas.get(formula.output)?.expression.root;
     const unit = request.unit ?? unitOf(formula.expression.root) ?? (unitOf(oldRoot) ? null : undefined);
     if (unit) checkUnit(metric, unit, undefined);
-    const change = { formula: request.formula, virtual: virtual || null, maxAgeMs, unit, label };
+    const change = { formula: text, virtual: virtual || null, maxAgeMs, unit, label };
     const changed = await metrics.change(device, metric, change, (apply) =>
       audit(() => {
         if (entry === undefined) create(device);

@@ -9,6 +9,7 @@ import {
   type MetricChange,
   type MetricSetting,
   metricOf,
+  storedName,
 } from '../../../core/protocol/index.ts';
 import { markedUnits } from '../../../core/units/index.ts';
 import type { DeviceEntry } from '../../devices/registry/index.ts';
@@ -60,6 +61,12 @@ export class SiteMetrics {
     if (entry !== undefined) return entry;
     const names = this.#entries().map((each) => each.device);
     throw new LatticeError('ACCOUNT_NOT_FOUND', `No device named ${device} has reported.${nearNames(device, names)}`);
+  }
+
+  /** A typed name in the Unicode form in which the device sends it. */
+  nameOf(device: string, typed: string): string {
+    const { metrics, settings } = this.#entryOrBlank(device);
+    return storedName(typed, { ...metrics, ...settings });
   }
 
   /** Throws METRIC_UNKNOWN, with the near names, or ACCOUNT_NOT_FOUND. */

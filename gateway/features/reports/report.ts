@@ -12,7 +12,7 @@ import {
   timeRangeOf,
 } from '../../../core/history/index.ts';
 import type { ReportRequest } from '../../../core/operations/reports.ts';
-import { isRawField, rolesOf } from '../../../core/protocol/index.ts';
+import { isRawField, isSameText, rolesOf } from '../../../core/protocol/index.ts';
 import { metricLabel } from '../../../core/protocol/words.ts';
 import { addMonths, type Limit, monthAt, type Report, sectionOf } from '../../../core/report/index.ts';
 import { union } from '../../../core/time/index.ts';
@@ -136,13 +136,15 @@ async function partsOf(view: SiteView, source: Source, request: ReportRequest, r
 type Metric = Awaited<ReturnType<typeof metricsOf>>['measured'][number];
 
 /** The named metric, or else the device's measurements, temperatures first, and its counters. A hidden device is refused like an unknown one. */
-async function metricsOf(view: SiteView, source: Source, { device, metric, min, max, units }: ReportRequest) {
+async function metricsOf(view: SiteView, source: Source, { device, metric: typed, min, max, units }: ReportRequest) {
   const { sees, setting } = view;
   const numeric = [...(await source.fields(device))].flatMap(([field, isNumeric]) =>
     isNumeric && !HEADER_FIELDS.has(field) && !isRawField(field) && sees?.(device, field) !== false ? field : [],
   );
   if (numeric.length === 0)
     refuse(`No readings of ${device} are stored.${sees ? '' : nearNames(device, await source.devices())}`);
+  const metric =
+    typed && (numeric.includes(typed) ? typed : (numeric.find((field) => isSameText(typed, field)) ?? typed));
   const entry = view.device(device);
   const describe = (_device: string, field: string) => factsOf(field, entry, setting(device, field));
   const roles = rolesOf({ ...Object.fromEntries(numeric.map((field) => [field, 0])), ...entry?.metrics }, entry?.roles);

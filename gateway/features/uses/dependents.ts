@@ -3,7 +3,7 @@ import { getOrCreate } from '../../../core/collections/index.ts';
 import { referencesOf } from '../../../core/expression/index.ts';
 import type { Output } from '../../../core/gateway-client/index.ts';
 import type { USES } from '../../../core/operations/uses.ts';
-import { deviceKey, isProbe, matchesPattern } from '../../../core/protocol/index.ts';
+import { deviceKey, isProbe, isSameText, matchesPattern } from '../../../core/protocol/index.ts';
 import { type Ref, scopeRefs } from '../../collections/index.ts';
 import type { Site } from '../../wiring/index.ts';
 import { readsField, selects } from '../alerts/core/index.ts';
@@ -84,7 +84,7 @@ export async function findUses(site: Site, query: Output<typeof USES.find, 'quer
     const [entry, input] = [devices.entry(device), { metric: name, ...(ref.anyOf && { isQuantity: true as const }) }];
     return Object.keys(entry?.metrics ?? {}).some((field) => isField(field) && readsField(input, field, entry ?? {}));
   };
-  const isAsked = (field: string): boolean => field === (metric ?? field);
+  const isAsked = (field: string): boolean => isSameText(field, metric ?? field);
   const isUsing = (ref: Ref): boolean =>
     contact ? ref.contact === contact : asked.some((device) => covers(ref, device, locationOf(device), isAsked));
   const remains = (ref: Ref): boolean => {

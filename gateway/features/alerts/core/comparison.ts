@@ -31,5 +31,5 @@ export function levelOf({ operator, limit }: Comparison, hysteresis: number, raw
 export function comparable(raw: MetricValue): number | string | undefined {
   const value = typeof raw === 'string' ? parseValue(raw) : raw;
   if (value === null) return undefined;
-  return typeof value === 'string' ? value.toLowerCase() : Number(value);
+  return typeof value === 'string' ? value.toLowerCase().normalize() : Number(value);
 }

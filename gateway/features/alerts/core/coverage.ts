@@ -1,3 +1,4 @@
+import { isSameText } from '../../../../core/protocol/index.ts';
 import type { DeviceEntry } from '../../../devices/registry/index.ts';
 import { isClimate, isHeldState, isOptional } from './quantity.ts';
 import type { ValueKind } from './reporting.ts';
@@ -32,7 +33,8 @@ export function fieldsRead(
 ): string[] {
   const isSelected = selects(selector, entry.device, location);
   return Object.keys(entry.metrics).filter((field) => {
-    if (condition.kind === 'anomaly') return isSelected && field === (condition.metric ?? field) && isMonitored(field);
+    if (condition.kind === 'anomaly')
+      return isSelected && isSameText(field, condition.metric ?? field) && isMonitored(field);
     if (condition.kind !== 'threshold') return isSelected;
     return condition.inputs.some(
       (input) => (input.device ? input.device === entry.device : isSelected) && readsField(input, field, entry),

@@ -1,5 +1,6 @@
 import { evaluate } from '../../../../core/expression/index.ts';
 import type { MetricValue } from '../../../../core/protocol/index.ts';
+import { isSameText, storedName } from '../../../../core/protocol/index.ts';
 import type { DeviceEntry } from '../../../devices/registry/index.ts';
 import { gaugeOf } from './battery.ts';
 import { comparable, type Level, levelOf } from './comparison.ts';
@@ -137,7 +138,7 @@ function joined(join: 'and' | 'or', parts: Verdict[]): Verdict {
 /** Whether an input stands for a field of a device. */
 export function readsField(input: Input, field: string, notes: Parameters<typeof gaugeOf>[1]): boolean {
   if (isBatteryLow(input)) return gaugeOf(field, notes) !== undefined;
-  return input.metric === (input.isQuantity ? quantityOf(field, notes)?.name : field);
+  return isSameText(input.metric, input.isQuantity ? quantityOf(field, notes)?.name : field);
 }
 
 /** The values of an input in a device's live state. */
@@ -146,8 +147,9 @@ export function samplesIn(
   input: Input,
 ): Sample[] {
   if (!input.isQuantity) {
-    const value = own(entry?.metrics, input.metric) ?? undefined;
-    return value === undefined ? [] : [{ metric: input.metric, value }];
+    const metric = storedName(input.metric, entry?.metrics);
+    const value = own(entry?.metrics, metric) ?? undefined;
+    return value === undefined ? [] : [{ metric, value }];
   }
   return Object.entries(entry?.metrics ?? {}).flatMap(([metric, raw]): Sample[] => {
     if (raw !== null && isBatteryLow(input)) {

@@ -2,6 +2,7 @@ import { useRef, useState } from 'preact/hooks';
 import { ALERTS } from '../../../../../core/operations/alerts.ts';
 import type { ALERT_CONDITIONS, AlertRule } from '../../../../../core/protocol/alert-rules.ts';
 import { selectionText } from '../../../../../core/protocol/alert-selection.ts';
+import { isSameText } from '../../../../../core/protocol/same-text.ts';
 import { asWritten, COMPARISON } from '../../../../../core/units/conditions.ts';
 import type { DeviceRow } from '../../../model/types.ts';
 import { useAlerts } from '../../alerts.tsx';
@@ -144,7 +145,7 @@ export function RuleDialog({ rule, about, onSaved, onClose }: Props) {
   }
   const save = async (): Promise<void> => {
     const title = ownLabel.trim() || freeLabel;
-    if (title !== initial?.name && takenLabels.includes(title))
+    if (!isSameText(title, initial?.name) && takenLabels.some((taken) => isSameText(title, taken)))
       throw new FieldError('Name', 'Enter a name that no other rule has.');
     const taken = others.map(({ name }) => name);
     const name = rule?.name ?? nameFor(title, taken);

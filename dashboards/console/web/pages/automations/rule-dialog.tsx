@@ -2,6 +2,7 @@ import { useState } from 'preact/hooks';
 import { AUTOMATIONS } from '../../../../../core/operations/automations.ts';
 import { DAYS } from '../../../../../core/protocol/automation-runs.ts';
 import type { Automation, AutomationRequest, AutomationsView } from '../../../../../core/protocol/automations.ts';
+import { isSameText } from '../../../../../core/protocol/same-text.ts';
 import { orderMetrics } from '../../../model/metric-order.ts';
 import { gateway } from '../../api.ts';
 import { FormDialog, MetricField, Picker, Segmented, TextField } from '../../components/index.ts';
@@ -37,7 +38,10 @@ export function RuleDialog({ rule, view, rows, onSaved, onClose }: Props) {
   const defaultLabel = switchText(form.switch ?? '', rows);
   const request = (): AutomationRequest => {
     const settings = forms.settingsOf({ ...form, label: form.label?.trim() || defaultLabel }, rows);
-    if (form.label !== initial.form.label && view.automations.some(({ name, label = name }) => label === form.label))
+    if (
+      !isSameText(form.label ?? '', initial.form.label) &&
+      view.automations.some(({ name, label = name }) => isSameText(label, form.label))
+    )
       throw new FieldError('Name', 'Another automation has this name.');
     if (rule) return forms.editOf(rule, forms.settingsOf(initial.form, initial.rows), settings);
     const taken = view.automations.map(({ name }) => name);
