@@ -1,5 +1,6 @@
 import type { Page } from 'playwright-core';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
+import { whyNotEmpty } from '../../../cli/commands/serve/empty-site.ts';
 import { eventually } from '../../support/eventually.ts';
 import { TestNode } from '../../support/in-process/index.ts';
 import { lattice, TestMesh } from '../../support/mesh.ts';
@@ -89,6 +90,13 @@ describeWithPeers("a new site's checklist and the recovery code", ['chromium'], 
     expect((await call('GET', '/settings')).body.saved).toEqual({ timeZone: 'America/Chicago', units: 'us' });
   }, 90_000);
 
+  it('offers a restore, which the first two steps do not rule out', async () => {
+    await expect.poll(() => whyNotEmpty(node.dataDir), POLL).toBeUndefined();
+    await page.getByRole('link', { name: 'Restore its backup' }).click();
+    await page.getByRole('dialog', { name: 'Restore a backup' }).waitFor();
+    await page.goto(consoleUrlOf(node));
+  }, 60_000);
+
   it('is dismissed for the whole site, and then makes no request', async () => {
     await press('Dismiss');
     await page.locator('#setup').waitFor({ state: 'detached' });
@@ -112,6 +120,7 @@ describeWithPeers("a new site's checklist and the recovery code", ['chromium'], 
     await press('Choose where');
     await press('Save');
     for (const label of ['Your phone', 'A first device', 'A first alarm', 'A backup']) await ticked(label);
+    expect(await page.getByRole('link', { name: 'Restore its backup' }).count()).toBe(0);
     await press('Get code');
     await page.getByLabel('Your password').fill(OWNER.password);
     await press('Continue');

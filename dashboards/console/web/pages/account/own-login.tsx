@@ -22,7 +22,14 @@ export function OwnLoginDialog({ onClose }: { onClose: () => void }) {
       {isLink && (
         <TextField label="Printed password" name="REFUSED_FOR_SAFETY" hint={hint} {...secret} {...bind('current')} />
       )}
-      <TextField label="Username" name="name" maxLength={64} required {...bind('username')} />
+      <TextField
+        label="Username"
+        name="name"
+        hint="No spaces, accents or @."
+        maxLength={64}
+        required
+        {...bind('username')}
+      />
       <TextField
         label="New password"
         hint="8 characters or more."

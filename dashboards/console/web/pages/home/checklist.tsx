@@ -88,9 +88,18 @@ export function SetupChecklist({ site }: { site: string }) {
     );
   };
   const dismiss = () => action.run(() => gateway(SETTINGS.checklist, { body: { isShown: false } }).then(hide));
+  // A restore is refused once the site has a contact, a device or a rule.
+  const canRestore = !(data.done.phone || data.done.device || data.done.alarm);
   return (
     <>
       <Card id="setup" title="Set up your site" actions={button('Dismiss', dismiss)}>
+        {canRestore && (
+          <div class="card-body">
+            <p class="hint">
+              Replacing a machine? <a href="/cluster/backups?restore">Restore its backup</a> instead.
+            </p>
+          </div>
+        )}
         <ErrorMessage error={action.error ?? backups.error} />
         <ol>{all.map(row)}</ol>
       </Card>
