@@ -188,7 +188,8 @@ describeWithPeers('staff who are limited to a location', ['chromium'], () => {
     ]);
     for (const link of (await links.all()).reverse()) {
       await link.click();
-      await page.locator('main', { hasText: /bench|grower/ }).waitFor();
+      const hasText = (await link.innerText()) === 'Energy' ? 'No meter has a role yet.' : /bench|grower/;
+      await page.locator('main', { hasText }).waitFor();
     }
     expect(faults).toEqual([]);
   });
