@@ -150,11 +150,18 @@ function MeshState() {
 
 function useMeshState(): { tone: string; words: string[] } {
   const overview = useOverview();
-  const firing = firingOf(useAlerts().data).filter(({ isSilenced }) => !isSilenced);
+  const { data, error } = useAlerts();
+  const firing = firingOf(data).filter(({ isSilenced }) => !isSilenced);
   const isDisconnected = useIsDisconnected();
   if (isDisconnected) return { tone: 'wait', words: ['Connection to the console lost, reconnecting'] };
   if (overview === undefined) return { tone: 'wait', words: ['Loading the mesh'] };
-  if (firing.length === 0) return overview;
+  if (firing.length === 0) {
+    const isUnknown = overview.tone === 'ok' && overview.gateways.length > 0 && (error ?? !data);
+    if (!isUnknown) return overview;
+    return error
+      ? { tone: 'warn', words: ['Cannot check the alerts'] }
+      : { tone: 'wait', words: ['Checking the alerts'] };
+  }
   const alerts = `${count(firing.length)} ${firing.length === 1 ? 'alert' : 'alerts'} firing`;
   const tone = overview.tone === 'bad' || toneOf(firing) === 'idle' ? overview.tone : toneOf(firing);
   return { tone, words: [alerts, ...overview.problems.map(({ text }) => text)] };

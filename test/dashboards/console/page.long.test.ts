@@ -240,6 +240,19 @@ describeWithPeers('the console in Chromium', ['chromium', 'influxd'], () => {
     expect(await page.locator('#attention').count()).toBe(0);
   });
 
+  it('does not say that all is well while it cannot load the alerts', async () => {
+    const isAlerts = ({ pathname }: URL) => pathname.endsWith('/alerts');
+    const answer = Promise.withResolvers<void>();
+    const other = await page.context().newPage();
+    await other.route(isAlerts, (route) => answer.promise.then(() => route.abort()));
+    await other.goto(page.url());
+    await other.locator('#state').getByText('Checking the alerts').waitFor();
+    answer.resolve();
+    await other.locator('#state').getByText('Cannot check the alerts').waitFor();
+    expect(await other.getAttribute('#state', 'data-tone')).toBe('warn');
+    await other.close();
+  });
+
   it('shows the progress of a rollout, and halts and resumes it', async () => {
     const wave = { devices: 10, updated: 4, failed: 1, away: 0, waiting: 5 };
     const rollout = {
