@@ -1,4 +1,4 @@
-/** The routes that a reader may call, but that deliberately have no scope rule, and so refuse a user with a scope. */
+/** The readers' gateway routes and the console routes that deliberately have no scope rule, and so refuse a user with a scope. */
 export const SITE_WIDE = {
   gateway: [
     'GET /data/report-mails',
@@ -34,5 +34,5 @@ export const SITE_WIDE = {
     'GET /v1/coordination/watch',
     'GET /v1/admin/keys',
   ],
-  console: ['GET /api/clock-offsets', 'GET /api/topics', 'GET /api/wall'],
+  console: ['GET /api/clock-offsets', 'GET /api/topics', 'GET /api/wall', 'POST /api/account/own'],
 };

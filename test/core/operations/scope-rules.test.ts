@@ -12,15 +12,20 @@ it('has a scope rule for each operation that a reader or staff may call', () => 
   expect(callable.flatMap(({ name, scope }) => (scope ? [] : name)).sort()).toEqual(SITE_WIDE.gateway.toSorted());
 });
 
-it('lets staff switch, acknowledge, silence and write notes, and nothing else', () => {
-  expect(GATEWAY_OPERATIONS.flatMap(({ staff, audit }) => (staff ? audit : [])).sort()).toEqual([
-    'alert.ack',
-    'alert.silence',
-    'alert.unsilence',
-    'device.switch',
-    'note.add',
-    'note.remove',
-  ]);
+it('lets staff switch, acknowledge, silence, write notes and set up their own contact, and nothing else', () => {
+  expect(
+    Object.fromEntries(GATEWAY_OPERATIONS.filter(({ staff }) => staff).map(({ name, audit }) => [name, audit])),
+  ).toStrictEqual({
+    'POST /alerts/rules/:name/ack': 'alert.ack',
+    'POST /alerts/rules/:name/silence': 'alert.silence',
+    'DELETE /alerts/rules/:name/silence': 'alert.unsilence',
+    'POST /devices/:site/:device/switch': 'device.switch',
+    'POST /notes': 'note.add',
+    'DELETE /notes/:id': 'note.remove',
+    'POST /alerts/own-contact': 'alert.contact.add',
+    'POST /alerts/contact-test': 'alert.contact.test',
+    'GET /alerts/services': undefined,
+  });
 });
 
 it('has a scope rule for each console route that needs a login', async () => {
