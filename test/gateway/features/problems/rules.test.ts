@@ -29,7 +29,7 @@ it.each([
     contacts: new Map(['owner', 'alias'].map((name) => [name, { secret: secretOf('ann') }])),
     alertsOf: () => Object.entries({ 'gateway-2': { phase: 'firing', sinceMs: 0 }, heater: { phase: 'pending' } }),
   };
-  const service = { engine: { mirror }, contacts: new Contacts({} as never, mirror as never, KEYS, {} as never) };
+  const service = { engine: { mirror }, contacts: new Contacts({} as never, mirror as never, { keys: KEYS } as never) };
   const site = { nodeOf: (part: string) => part.replace(/^\w+-/, 'node-'), nowMs: 86_400_000 };
   expect(ruleCoverage(service as never, 'owner', site)({ ...problem, reason: '' })).toBe(expected);
 });
