@@ -164,9 +164,12 @@ describe('a store in the same process', () => {
   });
 
   test('needs no socket, also for long requests and responses', async () => {
-    const client = clientOf((await started(startLocal(folder()))).url);
+    const { url } = await started(startLocal(folder()));
+    const client = clientOf(url);
     let sockets = 0;
-    const count = () => sockets++;
+    // The channel reports every socket of the process, including those of earlier tests' clients.
+    const count = ({ socket }) =>
+      socket.on('connectionAttempt', (_address, port) => url.endsWith(`:${port}`) && sockets++);
     diagnostics.subscribe('net.client.socket', count);
     onTestFinished(() => void diagnostics.unsubscribe('net.client.socket', count));
     const text = 'x'.repeat(1_000);
@@ -176,6 +179,8 @@ describe('a store in the same process', () => {
     await client.write(readings.slice(1_500).map((each) => new ReadingPoint(each)));
     expect((await client.query('SELECT t, note_text FROM reading'))[0]?.values).toHaveLength(3_000);
     expect(sockets).toBe(0);
+    await fetch(`${url}/ping`);
+    expect(sockets).toBe(1);
   });
 
   test('is reached when it requires TLS, which its listener still does', async () => {
