@@ -99,8 +99,10 @@ export class Admission {
     });
   }
 
-  remove(names: readonly string[], force: boolean): Promise<void> {
-    return this.#inTurn(async () => this.#remove(await this.#node.list(), names, force));
+  /** Waits for the remaining nodes, since a gateway that restarts would cut off the user's next command, such as `gap ack`. */
+  async remove(names: readonly string[], force: boolean): Promise<void> {
+    await this.#inTurn(async () => this.#remove(await this.#node.list(), names, force));
+    await this.#node.awaitReconfiguredPeers();
   }
 
   async #replace(name: string): Promise<void> {

@@ -50,7 +50,10 @@ export async function awaitDisk(options: DiskWaitOptions): Promise<boolean> {
   return isRepaired;
 }
 
-/** Notifies the owner, and serves the switches their safe states. Resolves with a function that stops serving. Throws PORT_TAKEN. */
+/**
+ * Runs while the disk cannot be written: notifies the owner, and sends the switches their safe states. Resolves with a function that stops
+ * this. Throws PORT_TAKEN.
+ */
 async function standIn(configs: PartConfigs, summary: string, signal: AbortSignal): Promise<() => Promise<void>> {
   const log = createNodeLog({ level: LOG_LEVEL, base: null });
   const config = gatewayConfigSchema.parse(configs.gateway);

@@ -50,6 +50,8 @@ export const syncSchema = z.object({
   /** Sets of stores (see storeSetOf): the one that the node runs with, and the one for which it has copied older readings. */
   runsWith: z.string().optional(),
   seededFor: z.string().optional(),
+  /** True until the node has reconfigured its services for the roster in `nodes`. Release 0.4.0 does not send it. */
+  isReconfiguring: z.boolean().optional(),
   /** Identifies the site keys that the node currently runs with; see keyStateOf. */
   keyState: z.string().optional(),
   /** The site's secret keys. Sent only to nodes that are in the roster and not removed. */

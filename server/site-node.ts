@@ -45,6 +45,8 @@ const INTERVAL_MS = 1_000;
 const QUIET_TICKS = 5;
 const RETRY_MS = 3_000;
 const MEMBER_CHANGE_TIMEOUT_MS = 5_000;
+/** Half of the time for which `lattice node remove` waits for its response. */
+const RECONFIGURE_TIMEOUT_MS = 30_000;
 
 /** One node of a site. As the roster changes, it reconfigures its services, updates the Raft membership and copies readings. */
 export class SiteNode {
@@ -196,10 +198,10 @@ export class SiteNode {
       const online = running.map((node) => partId(node, 'broker'));
       const hasJoined = this.setup.state.joinedWith !== undefined;
       await this.parts.apply(partConfigs(this.setup), nodes, { online, hasJoined });
+      await this.#saveEndpoints();
       this.#applied = nodes;
       this.#appliedKeys = keyState;
       this.#appliedSettings = settings;
-      await this.#saveEndpoints();
     });
   }
 
@@ -215,7 +217,19 @@ export class SiteNode {
       keyState: this.#appliedKeys,
       ...this.floating.status(),
       runsWith: this.#applied && storeSetOf(this.#applied),
+      isReconfiguring: nodes !== this.#applied,
     };
+  }
+
+  /** Sends the roster to the other nodes, and waits a limited time until the reachable ones have restarted their services with it. */
+  async awaitReconfiguredPeers(): Promise<void> {
+    const { signal } = this.#stopped;
+    const deadlineMs = clock.monotonicMs() + RECONFIGURE_TIMEOUT_MS;
+    while (!signal.aborted && clock.monotonicMs() < deadlineMs) {
+      await this.#peers.exchange();
+      if (!this.#peers.others.some((node) => this.#peers.statusOf(node)?.isReconfiguring)) return;
+      await delay(clock, INTERVAL_MS / 4, signal);
+    }
   }
 
   endpoints(): Endpoints {

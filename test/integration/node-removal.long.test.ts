@@ -3,7 +3,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { dial, shakeHands } from '../../broker/federation/transport/index.ts';
 import { linkKey } from '../../broker/federation/wire/index.ts';
 import type { TlsFiles } from '../../core/files/index.ts';
-import { loadSecrets, siteDirOf } from '../../core/local-mesh/index.ts';
+import { loadEndpoints, loadSecrets, siteDirOf } from '../../core/local-mesh/index.ts';
 import { pinnedTo, readTlsFiles } from '../../core/net/links/index.ts';
 import { systemClock as clock } from '../../core/time/index.ts';
 import { readSiteAuthority } from '../../core/tls/index.ts';
@@ -88,6 +88,9 @@ describe('a removed node', () => {
     await expect.poll(() => asBroker('broker-3', own, Buffer.alloc(32))).toBe('accepted');
     expect((await sync(own, [])).nodes).toHaveLength(3);
     await eventually(() => site.node.cli('node remove node-3 --force'), 60_000, 500);
+    // A node saves its endpoints last when it applies a roster, so no restart follows the command.
+    for (const { dataDir } of site.nodes.slice(0, 2))
+      expect(loadEndpoints(dataDir).gateways.map(({ id }) => id)).not.toContain('gateway-3');
     await expect.poll(gateway).toMatch(/not accepted|not a peer/);
     expect(await asBroker('broker-3', own, Buffer.alloc(32))).toContain('not a peer');
   });

@@ -96,7 +96,7 @@ describeWithPeers('a laptop whose login node is down', ['mcopy', 'fsck.fat', 'sf
       // Load can cause an election, and a new leader is the time master only after its first round.
       if (line.startsWith('time set'))
         await patiently(async () => expect(masterOf(await sampleClocks(endpointsOf(two), systemClock))).toBeDefined());
-      // Wait for the remaining nodes, which restart their components after `node remove`.
+      // The components that `node remove` restarted still have to connect to each other.
       if (line.startsWith('audit revoke')) await patiently(() => laptop.output('store check'), WAIT_MS);
       if (exit === 'stream') {
         let tick = 0;
