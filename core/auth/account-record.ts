@@ -32,7 +32,7 @@ export const recordSchema = z.looseObject({
   issue: z.int().optional(),
   /** The `issue` of the device's last removal, which tells it from an earlier device of the same name. */
   removedIssue: z.int().optional(),
-  /** The time of a user's last removal, likewise. */
+  /** When the user was last removed. It distinguishes the user from an earlier one of the same name. */
   removedMs: z.int().optional(),
   certificate: z.string().optional(),
   acl: grantsSchema.optional(),

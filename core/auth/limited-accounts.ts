@@ -14,7 +14,7 @@ const limitedSchema = z.strictObject({
   passwordHash: z.string().optional(),
 });
 
-/** An absent key is kept. */
+/** A change to an account. Fields that the change omits keep their stored values. */
 export type AccountChange = { [Key in keyof AccountRecord as Exclude<Key, 'role'>]?: AccountRecord[Key] } & {
   role: Account['role'] | 'device';
   scope?: Scope | undefined;
@@ -37,7 +37,7 @@ export function changedRecord(
   const { role, scope, limited: _, ...rest } = { ...before, ...(before && loginOf(before)), ...change };
   if (rest.isRemoved && role !== 'device') rest.removedMs = change.updatedMs;
   if (rest.isRemoved) return { ...rest, role: role === 'staff' ? 'client' : role };
-  // Each node also has these two in its configuration, where a password change would restore their roles.
+  // The users `operator` and `reader` are also in each node's configuration, where a password change would restore their roles.
   const isBuiltIn = (name === 'operator' || name === 'reader') && (scope || role === 'staff' || 'scope' in change);
   if (isBuiltIn && (scope || role !== name))
     throw new LatticeError('USAGE', `The built-in user ${name} keeps its role and sees all devices. Add another user.`);

@@ -2,7 +2,7 @@ import { z } from 'zod';
 import { getOrCreate } from '../collections/index.ts';
 import { deviceLabelSchema, locationKey, matchesPattern } from '../protocol/index.ts';
 
-/** Keeps a scope within an HTTP header. */
+/** Limit on each list in a scope, so that the scope fits in an HTTP header. */
 const ENTRIES_MAX = 20;
 const listOf = (entry: z.ZodString) => z.array(entry).max(ENTRIES_MAX, `must be at most ${ENTRIES_MAX}`);
 const patternOf = (what: string) =>
@@ -48,7 +48,7 @@ export type Sees = (device: string, metric?: string) => boolean;
 
 interface Index {
   locations: Map<string, string>;
-  /** By `DEVICE/METRIC`. */
+  /** The devices and metrics that each computed metric's formulas read, by `DEVICE/METRIC`. */
   inputs: Map<string, [string, string][]>;
 }
 const indexes = new WeakMap<ScopeFacts, Index>();

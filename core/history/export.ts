@@ -27,21 +27,21 @@ export interface ExportRequest extends Selection {
   every?: string | undefined;
   /** Whether the metrics are counters. Default: by their roles. */
   counter?: boolean | undefined;
-  /** Overrides the metrics' own kinds, and `counter`. */
+  /** Reads all metrics as this kind, whatever their own kinds and the `counter` option say. */
   kind?: NumberKind | undefined;
   onlyCounters?: boolean | undefined;
   approximate?: boolean | undefined;
   cost?: boolean | undefined;
   /** With `cost`: adds the standing charge and the credit that it includes. */
   itemize?: boolean | undefined;
-  /** Limits in the metrics' unit. With one, the metrics are read as measurements. */
+  /** Thresholds in the metrics' unit. If `above` or `below` is given, the metrics are read as measurements, not as counters. */
   above?: number | undefined;
   below?: number | undefined;
 }
 
 export interface MetricFacts {
   unit?: string | undefined;
-  /** From the user or the device. Default: guessed from the name. */
+  /** The kind that the user or the device has stated. Default: guessed from the metric's name. */
   kind?: NumberKind | undefined;
   /** Whether `kind` is a guess too, which the readings may contradict. */
   isGuess?: boolean | undefined;
@@ -62,7 +62,7 @@ export interface ExportSite {
   erasOf?: ((device: string, metric: string) => Era[]) | undefined;
   /** A counter's stored days in a range, if the store has any. */
   stored?: ((meter: Column & FieldRange, range: TimeRange) => Promise<StoredMeter | undefined>) | undefined;
-  /** Undefined if they cannot be read. */
+  /** The site's prices; undefined if they cannot be read. */
   prices?: readonly Price[] | undefined;
 }
 
@@ -134,7 +134,7 @@ export async function* exportEvents(request: ExportRequest, site: ExportSite): A
         for await (const row of rowsOf(own.site, series, own.periods, warnings, site)) {
           if (rows.push(row) < AGGREGATES_PER_EVENT) continue;
           yield { type: 'rows', done, rows: rows.splice(0) };
-          // Neither the periods between two readings nor a fast client wait for I/O.
+          // Yields to the event loop, since a long gap between readings, sent to a fast client, produces rows without ever waiting for I/O.
           await nextTurn();
         }
         yield { type: 'rows', done, rows };
@@ -165,7 +165,7 @@ export async function* exportEvents(request: ExportRequest, site: ExportSite): A
 
 /** The part of an aggregated export that lies in one era of a metric; undefined if it is empty. */
 async function inEra(request: ExportRequest, site: ExportSite, era: Era & FieldRange) {
-  // The site's zone is the one at the end of the request.
+  // If the request ends within this era, uses the site's time zone, which is the one in force at that end. Otherwise uses the era's.
   const { timeZone } = timeRangeOf(request, site.timeZone, site.nowMs).toMs < era.toMs ? site : era;
   const periods = periodsOf(request.every as string, timeZone);
   const range = clipped(widened(timeRangeOf(request, timeZone, site.nowMs), periods), widened(era, periods));
@@ -189,7 +189,10 @@ function extraColumns(request: ExportRequest): string[] | undefined {
   throw new LatticeError('USAGE', '--above and --below need --metric, and cannot be combined with --cost.');
 }
 
-/** The fields by device, if each name is a stored device's own. That saves listing a large site, which takes seconds. */
+/**
+ * Looks up the named devices' fields directly, which avoids listing a large site's devices (that takes seconds). Returns undefined unless
+ * every name is the exact name of a stored device.
+ */
 async function fieldsOfNamed(
   names: readonly string[] = [],
   { source, sees = () => true }: ExportSite,
@@ -204,7 +207,10 @@ async function fieldsOfNamed(
   return found.size > 0 ? found : undefined;
 }
 
-/** The same for just the named metrics, if all are found. To rule out any other field, a store must search the device's history. */
+/**
+ * Like `fieldsOfNamed`, but looks up only the requested metrics, and returns undefined unless all are found. This is faster, since listing
+ * all fields makes a store search the device's history.
+ */
 async function namedNumbers({ device, metric = [], every }: ExportRequest, site: ExportSite) {
   if (every === undefined || metric.length === 0 || !metric.every((name) => /^\w+$/.test(name))) return undefined;
   const names = [...new Set(metric)];
@@ -246,12 +252,12 @@ export function counterOf(site: Describer, device: string, field: string): Colum
   return countersOf(site, device, field).at(-1);
 }
 
-/** The same for each era in which it is a counter. */
+/** Like `counterOf`, but returns a column for each era in which the field is a counter. */
 export function countersOf(site: Describer, device: string, field: string): Column[] {
   return columnsOf({ every: '1d', onlyCounters: true }, site, device, new Map([[field, true]]));
 }
 
-/** Completes the facts from the metric's name. */
+/** Returns a metric's unit and kind, guessing from its name any that is not stated. */
 export function meaningOf(
   name: string,
   { unit, kind, isGuess }: MetricFacts,
@@ -273,7 +279,7 @@ function columnsOf(request: ExportRequest, site: Describer, device: string, fiel
         request.kind ?? (isOverridden ? (request.counter ? counterKindOf(name) : 'measurement') : undefined);
       const [unit, kind, isGuess] = [isNumeric ? own.unit : '', asked ?? own.kind, asked === undefined && own.isGuess];
       if ((request.every !== undefined && !isNumeric) || (request.onlyCounters && kind === 'measurement')) return [];
-      // A metric that has both numbers and text keeps them apart, under the name of the text's field.
+      // If a metric has both numbers and text, the text column keeps its `_text` suffix, so that the two columns have different names.
       return [{ field, metric: fields.has(name) ? field : name, unit, kind, isGuess, era }];
     });
   });

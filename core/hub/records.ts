@@ -126,7 +126,7 @@ export const RECORDS = {
 export type Kind = keyof typeof RECORDS;
 export type Recorded<K extends Kind> = z.output<(typeof RECORDS)[K]>;
 
-/** All that decides which limits applied to a device at a time. Rules and silences have the devices' names of their time. */
+/** The history needed to find which limits applied to a device at a given time. Rules and silences use the device names of their time. */
 export interface Past<Version = Recorded<'rule'>> {
   rules: Version[];
   places: Recorded<'place'>[];

@@ -42,7 +42,7 @@ export interface DeviceSnapshot {
   kinds?: Record<string, protocol.NumberKind>;
   /** Fields that were not stored as they were sent, the latest first. */
   issues?: protocol.CountedIssue[];
-  /** What the user has set, by metric. `units`, `labels` and `roles` include it. */
+  /** The user's settings for each metric. They are already applied to `units`, `labels` and `roles`. */
   settings?: Record<string, protocol.MetricSetting>;
   /** The latest values that calibration or a valid range changed, as they were before. */
   raw?: Record<string, number>;
@@ -61,7 +61,7 @@ export interface Credentials {
   token?: string;
   ca?: string;
   kind?: Convention | HttpKindName;
-  /** Where to enter the settings. */
+  /** Where in the device's own interface the user enters the settings. */
   place: string;
   settings: string;
   notes: string[];
@@ -70,7 +70,7 @@ export interface Credentials {
 
 export interface Battery extends protocol.DeviceLabel, Pick<DeviceSnapshot, 'device' | 'lastSeenMs'> {
   metric: string;
-  /** From 0 to 100. Unless `isPercent`, it only ranks a flag, a level or a voltage. */
+  /** From 0 to 100. If `isPercent` is false, it is derived from a flag, a level or a voltage, and serves only for sorting. */
   charge: number;
   isPercent: boolean;
   isLow: boolean;

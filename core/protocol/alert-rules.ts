@@ -91,7 +91,7 @@ const waitMsSchema = z
   .int()
   .min(10_000, 'must be at least 10 s')
   .max(30 * DAY_MS, 'must be at most 30 days');
-/** 0: until the alert recovers. */
+/** How long an acknowledgement lasts. 0 means until the alert recovers. */
 const ackForMsSchema = z
   .int()
   .min(0)
@@ -107,7 +107,7 @@ const policy = {
   repeatMs: waitMsSchema.optional(),
   /** How long an acknowledgement lasts. Default: 4 hours on a new rule; a rule from before 0.5.0 has none. */
   ackForMs: ackForMsSchema,
-  /** Each contact is notified when an alert has been unacknowledged for that long. */
+  /** Each step notifies its `contact` once an alert has been unacknowledged for `afterMs`. */
   escalations: z
     .array(z.object({ afterMs: waitMsSchema, contact: alertNameSchema }))
     .max(8)
@@ -159,7 +159,7 @@ export const alertAckRequestSchema = z.strictObject({
   /** Default: every firing alert of the rule. */
   device: patternSchema.optional(),
   metric: z.string().max(256).optional(),
-  /** Only the firing of this time, so that a late request cannot acknowledge the next one. */
+  /** Acknowledges only the alert that fired at this time, so that a late request cannot acknowledge a later firing. */
   firedAtMs: z.number().optional(),
   comment: z.string().max(200).optional(),
   /** Default: the rule's `ackForMs`. */
@@ -188,7 +188,7 @@ export const alertSilenceRequestSchema = z.strictObject({
     .min(1_000, 'must be at least 1 s')
     .max(366 * DAY_MS, 'must be at most a year')
     .optional(),
-  /** In place of `forMs`: at these times in the site's time zone, on `days` (default: all). */
+  /** Makes a recurring silence, in place of `forMs`: a daily window in the site's time zone, on `days` (default: all). */
   between: windowSchema.optional(),
   days: daysSchema,
   /** Default: every device of the rule. */
@@ -197,7 +197,7 @@ export const alertSilenceRequestSchema = z.strictObject({
 });
 export type AlertSilenceRequest = z.input<typeof alertSilenceRequestSchema>;
 
-/** With `between`, the recurring silences of that window; otherwise the one-time silences. */
+/** A request to end silences: with `between`, the recurring silences of that window, and otherwise the one-time silences. */
 export const alertUnsilenceSchema = z.object({ between: windowSchema.optional(), device: patternSchema.optional() });
 export type AlertUnsilence = z.output<typeof alertUnsilenceSchema>;
 
@@ -252,7 +252,7 @@ const aboutMetric = {
   text: z.string().optional(),
   /** The field that the alert is about, if it is about one. */
   metric: z.string().optional(),
-  /** The rule has no data: of the field, of its whole device, or for the device `site`, of any. */
+  /** The alert is about missing data: of one field, of a whole device, or (if `device` is `site`) of all the rule's devices. */
   isMissing: z.boolean().optional(),
   /** The alert keeps firing and recovering, which is not notified until it settles. */
   isFlapping: z.boolean().optional(),
@@ -293,7 +293,7 @@ export const alertEventSchema = z.object({
   count: z.number(),
   /** One line of plain text. */
   summary: z.string(),
-  /** With either of these, the event is the acknowledgement or escalation of an earlier firing. */
+  /** If `ack` or `escalatedTo` is set, the event is the acknowledgement or escalation of an earlier firing. */
   ack: alertAckSchema.optional(),
   escalatedTo: z.array(z.string()).optional(),
   /** A silence suppressed its notification. */
@@ -321,7 +321,7 @@ export const alertNotificationSchema = alertEventSchema.omit({ isSilenced: true,
   reminder: z.number().optional(),
   /** In a reminder or a delayed notification: the latest value. `value` is the one that fired the alert. */
   currentValue: z.number().optional(),
-  /** `resolved` without a recovery: the device was removed, put away or left the rule. */
+  /** The alert is `resolved` although it did not recover: the device was removed, put away, or is no longer covered by the rule. */
   isUnwatched: z.boolean().optional(),
   /** In a notice to the site's contact: the rule that staff have silenced. */
   silencedRule: z.string().optional(),

@@ -13,7 +13,7 @@ export interface Selector {
   /** Name patterns, of which one must match. */
   devices: string[];
   exclude: string[];
-  /** If there are any, the device must also be in one of them. Case is ignored. */
+  /** If this list is not empty, the device must also be in one of these locations. Case is ignored. */
   locations: string[];
 }
 

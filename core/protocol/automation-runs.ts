@@ -11,7 +11,7 @@ export function runsOf({ cron, durationMs = 0, moreRuns = [] }: Runs): Run[] {
   return cron === undefined ? [] : [{ cron, durationMs }, ...moreRuns];
 }
 
-/** `time` is HH:MM, and `days` are some of DAYS. */
+/** Builds the cron expression for a start at `time` (HH:MM) on `days`, which are a subset of DAYS. */
 export function dailyCron(time: string, days = DAYS): string {
   const [hour, minute] = time.split(':').map(Number);
   const numbers = DAYS.flatMap((day, at) => (days.includes(day) ? at + 1 : []));

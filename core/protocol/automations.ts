@@ -77,7 +77,7 @@ const switchStateSchema = z.object({
 export const automationSchema = z.object({
   ...automationRequestSchema.omit({ replace: true, requireSensors: true }).shape,
   ...switchStateSchema.shape,
-  /** May exceed a request's limit while a location is renamed. */
+  /** Has no length limit, unlike in a request, since it lists both the old and the new name while a location is renamed. */
   locations: z.array(z.string()).default([]),
   isPaused: z.boolean(),
   createdBy: z.string(),

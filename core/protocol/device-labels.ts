@@ -12,7 +12,7 @@ const text = lineOfText(100);
 export const deviceLabelSchema = z.strictObject({ label: text.optional(), location: text.optional() });
 export type DeviceLabel = z.infer<typeof deviceLabelSchema>;
 
-/** Whether a new device's text is a label. A name, and what looks like a topic or a pattern, is none. */
+/** Whether the text typed for a new device is a label, such as "Cold room", rather than a device name, a topic or a pattern. */
 export const isLabel = (text: string): boolean => /[^\w.*/#+-]/.test(text.trim());
 
 export const deviceLabelsSchema = z.object({

@@ -1,6 +1,6 @@
 const NON_ASCII = /\P{ASCII}/u;
 
-/** Whether two texts are equal, taking an accent as one character (NFC) and as a letter with a mark (NFD) for the same. */
+/** Whether two texts are equal, ignoring whether an accented letter is composed (NFC) or decomposed (NFD). */
 export function isSameText(one: string, other: string | undefined): boolean {
   return one === other || (NON_ASCII.test(one) && one.normalize() === other?.normalize());
 }

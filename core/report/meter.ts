@@ -9,7 +9,7 @@ const sum = (days: MeterDay[], part: 'amount' | 'exported'): string =>
     ? 'unknown'
     : String(Number(days.reduce((all, day) => all + (day[part] ?? 0), 0).toFixed(3)));
 
-/** The figures that the meter has, each with its text for some of the days. */
+/** The columns of a meter's table, as pairs of a heading and a function that formats the total of the given days. */
 function figuresOf({ days, unit }: MeterSection, isItemized = false) {
   const [isNet, suffix] = [days.some(({ exported }) => exported !== undefined), unit && ` (${unit})`];
   const figures = new Map([[(isNet ? 'Import' : 'Consumption') + suffix, (some: MeterDay[]) => sum(some, 'amount')]]);

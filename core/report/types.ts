@@ -8,7 +8,7 @@ export interface Limit {
   value: number;
   /** Absent for a limit that was given with the request. */
   rule?: string;
-  /** The parts of the month in which it applied; absent if it did throughout. */
+  /** The parts of the month in which the limit applied; absent if it applied throughout. */
   during?: [fromMs: number, toMs: number][];
 }
 
@@ -41,7 +41,7 @@ export interface Section {
 
 export interface MeterDay {
   fromMs: number;
-  /** Of a net meter, the import. Null if unknown. */
+  /** The day's consumption, which for a net meter is its import. Null if unknown. */
   amount: number | null;
   exported?: number;
   /** Absent if unknown. The cost includes the standing charge, less the credit. */
@@ -51,7 +51,7 @@ export interface MeterDay {
 export type MeterSection = Pick<Section, 'metric' | 'label' | 'unit'> & { days: MeterDay[] };
 
 export type LogEntry = { atMs: number; text: string; by?: string | undefined };
-/** With a caveat, the entries may be incomplete. */
+/** If `caveat` is set, it explains why the entries may be incomplete. */
 export type Log = { entries: LogEntry[]; caveat?: string | undefined };
 
 /** The range ends at `createdAtMs` if the month is not over. */

@@ -7,14 +7,14 @@ const tagsSchema = z.object({ site: z.string(), device: z.string(), metric: z.st
 
 export const watchRequestSchema = z.object({
   database: z.string(),
-  /** A meter, or with only `site`, the writes of all devices. */
+  /** Selects the meter to watch. With only `site`, selects the writes of all the site's devices. */
   tags: tagsSchema.partial().required({ site: true }),
   /** `take` starts watching if necessary. A `save` with its token clears the changes that it returned. */
   action: z.enum(['peek', 'take', 'save', 'forget']),
   token: z.string().optional(),
   /** The watcher's own state, to store with a `save`. Default: unchanged. */
   state: z.string().optional(),
-  /** Further meters to peek at. */
+  /** Further meters whose state a `peek` returns in the same response. */
   others: z.array(tagsSchema).max(PEEKS_MAX).optional(),
 });
 export type WatchRequest = z.output<typeof watchRequestSchema>;

@@ -4,9 +4,9 @@ import type { Clock } from '../../core/time/index.ts';
 import type { Act, AuditAuthor } from '../cluster/audit-log/index.ts';
 import type { Coordinator } from '../cluster/coordination/index.ts';
 
-/** What a record names. `device` may be a pattern, and `site` is a connected site. */
+/** A record's reference to a site, device, metric, location or contact. `device` may be a pattern, and `site` is a connected site. */
 export type Ref = { [Kind in 'site' | 'device' | 'metric' | 'location' | 'contact']?: string | undefined } & {
-  /** Patterns that `device` omits, a quantity that stands for its metrics, and the name of one item of a list. */
+  /** `exclude`: patterns excluded from `device`. `anyOf`: a quantity, meaning any of its metrics. `part`: the list item that refers. */
   exclude?: string[] | undefined;
   anyOf?: string | undefined;
   part?: string | undefined;

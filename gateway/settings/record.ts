@@ -14,7 +14,7 @@ import { mended, storedPricesSchema } from './stored-prices.ts';
 
 export const PREFIX = 'lattice/site/';
 export const KEYS = {
-  /** One key for each setting, so that a change leaves alone those that only a later release knows. */
+  /** Each setting has its own key, so that a change cannot erase the settings that only a later release knows. */
   value: (name: string) => `${PREFIX}values/${name}`,
   overrides: (gateway: string) => `${PREFIX}overrides/${gateway}`,
   userUnits: (username: string) => `${PREFIX}user-units/${username}`,
@@ -46,7 +46,7 @@ export interface SettingsRecord {
   /** Undefined if the saved prices are damaged. */
   prices: Price[] | undefined;
   meters: Meter[] | undefined;
-  /** Undefined until the checklist is first read. */
+  /** Whether Home shows the setup checklist. Undefined until the checklist is first requested. */
   hasChecklist: boolean | undefined;
   unitsOf(username: string): SavedSettings['units'];
 }

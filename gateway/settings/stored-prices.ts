@@ -20,7 +20,7 @@ export function wrapped(terms: Price): object {
   return isBeyondOldNodes(terms) ? { ...placeholder, terms } : terms;
 }
 
-/** When 0.4.0 edits the list, it keeps only the placeholders. This takes their terms from the spare list. */
+/** Restores the prices that release 0.4.0 reduced to their placeholders when it edited the list, using the spare copy of the list. */
 export function mended(value: string, spare = value): string {
   if (spare === value) return value;
   const [all, spares = []] = [value, spare].map((text) => tryParseJson(text, listSchema));

@@ -32,7 +32,7 @@ Staff ${view.allowsStaff ? 'can' : 'cannot'} set their own contact.`;
   return printResult(options.json, view, text);
 }
 
-/** A new host starts from the defaults. */
+/** Merges the mail options into the saved mail settings. If the host changes, the old host's settings are not kept. */
 async function mailOf(options: ServiceOptions, known: ContactServices['mail']): Promise<ContactServices['mail']> {
   const { mailHost, mailPort, mailSecurity, mailUser, from, smtpCa, passwordStdin } = options;
   if (mailHost === 'none') return null;

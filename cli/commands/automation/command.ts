@@ -15,7 +15,7 @@ function amountOf(text: string): number {
   return Number(text);
 }
 
-/** Collects durations by input. The one for all other inputs has the key ''. */
+/** Adds one `INPUT=DURATION` argument to the durations by input. A bare `DURATION` is the default, stored under the key ''. */
 function staleOf(text: string, before: Record<string, number> | undefined): Record<string, number> {
   const at = text.lastIndexOf('=');
   return {
@@ -47,7 +47,7 @@ ${examples(
   'automation add lamp --between 22:00-06:00 --switch plug-lamp',
 )}`;
 
-/** A second --days would seem to belong to the second time, as a second --duration does. */
+/** Refuses a second --days, which a user would expect to apply only to the second start time, as a second --duration does. */
 function daysOf(text: string, before: string[] | undefined): string[] {
   if (before) throw new InvalidArgumentError('Give --days once, for all times. For different days, repeat --cron.');
   return gatherList(text);

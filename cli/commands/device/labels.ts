@@ -12,7 +12,10 @@ import { type DeviceLabel, deviceLabelSchema } from '../../../core/protocol/inde
 import type { AccountOptions } from '../../clients/account-admin.ts';
 import { warnOfUses } from '../../clients/device-names.ts';
 
-/** The name of a device that is being added. `check` sees a label's name before it is reserved, so a mistake uses up none. */
+/**
+ * Returns the name for a new device: `text` itself, or if that is a label, a name derived from it. `check` runs before a derived name is
+ * reserved, so that a refused command does not use the name up.
+ */
 export async function newName(endpoints: Endpoints, text: string, check: (device: string) => unknown): Promise<string> {
   if (!isLabel(text)) return text;
   const reserve = (dryRun: boolean) => callGateways(endpoints, DEVICES.reserve, { body: { label: text, dryRun } });

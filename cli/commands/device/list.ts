@@ -170,13 +170,13 @@ export async function assertDevice(admin: AccountAdmin, name: string): Promise<v
     throw await notFound(admin, name);
 }
 
-/** Also prints the directory's warning, which has the nearest name. */
+/** Builds the error for an unknown device. Calling `ownName` also prints a warning that suggests the most similar name. */
 async function notFound({ endpoints }: AccountAdmin, name: string, site?: string): Promise<LatticeError> {
   await ownName({ data: endpoints.dataDir, site }, name);
   return new LatticeError('ACCOUNT_NOT_FOUND', `There is no device named ${JSON.stringify(name)}.`);
 }
 
-/** With `only`, the other devices may lack their live state. */
+/** Lists the site's devices. If `only` names a device, the live state of the others may be missing. */
 export async function devicesOf({ endpoints, directory }: AccountAdmin, only?: string): Promise<Device[]> {
   const { site, gateways } = endpoints;
   const asked = renamedDevices(endpoints);

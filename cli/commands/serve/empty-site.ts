@@ -11,7 +11,7 @@ import { ADMIN } from '../../../gateway/admin/operations.ts';
 import { gatewayStatus } from '../../clients/gateway-api.ts';
 import { queryStore } from '../../clients/store-query.ts';
 
-/* These list what an unused site may hold, so that the records of any later feature count as contents. */
+/* The KV keys and measurements that an unused site may hold. Anything else counts as user data, even if a later feature wrote it. */
 const FIRST_RUN_KEY =
   /^lattice\/(alerts\/v1\/problems\/|backups|jobs\/|ledger\/|users\/|site\/(?!prices|meters)|retention$)/;
 const OWN_MEASUREMENTS: unknown[] = [MEASUREMENTS.broker, MEASUREMENTS.gateway, MEASUREMENTS.probe, 'lattice_store'];
@@ -25,7 +25,7 @@ export async function whyNotEmpty(dataDir: string): Promise<string | undefined> 
     const endpoints = loadEndpoints(dataDir);
     if (endpoints.nodes?.length !== 1) return 'it is not a single node';
     if (endpoints.stores?.length !== 1 || endpoints.etcd || endpoints.zookeeper) return 'it uses an external engine';
-    // Its replacement might not be encrypted.
+    // Refuses to replace an encrypted site, since the new site might not be encrypted.
     if (keyFor(dataDir) !== undefined) return 'it is encrypted';
     return (await findReadings(endpoints)) ?? (await findRecords(endpoints, readSecrets(dataDir)?.siteKey ?? ''));
   } catch (error) {

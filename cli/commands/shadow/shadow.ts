@@ -49,7 +49,7 @@ export async function shadowSet(options: ShadowOptions, device: string, pairs: s
   const { params } = ofDevice(options, device);
   const document = await callSite(options, SHADOWS.update, { params, body });
   print(options, document);
-  // A change without a quorum has no version yet, to tell its refusal from an earlier one.
+  // A change that waits for a quorum has no version yet. Assumes the next version, so that refusals of earlier changes are ignored.
   const version = document.version + (document.waiting === undefined ? 0 : 1);
   await warnOfRefusals(options, { ...params, version }, body.state.desired);
   return EXIT.ok;
@@ -106,7 +106,8 @@ export function shadowLines({ state, version, waiting = [], conflicts = {} }: Sh
   const stateOf = (setting: string): string => {
     if (conflicts[setting] !== undefined) return 'CONFLICT';
     if (waiting.includes(setting)) return 'waiting for quorum';
-    // The refusal may be of an earlier value, if the device has not seen this one yet. A refused deletion has no delta.
+    // If the device has not seen the desired value yet, its refusal may concern an earlier value. A refused deletion does not appear in
+    // `delta`, so it is matched by version.
     const refusal = refusals?.find((one) => one.setting === setting && (setting in delta || one.version === version));
     if (refusal !== undefined) return `not applied; last refusal: ${oneLine(refusal.reason, 200)}`;
     return setting in delta ? 'not reported yet' : '';

@@ -45,7 +45,7 @@ export async function separate(options: Options): Promise<number> {
     const setup = { dataDir, network, state, settings: loadSettings(dataDir), secrets: await loadSecrets(dataDir) };
     const kv = await openWhole(setup, options);
     const mark = join(dataDir, SEPARATION_MARK);
-    // The mark keeps the list, since an interrupted run has already removed some of its items.
+    // The marker file saves the list of changes, since after an interrupted run the list could no longer be computed in full.
     const begun = existsSync(mark) && tryParseJson<ReturnType<typeof describe>>(readFileSync(mark));
     const { changes, next } = begun || describe(setup, kv, options);
     if (!options.yes) io().stderr.write(`${list(`This makes ${dataDir} a site of its own, for good:`, changes)}\n`);

@@ -15,7 +15,7 @@ type AllowOptions = Options & { role: SsoView['groups'][number]['role'] } & Scop
 
 export async function show(options: Options): Promise<number> {
   const view = await callSite(options, SSO.show);
-  // Each gateway remembers the logins that it handled. One that is down or older has none.
+  // Asks every gateway, since each remembers only the logins that it handled. A gateway that is down or too old contributes none.
   const { gateways } = loadEndpoints(resolve(options.data));
   const logins = await Promise.all(gateways.map((at) => callSite(options, SSO.logins, { at }).catch(() => [])));
   return print(options, { ...view, logins: newestFirst(logins.flat()) });

@@ -251,7 +251,8 @@ export class SeriesFinder {
       steps >= FEW_ROWS &&
       !exceeds(jumps, this.#travel, SEAMLESS_FACTOR) &&
       !exceeds(pauses, this.#elapsed, SEAMLESS_FACTOR);
-    // Integers under a heading such as `meter` may be readings rather than ids, so only warn, unless the data jumps or one is 1.
+    // Integers under a heading such as `meter` may be readings rather than ids, so they cause only a warning. They are suspect if the data
+    // jumps where the integer changes, or if one of the integers is 1.
     if (isNamed && follows && !isDetail) return isSeamless && !labels.has('1') ? 'possible' : 'suspect';
     if (isNamed) return fallback;
     // Integer labels that include 0 are not suspect for jumps alone: they are more likely a switch or a fan stage than sensor ids.

@@ -29,7 +29,7 @@ export interface MeterState {
   pending: Span[];
   /** The state from which counting resumes, and the unfinished last day's steps. They are kept together to be saved atomically. */
   open?: { tail: NonNullable<MeterEnd['tail']>; dayMs: number; steps: string } | undefined;
-  /** Without `open`, a time from which the meter had no readings. */
+  /** Used when `open` is absent: the meter had no readings from this time on. */
   endMs?: number | undefined;
 }
 

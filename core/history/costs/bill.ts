@@ -11,7 +11,7 @@ import type { SpotPrices } from './spot-prices.ts';
 
 // biome-ignore lint/style/noRestrictedGlobals: calendar arithmetic, which reads no clock
 const Calendar = Date;
-/** Consumption that is spread over a longer time and several rates gives an estimate. */
+/** A cost is marked as estimated if the consumption spans more than this time and the rate changes within it. */
 const EXACT_MS_MAX = 2 * QUARTER_MS;
 
 /** The cost includes the standing charge, less the credit. */
@@ -34,7 +34,7 @@ function winterOffsetMs(timeZone: string, atMs: number): number {
   return Math.min(...[0, 6].map((month) => utcOffsetMs(timeZone, Calendar.UTC(year, month))));
 }
 
-/** Prices the shares that `consumptionOf` reports, period by period. `prices` is the result of `pricesOf`. */
+/** Computes a counter's cost, period by period, from the amounts that `consumptionOf` reports. `prices` comes from `pricesOf`. */
 export function billOf(
   prices: MeterPrice[],
   { unit, kind }: { unit: string; kind: string },
@@ -61,12 +61,12 @@ export function billOf(
       ({ fromMs, during }) => fromMs <= timeMs && during?.some(([from, to]) => from <= timeMs && timeMs < to) !== false,
     );
   const applied: ReturnType<typeof tariffAt>[] = [];
-  /** A sum is NaN once a share had no price. */
+  /** The current period's running totals. A total becomes NaN if some of the consumption had no price. */
   const sums = { use: 0, standing: 0, credit: 0, isEstimated: false };
   /** The first time at which a metric had no price. */
   const missing = new Map<Spot, number>();
 
-  /** The fixed prices of one of the counter's units, and a time up to which they hold. */
+  /** The fixed price and credit per unit of the counter at `atMs`, and a time until which they stay the same. */
   const rateAt = (atMs: number) => {
     // Time zone rules are slow, so they are looked up once for a day on which the clocks do not change.
     const dayMs = bucketStart(atMs, DAY_MS);
@@ -105,7 +105,7 @@ export function billOf(
       const isCredit = isReturned || tariff?.isExport === true;
       const market = amount === 0 ? undefined : tariff?.markets[isCredit ? 1 : 0];
       let rate = isCredit ? known.credit : known.use;
-      // An export meter that runs backwards does not count only export.
+      // An export meter that runs backwards measures more than just export, so its cost is unknown.
       if (isReturned && tariff?.isExport) rate = Number.NaN;
       if (market !== undefined) {
         const slot = Math.floor(atMs / market.slotMs);
@@ -134,7 +134,10 @@ export function billOf(
     return duesMs;
   };
 
-  /** The cost of the shares since the last call, and of the period's part of `duesIn`. Adds to the period's notes. */
+  /**
+   * Ends a period: returns the cost of the consumption since the last call, plus the standing charge for the days in `duesMs`. Adds
+   * `no-price` or `cost-estimated` to the period's notes where they apply.
+   */
   const close = ({ amount, notes }: Consumption, duesMs: readonly number[] = []): ItemizedCost => {
     for (const dayMs of duesMs) {
       const tariff = tariffAt(dayMs);
@@ -147,7 +150,7 @@ export function billOf(
     const names = [...new Set(applied.splice(0).map((each) => each?.quantity ?? 'own'))].join(' ');
     if (!isPriced || isEstimated) notes.add(isPriced ? 'cost-estimated' : 'no-price');
     Object.assign(sums, { use: 0, standing: 0, credit: 0, isEstimated: false });
-    // An amount in an earlier scale may be in another unit.
+    // The cost is also unknown for an amount from before a change of scale, since that amount may be in another unit.
     if (!isPriced || amount === null || notes.has('old-scale')) return [null, null, null, null, null];
     return [use + standing - credit, currency, names, standing, credit];
   };

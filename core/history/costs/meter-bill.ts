@@ -14,10 +14,13 @@ type Site = { source: Source; nowMs: number; sees?: Sees | undefined; prices?: r
 type Series = FieldRange & Record<'metric' | 'unit' | 'kind', string> & { era?: TimeRange | undefined };
 export type Billed = Consumption & { cost?: ItemizedCost };
 
-/** The meters of one request share what it has read. */
+/** Caches market prices for one request, so that its meters do not each read them from the store. */
 const spotsBySite = new WeakMap<Site, SpotPrices>();
 
-/** A counter's bill in an export, with all that it needs from the store. `site` is not limited to the counter's era. */
+/**
+ * Prepares a counter's bill for an export, and loads the market prices that it needs. `site` must cover all history, not only the counter's
+ * era.
+ */
 export async function meterBillOf(site: Site, series: Series, timeZone: string) {
   const { source, nowMs, sees = () => true } = site;
   const prices = pricesOf(site.prices ?? [], series);
@@ -45,7 +48,7 @@ export async function meterBillOf(site: Site, series: Series, timeZone: string) 
     periods: Periods,
     warnings: string[],
   ): AsyncGenerator<Billed> {
-    // `bill` already holds the shares of the period that follows them.
+    // Yields the periods that have only a standing charge. It uses `idle`, since `bill` already holds the next period's consumption.
     function* idleUntil(toMs: number) {
       const nothing = { amount: 0, exported: series.kind === 'net' ? 0 : undefined };
       while (Number(duesMs[0]) < toMs)

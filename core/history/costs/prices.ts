@@ -4,23 +4,23 @@ import { type Rate, rateText } from './rates.ts';
 
 export const QUANTITIES = ['electricity', 'water', 'gas'] as const;
 type Quantity = (typeof QUANTITIES)[number];
-/** The `per` of a counter that has no unit. */
+/** The value of a price's `per` field for a counter that has no unit. */
 const NO_UNIT = 'unit';
 export const SPOT_MINUTES = [60, 30, 15] as const;
 export const STANDING_PERIODS = ['day', 'month', 'year'] as const;
 
 export type MetricName = Record<'device' | 'metric', string>;
 
-/** A metric that has a price for each `minutes`. Times `factor`, it is added to a fixed amount. */
+/** A market price: a metric with one value for each interval of `minutes`. The value times `factor` is added to the fixed price. */
 export interface Spot extends MetricName {
   minutes: (typeof SPOT_MINUTES)[number];
-  /** Default: that of the price. */
+  /** The unit that the market price is quoted per. Default: the `per` of the enclosing price. */
   per?: string | undefined;
   cents?: boolean | undefined;
   factor?: number | undefined;
 }
 
-/** For a quantity, or for one metric of a device. It applies from a local date until the next price for the same. */
+/** The price of a quantity, or of one metric of a device. It applies from the local date `from` until that target's next price. */
 export interface Price {
   quantity?: Quantity | undefined;
   device?: string | undefined;
@@ -33,16 +33,16 @@ export interface Price {
   /** The rates' days and times ignore daylight saving, as the clocks of many meters do. */
   winterTime?: boolean | undefined;
   spot?: Spot | undefined;
-  /** A quantity's main meter, which alone bears the standing charge. A counter's own price needs none. */
+  /** For a quantity's price: the main meter, which alone bears the standing charge. A price for one counter does not need this. */
   meter?: MetricName | undefined;
   standing?: { amount: number; per: (typeof STANDING_PERIODS)[number] } | undefined;
-  /** Paid for all that its `meter` counts, or else for the main meter's export. */
+  /** The feed-in credit. It is paid for everything that `credit.meter` counts, or without that meter, for the main meter's export. */
   credit?: { amount: number; spot?: Spot | undefined; meter?: MetricName | undefined } | undefined;
-  /** From `withRoles`: whether it applies to a DEVICE:METRIC, where the names suggest otherwise. */
+  /** Set by `withRoles`: whether the price applies to a DEVICE:METRIC, for the meters whose names contradict their roles. */
   applies?: Record<string, boolean> | undefined;
-  /** From `withRoles`: further export meters or, if the credit has none, further grid meters. */
+  /** Set by `withRoles`: further meters that earn the credit. They are the other export meters, or without any, the other grid meters. */
   alsoCredited?: MetricName[] | undefined;
-  /** At a hub: the only periods in which it applies. */
+  /** Set at a hub: the price applies only during these periods. */
   during?: [fromMs: number, toMs: number][];
 }
 /** The parts of a price that apply to one counter. */
@@ -58,7 +58,7 @@ export interface Tariff {
 const ENERGY = { kWh: 1, 'kW.h': 1, Wh: 1e-3, 'W.h': 1e-3, MWh: 1e3 };
 const VOLUME = { 'm³': 1e3, m3: 1e3, L: 1, l: 1, mL: 1e-3, gal: 3.785411784, 'ft³': 28.316846592, ft3: 28.316846592 };
 const SIZES = [ENERGY, VOLUME].map((sizes) => new Map(Object.entries(sizes)));
-/** The first is the default. */
+/** The units in which each quantity can be priced. The first unit is the default. */
 export const UNITS_OF = { electricity: ['kWh', 'MWh'], water: ['m³', 'L', 'gal', 'ft³'], gas: ['m³', 'kWh', 'ft³'] };
 
 /** One `unit`, expressed in `per`. NaN if they measure different things. */
@@ -73,7 +73,7 @@ export function unitFactor(unit: string, per: string): number {
 export const unitsFor = (unit: string): string[] =>
   Object.values(UNITS_OF).find(([per = '']) => unitFactor(unit, per)) ?? [unit || NO_UNIT];
 
-/** Energy under these names may be generated, or not be electricity. */
+/** An energy counter with one of these words in its name may measure generation, gas or heat, so it is not assumed to use electricity. */
 const UNCLEAR_ENERGY =
   /\b(?:gas|heat(?! pump)|thermal|pv|solar|inverter|yield|export(?:ed)?|return(?:ed)?|produc(?:ed|tion)|generat(?:ed|ion|or))\b/i;
 
@@ -96,14 +96,14 @@ const BOUGHT: Partial<Record<Role, Quantity>> = {
   gas: 'gas',
 };
 
-/** Takes from the roles the main meter and the credited meters that a quantity's price does not name. */
+/** Fills in the main meter and the credited meters from the meters' roles, where a quantity's price does not name them. */
 function withMeters(price: Price, all: Price[], meters: readonly Meter[]): Price {
   const { quantity, standing, credit } = price;
   if (!quantity || !(standing || credit)) return price;
   const [mains = [], exporters = []] = (quantity === 'electricity' ? ['grid', 'export'] : [quantity]).map((wanted) =>
     meters.flatMap(({ device, metric, role, parent }) => (role === wanted && !parent ? { device, metric } : [])),
   );
-  // A meter's own price would replace the standing charge too.
+  // Prefers a main meter without a price of its own, since that price would override this one and its standing charge.
   const meter = price.meter ?? mains.find((one) => !all.some((own) => targetId(own) === targetId(one))) ?? mains[0];
   if (!credit || credit.meter) return { ...price, meter };
   const alsoCredited = exporters.length > 0 ? exporters.slice(1) : mains.filter((one) => one !== meter);
@@ -136,7 +136,7 @@ export function pricesOf(
 ): MeterPrice[] {
   const isThis = (name?: Pick<Price, 'device' | 'metric'>) => name?.device === device && name.metric === metric;
   const isCredited = ({ credit, alsoCredited = [] }: Price) => [credit?.meter, ...alsoCredited].some(isThis);
-  // A price that names a meter says what it counts, also for the earlier and later ones.
+  // Once a price credits this meter as an export meter, the earlier and later prices for the same target treat it as one too.
   const crediting = new Set(all.filter((price) => price.credit?.meter && isCredited(price)).map(targetId));
   const quantity = all.find(({ meter }) => isThis(meter))?.quantity ?? quantityOf(device, metric, unit);
   return all
@@ -192,7 +192,7 @@ export function priceText(price: Price, nameOf: (name: MetricName) => string = t
   return parts.filter(Boolean).join('; ');
 }
 
-/** All are null if the cost is unknown. `price` names the applied prices: a quantity, `own`, or both. */
+/** All three elements are null if the cost is unknown. `price` names the applied prices: a quantity, `own`, or both. */
 export type Cost = [cost: number | null, currency: string | null, price: string | null];
 
 /** The sum for each currency, such as €12.30, or undefined if any cost is unknown. */

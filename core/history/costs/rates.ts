@@ -10,21 +10,21 @@ export interface Rate {
   to: string;
   amount: number;
   days?: Weekday[] | undefined;
-  /** The first and last day as MM-DD. It may span the new year. */
+  /** The first and last day on which the rate applies, as MM-DD. A season may span the new year. */
   season?: { from: string; to: string } | undefined;
 }
 
 export const isDuring = <Time>(time: Time, { from, to }: { from: Time; to: Time }): boolean =>
   from < to ? from <= time && time < to : from <= time || time < to;
 
-/** Sorts between a date and the next one. */
+/** Returns a string that sorts after `date` but before the next date, for use as an exclusive end. */
 const after = (date: string): string => `${date}+`;
 
-/** `date` is MM-DD. */
+/** Whether a rate applies on this weekday and date. `date` is MM-DD. */
 export const isOn = ({ days, season }: Pick<Rate, 'days' | 'season'>, day: Weekday, date: string): boolean =>
   days?.includes(day) !== false && (!season || isDuring(date, { from: season.from, to: after(season.to) }));
 
-/** The first matching rate applies. Says why a list is probably a mistake. */
+/** Returns an error message if rates overlap, or if a rate would never apply because an earlier one always matches first. */
 export function faultOf(rates: readonly Rate[]): string | undefined {
   if (rates.length > RATES_MAX) return undefined;
   const clash = (a: Rate, b: Rate) => a !== b && daysText(a) === daysText(b) && a.from !== a.to && b.from !== b.to;

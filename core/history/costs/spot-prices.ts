@@ -7,7 +7,7 @@ import { type Price, type Spot, targetId } from './prices.ts';
 /** A metric's finest history, oldest first. Readings may be summarized by `slotMs`. */
 export type SpotReader = (spot: Spot, span: Span, slotMs: number) => AsyncIterable<Summary[]> | Summary[][];
 
-/** The values of the metrics that are prices, for one request. A slot has the last value within it, and never an earlier slot's. */
+/** Market prices by time slot, cached for one request. A slot's price is its last reading; a slot without readings has no price. */
 export class SpotPrices {
   readonly #read: SpotReader;
   readonly #tables = new Map<string, { values: Map<number, number>; estimated: Set<number>; loaded: Span[] }>();
@@ -16,13 +16,13 @@ export class SpotPrices {
     this.#read = read;
   }
 
-  /** Slots are numbered from 1970. */
+  /** Returns a market price's table. Its keys are slot numbers, counted from the Unix epoch. */
   of(spot: Spot) {
     const empty = () => ({ values: new Map<number, number>(), estimated: new Set<number>(), loaded: [] });
     return getOrCreate(this.#tables, `${spot.minutes} ${targetId(spot)}`, empty);
   }
 
-  /** Rejects with the store's error. */
+  /** Loads the market prices that `prices` refer to, for the time in `span`. Rejects with the store's error. */
   async load(prices: readonly Price[], span: Span): Promise<void> {
     for (const spot of prices.flatMap(({ spot, credit }) => [spot ?? [], credit?.spot ?? []].flat())) {
       const [table, slotMs] = [this.of(spot), spot.minutes * MINUTE_MS];
@@ -33,14 +33,16 @@ export class SpotPrices {
             const [first, slots] = [Math.floor(timeMs / slotMs), Math.max(1, widthMs / slotMs)];
             const [low, high] = extremes.get(first) ?? [min, max];
             if (timeMs >= part[0]) extremes.set(first, [Math.min(low, min), Math.max(high, max)]);
-            // An hour's rollup does not say which of its quarters had which price, or none.
+            // An hourly rollup has no prices per quarter hour, so each quarter gets the mean. It is skipped if it has fewer readings than
+            // slots.
             for (let slot = first; slot < first + slots && count >= slots; slot++) {
               table.values.set(slot, slots > 1 ? sum / count : last);
               if (slots > 1 && min !== max) table.estimated.add(slot);
             }
           }
         }
-        // A late poll repeats the previous price. Any other value suggests a wrong interval, or prices that were sent ahead.
+        // A slot may hold its own price and, after a late poll, the previous slot's. Any third value suggests a wrong interval or prices
+        // that were sent in advance, so the slot is marked as estimated.
         for (const [slot, both] of extremes)
           if (both.some((value) => value !== table.values.get(slot) && value !== table.values.get(slot - 1)))
             table.estimated.add(slot);

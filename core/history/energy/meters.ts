@@ -4,7 +4,7 @@ export const ROLES = ['grid', 'export', 'solar', 'consumer', 'water', 'gas'] as 
 export type Role = (typeof ROLES)[number];
 /** The roles that can have submeters. */
 export const NESTING_ROLES: readonly string[] = ['consumer', 'water', 'gas'];
-/** A meter's unit must convert to one of these. */
+/** For each role, the units of which a meter's own unit must convert to one. */
 export const ROLE_UNITS = {
   grid: ['kWh'],
   export: ['kWh'],
@@ -17,7 +17,7 @@ export const ROLE_UNITS = {
 export type MeterKey = { device: string; metric: string };
 export interface Meter extends MeterKey {
   role: Role;
-  /** A meter of the same role that also counts what this one counts. */
+  /** The upstream meter, which has the same role and whose readings include this meter's consumption. */
   parent?: MeterKey | undefined;
 }
 
@@ -28,7 +28,7 @@ export function meterKeyOf(id: string): MeterKey {
   return { device, metric };
 }
 
-/** Nearest first. In a cycle, they include the meter itself. */
+/** A meter's parent, grandparent and so on, nearest first. If the parents form a cycle, the list includes the meter itself. */
 export function ancestorsOf(meter: Meter, all: readonly Meter[]): Meter[] {
   const found: Meter[] = [];
   for (let { parent } = meter; ; ) {
@@ -39,7 +39,7 @@ export function ancestorsOf(meter: Meter, all: readonly Meter[]): Meter[] {
   }
 }
 
-/** The kept meters, each below its nearest kept ancestor. A cycle is cut above its first meter. */
+/** Returns the meters that pass `isKept`, each with its nearest such ancestor as its parent. In a cycle, the first meter loses its parent. */
 export function treeOf(all: readonly Meter[], isKept: (meter: Meter) => boolean = () => true): Meter[] {
   const copies = all.map((meter) => ({ ...meter }));
   for (const meter of copies) if (ancestorsOf(meter, copies).includes(meter)) meter.parent = undefined;

@@ -4,7 +4,7 @@ import { truncated, type WebhookService } from '../descriptor.ts';
 
 const LENGTH_MAX = { title: 250, message: 1_024, url: 512 };
 const PRIORITIES = { critical: 1, warning: 0, info: -1, resolved: -1 };
-/** In seconds. Pushover repeats a message at most 50 times. */
+/** Makes Pushover repeat a message every `retry` seconds for `expire` seconds. It allows at most 50 repeats. */
 const EMERGENCY = { priority: 2, retry: 60, expire: 3_000 };
 
 export const pushover: WebhookService<'pushover'> = {

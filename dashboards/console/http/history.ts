@@ -62,7 +62,7 @@ export function historyRoutes({ site: own, sites, store, gateways, clock }: Hist
     if (fromMs >= toMs) throw new LatticeError('USAGE', 'fromMs must be before toMs.');
     return { site, device, metric, fromMs, toMs };
   };
-  /** The route has checked the scope. */
+  /** Looks up a metric's change of unit at a connected site. It passes no scope, since the route has already checked the user's. */
   const unitChangeOf = async ({ site = own, device, metric }: z.output<typeof metricQuery>) => {
     if (site === own) return undefined;
     return sites.read(site, undefined).then(

@@ -6,7 +6,7 @@ import type { DeviceRow, DeviceView, MeshDelta } from '../model/types.ts';
 
 /** Two deltas per second at most. */
 const TICK_MS = 500;
-/** A delta reads every device, so a larger fleet skips ticks. */
+/** Computing an update reads every device, so with more devices than this, updates are sent less often than every tick. */
 const DEVICES_PER_TICK = 30_000;
 export const STREAMS_MAX = 64;
 /** A stream with this much unread data is paused; after STALLED_MS_MAX it is closed and the page reconnects. */
@@ -116,7 +116,7 @@ export class StreamHub {
       delta.overview = overview;
     }
     const { devices } = this.#model;
-    // What a scope covers can change without a new revision.
+    // Always recomputes the list for a user with a scope, since the visible devices can change without a new revision.
     if (sees || devices.revision !== stream.revision || now.monotonicMs - stream.checkedMs >= RECHECK_MS) {
       const list = devices.list(stream.view, now, sees);
       if (list.matched !== stream.matched) delta.matched = list.matched;
@@ -143,7 +143,10 @@ export class StreamHub {
   }
 }
 
-/** What can change in a row without a new revision: its state with time, and its visible metrics when another device moves. */
+/**
+ * Summarizes the parts of a row that can change without a new revision: its state, which changes as time passes, and the number of visible
+ * metrics, which changes when a formula's input device moves into or out of the user's scope.
+ */
 function stateOf({ state, values }: DeviceRow): string {
   return `${state} ${Object.keys(values).length}`;
 }

@@ -69,7 +69,7 @@ interface Device {
   /** When its `silent` alert fired, in wall ms. It is silent until a later reading. */
   silentAtMs?: number | undefined;
   isAway?: boolean;
-  /** A connected site judges its own devices. */
+  /** For a device of a connected site: the state that the site reported, which the hub does not compute itself. */
   reportedState?: DeviceState;
   sparkMetric: string | undefined;
   spark: Spark;
@@ -82,7 +82,7 @@ export class DeviceTable {
   isLoading = false;
   /** The present names of renamed devices, by the names in their topics and accounts. */
   renamed: ReadonlyMap<string, string> = new Map();
-  /** When sensors were replaced, in wall ms. Each is left out until a later reading. */
+  /** When each replaced sensor was replaced, in wall ms. Such a sensor is hidden until it sends a later reading. */
   replaced: ReadonlyMap<string, number> = new Map();
   readonly #devices = new Map<string, Device>();
   #rate = new RateMeter();
@@ -135,7 +135,7 @@ export class DeviceTable {
     if (readings === 0 && Object.keys(values).length === 0) return;
     const device = this.#device(id, now);
     for (const name in device.settings) {
-      // The gateways' entry includes the setting, which may have been removed since.
+      // Drops the state words that came from the user's previous setting, since that setting may have been removed.
       if (device.settings[name]?.states) delete device.states?.[name];
       const isRemoved = device.settings[name]?.formula !== undefined && settings?.[name]?.formula === undefined;
       if (isRemoved) for (const each of [device.values, device.live.values]) delete each?.[name];

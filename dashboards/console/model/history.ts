@@ -21,12 +21,12 @@ export interface History {
 
 /** GET /api/history/consumption */
 export interface Consumption {
-  /** Costs were asked for, and some of this energy or volume has no price. */
+  /** True if the request asked for costs, and some of the consumption has no price. */
   lacksPrice?: boolean;
   timeZone: string;
   /** Oldest first. The notes are those of an export. The amount is null if the kind is unknown; a net meter adds its flows. */
   periods: [startMs: number, amount: number | null, notes: string, imported?: number, exported?: number][];
-  /** With `cost`: one for each period, if any has a price. A board's link gets none. */
+  /** The cost of each period, if the request has `cost` and any period has a price. Never sent to a board's shared link. */
   costs?: Cost[];
   warnings?: string[];
 }

@@ -136,7 +136,7 @@ export interface ClockOffsets {
 export interface Problem {
   tone: 'warn' | 'bad';
   text: string;
-  /** Where to look: the nodes, the delivery of readings, all devices, those in that state, or a hub's sites. */
+  /** Where the user should look: the nodes, the delivery of readings, all devices, the offline or silent devices, or a hub's sites. */
   subject: 'cluster' | 'delivery' | 'devices' | 'offline' | 'silent' | 'sites';
 }
 
@@ -231,9 +231,11 @@ export interface DeviceDay {
 export interface TileData {
   row: DeviceRow;
   day?: DeviceDay | undefined;
-  /** The consumption of its main counters in the site's day, which ends at `toMs`. The notes are those of an export. */
+  /**
+   * Today's consumption of the device's main counters. The site's day ends at `toMs`. `notes` has flags as in an export, such as `partial`.
+   */
   amounts?: { metric: string; amount: number; notes: string; toMs: number }[] | undefined;
-  /** Its outputs that are switched by hand. Only a board's tiles have this. */
+  /** The device's outputs that are under a manual override. Only a board's tiles have this field. */
   overrides?: Pick<SwitchView, 'switch' | 'state' | 'overrideUntilMs'>[] | undefined;
 }
 

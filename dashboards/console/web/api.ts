@@ -48,7 +48,7 @@ export function renewSession<Result>(path: string, body: object): Promise<Result
   });
 }
 
-/** Lets a minor request wait for those of the page. */
+/** Counts the API requests in flight, so that a low-priority request can wait until the page's own have finished. */
 export const requests = { inFlight: 0 };
 
 let session: Promise<Session> | undefined;

@@ -68,7 +68,7 @@ export function App() {
     (main.current?.querySelector('h1') ?? main.current)?.focus({ preventScroll: true });
   }, [pathname]);
   const session = useSession();
-  // Waits for the page, which chooses the stream's devices, so that it is opened only once.
+  // Opens the event stream only once the page has rendered and chosen its devices, so that the stream need not be reopened.
   useLayoutEffect(() => session && startLive(), [session]);
   const isShown = ({ path }: { path: string }) => !SITE_PAGES.includes(path) || (session && !session.scope);
   const View = page && isShown(page) ? page.View : NotFound;

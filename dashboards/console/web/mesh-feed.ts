@@ -19,7 +19,7 @@ interface Listener {
   onLost(): void;
 }
 
-/** Outlives a view, so that only the first page waits for a silent stream. */
+/** Remembered across pages, so that only the first page waits for a silent event stream before it falls back to polling. */
 let hasStreamFailed = false;
 
 /** Follows one view of the mesh until the returned function is called. */

@@ -4,7 +4,7 @@ import type { DeviceRow } from '../model/types.ts';
 
 type Choice = UnitSystem | null | undefined;
 
-/** The user's, the site's and a board's. A board's holds only at the path at which it was shown. */
+/** The unit systems chosen by the user, the site and a board. A board's choice applies only at that board's URL path. */
 export const chosenUnits: { own?: Choice; site?: Choice; board?: { path: string; units: Choice } } = {};
 
 export function unitSystem(): UnitSystem {
@@ -15,7 +15,7 @@ export function unitSystem(): UnitSystem {
 const US_ZONE =
   /^US\/|\/(New_York|Chicago|Denver|Los_Angeles|Phoenix|Detroit|Boise|Indiana|Kentucky|Louisville|North_Dakota|Menominee|Anchorage|Juneau|Honolulu)/;
 
-/** By the zone, since browsers all over the world have the language en-US. */
+/** Guesses the unit system from the time zone. The browser's language is no guide, since en-US is common all over the world. */
 export const unitsOfZone = (timeZone: string): UnitSystem => (US_ZONE.test(timeZone) ? 'us' : 'metric');
 
 export function display(metric: string, unit?: string): DisplayUnit {

@@ -46,7 +46,7 @@ export const CURRENT = [...CHARTED, 'co2', 'moisture', 'power', 'contact', 'door
 /** The queries that dashboards need; each kind of store implements them. An optional one has no panel where it is missing. */
 export interface Dialect {
   language: Language;
-  /** Limits of the figures of readings, for the panels' descriptions. */
+  /** A sentence about the limitations of this store's figures, which is added to the panels' descriptions. */
   caveat: string;
   /** Whether the store knows each sensor's unit. Otherwise only a known metric has one, since it is converted before it is stored. */
   hasUnits?: true;
@@ -63,7 +63,7 @@ export interface Dialect {
   cost?: Target;
   /** One value for each local day and counter that has the flag. */
   flaggedDays(flag: 'doubtful' | 'unknown', name: string): Target;
-  /** Which sensors `quantity` finds, if not all. It goes into the title. */
+  /** Set if the `quantity` query finds only some sensors: returns the words that say which, for the panel's title. */
   only: ((name: string) => string) | undefined;
   /** The mean per interval of each sensor of a quantity. */
   quantity(name: (typeof CHARTED)[number]): PanelQuery;
@@ -71,7 +71,7 @@ export interface Dialect {
   last(selection: Selection): { targets: Target[]; timeField: string };
   /** A state's last value in each interval. */
   states(selection: Selection): Target[];
-  /** Partial rows with the columns `keys`, Time (of a reading) and some of `columns`. */
+  /** The query for the table of current values. Each row has the `keys` columns, the reading's Time, and some of the `columns`. */
   lastValues: Required<PanelQuery> & { keys: string[]; columns: readonly string[] };
   /** Readings per minute in each interval; 0 if none. */
   readingRate(selection: Selection): PanelQuery;
@@ -85,7 +85,10 @@ export interface Dialect {
   alerts(state: 'firing' | 'resolved', scope: Scope): Partial<AnnotationQuery> & Target;
 }
 
-/** For stores without views, which cannot start each device's figures at its own change of unit. */
+/**
+ * The picker that lists the devices omitted from a chart because their unit changed. It is for stores without views, which cannot start
+ * each device's line at that device's own change of unit.
+ */
 export const LEFT_OUT = {
   name: 'changed',
   label: 'Left out (unit changed)',

@@ -59,7 +59,7 @@ const SINCE: Picker = {
   regex: '/^(?<value>[0-9]+)~~(?<text>.*)/',
 };
 
-/** Narrows a time condition so that no figure mixes two units. Both variables are usually empty. */
+/** Narrows a WHERE condition so that no figure mixes two units. The variables `changed` and `since` are empty unless a unit changed. */
 function inOneUnit({ field, by = [] }: ql.Select, when = '$timeFilter'): string {
   if (field !== '${metric:raw}') return when;
   return `${when} AND ${by.length > 0 ? '"device" !~ /^(${changed:raw})$/' : 'time >= 0${since}s'}`;

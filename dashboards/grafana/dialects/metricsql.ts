@@ -73,7 +73,7 @@ const sensors = (field: string, ...more: string[]): string =>
   `last_over_time(${selector({ measurement: MEASUREMENTS.sensors, field, scope: ['site'] }, ...more)}[30d]@now())`;
 const newest = (...more: string[]): string => `topk(1,${sensors('since', ...more)}) by(device)`;
 
-/** When the picked sensor last changed its unit. It is usually empty. */
+/** A query for the time at which the picked sensor last changed its unit. The result is empty if the unit never changed. */
 const UNIT_START = `max(${sensors('start', 'device="$device"', `metric="${PICKED}"`)})`;
 
 /** Like `aggregated`, without the figures that may mix two units. `from` is the time of a figure's earliest reading. */
@@ -121,7 +121,7 @@ function labelled(expr: string, selection: Selection): Target[] {
   return [target(withFilters(['site'], joined, `q=${expr}`), 'range', { name: seriesName('{{label}}', selection) })];
 }
 
-/** `sensor` is the field's name, or `-` if that is just the quantity. */
+/** A query for a quantity's current values. The label `sensor` is the field's name, or `-` if the field is named just like the quantity. */
 function current(across: string, overTime: string, name: string): string {
   const values = `label_set(${overTime}(${probes(name)}[${DAYS.current}d]@now()) keep_metric_names,"sensor","-")`;
   return `${across}(label_replace(${values},"sensor","$1","__name__","reading_(.+[./_].+)")) by(device,sensor)`;

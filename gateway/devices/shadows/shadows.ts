@@ -20,7 +20,7 @@ export interface ShadowsOptions {
   shared: Pick<SharedState, 'doc' | 'state' | 'durable'>;
   /** Commits this site's desired state. Its timeout should be a few seconds. */
   fleet: Pick<Fleet, 'change'>;
-  /** Commits at another site that does not share its state with this one. */
+  /** Commits desired state at another site, when that site does not share its state with this one. */
   sites?: Pick<Sites, 'rollOut' | 'desired'> | undefined;
   author: AuditAuthor;
   /** A clock whose wallMs() returns mesh time. */
@@ -118,7 +118,7 @@ export class Shadows {
       for (const setting of Object.keys(change.settings)) this.records.settle(key, setting, seen.get(setting));
       const advice = otherSiteAdvice(change.site, `\`lattice shadow get ${change.device}\``);
       const warning = `The change is committed, but the device's reports do not come here. ${advice}`;
-      // A copy kept here would never learn of later changes.
+      // Does not cache the other site's desired state, since this site would never learn of later changes to it.
       return { ...documentOf({ ...this.#parts(key), agreed }), warning };
     }
     const agreed = await this.#agree(change);

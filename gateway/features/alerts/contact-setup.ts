@@ -33,7 +33,7 @@ export class ContactSetup {
     return servicesView(await this.#saved(), role === 'operator');
   }
 
-  /** This gateway's copy, for display only. */
+  /** Whether staff may set up their own contacts. It reads this gateway's cached copy, so use it only for display. */
   get allowsStaff(): boolean {
     return this.#servicesIn(this.#options.engine.mirror.records.get(SERVICES_KEY)).allowsStaff === true;
   }

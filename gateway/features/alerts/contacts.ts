@@ -38,7 +38,7 @@ export class Contacts {
     }));
   }
 
-  /** A former operator does not keep a contact that has no limits. */
+  /** Whether a contact belongs to the caller. An operator who is demoted loses the contact, since it is not limited by a scope. */
   isOf(contact: ContactRecord, { username, role }: Caller): boolean {
     return (
       contact.user === username &&
@@ -47,7 +47,7 @@ export class Contacts {
     );
   }
 
-  /** Undefined unless the contact may hear of the whole site. */
+  /** A contact's destination for notices about the whole site. Undefined if the contact's user has a scope or no longer exists. */
   destinationOf(name: string): AlertDestination | undefined {
     const contact = this.#mirror.contacts.get(name);
     const account = contact && accountOf(contact, this.#site.people);
@@ -74,7 +74,7 @@ export class Contacts {
       }));
   }
 
-  /** The targets through which a rule reaches a contact's destination from the start, under any name. */
+  /** The targets of a rule that have the same destination as the contact `name`. Escalation contacts do not count. */
   targetsTo(name: string, { secret, contacts = [] }: Rule): Target[] {
     try {
       const wanted = this.destinationOf(name);

@@ -32,7 +32,10 @@ export class Dispatcher {
   /** In-flight deliveries by lane, which is a contact or one destination of a rule. */
   readonly #sending = new Map<string, Promise<void>>();
   readonly #failing = new Map<string, { attempts: number; nextMs: number }>();
-  /** By event key and target: deliveries that wait without holding up their lane, until then or until a rule or contact changes. */
+  /**
+   * Postponed deliveries, by event key and target. They do not block later notifications to the same destination, and are retried at
+   * `untilMs` or when a rule or contact changes.
+   */
   readonly #setAside = new Map<string, { key: string; untilMs: number; rulesVersion: number }>();
   #sequence = 0;
 
@@ -46,7 +49,7 @@ export class Dispatcher {
     for (const [id, { key, untilMs, rulesVersion }] of this.#setAside) {
       const event = mirror.queue.get(key);
       const isWaiting = event && clock.monotonicMs() < untilMs && rulesVersion === mirror.rulesVersion;
-      // A firing gets its last attempt ahead of its recovery.
+      // Once an alert has recovered, its postponed firing notification is tried one last time, before the recovery is sent.
       if (!isWaiting || (mirror.head.sequence !== this.#sequence && !isStillFiring(event, mirror)))
         this.#setAside.delete(id);
     }

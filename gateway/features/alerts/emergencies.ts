@@ -5,7 +5,7 @@ import type { Mirror } from './mirror.ts';
 import { activeAlerts } from './views.ts';
 
 const CHECK_MS = 5_000;
-/** Longer than any service repeats a message. */
+/** How long a repeating message is remembered. No service repeats a message for longer. */
 const KEPT_MS = 3_600_000;
 const RINGING_MAX = 1_000;
 
@@ -37,7 +37,7 @@ export class Emergencies {
     const open = activeAlerts(mirror, this.#clock.wallMs()).filter(
       ({ state, ack, isSilenced }) => state === 'firing' && !ack && !isSilenced,
     );
-    // The start identifies the alert of a renamed device.
+    // Also matches by `sinceMs`, so that an alert is still found after its device is renamed.
     const isOpen = ({ rule, count, devices, sinceMs }: AlertNotification): boolean =>
       open.some((it) => it.rule === rule && (count > 1 || devices.includes(it.device) || it.sinceMs === sinceMs));
     for (const each of [...this.#ringing].filter(({ sent }) => !isOpen(sent))) {

@@ -31,12 +31,12 @@ import { activeAlerts, deliveriesOf } from './views.ts';
 import { Watcher } from './watcher.ts';
 
 const INTERVAL_MS = { flush: 100, report: 1_000, round: 250, probe: 2_000, save: 5_000, archive: 10_000 };
-/** For this long after a rename, a location that disappears is just following its device. */
+/** For this long after a device's rename, a change of its location is taken as part of the rename, and raises no `moved` alert. */
 const RENAME_MS = 3_600_000;
 const ANNOUNCED = { max: 1_000, perCommit: 50 };
 
 export interface EngineOptions extends EngineInputs {
-  /** Runs from the start, and is awaited at the stop. */
+  /** A background task that starts with the engine. `stop` waits for it to finish. */
   alongside?: (engine: Engine) => Promise<void>;
 }
 

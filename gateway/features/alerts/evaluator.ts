@@ -43,7 +43,7 @@ import {
 const QUEUE_MAX = 5_000;
 /** Limit on events that await the archive. Above it, the oldest is dropped. */
 const UNARCHIVED_MAX = 10_000;
-/** Up to this many of the oldest are kept because their alerts still fire. */
+/** When the queue is over its limit, up to this many old events are not dropped, because their alerts are still firing. */
 const SPARED_MAX = 500;
 /**
  * Observation batches consumed and old events deleted per commit. With at most 16 writes of alert state and 66 alert transitions,
@@ -52,7 +52,7 @@ const SPARED_MAX = 500;
 const PER_COMMIT = { inbox: 20, trimmed: 100 };
 /** For this long after a rename, rules and locations may still have the old name, which must not end the device's alerts. */
 const MOVE_MS = 30_000;
-/** Keeps an event small. Beyond it, staff get a general notice. */
+/** Limit on the extra device names stored with an event. Beyond it, staff get a general notice that names no device. */
 const UNNAMED_MAX = 500;
 
 export type NewEvent = Omit<EventRecord, 'sequence' | 'queuedMs'>;
@@ -95,7 +95,7 @@ export class Evaluator {
    */
   async round(site: SiteView | undefined, isSettled: boolean, signal: AbortSignal): Promise<void> {
     const { mirror, committer } = this.#options;
-    // Of several rules that miss the same device, the first one notifies.
+    // Evaluates the most severe rules first, since only the first rule that finds a device's data missing notifies about it.
     const rank = (rule: Rule): number => ['critical', 'warning', 'info'].indexOf(severityOf(rule));
     const scanned = site?.noData ? [...mirror.rules.values()].sort((a, b) => rank(a) - rank(b)) : [];
     const names = new Set([...scanned.map(({ name }) => name), ...mirror.inbox.keys()]);

@@ -66,7 +66,7 @@ interface Track {
   oldMs: number;
   /** How slow the device's clock was known to be at the start. */
   offsetMs: number;
-  /** The first current reading, which waits because a device may send it ahead of the rest of its buffer. */
+  /** The first up-to-date reading. It is held back, since a device may send it before the rest of its buffered readings. */
   current?: Reading | undefined;
 }
 
@@ -192,7 +192,7 @@ export class Excursions {
     const values = { ...track.entry, metrics: track.latest.metrics };
     for (const rule of track.rules) {
       if (atMs < rule.createdAtMs) continue;
-      // Other devices' values of that time are unknown.
+      // Inputs from other devices get no samples, since their values at that past time are unknown.
       const verdict = alertVerdictOf(rule.condition as Threshold, hysteresisOf(rule), (input) =>
         input.device === undefined ? samplesIn(values, input) : [],
       );

@@ -24,7 +24,7 @@ export class Recipients {
     [this.#sources, this.#nowMs] = [sources, nowMs];
   }
 
-  /** A bit for each of `targetsOf(rule, 0)` to which another rule reports the device, or the site. */
+  /** A bit mask over `targetsOf(rule, 0)`: the targets that another rule already notifies about this device's or site's missing data. */
   alreadyTold(rule: Rule, device: string, cause: NoDataCause, limitMs: number): number {
     const { mirror, directory } = this.#sources;
     const metrics = [undefined, ...Object.keys(directory.entryOf(device)?.metrics ?? {})];

@@ -53,7 +53,7 @@ export interface InboxEntry {
 /** A device whose silence is expected. */
 export interface AwayRecord {
   sinceMs: number;
-  /** Its last-seen time, once it has fallen silent. */
+  /** The device's last-seen time, set once it has fallen silent. */
   offMs?: number;
 }
 
@@ -62,13 +62,16 @@ export interface ContactRecord {
   label: string;
   /** The encrypted destination. */
   secret: string;
-  /** In place of `secret` if the scope of `user` applies, so that code that does not check it cannot deliver. */
+  /**
+   * Used in place of `secret` if the contact is limited to the permissions of `user`. Code that does not check those permissions reads only
+   * `secret`, and so cannot deliver to the contact.
+   */
   staffSecret?: string;
   /** The service, and the encrypted address from which the destination was derived. */
   service?: 'ntfy' | 'email' | 'pushover';
   address?: string;
   user?: string | undefined;
-  /** When the previous user of that name was removed. */
+  /** When the previous user with this username was removed. If the account's value differs, the contact's user has been removed since. */
   userRemovedMs?: number | undefined;
 }
 
@@ -93,13 +96,15 @@ export interface EventRecord {
   refused?: Target[];
   /** The devices of a large group that the notification omits. Stored only for staff, while the event is queued. */
   unnamed?: string[] | undefined;
-  /** The devices have joined a group late, which is news only to staff who see none of its earlier members. */
+  /** The devices joined an alert group late. Only staff who can see none of the group's earlier devices are notified. */
   isJoin?: boolean;
 }
 
 export const contactTarget = (name: string): Target => `contact/${name}`;
 
-/** By default with every escalation contact, as for an event that nobody can acknowledge. */
+/**
+ * A rule's targets, with the escalation contacts up to `escalatedMs`. By default all of them, as for an event that nobody can acknowledge.
+ */
 export function targetsOf(rule: Pick<Rule, 'destinations'> & Audience, escalatedMs?: number): Target[] {
   const own = rule.destinations.map((_, at): Target => `to/${at}`);
   return ['mqtt', ...own, ...contactsOf(rule, escalatedMs).map(contactTarget)];

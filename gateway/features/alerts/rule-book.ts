@@ -107,14 +107,14 @@ export class RuleBook {
       const destinations = [...new Map([...kept, ...added].map((each) => [JSON.stringify(each), each])).values()];
       if (destinations.length > DESTINATIONS_MAX)
         throw new LatticeError('ALERT_RULE_INVALID', `A rule can have at most ${DESTINATIONS_MAX} destinations.`);
-      // A setting at its default follows a new condition.
+      // A setting that had the old condition's default gets the new condition's default.
       const defaults = settingsOf({ when: old.when });
       const isDefault =
         old.hasDefaultHysteresis ?? (old.hysteresis === defaults.hysteresis && storedWhen(old.when) === old.when);
       const {
         when = old.when,
         forMs = old.forMs === defaults.forMs ? null : old.forMs,
-        // Each of these two replaces the other.
+        // `until` and `hysteresis` exclude each other, so setting one clears the other.
         until = typeof change.hysteresis === 'number' ? null : old.until,
         hysteresis = isDefault || until ? null : old.hysteresis,
         devices = old.selector.devices,
@@ -154,7 +154,7 @@ export class RuleBook {
   /** Throws ALERT_RULE_UNKNOWN, as do the methods below. */
   async remove(name: string, by: string): Promise<void> {
     const act = { act: ALERTS.remove.audit, details: { by } };
-    // A rule that cannot be read has a revision too.
+    // Checks for existence by the revision, so that a damaged rule can be removed too.
     await this.#change(name, act, (_, { revision }) => void existing(name, revision || undefined));
   }
 

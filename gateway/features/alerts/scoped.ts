@@ -6,7 +6,7 @@ import type { Directory } from './directory.ts';
 import type { Mirror } from './mirror.ts';
 import type { EventRecord } from './records.ts';
 
-/** `site` decides about a hub's sites, which are hidden without it. */
+/** `site` says whether the user may see one of a hub's connected sites. Without it, all connected sites are hidden. */
 type SeesSites = Sees & { site?: (name: string) => boolean };
 
 function outcomeOf({ ack, state, when, isPast, isUnwatched, isMissing }: AlertNotification): string {

@@ -87,7 +87,7 @@ export class AlertService {
   readonly engine: Engine;
   readonly contacts: Contacts;
   readonly setup: ContactSetup;
-  /** A change through these resolves once this gateway's mirror has it. */
+  /** A change made through these collections resolves only once this gateway's mirror of the KV store has it. */
   readonly collections: Collections;
   readonly #options: AlertServiceOptions;
   readonly #ruleLog = new RuleLog();
@@ -169,13 +169,13 @@ export class AlertService {
     return { thresholds: all.thresholds.filter(isShown), firings: all.firings.filter(isShown) };
   }
 
-  /** The rules, silences and locations of all times. Needs a quorum. */
+  /** Returns the history of the rules, the silences and the devices' locations. Needs a quorum. */
   async past(edits: readonly Edit[], group: Pick<Coordinator, 'range'> = this.#options.agreement.coordinator) {
     await this.#loaded();
     return this.#ruleLog.past(group, [...this.engine.mirror.rules.values()], edits, this.#options.clock.wallMs());
   }
 
-  /** The past and a device's events, as a user sees them. Events may be missing in the `gaps`. */
+  /** Returns the rules' history and a device's alert events, limited to what the user may see. Events may be missing in the `gaps`. */
   async ofDevice(query: TimeRange & { device: string }, edits: readonly Edit[], sees?: Sees) {
     const [past, scoped, { mirror }] = [await this.past(edits), this.#scoped(sees), this.engine];
     const { archive, names, clock } = this.#options;

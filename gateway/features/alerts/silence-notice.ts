@@ -7,7 +7,7 @@ import type { NewEvent } from './evaluator.ts';
 import { contactTarget } from './records.ts';
 import { problemEvent } from './site-notices.ts';
 
-/** Adds a silence to those before it, unless a day has passed since they ended. Overlapping time counts once. */
+/** Adds a silence to the rule's running total of staff silences, which restarts after a day without one. Overlapping time counts once. */
 export function tallyOf({ staffSilences: before }: RuleRecord, forMs: number, atMs: number) {
   const isChained = before !== undefined && Math.abs(atMs - before.untilMs) < DAY_MS;
   const [totalMs, fromMs] = isChained ? [before.totalMs, Math.max(before.untilMs, atMs)] : [0, atMs];
@@ -15,7 +15,10 @@ export function tallyOf({ staffSilences: before }: RuleRecord, forMs: number, at
   return { totalMs: totalMs + untilMs - fromMs, untilMs };
 }
 
-/** Reports a silence that recurs, or brings the tally to a day. If the site has no contact, it goes to those of the rule. */
+/**
+ * The notice that staff have silenced a rule, if the silence recurs or brings the total to a day. It goes to the site's contact, or without
+ * one, to the rule's contacts.
+ */
 export function silenceNotice(
   rule: RuleRecord,
   { forMs = 0, between, days, device = '*', reason }: AlertSilenceRequest,

@@ -27,7 +27,7 @@ const NOTICES = {
   groupOver: 'Many alarms have ended at once. Check whether yours are among them.',
 };
 
-/** Tells a user from an earlier one of the same name. */
+/** When this username was last removed. The time distinguishes a user from an earlier one of the same name. */
 export const removalOf = (user: string, people?: Accounts) => people?.accounts().records.get(user)?.removedMs;
 
 export function hasLeft({ user = '', userRemovedMs }: ContactRecord, people?: Accounts): boolean {

@@ -15,9 +15,9 @@ import { activeAlerts, activeText } from './views.ts';
 
 type Event = Pick<EventRecord, 'notification' | 'sequence'> & Partial<EventRecord>;
 
-/** A notification that has waited longer gets the present value. */
+/** A notification that has been queued for longer than this also reports the device's present value. */
 const PROMPT_MS = 10_000;
-/** One that has waited longer also gives its time, since a phone shows only when it arrived. */
+/** A notification queued for longer than this also states the event's time, since a phone shows only when a message arrived. */
 const DELAYED_MS = 300_000;
 
 export interface TargetsOptions {
@@ -115,7 +115,7 @@ export class Targets {
           sent.devices.includes(each.device) &&
           (sent.isMissing || each.metric !== sent.metric),
       );
-      // The other alert may be about a hidden metric.
+      // Staff get no details of the other alert, since it may be about a metric that they may not see.
       if (open && isForStaff) lines.push('The alert is still firing.');
       else if (open) lines.push(`Still firing: ${activeText(open, mirror, directory, units, nowMs)}`);
       if (isDelayed)

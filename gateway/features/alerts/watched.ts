@@ -39,7 +39,7 @@ interface Plan {
   fields: readonly Field[];
   /** For each of `fields`, its index in the shape, or ABSENT or UNAVAILABLE. */
   slots: number[];
-  /** The message is of the kind that has all of a device's climate metrics. */
+  /** True if a message with this set of fields is expected to carry all of the device's climate metrics. */
   hasClimate: boolean;
 }
 
@@ -58,13 +58,13 @@ const PLANS = new Column<Shape, Plan>(Shape);
 /** A device's field that rules read. */
 export class Field extends Cadence {
   readonly name: string;
-  /** The keys of its own alerts. */
+  /** The keys of this field's alerts: `key` for a breach, and `missingKey` for missing data. */
   readonly key: string;
   readonly missingKey: string;
   quantity: ReturnType<typeof quantityOf>;
   gauge: Gauge | undefined;
   groups: DeviceRules['thresholds'] = [];
-  /** No value strictly between these can cause a breach. */
+  /** A value strictly between `low` and `high` cannot breach any rule. */
   low = -Infinity;
   high = Infinity;
   /** Text is often an event, such as a button's `action`, and is then null or absent most of the time. */
@@ -73,9 +73,9 @@ export class Field extends Cadence {
   isOnlyGauge = false;
   /** Set for a battery: its device's scales, which `quantity` and `gauge` read. */
   scales: Record<string, BatteryScale> | undefined;
-  /** It last came in a message of its own. */
+  /** True if the field last arrived in a message without other metrics. */
   isSentAlone = false;
-  /** Its value in the live state, if it was found there before any reading here had it. */
+  /** The field's value in the live state, if the field was found there before this gateway received a reading of it. */
   stored: number | undefined;
 
   constructor(device: string, name: string) {
@@ -101,7 +101,7 @@ export class Field extends Cadence {
     return value === undefined ? [] : [{ metric: this.name, value, isStale: this.isUnavailable || this.isOverdue }];
   }
 
-  /** The live state learns the same, but only when it is next written. */
+  /** Infers the battery's scale from its latest value now, since the live state does so only when it is next written. */
   learnScale(scales: Record<string, BatteryScale>): void {
     const scale = nextScale(own(scales, this.name), this.name, this.value);
     if (scale !== undefined) scales[this.name] = scale;
@@ -142,9 +142,9 @@ export class Watched {
   /** The shard and receive time of the first reading; -1 and 0 before it. */
   shard = -1;
   firstMs = 0;
-  /** Its readings have arrived on more than one shard. */
+  /** True if the device's readings have arrived on more than one shard. */
   hasSeveralShards = false;
-  /** It is known to use Lattice's own topics, which all belong to one shard. */
+  /** True if the device is known to use Lattice's own topics, which all belong to one shard. */
   isNative = false;
   /** The receive time of its newest reading, at any gateway. */
   heardMs = 0;
@@ -270,7 +270,7 @@ export class Watched {
       field.isExpected ||= isListed && groups.some(({ high }) => high > -Infinity);
       return field;
     });
-    // A copy has no spare capacity.
+    // Copies the array to save memory, since a copy has no spare capacity.
     this.fields = fields.slice();
   }
 

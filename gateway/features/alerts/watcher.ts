@@ -52,7 +52,7 @@ const LATEST_AGE_MS_MAX = 300_000;
 const SWEEP_MS = 20_000;
 /** A field's label and unit are in the live state this long after its first reading. */
 const DESCRIBED_MS = 15_000;
-/** A metric that arrived at another gateway is left to that one for this long, since it knows the period. */
+/** A metric that arrives at another gateway counts as missing here only after this long, since that gateway knows its usual interval. */
 const ELSEWHERE_MS = 86_400_000;
 
 type Metrics = Record<string, MetricValue>;
@@ -209,7 +209,7 @@ export class Watcher {
     for (const each of [this.#devices, this.#held, this.lagging]) each.delete(device);
   }
 
-  /** Forgets a device's deleted values, and ends the alerts that rest on them. `entry` has the values that are left. */
+  /** Forgets a device's deleted values, and ends the alerts that they caused. `entry` has the values that remain. */
   correct(entry: DeviceEntry, isDeleted: IsDeleted): void {
     const { device, metrics, lastSeenMs = 0 } = entry;
     const watched = this.#devices.get(device) ?? new Watched(device, this.#watchedOptions);
@@ -467,7 +467,7 @@ export class Watcher {
     const sample = condition.isSimple ? latest(condition.inputs[0] as Input)[0] : causes[0]?.samples[0];
     const value = sample?.reported ?? sample?.value;
     const entryOf = (device = subject): DeviceEntry | undefined => this.#entryOf(device);
-    // The leader can word one comparison from its value, which keeps the replicated state small.
+    // For a single comparison, sends only the value and lets the leader write the text, which keeps the replicated state small.
     const isPlain =
       condition.isSimple ||
       (key !== subject &&

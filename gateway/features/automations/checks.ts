@@ -79,7 +79,7 @@ export function conflictOf(rule: Rule, others: readonly Rule[], directory: Direc
   return undefined;
 }
 
-/** How one automation can do the work of both. The console omits the sentence that has flags. */
+/** Advice on merging two conflicting automations into one. The console omits the sentence that names command-line flags. */
 function adviceFor(rule: Rule, other: Rule): string {
   const share = (...keys: (keyof Rule)[]) =>
     keys.every((key) => JSON.stringify(rule[key]) === JSON.stringify(other[key]));

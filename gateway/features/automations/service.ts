@@ -273,7 +273,7 @@ export class AutomationService {
     if (found.kind === 'gpio') return { device, ownName, output: found.output };
     const commands = { on: found.command(true), off: found.command(false) };
     const armed = timerMs === undefined ? undefined : found.timer?.(Math.round(timerMs / 1_000));
-    // A device chooses its own topic.
+    // Checks the command topics against the user's ACL, since a device chooses its own topic and could name any.
     if (by !== undefined) for (const { topic } of [commands.on, ...(armed?.on ?? [])]) this.#checkTopic(topic, by);
     return {
       device,
@@ -330,7 +330,7 @@ export class AutomationService {
     const { name, when = '', target } = rule;
     const threshold = thresholdOf(rule);
     const device = selectorText(rule);
-    // The advice for a simple condition is an alert's command.
+    // Sets `isSimple` to false, since the warnings for a simple condition suggest a command that is for alerts, not automations.
     const warnings = threshold
       ? deviceWarnings(
           { name, when, device, selector: parseSelector(device), condition: { ...threshold, isSimple: false } },

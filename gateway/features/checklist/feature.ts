@@ -16,7 +16,7 @@ export const checklist: Feature<Running & { isShown(): boolean }> = { name: 'che
 function start(site: Site) {
   const { config, cluster, collections, devices, settings } = site;
   if (!cluster.agreement || !config.admin) return undefined;
-  // Only `lattice serve` has machines; the demo and hand-written configurations are never new.
+  // Only `lattice serve` sets `config.machines`. The demo and hand-written configurations never count as new sites.
   let isEstablished = config.machines === undefined;
   const isNew = (): boolean => {
     isEstablished ||= Boolean(site.connected?.directory) || devices.names().length > NEW_DEVICES_MAX || hasDevice(site);

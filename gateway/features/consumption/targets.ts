@@ -24,7 +24,7 @@ import {
 } from '../../outputs/index.ts';
 import { batched } from './batched.ts';
 
-/** A measurement that has one value of each field in each slot of time. A missing value is as good as 0, except in the first field. */
+/** A measurement with one value per field and time slot. A missing value counts as 0, except in the first field. */
 export interface Table {
   measurement: string;
   fields: readonly [string, ...string[]];

@@ -27,7 +27,7 @@ export function stemOf(label: string): string {
 }
 
 /**
- * Derives a name that nothing has had, so that a new device inherits no history, login or location. Saving the label reserves the
+ * Derives an unused device name from a label, so that a new device inherits no history, login or location. Saving the label reserves the
  * name against a concurrent request. Throws ACCOUNT_EXISTS if a device has the label, and the errors of the stores.
  */
 export async function reserveName(site: Site, { label, dryRun }: { label: string; dryRun: boolean }, actor: object) {

@@ -112,7 +112,7 @@ export function deviceRoutes(
         const record = editor.directory.records.get(names.ownName(each.device));
         return each.site === site && each.meta?.manufacturer === SIMULATOR && record?.isRemoved !== false;
       });
-      // A running device would come back with its next reading, but without its mark.
+      // A running simulated device would reappear with its next reading, and would no longer be marked as simulated.
       if (found.some((each) => each.availability === 'online' && clock.wallMs() - (each.lastSeenMs ?? 0) < RUNNING_MS))
         throw new LatticeError('REFUSED_FOR_SAFETY', 'Simulated devices are online; stop the simulator first.');
       if (!body.dryRun)

@@ -1,4 +1,7 @@
-/* Used = grid + solar - export. Each meter is subtracted once, from its parent or from what was used, and that leaves the rests. */
+/*
+ * The energy balance: used = grid + solar - export. Each meter is subtracted once, from its parent meter or from the total used. The
+ * remainders are the consumption that no submeter measures.
+ */
 
 import {
   type ExportSite,
@@ -15,7 +18,7 @@ import { type Figure, minus, sum, total } from './figures.ts';
 import { type Reading, readMeter } from './read.ts';
 import type { Window } from './windows.ts';
 
-/** Concurrent reads share their requests to the store, but each may hold a year of quarter hours. */
+/** Limits on concurrent meter reads. They share store requests, but reading a year by quarter hours takes much memory. */
 const READS_MAX = { quarters: 4, other: 16 };
 
 export interface EnergySite extends ExportSite {
@@ -23,7 +26,7 @@ export interface EnergySite extends ExportSite {
   storedDays?: ExportSite['stored'];
 }
 
-/** `meters` is a result of `treeOf`. */
+/** Computes the balance of electricity, water and gas for a time window. `meters` must come from `treeOf`. */
 export async function balanceOf(site: EnergySite, meters: Meter[], window: Window): Promise<Balance> {
   const prices = pricesIn(site.prices ?? [], window, site.timeZone);
   const ownUnit = ({ device, metric }: Meter): string => meaningOf(metric, site.describe(device, metric)).unit;
@@ -59,7 +62,10 @@ export async function balanceOf(site: EnergySite, meters: Meter[], window: Windo
   return { startsMs: window.startsMs, untilMs: window.untilMs, sections };
 }
 
-/** If every connection has a net meter, the export meters count the same energy again. Those that are credited are then preferred. */
+/**
+ * The meters whose export is added up. If every grid meter is a net meter, separate export meters would count the same energy twice, so
+ * only one set is used: the net meters if one of them earns a credit, and otherwise the export meters.
+ */
 function exportersOf(all: Reading[]): Reading[] {
   const [grid, separate] = [all.filter(({ role }) => role === 'grid'), all.filter(({ role }) => role === 'export')];
   const net = grid.filter(({ exported }) => exported);
@@ -69,7 +75,7 @@ function exportersOf(all: Reading[]): Reading[] {
 
 const lineOf = (kind: Line['kind'], { amount, notes, bars }: Figure): Line => ({ kind, amount, notes, bars });
 
-/** A user with a scope may not see every term of a difference, and so gets none. */
+/** Builds a section's lines. A user with a scope gets no lines computed by subtraction, since some of the meters may be hidden. */
 function linesOf(all: Reading[], isScoped: boolean): Line[] {
   const ofRole = (role: string): Figure[] => all.flatMap((each) => (each.role === role ? each.figure : []));
   const [grid, solar] = [ofRole('grid'), ofRole('solar')];
@@ -77,7 +83,7 @@ function linesOf(all: Reading[], isScoped: boolean): Line[] {
   const flows = { grid, solar, export: exports };
   const below = (above?: Meter): Reading[] =>
     all.filter(({ role, parent }) => !(role in flows) && (parent && meterId(parent)) === (above && meterId(above)));
-  /** Submeters stand in for a meter that has missed more than they have. */
+  /** A meter's consumption. If it has missing readings and its submeters add up to more, their sum is used instead. */
   const counted = (meter: Reading): Figure => {
     const [{ figure }, parts] = [meter, sum(below(meter).map(counted))];
     const isBehind = figure.notes.includes('partial') && Number(parts.amount) > Number(figure.amount);

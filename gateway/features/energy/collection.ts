@@ -3,7 +3,10 @@ import { METERS, meterSchema } from '../../../core/operations/energy.ts';
 import type { Declaration } from '../../collections/index.ts';
 import { KEYS } from '../../settings/record.ts';
 
-/** One value, so that concurrent changes cannot form a cycle. A removed device keeps its roles, as it keeps its history. */
+/**
+ * All meters' roles share one KV value, so that concurrent changes cannot create a cycle of parents. A removed device keeps its roles, as
+ * it keeps its history.
+ */
 export const METER_LIST: Declaration<Meter[]> = {
   name: 'meter role',
   prefix: KEYS.meters,

@@ -33,7 +33,7 @@ export const isTimed = (meter: MeterKey & { unit: string }, all: readonly Price[
 export const isCredited = ({ role, rows }: Reading): boolean =>
   rows.some(({ cost, credit }) => (role === 'export' ? cost !== undefined : credit));
 
-/** The standing charge is in the rows of one meter only. `prices` are those of the quantity. */
+/** Adds up the billed meters' costs. Only one meter's rows include the standing charge. `prices` are the prices of the quantity. */
 export function costsOf(billed: Reading[], prices: Price[], exporters: Reading[]): Costs {
   const unknown = (note: string): Costs => ({ costs: [], costNotes: [note] });
   const rows = billed.flatMap(({ rows }) => rows);

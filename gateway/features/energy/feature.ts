@@ -89,7 +89,7 @@ function serve(route: Route, site: Site, running: Quota): void {
   });
 }
 
-/** Without a quorum, this gateway's copy. */
+/** Reads the meters that the user may see, with their roles. Without a quorum, it falls back to this gateway's cached copy. */
 async function readMeters({ settings }: Site, sees: Sees = () => true): Promise<Meter[]> {
   const { meters } = await settings.read({ timeoutMs: READ_TIMEOUT_MS }).catch(() => {
     if (settings.state === 'unloaded') throw new LatticeError('UNREACHABLE', "The meters' roles are not loaded yet.");
@@ -115,7 +115,7 @@ async function checkCounter(site: Site, { device, metric, role }: Meter): Promis
   );
 }
 
-/** If the meter had another role, its submeters move up. */
+/** Adds a meter to the list, or updates it. If its role changes, its submeters are attached to its former parent. */
 function withMeter(all: Meter[], meter: Meter): Meter[] {
   const isOther = (each: Meter): boolean => meterId(each) !== meterId(meter);
   const kept = treeOf(all, (each) => isOther(each) || each.role === meter.role);

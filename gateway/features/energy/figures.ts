@@ -6,9 +6,9 @@ export const SLACK_MS = 20 * 60_000;
 export interface Figure {
   amount: number | null;
   bars: (number | null)[];
-  /** An export's notes. */
+  /** Flags on the amount's quality, as in an export, such as `partial` or `gap`. */
   notes: string[];
-  /** From this time to the window's end, nothing is missing. Infinite if the end is. */
+  /** The readings are complete from this time to the window's end. Infinity if they have a gap or stop before the end. */
   wholeFromMs: number;
   /** Nothing is counted before this time. */
   firstMs: number;
@@ -20,7 +20,7 @@ export function total(amounts: (number | null | undefined)[]): number | null {
   return known.length === 0 ? null : Number(known.reduce((one, other) => one + other).toFixed(6)) + 0;
 }
 
-/** The sum of what is known. */
+/** Adds figures, skipping unknown amounts. */
 export function sum(all: Figure[]): Figure {
   return {
     amount: total(all.map(({ amount }) => amount)),
@@ -31,7 +31,9 @@ export function sum(all: Figure[]): Figure {
   };
 }
 
-/** Unknown unless `whole` has readings for all the time that the parts cover. It has no bars. */
+/**
+ * Subtracts `parts` from `whole`. The amount is null unless `whole` has readings for all the time that they cover. The result has no bars.
+ */
 export function minus(whole: Figure, parts: Figure[]): Figure {
   const { amount, firstMs } = sum(parts);
   const isKnown = whole.amount !== null && whole.wholeFromMs <= firstMs + SLACK_MS;

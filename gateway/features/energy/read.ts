@@ -22,7 +22,7 @@ type Row = Record<'consumption' | 'import' | 'export' | 'cost' | 'standing' | 'c
 
 export interface Reading extends Meter {
   figure: Figure;
-  /** Only for a net meter of the grid. */
+  /** The exported energy. Set only for a grid meter that counts in both directions (a net meter). */
   exported?: Figure | undefined;
   rows: Row[];
 }
@@ -61,7 +61,7 @@ export async function readMeter(site: ExportSite, meter: Meter, window: Window, 
   const figureOf = (column: 'consumption' | 'import' | 'export'): Figure => {
     const bars = startsMs.map((ms) => {
       const row = byStart.get(ms);
-      // A standing charge also has rows for times without readings.
+      // A row alone does not prove that there were readings, since a standing charge also creates rows for times without any.
       return isUsable && row && ((reachesEnd && ms >= firstMs) || isWhole(row) || row.consumption)
         ? Number(row[column]) * factor
         : null;
@@ -83,7 +83,7 @@ async function rowsOf(site: ExportSite, { device, metric }: Meter, { fromMs, unt
   };
   const events = exportEvents(
     { ...request, cost, itemize: cost, approximate: every === '1mo' },
-    // The meter is known, which saves searching its history for the field.
+    // Overrides `fields` with the known metric, so that the export does not search the device's history for it.
     {
       ...site,
       source: { ...site.source, fields: async () => new Map([[metric, true]]) },

@@ -11,7 +11,10 @@ export interface Window extends TimeRange {
   startsMs: number[];
 }
 
-/** The period around `atMs`, and the one before. While the first lasts, the second stops at the same date and time on the clock. */
+/**
+ * Returns the period that contains `atMs`, and the previous one. If the first is still in progress, the previous one is cut off at the
+ * matching date and time of day, so that the two are comparable.
+ */
 export function windowsOf(period: keyof typeof BARS, atMs: number, timeZone: string, nowMs: number): [Window, Window] {
   const [periods, bars] = [periodsOf(period, timeZone), periodsOf(BARS[period], timeZone)];
   const windowOf = ({ fromMs, toMs }: TimeRange, endMs: number): Window => {

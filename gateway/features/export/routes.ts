@@ -18,7 +18,7 @@ import { router } from '../../api/router.ts';
 import { factsOf, openSource, type SiteView } from '../../history/index.ts';
 import { openStored } from '../consumption/index.ts';
 
-/** Each export holds one page of readings. Further requests are refused. */
+/** Limit on concurrent exports, since each holds a page of readings in memory. Further requests are refused. */
 const EXPORTS_MAX = 32;
 
 /** Finds the site that a request names. Throws SITE_NOT_FOUND if it is unknown or outside the scope. */
@@ -35,7 +35,7 @@ export function exportRoutes(app: FastifyInstance, lookUp: SiteLookup): void {
   });
 }
 
-/** Failures are events too, since most of them come after the response has begun. */
+/** Yields an export's events as JSON lines. An error is sent as an event too, since most occur after the response has begun. */
 async function* linesOf(request: ExportRequest, open: () => Promise<SiteView>): AsyncGenerator<string> {
   bulkWork.running++;
   try {

@@ -12,12 +12,12 @@ const NO_RECORDS: Records = {
   history: () => ({ entries: [], lost: [], units: [], acks: [], events: [], gaps: [], caveat: CAVEAT }),
 };
 
-/** The own site, a site of this hub, or a bridged one. Throws SITE_NOT_FOUND, alike for an unknown site and a hidden one. */
+/** Finds a site by name: this site, a site connected to this hub, or a bridged site. Throws SITE_NOT_FOUND if it is unknown or hidden. */
 export async function siteViewOf(site: Site, name = site.config.site, scope?: Scope, sees?: Sees): Promise<SiteView> {
   if (name === site.config.site) return { ...localView(site, name), sees };
   const view = seesSite(scope, name, site.config.site) && site.connected?.view(name);
   if (view) return view;
-  // No scope covers a bridged site: its `sites` are those of a hub, and its devices are the own site's.
+  // Only users without a scope may see a bridged site, since a scope can name only a hub's connected sites and this site's devices.
   if (scope === undefined && !site.connected?.has(name) && site.devices.otherSites().includes(name)) {
     // This site's labels, prices and rules belong to its own devices, even if a name is the same.
     return { ...localView(site, name), labelOf: () => undefined, prices: async () => [], records: NO_RECORDS };

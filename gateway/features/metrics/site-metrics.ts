@@ -164,7 +164,7 @@ function checkChange({ metric, value, settings }: MetricView, change: MetricChan
     refuse(`The minimum, ${min}, is above the maximum, ${max}, so no value would be valid.`);
 }
 
-/** A field keeps its unit for life, or its earlier values and its alert rules would be wrong. */
+/** Refuses to change a metric's stored unit, since its earlier values and its alert rules would then be wrong. */
 export function checkUnit(metric: string, unit: string, stated: string | undefined): void {
   const known = metricOf(metric)?.symbol ?? stated;
   const convert = converterOf(metric, unit);

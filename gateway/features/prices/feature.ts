@@ -7,7 +7,7 @@ import type { Feature, Site } from '../../wiring/index.ts';
 import { checkedPrice } from './check.ts';
 import { changePrices, PRICE_LIST, readRecord } from './prices.ts';
 
-/** The prices from which an export computes costs. A removed device keeps them, as it keeps its history. */
+/** Manages the prices from which an export computes costs. A removed device keeps its prices, as it keeps its history. */
 export const prices: Feature = {
   name: 'prices',
   start: (site) => ({ routes: (app) => serve(router(app, adminAccess(site.config)), site) }),

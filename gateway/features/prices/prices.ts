@@ -7,7 +7,7 @@ import type { LiveSettings } from '../../settings/live-settings.ts';
 import { KEYS, type SettingsRecord } from '../../settings/record.ts';
 import { mended, unwrapped, wrapped } from '../../settings/stored-prices.ts';
 
-/** They share one KV value, so that a damaged record cannot put an older price in force. */
+/** Limit on prices, which all share one KV value. With a record for each price, a damaged one would put an older price in force. */
 const PRICES_MAX = 250;
 const READ_TIMEOUT_MS = 1_000;
 
@@ -31,7 +31,7 @@ export const PRICE_LIST: Declaration<Price[]> = {
   moveAct: PRICES.set.audit,
 };
 
-/** Without a quorum, this gateway's copy. Undefined if it is not loaded yet. */
+/** Reads the site's settings. Without a quorum, returns this gateway's cached copy, or undefined if that is not loaded yet. */
 export function readRecord(settings: LiveSettings): Promise<SettingsRecord | undefined> {
   const copy = () => (settings.state === 'unloaded' ? undefined : settings.record);
   return settings.read({ timeoutMs: READ_TIMEOUT_MS }).catch(copy);

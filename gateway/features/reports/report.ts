@@ -164,7 +164,7 @@ async function metricsOf(view: SiteView, source: Source, { device, metric: typed
   return { measured: fields.map(described), counters: counters.map(described) };
 }
 
-/** A given limit replaces those of the rules on its side. */
+/** The limits to check. The request's `max` replaces the rules' upper limits, and its `min` replaces their lower limits. */
 function limitsOf({ min, max }: ReportRequest, store: (typed: number) => number, ofRules: Limit[] = []): Limit[] {
   if (min !== undefined && max !== undefined && min >= max) refuse('The lower limit must be below the upper limit.');
   return Object.entries({ '>': max, '<': min }).flatMap(([operator, given]) =>

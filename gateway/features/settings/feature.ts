@@ -82,7 +82,7 @@ function serve(route: Route, site: Site): void {
   });
   route(SETTINGS.units, ({ user }, request) => {
     if (settings.state === 'unloaded') throw new LatticeError('SETTINGS_NOT_LOADED', 'The units are not loaded yet.');
-    // Every page load makes this request, so the checklist needs none of its own to stay hidden.
+    // Also says whether to show the checklist. Every page load makes this request, so a hidden checklist costs no extra request.
     const isShown = request.identity?.role === 'operator' && site.features.get(checklist)?.isShown();
     const hasChecklist = (isShown && adminAccess(config).admits(request)) || undefined;
     return { own: settings.record.unitsOf(user), site: settings.current.units, hasChecklist };

@@ -1,4 +1,4 @@
-/** A person can enter any value for these, until the provider verifies it (OpenID Connect Core 1.0, section 5.1). */
+/** Claims in which a person can enter any value, so they count only once the provider verifies them (OpenID Connect Core 1.0, 5.1). */
 const NEED_PROOF = ['email', 'phone_number'];
 
 type Claims = Record<string, unknown>;
@@ -12,7 +12,7 @@ export function needsUserInfo(idToken: Claims, claim: string): boolean {
 /** A person's groups: the values of the claim in the first source that has it, without those that are unverified. */
 export function groupsOf(sources: Claims[], claim: string): { groups: string[]; unverified: string[] } {
   const valuesOf = (source: Claims | undefined, name: string): string[] => [source?.[name] ?? []].flat().map(String);
-  // A flag covers only the value beside it. Some providers send it as text.
+  // A `NAME_verified` flag applies only to the value in the same source. Some providers send the flag as a string.
   const flagged = (name: string, flag: string): string[] =>
     sources.flatMap((source) => (String(source[`${name}_verified`]) === flag ? valuesOf(source, name) : []));
   // Another claim, such as the username, may repeat an unverified address.

@@ -75,7 +75,7 @@ function serve(app: FastifyInstance, site: Site): void {
       const others = configured(old).groups.filter(({ group }) => group !== body.group);
       if (body.role === 'operator' && body.scope) refuse('An operator sees everything; use the role staff or reader.');
       if (others.length >= GROUPS_MAX) refuse(`At most ${GROUPS_MAX} groups can have access.`);
-      // Groups that an older release allowed are not listed, so that an upgrade admits nobody new.
+      // Adds only this group to `pathGroups`. Groups that an older release allowed keep matching exactly, so an upgrade admits nobody new.
       const pathGroups = [...new Set(old?.pathGroups).add(body.group)].filter((group) => !group.includes('/'));
       return { ...configured(old), groups: [...others, body], pathGroups };
     }),

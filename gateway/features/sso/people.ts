@@ -6,8 +6,8 @@ import { LatticeError } from '../../../core/errors/index.ts';
 import { SSO_ROLES, type SsoSettings } from '../../../core/operations/sso.ts';
 
 /*
- * A provider's person gets an ordinary account without a usable password. It is found by issuer and subject, never by name or
- * email address, and its name ends in `@sso`, which no device and no `lattice user add` can use.
+ * A person who logs in through the provider gets an ordinary account without a usable password. The account is found by issuer and subject,
+ * never by name or email address. Its name ends in `@sso`, which no device and no `lattice user add` can use.
  */
 
 const PEOPLE_MAX = 1_000;
@@ -46,7 +46,10 @@ function accessOf(settings: SsoSettings | undefined, { issuer, groups }: Link) {
   return role && scopeSchema.optional().safeParse(scope).success ? { role, scope } : undefined;
 }
 
-/** The allowed groups that a person is in. In a claim such as `email`, a leading slash would be another person. */
+/**
+ * The allowed groups that a person is in. `/NAME` also matches `NAME`, but only in a claim that holds groups: in a claim such as `email`, a
+ * value with a leading slash could belong to another person.
+ */
 function allowedAmong({ provider, groups, pathGroups = [] }: SsoSettings, received: string[]): string[] {
   const paths = /group/i.test(provider.groupsClaim) ? pathGroups : [];
   return groups
@@ -94,7 +97,7 @@ export async function admit(editor: Editor, settings: SsoSettings, person: Perso
   const account = directory.users.get(username);
   if (account && sameAccess(account, access) && isDeepStrictEqual(known?.sso, sso))
     return { username, ...access, updatedMs: directory.updatedMs(username) };
-  // Sessions are tied to the hash, so it stays the same.
+  // Keeps the existing password hash, since changing it would end the user's sessions.
   const passwordHash = account?.passwordHash ?? unmatchableHash();
   const { updatedMs } = await editor.write(username, { ...access, passwordHash, isRemoved: false, sso });
   return { username, ...access, updatedMs };

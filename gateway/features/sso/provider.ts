@@ -60,7 +60,8 @@ export async function discover({ issuer, clientId, clientSecret, groupsClaim }: 
     async finish(callback: URL, verifier: string): Promise<Person> {
       const checks = { expectedState: derived('state', verifier), expectedNonce: derived('nonce', verifier) };
       const redeem = () => oidc.authorizationCodeGrant(client, callback, { ...checks, pkceCodeVerifier: verifier });
-      // The metadata does not say which method this client is registered for. A refused client has not used up the code.
+      // The provider's metadata does not say how this client must authenticate, so a refusal is retried with HTTP Basic. The refused
+      // attempt has not used up the authorization code.
       const tokens = await redeem().catch((first: Error) => {
         if (!clientSecret || !mayBeWrongMethod(first)) return fail(first);
         method = oidc.ClientSecretBasic(clientSecret);

@@ -6,10 +6,13 @@ import type { Person } from './people.ts';
 const PEOPLE_MAX = 20;
 const GROUPS_MAX = 200;
 
-/** The text comes from outside, and goes to a terminal. */
+/** Truncates text from the provider and removes control characters, since it is printed in a terminal. */
 const clean = (text: string, lengthMax = 200): string => text.slice(0, lengthMax).replace(/\p{C}+/gu, ' ');
 
-/** The last login of the most recent people, and the provider's last error. Any visitor can cause errors, so they displace nobody. */
+/**
+ * Remembers each recent person's last login, and the provider's last error. The error is kept separately, so that errors, which any visitor
+ * can cause, cannot push logins out of the list.
+ */
 export class RecentLogins {
   readonly #clock: Clock;
   #people: { subject: string; login: SsoLogin }[] = [];

@@ -101,7 +101,7 @@ function serve(
   route(USERS.accept, async ({ body: { username, code, password } }, request) => {
     assertConsole(request);
     assertAdmin(request);
-    // Checked twice: a wrong code must cost no password hash and no audit entry.
+    // Checks the code here as well as in the edit, so that a wrong code causes no password hashing and no audit entry.
     const { user } = await invited(authenticator).find(username, code);
     return setPassword(request, user, password, async (editor) => {
       assertNew(editor, user);
@@ -126,7 +126,7 @@ function serve(
     const user = { username, role: 'operator' } as const;
     const check: Check = (editor) => assertNew(editor, user);
     if (caller !== auth.LOGIN_LINK_USER) return setPassword(request, user, password, check);
-    // The right comes from the password of `operator`, and not from the link.
+    // The login link alone may not add an operator, so the caller must confirm with the password of `operator`.
     const add = async () => editDevices(accountSite(), admin.clock, await passwordEdit(request, password, check));
     return confirmedRequest(admin, request, current, add, user);
   });
@@ -149,7 +149,7 @@ function serve(
       await codes(editor).claim(username, code);
       return userOf(editor, username);
     });
-    // The new password has voided it already.
+    // Ignores a failure to remove the code, since the new password has already made it invalid.
     await codes(authenticator)
       .remove(username, code)
       .catch(() => {});

@@ -12,7 +12,7 @@ const CLAIM_MS = 60_000;
 
 const schema = z.object({
   hash: z.string(),
-  /** A hash of the salted password hash. Any new password voids the code, also that of a later user of this name. */
+  /** A hash of the user's salted password hash. The code thus expires with any new password, even that of a later user of the same name. */
   credential: z.string(),
   createdMs: z.number(),
   claimedMs: z.number().optional(),
@@ -24,7 +24,7 @@ export const RECOVERY_CODES: Declaration<RecoveryCode> = {
   prefix: 'lattice/users/v1/recovery-codes/',
   schema,
   grantsAccess: true,
-  // It may have been used or replaced since.
+  // Drops recovery codes in a restore, since a code may have been used or replaced since the backup.
   restored: () => undefined,
 };
 
@@ -36,16 +36,16 @@ const invalid = () => new LatticeError('ACCOUNT_NOT_FOUND', 'This recovery code 
 export function recoveryCodes(records: Collection<RecoveryCode>, clock: Clock, directory: AccountDirectory) {
   const credentialOf = (username: string): string | undefined => {
     const { role, passwordHash } = directory.users.get(username) ?? {};
-    // An imported hash could be imported again after the user's removal.
+    // Requires a password set in Lattice. An imported hash could be imported again after the user's removal, which would revive the code.
     const isOwn = passwordHash?.startsWith('scrypt$') && directory.records.get(username)?.['sso'] === undefined;
     return role === 'operator' && isOwn ? hash('sha256', String(passwordHash)) : undefined;
   };
   const valid = async () =>
     new Map([...(await records.read()).records].filter(([name, { credential }]) => credential === credentialOf(name)));
   return {
-    /** Undefined for a user who cannot have a code. */
+    /** The `credential` to store with a user's code; undefined for a user who cannot have a code. */
     credentialOf,
-    /** By username. */
+    /** Reads the codes that are still valid, by username. */
     valid,
     async create(username: string, credential: string): Promise<string> {
       const code = Array.from(randomBytes(CODE_LENGTH), (byte) => ALPHABET[byte % ALPHABET.length]).join('');
@@ -59,7 +59,7 @@ export function recoveryCodes(records: Collection<RecoveryCode>, clock: Clock, d
     async userOf(code: string): Promise<string> {
       return [...(await valid())].find(([, each]) => each.hash === hashOf(code))?.[0] ?? Promise.reject(invalid());
     },
-    /** Admits one use at a time. Only the new password uses the code up, so a power cut before that locks nobody out. */
+    /** Locks a code against concurrent use. The code stays valid until the new password is saved, so a power cut locks nobody out. */
     claim: (username: string, code: string) =>
       records.change(username, undefined, (latest) => {
         if (latest?.hash !== hashOf(code) || latest.credential !== credentialOf(username)) throw invalid();

@@ -8,7 +8,7 @@ import { nsOf, rangeOf, tiersOf } from './tiers.ts';
 
 const PARTS = ['last', 'min', 'max', 'sum', 'count'] as const;
 
-/** Reads a site's metrics that are prices. One that the user may not see has no values. */
+/** Reads the metrics that hold a site's market prices. A metric that the user may not see yields no values. */
 export function spotReader(context: ViewContext, site: string): SpotReader {
   return async function* ({ device, metric }, span, slotMs) {
     if (context.sees?.(site, device, metric) === false) return;

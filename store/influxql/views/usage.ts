@@ -15,7 +15,7 @@ import { Stored } from './stored.ts';
 import { type Figure, Summaries } from './summaries.ts';
 import { fits, msOf, nsOf } from './tiers.ts';
 
-/** A counter while it is priced in one currency. The first of its `currencies` also has the time without a price. */
+/** A counter's consumption in one currency. Consumption without a price is assigned to the first of the counter's `currencies`. */
 export interface Meter extends Facts {
   stored: Stored;
   currency: string;
@@ -62,7 +62,7 @@ export async function metersOf(context: ViewContext): Promise<Meter[]> {
 /** `lattice_usage`: the stored consumption of each quarter hour, at the prices in the sensor list. */
 export class Usage implements Computed<Series> {
   readonly #context: ViewContext;
-  /** By site. */
+  /** The market prices, by site. */
   readonly #spots = new Map<string, SpotPrices>();
 
   constructor(context: ViewContext) {
@@ -121,7 +121,7 @@ export class Usage implements Computed<Series> {
     return sums;
   }
 
-  /** When the series bears the standing charge: from its first row until now, or until the counter's next unit. */
+  /** The span in which the series bears the standing charge: from its first row until now, or until the counter changed its unit. */
   async #chargedSpan({ stored, timeZone }: Meter): Promise<[firstMs: number, endMs: number]> {
     const [
       {
@@ -172,7 +172,7 @@ export class Usage implements Computed<Series> {
       if (rows.length > timesMs.length) rows.sort(([a], [b]) => Number(descending ? b - a : a - b));
       yield rows.filter((row) => {
         const [timeNs, net, exported, , unknown] = row;
-        // The two fields are rounded separately, which must not pass for an import.
+        // `net` and `exported` are rounded separately, so a tiny remainder of their sum must not count as an import.
         const isReturned = exported && Number(net) + Number(exported) < ROUNDING;
         const [fromMs, amount] = [msOf(timeNs), isReturned ? 0 : Number(net) + Number(exported)];
         const [toMs, isDue, { onShare, close }] = [fromMs + QUARTER_MS, duesMs.has(fromMs), exported ? bill : plain];

@@ -39,7 +39,7 @@ async function linkSites(site: ShowSite, timeline: Timeline, protocol: '2pc' | '
     ...layout.gateways[first + at]!,
     ...endpoints.gateways[first + at]!,
   }));
-  /** Shows the transaction's records at these sites, and tells whether each has one of this kind. */
+  /** Adds these sites' transaction records to the timeline, and returns whether each site has a record of this kind. */
   const allHave = async (kind: string, indexes: number[]): Promise<boolean> => {
     const query = { prefix: TRANSACTIONS_PREFIX };
     const found = await Promise.all(
@@ -52,7 +52,7 @@ async function linkSites(site: ShowSite, timeline: Timeline, protocol: '2pc' | '
     return found.every(({ keyValues }) => keyValues.some((record) => kindOf(record) === kind));
   };
   let phase: 'idle' | 'voting' | 'killed' = 'idle';
-  // A site stores its vote before sending it, so holding each packet for this check keeps the last vote from arriving.
+  // Runs before each packet is relayed. A site stores its vote before sending it, so the coordinator dies before that vote arrives.
   const killOnLastVote = async (): Promise<boolean> => {
     if (phase !== 'voting' || !(await allHave('prepared', [1, 2]))) return true;
     if (phase === 'voting') timeline.act(`kill the coordinator, ${protocol}/north, before the last vote reaches it`);

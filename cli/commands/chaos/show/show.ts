@@ -9,7 +9,7 @@ import { ShowSite, type SiteOptions } from './site.ts';
 import { buffering, repair } from './stores.ts';
 import { type ShowEvent, Timeline } from './timeline.ts';
 
-/** Each waits for the nodes to report the expected outcome, and then resolves with a summary of it. */
+/** Each drill waits for the nodes to report the expected outcome, and then resolves with a summary of it. */
 const DRILLS = { election, berkeley, partition, buffering, repair, commit };
 
 /** Exit code 1 if the nodes do not reach the expected outcome. The caller is expected to exit. */

@@ -26,7 +26,7 @@ export class ShowSite {
   readonly #options: SiteOptions;
   readonly #timeline: Timeline;
   readonly #destroyed = new AbortController();
-  /** The last write to the folder, which would recreate it if it followed the deletion. */
+  /** The latest write to the site's folder. Deleting the folder must wait for it, or the write would recreate the folder. */
   #writing: Promise<unknown> | undefined;
   #relays = 0;
 

@@ -5,7 +5,7 @@ import { eventually } from '../../../clients/eventually.ts';
 const STEP_TIMEOUT_MS = 60_000;
 
 export interface ShowEvent {
-  /** When the drill acted, or saw the node's report, counted from the start. */
+  /** When the drill acted or saw the node's report, in ms since the drill began. */
   atMs: number;
   /** Absent for the drill's own actions. */
   node?: string;
@@ -16,7 +16,7 @@ export type LogLine = { time: number; msg: string } & Record<string, unknown>;
 
 /** The drill's actions, and the nodes' reports from their logs and APIs, in the order in which they were seen. */
 export class Timeline {
-  /** Selects and words the log lines to show. */
+  /** Returns the timeline's text for a node's log line, or undefined to omit the line. */
   describeLog: (line: LogLine) => string | undefined = () => undefined;
   readonly #logs = new Map<string, { file: string; linesRead: number }>();
   readonly #states = new Map<string, string>();
@@ -36,7 +36,7 @@ export class Timeline {
     this.#emit({ text });
   }
 
-  /** Shows a node's state, unless it is the same as the last one on this subject. */
+  /** Adds a node's state to the timeline, unless the node last reported the same text for this `subject`. */
   observe(node: string, text: string, subject = ''): void {
     this.#readLogs();
     if (this.#states.get(`${node} ${subject}`) !== text) this.#emit({ node, text });

@@ -5,11 +5,11 @@ const CHARACTER_PX = 7;
 
 export interface Bar {
   title: string;
-  /** Above the bar, if all bars have room for theirs. */
+  /** The value printed above the bar. It is shown only if every bar has room for its value. */
   number: string;
   /** Shown when the bar is chosen. */
   detail: string;
-  /** Side by side; the parts of each are stacked. A part's look is a CSS class. */
+  /** The bar's columns, drawn side by side. Each column is a stack of parts, and a part's `look` is its CSS class. */
   columns: (readonly [look: string, amount: number | null | undefined])[][];
 }
 
@@ -23,7 +23,7 @@ export function BarPlot({ label, bars, empty }: { label: string; bars: Bar[]; em
   );
   const max = Math.max(...heights);
   const chosen = bars[wanted] ? wanted : heights.indexOf(max);
-  /** How many bars the longest of these texts covers. */
+  /** The width of the longest title or number, measured in bars. */
   const spanOf = (text: 'title' | 'number'): number =>
     Math.ceil((bars.length * CHARACTER_PX * Math.max(...bars.map((bar) => bar[text].length + 1))) / (width || 1));
   const [stride, hasNumbers] = [spanOf('title'), spanOf('number') === 1];

@@ -105,7 +105,7 @@ export function Bars({ device, metric, range, unit, label, isCompared }: PlotPro
     bar.notes && bar.amount !== null ? bar.notes.split(' ').map((notes) => ({ ...bar, notes })) : [],
   );
   const noted = [...Map.groupBy(eachNote, ({ notes }) => notes)];
-  // The warning about the kind names a command, so the chart has its own.
+  // Omits the warning about a metric's kind, which names a command-line flag. The chart shows its own wording instead.
   const results = data?.map(({ warnings = [] }) => ({ warnings: warnings.filter((text) => !text.includes('--kind')) }));
   const span = (all: typeof bars): string =>
     all.length > 3 ? `${all.length} bars` : all.map(({ title }) => title).join(', ');

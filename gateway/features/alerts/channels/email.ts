@@ -48,7 +48,7 @@ export async function sendEmail(email: Email, notification: Worded): Promise<voi
   if (refusal !== undefined) throw new PartialDelivery(refusal, true);
 }
 
-/** Mail filters depend on these words, and many can match only the subject. */
+/** The tag for an e-mail's subject. Keep these words stable: users' mail filters depend on them, and many can match only the subject. */
 function tagOf({ state, severity = 'critical', isUnwatched, isPast, escalatedTo, reminder }: Worded): string {
   if (isUnwatched) return 'not watched';
   if (isPast) return 'past';

@@ -1,7 +1,7 @@
 import { SITE_PROBLEM, type Worded } from './message.ts';
 
 const LEVELS = { critical: 'Alarm', warning: 'Warning', info: 'Note' };
-/** The verb of a label such as the console generates, which can be put in another tense. */
+/** Matches the "is" in a label that the console generated, such as "Cold room is too warm", so that a title can change its tense. */
 const IS = / is (?=(?:too \w+|open|closed|wet|not reporting)(?: \(\d+\))?$)/;
 
 /** One line for people, with labels that may need encoding in a header. A phone shows only its start, so the news comes first. */
@@ -11,12 +11,12 @@ export function titleOf(notification: Worded): string {
   const isGroup = notification.device === 'site';
   if (state === 'test') return `Test: ${rule}`;
   if (notification.silencedRule) return /^.*?”/.exec(summary)?.[0] ?? summary;
-  // Such a notice only borrows a rule's destinations, so the rule's name would mislead.
+  // A notice about the whole site only borrows a rule's destinations, so its title omits the rule's name.
   if (notification.when === SITE_PROBLEM || (isGroup && devices.length === 0 && count === 1)) {
     if (isPast) return outageTitle(summary);
     return `Lattice at ${site}${state === 'firing' ? ' needs attention' : ': a problem is over'}`;
   }
-  // The action of an automation.
+  // A notification without any devices comes from an automation's action.
   if (isGroup && count === 0) return `${rule} is ${state === 'firing' ? 'on' : 'off'}`;
   const subject = count > 1 ? `${count} ${isMissing ? 'devices' : 'alerts'}` : isGroup ? '' : device;
   const isNamed = !subject || [' is ', ': '].some((next) => rule.startsWith(subject + next));
@@ -37,7 +37,7 @@ export function titleOf(notification: Worded): string {
   return topic(rule.replace(IS, ' is no longer ').replace('no longer not reporting', 'reporting again'));
 }
 
-/** Only the summary says whether the length is known, and whether other nodes may have run meanwhile. */
+/** The title for an outage. It parses the summary, since no field says how long the outage was or whether the whole site was down. */
 function outageTitle(summary: string): string {
   const length = /was down( for (?:up to )?\d.*?), /.exec(summary)?.[1] ?? '';
   return summary.startsWith('The site ')

@@ -17,7 +17,7 @@ export function sendWebhook(
   const { words, ...json } = notification;
   const { id, isPast, isUnwatched, url: link } = json;
   const text = (words?.text ?? json.summary) + (link === undefined ? '' : `\n${link}`);
-  // Neither is good news, so they are not styled as a recovery.
+  // A past excursion or a device that is no longer watched is not good news, so neither is styled as a recovery.
   const state = isPast || isUnwatched ? 'firing' : notification.state;
   const severity = isUnwatched && json.severity !== 'info' ? 'warning' : json.severity;
   const message = { title: titleOf(notification), text, state, severity, link, json, emergencyId: emergencyIdOf(json) };
@@ -25,14 +25,17 @@ export function sendWebhook(
   return callUrl(url, { headers: { ...headers, 'idempotency-key': id }, body, timeoutMs, hints, statusIn }, signal);
 }
 
-/** The call that stops the service from repeating a notification, if it does. */
+/** Returns a function that stops the service from repeating a notification; undefined if the service does not repeat it. */
 export function cancellationOf(webhook: Webhook, sent: Worded, signal: AbortSignal): (() => Promise<void>) | undefined {
   const id = emergencyIdOf(sent);
   const call = id === undefined ? undefined : serviceOf(webhook).cancel?.(id, new URL(webhook.url));
   return call && (() => callUrl(call.url ?? webhook.url, call, signal));
 }
 
-/** A notice about the whole site names no device, and nobody could acknowledge it. */
+/**
+ * An id for a critical firing, which a service may repeat until it is acknowledged. A notice about the whole site gets no id, since it
+ * names no device and nobody could acknowledge it.
+ */
 function emergencyIdOf({ id, state, severity = 'critical', devices }: Worded): string | undefined {
   return state === 'firing' && severity === 'critical' && devices.length > 0 ? id.replace(/\W/g, '') : undefined;
 }

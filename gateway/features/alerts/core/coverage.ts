@@ -16,7 +16,7 @@ export function readsSelected({ condition }: Rule): boolean {
   return condition.kind !== 'threshold' || condition.inputs.some(({ device }) => device === undefined);
 }
 
-/** The devices that a rule reads and has the exact names of. */
+/** The devices that a rule reads and names exactly, rather than by a wildcard. */
 export function namesIn(rule: Rule): string[] {
   const { condition, selector } = rule;
   const selected = selector.devices.filter((name) => !name.includes('*') && !selector.exclude.includes(name));
@@ -42,7 +42,7 @@ export function fieldsRead(
   });
 }
 
-/** The most changeable of the values that a rule reads from a device. */
+/** Classifies the values that a rule reads from a device by how often they change, and returns the most changeable kind. */
 export function valueKindOf(entry: DeviceEntry, read: readonly string[]): ValueKind {
   const { metrics, availability } = entry;
   if (read.some((field) => isClimate(field, entry))) return 'climate';

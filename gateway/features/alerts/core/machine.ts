@@ -35,7 +35,7 @@ interface NoData {
   cause: NoDataCause;
   /** A bit for each of the rule's targets that another rule notifies. */
   skipped?: number | undefined;
-  /** For `moved`: a hash of the rule's selector, since editing that accepts the move. */
+  /** For the cause `moved`: a hash of the rule's selector. If a user edits the selector, the device's move counts as intended. */
   selection?: number;
 }
 
@@ -52,7 +52,7 @@ export interface Observation {
   /** Earlier readings were skipped, so it is unknown how long the condition held. */
   isLate?: boolean | undefined;
   noData?: NoData;
-  /** Replaces the rule's. */
+  /** Overrides the rule's severity. */
   severity?: AlertRule['severity'];
   /** For `site alert`: changes when the site's alert fires again, even if the hub missed its recovery. */
   episode?: string;
@@ -86,7 +86,7 @@ export interface Alert {
   reminders?: number | undefined;
   /** The `afterMs` of the last escalation. */
   escalatedMs?: number | undefined;
-  /** A hash of the contacts up to there, since their names would not fit the KV values. */
+  /** A hash of the contacts escalated to so far, to detect an edit of those steps. Their names would make the KV value too large. */
   escalatedHash?: number | undefined;
 }
 
@@ -190,7 +190,7 @@ function isMissing(key: string): boolean {
 }
 
 function forMsOf({ forMs, condition }: Rule, key: string): number {
-  // Its breach is only observed once it has lasted.
+  // A silent site is reported only after `forMs` has already passed, so its alert needs no further delay.
   if (condition.kind === 'site silent') return 0;
   return isMissing(key) ? Math.max(forMs, MISSING_MS_MIN) : forMs;
 }
@@ -243,10 +243,10 @@ function observe(rule: Rule, known: Alert | undefined, seen: Observation, input:
   }
   const { end, ...open } = known;
   if (level === 'breach') {
-    // Muting makes `remind` end the acknowledgement of the last episode, and notify.
+    // The site's alert has fired again. If it was acknowledged, marking it as muted makes `remind` clear that and notify again.
     if (episode && episode !== known.episode)
       return { ...open, lastMs: atMs, detail, severity: seen.severity, episode, ...(known.ack && { isMuted: true }) };
-    // Muting makes `remind` notify the destinations that another rule no longer does.
+    // If another rule has stopped notifying some of the destinations, marking the alert as muted makes `remind` notify them.
     const hasUntold = noData !== undefined && ((known.noData?.skipped ?? 0) & ~(noData.skipped ?? 0)) !== 0;
     const again = { ...open, lastMs: atMs, noData, ...(hasUntold && known.phase === 'firing' && { isMuted: true }) };
     if (end === undefined) return hasUntold ? again : undefined;
@@ -265,7 +265,7 @@ function observe(rule: Rule, known: Alert | undefined, seen: Observation, input:
     return { phase: 'over', sinceMs: known.sinceMs, lastMs: atMs, flap: known.flap };
   if (level === 'band') return undefined;
   const flap = isGone ? undefined : swung(known.flap, atMs, rule.flapWindowMs);
-  // The recovery from a steady breach is not held back.
+  // After a long, steady breach, the recovery is reported at once, without the delay that damps flapping.
   const damped =
     flap && flap.state === undefined && isSteady(known.flap, atMs - rule.forMs) ? { ...flap, holdMs: 0 } : flap;
   return { ...open, lastMs: atMs, end: { atMs, value, isGone, ...(isGone && { detail }) }, flap: damped };
@@ -294,14 +294,14 @@ function fire(rule: Rule, alerts: Map<string, Alert>, input: Step, ofMissing: bo
   const fresh: Member[] = [];
   for (const [device, alert] of due) {
     const isMuted = isSilenced(rule, device, nowMs);
-    // A device without data, or a site's alert, never joins a group unnamed, since it may be unrelated.
+    // A no-data alert or a connected site's alert never joins an earlier group: it may be unrelated, and would get no notification.
     const group =
       isMuted || alert.noData || rule.condition.kind === 'site alert'
         ? undefined
         : [...groups].find((firedAtMs) => alert.sinceMs <= firedAtMs + slackMs);
     const firedAtMs = Math.min(nowMs, alert.end === undefined ? nowMs : alert.sinceMs + forMsOf(rule, device));
     const firing: Alert = { ...alert, phase: 'firing', firedAtMs, isMuted, group };
-    // Swings that are not much longer than `forMs` are damped by that already.
+    // Marks the alert as flapping only if the damping time is well above `forMs`, since `forMs` already filters out shorter swings.
     if (alert.flap && alert.flap.holdMs > 2 * forMsOf(rule, device)) firing.flap = { ...alert.flap, state: 'reported' };
     alerts.set(device, firing);
     if (group === undefined) fresh.push([device, firing]);
@@ -372,7 +372,7 @@ function followUp(rule: Rule, alerts: Map<string, Alert>, { nowMs, isSettled, cl
     const { phase, end, ack, group, unmutedMs, firedAtMs = nowMs, escalatedMs = 0 } = alert;
     if (phase !== 'firing' || end !== undefined || ack !== undefined || isSilenced(rule, key, nowMs)) return [];
     const waitedMs = heldMs(rule, unmutedMs ?? group ?? firedAtMs, nowMs, clockStep);
-    // After an edit of the steps that have passed, they are taken again.
+    // If a user has edited the escalation steps that already ran, the escalation starts over.
     const doneMs = escalatedMs > 0 && alert.escalatedHash === hashUpTo(escalatedMs) ? escalatedMs : 0;
     const steps = escalations.filter(({ afterMs }) => doneMs < afterMs && afterMs <= waitedMs);
     const reminder = repeatMs === undefined ? 0 : Math.floor(waitedMs / repeatMs);

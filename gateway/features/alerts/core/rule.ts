@@ -16,11 +16,11 @@ export interface RuleRecord extends Omit<AlertRule, 'warnings' | 'isUnconfirmed'
   secret: string;
   /** The hash of `device` as a user last chose it, if a rename has changed it since. */
   selection?: number | undefined;
-  /** The silences by staff that the site's contact has not been told of: their length, and the end of the last. */
+  /** The silences by staff not yet reported to the site's contact: their total length, and when the last one ends. */
   staffSilences?: { totalMs: number; untilMs: number } | undefined;
 }
 
-/** Its `when` is as the user wrote it. */
+/** A parsed rule. Unlike in the stored record, `when` is the text that the user wrote. */
 export interface Rule extends RuleRecord {
   condition: Condition;
   selector: Selector;
@@ -102,7 +102,7 @@ function hasLimit(condition: Condition): boolean {
   return defaultHysteresis(condition).length > 0;
 }
 
-/** The argument for `verdictOf`. */
+/** The hysteresis to pass to `verdictOf`: undefined if each comparison should use its own default. */
 export function hysteresisOf({ hysteresis, hasDefaultHysteresis }: Settings): number | undefined {
   return hasDefaultHysteresis ? undefined : hysteresis;
 }
@@ -121,7 +121,7 @@ export function isAboutDevices({ kind }: Condition): boolean {
 }
 
 export function severityOf({ severity, condition }: Rule): NonNullable<Rule['severity']> {
-  // The lowest default of a site's rules.
+  // A `site alert` rule defaults to `warning`, the lowest severity that a connected site's own rules default to.
   if (condition.kind === 'site alert') return severity ?? 'warning';
   return severity ?? (condition.kind === 'threshold' && condition.inputs.every(isBatteryLow) ? 'warning' : 'critical');
 }

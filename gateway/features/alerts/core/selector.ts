@@ -25,7 +25,7 @@ export function parseSelector(text: string): Selector {
   return { devices, exclude: marked('!'), locations: marked('@').map(decodeURIComponent) };
 }
 
-/** The selector that treats `to` as this one treated `from`. In a merge, `to` never loses its coverage. */
+/** Updates a selector after the device `from` is renamed to `to`. In a merge, `to` stays selected if it was selected before. */
 export function movedSelector(selector: Selector, from: string, to: string, isMerge = false): Selector {
   const byName = { ...selector, locations: [] };
   const [wasCovered, isCovered] = [selects(byName, from), selects(byName, to)];
@@ -42,7 +42,7 @@ export function movedLocations<T extends Selector>(selector: T, { from, to, keep
   return { ...selector, locations: [...new Set(selector.locations.flatMap(moved))] };
 }
 
-/** Each combination of device, location and metric that a condition reads. A quantity is no metric's name. */
+/** Each combination of device, location and metric that a condition reads. A quantity goes into `anyOf` rather than `metric`. */
 export function selectedRefs({ devices, exclude, locations }: Selector, condition: Condition): Ref[] {
   const places = locations.length > 0 ? locations : [undefined];
   const selected = (metric?: string, anyOf?: string): Ref[] =>

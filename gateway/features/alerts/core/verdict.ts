@@ -8,7 +8,7 @@ import { fitsAll, takesHysteresis } from './hysteresis.ts';
 import { own, quantityOf } from './quantity.ts';
 import { type Check, type Input, isBatteryLow, isSameInput, type Test, type Threshold } from './threshold.ts';
 
-/** A field's latest value. That of a quantity is in the quantity's unit. */
+/** A field's latest value. If the rule reads a quantity, such as `any temperature`, the value is converted to the quantity's unit. */
 export interface Sample {
   metric: string;
   value: MetricValue;
@@ -34,12 +34,15 @@ export interface Verdict {
 
 type Judge = (check: Check, value: number | string, limit: number | string, isStale: boolean) => Level | undefined;
 
-/** The first of these levels that a part has is the level of the whole. The whole is in its band only if no unknown part could clear it. */
+/**
+ * How `or` and `and` combine their operands' levels: the result is the first level in the list that any operand has. `undefined` is an
+ * unknown level. For `and` it comes before `band`, since the unknown operand might clear the condition.
+ */
 const PRIORITY = { or: ['breach', 'band', undefined, 'clear'], and: ['clear', undefined, 'band', 'breach'] } as const;
 
 const exactly: Judge = ({ operator }, value, limit, isStale) =>
   isStale ? undefined : levelOf({ operator, limit }, 0, value);
-/** Only `until` clears a condition that has one. */
+/** For a condition with `until`: turns `clear` into `band`, so that only the `until` condition can end the alert. */
 const latching: Judge = (...args) => (exactly(...args) === 'clear' ? 'band' : exactly(...args));
 
 /**
@@ -61,7 +64,7 @@ export function verdictOf(
       return isStale && level !== 'clear' ? undefined : level;
     });
   }
-  // A cool probe must not end what a hot one started.
+  // Judges each probe of a device separately, so that a cool probe cannot end an alert that a hot probe started.
   const fields = isPerField ? latest(inputs[0] as Input) : [];
   if (fields.length > 1)
     return joined(
@@ -76,7 +79,7 @@ export function verdictOf(
   return joined('and', [walk(threshold, latest, ifAbsent, latching), lasting]);
 }
 
-/** The verdict for an alert. Doubt turns a switch off, but must neither end an alert nor keep it from firing. */
+/** Like `verdictOf`, but for alerts. An unknown input turns a switch off, but must neither end an alert nor keep it from firing. */
 export function alertVerdictOf(
   threshold: Threshold,
   hysteresis: number | undefined,

@@ -96,7 +96,7 @@ async function observeGaps({ forMs }: Rule, covered: Set<string>, options: Previ
   for (const device of covered) {
     const fields = [...(await source.fields(device)).keys()];
     let seenMs = toMs;
-    // The breach begins just after the reading, which may have ended another.
+    // Starts the silence half a millisecond after the last reading, since that reading may itself have ended an earlier silence.
     const checkAt = (atMs: number) => atMs - seenMs > forMs && observe(device, 'breach', seenMs + 0.5);
     for await (const page of fields.length > 0 ? source.rows({ device, fields, fromMs: toMs - WEEK_MS, toMs }) : []) {
       count += page.length;

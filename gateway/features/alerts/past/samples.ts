@@ -13,7 +13,7 @@ export interface SampleOptions {
 
 type Sample = { device: string; metric: string; atMs: number; value: MetricValue | null };
 
-/** For a replay: the devices that have one of their inputs, and their samples with the newest first. */
+/** Loads the history for a replay: the devices that report any of the rule's inputs, and their samples, newest first. */
 export async function storedSamples(
   inputsOf: (device: string) => Input[],
   fromMs: number,

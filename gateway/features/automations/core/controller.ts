@@ -36,7 +36,7 @@ export interface Control {
   isOn?: boolean | undefined;
   changedMs: number;
   reason: string;
-  /** Whether the enter actions ran last. */
+  /** True if the enter actions ran more recently than the exit actions. */
   isEntered: boolean;
   /** The devices for which the condition holds: pending until `forMs` has passed, then firing until it clears. */
   breaches: { device: string; sinceMs: number; isFiring: boolean }[];
@@ -66,7 +66,7 @@ export interface Situation extends Evaluation {
 interface Demand {
   isOn: boolean;
   reason: string;
-  /** The safe state, for lack of an input or of control. */
+  /** True if the demand is the rule's safe state, because an input is missing or the gateway is losing control of the switch. */
   isSafe?: boolean;
 }
 
@@ -113,11 +113,12 @@ export function step(before: Control, situation: Situation): { control: Control;
   control.serial = override?.serial ?? before.serial;
   if (manual?.isOn !== undefined && !manual.isOnce) {
     control.mode = 'override';
-    // Nothing could end a timed `on`. A manual `off` stays, since someone may be working on the machine.
+    // A suspension ends a manual `on`, since the gateway could not turn the switch off when the override expires. A manual `off` stays,
+    // since someone may be working on the machine.
     if (suspension && manual.isOn && rule?.safe !== 'on') command(false, `${suspension}: safe state`);
     else command(manual.isOn, `switched by ${manual.by}`);
   } else if (active !== undefined && demand !== undefined) {
-    // Nobody knows what an idle switch did meanwhile, so its run starts now.
+    // The switch's state while no rule controlled it is unknown, so its run time counts from now.
     if (before.mode === 'idle' && control.isOn) control.isOn = undefined;
     control.mode = 'rule';
     const { isOn, reason } = limited(control, active, demand, nowMs);
@@ -171,7 +172,7 @@ function demandOf(control: Control, rule: Rule, { levels, unknown, time, nowMs, 
   return { isOn: false, reason: `the condition ${control.breaches.length > 0 ? 'is pending' : 'does not hold'}` };
 }
 
-/** Advances the alerts' state machine. A device without fresh inputs counts as gone. */
+/** Updates the devices' breaches, reusing the state machine of alert rules. A device without fresh inputs counts as removed. */
 function breachesOf(
   { breaches }: Control,
   rule: Rule,

@@ -28,7 +28,7 @@ const HELP = {
 };
 
 interface Props {
-  /** Sets the user's own contact. Otherwise it changes `contact`, or adds one. */
+  /** If true, the dialog sets the user's own contact. Otherwise it edits `contact`, or without one, adds a new contact. */
   isMine?: boolean;
   contact?: AlertContact | undefined;
   onSaved?: (name: string) => void;

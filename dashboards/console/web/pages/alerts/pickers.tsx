@@ -9,7 +9,7 @@ import { rowsFor, wordingOf } from './wording.ts';
 type Option = readonly [value: string, label: string];
 
 interface ConditionProps extends FieldProps {
-  /** In the stored units. */
+  /** The condition's text, with its limits in the stored units rather than the viewer's. */
   value: string;
   onInput: (value: string) => void;
   placeholder: string;

@@ -107,7 +107,7 @@ export function RuleDialog({ rule, about, onSaved, onClose }: Props) {
   const reword = (change: Partial<Form>): void => {
     const { when = form.when } = change;
     const [before, after] = [form.when, when].map((text) => text.replace(/^any | *[<>=!].*/g, ''));
-    // The end of an alert on another reading would stay hidden under Advanced, and might never come.
+    // Clears the margin and `until` when the metric changes. They are hidden under Advanced, and could keep the alert from ever ending.
     if (before !== after) setMargin('');
     set({
       ...(before !== after && { until: '' }),
@@ -121,7 +121,7 @@ export function RuleDialog({ rule, about, onSaved, onClose }: Props) {
     ((isSentence(when) && labelFor(when, idsOf(devices, rows), rows)) || KINDS[kindOf(when)][0]).slice(0, 90);
   const takenLabels = others.map(({ name, label = name }) => label);
   const freeLabel = unusedLabel(generated(form), takenLabels);
-  // A generated name follows the sentence, or "too warm" would announce a frost.
+  // A generated name is regenerated when the condition changes. Otherwise a rule named "too warm" could announce a frost.
   const isOutdated =
     initial && initial.name.replace(/ \(\d+\)$/, '') === generated(initial) && generated(initial) !== generated(form);
   const ownLabel = edits.name ?? (isOutdated ? '' : form.name);
@@ -141,7 +141,7 @@ export function RuleDialog({ rule, about, onSaved, onClose }: Props) {
   try {
     draft = condition();
   } catch {
-    // Saving shows the error.
+    // An invalid form has no preview. Its error is shown when the user saves.
   }
   const save = async (): Promise<void> => {
     const title = ownLabel.trim() || freeLabel;
@@ -162,10 +162,10 @@ export function RuleDialog({ rule, about, onSaved, onClose }: Props) {
       const removeDestinations = labels.filter((label) => !kept.includes(label));
       const change = {
         ...settings,
-        // A device may have been renamed too.
+        // Unedited device lists are not sent either, since a device may have been renamed while the form was open.
         ...(edits.devices === undefined && { devices: undefined }),
         ...(edits.exclude === undefined && { exclude: undefined }),
-        // An older gateway refuses the key.
+        // Sends null only to clear an existing value, since an older gateway refuses these keys.
         until: settings.until ?? (rule.until && null),
         repeatMs: settings.repeatMs ?? (rule.repeatMs && null),
         forMs: settings.forMs ?? null,
@@ -351,7 +351,7 @@ function kindOf(when: string): Example {
   return (Object.keys(KINDS) as Example[]).find((example) => start.startsWith(example)) ?? THRESHOLD;
 }
 
-/** Accepts labels too, but a device's name wins over another's label. */
+/** Parses a typed list of device names or labels into names. If a text is one device's name and another's label, the name wins. */
 function idsOf(text: string, rows: readonly DeviceRow[]): string[] {
   return text
     .trim()

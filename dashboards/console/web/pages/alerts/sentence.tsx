@@ -52,7 +52,7 @@ export function Sentence({ when, devices, duration, rows, onChange }: Props) {
     const all = row ? [...metrics, ...quantities] : [...quantities, ...metrics];
     return all.map((each): Option => [each, wordingOf(unquoted(each), covered).label]);
   }, [covered]);
-  // What was typed stays visible while it stands for the same value.
+  // Keeps the limit as the user typed it, and shows that text for as long as it matches the stored value.
   const [typed, setTyped] = useState<{ text: string; key: string; error: string | undefined }>();
   const keyOf = (stored: string): string => `${stored} ${unit.show(1)}`;
   const own = typed?.key === keyOf(value) ? typed : undefined;
@@ -62,7 +62,7 @@ export function Sentence({ when, devices, duration, rows, onChange }: Props) {
     setTyped({ text, key: keyOf(stored), error });
     onChange({ when: `${subject} ${operator} ${stored}` });
   };
-  /** The limit is kept only for a reading in the same unit. */
+  /** Returns the condition for another metric. It keeps the limit only if the new metric has the same unit. */
   const movedTo = (next: string, among: readonly DeviceRow[]): string => {
     const to = wordingOf(unquoted(next), among);
     const isAlike = to.unit.symbol === unit.symbol && String(to.words) === String(words);

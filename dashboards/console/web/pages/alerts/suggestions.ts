@@ -9,7 +9,7 @@ export const SILENT = 'silent';
 
 export const subjectFor = (metric: string): string => (/[\s<>=!'`()@+*^]/.test(metric) ? `"${metric}"` : metric);
 
-/** The only device, or else the only real one, or else the only one that is no plug or meter. */
+/** The sensor to preselect: the only device, or else the only one that is not simulated, or else the only one that is not a plug or meter. */
 export function obviousSensor(rows: readonly DeviceRow[]): string | undefined {
   const devices = rows.filter(({ isHub, isAway }) => !isHub && !isAway);
   const real = devices.filter(({ isSimulated }) => !isSimulated);
@@ -19,7 +19,7 @@ export function obviousSensor(rows: readonly DeviceRow[]): string | undefined {
   return [devices, real, sensors].find(({ length }) => length === 1)?.[0]?.id;
 }
 
-/** A device's main reading. One that has not reported yet is taken for a thermometer. */
+/** The metric to preselect for a device. A device that has not reported yet is assumed to be a thermometer. */
 export function mainSubject(row: DeviceRow | undefined): string {
   const main = row ? orderMetrics(row).filter(({ group }) => group === 'main') : [];
   const readings = main.filter(({ metric }) => !OUTPUT.test(metric));
@@ -27,14 +27,17 @@ export function mainSubject(row: DeviceRow | undefined): string {
   return first ? subjectFor(first.metric) : 'any temperature';
 }
 
-/** A state's alarming value, or a comparison that still lacks its limit. */
+/** The initial condition for a metric: for a two-state sensor, its alarming state; otherwise a comparison with an empty limit. */
 export function firstCondition(subject: string, rows: readonly DeviceRow[]): string {
   const { words } = wordingOf(unquoted(subject), rows);
   if (words) return `${subject} == ${!/^(?:open|unlocked|unplugged|disconnected)$/i.test(words[0]!)}`;
   return `${subject} ${rows.some(({ values }) => typeof values[unquoted(subject)] === 'string') ? '==' : '>'} `;
 }
 
-/** A limit or a door may be passed briefly, but a leak or smoke must not wait. Empty: the gateway's default. */
+/**
+ * The suggested delay before an alert fires. A passed limit or an open door may be brief, but a leak or smoke must fire at once. An empty
+ * string selects the gateway's default.
+ */
 export function firstDuration(when: string, rows: readonly DeviceRow[]): string {
   if (when === SILENT) return '1 h';
   const operator = COMPARISON.exec(when)?.[2];

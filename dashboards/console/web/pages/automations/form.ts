@@ -111,7 +111,7 @@ export function settingsOf(form: Form, rows: Rows): Settings {
   return form.kind === 'schedule' && !form.sensor ? settings : { ...settings, ...conditionOf(form, rows) };
 }
 
-/** For a field whose label varies with the sentence, so that its error must find it by key. */
+/** Parses a field's text. An error names the field by `key`, since the field's label varies with the kind of automation. */
 function parsed(text: string | undefined, key: string, parse: (label: string, text: string) => number): number {
   try {
     return parse('This', text ?? '');
@@ -165,7 +165,7 @@ function durationsByInput(label: string, text: string): Record<string, number> {
   return Object.fromEntries(entries ?? []);
 }
 
-/** A setting whose fields still give what they gave `before` keeps its stored value, which the form may have rounded. */
+/** Builds the request for an edit. A setting that the user has not changed keeps its stored value, which the form may have rounded. */
 export function editOf(rule: Automation, before: Settings, after: Settings): AutomationRequest {
   const keys = [...Object.keys({ ...before, ...after }), 'exclude', 'locations'] as (keyof Settings)[];
   const isSame = (key: keyof Settings): boolean => JSON.stringify(before[key]) === JSON.stringify(after[key]);

@@ -51,7 +51,7 @@ export function RuleDialog({ rule, view, rows, onSaved, onClose }: Props) {
   try {
     draft = request();
   } catch {
-    // Saving shows the error.
+    // An invalid form has no preview. Its error is shown when the user saves.
   }
   const save = async (): Promise<void> =>
     gateway(AUTOMATIONS.add, { body: request() }).then(onSaved, (error) => {

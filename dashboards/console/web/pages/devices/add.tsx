@@ -71,7 +71,7 @@ export function AddDeviceDialog({ site, onClose }: { site: string; onClose: () =
   );
 }
 
-/** `onAdded`: a login is being shown. `onDone`: a polled device was added, which has none. */
+/** The steps of adding a device. Calls `onAdded` when it shows the new login, or `onDone` after adding a polled device, which has none. */
 function Steps({ site, onAdded, onDone }: { site: string; onAdded: () => void; onDone?: () => void }) {
   const [{ sort, way }, choose] = useState<{ sort: string; way?: Way | undefined }>({ sort: '' });
   const [name, setName] = useState('');

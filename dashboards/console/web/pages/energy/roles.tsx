@@ -27,7 +27,7 @@ const LABELS = {
   water: 'Water',
   gas: 'Gas',
 };
-/** The first match that suits the unit is suggested. */
+/** Patterns for guessing a meter's role from its name. The first role that matches and suits the meter's unit is suggested. */
 const HINTS = {
   gas: /\bgas/i,
   export: /export|return|feed.?in/i,

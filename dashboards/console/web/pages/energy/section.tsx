@@ -15,13 +15,13 @@ const LABELS = {
   export: 'Exported',
   rest: 'Unmetered rest',
 };
-/** The lines that have bars, and the class that colours them. */
+/** The kinds of line that are drawn in the bar chart, each with the CSS class that colours its bars. */
 const LOOKS: Record<string, string> = { metered: 'plain', grid: 'plain', solar: 'solar', export: 'exported' };
 
 interface Props {
   current: Balance;
   previous: Balance;
-  /** The section's index in both. */
+  /** The section's index in both `current` and `previous`. */
   at: number;
   /** The previous period's name. */
   before: string;

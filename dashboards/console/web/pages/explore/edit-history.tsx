@@ -161,7 +161,7 @@ function EditDialog<Op extends Edit>(
     submitLabel: string;
     op: Op;
     call: () => ConsoleCall<Op>;
-    /** All that `call` depends on. */
+    /** The values that `call` depends on, as in a hook's dependency list. */
     inputs: unknown[];
     sampleText?: (sample: string, metric?: string) => string;
     children: ComponentChildren;

@@ -19,7 +19,7 @@ import { AddDeviceDialog } from '../devices/add.tsx';
 
 const REFRESH_MS = 3_000;
 
-/** The first steps on a new site. Unless the session says that the site has them, it makes no request. */
+/** The setup checklist of a new site. It sends no request unless the session says that the site shows the checklist. */
 export function SetupChecklist({ site }: { site: string }) {
   const [isShown, setShown] = useState(checklist.isShown);
   const [open, setOpen] = useState<ChecklistStep>();
@@ -31,7 +31,7 @@ export function SetupChecklist({ site }: { site: string }) {
     checklist.isShown = false;
     setShown(false);
   };
-  // The last step's dialog may still show a code to print.
+  // Hides a finished checklist only once its dialog is closed, since the dialog may still show a code to print.
   useEffect(() => void (data?.isShown === false && !open && hide()), [data, open]);
   if (data === undefined) return null;
 

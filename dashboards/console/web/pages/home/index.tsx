@@ -111,7 +111,7 @@ export function HomePage() {
   );
 }
 
-/** Loads the days or the amounts of the devices shown in one request, and again when one of them gets another metric. */
+/** Loads the tiles' day summaries, or with `amounts` their consumption, in one request. Reloads when a device gets a new metric. */
 function useFigures(shown: DeviceRow[], amounts: boolean): Map<string, TileData> {
   const current = JSON.stringify(shown.map(({ id, spark, values }) => [id, spark?.metric, Object.keys(values).length]));
   const settled = useDebounced(current);
