@@ -109,7 +109,7 @@ export class Collection<T = unknown> {
   async #recordIn(entry: KeyValue | undefined, options?: ReadOptions): Promise<T | undefined> {
     if (entry === undefined) return undefined;
     const [{ spare }, { group, keys }] = [this.declaration, this.#deps];
-    const value = spare ? spare.mended(entry.value, (await group.get(spare.key, options))?.value) : entry.value;
+    const value = spare ? spare.repaired(entry.value, (await group.get(spare.key, options))?.value) : entry.value;
     return recordIn(this.declaration, value, keys);
   }
 }

@@ -49,7 +49,7 @@ export interface Declaration<T = unknown> {
   encode?(record: T, keys?: SiteKeyRing): string;
   decode?(value: string, keys?: SiteKeyRing): unknown;
   /** For a single record from which an older release strips fields: a key that gets a copy of each value, and how to restore them. */
-  spare?: { key: string; mended(value: string, spare?: string): string };
+  spare?: { key: string; repaired(value: string, spare?: string): string };
   /** Whether an older release wrote this value instead of deleting the record. */
   isTombstone?(value: string, keys?: SiteKeyRing): boolean;
   /** The parts of the record that name something. A rename assigns to their fields, unless `moved` is given. */

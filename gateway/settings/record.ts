@@ -10,7 +10,7 @@ import {
   savedSettingsSchema,
 } from '../../core/operations/settings.ts';
 import type { KeyValue } from '../cluster/coordination/index.ts';
-import { mended, storedPricesSchema } from './stored-prices.ts';
+import { repaired, storedPricesSchema } from './stored-prices.ts';
 
 export const PREFIX = 'lattice/site/';
 export const KEYS = {
@@ -67,7 +67,7 @@ export function recordOf(keyValues: readonly KeyValue[], config: SettingsConfig)
       ...others.flatMap((id) => parse(KEYS.overrides(id), overrideSchema.array()) ?? []),
     ],
     formerZones: parse(KEYS.formerZones, formerZonesSchema) ?? [],
-    prices: prices ? tryParseJson(mended(prices.value, find(KEYS.sparePrices)?.value), storedPricesSchema) : [],
+    prices: prices ? tryParseJson(repaired(prices.value, find(KEYS.sparePrices)?.value), storedPricesSchema) : [],
     meters: find(KEYS.meters) ? parse(KEYS.meters, meterSchema.array()) : [],
     hasChecklist: parse(KEYS.value('checklist'), z.boolean()),
     unitsOf: (username) => parse(KEYS.userUnits(username), savedSettingsSchema.shape.units),

@@ -21,7 +21,7 @@ export function wrapped(terms: Price): object {
 }
 
 /** Restores the prices that release 0.4.0 reduced to their placeholders when it edited the list, using the spare copy of the list. */
-export function mended(value: string, spare = value): string {
+export function repaired(value: string, spare = value): string {
   if (spare === value) return value;
   const [all, spares = []] = [value, spare].map((text) => tryParseJson(text, listSchema));
   const whole = all?.map((each) =>

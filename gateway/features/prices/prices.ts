@@ -5,7 +5,7 @@ import type { Act } from '../../cluster/audit-log/index.ts';
 import type { Collection, Declaration } from '../../collections/index.ts';
 import type { LiveSettings } from '../../settings/live-settings.ts';
 import { KEYS, type SettingsRecord } from '../../settings/record.ts';
-import { mended, unwrapped, wrapped } from '../../settings/stored-prices.ts';
+import { repaired, unwrapped, wrapped } from '../../settings/stored-prices.ts';
 
 /** Limit on prices, which all share one KV value. With a record for each price, a damaged one would put an older price in force. */
 const PRICES_MAX = 250;
@@ -18,7 +18,7 @@ export const PRICE_LIST: Declaration<Price[]> = {
   schema: priceSchema.array(),
   encode: (prices) => JSON.stringify(prices.map(wrapped)),
   decode: (value) => unwrapped(JSON.parse(value)),
-  spare: { key: KEYS.sparePrices, mended },
+  spare: { key: KEYS.sparePrices, repaired },
   refs: (prices) =>
     prices.flatMap((price) => [price, ...namesIn(price).map((name) => ({ ...name, part: `for ${priceId(price)}` }))]),
   moved(prices, { kind, from, to, site, isMerge }) {
