@@ -66,7 +66,7 @@ const audited: Audited = async (data, act, operation) =>
 
 const warned = new WeakMap<CommandIo, string>();
 
-/** A command that polls gets the same warning with each response. */
+/** Prints each warning only once, since a command that polls gets the same warning with each response. */
 function warnOnce(warning: string): void {
   const earlier = warned.get(io()) ?? '';
   if (earlier.includes(warning)) return;

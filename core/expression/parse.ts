@@ -228,7 +228,7 @@ export function referencesOf(formula: string): readonly Reference[] {
   try {
     return parseExpression(formula).references;
   } catch {
-    // A forgotten formula, or a later version's, may read any device, so only the pattern `*` covers it.
+    // A formula that cannot be parsed, such as a later version's, may read any device. Only the pattern `*` matches this placeholder.
     return [{ device: '?', metric: '?' }];
   }
 }

@@ -32,7 +32,7 @@ export interface ExportRequest extends Selection {
   onlyCounters?: boolean | undefined;
   approximate?: boolean | undefined;
   cost?: boolean | undefined;
-  /** With `cost`: adds the standing charge and the credit that it includes. */
+  /** With `cost`: adds columns for the standing charge and the credit that the cost includes. */
   itemize?: boolean | undefined;
   /** Thresholds in the metrics' unit. If `above` or `below` is given, the metrics are read as measurements, not as counters. */
   above?: number | undefined;
@@ -43,7 +43,7 @@ export interface MetricFacts {
   unit?: string | undefined;
   /** The kind that the user or the device has stated. Default: guessed from the metric's name. */
   kind?: NumberKind | undefined;
-  /** Whether `kind` is a guess too, which the readings may contradict. */
+  /** True if `kind` was itself guessed, so that the readings may contradict it. */
   isGuess?: boolean | undefined;
 }
 
@@ -329,7 +329,7 @@ async function* counterRows(
   const kind = series.kind as ConsumptionQuery['kind'];
   const bill = series.costColumns && (await meterBillOf(allEras, series, timeZone));
   const query = { ...series, kind, periods, timeZone, calibrations: calibrations?.(device, field) };
-  // A summary of an hour would straddle a rate that starts on the half hour.
+  // Reads by quarter hours if the price varies within a day, since an hourly summary would straddle a rate that starts at half past.
   if (bill?.isTimed) query.periods = { ...periods, stepMs: Math.min(periods.stepMs, QUARTER_MS) };
   const isStored = stored !== undefined && series.era === undefined && bill?.hasOddRates !== true;
   const steps = isStored

@@ -4,7 +4,7 @@ import { alertNameSchema } from '../protocol/alert-rules.ts';
 import { isTimeZone } from '../protocol/index.ts';
 import { UNIT_SYSTEMS } from '../units/index.ts';
 
-/** A proxy may or may not strip the public URL's path, so it must not begin like one of the console's own. */
+/** The console's own paths. A public URL's path must not begin with one, since a proxy may or may not strip that prefix. */
 const CONSOLE_PATH =
   /^\/(api|login|logout|health|wall|boards|devices|explore|topics|alerts|automations|cluster|settings|account|invite)(\/|$)/;
 

@@ -50,7 +50,7 @@ export function selectionText(
   return `${devices.map(nameOf).join(', ')}${places}${exclude.length > 0 ? ` except ${exclude.map(nameOf).join(', ')}` : ''}`;
 }
 
-/** Who is notified and when, except for MQTT. */
+/** Describes a rule's destinations, contacts, escalations and reminders, one phrase each. MQTT is not listed. */
 export function audienceOf(rule: AlertRule, span: (ms: number) => string): string[] {
   const { destinations, contacts = [], escalations = [], repeatMs } = rule;
   return [

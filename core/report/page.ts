@@ -77,7 +77,7 @@ export function reportSummary(report: Report): string[] {
   return [reportTitle(report), ...report.warnings, ...lines, ...meters];
 }
 
-/** A counter's running total matters only if it has a limit. */
+/** The sections to print. A counter already has a consumption table, so its running total is shown only if it has a limit. */
 const sectionsOf = ({ sections, meters = [] }: Report): Section[] =>
   sections.filter(({ metric, limits }) => limits.length > 0 || !meters.some((meter) => meter.metric === metric));
 

@@ -29,7 +29,7 @@ export function destinationsOf({
   return [...webhooks, { channel: 'email', to: email, smtp, from, ca: trustedIn(smtpCa) }];
 }
 
-/** Only the certificates, since a server's PEM file may also hold its private key. */
+/** Reads only the certificates from the --smtp-ca file, since a server's PEM file may also hold its private key. */
 export function trustedIn(smtpCa: string | undefined): string | undefined {
   const ca = smtpCa && certificatesIn(readPem(smtpCa)).join('');
   if (ca === '') throw new LatticeError('CERTIFICATE_INVALID', `${smtpCa} has no certificate.`);

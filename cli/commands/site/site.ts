@@ -59,7 +59,7 @@ export async function setSite(options: SetOptions): Promise<number> {
   }
   const view = await callSite(options, SETTINGS.set, { body: { ...change, confirm: expiring !== undefined } });
   const node = await callSite(options, SETTINGS.node, { timeoutMs: NODE_TIMEOUT_MS }).catch(() => undefined);
-  // The store still reports a retention that has just been removed.
+  // Omits the node's details after the retention is removed, since the store still reports the old retention.
   return printResult(
     options.json,
     { ...view, expiring },

@@ -61,7 +61,7 @@ const SIZES = [ENERGY, VOLUME].map((sizes) => new Map(Object.entries(sizes)));
 /** The units in which each quantity can be priced. The first unit is the default. */
 export const UNITS_OF = { electricity: ['kWh', 'MWh'], water: ['m³', 'L', 'gal', 'ft³'], gas: ['m³', 'kWh', 'ft³'] };
 
-/** One `unit`, expressed in `per`. NaN if they measure different things. */
+/** The factor that converts an amount in `unit` to `per`, such as 0.001 from Wh to kWh. NaN if they measure different things. */
 export function unitFactor(unit: string, per: string): number {
   if ((unit || NO_UNIT) === per) return 1;
   const symbol = unit.replace(/^lit(?:re|er)s?$/i, 'L');
@@ -79,7 +79,7 @@ const UNCLEAR_ENERGY =
 
 const wordsOf = (name: string): string => name.replace(/(?<=[a-z])(?=[A-Z]|meter)|\P{L}+/gu, ' ');
 
-/** What a counter's unit and names suggest; undefined if that is unclear. */
+/** Guesses electricity, water or gas from a counter's unit and names; undefined if they are ambiguous. */
 function quantityOf(device: string, metric: string, unit: string): Quantity | undefined {
   const [names, gas] = [wordsOf(`${device} ${metric}`), /\bgas\b/i];
   if (gas.test(wordsOf(metric))) return 'gas';
@@ -110,7 +110,10 @@ function withMeters(price: Price, all: Price[], meters: readonly Meter[]): Price
   return { ...price, meter, credit: { ...credit, meter: exporters[0] }, alsoCredited };
 }
 
-/** Applies the meters' roles, which overrule their names. The result is all that a store or a hub needs. */
+/**
+ * Copies the effect of the meters' roles into the prices, so that a store or a hub needs only the prices. A role overrides the guess from a
+ * meter's name.
+ */
 export function withRoles(prices: Price[], meters: readonly Meter[]): Price[] {
   const exceptions = new Map(
     QUANTITIES.map((quantity) => {
@@ -156,7 +159,7 @@ export function pricesOf(
 export const namesIn = ({ meter, spot, credit, alsoCredited = [] }: Price): MetricName[] =>
   [meter, spot, credit?.meter, credit?.spot, ...alsoCredited].filter((name) => name !== undefined);
 
-/** A copy with other names for its devices. */
+/** Returns a copy of a price with each device name replaced by `nameOf`. */
 export function withDevices(price: Price, nameOf: (device: string) => string): Price {
   const copy = structuredClone(price);
   for (const name of [copy, ...namesIn(copy)]) name.device &&= nameOf(name.device);
@@ -165,7 +168,7 @@ export function withDevices(price: Price, nameOf: (device: string) => string): P
   return copy;
 }
 
-/** A quantity, or DEVICE:METRIC. */
+/** Identifies what a price is for: a quantity, or DEVICE:METRIC. */
 export const targetId = ({ quantity, device, metric }: Omit<PriceKey, 'from'>): string =>
   quantity ?? `${device}:${metric}`;
 export const priceId = (key: PriceKey): string => `${targetId(key)} from ${key.from}`;

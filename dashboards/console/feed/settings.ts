@@ -7,7 +7,7 @@ const WAIT_MS = { first: 3_000, later: 500 };
 
 /** The site's settings, read on demand. While no gateway responds, the last ones stay in force. */
 export class SettingsFeed {
-  /** Undefined until a gateway that has loaded them responds. */
+  /** The site's settings; undefined until a gateway that has loaded them responds. */
   current: SiteSettings | undefined;
   readonly #gateways: Pick<GatewayClient, 'read'>;
   readonly #clock: Clock;
@@ -30,7 +30,7 @@ export class SettingsFeed {
     this.#dueMs = Number.POSITIVE_INFINITY;
     const view = await this.#gateways.read(SETTINGS.get, { query: { local: 'true' } }).catch(() => undefined);
     if (view?.state === 'current') this.current = view.settings;
-    // A restarted gateway's old copy must not bring back a proxy that is no longer trusted.
+    // Uses a gateway's saved copy only if nothing newer is known, since it could bring back a proxy that is no longer trusted.
     if (view?.state === 'saved') this.current ??= view.settings;
     this.#dueMs = this.#clock.monotonicMs() + REFRESH_MS;
   }

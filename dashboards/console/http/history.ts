@@ -82,7 +82,7 @@ export function historyRoutes({ site: own, sites, store, gateways, clock }: Hist
     });
     app.get('/api/history/alerts', SCOPE.device, async (request) => {
       const query = checked(metricQuery, request.query);
-      // A connected site's rules stay at that site.
+      // A connected site has no limits or firings to show here, since its rules stay at that site.
       if (query.site) return { thresholds: [], firings: [] } satisfies MetricAlerts;
       return readResponse(await gateways.open(ALERTS.ofMetric, { query }, request.user?.scope));
     });

@@ -7,7 +7,7 @@ export function rebaseHtml(html: string, base: string, publicUrl: string): strin
     .replace('<html', () => `<html data-base="${escapeHtml(base)}" data-public-url="${escapeHtml(publicUrl)}"`);
 }
 
-/** Has no stylesheet, which a browser could not load through a proxy that the site does not know. */
+/** An error page without a stylesheet, since a browser could not load one through a proxy that the site does not know. */
 export function errorPage(message: string): string {
   return `<!doctype html><html lang="en"><meta name="viewport" content="width=device-width, initial-scale=1" />
 <meta name="color-scheme" content="light dark" /><title>Lattice</title>

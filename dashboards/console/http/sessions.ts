@@ -16,7 +16,7 @@ const lifetimeMs = (isLong: boolean): number => (isLong ? 180 * 86_400_000 : SHO
 /** Cookie name prefix for TLS sessions. They need their own name, as browsers let no HTTP response replace a Secure cookie. */
 const SECURE_PREFIX = '__Host-';
 
-/** The defaults are for the cookies of 0.3.0. */
+/** A session cookie's contents. The defaults fill in the fields that the cookies of release 0.3.0 lack. */
 const cookieSchema = z.object({
   username: z.string(),
   expiresMs: z.number(),

@@ -23,7 +23,7 @@ export type PinView = Board['pins'][number] & {
   series?: SeriesData;
   /** Set for a connected site's tile, which shows these alerts instead of the board's. */
   alerts?: BoardView['alerts'];
-  /** Why its connected site cannot be shown. */
+  /** Why the tile's connected site cannot be shown. */
   fault?: string;
 };
 

@@ -52,7 +52,7 @@ interface Device {
   tsMs: number | undefined;
   intervalMs: number | undefined;
   readings: number;
-  /** The messages that the gateways' entry may not include yet. */
+  /** The data from recent MQTT messages, which the gateways' snapshot of the device may not include yet. */
   live: Partial<Pick<Decoded, 'values' | 'availability' | 'meta'>> & { hasReading?: true };
   values: Record<string, MetricValue | null>;
   /** Only the values in the last reading, whereas `values` also keeps metrics from earlier readings. */
@@ -183,7 +183,7 @@ export class DeviceTable {
     device.lastMessageMs = device.seen?.monotonicMs ?? now.monotonicMs;
   }
 
-  /** Takes a device as a connected site reports it. */
+  /** Updates a device from a connected site's report of it. */
   mirror(entry: SiteDevice, now: Instant): void {
     this.restore(entry, now);
     this.describe(entry.device, { label: entry.label, location: entry.location }, now);
@@ -256,7 +256,7 @@ export class DeviceTable {
     this.#silent = firedAtMs;
   }
 
-  /** Replaces the devices that are put away. */
+  /** Sets which devices are put away for the season. */
   away(ids: ReadonlySet<string>): void {
     for (const id of [...this.#away, ...ids]) {
       const device = this.#devices.get(id);

@@ -24,7 +24,7 @@ export interface Consumption {
   /** True if the request asked for costs, and some of the consumption has no price. */
   lacksPrice?: boolean;
   timeZone: string;
-  /** Oldest first. The notes are those of an export. The amount is null if the kind is unknown; a net meter adds its flows. */
+  /** Oldest first. `notes` has flags as in an export. `amount` is null if the metric's kind is unknown. Only a net meter has the last two. */
   periods: [startMs: number, amount: number | null, notes: string, imported?: number, exported?: number][];
   /** The cost of each period, if the request has `cost` and any period has a price. Never sent to a board's shared link. */
   costs?: Cost[];

@@ -39,7 +39,7 @@ interface RequestOptions {
 /** A password change or logout replaces the cookie. Until the page has loaded again, a 401 is for the old one. */
 export const renewal = { isPending: false };
 
-/** Posts a request that replaces the session. That has a new CSRF token, so the caller must then load the page again. */
+/** Posts a request that replaces the session. The new session has a new CSRF token, so the caller must then reload the page. */
 export function renewSession<Result>(path: string, body: object): Promise<Result> {
   renewal.isPending = true;
   return api<Result>(path, { body }).catch((error: unknown) => {

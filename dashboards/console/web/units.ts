@@ -25,7 +25,7 @@ export function display(metric: string, unit?: string): DisplayUnit {
 
 export const displayOf = ({ metric, unit, markedUnit }: MetricView): DisplayUnit => display(metric, markedUnit ?? unit);
 
-/** A metric's unit for `display`, `shown` and the charts. It may have a mark, so it is not for printing. */
+/** A metric's unit for `display`, `shown` and the charts. Do not print it: it may carry a marker, as for a temperature difference. */
 export function unitIn(row: Pick<DeviceRow, 'units' | 'markedUnits'> | undefined, metric: string): string | undefined {
   return [row?.markedUnits, row?.units].find((units) => units && Object.hasOwn(units, metric))?.[metric];
 }

@@ -48,7 +48,7 @@ export interface Dialect {
   language: Language;
   /** A sentence about the limitations of this store's figures, which is added to the panels' descriptions. */
   caveat: string;
-  /** Whether the store knows each sensor's unit. Otherwise only a known metric has one, since it is converted before it is stored. */
+  /** Whether the store knows each sensor's unit. If not, only built-in metrics have a unit, since they are stored in a fixed one. */
   hasUnits?: true;
   /** How far before the range `last` and `states` look. */
   heldDays: number;

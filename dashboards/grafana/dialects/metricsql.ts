@@ -68,7 +68,7 @@ function aggregated(
 
 const readings = (field: string, scope: Scope): Selection => ({ measurement: MEASUREMENTS.reading, field, scope });
 
-/** A field of the sensor list. `since` and `version` are the time of the list's update. */
+/** A query for one field of the sensor list. The fields `since` and `version` hold the time of the list's update. */
 const sensors = (field: string, ...more: string[]): string =>
   `last_over_time(${selector({ measurement: MEASUREMENTS.sensors, field, scope: ['site'] }, ...more)}[30d]@now())`;
 const newest = (...more: string[]): string => `topk(1,${sensors('since', ...more)}) by(device)`;

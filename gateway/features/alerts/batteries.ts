@@ -22,7 +22,7 @@ function lowestOf(entry: DeviceEntry, sees: Sees = () => true): Battery | undefi
     const isPercent = gauge?.kind === 'percent' && charge === value;
     return { metric, charge, isPercent, isLow: charge < BATTERY_LOW.limit };
   });
-  // A percentage says more than a flag that agrees with it.
+  // Picks a field that shows a low battery first, and then prefers a percentage, since it is more informative than a flag.
   const [lowest] = fields.sort((a, b) => +b.isLow - +a.isLow || +b.isPercent - +a.isPercent || a.charge - b.charge);
   return lowest && { ...lowest, device, label: meta?.name, location: meta?.area, lastSeenMs };
 }

@@ -4,7 +4,7 @@ import type { AlertDestination } from '../../../core/protocol/index.ts';
 import { NTFY_SERVER, shownServer } from '../../../core/webhooks/index.ts';
 
 const PUSHOVER_SERVER = 'https://api.pushover.net';
-/** Release 0.4.0 posts plain JSON, which Pushover refuses without a message. Later releases replace both values. */
+/** URL parameters for release 0.4.0, which posts plain JSON that Pushover would refuse without a message. Later releases override both. */
 const PUSHOVER_FALLBACK = 'priority=1&message=An+alarm+has+started+or+ended.+Open+Lattice.';
 
 export const ntfyServerOf = ({ ntfy }: ContactServices): string => shownServer(ntfy ?? NTFY_SERVER);
@@ -17,7 +17,7 @@ export function servicesView(services: ContactServices, isOperator: boolean): Se
   return { ...view, mail: shown };
 }
 
-/** Throws USAGE. A saved password never goes to another server, which could reveal it. */
+/** Applies a change to the services. A saved mail password is not reused for another server, which could steal it. Throws USAGE. */
 export function changedServices(known: ContactServices, change: ContactServices): ContactServices {
   const { mail } = change;
   if (mail?.password && !mail.username) throw new LatticeError('USAGE', 'The username is missing.');

@@ -8,7 +8,7 @@ import { toEachDestination } from './site-notices.ts';
 
 /** How long after its start a gateway waits for the other gateways, and for its clock to be confirmed. */
 const WAIT_MS = { peers: 60_000, clock: 300_000 };
-/** A peer's uptime is as old as its last report. */
+/** Tolerance when comparing uptimes, since a peer's uptime is only as fresh as its last report. */
 const START_SLACK_MS = 2_000;
 /** The destinations of a rule about readings are notified of an outage this long, since nothing was watched meanwhile. */
 const UNWATCHED_MS = 300_000;

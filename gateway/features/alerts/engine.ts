@@ -197,7 +197,7 @@ export class Engine {
     return this.#role.peers();
   }
 
-  /** Keeps `isAlone` and `isActing` current while `isNeeded` holds, even without alert rules. It is asked when a key changes. */
+  /** Keeps `isAlone` and `isActing` current while `isNeeded` is true, even without alert rules. It is rechecked when a KV key changes. */
   keepRunning(isNeeded: () => boolean): void {
     this.#users.push(isNeeded);
     this.#loops.wake();

@@ -64,7 +64,7 @@ interface Track {
   open: Map<Rule, Excursion>;
   /** When the last old reading arrived. */
   oldMs: number;
-  /** How slow the device's clock was known to be at the start. */
+  /** How far the device's clock was known to be behind when this backlog began. */
   offsetMs: number;
   /** The first up-to-date reading. It is held back, since a device may send it before the rest of its buffered readings. */
   current?: Reading | undefined;
@@ -116,7 +116,7 @@ export class Excursions {
       if (isOld ? nowMs - atMs > AGE_MS.max : this.#tracks.size === 0) continue;
       const { device: row, series, metricCount } = batch.shapes[index] as Shape;
       if (row.site !== site || batch.has(index, FLAGS.removed)) continue;
-      // What looked like a backlog has turned out to be a slow clock.
+      // Stops tracking the device if its clock offset has grown, since its readings only looked old because its clock is slow.
       if (offsetMs - (this.#tracks.get(row.device)?.offsetMs ?? offsetMs) > AGE_MS.min) this.#tracks.delete(row.device);
       const track = this.#tracks.get(row.device) ?? (isOld ? this.#track(row.device, atMs, offsetMs) : undefined);
       if (track === undefined || track.rules.length === 0) continue;

@@ -5,7 +5,7 @@ import type { EventRecord, Target } from './records.ts';
 
 export const RETRY_FOR_MS = { superseded: 86_400_000, ended: 7 * 86_400_000 };
 
-/** A notice about the whole site has no device, and is identified by its start. */
+/** A key shared by the notifications about one alert. A notice about the whole site has no device, so its start time identifies it. */
 const topicOf = ({ rule, when, devices, metric, isMissing, isPast, sinceMs }: AlertNotification): string =>
   JSON.stringify([rule, when, devices, metric, isMissing, (isPast || devices.length === 0) && sinceMs]);
 

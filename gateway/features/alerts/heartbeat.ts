@@ -64,7 +64,7 @@ export class Heartbeat {
     };
   }
 
-  /** A monitor that was deleted or paused misses no call, so only the site can report that. */
+  /** Reports a heartbeat that the monitor refuses. A deleted or paused monitor raises no alarm itself, so only the site can notice. */
   findings(): { code: string; reason: string }[] {
     const reason = `Nobody would notice if the site went down. The heartbeat is refused: ${HINTS[404]}.`;
     return this.view()?.failure?.startsWith('HTTP 404') ? [{ code: 'ALERT_UNDELIVERED', reason }] : [];

@@ -94,7 +94,7 @@ export interface EventRecord {
   targets: Target[];
   /** The targets that have rejected it, and are already counted as failed. */
   refused?: Target[];
-  /** The devices of a large group that the notification omits. Stored only for staff, while the event is queued. */
+  /** The devices of a large group that the notification does not name. Stored only while the event is queued for a staff contact. */
   unnamed?: string[] | undefined;
   /** The devices joined an alert group late. Only staff who can see none of the group's earlier devices are notified. */
   isJoin?: boolean;
@@ -133,7 +133,7 @@ export function stateWrites(
   });
 }
 
-/** For a record of unknown age, from a disk or a backup: the alert may have recovered and fired again since its acknowledgement. */
+/** Removes the acknowledgements from a record read from a disk or a backup, since its alerts may have recovered and fired again. */
 export function withoutAcks(record: KeyValue): KeyValue {
   const bucket = record.key.startsWith(`${PREFIX}state/`) && (tryParseJson(record.value) as Bucket | undefined);
   if (!bucket || !Array.isArray(bucket.alerts)) return record;

@@ -34,7 +34,7 @@ export class Scoped {
     for (const [name] of devices) if (sees(name)) this.#devices.push(name);
   }
 
-  /** The user's devices that a rule covers. Without any, the rule is hidden. */
+  /** The devices that a rule covers and the user may see. If there are none, the rule is hidden from the user. */
   devicesOf(name: string): string[] {
     const rule = this.#site.mirror.rules.get(name);
     if (rule && isAboutSites(rule.when))
@@ -70,7 +70,7 @@ export class Scoped {
     return [{ ...view, ...silences, ...hidden, device: devices.join(), devices }];
   }
 
-  /** Rewords an event about several devices. */
+  /** Limits an event to the devices that the user may see, and rewrites its summary. Returns no event if the user sees none. */
   event<Event extends Pick<EventRecord, 'notification'>>(event: Event): Event[] {
     const { notification: sent } = event;
     const devices = sent.devices.filter((device) => this.shows({ ...sent, device }, sent.when));

@@ -188,7 +188,7 @@ export class AlertService {
     const events = recent.concat(older?.events ?? []).filter(({ notification: sent, copiedMs }) => {
       if (!sees) return true;
       const versions = [sent.sinceMs, sent.atMs].map((ms) => versionAt(past.rules, sent.rule, ms));
-      // A copied event does not say which metric it was about.
+      // Hides an event that was rebuilt from an `alert` point (`copiedMs`), since it does not say which metric it was about.
       return !copiedMs && sent.devices.length > 0 && sees(query.device, sent.metric) && versions.every(isSeen);
     });
     return { ...past, rules: past.rules.filter(isSeen), events, gaps: minus([[0, sinceMs]], older?.complete ?? []) };

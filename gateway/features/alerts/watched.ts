@@ -67,9 +67,9 @@ export class Field extends Cadence {
   /** A value strictly between `low` and `high` cannot breach any rule. */
   low = -Infinity;
   high = Infinity;
-  /** Text is often an event, such as a button's `action`, and is then null or absent most of the time. */
+  /** Whether the field's absence counts as missing data. Not for text, which is often a rare event such as a button's `action`. */
   isExpected = false;
-  /** Only `battery low` reads it. A battery is reported too rarely to be missed. */
+  /** True if only `battery low` reads the field. A battery is reported too rarely for its absence to count as missing data. */
   isOnlyGauge = false;
   /** Set for a battery: its device's scales, which `quantity` and `gauge` read. */
   scales: Record<string, BatteryScale> | undefined;

@@ -35,7 +35,10 @@ import type { Overflow } from './overflow.ts';
 import { ReportingLog, type ReportingStore } from './reporting-log.ts';
 import { type Field, Watched, type WatchedOptions } from './watched.ts';
 
-/** An older backfill is not evaluated, and an older live reading only if no other follows it. A slow clock does not count. */
+/**
+ * Age limits for readings. An older backfilled reading is not evaluated; an older live reading is evaluated only if no other follows it. A
+ * known offset of the device's clock does not count as age.
+ */
 const AGE_MS_MAX = { live: 300_000, backfill: 60_000 };
 /** A reading older than `afterMs` is held back until no newer one follows, so that only the device's newest is evaluated. */
 const LATE = { afterMs: 60_000, holdMs: 2_000, holdMsMax: 60_000 };
@@ -181,7 +184,7 @@ export class Watcher {
     if (!selects(selector, device, directory.locationOf(device))) return;
     const check = (key: string, latest: Latest): void => {
       const known = mirror.alertsOf(rule).get(key);
-      // A device that moves back has an alert that ended after its last reading.
+      // Skips a device that already has an alert, unless it has moved back into the rule's location and that alert has ended.
       if (known !== undefined && !(isMoved && known.phase === 'over')) return;
       const atMs = Math.max(lastSeenMs, (known?.lastMs ?? 0) + 0.001);
       this.#check(rule, device, key, latest, { atMs });

@@ -49,8 +49,8 @@ export const automationsRestore: RestorePolicy = {
 };
 
 /**
- * A 0.3.0 gateway would misread the newer conditions, and a 0.4.0 one would skip `moreRuns` unnoticed. They get a condition on a
- * metric that no device has, and so keep the safe state and report a fault.
+ * Encodes a rule for the KV store. A 0.3.0 gateway would misread the newer conditions, and a 0.4.0 one would silently skip `moreRuns`. Such
+ * gateways see a condition on a metric that no device has, and so keep the safe state and report a fault.
  */
 function toStored(rule: Rule): string {
   const when = '"needs a newer Lattice" > 0';

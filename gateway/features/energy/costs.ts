@@ -17,7 +17,7 @@ export function pricesIn(all: readonly Price[], { fromMs, untilMs }: Window, tim
   return all.filter((price) => price.from <= last && !isReplaced(price));
 }
 
-/** Whether a supplier charges or pays for a meter. Without a grid meter, the consumers stand in for it. */
+/** Whether a supplier charges or pays for a meter. If there is no grid meter, the top-level consumers are billed in its place. */
 export function isBilled(meter: Meter, all: Meter[], prices: Price[]): boolean {
   if (meter.role === 'export' || meter.role === 'solar')
     return pricesOf(prices, { ...meter, unit: 'kWh' }).some((price) =>

@@ -19,7 +19,7 @@ export async function siteViewOf(site: Site, name = site.config.site, scope?: Sc
   if (view) return view;
   // Only users without a scope may see a bridged site, since a scope can name only a hub's connected sites and this site's devices.
   if (scope === undefined && !site.connected?.has(name) && site.devices.otherSites().includes(name)) {
-    // This site's labels, prices and rules belong to its own devices, even if a name is the same.
+    // Omits this site's labels, prices and rules, which do not apply to a bridged device even if it has the same name as a local one.
     return { ...localView(site, name), labelOf: () => undefined, prices: async () => [], records: NO_RECORDS };
   }
   throw new LatticeError('SITE_NOT_FOUND', `No connected site is named ${JSON.stringify(name)}.`);

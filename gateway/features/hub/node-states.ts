@@ -42,7 +42,7 @@ export interface NodeState {
   /** How far its clock seems to be ahead, in ms, or `checked` if the node compares the clocks itself. */
   ahead: number | 'checked';
   estimate: ClockEstimate;
-  /** Its alerts, once they have been parsed. */
+  /** The node's alerts, cached once they have been parsed. */
   alerts?: [string, Item<'alert'>][] | undefined;
   unreadableAlerts?: string[] | undefined;
   /** Changes when an item does. */

@@ -41,7 +41,7 @@ export class SiteMetrics {
     this.#options = options;
   }
 
-  /** Throws ACCOUNT_NOT_FOUND, but not with `sees`, since that error suggests other devices. */
+  /** Lists metrics. Throws ACCOUNT_NOT_FOUND for an unknown device, except with `sees`, since the error could name hidden devices. */
   list(device?: string, sees?: Sees): MetricView[] {
     const { site, settings } = this.#options;
     const imported = [...settings.keys()]
@@ -55,7 +55,7 @@ export class SiteMetrics {
     return sees ? views.filter((view) => sees(view.device, view.metric)) : views;
   }
 
-  /** Throws ACCOUNT_NOT_FOUND, with the near names. */
+  /** Throws ACCOUNT_NOT_FOUND, with similar names as suggestions. */
   entry(device: string): DeviceEntry {
     const entry = this.#options.device(device);
     if (entry !== undefined) return entry;
@@ -69,7 +69,7 @@ export class SiteMetrics {
     return storedName(typed, { ...metrics, ...settings });
   }
 
-  /** Throws METRIC_UNKNOWN, with the near names, or ACCOUNT_NOT_FOUND. */
+  /** Throws METRIC_UNKNOWN, with similar names as suggestions, or ACCOUNT_NOT_FOUND. */
   view(device: string, metric: string): MetricView {
     const entry = this.entry(device);
     const names = metricsOf(entry);

@@ -25,7 +25,7 @@ export class PollingService {
   readonly #options: PollingOptions;
   readonly #host: Host;
   readonly #election: Election;
-  /** By account. A string says why the settings cannot be used. */
+  /** Each polled device's assignment, by account name. A string in its place says why the device's settings cannot be used. */
   readonly #assignments = new Map<string, Assignment | string>();
   readonly #devices = new Map<string, PolledDevice>();
   readonly #stopping = new Set<Promise<void>>();

@@ -21,7 +21,7 @@ const ABSENCE_WEIGHT = 0.25;
 /** The extra wait before a problem counts as over, by how often it has returned. The longest outlasts the pauses of a nightly problem. */
 const QUIET_MS = [0, HOUR_MS, 26 * HOUR_MS];
 const REMEMBER_MS = 48 * HOUR_MS;
-/** Problems of one code beyond this are tracked as one. */
+/** Limit on the problems tracked separately for one code. Any further ones are tracked as a single problem. */
 const PER_CODE_MAX = 20;
 const WRITES_MAX = 100;
 /** Matches amounts such as `5 min` or `80%`, in which several gateways' reports of one problem differ. Other numbers may be in names. */

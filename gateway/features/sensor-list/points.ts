@@ -44,7 +44,7 @@ export function sensorPoints(
         // A picker's choice is `VALUE~~TEXT`.
         device_choice: `${device}~~${label === device ? label : `${label} (${device})`}`,
         metric_choice: `${metric}~~${unitText === '' ? title : `${title} (${unitText})`}`,
-        // The row with a metric's latest change of unit names all devices that changed it.
+        // The row of the device that most recently changed this metric's unit lists all devices that have changed it.
         ...(namesakes?.[0]?.device === device && { changed: startOf(namesakes).changed }),
       };
       // For the views of store/influxql/views/, which convert only the quantities.

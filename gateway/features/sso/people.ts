@@ -42,7 +42,7 @@ function accessOf(settings: SsoSettings | undefined, { issuer, groups }: Link) {
   const scope = scopes.includes(undefined)
     ? undefined
     : { locations: union('locations'), devices: union('devices'), ...(sites.length > 0 && { sites }) };
-  // A union beyond a scope's limits gives no access.
+  // If the combined scope has more entries than a scope may have, the person gets no access.
   return role && scopeSchema.optional().safeParse(scope).success ? { role, scope } : undefined;
 }
 

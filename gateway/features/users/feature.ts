@@ -22,7 +22,7 @@ function serve(
   const route = router(app, {
     assertAdmin(request) {
       assertAdmin(request);
-      // An operator's account can download the site key, which the login link must not lead to.
+      // The login link may not change users, since it could then create an operator's account and download the site key.
       if (request.method !== 'GET' && request.identity?.username === auth.LOGIN_LINK_USER)
         refuse('The login link cannot change users. Log in with a username and password.');
     },
@@ -53,7 +53,7 @@ function serve(
   type Check = (editor: AccountEditor) => ListedUser | Promise<ListedUser>;
   const passwordEdit = async (request: FastifyRequest, password: string, check: Check) => {
     const passwordHash = await auth.hashPassword(auth.validPassword(password));
-    // The caller's own password may be the one that changes.
+    // Lets this response finish even if the caller changes their own password, which would otherwise close the connection.
     authenticator.openLogins.release(request.socket);
     return async (editor: AccountEditor) => {
       const { username, role, scope, isSso } = await check(editor);

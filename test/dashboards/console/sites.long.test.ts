@@ -12,7 +12,7 @@ import { type ConsoleSession, consoleUrlOf, logIn } from '../support/session.ts'
 
 const LABEL = '<img src=x> Dairy';
 const SERIES = 'device=cold-room&metric=temperature';
-/** Of the hub's own device, which has the same name as the shop's. */
+/** Texts that would reveal the hub's own device, which has the same name as the shop's device. */
 const HUB_TRACES = /Potatoes|-17\.5|Frost|Defrosted/;
 
 describeWithPeers('the consoles of a hub and its site', ['chromium'], () => {

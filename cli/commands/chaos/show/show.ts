@@ -12,11 +12,11 @@ import { type ShowEvent, Timeline } from './timeline.ts';
 /** Each drill waits for the nodes to report the expected outcome, and then resolves with a summary of it. */
 const DRILLS = { election, berkeley, partition, buffering, repair, commit };
 
-/** Exit code 1 if the nodes do not reach the expected outcome. The caller is expected to exit. */
+/** Runs a drill and prints its timeline. Returns exit code 1 if the nodes miss the expected outcome. The caller must then exit. */
 export async function show(name: ShowName, options: SiteOptions & { json: boolean }): Promise<number> {
   const output = options.json ? io().stderr : io().stdout;
   const events: ShowEvent[] = [];
-  // Gateways warn that the drills' pump has never connected.
+  // Suppresses the gateways' warning that the drills' pump has never connected.
   gatewayWarnings.report = () => {};
   const interrupted = interruption();
   const timeline = new Timeline((event) => {

@@ -13,7 +13,7 @@ export interface Bar {
   columns: (readonly [look: string, amount: number | null | undefined])[][];
 }
 
-/** Bars that always fit the width. A tap, the pointer or an arrow key chooses one; at first it is the highest. */
+/** A bar chart that always fits its width. A tap, the pointer or an arrow key selects a bar; the highest is selected at first. */
 export function BarPlot({ label, bars, empty }: { label: string; bars: Bar[]; empty?: string }) {
   const [ref, width] = useWidth();
   const [wanted, choose] = useState(-1);

@@ -100,7 +100,7 @@ function classify(field: string, notes: Notes): Gauge | undefined {
 export function gaugeOf(field: string, notes: Notes = {}): Gauge | undefined {
   const found = classify(field, notes);
   if (found?.kind !== 'voltage') return found;
-  // The voltage of a plug or a meter is the mains'.
+  // On a device that reports power, such as a plug or a meter, `voltage` is the mains voltage rather than a battery's.
   if (field === 'voltage' && own(notes.metrics, 'power') !== undefined && !own(notes.labels, field)) return undefined;
   const sensorOf = (name: string): string => name.replace(/[^.\d]*(\d*)$/, '$1');
   const isBetter = ([name, value]: [string, MetricValue | null]): boolean => {

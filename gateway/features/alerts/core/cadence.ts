@@ -5,7 +5,10 @@ import type { MetricValue } from '../../../../core/protocol/index.ts';
  * its own, at its own rate, or only on change; so a metric is overdue only by its own longest gap, and only on this evidence.
  */
 
-/** For each arrival: with an unchanged value, with the same other metrics as the previous message, or turning after a similar gap. */
+/**
+ * Scores for deciding that a metric is periodic, which takes `needed` points. An arrival earns `repeated` if its value is unchanged,
+ * `bundled` if it comes with the same metrics as before, or else `regular` if the value changes direction after a similar gap.
+ */
 const EVIDENCE = { repeated: 10, bundled: 2, regular: 1, needed: 12, max: 100, afterIrregular: -30 };
 const GAPS_OVERDUE = 2.5;
 /** One outage raises the longest gap to at most this, or doubles it. */
@@ -55,7 +58,7 @@ export class Cadence {
 
   get #quietMsMax(): number {
     const isRegular = this.#equalGaps >= (this.#evidence < 0 ? EQUAL_GAPS.afterIrregular : EQUAL_GAPS.needed);
-    // A power or a flow that is sent on change comes to rest at 0.
+    // A value of 0 is not expected to repeat, since a power or a flow that is sent only on change stays silent at 0.
     const isDue =
       this.isClimate ||
       (this.wasPeriodic && this.value === undefined) ||

@@ -33,7 +33,7 @@ export type NoDataCause =
 /** Marks an alert about a whole device, or a whole rule, that has no data. */
 interface NoData {
   cause: NoDataCause;
-  /** A bit for each of the rule's targets that another rule notifies. */
+  /** A bit mask of the rule's targets that are not notified, because another rule already notifies them. */
   skipped?: number | undefined;
   /** For the cause `moved`: a hash of the rule's selector. If a user edits the selector, the device's move counts as intended. */
   selection?: number;
@@ -80,7 +80,7 @@ export interface Alert {
   end?: Pick<Observation, 'atMs' | 'value' | 'detail'> & { isGone: boolean };
   /** Present after a recent recovery. */
   flap?: Flap | undefined;
-  /** When a muted alert was notified, or its acknowledgement ended. This and the fields below end with the firing. */
+  /** When a muted alert was notified, or its acknowledgement ended. This field and those below are cleared when the alert ends. */
   unmutedMs?: number;
   ack?: AlertAck | undefined;
   reminders?: number | undefined;
@@ -139,7 +139,7 @@ const FOLLOW_UPS_MAX = 10;
 /** A metric must be missing for at least this long, since sensors fail single readings. */
 const MISSING_MS_MIN = 20_000;
 
-/** Leaves time to edit a rule after its devices' location. */
+/** Delays the no-data alerts that a change of location or rule can cause, so that the user has time to finish editing both. */
 const EDIT_MS = 60_000;
 
 /** Advances a rule's alerts. Unchanged alerts stay the same objects. `untracked` has the observations that got no alert, as at ALERTS_PER_RULE_MAX. */
@@ -346,7 +346,7 @@ function unacknowledged(alert: Alert, nowMs: number): Alert {
   return { ...alert, ack: undefined, unmutedMs: Math.floor(nowMs), reminders: undefined, escalatedHash: undefined };
 }
 
-/** Reports the alerts that have outlasted their acknowledgement. One from the future was made under a wrong clock. */
+/** Reports the alerts whose acknowledgement has expired. An acknowledgement dated in the future expires too, as its clock was wrong. */
 function expireAcks(rule: Rule, alerts: Map<string, Alert>, { nowMs, isSettled }: Step): Transition[] {
   const members: Member[] = [];
   for (const [key, alert] of isSettled ? alerts : []) {

@@ -30,7 +30,7 @@ export class RuleIndex {
   /** The rules that read other devices' metrics. */
   readonly remote: Rule[] = [];
   readonly #selectors = new Map<string, SelectorRules>();
-  /** Those that are more than one device's name. */
+  /** The selectors that are not just a single device's name, and so must be matched against each device. */
   readonly #broad: SelectorRules[];
   /** The last result, which the next device usually shares. */
   #last: { entries: SelectorRules[]; rules: DeviceRules } | undefined;

@@ -236,7 +236,7 @@ function groupText(rule: Described, transition: Transition, devices: string[], i
   return condition.kind.endsWith('silent') ? `${subject} are silent: ${names}` : `${when} on ${subject}: ${names}`;
 }
 
-/** `duration` would round 90 minutes to 2 h. */
+/** Formats a wait in exact hours or minutes where possible, since `duration` would round 90 minutes to 2 h. */
 function waitText(ms: number): string {
   return ms % 3_600_000 === 0 ? `${ms / 3_600_000} h` : ms % 60_000 === 0 ? `${ms / 60_000} min` : duration(ms);
 }

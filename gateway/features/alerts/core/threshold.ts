@@ -39,9 +39,9 @@ export interface Threshold {
   inputs: Input[];
   /** Ends the condition, in place of a hysteresis. */
   until?: Threshold;
-  /** By the index of a reference node. */
+  /** The input that each reference node in the expression stands for, by the node's index. */
   references: Input[];
-  /** In the syntax that 0.2.0 reads. */
+  /** True if the condition is written in the simple syntax, which release 0.2.0 can read. */
   isSimple: boolean;
   /** The condition is about one quantity only, so that each of its fields can have an alert of its own. */
   isPerField: boolean;

@@ -46,7 +46,7 @@ export interface Control {
   ranMs?: number | undefined;
   isLockedOut: boolean;
   isStopped: boolean;
-  /** The rule's changes within LOOP.withinMs. */
+  /** The times at which the rule switched the output within the last LOOP.withinMs, for detecting a loop. */
   changesMs: number[];
 }
 
@@ -54,7 +54,7 @@ export interface Situation extends Evaluation {
   rule: Rule | undefined;
   override: Override | undefined;
   nowMs: number;
-  /** Undefined while the site's time is not known. Of the cron runs in progress, it has the one that ends last. */
+  /** The wall time and the schedule's state; undefined while the time is unknown. Of overlapping cron runs, it has the last to end. */
   time: { wallMs: number; isInWindow: boolean; startWallMs: number | undefined; endWallMs: number } | undefined;
   reported: boolean | undefined;
   /** Whether the switch has taken the last command. */
@@ -100,7 +100,7 @@ export function step(before: Control, situation: Situation): { control: Control;
   control.breaches = keptBreaches(before, active);
   const demand = active && demandOf(control, active, situation);
   const command = (isOn: boolean, reason: string): void => {
-    // The first `off` starts no minimum off time, unless it stops something.
+    // The first `off` command does not start the minimum off time, unless the switch has reported that it is on.
     const isNoChange = control.isOn === undefined && !isOn && situation.reported !== true;
     if (isOn !== control.isOn) control.changedMs = nowMs - (isNoChange ? (rule?.minOffMs ?? 0) : 0);
     [control.isOn, control.reason] = [isOn, reason];

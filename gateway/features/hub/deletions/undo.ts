@@ -11,7 +11,7 @@ const BATCH_POINTS = 50_000;
 
 export interface UndoOptions {
   vault: Vault;
-  /** The later renames, which the restored readings follow. */
+  /** The renames made since the deletion. Restored readings are written under the devices' new names. */
   renames: Deletion[];
   floorMs: number;
   signal: AbortSignal;

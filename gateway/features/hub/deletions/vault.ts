@@ -22,7 +22,7 @@ export interface Page {
   policy?: RollupLevel | undefined;
   before: Point[];
   added?: Point[];
-  /** Whether these rollups can be recomputed until their readings expire. */
+  /** True if raw readings back these rollups, so that they can be recomputed until those readings expire. */
   isBacked?: boolean;
 }
 export type PageRef = Pick<Page, 'policy'> & { atMs: number; hash: number };
@@ -35,7 +35,7 @@ const seriesOf = ({ site, id }: Deletion, measurement: string, policy?: string):
   policy,
 });
 
-/** Encrypted, since a reader without a scope can query every measurement. */
+/** Compresses and encrypts a page. It must be encrypted, since a reader without a scope can query every measurement. */
 export async function encodePage(page: Page, keys: SiteKeyRing): Promise<string> {
   const json = JSON.stringify(page, (_, value) => (typeof value === 'bigint' ? { '#': String(value) } : value));
   return encryptPage(await promisify(gzip)(json), keys).toString('base64url');

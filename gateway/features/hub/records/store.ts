@@ -102,7 +102,7 @@ export class RecordStore {
     const before = this.#read(`${head.id}/items`);
     const after = new Map([...before].filter(([key]) => !range || key <= range[0] || key > range[1]));
     const kept = new Map<string, Saved>();
-    // A branch that never arrived whole is not shown, so its copy of an event does not count.
+    // Skips the branches that were never received completely. They are not shown, so an event that they hold must be stored again.
     const shown = heads.filter(({ id, whole }) => whole || id === head.id);
     const admit = (key: string, value: unknown): string => {
       const kind = key.split('/')[0] as Kind;

@@ -16,7 +16,7 @@ async function query({ endpoints }: TestNode, q: string, { username: u, password
   return result.series ?? [];
 }
 
-// Each starts on the Thursday before the clocks change, and includes the start of a month.
+// Each case starts on the Thursday before the clocks change, and includes the start of a month.
 it.each([
   [1, 'Europe/Berlin', '2054-03-26T00:00+01:00'],
   [2, 'America/New_York', '2054-10-29T00:00-04:00'],

@@ -3,7 +3,7 @@ import { seededRandom } from '../../../../core/random/index.ts';
 
 const QUARTER_MS = 900_000;
 
-/** Eight days from the local midnight `start`. The prices change on the fifth, and the market is silent for an hour of the seventh. */
+/** Models eight days from the local midnight `start`. Prices change on day five, and the market price is missing for an hour on day seven. */
 export function modelOf(seed: number, timeZone: string, start: string) {
   const random = seededRandom(seed);
   const clock = new Intl.DateTimeFormat('sv', { timeZone, dateStyle: 'short', timeStyle: 'short' });

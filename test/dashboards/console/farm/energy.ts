@@ -10,7 +10,7 @@ export default (farm: Farm): void => {
   const must = async (line: string) => expect(await run(line), line).toMatchObject({ code: 0 });
   const { lastMonthMs, thisMonthMs } = farm.calendar;
   const days = (thisMonthMs - lastMonthMs) / (24 * HOUR_MS);
-  /** Adds meters that count so many kWh a day until this month. `renamed` are removed too. */
+  /** Adds meters that count the given kWh a day until this month. The cleanup after the test also deletes the devices in `renamed`. */
   const addMeters = async (daily: Record<string, number>, ...renamed: string[]) => {
     onTestFinished(async () => {
       for (const { device, metric } of (await farm.call(METERS.list)).meters)

@@ -29,7 +29,7 @@ test.each(SEEDS)(
     const random = seededRandom(seed);
     const { from, elapsed } = NIGHTS[seed % NIGHTS.length]!;
     const near = (least: number): number => least + random.below(10);
-    // Past midnight, within that run, overlapping its end, in the hour that changes, and anywhere.
+    // The runs: one past midnight, one within it, one overlapping its end, one in the hour of the clock change, and one at any time.
     const runs = [
       [near(10), near(35)],
       [near(22), 2],

@@ -27,7 +27,7 @@ async function restartable() {
   return {
     url: service.detail.url,
     stop: () => service.stop().then(folder.remove),
-    /** A kill restores the files from before the shutdown. */
+    /** Restarts the store. To simulate a kill, it restores the files as they were before the clean shutdown. */
     async restart(isKilled: boolean, meanwhile?: (data: string) => void) {
       if (isKilled) cpSync(data, copy, { recursive: true, filter: (path) => !/lock/.test(path.slice(data.length)) });
       await service.stop();
@@ -39,7 +39,7 @@ async function restartable() {
   };
 }
 
-/** Returns a function that counts the readings that some work reads, singly or by day. A search of all history counts as endless. */
+/** Returns a function that counts the rows that a task reads, as readings or as days. A search of all history counts as infinite. */
 function countRows(site: Site) {
   let count = 0;
   site.hooks.wrap = ({ source, ...target }) => ({

@@ -54,7 +54,7 @@ export async function siteOn(server: { url: string; stop(): unknown }, target: o
       changedMs: (device) => facts.get(device)?.changedMs,
       statedCounters: () => new Set(['litres']),
       open() {
-        // Flushing replaces the wait for VictoriaMetrics.
+        // Flushes VictoriaMetrics on close, instead of waiting until it makes the writes visible.
         const flushed = new AbortController();
         const targets = openTargets(config, { site: 'test', clock, signal: flushed.signal, rollupKeepMs });
         const stores = targets.map((each) => ({
@@ -91,7 +91,7 @@ export async function siteOn(server: { url: string; stop(): unknown }, target: o
     return figures;
   }
 
-  /** The same from a plain sum. */
+  /** The same figures as `expected`, computed by summing the stored consumption points. */
   async function stored() {
     const figures = new Map<string, number>();
     const add = ({ device, unit }: Record<string, string> = {}, ms: unknown, field: string, value: unknown) =>
@@ -162,7 +162,7 @@ export async function siteOn(server: { url: string; stop(): unknown }, target: o
       const [want, have] = [await expected(), await stored()];
       expect(want.size).toBeGreaterThan(0);
       const wrong = [...new Set([...want.keys(), ...have.keys()])].filter((key) => {
-        // Where the store can delete, no figure is not the same as 0.
+        // A missing amount does not count as 0. Only VictoriaMetrics, which cannot delete, may hold an extra amount of 0.
         const [one = 0, other = 0] = [want.get(key), have.get(key)];
         const isStray = key.endsWith('amount') && (victoria ? !have.has(key) : want.has(key) !== have.has(key));
         return isStray || Math.abs(one - other) > 1e-5 + 1e-9 * Math.abs(one);

@@ -24,7 +24,7 @@ export function AlarmButton(about: About) {
   );
 }
 
-/** The limits of the rules that cover a device. Those of `metric` are shown without its label. */
+/** Shows the limits of the rules that cover a device. A limit on `metric` is shown without the metric's label. */
 export function AlarmLimits({ row, metric, isOnly }: { row: DeviceRow; metric: string | undefined; isOnly?: boolean }) {
   const [rules = [], site] = [useAlerts().data?.rules, useSite()];
   const limits = rules.flatMap(({ when, devices = [], exclude = [], locations = [] }) => {

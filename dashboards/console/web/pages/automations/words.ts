@@ -28,7 +28,7 @@ export function switchText(name: string, rows: Rows): string {
 /** Puts labels and the viewer's units into a reason or a warning of the gateway. */
 export const reworded = (text: string, rows: Rows): string => plainText(labelled(text, rows));
 
-/** One of the site's problems. It loads only the devices that the text names. */
+/** Shows the text of a site problem with labels in place of device names. It loads only the devices that the text names. */
 export function ProblemText({ text }: { text: string }) {
   const ids = text.match(/(?<=@)[\w.-]*\w|[\w.-]+(?=:[a-z])/gi)?.join();
   return labelled(text, useApi<DeviceList>(ids && `/api/devices?ids=${ids}`).data?.rows ?? []);

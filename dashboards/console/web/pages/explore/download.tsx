@@ -18,7 +18,7 @@ import { useSite } from '../../site.ts';
 import type { View } from './view.ts';
 
 const REVOKE_MS = 60_000;
-/** Costs over a longer range are daily, unless the rows are chosen. */
+/** Over a longer range than this, a download of costs has daily rather than hourly rows, unless the user chooses the interval. */
 const HOURLY_MS_MAX = 3 * 86_400_000;
 const ROWS = [
   ['', 'Each reading'],
