@@ -153,7 +153,7 @@ export class Excursions {
       return rule?.id === each.rule.id && !this.#isKnown(each) ? [{ ...each, rule }] : [];
     });
     const isMuted = ({ rule, device, fromMs, toMs }: Excursion): boolean =>
-      [toMs, nowMs].some((atMs) => isSilenced({ silences: rule.silences }, device, atMs)) ||
+      isSilenced({ silences: rule.silences }, device, toMs) ||
       isSilencedThroughout(rule, device, fromMs + rule.forMs, toMs);
     for (const ofRule of Map.groupBy(news, (each) => `${each.rule.id} ${isMuted(each)}`).values()) {
       const byDevice = Map.groupBy(ofRule, ({ device }) => device);

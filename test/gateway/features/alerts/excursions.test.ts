@@ -117,9 +117,19 @@ describe('an excursion within an outage', () => {
     ]);
   });
 
-  it('stays in the history under a silence', async () => {
+  it('is reported in spite of a silence that began after it', async () => {
     await outage();
     await site.settle(site.service.silence('rule', { forMs: MINUTE }, 'ada'));
+    backlog([0, -20]);
+    await site.pass(10 * S);
+    expect(site.sent).toMatchObject([{ isPast: true, value: 0 }]);
+  });
+
+  it('stays in the history under a silence', async () => {
+    await outage();
+    await site.settle(site.service.silence('rule', { forMs: 60 * MINUTE }, 'ada'));
+    site.clock.setWallMs(site.clock.wallMs() + 30 * MINUTE);
+    await site.pass(S);
     backlog([0, -20]);
     await site.pass(10 * S);
     expect(site.sent).toEqual([]);
