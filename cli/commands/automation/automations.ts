@@ -1,4 +1,5 @@
 import { resolve } from 'node:path';
+import { io } from '../../../core/command/io.ts';
 import { printResult } from '../../../core/command/output.ts';
 import { EXIT, LatticeError } from '../../../core/errors/index.ts';
 import { loadEndpoints } from '../../../core/local-mesh/index.ts';
@@ -92,5 +93,7 @@ export async function switchDevice(options: Options & { state: string; for?: num
     callSite(options, AUTOMATIONS.switch, { params, body }),
   );
   printResult(options.json, view, switchedText);
+  if (body.state === 'off' && body.forMs !== undefined && view.automation === undefined)
+    io().stderr.write(`${view.switch} has no automation, so it stays off when that time is up.\n`);
   return view.problem === undefined ? EXIT.ok : EXIT.failed;
 }

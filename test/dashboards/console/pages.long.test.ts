@@ -248,6 +248,7 @@ describeWithPeers('the pages of the console, on a real site', ['chromium'], () =
     await page.getByRole('searchbox').fill('plug');
     await probe.waitFor({ state: 'detached' });
     await press(page.getByRole('switch', { name: 'plug', checked: true }));
+    await page.getByRole('dialog').getByText('It stays off until someone turns it on.').waitFor();
     await press(button('Turn off'));
     await page.getByRole('switch', { name: 'plug', checked: false }).waitFor();
   });

@@ -190,11 +190,13 @@ function SwitchDialog(props: Asked & Target & { onClose: () => void }) {
     >
       {state === 'auto' ? (
         <p>Then {then}.</p>
+      ) : state === 'off' && !row.automation ? (
+        <p>It stays off until someone turns it on.</p>
       ) : (
         <TextField
           label="Duration"
           name="forMs"
-          placeholder="no limit"
+          placeholder={row.automation ? '' : 'no limit'}
           hint={`Such as 30 minutes. Then ${then}.`}
           value={duration}
           onInput={setDuration}
