@@ -4,6 +4,7 @@ import { defineConfig, type TestProjectInlineConfiguration } from 'vitest/config
 import { WORKERS } from './test/support/free-port.ts';
 import { SlowFirst } from './test/support/slow-first.ts';
 import { LARGE_HEAP } from './test/support/startup-snapshot.ts';
+import { sweep } from './test/support/tier.ts';
 
 // Tests start hundreds of Lattice processes, which spend half of their startup time compiling.
 process.env['NODE_COMPILE_CACHE'] ??= join(tmpdir(), `lattice-tests-compiled-${userInfo().uid}`);
@@ -57,8 +58,8 @@ const SHARED = {
     '--heap-growing-percent=200',
     '--invocation-count-for-turbofan=15000',
   ],
-  // Timeouts only end a test that hangs; they leave room for a busy machine.
-  testTimeout: 180_000,
+  // Timeouts only end a test that hangs; they leave room for a busy machine, and for the larger sweeps of `test:full`.
+  testTimeout: sweep(180_000, 600_000),
   hookTimeout: 180_000,
   expect: { poll: { timeout: 60_000 } },
   // A process per file would spend half of its time loading the same modules. Tests must leave no global state behind.
