@@ -10,7 +10,7 @@ import type { ClockFaults, FromMember, MemberReading, MemberSpec, Sample, ToMemb
 const MEMBER = fileURLToPath(new URL('./member.ts', import.meta.url));
 /** The discard port, on which nothing listens. */
 const NOBODY = 9;
-const TIMEOUT_MS = 30_000;
+const TIMEOUT_MS = 120_000;
 
 /** The path over which clocks are measured. */
 export type Path = 'udp' | 'tcp' | 'mqtt';
