@@ -26,8 +26,9 @@ interface Arrival {
   atMs: number;
   /** The last connection that sent it. An equal message on that one is new: its packet ids have wrapped around. */
   connection: number;
-  /** The next remembered arrival on the first connection, and whether some before it were thinned out. */
+  /** The next remembered message from the connection on which this one first arrived. */
   next: Arrival | undefined;
+  /** Whether messages between this one and `next` were forgotten to save memory. Their times are then interpolated. */
   hasGap: boolean;
 }
 

@@ -73,7 +73,8 @@ export class Intake {
       applied.taken = false;
       return;
     }
-    // A message recovered from a copy (formerPeer) keeps its deduplication id, since an adopted session may have it too.
+    // Messages recovered from a replica of a lost broker arrive under that broker's name plus `~`. Removing the `~` gives them their
+    // original deduplication id, so that a session taken over from that broker does not get them twice.
     const origin = link?.peer.replace(/~$/, '');
     const source = link === undefined ? undefined : `${origin}/${link.incarnation}`;
     const plain: MessageMarks | undefined = origin === undefined ? undefined : { origin };
