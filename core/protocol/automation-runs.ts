@@ -11,6 +11,14 @@ export function runsOf({ cron, durationMs = 0, moreRuns = [] }: Runs): Run[] {
   return cron === undefined ? [] : [{ cron, durationMs }, ...moreRuns];
 }
 
+/**
+ * The state in which a switch is left when its automation can no longer end a run, as after a pause. With both a condition and timed
+ * runs, a safe `on` means "water even without a reading", and must not leave the valve open without end.
+ */
+export function finalState(rule: Runs & { safe: 'on' | 'off'; when?: string | undefined }): 'on' | 'off' {
+  return rule.cron !== undefined && rule.when !== undefined ? 'off' : rule.safe;
+}
+
 /** Builds the cron expression for a start at `time` (HH:MM) on `days`, which are a subset of DAYS. */
 export function dailyCron(time: string, days = DAYS): string {
   const [hour, minute] = time.split(':').map(Number);

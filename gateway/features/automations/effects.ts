@@ -11,6 +11,7 @@ import { adminAccount } from '../../admin/accounts.ts';
 import type { Shadows } from '../../devices/shadows/index.ts';
 import { decryptDestinations, sendTo } from '../alerts/channels/index.ts';
 import { mayRunUnattended } from './core/actor.ts';
+import { isLeftOn } from './core/controller.ts';
 import { type Action, type Message, onOff, type Target } from './core/rule.ts';
 import type { Output } from './core/table.ts';
 import type { Effects } from './engine.ts';
@@ -120,7 +121,7 @@ export class MeshEffects implements Effects {
         payload: JSON.stringify(call),
       };
       // A safe `on` depends on the schedule and the timers, which a broker does not know.
-      const needsOff = mode !== 'idle' && rule?.safe !== 'on' && !(rule && mayRunUnattended(rule, each));
+      const needsOff = mode !== 'idle' && !isLeftOn(rule) && !(rule && mayRunUnattended(rule, each));
       return JSON.stringify({
         topic,
         ...(needsOff && { safe: payload }),

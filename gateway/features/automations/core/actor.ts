@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { oneLine } from '../../../../core/command/output.ts';
 import type { AutomationEvent } from '../../../../core/protocol/automations.ts';
-import { NEW_CONTROL, type Situation, step } from './controller.ts';
+import { isLeftOn, NEW_CONTROL, type Situation, step } from './controller.ts';
 import { Relay, type Report } from './relay.ts';
 import {
   type Action,
@@ -107,7 +107,7 @@ export class Actor {
       if (mode === 'idle' || isOn !== before.isOn) output.fault &&= undefined;
       output = this.#drive(key, output, report, now, round.commands);
       // The peers may have removed this rule. Raises the output's version so that it wins the merge, or nobody would undo the command.
-      if (isCutOff && mode === 'rule' && onOff(isOn === true) !== rule?.safe && !this.#claimed.has(key)) {
+      if (isCutOff && mode === 'rule' && (isOn === true) !== isLeftOn(rule) && !this.#claimed.has(key)) {
         output.version = Math.max(output.version + VERSION_LEAD, Math.floor(wallMs));
         this.#claimed.add(key);
       }

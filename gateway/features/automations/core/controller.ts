@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
-import { runsOf } from '../../../../core/protocol/automation-runs.ts';
+import { finalState, runsOf } from '../../../../core/protocol/automation-runs.ts';
 import { type Alert, type Observation, step as stepAlerts, type Threshold } from '../../alerts/core/index.ts';
 import { type Evaluation, thresholdOf, unknownText } from './condition.ts';
 import type { Action, Rule, Target } from './rule.ts';
@@ -115,7 +115,7 @@ export function step(before: Control, situation: Situation): { control: Control;
     control.mode = 'override';
     // A suspension ends a manual `on`, since the gateway could not turn the switch off when the override expires. A manual `off` stays,
     // since someone may be working on the machine.
-    if (suspension && manual.isOn && rule?.safe !== 'on') command(false, `${suspension}: safe state`);
+    if (suspension && manual.isOn && !isLeftOn(rule)) command(false, `${suspension}: safe state`);
     else command(manual.isOn, `switched by ${manual.by}`);
   } else if (active !== undefined && demand !== undefined) {
     // The switch's state while no rule controlled it is unknown, so its run time counts from now.
@@ -129,9 +129,9 @@ export function step(before: Control, situation: Situation): { control: Control;
   } else if (manual?.isOn !== undefined && manual.serial !== before.serial) {
     leave(manual.isOn, `switched by ${manual.by}`, manual.untilMs);
   } else if (before.mode === 'rule') {
-    leave(control.rule?.safe === 'on', rule === undefined ? 'removed: safe state' : 'paused: safe state');
+    leave(isLeftOn(control.rule), rule === undefined ? 'removed: safe state' : 'paused: safe state');
   } else if (before.mode === 'override') {
-    leave(rule?.safe === 'on', 'the override ended');
+    leave(isLeftOn(rule), 'the override ended');
   } else if (situation.isSettled || control.target === undefined || nowMs >= control.leaveMs) {
     [control.mode, control.rule] = ['idle', rule];
   }
@@ -148,12 +148,18 @@ function keptBreaches({ rule: old, breaches }: Control, rule: Rule | undefined):
   return breaches.map((each) => (each.device === moved.from ? { ...each, device: moved.to } : each));
 }
 
+export const isLeftOn = (rule: Rule | undefined): boolean => rule !== undefined && finalState(rule) === 'on';
+
 const isWithinLoop = (nowMs: number) => (atMs: number) => nowMs - atMs < LOOP.withinMs;
 
 /** What the schedule and the condition ask for. Advances `control.breaches` and `control.run`. */
 function demandOf(control: Control, rule: Rule, { levels, unknown, time, nowMs, suspension }: Situation): Demand {
   control.breaches = breachesOf(control, rule, levels, nowMs);
-  const safe = (cause: string): Demand => ({ isOn: rule.safe === 'on', reason: `${cause}: safe state`, isSafe: true });
+  const safe = (cause: string, isOn = isLeftOn(rule)): Demand => ({
+    isOn,
+    reason: `${cause}: safe state`,
+    isSafe: true,
+  });
   if (control.isStopped) return safe(`stopped after ${LOOP.changes} changes in a minute`);
   if (rule.cron !== undefined || rule.between.length > 0) {
     if (time === undefined) return safe('the time is not known');
@@ -167,7 +173,7 @@ function demandOf(control: Control, rule: Rule, { levels, unknown, time, nowMs, 
   }
   if (suspension !== undefined) return safe(suspension);
   if (rule.when === undefined) return { isOn: true, reason: 'on schedule' };
-  if (levels.size === 0) return safe(unknownText(unknown));
+  if (levels.size === 0) return safe(unknownText(unknown), rule.safe === 'on');
   if (control.breaches.some(({ isFiring }) => isFiring)) return { isOn: true, reason: 'the condition holds' };
   return { isOn: false, reason: `the condition ${control.breaches.length > 0 ? 'is pending' : 'does not hold'}` };
 }

@@ -15,6 +15,23 @@ const running = async (rule: Parameters<Site['add']>[0], nodes = 1) => {
 const byHand = (request: SwitchRequest) => site.settle(site.service.switch('plug', request, 'ada'));
 afterEach(() => site.stop());
 
+describe('timed runs with a condition and a safe state of on', () => {
+  const WATERING = { safe: 'on', cron: '* * * * *', durationMs: 60_000 } as const;
+
+  test.each([
+    ['a pause', () => site.settle(site.service.setPaused('fan', true, 'ada'))],
+    ['a removal', () => site.settle(site.service.remove('fan', 'ada'))],
+    ['a clean stop', () => site.shutDown(A)],
+  ])('run without a reading, but end at %s', async (_, end) => {
+    site = await Site.start(1);
+    await site.add(WATERING);
+    await site.pass(2_000);
+    expect(site.isOn).toBe(true);
+    await end();
+    expect(site.toggles).toEqual([true, false]);
+  });
+});
+
 describe('a clean stop', () => {
   test('of the last node sends the safe state despite the minimum on time, and retries it', async () => {
     await running({ minOnMs: 600_000, onLeave: ['publish a/b bye'] });

@@ -1,5 +1,6 @@
 import { useState } from 'preact/hooks';
 import { AUTOMATIONS } from '../../../../../core/operations/automations.ts';
+import { finalState } from '../../../../../core/protocol/automation-runs.ts';
 import { protectionText } from '../../../../../core/protocol/automation-text.ts';
 import type { Automation } from '../../../../../core/protocol/automations.ts';
 import { gateway } from '../../api.ts';
@@ -95,7 +96,7 @@ function Confirm(props: { verb: Verb; row: Automation; rows: Rows; onSaved(rule:
   const { verb, row, rows, onSaved, onClose } = props;
   const submit = () => gateway(AUTOMATIONS[verb.toLowerCase() as Lowercase<Verb>], { params: row }).then(onSaved);
   const effect = row.switch
-    ? `${switchText(row.switch, rows)} is turned ${row.safe}, and then left alone.`
+    ? `${switchText(row.switch, rows)} is turned ${finalState(row)}, and then left alone.`
     : 'If it is on, its leave actions run.';
   return (
     <FormDialog
