@@ -3,6 +3,8 @@ import { DAY_MS } from '../../../core/time/units.ts';
 
 const WEEK_DAYS = 7;
 const SAMPLES_MAX = 3 * WEEK_DAYS + 1;
+/** The forecast for a disk whose growth the retention will stop in time. It is finite, since JSON has no infinity. */
+const NEVER_DAYS = 36_500;
 
 const sampleSchema = z.object({ atMs: z.number(), usedBytes: z.number(), storeBytes: z.number() });
 type Sample = z.infer<typeof sampleSchema>;
@@ -24,7 +26,7 @@ export function fullInDays({ samples, levelsAtMs }: DiskHistory, roomBytes: numb
   const levelsInDays = ((levelsAtMs ?? Number.POSITIVE_INFINITY) - nowMs) / DAY_MS;
   if (roomBytes / growth <= levelsInDays) return roomBytes / growth;
   const later = growth - growthPerDay(samples, 'storeBytes');
-  return later > 0 ? levelsInDays + (roomBytes - growth * levelsInDays) / later : undefined;
+  return later > 0 ? levelsInDays + (roomBytes - growth * levelsInDays) / later : NEVER_DAYS;
 }
 
 /**

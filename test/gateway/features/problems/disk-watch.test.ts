@@ -2,7 +2,9 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
+import { fullText } from '../../../../core/operations/settings.text.ts';
 import { DAY_MS } from '../../../../core/time/units.ts';
+import { fullInDays } from '../../../../gateway/features/problems/forecast.ts';
 import { DiskWatch } from '../../../../gateway/features/problems/index.ts';
 import { TestDisk } from '../../../support/in-process/disk.ts';
 
@@ -49,4 +51,10 @@ it('allows for a retention whose files expire in batches, but not for one that c
       90,
     ),
   ).toBe(42);
+});
+
+it('says that there is room if the retention will stop the growth in time', () => {
+  const samples = [0, 1, 2, 3].map((day) => ({ atMs: day * DAY_MS, usedBytes: day * MIB, storeBytes: day * MIB }));
+  const days = fullInDays({ samples, levelsAtMs: 30 * DAY_MS }, 60 * MIB, 3 * DAY_MS);
+  expect(fullText(days ?? 0)).toBe('room for more than 10 years');
 });
