@@ -8,6 +8,7 @@ import type { EngineInputs } from './engine-inputs.ts';
 import type { Mirror } from './mirror.ts';
 import type { ContactRecord, EventRecord } from './records.ts';
 import { Scoped } from './scoped.ts';
+import { activeAlerts } from './views.ts';
 
 /* A contact that staff set themselves has the permissions that its user has at each delivery. */
 
@@ -80,6 +81,13 @@ export async function visiblePart(
     notification: { ...sent, devices: [...new Set([...present, ...firing.map(({ device }) => device)])] },
   };
   const shown = scoped.event(whole)[0]?.notification;
+  if (shown && state === 'resolved' && sent.summary.endsWith(' still firing')) {
+    // Without this count, the title would be an all-clear.
+    const left = activeAlerts(mirror, sent.atMs).filter(
+      (each) => each.rule === sent.rule && each.state === 'firing' && !each.isMissing && scoped.shows(each),
+    );
+    if (left.length > 0) return { ...shown, summary: `${shown.summary}; ${left.length} still firing` };
+  }
   if (shown) return isJoin && knowsGroup(shown, scoped, mirror) ? undefined : shown;
   if (isCut && scoped.devicesOf(sent.rule).length > 0)
     return generalNotice(sent, state === 'firing' || sent.isPast || sent.isUnwatched ? 'group' : 'groupOver');

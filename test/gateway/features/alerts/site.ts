@@ -1,6 +1,6 @@
 import { setImmediate as turn } from 'node:timers/promises';
 import { pino } from 'pino';
-import { createSigningKey } from '../../../../core/auth/index.ts';
+import { type AccountDirectory, createSigningKey, type Scope } from '../../../../core/auth/index.ts';
 import { LatticeError } from '../../../../core/errors/index.ts';
 import type { SiteContacts } from '../../../../core/operations/sites.ts';
 import {
@@ -53,6 +53,11 @@ export class Site {
   readonly sent: AlertNotification[] = [];
   readonly points: Point[] = [];
   readonly errors: string[] = [];
+  readonly accounts = {
+    isComplete: true,
+    users: new Map<string, { scope?: Scope | undefined }>(),
+    records: new Map<string, { isRemoved: boolean }>(),
+  };
   edits: Edit[] = [];
   isBrokerUp = true;
   timeZone = 'UTC';
@@ -308,6 +313,10 @@ export class Site {
       names: new DeviceNames(this),
       freshnessOf: (device) => this.#freshness.get(device),
       hasLogin: () => false,
+      people: {
+        accounts: () => this.accounts as unknown as AccountDirectory,
+        facts: async () => ({ locations: [], formulas: [] }),
+      },
       reporting: {
         get: (device) => ({
           reporting: this.reporting.get(device),
