@@ -3,7 +3,7 @@ import type { InputRule, InputsConfig } from './config.ts';
 import type { Access } from './declarations.ts';
 import { leavesOf } from './fields.ts';
 import { compilePattern } from './pattern.ts';
-import { own, transform } from './rule.ts';
+import { optionOf, own, transform } from './rule.ts';
 import { unmatchedOptions } from './unmatched.ts';
 
 const table = <T>(): Record<string, T> => Object.create(null);
@@ -35,14 +35,14 @@ export function refine(rule: InputRule, observation: Observation, access: Access
   const leaves = leavesOf(values);
   for (const { source, value } of leaves) {
     const sent = own(units, source);
-    const isConverted = sent !== undefined && typeof value === 'number' && own(rule.units, source) === undefined;
+    const isConverted = sent !== undefined && typeof value === 'number' && optionOf(rule.units, source) === undefined;
     const converted = isConverted ? convertUnit(source, value, sent) : undefined;
     const unit = converted === undefined ? (sent ?? metricOf(source)?.symbol) : metricOf(source)?.symbol;
     const [field] = transform(rule, '', { source, value: converted ?? value, unit }, issues);
     if (field === undefined) continue;
     const wanted = field.name ?? source;
     // If the rule renames another field to this field's name, this one gets `~2`, even in a message without the other.
-    let name = targets.includes(source) && own(rule.rename, source) === undefined ? `${source}~2` : wanted;
+    let name = targets.includes(source) && optionOf(rule.rename, source) === undefined ? `${source}~2` : wanted;
     for (let copy = 2; name in result.values; copy++) name = `${wanted}~${copy}`;
     const [role, label] = [own(roles, source), own(labels, source)];
     result.values[name] = field.value;

@@ -20,6 +20,7 @@ import {
   rescalesMarker,
   senmlSamples,
   spend,
+  storedName,
   timeKeysOf,
 } from '../protocol/index.ts';
 import type { InputRule } from './config.ts';
@@ -175,10 +176,12 @@ export function transform(
   issues: FieldIssue[],
 ): Field[] {
   const source = prefixed(prefix, local);
-  const covers = (name: string): boolean => [source, local].some((each) => `${each}.`.startsWith(`${name}.`));
+  const covers = (name: string): boolean =>
+    [source, local].some((each) => `${each.normalize()}.`.startsWith(`${name.normalize()}.`));
   if (rule.pick?.some(covers) === false) return [];
-  const option = <T>(table: Record<string, T>): T | undefined => own(table, source) ?? own(table, local || 'value');
-  const name = own(rule.rename, source) ?? prefixed(prefix, option(rule.rename) ?? local);
+  const option = <T>(table: Record<string, T>): T | undefined =>
+    optionOf(table, source) ?? optionOf(table, local || 'value');
+  const name = optionOf(rule.rename, source) ?? prefixed(prefix, option(rule.rename) ?? local);
   const field = { source, value, name, unit: option(rule.units) ?? unit };
   const [scale, offset] = [option(rule.scale), option(rule.offset)];
   if ((scale === undefined && offset === undefined) || parseValue(value) === null) return [field];
@@ -197,6 +200,11 @@ export function transform(
   }
   issues.push({ field: source, reason: 'is not a number, so it cannot be scaled' });
   return [];
+}
+
+/** A field's entry in one of a rule's tables, which may name the field in either Unicode form. */
+export function optionOf<T>(table: Record<string, T>, field: string): T | undefined {
+  return own(table, storedName(field, table));
 }
 
 export function own<T>(table: Record<string, T>, key: string): T | undefined {

@@ -11,8 +11,10 @@ export function unmatchedOptions(rule: InputRule, names: string[], isStored: boo
   const { topic, pick = [], rename, scale, offset, units } = rule;
   const isUnmatched = (option: string): boolean => {
     if (access.store.get(`options/${topic}`, option) !== undefined) return false;
+    const wanted = option.normalize();
     // Names from `pick` are passed with a trailing dot, and also match the fields nested under them.
-    if (!names.some((name) => (option.endsWith('.') ? `${name}.`.startsWith(option) : name === option))) return true;
+    const isMatch = (name: string): boolean => (wanted.endsWith('.') ? `${name}.`.startsWith(wanted) : name === wanted);
+    if (!names.some((name) => isMatch(name.normalize()))) return true;
     try {
       access.write(`options/${topic}`, option, true);
     } catch {

@@ -267,7 +267,7 @@ export {
   type RollupPart,
   rollupField,
 } from './rollups.ts';
-export { isSameText, storedName } from './same-text.ts';
+export { isSameText, storedName, unicodeForms } from './same-text.ts';
 export {
   difference,
   isObject,

@@ -5,8 +5,14 @@ export function isSameText(one: string, other: string | undefined): boolean {
   return one === other || (NON_ASCII.test(one) && one.normalize() === other?.normalize());
 }
 
-/** The key of `stored` that a typed name stands for; the name itself if there is none. */
+/** The text as given, followed by its composed and decomposed forms where they differ. */
+export function unicodeForms(text: string): string[] {
+  return [...new Set([text, text.normalize('NFC'), text.normalize('NFD')])];
+}
+
+/** The key of an object, or item of a list, that a typed name stands for. An exact match wins; without any match, returns `typed`. */
 export function storedName(typed: string, stored: object = {}): string {
-  if (Object.hasOwn(stored, typed) || !NON_ASCII.test(typed)) return typed;
-  return Object.keys(stored).find((name) => isSameText(typed, name)) ?? typed;
+  if (!NON_ASCII.test(typed)) return typed;
+  const names: string[] = Array.isArray(stored) ? stored : Object.keys(stored);
+  return names.includes(typed) ? typed : (names.find((name) => isSameText(typed, name)) ?? typed);
 }

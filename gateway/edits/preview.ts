@@ -1,6 +1,13 @@
-import { hasCondition, isWholeReading, matchesPattern, selectsField, selectsValue } from '../../core/history/index.ts';
+import {
+  ALL_TIME,
+  hasCondition,
+  isWholeReading,
+  matchesPattern,
+  selectsField,
+  selectsValue,
+} from '../../core/history/index.ts';
 import type { DeleteMatch } from '../../core/operations/edits.ts';
-import { isRawField, rollupField, textField } from '../../core/protocol/index.ts';
+import { isRawField, rollupField, textField, unicodeForms } from '../../core/protocol/index.ts';
 import { quoteIdentifier } from '../../core/store-client/index.ts';
 import { bucketStart, HOUR_MS, type Span } from '../../core/time/index.ts';
 import type { Deletion } from './log.ts';
@@ -71,6 +78,25 @@ export async function previewDeletion(store: Reader, site: string, deletion: Omi
     matches.push({ metric, devices: [...found], ...counts, firstMs, lastMs, samples });
   }
   return { matches, known };
+}
+
+/**
+ * A metric's name or pattern in the Unicode form that the deletion's devices have stored. The typed form wins if they have any value of
+ * it, even outside the deletion's range or condition, so that the deletion cannot spill over to a separate metric.
+ */
+export async function storedPattern(
+  store: Reader,
+  site: string,
+  { atMs, devices }: Omit<Deletion, 'id'>,
+  typed: string,
+) {
+  const forms = unicodeForms(typed);
+  if (forms.length === 1) return typed;
+  for (const form of forms) {
+    const everything = { kind: 'delete' as const, atMs, summary: '', devices, metrics: [form], ...ALL_TIME };
+    if ((await previewDeletion(store, site, everything)).matches.length > 0) return form;
+  }
+  return typed;
 }
 
 const during = ([fromMs, toMs]: Span): string => `time >= ${fromMs}ms AND time < ${toMs}ms`;

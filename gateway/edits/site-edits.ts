@@ -5,7 +5,7 @@ import { ROLLUP_BUCKET_MS } from '../../core/protocol/index.ts';
 import { outputOf, type StoreConfig, withoutLogin } from '../../core/store-client/index.ts';
 import type { Deletion, EditLog, Move } from './log.ts';
 import type { DeviceNames } from './names.ts';
-import { previewDeletion } from './preview.ts';
+import { previewDeletion, storedPattern } from './preview.ts';
 import { devicesIn, endMsOf, levelsIn, ofDevice, type Reader } from './queries.ts';
 import { limitOf } from './stores.ts';
 
@@ -76,10 +76,12 @@ export class SiteEdits {
       ...range,
     };
     const notes = this.#limits(deletion);
+    deletion.metrics =
+      metrics && (await Promise.all(metrics.map((typed) => storedPattern(store, config.site, deletion, typed))));
     const { matches, known } = await previewDeletion(store, config.site, deletion);
     for (const [kind, patterns = [], names] of [
       ['device', request.device, known.devices],
-      ['metric', metrics, known.metrics],
+      ['metric', deletion.metrics, known.metrics],
     ] as const) {
       const unknown = patterns.filter(
         (pattern) => !names.some((name) => matchesPattern(pattern, name) || name === `${pattern}_text`),
@@ -97,7 +99,8 @@ export class SiteEdits {
       notes.push(
         'Afterwards, run `lattice jobs run rollups`: InfluxDB does not correct the rollups that the range cuts.',
       );
-    const id = dryRun || matches.length === 0 ? undefined : await audit(() => log.add(deletion, config.id), { range });
+    const details = { range, metric: deletion.metrics };
+    const id = dryRun || matches.length === 0 ? undefined : await audit(() => log.add(deletion, config.id), details);
     return { id, notes, timeZone, matches };
   }
 

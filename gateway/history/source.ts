@@ -1,5 +1,6 @@
 import { codeOf } from '../../core/errors/index.ts';
 import { influxQlSource, metricsQlSource, type Source } from '../../core/history/index.ts';
+import { storedName, unicodeForms } from '../../core/protocol/index.ts';
 import {
   createReader,
   type EngineReader,
@@ -44,9 +45,25 @@ export function openSource({ site, store, clock }: StoreAccess): {
 
 /** Throws the store's error. */
 export async function isStoredNumber(access: StoreAccess, device: string, metric: string): Promise<boolean> {
+  return (await fieldsOf(access, device)).get(metric) === true;
+}
+
+/** A typed metric name in the Unicode form that the device's `live` metrics or its history use. If the store fails, only `live` counts. */
+export async function storedMetric(
+  access: StoreAccess,
+  device: string,
+  typed: string,
+  live: object = {},
+): Promise<string> {
+  if (Object.hasOwn(live, typed) || unicodeForms(typed).length === 1) return typed;
+  const fields = await fieldsOf(access, device).catch(() => new Map<string, boolean>());
+  return storedName(typed, [...Object.keys(live), ...fields.keys()]);
+}
+
+async function fieldsOf(access: StoreAccess, device: string): Promise<Map<string, boolean>> {
   const { source, readers } = openSource(access);
   try {
-    return (await source.fields(device)).get(metric) === true;
+    return await source.fields(device);
   } finally {
     for (const reader of readers) reader.close();
   }

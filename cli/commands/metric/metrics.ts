@@ -10,7 +10,7 @@ import {
   type MetricView,
   type SetRequest,
 } from '../../../core/operations/metrics.ts';
-import { deviceId } from '../../../core/protocol/index.ts';
+import { deviceId, isSameText } from '../../../core/protocol/index.ts';
 import { warnOfUses } from '../../clients/device-names.ts';
 import { callSite } from '../../clients/gateway-api.ts';
 import { settingText } from '../../views/metric-setting.ts';
@@ -41,7 +41,7 @@ export async function clearMetric(device: string, metric: string, options: Optio
   const named = SETTABLE.filter((name) => options[name] === true);
   // A gateway of 0.3.0 rejects `kind` and `states`. So `states` is cleared only if set, and `kind` is cleared through `counter`.
   const views = await callSite(options, METRIC_SETTINGS.list, { query: { device: deviceId(device) } }).catch(() => []);
-  const hasStates = views.some((view) => view.metric === metric && view.settings.states);
+  const hasStates = views.some((view) => isSameText(view.metric, metric) && view.settings.states);
   const all = SETTABLE.filter((name) => name !== 'kind' && (name !== 'states' || hasStates));
   const cleared = (named.length > 0 ? named : all).map((name) => [name, null]);
   return change(device, { metric, ...Object.fromEntries(cleared) }, options);

@@ -1,4 +1,4 @@
-import type { MetricValue } from '../../../core/protocol/index.ts';
+import { isSameText, type MetricValue } from '../../../core/protocol/index.ts';
 import {
   Devices,
   DISTINCT_ERROR,
@@ -116,7 +116,7 @@ function fold<T extends { merge(other: T): void }>(
   const groups = new Map<string, Folded<T>>();
   for (const part of parts) {
     const labels: Labels = Object.fromEntries(by.map((group) => [group, (part as Labels)[group]]));
-    const name = JSON.stringify(labels);
+    const name = JSON.stringify(labels).normalize();
     const group = groups.get(name) ?? { labels, summary: create(), fromMs: part.startMs };
     groups.set(name, group);
     group.summary.merge(part.summary);
@@ -146,7 +146,7 @@ function totalsOf(totals: readonly { site: string; value: number }[], by: readon
 /** The site prefix of a gateway or device name is optional. */
 function fits({ group, value, isEqual }: Condition, labels: Labels): boolean {
   const label = labels[group];
-  return (label === value || label?.endsWith(`/${value}`) === true) === isEqual;
+  return (isSameText(value, label) || label?.endsWith(`/${value}`) === true) === isEqual;
 }
 
 const nameOf = ({ site, device }: { site: string; device: string }): string => `${site}/${device}`;

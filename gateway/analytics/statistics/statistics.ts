@@ -1,3 +1,4 @@
+import { isSameText } from '../../../core/protocol/index.ts';
 import { MINUTE_MS } from '../../../core/time/units.ts';
 import type { SharedState } from '../../cluster/crdt/index.ts';
 import { type SummaryKind, summaryOfCell, windowOfCell } from './cells.ts';
@@ -54,7 +55,7 @@ export class Statistics {
 
   /** The summaries of one metric, or of all, in the windows that end after `fromMs`. */
   numbers(metric: string | undefined, fromMs: number): Part<Numbers>[] {
-    return this.#parts(Numbers, (name) => name !== ALL_READINGS && (metric === undefined || name === metric), fromMs);
+    return this.#parts(Numbers, (name) => name !== ALL_READINGS && isSameText(name, metric ?? name), fromMs);
   }
 
   /** Counts of readings and devices, regardless of metric. */
@@ -68,7 +69,7 @@ export class Statistics {
     // Ignores rankings older than the span, allowing for their one-minute interval.
     const toldMs = nowMs - Math.max(spanMin, 2) * MINUTE_MS;
     const found = new Map<string, SiteChange>();
-    for (const { key, site } of this.#series((name) => name === metric)) {
+    for (const { key, site } of this.#series((name) => isSameText(name, metric))) {
       const cells = [...changeCells(this.#shared, key).cells()].filter(({ stampMs }) => stampMs > toldMs);
       // A device that changed owner is in two rankings for a minute; the newer one wins.
       for (const cell of cells.sort((one, other) => one.stampMs - other.stampMs)) {

@@ -9,6 +9,7 @@ import {
   type MetricValue,
   rolesOf,
   statedKindOf,
+  unicodeForms,
 } from '../../../core/protocol/index.ts';
 import type { SharedState } from '../../cluster/crdt/index.ts';
 import type { MetricSettings } from '../../metrics/index.ts';
@@ -85,9 +86,12 @@ export class SharedDevices {
   /** Each device's latest value of a metric, in no particular order. */
   *newest(metric: string): Generator<{ site: string; device: string; value: MetricValue; seenMs: number | undefined }> {
     this.#own.refresh();
+    const forms = unicodeForms(metric);
     for (const doc of this.#state.docs(DEVICES)) {
       const own = this.#own.unsaved(doc.key);
-      const value = own?.get(metric) === undefined ? doc.leaf(metricLeaf(metric))?.value : own.get(metric);
+      const value = forms
+        .map((name) => (own?.get(name) === undefined ? doc.leaf(metricLeaf(name))?.value : own.get(name)))
+        .find((each) => each !== undefined);
       const { site, device } = nameOf(doc);
       if (isMetricValue(value) && !isProbe(device))
         yield { site, device, value, seenMs: own?.lastSeenMs ?? seenMsOf(doc) };

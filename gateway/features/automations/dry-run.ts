@@ -1,5 +1,5 @@
 import type { AutomationTest } from '../../../core/protocol/automations.ts';
-import { parseValue } from '../../../core/protocol/index.ts';
+import { isSameText, parseValue } from '../../../core/protocol/index.ts';
 import { readsField } from '../alerts/core/index.ts';
 import { actionText, refuse } from './actions.ts';
 import { Actor, sampleText } from './core/actor.ts';
@@ -66,7 +66,7 @@ function assume(
   const isReplaced = (sample: Sample): boolean =>
     sample.device === (named ?? sample.device) &&
     inputsFrom(rule, sample.device, directory).includes(input) &&
-    (sample.metric === metric ||
+    (isSameText(sample.metric, metric) ||
       (input.metric === metric && readsField(input, sample.metric, directory.entry(sample.device) ?? {})));
   const devices = new Set(known.filter(isReplaced).map(({ device }) => device));
   const selected = known.find(({ device }) => inputsFrom(rule, device, directory).includes(input))?.device;

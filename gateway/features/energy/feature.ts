@@ -14,8 +14,9 @@ import {
 } from '../../../core/history/index.ts';
 import { quotasOf } from '../../../core/net/http/index.ts';
 import { METERS } from '../../../core/operations/energy.ts';
+import { storedName } from '../../../core/protocol/index.ts';
 import { actorOf, adminAccess, type Route, router } from '../../api/index.ts';
-import { factsOf, isStoredNumber, openSource } from '../../history/index.ts';
+import { factsOf, isStoredNumber, openSource, storedMetric } from '../../history/index.ts';
 import type { Feature, Site } from '../../wiring/index.ts';
 import { openStored, readOnce } from '../consumption/index.ts';
 import { siteViewOf } from '../export/site-view.ts';
@@ -42,13 +43,17 @@ function serve(route: Route, site: Site, running: Quota): void {
   });
   route(METERS.list, async ({ sees }) => ({ meters: await readMeters(site, sees) }));
   route(METERS.set, async ({ body }, request) => {
+    const access = { ...site.config, clock: site.clock };
+    for (const key of body.parent ? [body, body.parent] : [body])
+      key.metric = await storedMetric(access, key.device, key.metric, site.devices.entry(key.device)?.metrics);
     await checkCounter(site, body);
     const details = { meter: meterId(body), as: body.role, ...(body.parent && { parent: meterId(body.parent) }) };
     return change(METERS.set.audit, { ...details, ...actorOf(request) }, (all) => withMeter(all, body));
   });
   route(METERS.remove, ({ body }, request) =>
     change(METERS.remove.audit, { meter: meterId(body), ...actorOf(request) }, (all) => {
-      const left = treeOf(all, (meter) => meterId(meter) !== meterId(body));
+      const id = storedName(meterId(body), all.map(meterId));
+      const left = treeOf(all, (meter) => meterId(meter) !== id);
       if (left.length < all.length) return left;
       throw new LatticeError('USAGE', `${meterId(body)} has no role.`);
     }),

@@ -24,7 +24,7 @@ export function metricRoutes(
     metrics.list(query.device, sees).map((view) => formulas.explain(view)),
   );
   route(METRIC_SETTINGS.set, async ({ params, body }, request) => {
-    body.metric = metrics.nameOf(deviceOf(params), body.metric);
+    body.metric = await metrics.storedNameOf(deviceOf(params), body.metric);
     const changed = await metrics.set(deviceOf(params), body, (change) =>
       auditedRequest(parts, request, { ...params, ...(body as Act['details']) }, change),
     );

@@ -25,6 +25,7 @@ export interface SiteMetricsOptions {
   statedUnit: (device: string, metric: string) => string | undefined;
   /** Whether the store has numbers of a metric, as after an import. */
   isStored?: (device: string, metric: string) => Promise<boolean>;
+  storedMetric?: (device: string, typed: string, live: object) => Promise<string>;
   /** Warnings about gateways that do not apply a change yet. */
   warnings: () => Promise<string[]>;
 }
@@ -67,6 +68,12 @@ export class SiteMetrics {
   nameOf(device: string, typed: string): string {
     const { metrics, settings } = this.#entryOrBlank(device);
     return storedName(typed, { ...metrics, ...settings });
+  }
+
+  /** Like `nameOf`, but also finds a metric that has only imported history. */
+  async storedNameOf(device: string, typed: string): Promise<string> {
+    const { metrics, settings } = this.#entryOrBlank(device);
+    return this.#options.storedMetric?.(device, typed, { ...metrics, ...settings }) ?? this.nameOf(device, typed);
   }
 
   /** Throws METRIC_UNKNOWN, with similar names as suggestions, or ACCOUNT_NOT_FOUND. */

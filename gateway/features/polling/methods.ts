@@ -2,7 +2,7 @@ import { z } from 'zod';
 import { type Method, method } from '../../../core/device/calls/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import type { Point, ScheduledJob } from '../../../core/polling/index.ts';
-import type { DeviceCommand } from '../../../core/protocol/index.ts';
+import { type DeviceCommand, isSameText } from '../../../core/protocol/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
 
 /** A command that has waited this long for its endpoint is dropped, even if its caller would wait longer. */
@@ -17,9 +17,9 @@ export function methodsOf(job: ScheduledJob, points: readonly Point[], clock: Cl
   const writable = points.filter((point) => point.writable !== undefined);
   const write = async (values: Record<string, unknown>, call: DeviceCommand): Promise<object> => {
     const writes = Object.entries(values).map(([name, given]) => {
-      const point = writable.find((each) => each.name === name);
+      const point = writable.find((each) => isSameText(each.name, name));
       const value = (point?.writable === 'switch' ? onOff : z.number()).safeParse(given).data;
-      if (point !== undefined && value !== undefined) return [name, value] as const;
+      if (point !== undefined && value !== undefined) return [point.name, value] as const;
       const others = writable.map((each) => each.name).join(', ') || 'none';
       const expected = point?.writable === 'switch' ? 'true or false' : 'a number';
       const reason = point ? `takes ${expected}` : `is not writable; the writable points are: ${others}`;

@@ -3,6 +3,7 @@ import type { Meter } from '../../../core/history/energy/meters.ts';
 import {
   type MetricName,
   meaningOf,
+  namesIn,
   type Price,
   targetId,
   UNITS_OF,
@@ -11,13 +12,14 @@ import {
   withRoles,
 } from '../../../core/history/index.ts';
 import { deviceKey } from '../../../core/protocol/index.ts';
-import { factsOf, isStoredNumber } from '../../history/index.ts';
+import { factsOf, isStoredNumber, storedMetric } from '../../history/index.ts';
 import type { Site } from '../../wiring/index.ts';
 
 type Given = Omit<Price, 'per'> & { per?: string | undefined };
 
 /** Adds the default unit. Throws USAGE if a part of the price could never apply. */
-export async function checkedPrice(site: Site, given: Given, meters: readonly Meter[] = []): Promise<Price> {
+export async function checkedPrice(site: Site, typed: Given, meters: readonly Meter[] = []): Promise<Price> {
+  const given = await withStoredNames(site, typed);
   const { quantity, device, metric, meter, standing, credit } = withRoles([{ ...given, per: '' }], meters)[0] as Price;
   const own = device && metric ? { device, metric } : undefined;
   if (quantity ? device || metric : !own) refuse('Name either a quantity, or a device and its metric.');
@@ -42,6 +44,17 @@ export async function checkedPrice(site: Site, given: Given, meters: readonly Me
     if (spot?.per && !unitFactor(spot.per, per)) refuse(`A price per ${spot.per} cannot be added to one per ${per}.`);
   }
   return { ...given, per };
+}
+
+/** A copy that names its metrics in the Unicode form in which they are stored. */
+async function withStoredNames({ config, clock, devices }: Site, typed: Given): Promise<Given> {
+  const copy = structuredClone(typed);
+  for (const name of [copy, ...namesIn({ ...copy, per: '' })]) {
+    const { device, metric } = name;
+    if (device && metric)
+      name.metric = await storedMetric({ ...config, clock }, device, metric, devices.entry(device)?.metrics);
+  }
+  return copy;
 }
 
 async function find({ config, clock, devices, state }: Site, { device, metric }: MetricName, noun: string) {

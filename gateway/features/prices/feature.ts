@@ -2,6 +2,7 @@ import type { Sees } from '../../../core/auth/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { namesIn, type Price, priceId, priceText } from '../../../core/history/index.ts';
 import { PRICES } from '../../../core/operations/prices.ts';
+import { storedName } from '../../../core/protocol/index.ts';
 import { actorOf, adminAccess, type Route, router } from '../../api/index.ts';
 import type { Feature, Site } from '../../wiring/index.ts';
 import { checkedPrice } from './check.ts';
@@ -33,7 +34,8 @@ function serve(route: Route, site: Site): void {
       site.collections.of(PRICE_LIST),
       { act: PRICES.remove.audit, details: { for: priceId(body), ...actorOf(request) } },
       (all) => {
-        const left = all.filter((price) => priceId(price) !== priceId(body));
+        const id = storedName(priceId(body), all.map(priceId));
+        const left = all.filter((price) => priceId(price) !== id);
         if (left.length < all.length) return left;
         throw new LatticeError('USAGE', `There is no price for ${priceId(body)}.`);
       },

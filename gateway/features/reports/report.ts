@@ -12,7 +12,7 @@ import {
   timeRangeOf,
 } from '../../../core/history/index.ts';
 import type { ReportRequest } from '../../../core/operations/reports.ts';
-import { isRawField, isSameText, rolesOf } from '../../../core/protocol/index.ts';
+import { isRawField, rolesOf, storedName } from '../../../core/protocol/index.ts';
 import { metricLabel } from '../../../core/protocol/words.ts';
 import { addMonths, type Limit, monthAt, type Report, sectionOf } from '../../../core/report/index.ts';
 import { union } from '../../../core/time/index.ts';
@@ -143,8 +143,7 @@ async function metricsOf(view: SiteView, source: Source, { device, metric: typed
   );
   if (numeric.length === 0)
     refuse(`No readings of ${device} are stored.${sees ? '' : nearNames(device, await source.devices())}`);
-  const metric =
-    typed && (numeric.includes(typed) ? typed : (numeric.find((field) => isSameText(typed, field)) ?? typed));
+  const metric = typed && storedName(typed, numeric);
   const entry = view.device(device);
   const describe = (_device: string, field: string) => factsOf(field, entry, setting(device, field));
   const roles = rolesOf({ ...Object.fromEntries(numeric.map((field) => [field, 0])), ...entry?.metrics }, entry?.roles);

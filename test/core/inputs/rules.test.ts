@@ -96,3 +96,15 @@ test.each([
   const decode = decoder({ rules: [{ topic: 'lab', format: 'json', device: 'a', ...options }] });
   expect(summary(decode('lab', payload))).toEqual([['a', values]]);
 });
+
+test.each([
+  ['NFC', 'NFD'],
+  ['NFD', 'NFC'],
+])('applies options in %s to fields in %s', (form, sent) => {
+  const [height, width] = ['höhe'.normalize(form), 'größe'.normalize(form)];
+  const options = { pick: [height, width], rename: { [height]: 'level' }, scale: { [width]: 2 } };
+  const decode = decoder({ rules: [{ topic: '{device}', ...options }] });
+  const updates = decode('tank', { ['höhe'.normalize(sent)]: 1, ['größe'.normalize(sent)]: 2, other: 3 });
+  expect(summary(updates)).toEqual([['tank', { level: 1, ['größe'.normalize(sent)]: 4 }]]);
+  expect(updates[0]?.reading?.issues ?? []).toEqual([]);
+});
