@@ -36,7 +36,8 @@ export function parseConfig<Schema extends z.ZodType>(
 ): z.output<Schema> {
   const lineCounter = new LineCounter();
   const document = parseDocument(text, { prettyErrors: true, lineCounter });
-  const invalid = (faults: string[]): LatticeError => new LatticeError(code, faultText(source, faults));
+  const invalid = (faults: string[]): LatticeError =>
+    new LatticeError(code, faultText(source, faults) + spaceHint(text));
   if (document.errors.some((error) => error.code === 'RESOURCE_EXHAUSTION')) throw invalid([TOO_DEEP]);
   if (document.errors.length > 0) throw invalid(document.errors.map(({ message }) => withoutSecrets(message)));
   let value: unknown;
@@ -64,6 +65,12 @@ export function parseConfig<Schema extends z.ZodType>(
 /** A syntax error quotes its lines, and ends up in logs. If they may hold a secret, only the position is kept. */
 function withoutSecrets(message: string): string {
   return /@|:\/\/|password|token|secret|key\b/i.test(message) ? message.replace(/:?\n.*/s, '') : message;
+}
+
+/** Text copied from a web page may have no-break spaces where YAML needs plain ones, and the resulting errors do not show them. */
+function spaceHint(text: string): string {
+  const at = text.split('\n').findIndex((line) => /^[ -]*(?:\w+:)?\u00a0/.test(line));
+  return at < 0 ? '' : `Line ${at + 1} has a no-break space (U+00A0). Replace each with a plain space.\n`;
 }
 
 function faultText(source: string, faults: string[]): string {

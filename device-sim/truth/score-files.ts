@@ -1,4 +1,6 @@
 import { readFileSync } from 'node:fs';
+import { z } from 'zod';
+import { decodeText } from '../../core/bytes/index.ts';
 import { io } from '../../core/command/io.ts';
 import { LatticeError, messageOf } from '../../core/errors/index.ts';
 import { alertSchema, parseMeshTopic } from '../../core/protocol/index.ts';
@@ -35,7 +37,7 @@ function alertOf(line: unknown): DeviceAlert | undefined {
 function linesOf<T>(file: string, parse: (line: unknown) => T): T[] {
   let text: string;
   try {
-    text = readFileSync(file, 'utf8');
+    text = decodeText(readFileSync(file));
   } catch (cause) {
     throw new LatticeError('CONFIG_UNREADABLE', `${file}: ${messageOf(cause)}.`, { cause });
   }
@@ -44,7 +46,9 @@ function linesOf<T>(file: string, parse: (line: unknown) => T): T[] {
     try {
       return [parse(JSON.parse(line))];
     } catch (cause) {
-      throw new LatticeError('CONFIG_INVALID', `${file}, line ${index + 1}: ${messageOf(cause)}`, { cause });
+      const [issue] = cause instanceof z.ZodError ? cause.issues : [];
+      const reason = issue ? `${issue.path.join('.') || '(top)'}: ${issue.message}` : messageOf(cause);
+      throw new LatticeError('CONFIG_INVALID', `${file}, line ${index + 1}: ${reason}`, { cause });
     }
   });
 }

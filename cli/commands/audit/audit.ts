@@ -1,9 +1,10 @@
 import { readFile } from 'node:fs/promises';
+import { z } from 'zod';
+import { decodeText, tryParseJson } from '../../../core/bytes/index.ts';
 import { io } from '../../../core/command/io.ts';
 import { table } from '../../../core/command/output.ts';
 import { codeOf, EXIT, LatticeError, messageOf } from '../../../core/errors/index.ts';
 import {
-  type AuditEntry,
   auditLogError,
   type Trust,
   verifyAuditLogBytes,
@@ -16,6 +17,15 @@ import { siteKeysOf } from '../../clients/site-keys.ts';
 /** Time to first byte, after which the next gateway is tried. */
 const ANSWER_WITHIN_MS = 3_000;
 
+/** The fields that the table shows. Only `audit verify` checks a whole entry. */
+const listedSchema = z.object({
+  sequence: z.number(),
+  atMs: z.number().refine((ms) => !Number.isNaN(new Date(ms).getTime())),
+  author: z.string(),
+  act: z.string(),
+  details: z.record(z.string(), z.unknown()),
+});
+
 export interface AuditOptions extends SiteOptions {
   file?: string | undefined;
 }
@@ -27,12 +37,17 @@ export async function auditList(options: AuditOptions): Promise<number> {
       io().stderr.write(`Deferred audit entries are still pending: ${messageOf(error)}\n`);
     });
   }
-  const text = options.file === undefined ? await (await openAuditLog(options)).text() : await textOf(options.file);
+  const text =
+    options.file === undefined ? await (await openAuditLog(options)).text() : await textOf(options.file, options.json);
   if (options.json) {
     io().stdout.write(text);
     return EXIT.ok;
   }
-  const entries = text.split('\n').flatMap((line) => (line === '' ? [] : [JSON.parse(line) as AuditEntry]));
+  const entries = text.split('\n').flatMap((line, at) => {
+    const entry = line.trim() === '' ? [] : tryParseJson(line, listedSchema);
+    if (entry !== undefined) return entry;
+    throw new LatticeError('LEDGER_INVALID', `${options.file ?? 'The audit log'}, line ${at + 1}: not an audit entry.`);
+  });
   const rows = entries.map(({ sequence, atMs, author, act, details }) => [
     String(sequence),
     new Date(atMs).toISOString(),
@@ -102,9 +117,11 @@ async function openAuditLog(options: AuditOptions): Promise<Response> {
   }
 }
 
-async function textOf(file: string): Promise<string> {
+/** `isVerbatim` keeps the line ends and a byte order mark. */
+async function textOf(file: string, isVerbatim: boolean): Promise<string> {
   try {
-    return await readFile(file, 'utf8');
+    const bytes = await readFile(file);
+    return isVerbatim ? bytes.toString() : decodeText(bytes);
   } catch (cause) {
     throw new LatticeError('DATA_UNUSABLE', `${file}: ${messageOf(cause)}.`, { cause });
   }

@@ -119,7 +119,8 @@ Examples:
     .details('\nExample:\n  $ lattice sim score truth.ndjson alerts.ndjson')
     .run(async (options, truth, alerts) => {
       const { scoreFiles } = await import('../../../device-sim/index.ts');
-      return scoreFiles(truth, alerts, options);
+      // `sim` has --json too, and commander gives a shared option to the parent.
+      return scoreFiles(truth, alerts, { ...options, json: sim.getOptionValue('json') });
     });
 }
 

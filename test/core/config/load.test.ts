@@ -23,6 +23,13 @@ describe('configuration', () => {
     for (const path of ['id:', 'http.port:', 'http:', 'listMax:']) expect(message).toContain(`  ${path}`);
   });
 
+  it.each(['id: a\nlistMax:\u00a01\nhttp: {}', 'http:\n\u00a0\u00a0port: 1'])(
+    'points out the no-break space in %j',
+    (text) => {
+      expect(() => parseConfig(text, schema, 'x.yaml')).toThrow('Line 2 has a no-break space');
+    },
+  );
+
   it('reports the position of a YAML syntax error', () => {
     expect(() => parseConfig('a: [1, 2', schema, 'x.yaml')).toThrow(/x\.yaml has .*line 1/s);
   });
