@@ -3,7 +3,7 @@
 # own mount, PID and network namespaces. Nothing is installed on this machine. The root is cached, in LATTICE_DEB_ROOT if set.
 set -euo pipefail
 cd "$(dirname "$0")/../../.."
-base=${LATTICE_DEB_ROOT:-${XDG_CACHE_HOME:-$HOME/.cache}/lattice-tests/bookworm-rclone}
+base=${LATTICE_DEB_ROOT:-${XDG_CACHE_HOME:-$HOME/.cache}/lattice-tests/bookworm-rclone-ssh}
 arm_libraries=/usr/aarch64-linux-gnu
 if [ "$(id -u) $(uname -m)" != '0 x86_64' ] || [ ! -e $arm_libraries/lib/libstdc++.so.6 ] ||
   ! hash debootstrap lintian patchelf qemu-aarch64-static systemd-nspawn; then
@@ -16,7 +16,7 @@ trap 'if grep -F "$work" /proc/mounts; then echo "Kept $work, which has mounts."
 
 new_root() {
   if [ ! -e "$base" ]; then
-    unshare --mount --pid --fork debootstrap --variant=minbase --include=systemd,dbus,sudo,curl,adduser,ca-certificates,rclone \
+    unshare --mount --pid --fork debootstrap --variant=minbase --include=systemd,dbus,sudo,curl,adduser,ca-certificates,rclone,openssh-client \
       bookworm "$work/base" http://deb.debian.org/debian >"$work/log" || { tail "$work/log"; exit 1; }
     mkdir -p "$(dirname "$base")"
     mv "$work/base" "$base"
