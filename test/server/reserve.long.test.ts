@@ -13,9 +13,10 @@ import { lattice } from '../support/mesh.ts';
 import { json, kill } from './served-node.ts';
 
 const MIB = 1024 * 1024;
+const DISK_BYTES = 260 * MIB;
 const HOUR_MS = 3_600_000;
 const disk = mkdtempSync(join(tmpdir(), 'lattice-disk-'));
-const isMounted = spawnSync('mount', ['-t', 'tmpfs', '-o', 'size=260m', 'tmpfs', disk]).status === 0;
+const isMounted = spawnSync('mount', ['-t', 'tmpfs', '-o', `size=${DISK_BYTES}`, 'tmpfs', disk]).status === 0;
 const soon = (check: () => unknown) => eventually(async () => check(), 60_000, 300);
 let node: KillableNode;
 afterAll(async () => {
@@ -25,10 +26,10 @@ afterAll(async () => {
 });
 
 async function fill(leftBytes = 0): Promise<void> {
-  const bytes = Buffer.alloc((await freeBytesOf(disk)) - (leftBytes || -MIB));
-  const append = () => appendFileSync(join(disk, 'filler'), bytes);
-  if (leftBytes > 0) append();
-  else expect(append).toThrow(/ENOSPC/);
+  const append = (bytes: number) => appendFileSync(join(disk, 'filler'), Buffer.alloc(bytes));
+  if (leftBytes > 0) append((await freeBytesOf(disk)) - leftBytes);
+  // More than the disk holds, since the node may free space at any moment.
+  else expect(() => append(DISK_BYTES + MIB)).toThrow(/ENOSPC/);
 }
 
 function chunkBytes(): number {
