@@ -212,6 +212,8 @@ it.each(sweep(NAMES.slice(0, 1), NAMES))("moves the shards of two nodes' leader 
   await soon(() => expect(notified('resolved')).toEqual(all));
   house.temperature = 2;
   await house.expect('ON');
+  // Outlast the `silent` rule and its margin, since the leader gets no last-seen times meanwhile.
+  await clock.advance(10_000, { stepMs: 500 });
 
   for (const { disk } of nodes) disk.repair();
   await clock.advance(35_000, { stepMs: 500 });

@@ -29,7 +29,7 @@ export class Role {
   get isActing(): boolean {
     if (!this.isAlone) return this.isLeader;
     const own = this.#options.gateway;
-    const yields = this.#hasHandedOver();
+    const yields = this.hasHandedOver();
     return !this.peers().some(
       ({ gateway, role, hasHandedOver }) =>
         role === 'leader' || (role === 'alone' && !hasHandedOver && (yields || gateway < own)),
@@ -52,7 +52,8 @@ export class Role {
     return this.#options.reports.fresh().filter(({ gateway }) => gateway !== this.#options.gateway);
   }
 
-  #hasHandedOver(): boolean {
+  /** Whether this gateway has given its shards to others, because its disk is failing. */
+  hasHandedOver(): boolean {
     return this.#options.reports
       .fresh()
       .some(({ gateway, hasHandedOver }) => gateway === this.#options.gateway && hasHandedOver);
@@ -62,7 +63,7 @@ export class Role {
     if (!this.isAlone) return true;
     if (!isAboutDevices(condition) || condition.kind === 'silent') return this.isActing;
     // A gateway that has handed its shards over gets no readings, so it would notify from outdated state whenever a peer lags.
-    if (this.#hasHandedOver()) return false;
+    if (this.hasHandedOver()) return false;
     const shard = shardOf(this.#options.site, this.#options.names.ownName(subjectOf(device).device));
     return !this.peers().some(({ currentShards }) => currentShards.includes(shard));
   }

@@ -52,11 +52,12 @@ export class Rounds {
   async run(signal: AbortSignal | undefined): Promise<void> {
     const { clock, mirror, reports, views, noData, evaluator, dispatcher, stall, committer } = this.#options;
     const isSettled = reports.isSettled();
+    views.noteRole();
     if (signal === undefined || mirror.revision === 0 || this.#awaitsMerge()) return;
     const isFull =
       clock.monotonicMs() - this.#fullRoundMs >= Math.max(FULL_ROUND_MS, views.deviceCount * ROUND_MS_PER_DEVICE);
     if (isFull) this.#fullRoundMs = clock.monotonicMs();
-    const isScan = isFull && isSettled && views.isWarm && clock.monotonicMs() >= this.#scanMs;
+    const isScan = isFull && isSettled && views.isWarm && !views.isCatchingUp && clock.monotonicMs() >= this.#scanMs;
     const view = isFull ? await views.read(isScan) : undefined;
     const scan = isScan && view?.isWarm && this.#hasDeviceRules() ? await noData.scan(view, clock.wallMs()) : undefined;
     if (view !== undefined) view.noData = scan?.levels;

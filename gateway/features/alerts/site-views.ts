@@ -33,6 +33,7 @@ export class SiteViews {
   #seenMs = new Map<string, number>();
   /** The end of the warm-up (monotonic time), during which conditions such as `silent` and `node down` are not evaluated. */
   #warmMs = 0;
+  #caughtUpMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: SiteViewsOptions) {
     this.#options = options;
@@ -43,12 +44,23 @@ export class SiteViews {
     return this.#options.clock.monotonicMs() >= this.#warmMs;
   }
 
+  /** Whether the last-seen times of other gateways' devices may be outdated, so that no device can be called silent yet. */
+  get isCatchingUp(): boolean {
+    return this.#options.clock.monotonicMs() < this.#caughtUpMs;
+  }
+
   get deviceCount(): number {
     return this.#seenMs.size;
   }
 
   start(): void {
     this.#warmMs = this.#options.clock.monotonicMs() + WARM_UP_MS;
+  }
+
+  /** Call regularly. A gateway that cannot write misses the others' last-seen times, and needs a while to fetch them if it takes over. */
+  noteRole(): void {
+    const { clock, role } = this.#options;
+    if (role.hasHandedOver() && !role.isActing) this.#caughtUpMs = clock.monotonicMs() + WARM_UP_MS;
   }
 
   onClockStep(): void {
@@ -86,7 +98,7 @@ export class SiteViews {
     if (isWarm) this.#outage.note(reports, rules.values(), clock.wallMs());
     const isCovered = (rule: Rule): boolean =>
       rule.condition.kind === 'silent'
-        ? this.#outage.covers(rule, nowMs)
+        ? this.isCatchingUp || this.#outage.covers(rule, nowMs)
         : this.#outage.coversStores(rule, { machines, reports }, [...rules.values()], nowMs);
     const lostForMs = clock.monotonicMs() - (fallback.failure?.sinceMs ?? Number.NEGATIVE_INFINITY);
     const downSinceMs = lostForMs < BACKDATE_MS ? nowMs - lostForMs : undefined;
