@@ -5,6 +5,14 @@ import { expect } from 'vitest';
 import { type Launch, SCREEN } from './driver.ts';
 import { sharedCommands } from './webdriver.ts';
 
+/** Messages that Firefox logs as script errors, although no script caused them. */
+const OWN_NOTICES = [
+  // Firefox itself asks for an icon, which the policy of a printable record forbids.
+  /^Content-Security-Policy.*\/favicon\.ico /,
+  // Leaving or reloading a page ends its event stream.
+  /^The connection to \S+\/api\/stream\S* was interrupted while the page was loading/,
+];
+
 /** Debian has no geckodriver, so this speaks WebDriver BiDi (https://www.w3.org/TR/webdriver-bidi/) to Firefox itself. */
 export const firefox: Launch = async (sandbox, consolePort) => {
   await sandbox.admit(consolePort);
@@ -48,8 +56,7 @@ export const firefox: Launch = async (sandbox, consolePort) => {
     open: (url) => send('browsingContext.navigate', { context, url, wait: 'complete' }),
     evaluate: async (expression) =>
       (await send('script.evaluate', { expression, target: { context }, awaitPromise: false })).result.value,
-    // Firefox itself asks for an icon, which the policy of a printable record forbids.
-    errors: () => errors.filter((text) => !/^Content-Security-Policy.*\/favicon\.ico /.test(text)),
+    errors: () => errors.filter((text) => !OWN_NOTICES.some((notice) => notice.test(text))),
     ...sharedCommands(
       'firefox',
       (actions) => send('input.performActions', { context, actions }),
