@@ -95,6 +95,8 @@ export const switchViewSchema = switchStateSchema.extend({
   switch: z.string(),
   automation: z.string().optional(),
   automationLabel: z.string().optional(),
+  /** Only if the automation is paused: the state in which a timed override leaves the switch. */
+  pausedState: z.enum(['on', 'off']).optional(),
 });
 export type SwitchView = z.infer<typeof switchViewSchema>;
 

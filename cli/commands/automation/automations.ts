@@ -93,7 +93,7 @@ export async function switchDevice(options: Options & { state: string; for?: num
     callSite(options, AUTOMATIONS.switch, { params, body }),
   );
   printResult(options.json, view, switchedText);
-  if (body.state === 'off' && body.forMs !== undefined && view.automation === undefined)
-    io().stderr.write(`${view.switch} has no automation, so it stays off when that time is up.\n`);
+  if (body.state === 'off' && body.forMs !== undefined && (view.automation === undefined || view.pausedState === 'off'))
+    io().stderr.write(`${view.switch} has no active automation, so it stays off when that time is up.\n`);
   return view.problem === undefined ? EXIT.ok : EXIT.failed;
 }

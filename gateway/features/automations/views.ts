@@ -1,3 +1,4 @@
+import { finalState } from '../../../core/protocol/automation-runs.ts';
 import { span } from '../../../core/protocol/automation-text.ts';
 import type { Automation, SwitchView } from '../../../core/protocol/automations.ts';
 import { fnv1a } from '../../../core/protocol/index.ts';
@@ -46,8 +47,14 @@ function stateView(engine: Engine, key: string, target: Target | undefined): Omi
 
 export function switchView(engine: Engine, target: Target): SwitchView {
   const key = switchKey(target);
-  const { name: automation, label: automationLabel } = engine.rules.get(key) ?? {};
-  return { ...stateView(engine, key, target), switch: switchName(target), automation, automationLabel };
+  const rule = engine.rules.get(key);
+  return {
+    ...stateView(engine, key, target),
+    switch: switchName(target),
+    automation: rule?.name,
+    automationLabel: rule?.label,
+    ...(rule?.isPaused && { pausedState: finalState(rule) }),
+  };
 }
 
 /**

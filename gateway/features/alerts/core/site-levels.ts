@@ -82,7 +82,7 @@ export interface SiteView extends SiteAlertsView {
   seenLagMs: number;
   /** False just after a start, when gateways and devices have yet to connect. */
   isWarm: boolean;
-  /** Whether a `silent` or `store unreachable` rule is suppressed, because a `node down` rule already reports the cause. */
+  /** Whether a `silent` or `store unreachable` rule is suppressed: a `node down` rule reports the cause, or last-seen times are outdated. */
   isCovered: (rule: Rule) => boolean;
   /** Whether the rule is full, and the device has been reported as beyond its limit. */
   isUntracked?: (rule: Rule, device: string) => boolean;

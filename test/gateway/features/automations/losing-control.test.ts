@@ -30,6 +30,15 @@ describe('timed runs with a condition and a safe state of on', () => {
     await end();
     expect(site.toggles).toEqual([true, false]);
   });
+
+  test('say, while paused, that a timed override ends in off', async () => {
+    await running(WATERING);
+    expect(site.service.outputs('plug')[0]?.pausedState).toBeUndefined();
+    await site.settle(site.service.setPaused('fan', true, 'ada'));
+    expect(await byHand({ state: 'on', forMs: 10_000 })).toMatchObject({ pausedState: 'off' });
+    await site.pass(12_000);
+    expect(site.toggles).toEqual([true, false, true, false]);
+  });
 });
 
 describe('a clean stop', () => {

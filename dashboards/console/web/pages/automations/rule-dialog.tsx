@@ -1,6 +1,6 @@
 import { useState } from 'preact/hooks';
 import { AUTOMATIONS } from '../../../../../core/operations/automations.ts';
-import { DAYS } from '../../../../../core/protocol/automation-runs.ts';
+import { DAYS, finalState } from '../../../../../core/protocol/automation-runs.ts';
 import type { Automation, AutomationRequest, AutomationsView } from '../../../../../core/protocol/automations.ts';
 import { isSameText } from '../../../../../core/protocol/same-text.ts';
 import { orderMetrics } from '../../../model/metric-order.ts';
@@ -163,10 +163,12 @@ function fitted(form: Form, old: Form, rows: Rows): Form {
 }
 
 function editNotes(rule: Automation, form: Form, rows: Rows): string {
-  const { safe, onEnter, onLeave } = rule;
+  const { onEnter, onLeave } = rule;
   const old = !rule.isPaused && rule.switch;
   const notes = [
-    old && old !== form.switch && `${switchText(old, rows)} is turned ${safe}, its safe state, and then left alone.`,
+    old &&
+      old !== form.switch &&
+      `${switchText(old, rows)} is turned ${finalState(rule)}, its safe state, and then left alone.`,
     /^(locked|stopped)/.test(rule.reason) && 'Saving ends the lockout, so it may turn on at once.',
     onEnter.length + onLeave.length > 0 && `It keeps its actions: ${[...onEnter, ...onLeave].join('; ')}.`,
   ];

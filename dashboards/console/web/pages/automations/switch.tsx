@@ -170,7 +170,9 @@ function Override({ held, device, outputs, params }: OverridesProps & { held: Om
 
 function SwitchDialog(props: Asked & Target & { onClose: () => void }) {
   const { row, state, params, rows, onDone, onClose } = props;
-  const [duration, setDuration] = useState(row.automation && state !== 'auto' ? '1h' : '');
+  /** The state after a timed override; undefined if an automation then takes over. */
+  const after = row.automation ? row.pausedState : 'off';
+  const [duration, setDuration] = useState(after === undefined && state !== 'auto' ? '1h' : '');
   const submit = async (): Promise<void> => {
     const forMs = optional(durationMsOf, 'Duration', duration);
     const body: SwitchRequest = { state, output: outputOf(row), forMs };
@@ -178,9 +180,7 @@ function SwitchDialog(props: Asked & Target & { onClose: () => void }) {
     onDone();
     if (problem !== undefined) throw new Error(`${reworded(problem, rows)}.`);
   };
-  const then = row.automation
-    ? `the automation ${row.automationLabel ?? row.automation} takes over`
-    : 'it is switched off';
+  const then = after ? `it is switched ${after}` : `the automation ${row.automationLabel ?? row.automation} takes over`;
   return (
     <FormDialog
       title={`${LABELS[state]} ${switchText(row.switch, rows)}?`}
@@ -190,13 +190,13 @@ function SwitchDialog(props: Asked & Target & { onClose: () => void }) {
     >
       {state === 'auto' ? (
         <p>Then {then}.</p>
-      ) : state === 'off' && !row.automation ? (
+      ) : state === 'off' && after === 'off' ? (
         <p>It stays off until someone turns it on.</p>
       ) : (
         <TextField
           label="Duration"
           name="forMs"
-          placeholder={row.automation ? '' : 'no limit'}
+          placeholder={after ? 'no limit' : ''}
           hint={`Such as 30 minutes. Then ${then}.`}
           value={duration}
           onInput={setDuration}
