@@ -126,10 +126,13 @@ class Driven {
   async #crash(): Promise<void> {
     this.steps.push('crash');
     const { dataDir } = this.#broker as TestBroker;
-    const left = await newFolder();
-    // The live broker may rename a temporary file during the copy.
+    let left = '';
     const isKept = (path: string): boolean => !basename(path).startsWith('lock-') && !path.endsWith('.tmp');
-    await cp(dataDir, left, { recursive: true, filter: isKept });
+    // Start again if the live broker renames or deletes a file during the copy.
+    await eventually(async () => {
+      left = await newFolder();
+      await cp(dataDir, left, { recursive: true, filter: isKept });
+    });
     await this.#stop();
     await this.start(left);
   }
