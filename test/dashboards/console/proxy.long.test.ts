@@ -96,7 +96,8 @@ describeWithPeers('the console behind nginx', ['chromium', 'nginx'], () => {
 
   it('names the missing setting on a page', async () => {
     for (const path of ['/lattice/', '/bare/']) {
-      await page.goto(origin + path);
+      // Until the console has loaded the site's settings, the page says to try again.
+      await opens(origin + path, 'lattice site set --public-url');
       await shows(/lattice site set --public-url/);
     }
   });
