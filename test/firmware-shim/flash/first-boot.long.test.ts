@@ -163,7 +163,9 @@ describeWithPeers('the first boot', ['qemu-aarch64-static'], () => {
     const knownMs = meshNow();
     time = await MqttTimeServer.start(broker.url, meshAt);
     await eventually(() => expect(states().length, output.join('')).toBeGreaterThan(5));
-    expect(states()[0]).toMatchObject({ temperature: 21.53, humidity: 40.217, cpu_temperature: 48.312 });
+    // Under emulation, the sensors' first reads may not finish in time for the first reading.
+    const values = { temperature: 21.53, humidity: 40.217, cpu_temperature: 48.312 };
+    await eventually(() => expect(states()).toContainEqual(expect.objectContaining(values)));
     const timestamps = states().map(({ ts }) => ts as number);
     expect(timestamps).toEqual(timestamps.toSorted((one, other) => one - other));
     expect(timestamps[0]).toBeGreaterThan(bootMs);
