@@ -31,6 +31,8 @@ export const deviceMetaSchema = z.object({
   zigbeeModel: z.string().max(128).optional().catch(undefined),
   source: z.enum(['simulated', 'replay', 'sensor', 'unknown']).default('unknown'),
   area: z.string().max(128).optional(),
+  /** The longest time between readings that the device declares, such as a battery sensor's wake-up period. */
+  reportIntervalMs: z.int().min(1_000).max(604_800_000).optional().catch(undefined),
   // Other devices' messages may use this key for something else.
   poll: pollStateSchema.optional().catch(undefined),
   /**

@@ -1,9 +1,11 @@
 import type { AccountDirectory } from '../../core/auth/index.ts';
 import { LatticeError, otherSiteAdvice } from '../../core/errors/index.ts';
 import { matchesPattern, nearNames } from '../../core/history/index.ts';
+import type { SilenceLimit } from '../../core/liveness/index.ts';
 import { isRetired } from '../../core/operations/devices.ts';
 import { isProbe } from '../../core/protocol/index.ts';
 import type { LabelMirror } from '../admin/index.ts';
+import { ageLimitOf } from '../devices/live-state/index.ts';
 import type { DeviceEntry, DeviceRegistry, LiveDevice } from '../devices/registry/index.ts';
 import { DeviceNames, EditLog, type NameUse } from '../edits/index.ts';
 import type { FleetParts } from './fleet.ts';
@@ -111,6 +113,10 @@ export function deviceDirectory(
       for (const each of listed()) if (each.site !== ownSite && each.lastSeenMs !== undefined) sites.add(each.site);
       return [...sites].sort();
     },
+    silenceOf({ site, device }) {
+      const [limitMs] = ageLimitOf(fleet.state?.devices.latest(site, device, undefined)?.freshness, '');
+      return { limitMs, source: 'learned' };
+    },
     labels,
     entryIn,
     ofAllSites,
@@ -147,6 +153,8 @@ export interface DeviceDirectory {
   scan: () => Generator<DeviceEntry | undefined>;
   /** The mutable state of a device that this gateway ingests. */
   live: (device: string) => LiveDevice | undefined;
+  /** How long a device may send nothing. */
+  silenceOf: (entry: DeviceEntry) => SilenceLimit;
   labels: LabelMirror;
   /**
    * Maps a device's present name to the name in its login and topics. Any other name is returned as it is. `site` defaults to this site.

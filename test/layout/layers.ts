@@ -9,7 +9,7 @@ const LAYERS: Record<string, readonly (readonly string[])[]> = {
     ['bytes', 'collections', 'errors', 'random', 'webhooks'],
     ['expression', 'files', 'serial'],
     ['time'],
-    ['command', 'config', 'protocol'],
+    ['command', 'config', 'liveness', 'protocol'],
     ['auth', 'clock-sync', 'data-files', 'process', 'units', 'wal'],
     ['encryption', 'net'],
     ['tls'],

@@ -1,0 +1,1 @@
+export { type Liveness, livenessOf, type SilenceLimit } from './state.ts';
