@@ -153,11 +153,11 @@ export const DEVICES = {
       timeoutS: z.int().min(1).max(60).default(10),
     }),
   }),
-  label: operation('POST /devices/:site/:device/label', "Set a device's label or location. An empty text removes it.", {
+  label: operation('POST /devices/:site/:device/label', "Set a device's label, location or silence limit.", {
     ...change,
     audit: 'device.set',
-    body: protocol.deviceLabelSchema,
-    response: protocol.deviceLabelSchema.loose(),
+    body: protocol.deviceSettingsSchema.describe('An empty text removes a label or location.'),
+    response: protocol.deviceSettingsSchema.loose(),
   }),
   labels: operation('GET /device-labels', 'Labels and locations of all devices.', {
     ...QUICK_READ,

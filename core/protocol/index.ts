@@ -83,8 +83,10 @@ export {
 export {
   type DeviceLabel,
   type DeviceLabels,
+  type DeviceSettings,
   deviceLabelSchema,
   deviceLabelsSchema,
+  deviceSettingsSchema,
   lineOfText,
 } from './device-labels.ts';
 export { type DeviceMeta, deviceMetaSchema, type PollState, pollStateSchema, SIMULATOR } from './device-meta.ts';

@@ -1,4 +1,9 @@
-import { type DeviceLabel, type DeviceLabels, deviceLabelSchema } from '../../core/protocol/index.ts';
+import {
+  type DeviceLabel,
+  type DeviceLabels,
+  type DeviceSettings,
+  deviceSettingsSchema,
+} from '../../core/protocol/index.ts';
 import type { Act } from '../cluster/audit-log/index.ts';
 import type { Operation } from '../cluster/coordination/index.ts';
 import { Collection, type CollectionDeps, type Declaration, recordIn } from '../collections/index.ts';
@@ -7,14 +12,14 @@ export const LABELS_PREFIX = 'lattice/labels/devices/';
 const HEAD_KEY = 'lattice/labels/changed';
 
 /**
- * The KV collection of device labels and locations. A record outlives the removal of its device, so that rules that select by location
- * still cover a sensor that is added again under the same name.
+ * The KV collection of device labels, locations and silence limits. A record outlives the removal of its device, so that rules that select
+ * by location still cover a sensor that is added again under the same name.
  */
-export const LABELS: Declaration<DeviceLabel> = {
+export const LABELS: Declaration<DeviceSettings> = {
   name: 'label',
   prefix: LABELS_PREFIX,
   head: HEAD_KEY,
-  schema: deviceLabelSchema,
+  schema: deviceSettingsSchema,
   refs: (label) => [label],
   isKeyedByDevice: true,
   merged: (moved, own) => ({ ...moved, ...own }),
@@ -43,20 +48,21 @@ export type WritesOfMove = (change: {
   to: string | undefined;
 }) => Operation[];
 
-/** Merges a change into a device's label and location. An empty text clears its field. */
+/** Merges a change into a device's settings. An empty text or null clears its field. */
 export async function changeLabel(
   deps: CollectionDeps,
   device: string,
-  change: DeviceLabel,
+  change: DeviceSettings,
   { act, details }: Act,
   writesOfMove: WritesOfMove = () => [],
 ) {
   const saved = await new Collection(LABELS, deps).change(device, undefined, (known, draft) => {
-    const after = Object.fromEntries(Object.entries({ ...known, ...change }).filter(([, text = '']) => text !== ''));
-    draft.act = { act, details: { ...details, device, ...shown(after) } };
+    const after = Object.fromEntries(Object.entries({ ...known, ...change }).filter(([, value]) => value));
+    const limit = change.silentAfterMs !== undefined && { silentAfterMs: change.silentAfterMs ?? 'auto' };
+    draft.act = { act, details: { ...details, device, ...shown(after), ...limit } };
     const [from, to] = [known?.location, shown(after).location];
     if (from !== to) draft.writes.push(...writesOfMove({ device, from, to }));
     return Object.keys(after).length > 0 ? after : undefined;
   });
-  return shown(saved);
+  return { ...shown(saved), silentAfterMs: (saved as DeviceSettings | undefined)?.silentAfterMs };
 }

@@ -1,12 +1,14 @@
 import type { DeviceLabel } from '../../core/protocol/index.ts';
 import { type FollowDeps, type Followed, follow } from '../cluster/coordination/index.ts';
-import { LABELS_PREFIX, labelIn } from './device-labels.ts';
+import { recordIn } from '../collections/index.ts';
+import { LABELS, LABELS_PREFIX, labelIn } from './device-labels.ts';
 
-/** The devices' labels and locations, mirrored from the KV store once `load` has been called. */
+/** The devices' labels, locations and silence limits, mirrored from the KV store once `load` has been called. */
 export class LabelMirror {
   isLoaded = false;
   readonly #deps: () => FollowDeps | undefined;
   readonly #labels = new Map<string, DeviceLabel>();
+  readonly #limitsMs = new Map<string, number>();
   readonly #listeners: ((device: string, isMoved: boolean, from?: string) => void)[] = [];
   readonly #stopped = new AbortController();
   #loading: Promise<void> | undefined;
@@ -18,6 +20,8 @@ export class LabelMirror {
 
   readonly labelOf = (device: string): DeviceLabel | undefined => this.#labels.get(device);
   readonly locationOf = (device: string): string | undefined => this.#labels.get(device)?.location;
+  /** The silence limit that the owner has set. */
+  readonly silentAfterMsOf = (device: string): number | undefined => this.#limitsMs.get(device);
 
   locations(): [device: string, location: string][] {
     return [...this.#labels].flatMap(([device, { location }]) => (location ? [[device, location]] : []));
@@ -28,7 +32,7 @@ export class LabelMirror {
     this.#listeners.push((device, isMoved, from) => isMoved && listener(device, from));
   }
 
-  onChange(listener: () => void): void {
+  onChange(listener: (device: string) => void): void {
     this.#listeners.push(listener);
   }
 
@@ -47,8 +51,11 @@ export class LabelMirror {
     if (deps === undefined) return onAttempt();
     const apply = ({ records, changed }: Followed): void => {
       for (const key of changed) {
-        const stored = records.get(key);
-        this.#set(key.slice(LABELS_PREFIX.length), stored && labelIn(stored.value));
+        const [device, stored] = [key.slice(LABELS_PREFIX.length), records.get(key)];
+        const limitMs = recordIn(LABELS, stored?.value)?.silentAfterMs;
+        if (limitMs) this.#limitsMs.set(device, limitMs);
+        else this.#limitsMs.delete(device);
+        this.#set(device, stored && labelIn(stored.value));
       }
     };
     await follow(deps, { prefix: LABELS_PREFIX }, this.#stopped.signal, {
