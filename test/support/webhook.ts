@@ -14,9 +14,9 @@ export class WebhookReceiver {
     this.respond(response);
   });
 
-  static async start(): Promise<WebhookReceiver> {
+  static async start(port = 0): Promise<WebhookReceiver> {
     const receiver = new WebhookReceiver();
-    await once(receiver.#server.listen(0, '127.0.0.1'), 'listening');
+    await once(receiver.#server.listen(port, '127.0.0.1'), 'listening');
     return receiver;
   }
 
