@@ -25,6 +25,8 @@ export interface SwitchTimer {
   caveat?: string;
   /** Set if this device model may ignore the countdown. The countdown is still sent, but the user is warned not to rely on it. */
   isUncertain?: boolean;
+  /** The firmware that the countdown needs, if the device has not reported its version. */
+  needs?: string;
 }
 
 /** How to switch a firmware's outputs. An address is the part of a command that identifies the device, usually a topic prefix. */

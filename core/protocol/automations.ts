@@ -100,6 +100,8 @@ export const switchViewSchema = switchStateSchema.extend({
   automationLabel: z.string().optional(),
   /** Set only if the automation is paused: the state that the switch takes when a timed manual override ends. */
   pausedState: z.enum(['on', 'off']).optional(),
+  /** In a device's list of outputs: set if this one has a reliable auto-off timer, provided that its firmware is what `needs` names. */
+  timer: z.object({ needs: z.string().optional() }).optional(),
 });
 export type SwitchView = z.infer<typeof switchViewSchema>;
 

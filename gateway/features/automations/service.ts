@@ -230,7 +230,10 @@ export class AutomationService {
       target?.device === device && !target.commands && !entry?.meta?.poll ? target : [],
     );
     const reported = (entry === undefined ? [] : outputsOf(entry)).map((output) => this.#targetOf(device, output));
-    return [...reported, ...used].map((target) => switchView(engine, target));
+    return [...reported, ...used].map((target) => {
+      const timer = this.#timerOf(target);
+      return { ...switchView(engine, target), ...(timer && !timer.isUncertain && { timer: { needs: timer.needs } }) };
+    });
   }
 
   /** Resolves once the switch has confirmed the command, or after a few seconds with a `problem`. */

@@ -278,6 +278,38 @@ describeWithPeers('the pages of the console, on a real site', ['chromium'], () =
     await page.getByText('No automations yet.').waitFor();
   });
 
+  it("proposes the plug's own timer where it works, and leaves a saved choice alone", async () => {
+    for (const [plug, Version] of [['heater', '14.1.0'], ['dated', '12.5.0'], ['unsure']]) {
+      if (Version) await client.publishAsync(`tele/${plug}/INFO1`, JSON.stringify({ Info1: { Version } }), { qos: 1 });
+      await client.publishAsync(`stat/${plug}/POWER`, 'OFF', { qos: 1 });
+    }
+    await visit('/devices');
+    for (const plug of ['heater', 'dated', 'unsure']) await page.locator('tbody').getByText(plug).first().waitFor();
+    await show('/automations');
+    const choose = (label: string) => page.getByLabel('Turn on', { exact: true }).selectOption({ label });
+    const timer = (checked: boolean) => page.getByRole('checkbox', { name: 'turns itself off after 5 min', checked });
+    for (const name of ['New automation', 'Schedule']) await press(button(name));
+    await page.getByLabel('For', { exact: true }).fill('10 min');
+    await choose('unsure');
+    await timer(false).waitFor();
+    await page.getByText('This needs Tasmota 13.4 or later.').waitFor();
+    const [dated] = await Promise.all([page.waitForResponse(/dated\/switch/), choose('dated')]);
+    expect((await dated.json())[0]).not.toHaveProperty('timer');
+    await choose('heater');
+    await timer(true).waitFor();
+    await audit('plug-timer');
+    await press(button('Create automation'));
+    await page.getByText('off after 5').and(page.locator('td, td *')).waitFor();
+    await press(button('Edit heater'));
+    await timer(true).click();
+    await press(button('Save'));
+    await page.getByText('no timer').waitFor();
+    await press(button('Edit heater'));
+    await timer(false).waitFor();
+    for (const name of ['Cancel', 'Remove heater', 'Remove']) await press(button(name));
+    await page.getByText('No automations yet.').waitFor();
+  });
+
   it("adds a contact, an escalation and a recurring silence, and acknowledges on the alert's page", async () => {
     await show('/alerts');
     await press(button('New contact'));

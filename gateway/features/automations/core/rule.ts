@@ -18,7 +18,9 @@ export interface Target {
   output: string;
   commands?: { on: Message; off: Message } | undefined;
   /** The device's own countdown, which switches it off `ms` after the last `on`. `release` cancels it. */
-  timer?: { ms: number; on: Message[]; release: Message[]; caveat?: string; isUncertain?: boolean } | undefined;
+  timer?:
+    | { ms: number; on: Message[]; release: Message[]; caveat?: string; isUncertain?: boolean; needs?: string }
+    | undefined;
 }
 
 /**

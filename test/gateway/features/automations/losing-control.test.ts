@@ -177,6 +177,17 @@ describe("the device's timer", () => {
   const setModel = (model: string, zigbeeModel?: string) =>
     site.update('socket', { meta: deviceMetaSchema.parse({ name: 'socket', model, zigbeeModel }) });
 
+  test.each([
+    ['E2204', undefined, {}],
+    ['S60ZBTPF', 'SONOFF/S60ZBTPF', undefined],
+    ['A1Z', 'TS011F', undefined],
+  ])('of the Zigbee model %s is offered only if it is known to work', async (model, zigbeeModel, timer) => {
+    await running({});
+    site.describe('socket', { state: false }, 'zigbee2mqtt');
+    setModel(model, zigbeeModel);
+    expect(site.service.outputs('socket').map((output) => output.timer)).toEqual([timer]);
+  });
+
   test('of an unlisted Zigbee model is sent, with a warning instead of a promise', async () => {
     await running({});
     site.describe('socket', { state: false }, 'zigbee2mqtt');

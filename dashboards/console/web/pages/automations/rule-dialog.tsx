@@ -9,7 +9,9 @@ import { FormDialog, MetricField, Picker, Segmented, TextField } from '../../com
 import { withUnit } from '../../format.ts';
 import { useGateway } from '../../hooks.ts';
 import { FieldError, nameFor } from '../../input.ts';
+import { useOverview } from '../../live.ts';
 import { unitIn, unitSystem } from '../../units.ts';
+import { Tick } from '../alerts/contact-services.tsx';
 import { Checklist, ConditionField } from '../alerts/pickers.tsx';
 import type { Form, Key, Rows } from './form.ts';
 import * as forms from './form.ts';
@@ -19,6 +21,7 @@ import { reworded, sentenceOf, switchText, TESTS, testText } from './words.ts';
 
 const KINDS = { thermostat: 'Thermostat', schedule: 'Schedule', follow: 'Follow a sensor', custom: 'Custom' };
 const SAFE = Object.entries({ off: 'Off', on: 'On' });
+const PROPOSED_TIMER = '5 min';
 
 interface Props {
   /** The rule to edit, as it was when the dialog opened. */
@@ -30,9 +33,14 @@ interface Props {
 }
 
 export function RuleDialog({ rule, view, rows, onSaved, onClose }: Props) {
-  const [form, setForm] = useState(() => (rule ? forms.formOf(rule, rows) : forms.NEW_FORM));
-  const [initial] = useState({ form, rows });
+  const [edited, setForm] = useState(() => (rule ? forms.formOf(rule, rows) : forms.NEW_FORM));
+  const [initial] = useState({ form: edited, rows });
   const switches = useGateway(AUTOMATIONS.switches, {}).data ?? [];
+  const [site, device] = [useOverview()?.site, switches.find((id) => id === edited.switch)?.split(':')[0]];
+  const outputs = useGateway(AUTOMATIONS.outputs, site && device ? { params: { site, device } } : undefined).data;
+  const timer = edited.safe === 'off' ? outputs?.find((output) => output.switch === edited.switch)?.timer : undefined;
+  // A new rule gets the timer unless the user declines, or the firmware may be too old: such a plug would never turn on.
+  const form = { ...edited, deviceTimerMs: edited.deviceTimerMs ?? (timer && !timer.needs ? PROPOSED_TIMER : '') };
   const { kind, test } = form;
   const sensor = forms.sensorOf(form, rows);
   const defaultLabel = switchText(form.switch ?? '', rows);
@@ -60,7 +68,9 @@ export function RuleDialog({ rule, view, rows, onSaved, onClose }: Props) {
     });
   const set = (key: keyof Form) => (value: unknown) => setForm((old) => fitted({ ...old, [key]: value }, old, rows));
   const setKind = (next: string) =>
-    next === 'custom' && draft ? setForm(forms.customFormOf(draft)) : set('kind')(next);
+    next === 'custom' && draft
+      ? setForm({ ...forms.customFormOf(draft), deviceTimerMs: edited.deviceTimerMs })
+      : set('kind')(next);
   const pick = (key: Exclude<keyof Form, 'days' | 'more'>) => ({
     name: key,
     value: form[key] ?? '',
@@ -126,6 +136,14 @@ export function RuleDialog({ rule, view, rows, onSaved, onClose }: Props) {
           <LastDay body={draft} timeZone={view.timeZone} />
         </div>
       </div>
+      {(timer || form.deviceTimerMs) && (
+        <Tick
+          label={`If Lattice fails, the plug turns itself off after ${form.deviceTimerMs || PROPOSED_TIMER}`}
+          checked={form.deviceTimerMs !== ''}
+          onChange={(isOn) => set('deviceTimerMs')(isOn ? PROPOSED_TIMER : '')}
+        />
+      )}
+      {timer?.needs && <p class="hint">This needs {timer.needs}. An older plug would stay off.</p>}
       <TextField label="Name" name="label" placeholder={defaultLabel} value={form.label ?? ''} onInput={set('label')} />
       <details class="rule-advanced">
         <summary>Advanced</summary>
@@ -137,7 +155,11 @@ export function RuleDialog({ rule, view, rows, onSaved, onClose }: Props) {
       </details>
       <p class="hint">
         {rule && editNotes(rule, form, rows)} {row && `Without a fresh reading it is ${form.safe}.`} This is no safety
-        system: give the device a timeout of its own.
+        system
+        {form.deviceTimerMs
+          ? ': set the plug to start off after a power cut'
+          : ': give the device a timeout of its own'}
+        .
       </p>
     </FormDialog>
   );
