@@ -206,3 +206,9 @@ export function liveValue(batch: ReadingBatch, index: number, field: number): Me
   }
   return batch.value(index, field);
 }
+
+/** A metric's value before calibration, if it was calibrated. */
+export function rawValue(batch: ReadingBatch, index: number, metric: string): number | undefined {
+  const { rawOf, metricCount } = batch.shapes[index] as Shape;
+  return rawOf?.includes(metric) ? (batch.value(index, metricCount + rawOf.indexOf(metric)) as number) : undefined;
+}

@@ -1,4 +1,4 @@
-export { FLAGS, liveValue, NONE, ReadingBatch } from './batch.ts';
+export { FLAGS, liveValue, NONE, ReadingBatch, rawValue } from './batch.ts';
 export { type BatteryScale, isBareBattery, mayBeBattery, nextScale } from './battery-scale.ts';
 export { correctedMsOf, deviceClockOf, takenMsOf } from './device-clock.ts';
 export { decodedFields, interned, Reshape, type Stage } from './reshape.ts';

@@ -26,6 +26,7 @@ import {
   META_LEAF,
   metricLeaf,
   NAMES_LEAF,
+  PROBE_PREFIX,
   RAW_PREFIX,
   REPORTING_LEAF,
   SEEN_LEAF,
@@ -272,6 +273,16 @@ export class FleetState {
     this.#set(deviceKey(site, device), REPORTING_LEAF, reporting as StateValue);
   }
 
+  probesOf<T>(site: string): {
+    get(device: string, metric: string): T | undefined;
+    set(device: string, metric: string, state: T): void;
+  } {
+    return {
+      get: (device, metric) => this.#get(deviceKey(site, device), PROBE_PREFIX + metric) as T | undefined,
+      set: (device, metric, state) => this.#set(deviceKey(site, device), PROBE_PREFIX + metric, state as StateValue),
+    };
+  }
+
   noteMeta(site: string, device: string, meta: DeviceMeta): void {
     this.#set(deviceKey(site, device), META_LEAF, meta as StateValue);
   }
@@ -285,7 +296,13 @@ export class FleetState {
 
   /** Deletes one metric's latest value on every gateway. */
   forgetMetric(site: string, device: string, metric: string): void {
-    for (const leaf of [metricLeaf(metric), RAW_PREFIX + metric, TYPE_PREFIX + metric, BATTERY_PREFIX + metric])
+    for (const leaf of [
+      metricLeaf(metric),
+      RAW_PREFIX + metric,
+      TYPE_PREFIX + metric,
+      BATTERY_PREFIX + metric,
+      PROBE_PREFIX + metric,
+    ])
       this.#set(deviceKey(site, device), leaf, undefined);
   }
 

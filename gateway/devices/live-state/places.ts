@@ -34,6 +34,8 @@ export const TYPE_PREFIX = '=t.';
 export const RAW_PREFIX = '=raw.';
 /** Whether a battery metric is a percentage or a voltage, as a BatteryScale. */
 export const BATTERY_PREFIX = '=bat.';
+/** Whether a watched metric's probe has failed, and how long its value has stayed the same, as a ProbeState. */
+export const PROBE_PREFIX = '=probe.';
 /** The count of a metric's values outside its valid range, as a CountedIssue. */
 export const OUT_OF_RANGE_PREFIX = '=out.';
 

@@ -3,11 +3,11 @@ import {
   type Alert,
   alertVerdictOf,
   causeText,
+  doubtedSamplesIn,
   hysteresisOf,
   keyOf,
   notificationOf,
   type Rule,
-  samplesIn,
   subjectOf,
   transition,
 } from './core/index.ts';
@@ -33,7 +33,8 @@ export function currentOf(rule: Rule, key: string, mirror: Mirror, names: Naming
   const { level, causes } = alertVerdictOf(
     when,
     hysteresisOf(rule),
-    (input) => samplesIn(entryOf(input.device), input).filter((sample) => sample.metric === (metric ?? sample.metric)),
+    (input) =>
+      doubtedSamplesIn(entryOf(input.device), input).filter((sample) => sample.metric === (metric ?? sample.metric)),
     'clear',
   );
   const sample = causes[0]?.samples[0];

@@ -23,6 +23,7 @@ import type { WatcherOptions } from './watcher.ts';
 export interface EngineInputs
   extends Pick<TargetsOptions, 'publish' | 'stores' | 'publicUrl' | 'units'>,
     Pick<NoDataOptions, 'reporting' | 'hasLogin'>,
+    Pick<WatcherOptions, 'probes'>,
     Pick<FallbackOptions, 'disk' | 'isDiskUnwritable'> {
   site: string;
   gateway: string;

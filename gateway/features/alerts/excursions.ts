@@ -8,12 +8,12 @@ import {
   type Alert,
   alertVerdictOf,
   amount,
+  doubtedSamplesIn,
   hysteresisOf,
   isSilenced,
   isSilencedThroughout,
   metricLabel,
   type Rule,
-  samplesIn,
   selects,
   subjectOf,
   type Threshold,
@@ -197,7 +197,7 @@ export class Excursions {
       if (atMs < rule.createdAtMs) continue;
       // Inputs from other devices get no samples, since their values at that past time are unknown.
       const verdict = alertVerdictOf(rule.condition as Threshold, hysteresisOf(rule), (input) =>
-        input.device === undefined ? samplesIn(values, input) : [],
+        input.device === undefined ? doubtedSamplesIn(values, input) : [],
       );
       const { level } = verdict;
       if (level === undefined || (level !== 'breach' && !track.open.has(rule))) continue;

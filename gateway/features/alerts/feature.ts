@@ -143,6 +143,7 @@ function createService(site: Site, anomalies: Alerts): AlertService | undefined 
     names: site.fleet.names,
     freshnessOf: (device) => state.devices.latest(config.site, device, undefined)?.freshness,
     hasLogin: site.devices.hasLogin,
+    probes: state.probesOf(config.site),
     reporting: {
       get: (device) => state.devices.presence(config.site, device),
       set: (device, reporting) => state.noteReporting(config.site, device, reporting),

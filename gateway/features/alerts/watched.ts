@@ -1,12 +1,13 @@
 import { isSameText } from '../../../core/protocol/index.ts';
 import { ageLimitOf, type Freshness } from '../../devices/live-state/index.ts';
-import { type DeviceEntry, liveValue } from '../../devices/registry/index.ts';
+import { liveValue } from '../../devices/registry/index.ts';
 import {
   type BatteryScale,
   Column,
   mayBeBattery,
   nextScale,
   type ReadingBatch,
+  rawValue,
   Shape,
   staleAfterMs,
 } from '../../series/index.ts';
@@ -22,6 +23,8 @@ import {
   isSampled,
   keyOf,
   own,
+  ProbeHealth,
+  type ProbeOptions,
   quantityOf,
   type ReportingLearner,
   type RuleIndex,
@@ -46,8 +49,7 @@ interface Plan {
   hasClimate: boolean;
 }
 
-export interface WatchedOptions {
-  entryOf: (device: string) => DeviceEntry | undefined;
+export interface WatchedOptions extends ProbeOptions {
   freshnessOf: (device: string) => Freshness | undefined;
   isPeriodic: (device: string) => boolean;
   /** The interval between checks for changes to a device's fields, units, roles and labels. A value below RECHECK_MS has no effect. */
@@ -66,6 +68,7 @@ export class Field extends Cadence {
   readonly missingKey: string;
   quantity: ReturnType<typeof quantityOf>;
   gauge: Gauge | undefined;
+  readonly probe: ProbeHealth;
   groups: DeviceRules['thresholds'] = [];
   /** A value strictly between `low` and `high` cannot breach any rule. */
   low = -Infinity;
@@ -81,8 +84,9 @@ export class Field extends Cadence {
   /** The field's value in the live state, if the field was found there before this gateway received a reading of it. */
   stored: number | undefined;
 
-  constructor(device: string, name: string) {
+  constructor(device: string, name: string, options: ProbeOptions) {
     super();
+    this.probe = new ProbeHealth(device, name, options);
     this.name = name;
     this.isClimate = isClimate(name);
     this.key = keyOf({ device, metric: name });
@@ -101,7 +105,11 @@ export class Field extends Cadence {
       : typeof lastValue === 'number'
         ? quantity?.convert(lastValue)
         : undefined;
-    return value === undefined ? [] : [{ metric: this.name, value, isStale: this.isUnavailable || this.isOverdue }];
+    // A probe that has been unavailable since this process started may still be past its limit.
+    if (value === undefined && this.isUnavailable && this.isExpected)
+      return [{ metric: this.name, value: 0, isStale: true, isDoubtful: true }];
+    const [isStale, isDoubtful] = [this.isUnavailable || this.isOverdue, this.probe.fault === 'failed'];
+    return value === undefined ? [] : [{ metric: this.name, value, isStale, isDoubtful }];
   }
 
   /**
@@ -129,7 +137,9 @@ export class Field extends Cadence {
   }
 
   get isMissing(): boolean {
-    return this.isExpected && !this.isOnlyGauge && (this.isUnavailable || this.isOverdue);
+    return (
+      this.isExpected && !this.isOnlyGauge && (this.isUnavailable || this.isOverdue || this.probe.fault !== undefined)
+    );
   }
 }
 
@@ -231,6 +241,8 @@ export class Watched {
         continue;
       }
       field.arrive(value, takenMs, isBundled);
+      if (typeof value === 'number' && field.probe.note(value, rawValue(batch, index, field.name), takenMs))
+        isQuiet = false;
       if (field.scales !== undefined) field.learnScale(field.scales);
       field.isSentAlone = shape.metricCount === 1;
       field.isExpected = shape.kinds[slot] !== 'string';
@@ -262,7 +274,8 @@ export class Watched {
       const quantity = hasQuantities ? quantityOf(name, notes) : undefined;
       const groups = thresholds.filter(({ input }) => readsField(input, name, notes));
       if (groups.length === 0 && !known.has(name)) return [];
-      const field = known.get(name) ?? new Field(this.device, name);
+      const field = known.get(name) ?? new Field(this.device, name, this.#options);
+      field.probe.describe(notes);
       field.gauge = groups.some(({ input }) => isBatteryLow(input)) ? gaugeOf(name, notes) : undefined;
       field.scales = (field.gauge || quantity?.name === 'battery') && mayBeBattery(name) ? batteries : undefined;
       field.isSampled = isSampled(name, notes);

@@ -11,6 +11,7 @@ import { refersTo } from './core/coverage.ts';
 import {
   alertVerdictOf,
   causeText,
+  doubtedSamplesIn,
   hysteresisOf,
   type Input,
   isBatteryLow,
@@ -77,7 +78,7 @@ interface Held {
   shard: number;
 }
 
-export interface WatcherOptions {
+export interface WatcherOptions extends Pick<WatchedOptions, 'probes'> {
   site: string;
   mirror: Mirror;
   writer: InboxWriter;
@@ -122,6 +123,7 @@ export class Watcher {
       isPeriodic: (device) => [options.reporting.get(device).reporting].some((saved) => saved && isPeriodic(saved)),
       entryOf: options.directory.entryOf,
       freshnessOf: options.freshnessOf,
+      probes: options.probes,
       recheckMs: () => this.#devices.size * RECHECK_MS_PER_DEVICE,
       onNewFields: (device) => this.#undescribed.set(device, this.#nowMs),
     };
@@ -235,7 +237,7 @@ export class Watcher {
       delete this.#held.get(device)?.metrics[field.name];
     }
     const end = (key: string, left: DeviceEntry): void => {
-      const latest: Latest = (input) => samplesIn(input.device ? this.#entryOf(input.device) : left, input);
+      const latest: Latest = (input) => doubtedSamplesIn(input.device ? this.#entryOf(input.device) : left, input);
       for (const rule of this.#openRules(key)) {
         const [{ condition }, alert] = [rule, this.#options.mirror.alertsOf(rule).get(key)];
         if (alert === undefined) continue;
@@ -304,7 +306,11 @@ export class Watcher {
       const watched = this.#watched(device);
       // The reading may have arrived before the rules were loaded.
       watched.assign(Object.keys(metrics));
-      for (const field of watched.fields) field.value ??= own(metrics, field.name);
+      for (const field of watched.fields.filter(({ value }) => value === undefined)) {
+        field.value = own(metrics, field.name);
+        if (typeof field.value !== 'number') continue;
+        if (field.probe.note(field.value, own(this.#entryOf(device)?.raw, field.name), atMs)) field.isExpected = true;
+      }
       this.#evaluate(watched, metrics, { atMs, isLate: true });
     }
     if (isCaughtUp) for (const rule of this.#currentIndex().remote) this.#followRemote(rule);
@@ -389,13 +395,14 @@ export class Watcher {
         const missing = {
           device: field.missingKey,
           level: 'breach',
-          detail: field.isUnavailable ? 'unavailable' : undefined,
+          detail: field.isUnavailable ? 'unavailable' : field.probe.fault,
           ...moment,
         } as const;
         for (const { rules } of field.groups) for (const rule of rules) this.#report(rule, watched, missing);
       }
       if (!isFresh) continue;
-      if (watched.learner?.learned.skippedMs === undefined) this.#endMissing(watched, field, moment);
+      const isSound = field.probe.fault === undefined || isOptional(this.#entryOf(device), field.name);
+      if (isSound && watched.learner?.learned.skippedMs === undefined) this.#endMissing(watched, field, moment);
       // A value in the normal range is checked only against the rules that have an alert, since it can only resolve those.
       const [openOnDevice, openOnField] = [this.#openRules(device).filter(reads), this.#openRules(field.key)];
       const breached = field.groups.flatMap((group) => (group.isRemote || field.isNormal(group) ? [] : group.rules));
@@ -439,7 +446,7 @@ export class Watcher {
   /** Evaluates a rule again if the other devices' values that it reads have changed. */
   #followRemote(rule: Rule): void {
     const inputs = (rule.condition as Threshold).inputs.filter(({ device }) => device !== undefined);
-    const values = JSON.stringify(inputs.map((input) => samplesIn(this.#entryOf(input.device as string), input)));
+    const values = JSON.stringify(inputs.map((input) => this.#stored(input.device as string, input)));
     if (values === this.#remoteValues.get(rule)) return;
     this.#remoteValues.set(rule, values);
     for (const watched of this.#devices.values()) {
@@ -452,7 +459,7 @@ export class Watcher {
 
   /** Completes what this gateway has seen with the live state, which survives a restart or a failover. */
   #latest(watched: Watched, input: Input): Sample[] {
-    if (input.device !== undefined) return samplesIn(this.#entryOf(input.device), input);
+    if (input.device !== undefined) return this.#stored(input.device, input);
     const fields = watched.fields.filter(
       (field) => (field.value !== undefined || field.isUnavailable) && field.isReadBy(input),
     );
@@ -461,10 +468,21 @@ export class Watcher {
       !isStale || !isOptional(this.#entryOf(watched.device), metric);
     if (fields.length > 0 && (!input.isQuantity || this.#nowMs - watched.firstMs > STORED_MS_MAX))
       return seen.filter(isUsable);
-    const stored = samplesIn(this.#entryOf(watched.device), input).filter(
+    const stored = this.#stored(watched.device, input).filter(
       (sample) => !fields.some(({ name }) => name === sample.metric),
     );
-    return [...seen, ...stored.map((sample) => ({ ...sample, isStale: fields.length > 0 }))].filter(isUsable);
+    return [...seen, ...stored.map((sample) => ({ ...sample, isStale: sample.isStale || fields.length > 0 }))].filter(
+      isUsable,
+    );
+  }
+
+  /** An input's values in the live state. Whichever gateway receives them has saved whether their probe has failed. */
+  #stored(device: string, input: Input): Sample[] {
+    return doubtedSamplesIn(this.#entryOf(device), input).map((sample) => {
+      const { value, hasFailed } = this.#options.probes?.get(device, sample.metric) ?? {};
+      if (hasFailed) return { ...sample, isDoubtful: true };
+      return value === sample.value && !sample.isStale ? { ...sample, isDoubtful: false } : sample;
+    });
   }
 
   #entryOf(device: string): DeviceEntry | undefined {

@@ -1,10 +1,11 @@
+import { getOrCreate } from '../../../core/collections/index.ts';
 import { DEVICES_MAX } from '../../../core/process/index.ts';
 import { isProbe, shardOf } from '../../../core/protocol/index.ts';
 import { type Clock, DAY_MS, type Timer } from '../../../core/time/index.ts';
 import { type DeviceEntry, type LiveDevice, liveValue } from '../../devices/registry/index.ts';
 import type { IsDeleted } from '../../edits/index.ts';
-import { FLAGS, type ReadingBatch, type Shape, takenMsOf } from '../../series/index.ts';
-import { readsField } from '../alerts/core/index.ts';
+import { FLAGS, type ReadingBatch, rawValue, type Shape, takenMsOf } from '../../series/index.ts';
+import { ProbeHealth, readsField } from '../alerts/core/index.ts';
 import { type Directory, inputsFrom, thresholdOf } from './core/condition.ts';
 import { INPUT_DEVICES_MAX } from './core/inputs.ts';
 import type { Rule, Sample } from './core/rule.ts';
@@ -28,6 +29,8 @@ interface Watched {
   outputs: string[];
   /** The age of the device's last reading on arrival. */
   ageMs: number;
+  /** The entries of `#probes` whose unit and formula were looked up since this was cached. */
+  probes: Map<string, ProbeHealth>;
 }
 
 export interface TapOptions {
@@ -48,6 +51,8 @@ export class Tap {
   readonly #watched = new Map<string, Watched | null>();
   readonly #held = new Map<string, { samples: Map<string, Sample>; timer: Timer }>();
   readonly #shards = new Map<string, number>();
+  /** By `DEVICE/METRIC`. They outlive `#watched`, since they remember the last trusted value. */
+  readonly #probes = new Map<string, ProbeHealth>();
   #clearedMs = 0;
   #isInUse = false;
 
@@ -104,7 +109,12 @@ export class Tap {
       live?.forEachArrival((metric, seenMs) => {
         const ageMs = clock.wallMs() - seenMs;
         if (fields.includes(metric) && metrics[metric] !== null && seenMs > live.lateMs && ageMs > -LATE.afterMs)
-          timed.push({ device, metric, value: live.get(metric) ?? null, atMs: engine.nowMs() - Math.max(0, ageMs) });
+          timed.push({
+            device,
+            metric,
+            value: this.#trusted(device, metric, live.get(metric) ?? null, entry?.raw?.[metric]),
+            atMs: engine.nowMs() - Math.max(0, ageMs),
+          });
       });
     }
     if (timed.length > 0) engine.note(timed);
@@ -159,7 +169,14 @@ export class Tap {
         (value === null || typeof value === 'boolean') &&
         value !== (samples.get(metric) ?? engine.table.inputs.get(device, metric))?.value);
     const add = (metric: string, value: Sample['value']): unknown =>
-      watched.isUsed(metric) && isNews(metric, value) && samples.set(metric, { device, metric, value, atMs });
+      watched.isUsed(metric) &&
+      isNews(metric, value) &&
+      samples.set(metric, {
+        device,
+        metric,
+        value: this.#trusted(device, metric, value, rawValue(batch, index, metric)),
+        atMs,
+      });
     for (let field = 0; field < metricCount; field++)
       add(series[field]?.name as string, liveValue(batch, index, field));
     for (const metric of unavailable) add(metric, null);
@@ -171,6 +188,23 @@ export class Tap {
       engine.note([...samples.values()]);
     });
     this.#held.set(device, { samples, timer });
+  }
+
+  /** Returns the value, or null if it is a failed probe's, so that the rules that read it go to their safe state. */
+  #trusted(device: string, metric: string, value: Sample['value'], raw: number | undefined): Sample['value'] {
+    const watched = this.#watch(device);
+    if (typeof value !== 'number' || watched === null) return value;
+    const probe = getOrCreate(watched.probes, metric, () => {
+      const entryOf = (name: string): DeviceEntry | undefined => this.#options.directory.entry(name);
+      if (this.#probes.size >= CACHE.devicesMax) this.#probes.clear();
+      const known = getOrCreate(
+        this.#probes,
+        `${device}/${metric}`,
+        () => new ProbeHealth(device, metric, { entryOf }),
+      );
+      return known.describe(entryOf(device));
+    });
+    return probe.note(value, raw, 0) === 'failed' ? null : value;
   }
 
   #watch(device: string): Watched | null {
@@ -191,7 +225,9 @@ export class Tap {
     const names = new Set([...inputs.map(({ metric }) => metric), ...outputs]);
     const isAll = inputs.some(({ isQuantity }) => isQuantity);
     const watched =
-      names.size === 0 ? null : { isUsed: (metric: string) => isAll || names.has(metric), outputs, ageMs: 0 };
+      names.size === 0
+        ? null
+        : { isUsed: (metric: string) => isAll || names.has(metric), outputs, ageMs: 0, probes: new Map() };
     this.#watched.set(device, watched);
     return watched;
   }

@@ -3,6 +3,7 @@ export { BATTERY_LOW, type Gauge, gaugeOf, isLithiumIon } from './battery.ts';
 export { Cadence } from './cadence.ts';
 export { comparable, type Level, levelOf } from './comparison.ts';
 export { type Condition, clarifiedWhen, isUnknownTo030, parseCondition, storedWhen, writtenWhen } from './condition.ts';
+export { isErrorValue, type Measured, measuredBy } from './error-values.ts';
 export { hysteresisWarnings } from './hysteresis.ts';
 export {
   ALERTS_PER_RULE_MAX,
@@ -17,6 +18,7 @@ export {
   transition,
 } from './machine.ts';
 export { type Machines, machineOf, withParts } from './machines.ts';
+export { ProbeHealth, type ProbeOptions, type ProbeState } from './probe-health.ts';
 export {
   isClimate,
   isHeldState,
@@ -69,5 +71,14 @@ export { keyOf, NO_DEVICE, subjectOf } from './subject.ts';
 export { type Names, notificationOf } from './summary.ts';
 export { defaultHysteresis, type Input, isBatteryLow, parseThreshold, refuse, type Threshold } from './threshold.ts';
 export { checkThreshold, withUntil } from './until.ts';
-export { alertVerdictOf, type Latest, readsField, type Sample, samplesIn, type Verdict, verdictOf } from './verdict.ts';
+export {
+  alertVerdictOf,
+  doubtedSamplesIn,
+  type Latest,
+  readsField,
+  type Sample,
+  samplesIn,
+  type Verdict,
+  verdictOf,
+} from './verdict.ts';
 export { amount, causeText, metricLabel, unitOf } from './wording.ts';

@@ -139,9 +139,13 @@ function thresholdTexts(
   if (field === undefined) return [`${detail ?? value} (${when})`, `no longer ${when}`];
   const { metric, entry, unit, isMissing } = field;
   const label = metricLabel(metric, entry);
+  if (isMissing && detail === 'stuck')
+    return [`${label} has not changed for days, so its sensor may be stuck`, `${label} is changing again`];
+  if (isMissing && detail === 'failed')
+    return [`${label} shows an error value, so its probe has probably failed`, `${label} is measured again`];
   if (isMissing)
     return [
-      `${label} ${detail === undefined ? 'has stopped arriving' : 'is unavailable or out of range'}, although the device still reports`,
+      `${label} ${detail === undefined ? 'has stopped arriving' : 'is unavailable or out of range'}, although the device still reports${detail === undefined ? '' : '; its probe may have failed'}`,
       `${label} is arriving again`,
     ];
   if (inputs.every(isBatteryLow) && detail !== undefined) return [detail, `the battery is no longer low (${label})`];
@@ -241,6 +245,8 @@ function groupText(rule: Described, transition: Transition, devices: string[], i
   const [cause, ...others] = new Set(members.map(([, { noData }]) => noData && CAUSES[noData.cause]));
   if (cause !== undefined)
     return `No data from ${subject}: ${names}${cause && others.length === 0 ? `; ${cause}` : ''}`;
+  if (isMissing && members.every(([, { detail }]) => detail === 'stuck' || detail === 'failed'))
+    return `A probe has failed or is stuck on ${subject}: ${names}`;
   if (isMissing) return `A metric of ${when} has stopped arriving from ${subject}: ${names}`;
   return condition.kind.endsWith('silent') ? `${subject} are silent: ${names}` : `${when} on ${subject}: ${names}`;
 }

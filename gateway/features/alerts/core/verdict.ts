@@ -4,8 +4,9 @@ import { isSameText, storedName } from '../../../../core/protocol/index.ts';
 import type { DeviceEntry } from '../../../devices/registry/index.ts';
 import { gaugeOf } from './battery.ts';
 import { comparable, type Level, levelOf } from './comparison.ts';
+import { isErrorValue, measuredBy } from './error-values.ts';
 import { fitsAll, takesHysteresis } from './hysteresis.ts';
-import { own, quantityOf } from './quantity.ts';
+import { isOptional, own, quantityOf } from './quantity.ts';
 import { type Check, type Input, isBatteryLow, isSameInput, type Test, type Threshold } from './threshold.ts';
 
 /** A field's latest value. If the rule reads a quantity, such as `any temperature`, the value is converted to the quantity's unit. */
@@ -14,6 +15,8 @@ export interface Sample {
   value: MetricValue;
   /** The value may be outdated. It cannot start an alert, but still blocks a recovery if it is past the limit or within the hysteresis. */
   isStale?: boolean;
+  /** The value may be a failed probe's. It can start an alert, but never ends one. */
+  isDoubtful?: boolean;
   /** For `battery low`: the value that the device sent, such as a voltage, before conversion to the 0-100 charge in `value`. */
   reported?: MetricValue;
 }
@@ -74,7 +77,7 @@ export function verdictOf(
       'or',
       fields.map((sample) => verdictOf(threshold, undefined, () => [sample])),
     );
-  const end = walk(until, latest, ifAbsent, exactly);
+  const end = walk(until, latest, ifAbsent, exactly, 'clear');
   const hasEnded = end.level === 'breach';
   const lasting: Verdict = hasEnded
     ? { ...end, level: 'clear', mayBreach: false }
@@ -103,15 +106,22 @@ export function alertVerdictOf(
   return { ...verdict, level: verdict.mayBreach ? undefined : 'band' };
 }
 
-function walk({ test, references }: Threshold, latest: Latest, ifAbsent: Level | undefined, judge: Judge): Verdict {
+/** `alarming` is the only level that a doubtful value may decide. */
+function walk(
+  { test, references }: Threshold,
+  latest: Latest,
+  ifAbsent: Level | undefined,
+  judge: Judge,
+  alarming: Level = 'breach',
+): Verdict {
   const compare = (check: Check, samples: Sample[]): Verdict => {
     const inputOf = (index: number): number | string | undefined =>
       comparable((samples[check.inputs.indexOf(references[index] as Input)] as Sample).value);
     const [value, limit] = [evaluate(check.left, inputOf), evaluate(check.right, inputOf)];
     const stale = check.inputs.filter((_, at) => samples[at]?.isStale);
     const level = value === undefined || limit === undefined ? undefined : judge(check, value, limit, stale.length > 0);
-    if (level === undefined)
-      return { level, causes: [], unknown: stale.length > 0 ? stale : check.inputs, mayBreach: true };
+    if (level === undefined || (level !== alarming && samples.some(({ isDoubtful }) => isDoubtful)))
+      return { level: undefined, causes: [], unknown: stale.length > 0 ? stale : check.inputs, mayBreach: true };
     return { level, causes: [{ check, samples }], unknown: stale, mayBreach: level === 'breach' };
   };
   const visit = (node: Test): Verdict => {
@@ -170,4 +180,19 @@ export function samplesIn(
     const value = quantity?.name === input.metric ? quantity.convert(raw) : undefined;
     return value === undefined ? [] : [{ metric, value }];
   });
+}
+
+/** Like `samplesIn`, for alerts that lack the previous values. Every error code is doubtful, and so is an unavailable probe. */
+export function doubtedSamplesIn(
+  entry: (Partial<DeviceEntry> & Pick<DeviceEntry, 'metrics'>) | undefined,
+  input: Input,
+): Sample[] {
+  const failed = Object.entries(entry?.metrics ?? {}).flatMap(([metric, value]): Sample[] =>
+    value === null && !isOptional(entry, metric) && !isBatteryLow(input) && readsField(input, metric, entry ?? {})
+      ? [{ metric, value: 0, isStale: true, isDoubtful: true }]
+      : [],
+  );
+  const isCode = (metric: string): boolean =>
+    isErrorValue(measuredBy(metric, entry), Number(entry?.metrics[metric]), own(entry?.raw, metric));
+  return [...samplesIn(entry, input).map((sample) => ({ ...sample, isDoubtful: isCode(sample.metric) })), ...failed];
 }

@@ -4,6 +4,7 @@ import { DAY_MS } from '../../../../core/time/units.ts';
 import {
   type Alerts,
   alertVerdictOf,
+  doubtedSamplesIn,
   hysteresisOf,
   keyOf,
   type Latest,
@@ -13,7 +14,6 @@ import {
   type RuleRecord,
   refuse,
   ruleOf,
-  samplesIn,
   selects,
   settingsOf,
   step,
@@ -82,7 +82,7 @@ async function observeValues(rule: Rule, covered: Set<string>, options: PreviewO
       if (level !== undefined) observe(key, level, atMs);
     };
     for (const subject of inputs.some((input) => input.device === device) ? subjects : [device]) {
-      const latest: Latest = (input) => samplesIn(entries.get(input.device ?? subject), input);
+      const latest: Latest = (input) => doubtedSamplesIn(entries.get(input.device ?? subject), input);
       if (!isPerField) check(subject, latest);
       else for (const each of latest(inputs[0]!)) check(keyOf({ device, metric: each.metric }), () => [each]);
     }

@@ -233,8 +233,12 @@ describe('a missing metric', () => {
   };
 
   it.each([
-    [FROST, { [A]: 9 }, 'has stopped arriving'],
-    [`${B} < 2`, { [A]: 9, [B]: null }, 'is unavailable or out of range'],
+    [FROST, { [A]: 9 }, 'has stopped arriving, although the device still reports'],
+    [
+      `${B} < 2`,
+      { [A]: 9, [B]: null },
+      'is unavailable or out of range, although the device still reports; its probe may have failed',
+    ],
   ])('of %s notifies on %j, and recovers', async (when, without, text) => {
     await site.add({ when });
     await repeat(3, { [A]: 9, [B]: 8 });
@@ -244,7 +248,7 @@ describe('a missing metric', () => {
     await repeat(9, without);
     await repeat(1, { [A]: 9, [B]: 8 });
     expect(site.summaries).toEqual([
-      `firing: barn: DS18B20-2 temperature ${text}, although the device still reports`,
+      `firing: barn: DS18B20-2 temperature ${text}`,
       'resolved: barn: DS18B20-2 temperature is arriving again',
     ]);
     expect(site.sent[0]).toMatchObject({ device: 'barn', metric: B, isMissing: true });

@@ -23,7 +23,7 @@ import type { Transport } from '../../../../gateway/cluster/transport/index.ts';
 import { type Freshness, freshnessOf } from '../../../../gateway/devices/live-state/freshness.ts';
 import { type DeviceEntry, shiftLastSeenOnSteps } from '../../../../gateway/devices/registry/index.ts';
 import { DeviceNames, type Edit } from '../../../../gateway/edits/index.ts';
-import type { Report, Reporting } from '../../../../gateway/features/alerts/core/index.ts';
+import type { ProbeState, Report, Reporting } from '../../../../gateway/features/alerts/core/index.ts';
 import { AlertService } from '../../../../gateway/features/alerts/index.ts';
 import { FLAGS, nextIntervalMs, SeriesTable } from '../../../../gateway/series/index.ts';
 import { MemoryCoordinator, MemoryStore } from '../../../support/memory-coordinator.ts';
@@ -75,6 +75,7 @@ export class Site {
   readonly #gateways = new Map<string, Gateway>();
   readonly #freshness = new Map<string, Freshness>();
   readonly reporting = new Map<string, Reporting>();
+  readonly probes = new Map<string, ProbeState>();
   readonly offlineMs = new Map<string, number>();
   /**
    * Each device's last-seen time. `send` updates it last, so the alert engine sees the previous reading's time while it handles a new one.
@@ -321,6 +322,10 @@ export class Site {
       names: new DeviceNames(this),
       freshnessOf: (device) => this.#freshness.get(device),
       hasLogin: () => false,
+      probes: {
+        get: (device, field) => this.probes.get(`${device}/${field}`),
+        set: (device, field, state) => this.probes.set(`${device}/${field}`, state),
+      },
       people: {
         accounts: () => this.accounts as unknown as AccountDirectory,
         facts: async () => ({ locations: [], formulas: [] }),

@@ -1,0 +1,52 @@
+import { isProbeMarker } from '../../../../core/protocol/index.ts';
+import { own, quantityOf } from './quantity.ts';
+
+/*
+ * A failed probe often sends a number. Decoding drops those that cannot be true (core/protocol/payload/markers.ts). Others can: a DS18B20
+ * powers up with 85 °C, which a boiler also passes. They are stored, and count as an error only if the reading jumped to them.
+ */
+
+/** Full 16-bit registers in hundredths and tenths, and the placeholders of displays and loggers. Each also occurs negated. */
+const FULL = [327.67, 327.68, 655.35, 3276.7, 3276.8, 6553.5, 32767, 32768, 65535, 888.8, 999, 999.9, 9999];
+const PLACEHOLDERS = FULL.flatMap((value) => [value, -value]);
+/** The DS18B20's and its driver's codes, absolute zero, and an open MAX31865, MAX6675 or MAX31855. */
+const DRIVERS = [85, -127, -252, -253, -254, -273.15, -242.02, 988.79, 1023.75, 2047.75];
+const hundredths = (value: number): number => Math.round(value * 100);
+/** In hundredths. A temperature's codes include those that were sent as °F and converted, and 85 °C as °F. */
+const CODES: Record<string, Set<number> | undefined> = {
+  temperature: new Set([...DRIVERS, 185, ...PLACEHOLDERS.flatMap((each) => [each, (each - 32) / 1.8])].map(hundredths)),
+  humidity: new Set([-1, -127, 127.5, 255, ...PLACEHOLDERS].map(hundredths)),
+};
+/** The ends of sensors' ranges, and round placeholders. Ovens and freezers hold these, so only a leap from ordinary air counts. */
+const RANGE_ENDS = new Set(
+  [-100, -99.9, -99, -55, -50, -46.85, -45, -40, 125, 127, 128, 130, 255, 850].map(hundredths),
+);
+const AIR_CEL = { min: -30, max: 50, leap: 40 };
+/** A step counts as a jump above this share of the value: 10 °C on the way to 85 °C. */
+const JUMP_SHARE = 0.12;
+
+export type Measured = ReturnType<typeof quantityOf>;
+
+/** Like `quantityOf`, but also takes names such as `ds18b20` and `probe1` for temperatures. */
+export function measuredBy(field: string, notes: Parameters<typeof quantityOf>[1]): Measured {
+  const found = quantityOf(field, notes);
+  if (found !== undefined || own(notes?.units, field) !== undefined || !isProbeMarker(field, -127)) return found;
+  return quantityOf(field, { ...notes, units: { [field]: 'Cel' } });
+}
+
+/**
+ * Whether a field's value looks like a failed probe's. `raw` is that value before calibration. `trusted` is the last value that did not;
+ * without one, every error code counts.
+ */
+export function isErrorValue(measured: Measured, value: number, raw = value, trusted = Number.NaN): boolean {
+  const codes = measured && CODES[measured.name];
+  if (!measured || !codes || Math.abs(value - trusted) <= JUMP_SHARE * Math.abs(value)) return false;
+  const [now = 0, sent = 0, before = Number.NaN] = [value, raw, trusted].map((each) => measured.convert(each));
+  // After a large correction, the raw value is in another unit: 85 tenths of a degree are no error.
+  const isRawAlike = Math.abs(raw - value) < Math.abs(raw) / 4;
+  const isIn = (set: Set<number>): boolean => set.has(hundredths(now)) || (isRawAlike && set.has(hundredths(sent)));
+  if (isIn(codes)) return true;
+  if (measured.name === 'humidity') return before > 0 && before <= 100 && (now < -5 || now > before + 100);
+  const isLeap = before >= AIR_CEL.min && before <= AIR_CEL.max && Math.abs(now - before) > AIR_CEL.leap;
+  return isLeap && (now <= -273 || isIn(RANGE_ENDS));
+}
