@@ -17,7 +17,8 @@ export const STEP_LABELS: Record<ChecklistStep, string> = {
   phone: 'Your phone',
   device: 'A first device',
   alarm: 'A first alarm',
-  backup: 'A backup',
+  heartbeat: 'A heartbeat',
+  backup: 'A backup on another disk',
   recoveryCode: 'A recovery code',
 };
 

@@ -107,10 +107,12 @@ const nodeSchema = z.object({
 export type NodeUsage = z.output<typeof nodeSchema>;
 
 const step = z.enum(['login', 'region', 'phone', 'device', 'alarm', 'backup', 'recoveryCode']);
-export type ChecklistStep = z.output<typeof step>;
+export type ChecklistStep = z.output<typeof step> | 'heartbeat';
 const checklistSchema = z.object({
   isShown: z.boolean(),
   done: z.record(step, z.boolean()),
+  // Not a key of `done`, where clients of release 0.5.0 reject unknown ones.
+  hasHeartbeat: z.boolean().optional().describe('Whether the heartbeat step is done.'),
   fixedZone: z.string().optional().describe('The time zone of settings.yaml.'),
 });
 export type Checklist = z.output<typeof checklistSchema>;

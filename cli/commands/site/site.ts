@@ -71,7 +71,7 @@ export async function siteChecklist(options: { data: string; json: boolean; dism
   const view = await callSite(options, SETTINGS.checklist, {
     body: { isShown: options.dismiss ? false : options.show },
   });
-  const rows = Object.entries(view.done).map(([step, is]) => [
+  const rows = Object.entries({ ...view.done, heartbeat: view.hasHeartbeat }).map(([step, is]) => [
     text.STEP_LABELS[step as ChecklistStep],
     is ? 'yes' : 'no',
   ]);

@@ -3,7 +3,7 @@ import { isProbe, SIMULATOR } from '../../../core/protocol/index.ts';
 import { adminAccess, router } from '../../api/index.ts';
 import { SITE_SETTINGS } from '../../settings/index.ts';
 import type { Feature, Running, Site } from '../../wiring/index.ts';
-import { ALERT_RULES, CONTACTS } from '../alerts/collection.ts';
+import { ALERT_RULES, CONTACTS, HEARTBEAT } from '../alerts/collection.ts';
 import { contactsOf } from '../alerts/core/index.ts';
 import { RECOVERY_CODES, recoveryCodes } from '../users/recovery-codes.ts';
 
@@ -28,7 +28,7 @@ function start(site: Site) {
   const routes: Running['routes'] = (app) =>
     router(app, adminAccess(config))(SETTINGS.checklist, async ({ body }) => {
       const steps = await stepsOf(site);
-      const isOpen = Object.values(steps.done).includes(false);
+      const isOpen = Object.values(steps.done).includes(false) || !steps.hasHeartbeat;
       const next = (saved: unknown) => isOpen && (body.isShown ?? (saved ?? isNew()) === true);
       return { ...steps, isShown: await collections.of(SITE_SETTINGS).change('checklist', undefined, next) };
     });
@@ -45,22 +45,24 @@ function hasDevice({ devices }: Site): boolean {
 async function stepsOf(site: Site): Promise<Omit<Checklist, 'isShown'>> {
   const { collections, settings, cluster, clock } = site;
   const { directory } = site.authenticator;
-  const [{ saved, overrides }, contacts, rules, backups, codes] = await Promise.all([
+  const [{ saved, overrides }, contacts, rules, heartbeat, backups, codes] = await Promise.all([
     settings.read(),
     collections.of(CONTACTS).read(),
     collections.of(ALERT_RULES).read(),
+    collections.of(HEARTBEAT).read(),
     cluster.leaderTasks?.backups?.view(),
     recoveryCodes(collections.of(RECOVERY_CODES), clock, directory).valid(),
   ]);
   const fixedZone = overrides.find(({ name }) => name === 'timeZone')?.value.toString();
+  const { last, schedule, isMounted = false } = backups?.backups ?? {};
   const done = {
     login: [...directory.users.values()].some(({ username, role }) => role === 'operator' && username !== 'operator'),
     region: (fixedZone ? saved.units : saved.timeZone) !== undefined,
     phone: contacts.records.size > 0,
     device: hasDevice(site),
     alarm: [...rules.records.values()].some((rule) => contactsOf(rule).length + rule.destinations.length > 0),
-    backup: backups?.backups?.last !== undefined && backups.backups.schedule !== 'off',
+    backup: last !== undefined && (last.isOffDisk ?? isMounted) && schedule !== 'off',
     recoveryCode: codes.size > 0,
   };
-  return { done, fixedZone };
+  return { done, hasHeartbeat: heartbeat.records.size > 0, fixedZone };
 }

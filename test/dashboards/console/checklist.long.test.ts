@@ -1,6 +1,7 @@
 import type { Page } from 'playwright-core';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { whyNotEmpty } from '../../../cli/commands/serve/empty-site.ts';
+import { startRcloneServer } from '../../support/backup-servers.ts';
 import { eventually } from '../../support/eventually.ts';
 import { TestNode } from '../../support/in-process/index.ts';
 import { lattice, TestMesh } from '../../support/mesh.ts';
@@ -12,7 +13,7 @@ import { type ConsoleSession, consoleUrlOf, logIn, loginLinkOf } from '../suppor
 const POLL = { timeout: 20_000, interval: 100 };
 const OWNER = { username: 'owner', password: 'tomatoes in May' };
 
-describeWithPeers("a new site's checklist and the recovery code", ['chromium'], () => {
+describeWithPeers("a new site's checklist and the recovery code", ['chromium', 'rclone'], () => {
   let node: TestMesh;
   let browser: Browser;
   let page: Page;
@@ -119,7 +120,16 @@ describeWithPeers("a new site's checklist and the recovery code", ['chromium'], 
     await page.reload();
     await press('Choose where');
     await press('Save');
-    for (const label of ['Your phone', 'A first device', 'A first alarm', 'A backup']) await ticked(label);
+    await expect.poll(async () => (await call('GET', '/backups')).body.backups?.last?.isOffDisk, POLL).toBe(false);
+    expect(await run('site', 'checklist')).toMatch(/another disk +no.*A heartbeat +no/s);
+    const { login: remote } = await startRcloneServer('webdav');
+    expect((await call('POST', '/backups', { remote, password: node.endpoints.password })).status).toBe(200);
+    await press('Set heartbeat');
+    await page.getByLabel('URL').fill(`${consoleUrlOf(node)}/health`);
+    await auditPage(page, 'heartbeat');
+    await press('Save');
+    for (const label of ['Your phone', 'A first device', 'A first alarm', 'A heartbeat', 'A backup'])
+      await ticked(label);
     expect(await page.getByRole('link', { name: 'Restore its backup' }).count()).toBe(0);
     await press('Get code');
     await page.getByLabel('Your password').fill(OWNER.password);

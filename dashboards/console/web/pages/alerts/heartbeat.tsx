@@ -47,7 +47,7 @@ export function Heartbeat() {
         )}
         {heartbeat && tested && <p class="hint">{tested}</p>}
       </div>
-      {isSetting && <SetDialog onSaved={reload} onClose={() => setSetting(false)} />}
+      {isSetting && <HeartbeatDialog onSaved={reload} onClose={() => setSetting(false)} />}
     </Card>
   );
 }
@@ -67,7 +67,7 @@ function State({ host, intervalMs, lastCallMs, failure, paused }: HeartbeatView)
   );
 }
 
-function SetDialog({ onSaved, onClose }: { onSaved: () => void; onClose: () => void }) {
+export function HeartbeatDialog({ onSaved, onClose }: { onSaved: () => void; onClose: () => void }) {
   const [url, setUrl] = useState('');
   const [every, setEvery] = useState('1 minute');
   const [idle, setIdle] = useState('15 minutes');
@@ -82,6 +82,7 @@ function SetDialog({ onSaved, onClose }: { onSaved: () => void; onClose: () => v
   };
   return (
     <FormDialog title="Heartbeat" submitLabel="Save" onSubmit={save} onClose={onClose}>
+      <p>Create a check at healthchecks.io and paste its URL here. It notifies you when Lattice stops calling.</p>
       <TextField label="URL" placeholder="https://hc-ping.com/UUID" required value={url} onInput={setUrl} />
       <div class="field-row">
         <TextField

@@ -13,6 +13,7 @@ import { OwnLoginDialog } from '../account/own-login.tsx';
 import { RecoveryCodeDialog } from '../account/recovery-code.tsx';
 import { hasOwnPassword } from '../account/users.tsx';
 import { ContactDialog } from '../alerts/contact-dialog.tsx';
+import { HeartbeatDialog } from '../alerts/heartbeat.tsx';
 import { RuleDialog } from '../alerts/rule-form.tsx';
 import { ScheduleDialog } from '../backups/schedule.tsx';
 import { AddDeviceDialog } from '../devices/add.tsx';
@@ -51,7 +52,8 @@ export function SetupChecklist({ site }: { site: string }) {
     phone: ['So that alarms reach you.', 'Connect phone'],
     device: ['Done at its first reading.', 'Connect device'],
     alarm: data.done.device ? ['Be told when a limit is passed.', 'Set alarm'] : ['This needs a device.'],
-    backup: ['Done when the first one is made.', 'Choose where'],
+    heartbeat: ['Without one, a power cut tells nobody.', 'Set heartbeat'],
+    backup: ['Done when the first one is on a USB drive or a server.', 'Choose where'],
     recoveryCode: hasOwnPassword(session?.username)
       ? ['In case you forget your password.', 'Get code']
       : ['This needs your own login.'],
@@ -61,21 +63,23 @@ export function SetupChecklist({ site }: { site: string }) {
     phone: () => <ContactDialog isMine onClose={onClose} />,
     device: () => <AddDeviceDialog site={site} onClose={onClose} />,
     alarm: () => <RuleDialog onSaved={alerts.reload} onClose={onClose} />,
+    heartbeat: () => <HeartbeatDialog onSaved={reload} onClose={onClose} />,
     backup: () => backups.data && <ScheduleDialog view={backups.data} onClose={onClose} />,
     recoveryCode: () => <RecoveryCodeDialog onClose={onClose} />,
   };
   const all = Object.keys(steps) as ChecklistStep[];
-  const left = all.filter((step) => !data.done[step]);
+  const done = { ...data.done, heartbeat: data.hasHeartbeat };
+  const left = all.filter((step) => !done[step]);
   const button = (label: string, onClick: () => void, isNext = false) => (
     <button type="button" class={isNext ? 'primary' : 'quiet'} onClick={onClick}>
       {label}
     </button>
   );
   const row = (step: ChecklistStep) => {
-    const [hint, label] = data.done[step] ? [] : steps[step];
+    const [hint, label] = done[step] ? [] : steps[step];
     const begin = () => (step === 'region' ? action.run(saveRegion) : setOpen(step));
     return (
-      <li key={step} data-done={data.done[step]}>
+      <li key={step} data-done={done[step]}>
         <Icon of={hint ? Circle : CircleCheck} />
         <div>
           <b>{STEP_LABELS[step]}</b>
