@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { z } from 'zod';
 import { errnoOf, LatticeError, messageOf } from '../errors/index.ts';
 import { hasLock, readProtectedFileSync, writeProtectedFile } from '../files/index.ts';
-import { hostPort } from '../net/index.ts';
+import { bracketed, hostOf, hostPort, isLoopback } from '../net/index.ts';
 import { trustCa } from '../tls/index.ts';
 import { storeEndpointSchema } from './store-endpoint.ts';
 
@@ -132,4 +132,11 @@ export function loadEndpoints(dataDir: string, { allowsCopy = false } = {}): End
     }
     throw new LatticeError('CONFIG_UNREADABLE', `${endpointsPath(dataDir)}: ${messageOf(cause)}.`, { cause });
   }
+}
+
+/** The console's address for a browser on another machine, without the login token. */
+export function consoleOrigin(site: Pick<Endpoints, 'console' | 'deviceHosts' | 'floatingAddress'>) {
+  const [url, host] = [URL.parse(site.console), site.floatingAddress ?? site.deviceHosts?.[0]];
+  if (url && host && isLoopback(hostOf(url.href))) url.hostname = bracketed(host);
+  return url?.origin;
 }

@@ -14,6 +14,7 @@ export {
 export { COORDINATOR_DRIVERS, COORDINATORS, type CoordinatorDriver, coordinatorIn } from './coordinators.ts';
 export {
   commandBrokerUrl,
+  consoleOrigin,
   deviceBrokerUrls,
   type Endpoints,
   endpointsSchema,

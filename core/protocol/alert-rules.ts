@@ -334,7 +334,7 @@ export const alertNotificationSchema = alertEventSchema.omit({ isSilenced: true,
   /** The name of a rule that a staff user has silenced. Set only in the notification that reports this to the site's default contact. */
   silencedRule: z.string().optional(),
   hasAckExpired: z.boolean().optional(),
-  /** The alert's page in the console, if the site has a public URL. */
+  /** The alert's page in the console, at the site's public URL or else its local address. */
   url: z.string().optional(),
   /** The first 20 affected devices. */
   devices: z.array(z.string()),

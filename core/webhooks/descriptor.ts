@@ -4,7 +4,9 @@ export interface Message {
   text: string;
   state: 'firing' | 'resolved' | 'test';
   severity?: 'critical' | 'warning' | 'info' | undefined;
-  /** The alert's page. `text` ends with it too. */
+  /** Set if there is nothing to wake anybody for: an automation has switched, or the site is back after an outage. */
+  isRoutine?: boolean | undefined;
+  /** The alert's page. `text` ends with it too, unless it opens only on the site's own machine. */
   link?: string | undefined;
   /** Set for a critical alert, which a service may repeat until it is acknowledged. The id is used to cancel the repeats. */
   emergencyId?: string | undefined;
@@ -34,6 +36,8 @@ export interface WebhookService<Name extends string = string> {
   request: (message: Message, url: URL) => WebhookRequest;
   /** For a service that keeps repeating a critical notification, such as Pushover: builds the request that stops the repeats. */
   cancel?: (emergencyId: string, url: URL) => WebhookRequest;
+  /** Set if the service limits a sender's messages per day, so that reminders must be rationed. */
+  hasDailyQuota?: boolean;
   /** What to check after each HTTP status. */
   hints?: Record<number, string>;
   /** For a service that reports failures in the body of a 200 response: the status that the body stands for, if any. */

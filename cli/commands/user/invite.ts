@@ -1,21 +1,13 @@
 import { resolve } from 'node:path';
 import { printResult } from '../../../core/command/output.ts';
 import { callGateways } from '../../../core/gateway-client/index.ts';
-import { type Endpoints, loadEndpoints } from '../../../core/local-mesh/index.ts';
-import { bracketed, hostOf, isLoopback } from '../../../core/net/index.ts';
+import { consoleOrigin, loadEndpoints } from '../../../core/local-mesh/index.ts';
 import { SETTINGS } from '../../../core/operations/settings.ts';
 import { USERS } from '../../../core/operations/users.ts';
 import type { AccountOptions } from '../../clients/account-admin.ts';
 import { accessText, type ScopeOptions, scopeOf, warnOfLocations } from './scope.ts';
 
 type Options = AccountOptions & ScopeOptions & { role: 'operator' | 'staff' | 'reader'; withdraw?: boolean };
-
-/** The console's address for a browser on another machine. */
-export function consoleOrigin(site: Pick<Endpoints, 'console' | 'deviceHosts' | 'floatingAddress'>) {
-  const [url, host] = [URL.parse(site.console), site.floatingAddress ?? site.deviceHosts?.[0]];
-  if (url && host && isLoopback(hostOf(url.href))) url.hostname = bracketed(host);
-  return url?.origin;
-}
 
 export async function userInvite(username: string, options: Options): Promise<number> {
   const endpoints = loadEndpoints(resolve(options.data));

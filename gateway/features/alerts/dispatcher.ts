@@ -18,7 +18,7 @@ const COMMIT_RETRY_MS = 500;
 export interface DispatcherOptions {
   mirror: Mirror;
   committer: Committer;
-  targets: Pick<Targets, 'send' | 'labelOf' | 'exists'>;
+  targets: Pick<Targets, 'send' | 'labelOf' | 'exists'> & Partial<Pick<Targets, 'reminders'>>;
   /** A clock whose wallMs() returns mesh time. */
   clock: Clock;
   trust?: Pick<TimeTrust, 'doubt'> | undefined;
@@ -136,6 +136,8 @@ export class Dispatcher {
       if (outcome !== undefined) head[isNewFailure ? 'failed' : outcome === 'delivered' ? outcome : 'retried']++;
       const refused = isNewFailure && isKept && { refused: [...(event.refused ?? []), target] };
       if (lastError !== undefined) head.lastError = lastError;
+      if (event.notification.reminder)
+        head.remindersFullAtMs = this.#options.targets.reminders?.fullAtMs(clock.wallMs());
       const targets = event.targets.filter((each) => each !== target || isKept);
       // Deletes a delivered reminder or group-join event, so that such events do not push firings out of the size-limited history.
       if (targets.length === 0 && (event.isJoin || (event.notification.reminder && !event.notification.escalatedTo)))

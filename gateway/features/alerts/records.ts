@@ -36,6 +36,8 @@ export interface Head extends Omit<AlertDeliveries, 'queued'> {
   sequence: number;
   /** Counts the events that were dropped before they were archived. */
   unarchived?: number;
+  /** The saved state of the `ReminderBudget`. */
+  remindersFullAtMs?: number | undefined;
 }
 
 export interface Bucket {

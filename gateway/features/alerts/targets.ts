@@ -3,6 +3,7 @@ import { codeOf } from '../../../core/errors/index.ts';
 import { ALERT_TOPIC_PREFIX, type AlertNotification, MEASUREMENTS, type Point } from '../../../core/protocol/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
 import type { UnitSystem } from '../../../core/units/index.ts';
+import { serviceOf } from '../../../core/webhooks/index.ts';
 import { DeliveryError, decryptDestinations, sendTo } from './channels/index.ts';
 import { isAboutSites, severityOf } from './core/index.ts';
 import { refreshed } from './current.ts';
@@ -11,6 +12,7 @@ import { type HistoryStore, HistoryWriter } from './history-writer.ts';
 import type { Mirror } from './mirror.ts';
 import { deviceLabel, type Naming, plainWords } from './plain-words.ts';
 import type { ContactRecord, EventRecord, Target } from './records.ts';
+import { ReminderBudget } from './reminder-budget.ts';
 import { activeAlerts, activeText } from './views.ts';
 
 type Event = Pick<EventRecord, 'notification' | 'sequence'> & Partial<EventRecord>;
@@ -40,6 +42,7 @@ export class Targets {
   readonly #options: TargetsOptions;
   readonly #writers: HistoryWriter[];
   readonly #emergencies: Emergencies;
+  readonly reminders = new ReminderBudget(() => this.#options.mirror.head.remindersFullAtMs);
 
   constructor(options: TargetsOptions, stopped: AbortSignal) {
     this.#options = options;
@@ -47,7 +50,7 @@ export class Targets {
     this.#writers = options.stores.map((store) => new HistoryWriter(store, options.clock, stopped));
   }
 
-  /** Resolves with false if the target no longer exists, or may not see the event. Rejects with a DeliveryError. */
+  /** Resolves with false if the target no longer exists, may not see the event, or has had too many reminders. Rejects with a DeliveryError. */
   async send(target: Target, event: Event, signal: AbortSignal): Promise<boolean> {
     const { mirror, keys, publish, publicUrl, directory, clock } = this.#options;
     const { notification: stored, sequence, isReminder, queuedMs = clock.wallMs() } = event;
@@ -91,6 +94,8 @@ export class Targets {
     const destination =
       secret === undefined ? undefined : decryptDestinations(secret, keys)[isContact ? 0 : indexOf(target)];
     if (destination === undefined) return false;
+    const hasQuota = destination.channel === 'webhook' && serviceOf(destination).hasDailyQuota;
+    if (hasQuota && !this.reminders.admits(target, stored, clock.wallMs())) return false;
     const worded = this.#worded(queued, waitedMs > DELAYED_MS, !!contact?.staffSecret, rule?.label);
     await sendTo(destination, { ...notification, ...worded }, signal);
     this.#emergencies.note(destination, notification);

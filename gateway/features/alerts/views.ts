@@ -113,7 +113,7 @@ export function activeText(
 }
 
 export function deliveriesOf({ head, queue }: Mirror): AlertDeliveries {
-  const { sequence: _sequence, unarchived: _unarchived, ...counters } = head;
+  const { sequence: _sequence, unarchived: _unarchived, remindersFullAtMs: _reminders, ...counters } = head;
   return { queued: [...queue.values()].reduce((sum, { targets }) => sum + targets.length, 0), ...counters };
 }
 

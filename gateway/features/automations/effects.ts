@@ -112,8 +112,9 @@ export class MeshEffects implements Effects {
       const state = isEntered ? 'firing' : 'resolved';
       const summary = `${name} is ${onOff(isEntered)}: ${reason}`;
       const event = { id: randomUUID(), site, rule: name, when, state, summary, atMs, sinceMs: atMs } as const;
+      const sent = { ...event, device: 'site', devices: [], count: 0, isRoutine: true };
       for (const destination of decryptDestinations(action.secret, keys))
-        await sendTo(destination, { ...event, device: 'site', devices: [], count: 0 }, new AbortController().signal);
+        await sendTo(destination, sent, new AbortController().signal);
     }
   }
 

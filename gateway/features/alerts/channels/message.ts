@@ -21,6 +21,8 @@ export class DeliveryError extends Error {
 /** A notification with optional human-readable versions of its fields in `words`. Webhooks omit `words` from their JSON payload. */
 export type Worded = AlertNotification & {
   words?: Record<'rule' | 'device' | 'when' | 'text' | 'since', string> & { isStillFiring?: boolean };
+  /** Set for an automation's report, which is no alarm. Also omitted from JSON. */
+  isRoutine?: boolean;
 };
 
 /** The user and password of a URL. An invalid `%` escape is kept literally. */

@@ -1,3 +1,4 @@
+import { hostOf, isLoopback } from '../../../../core/net/index.ts';
 import type { AlertDestination } from '../../../../core/protocol/index.ts';
 import { serviceOf } from '../../../../core/webhooks/index.ts';
 import { callUrl } from './http.ts';
@@ -14,15 +15,15 @@ export function sendWebhook(
   timeoutMs?: number,
 ): Promise<void> {
   const { request, hints, statusIn } = serviceOf(webhook);
-  const { words, ...json } = notification;
+  const { words, isRoutine = notification.isPast, ...json } = notification;
   const { id, isPast, isUnwatched, url: link } = json;
-  const text = (words?.text ?? json.summary) + (link === undefined ? '' : `\n${link}`);
+  const text = (words?.text ?? json.summary) + (link === undefined || isLoopback(hostOf(link)) ? '' : `\n${link}`);
   // Styles two cases as firing, so that they do not look like a recovery: a problem that is reported only after it ended (`isPast`), and an
   // alert that ended because its rule stopped watching the device (`isUnwatched`).
   const state = isPast || isUnwatched ? 'firing' : notification.state;
   const severity = isUnwatched && json.severity !== 'info' ? 'warning' : json.severity;
   const message = { title: titleOf(notification), text, state, severity, link, json, emergencyId: emergencyIdOf(json) };
-  const { url = webhook.url, headers, body } = request(message, new URL(webhook.url));
+  const { url = webhook.url, headers, body } = request({ ...message, isRoutine }, new URL(webhook.url));
   return callUrl(url, { headers: { ...headers, 'idempotency-key': id }, body, timeoutMs, hints, statusIn }, signal);
 }
 

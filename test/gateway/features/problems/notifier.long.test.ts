@@ -56,7 +56,7 @@ describeWithNtfy("the site's contact", () => {
     expect(await next()).toMatchObject({
       title: 'Lattice at home needs attention',
       message: 'freezer sent readings that could not be recorded.',
-      priority: 4,
+      priority: 5,
     });
     await expect(node.cli('status')).rejects.toThrow('Rejected readings');
     await restart(node);

@@ -71,7 +71,7 @@ describe('a webhook', () => {
     const [ntfy, slack] = webhook.requests;
     expect(ntfy).toMatchObject({
       body: NOTIFICATION.summary,
-      headers: { title: 'Alarm: mode (freezer)', priority: 'high' },
+      headers: { title: 'Alarm: mode (freezer)', priority: '5' },
     });
     expect(JSON.parse(slack?.body ?? '')).toMatchObject({
       text: 'Alarm: mode (freezer)\nfreezer: mode is &lt;!channel&gt; &amp; *é*',
