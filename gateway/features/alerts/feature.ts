@@ -9,6 +9,7 @@ import { restartLagMs } from '../../devices/live-state/index.ts';
 import type { EditEvent } from '../../edits/index.ts';
 import { isCaughtUp } from '../../pipeline/accounting/index.ts';
 import type { Feature, Running, Site } from '../../wiring/index.ts';
+import { consoleLink } from './console-link.ts';
 import { DowntimeWatch } from './downtime-file.ts';
 import { savedSchema } from './fallback.ts';
 import { AlertService, clockFindings, fillAlertMetrics } from './index.ts';
@@ -113,12 +114,13 @@ function createService(site: Site, anomalies: Alerts): AlertService | undefined 
   };
   const lagMs = SEEN_SLACK_MS + config.state.lastValueIntervalMs * (config.buffer.wear === 'low' ? LOW_WEAR_FACTOR : 1);
   const [startedMs, savedDevices] = [clock.monotonicMs(), [...state.devices.names()].length];
+  const localUrl = consoleLink(config.admin?.meshDir, clock);
   return new AlertService({
     site: config.site,
     gateway: config.id,
     timeZone: () => (site.settings.state === 'unloaded' ? config.timeZone : site.settings.current.timeZone),
     units: () => site.settings.current.units,
-    publicUrl: () => site.settings.current.publicUrl,
+    publicUrl: () => site.settings.current.publicUrl ?? localUrl(),
     siteContact: () => site.settings.current.notify,
     people: { accounts: () => site.authenticator.directory, facts: () => site.scopes.facts() },
     machines: config.machines,
