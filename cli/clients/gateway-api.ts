@@ -7,6 +7,7 @@ import {
   gatewayRequest,
   type Operation,
 } from '../../core/gateway-client/index.ts';
+import type { Liveness, SilenceLimit } from '../../core/liveness/index.ts';
 import { type Endpoints, loadEndpoints } from '../../core/local-mesh/index.ts';
 import { DEVICES } from '../../core/operations/devices.ts';
 import { GATEWAY, QUICK_READ } from '../../core/operations/gateway.ts';
@@ -31,6 +32,8 @@ const liveDeviceSchema = z.object({
   device: z.string(),
   availability: z.string().optional(),
   lastSeenMs: z.number().optional(),
+  liveness: z.custom<Liveness>().optional(),
+  silence: z.custom<SilenceLimit>().optional(),
   meta: z.record(z.string(), z.unknown()).optional(),
   metrics: z.record(z.string(), z.unknown()),
   input: z.string().optional(),

@@ -19,7 +19,8 @@ export const CHECK_HEARTBEATS = 4;
 
 const UNPRINTABLE = /[\p{Cc}\p{Cs}\p{Zl}\p{Zp}\u202a-\u202e\u2066-\u2069]/gu;
 const text = z.string().overwrite((given) => given.slice(0, 300).replace(UNPRINTABLE, ' '));
-const timeMs = z.number().min(0).max(8e15);
+export const TIME_MS_MAX = 8e15;
+const timeMs = z.number().min(0).max(TIME_MS_MAX);
 const byMetric = <T extends z.ZodType>(value: T) => z.record(z.string().refine(protocol.isMetricName), value);
 const setting = protocol.metricSettingSchema.extend({ formula: text.optional() });
 
@@ -65,6 +66,8 @@ export const ITEMS = {
   device: z.object({
     state: z.enum(['online', 'silent', 'offline']),
     staleAfterMs: timeMs,
+    /** A device that is put away is sent as `online`, so that a hub without this field does not warn of it either. */
+    isAway: z.boolean().optional(),
     /** Changes each time that the device's account is removed, which distinguishes a later device of the same name. Null if unknown. */
     removal: z.number().nonnegative().nullish(),
     /** `ownName` is the account name of a renamed device. `merged` has the account names of the devices that were merged with it. */

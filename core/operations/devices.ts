@@ -1,6 +1,7 @@
 import { z } from 'zod';
 import { objectOf, operation } from '../gateway-client/index.ts';
 import { CONVENTIONS, type Convention, type Explanation, HTTP_KIND_NAMES, type HttpKindName } from '../inputs/index.ts';
+import type { Liveness, SilenceLimit } from '../liveness/index.ts';
 import * as protocol from '../protocol/index.ts';
 import { QUICK_READ } from './gateway.ts';
 
@@ -24,6 +25,11 @@ export interface DeviceSnapshot {
   meta: protocol.DeviceMeta | undefined;
   /** Receive time of the last reading, in epoch ms. */
   lastSeenMs: number | undefined;
+  /** The HTTP API adds these two, except before 0.6.0. */
+  silence?: SilenceLimit;
+  liveness?: Liveness;
+  /** The silence after which the first alert rule fires, if any does. Only in the response for a single device. */
+  alarmAfterMs?: number | undefined;
   /** The newest value of every metric seen; null while its sensor is unavailable. */
   metrics: Record<string, protocol.MetricValue | null>;
   /** The name of the decoder for a device that publishes on its firmware's own topics rather than Lattice's. */
@@ -90,7 +96,7 @@ export const DEVICES = {
       scope: 'filter',
       query: z.object({
         all: z.preprocess((text) => text === 'true', z.boolean()).optional(),
-        only: z.string().includes('/').optional().describe('Lists just this `SITE/DEVICE`.'),
+        only: z.string().includes('/').optional().describe('Lists just this `SITE/DEVICE`, or `SITE/DEVICE,DEVICE`.'),
       }),
       response: z.array(objectOf<DeviceSnapshot & { tsMs?: number }>()),
     },

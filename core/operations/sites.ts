@@ -33,6 +33,7 @@ export type SiteAlert = ActiveAlert & { text: string };
 export interface SiteDevice extends DeviceSnapshot, DeviceLabel {
   /** Never `online` while the site is out of contact with the hub, or while the hub lacks the device's recent readings. */
   state: 'online' | 'silent' | 'offline';
+  isAway?: boolean | undefined;
   /** The metrics whose value is older than the device's last reading. */
   older: string[];
   /**

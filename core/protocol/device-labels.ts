@@ -12,13 +12,13 @@ const text = lineOfText(100);
 export const deviceLabelSchema = z.strictObject({ label: text.optional(), location: text.optional() });
 export type DeviceLabel = z.infer<typeof deviceLabelSchema>;
 
-const SILENCE_RANGE = 'must be from 10 seconds to 31 days';
+const SILENCE_RANGE = 'must be from 10 seconds to 30 days';
 /** A label with the owner's silence limit. `GET /device-labels` omits the limit, because older clients reject unknown fields there. */
 export const deviceSettingsSchema = deviceLabelSchema.extend({
   silentAfterMs: z
     .int(SILENCE_RANGE)
     .min(10_000, SILENCE_RANGE)
-    .max(31 * 86_400_000, SILENCE_RANGE)
+    .max(30 * 86_400_000, SILENCE_RANGE)
     .nullish()
     .describe('How long the device may send nothing. Null returns to the declared or learned limit.'),
 });

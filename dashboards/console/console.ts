@@ -16,7 +16,7 @@ import { Conflator } from './feed/conflator.ts';
 import { Demand } from './feed/demand.ts';
 import { GatewayClient } from './feed/gateways.ts';
 import { followImported } from './feed/imported.ts';
-import { followLastReadings } from './feed/last-readings.ts';
+import { followLastReadings, followLimits } from './feed/last-readings.ts';
 import { Poller } from './feed/poller.ts';
 import { DeviceRoster } from './feed/roster.ts';
 import { SessionLists } from './feed/session-lists.ts';
@@ -36,8 +36,6 @@ import { topicRoutes } from './http/topics.ts';
 import type { Instant } from './model/devices.ts';
 import { type MeshEvent, MeshModel } from './model/mesh-model.ts';
 
-/** Limits the store queries for quiet devices' reporting intervals, one per device. Others load when a page shows them. */
-const QUIET_DEVICES_MAX = 1_000;
 /** Extends the first page's timeout for loading data by this much per device, so that a large fleet does not show partial totals. */
 const LOAD_MS_PER_DEVICE = 0.1;
 const IMPORTED_WAIT_MS = 1_000;
@@ -119,14 +117,13 @@ export async function startConsole(config: ConsoleConfig, ports: { clock: Clock;
     const subscribed = feed.followReadings(true);
     const lastReadings = followLastReadings({ site, directory, gateways, devices: model.devices, clock });
     const imported = followImported({ site, directory, store, devices: model.devices, clock }, lastReadings.ready);
-    const timers = [poller.follow(), roster.follow(), lastReadings, imported];
-    const restored = lastReadings.ready.then(() => trends.load(model.devices.quiet(now()).slice(0, QUIET_DEVICES_MAX)));
+    const limits = followLimits(site, gateways, model.devices, clock);
+    const timers = [poller.follow(), roster.follow(), lastReadings, imported, limits];
     return {
       ready: Promise.all([
         subscribed,
         poller.refresh(),
-        restored,
-        lastReadings.ready.then(() => roster.poll()),
+        lastReadings.ready.then(() => Promise.all([roster.poll(), roster.pollAlerts()])),
         waitAtMost(clock, IMPORTED_WAIT_MS, imported.ready),
       ]),
       extraMs: () => Math.floor(fleetSize * LOAD_MS_PER_DEVICE),

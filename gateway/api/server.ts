@@ -32,6 +32,8 @@ export interface ApiOptions extends ClusterApi, CoordinationApi {
   device: (site: string, device: string) => DeviceEntry | undefined;
   /** The timestamp of the device's last reading, if this gateway knows it. */
   timestampOf?: (entry: DeviceEntry) => number | undefined;
+  liveness?: (entry: DeviceEntry) => Pick<DeviceEntry, 'silence' | 'liveness'>;
+  alarmAfterMs?: (entry: DeviceEntry) => number | undefined;
   /** The replicated state, whose versions give clients session guarantees. */
   shared?: SessionState | undefined;
   /** Throws QUERY_INVALID. */
@@ -76,14 +78,15 @@ export function createApi(options: ApiOptions): FastifyInstance {
     return { ...status, refusals: refusals.length > 0 ? refusals : undefined };
   });
   route(GATEWAY.metrics, async (_input, _request, reply) => reply.type(metrics.contentType).send(await metrics.text()));
-  function shown(entry: DeviceEntry | undefined, sees: Sees | undefined): DeviceEntry | undefined {
+  function shown(found: DeviceEntry | undefined, sees: Sees | undefined): DeviceEntry | undefined {
+    const entry = found && { ...found, ...options.liveness?.(found) };
     if (entry === undefined || sees === undefined) return entry;
     return entry.site === options.scopes?.site ? visibleEntry(entry, sees) : undefined;
   }
   function* listed({ all, only }: Output<typeof DEVICES.list, 'query'>, sees?: Sees): Generator<object | undefined> {
     const [site = '', device] = only?.split('/') ?? [];
     let count = 0;
-    for (const each of device === undefined ? options.devices() : [options.device(site, device)]) {
+    for (const each of device?.split(',').map((name) => options.device(site, name)) ?? options.devices()) {
       const entry = shown(each, sees);
       if (entry && !all && count++ === DEVICES_LISTED_MAX) return;
       yield entry && all ? { ...entry, tsMs: options.timestampOf?.(entry) } : entry;
@@ -95,7 +98,8 @@ export function createApi(options: ApiOptions): FastifyInstance {
   });
   route(DEVICES.get, ({ params: { site, device }, sees }, _request, reply) => {
     const entry = shown(options.device(site, device), sees);
-    return entry ?? notFound(reply, `Device ${site}/${device} not found on this gateway.`);
+    if (entry) return { ...entry, alarmAfterMs: options.alarmAfterMs?.(entry) };
+    return notFound(reply, `Device ${site}/${device} not found on this gateway.`);
   });
   if (trace !== undefined) {
     route(DEVICES.rejections, ({ params }, request) => trace.rejections({ ...params, user: userOf(request) }));

@@ -2,6 +2,7 @@ import type { FastifyInstance } from 'fastify';
 import type { Registry } from 'prom-client';
 import type { GatewayStatus } from '../../core/protocol/index.ts';
 import type { BackupSource } from '../admin/index.ts';
+import type { DeviceEntry } from '../devices/registry/index.ts';
 import type { EditEvent } from '../edits/index.ts';
 import type { ReadingBatch } from '../series/index.ts';
 import type { Site } from './site.ts';
@@ -31,6 +32,10 @@ export interface Running {
    * fails.
    */
   hasRules?(): boolean;
+  /** Whether a user has put this device of the site away. */
+  isAway?(device: string): boolean;
+  /** The silence after which a rule reports the device, if any does. */
+  alarmAfterMs?(entry: DeviceEntry): number | undefined;
   /** Called when a device or its history changes. A returned promise is awaited. */
   onEdit?(event: EditEvent): unknown;
   findings?(): Finding[];

@@ -43,6 +43,8 @@ export async function listen(site: Site): Promise<{ app: FastifyInstance; url: s
     devices: devices.scan,
     device: devices.entryIn,
     timestampOf: (entry) => readings.live.registry.timestampOf(entry),
+    liveness: (entry) => site.livenessOf(entry),
+    alarmAfterMs: (entry) => features.with('alarmAfterMs')[0]?.alarmAfterMs(entry),
     query: (text) => fleet.query(text),
     seen: (status) => withMembership(status, cluster.membership?.status()),
     fillMetrics: (registry) => {

@@ -2,6 +2,7 @@ import type { Logger } from 'pino';
 import { followAccounts } from '../../core/accounts/index.ts';
 import { Authenticator } from '../../core/auth/index.ts';
 import { createInputs } from '../../core/inputs/index.ts';
+import { type Liveness, livenessOf, type SilenceLimit } from '../../core/liveness/index.ts';
 import type { DecodeOptions } from '../../core/protocol/index.ts';
 import { SHARD_COUNT, shardPreference, shardsOwnedBy } from '../../core/protocol/index.ts';
 import { type Clock, waitAtMost } from '../../core/time/index.ts';
@@ -11,6 +12,7 @@ import type { Collections, Declaration } from '../collections/index.ts';
 import { brokersOf, type GatewayConfig } from '../config.ts';
 import type { FleetState } from '../devices/live-state/index.ts';
 import { SharedStore } from '../devices/live-state/index.ts';
+import type { DeviceEntry } from '../devices/registry/index.ts';
 import { asGroup, copyTargets, createStore, type TimeSeriesStore } from '../outputs/index.ts';
 import { NameClaims, type ScratchStore, scratchStore } from '../pipeline/ingest/index.ts';
 import { SiteInspector } from '../pipeline/trace/index.ts';
@@ -160,6 +162,13 @@ export class Site {
     this.shards === undefined
       ? this.fixedShards.includes(shard)
       : this.shards.settings.hasCopy && this.shards.service.roles.of(shard) === 'owner';
+
+  /** A device's silence limit, and its state by that limit now. */
+  livenessOf(entry: DeviceEntry): { silence: SilenceLimit; liveness: Liveness } {
+    const [{ site, device, lastSeenMs }, silence] = [entry, this.devices.silenceOf(entry)];
+    const isAway = site === this.config.site && this.features.with('isAway').some((each) => each.isAway(device));
+    return { silence, liveness: livenessOf({ lastSeenMs, silence, isAway }, this.clock.wallMs()) };
+  }
 
   /** The CRDT state that the gateways share. */
   get state(): FleetState {

@@ -59,7 +59,7 @@ Examples:
     .details('\nExample:\n  $ lattice device show kitchen')
     .run(async (options, name) => (await import('./list.ts')).deviceShow(name, options));
   const set = meshOptions(device.command('set <name>'))
-    .description("set a device's label and location, or how it is polled")
+    .description("set a device's label, location and silence limit, or how it is polled")
     .details(`
 The label and location are shown in the console and by device list. An empty text removes one, or all headers.
 Polling settings that are not given stay as they are.
@@ -67,10 +67,12 @@ Polling settings that are not given stay as they are.
 Examples:
   $ lattice device set kitchen --label 'Freezer 2' --location Cellar
   $ lattice device set kitchen --location ''
+  $ lattice device set kitchen --silent-after 1h
   $ lattice device set pool --away
   $ lattice device set meter --every 1m --map meter.yaml`)
     .option('--label <text>', 'display name, up to 100 characters')
     .option('--location <text>', 'where the device is, up to 100 characters')
+    .option('--silent-after <duration>', 'how long it may send nothing: 10s to 30d, or auto for the learned limit')
     .option('--away', 'put it away for the season: no rule reports its silence, until it reports again')
     .option('--no-away', 'expect its readings again');
   withPolling(set).run(async (options, name) => {

@@ -4,13 +4,17 @@ import { io } from '../../../core/command/io.ts';
 import { printResult } from '../../../core/command/output.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { callGateways } from '../../../core/gateway-client/index.ts';
+import { spanText } from '../../../core/liveness/words.ts';
 import { type Endpoints, loadEndpoints } from '../../../core/local-mesh/index.ts';
 import { ALERTS } from '../../../core/operations/alerts.ts';
 import { DEVICES } from '../../../core/operations/devices.ts';
 import { isLabel } from '../../../core/protocol/device-labels.ts';
-import { type DeviceLabel, deviceLabelSchema } from '../../../core/protocol/index.ts';
+import { type DeviceLabel, type DeviceSettings, deviceSettingsSchema } from '../../../core/protocol/index.ts';
+import { durationMs } from '../../arguments/duration.ts';
 import type { AccountOptions } from '../../clients/account-admin.ts';
 import { warnOfUses } from '../../clients/device-names.ts';
+
+export type SetOptions = AccountOptions & DeviceLabel & { silentAfter?: string };
 
 /**
  * Returns the name for a new device: `text` itself, or if `text` is a display label such as "Cold room", a name derived from it. `check`
@@ -23,19 +27,20 @@ export async function newName(endpoints: Endpoints, text: string, check: (device
   return (await reserve(false)).device;
 }
 
-export async function deviceSet(device: string, options: AccountOptions & DeviceLabel): Promise<number> {
+export async function deviceSet(device: string, options: SetOptions): Promise<number> {
   const set = await setLabel(device, options);
   const text = `${device}\n  Label       ${set.label ?? '-'}\n  Location    ${set.location ?? '-'}`;
-  return printResult(options.json, set, text);
+  const limit = set.silentAfterMs ? `after ${spanText(set.silentAfterMs)}` : options.silentAfter;
+  return printResult(options.json, set, limit ? `${text}\n  Silent      ${limit}` : text);
 }
 
 export async function setAway(
   device: string,
-  options: AccountOptions & DeviceLabel & { away: boolean },
+  options: SetOptions & { away: boolean },
   hasOthers: boolean,
 ): Promise<number> {
   assertName(device);
-  if (hasOthers || (options.label ?? options.location) !== undefined)
+  if (hasOthers || (options.label ?? options.location ?? options.silentAfter) !== undefined)
     throw new LatticeError('USAGE', 'Give --away or --no-away without other settings.');
   const endpoints = loadEndpoints(resolve(options.data));
   const call = { params: { site: endpoints.site, device }, body: { isAway: options.away } };
@@ -45,17 +50,21 @@ export async function setAway(
   return printResult(options.json, await callGateways(endpoints, ALERTS.away, call), text);
 }
 
-export async function setLabel(device: string, options: AccountOptions & DeviceLabel): Promise<DeviceLabel> {
+export async function setLabel(device: string, options: SetOptions): Promise<DeviceSettings> {
   assertName(device);
-  const { label, location } = options;
-  if ((label ?? location) === undefined)
-    throw new LatticeError('USAGE', 'Give --label, --location or both, or a polling option.');
-  const issue = deviceLabelSchema.safeParse({ label, location }).error?.issues[0];
+  const { label, location, silentAfter } = options;
+  if ((label ?? location ?? silentAfter) === undefined)
+    throw new LatticeError('USAGE', 'Give --label, --location, --silent-after or a polling option.');
+  const body: DeviceSettings = { label, location };
+  if (silentAfter !== undefined) body.silentAfterMs = silentAfter === 'auto' ? null : durationMs(silentAfter);
+  const issue = deviceSettingsSchema.safeParse(body).error?.issues[0];
+  if (issue?.path[0] === 'silentAfterMs')
+    throw new LatticeError('USAGE', `--silent-after ${issue.message}, such as 90m or 2h, or auto.`);
   if (issue !== undefined) throw new LatticeError('USAGE', `--${issue.path.join()} ${issue.message}.`);
   const endpoints = loadEndpoints(resolve(options.data));
   const params = { site: endpoints.site, device };
   if (location !== undefined) await warnOfUses(options, { devices: device, moveTo: location });
-  return callGateways(endpoints, DEVICES.label, { params, body: { label, location } });
+  return callGateways(endpoints, DEVICES.label, { params, body });
 }
 
 export async function withLabels<T extends { device: string }>(

@@ -1,6 +1,7 @@
 import { io } from '../../../core/command/io.ts';
 import { ago, oneLine, table } from '../../../core/command/output.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
+import { silenceText } from '../../../core/liveness/words.ts';
 import { isRetired } from '../../../core/operations/devices.ts';
 import {
   type DeviceLabel,
@@ -84,6 +85,7 @@ export function deviceShow(name: string, options: ListOptions): Promise<number> 
         [...HEADINGS, 'TOPIC'],
         [[...rowOf(device), device.input === undefined ? device.topic : `(${device.input} input)`]],
       ),
+      ...(device.silence ? [silenceText(device.silence)] : []),
       ...(device.poll ? [pollingLines(device.poll, systemClock.wallMs()).join('\n')] : []),
     ];
     for (const [headings, rows] of detailsOf(device)) {
@@ -240,9 +242,11 @@ async function withImported(admin: AccountAdmin, wanted?: string): Promise<Devic
   return [...devices.values()].sort((a, b) => (a.device < b.device ? -1 : 1));
 }
 
-function rowOf({ device, account, availability = '-', lastSeenMs, importedUntilMs, simulated }: Device): string[] {
+function rowOf(listed: Device): string[] {
+  const { device, account, availability = '-', lastSeenMs, importedUntilMs, simulated, liveness } = listed;
   if (importedUntilMs !== undefined)
     return [device, account, availability, `${ago(importedUntilMs, systemClock.wallMs())} (imported)`];
   const seen = lastSeenMs === undefined ? '-' : ago(lastSeenMs, systemClock.wallMs());
-  return [device, account, availability, simulated ? `${seen} (simulated)` : seen];
+  const mark = liveness === 'away' ? ' (put away)' : liveness === 'silent' && lastSeenMs ? ' (silent)' : '';
+  return [device, account, availability, `${seen}${simulated ? ' (simulated)' : ''}${mark}`];
 }

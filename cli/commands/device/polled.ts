@@ -10,7 +10,6 @@ import { decodePoll, type Polling } from '../../../core/polling/index.ts';
 import { auditDetails, type PollOptions, pollingOf } from '../../../core/polling/settings.ts';
 import { isLabel } from '../../../core/protocol/device-labels.ts';
 import {
-  type DeviceLabel,
   deviceMetaSchema,
   meshTopic,
   type NormalReading,
@@ -18,19 +17,19 @@ import {
   valuesOf,
 } from '../../../core/protocol/index.ts';
 import { systemClock, waitAtMost } from '../../../core/time/index.ts';
-import { AccountAdmin, type AccountOptions, validGrants } from '../../clients/account-admin.ts';
+import { AccountAdmin, validGrants } from '../../clients/account-admin.ts';
 import { ownName } from '../../clients/device-names.ts';
 import { connectClient, subscribe } from '../../clients/mqtt.ts';
 import { pollingText } from '../../views/polling.ts';
 import { valueRows } from '../../views/value-rows.ts';
-import { newName, setLabel } from './labels.ts';
+import { newName, type SetOptions, setLabel } from './labels.ts';
 import { assertDevice } from './list.ts';
 import type { Audited } from './lock-out.ts';
 
 /** Enough for an election and a request's timeout. */
 const FIRST_POLL_MS_MAX = 20_000;
 
-type Options = AccountOptions & PollOptions & DeviceLabel & Partial<Grants> & { kind?: string; certificate?: boolean };
+type Options = SetOptions & PollOptions & Partial<Grants> & { kind?: string; certificate?: boolean };
 
 /** The outcome of the first poll with new settings. `poll` is undefined if no gateway reported one in time. */
 interface FirstPoll {
@@ -64,7 +63,8 @@ export async function savePolled(
     if (verb === 'set' && (record?.isRemoved !== false || directory.isRevoked(own, record.issue)))
       throw new LatticeError('USAGE', `${device} has no account, or is locked out: see \`lattice device list\`.`);
     const { polling, moved } = pollingOf(admin, own, options);
-    const labels = (options.label ?? options.location) === undefined ? {} : await setLabel(device, options);
+    const labels =
+      (options.label ?? options.location ?? options.silentAfter) === undefined ? {} : await setLabel(device, options);
     const audit = <T>(act: string, name: string, poll: Polling, action: () => Promise<T>): Promise<T> =>
       audited(options.data, { act, details: { site, device: name, ...auditDetails(poll, options) } }, action);
     const change = (name: string, poll: Polling): Promise<unknown> =>

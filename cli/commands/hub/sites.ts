@@ -61,6 +61,8 @@ function valuesText({ metrics, units, older }: SiteDevice): string {
   return oneLine(texts.join(', '));
 }
 
+const stateOf = ({ isAway, state }: SiteDevice): string => (isAway ? 'put away' : state);
+
 function detailText({ site, problems, alerts, nodes, devices }: SiteDetail): string {
   const section = (headings: string[], rows: string[][]): string | false => rows.length > 0 && table(headings, rows);
   return paragraphs(
@@ -80,7 +82,7 @@ function detailText({ site, problems, alerts, nodes, devices }: SiteDetail): str
     ),
     section(
       ['DEVICE', 'LABEL', 'STATE', 'LAST READING', 'VALUES'],
-      devices.map((each) => [each.device, each.label ?? '', each.state, when(each.lastSeenMs), valuesText(each)]),
+      devices.map((each) => [each.device, each.label ?? '', stateOf(each), when(each.lastSeenMs), valuesText(each)]),
     ),
   );
 }

@@ -8,6 +8,7 @@ import type { DeviceTable } from '../model/devices.ts';
 import type { GatewayClient } from './gateways.ts';
 
 const RETRY_MS = 1_000;
+const LIMITS_POLL_MS = 3_000;
 /** Pages say that they are incomplete once the first load has taken this long. */
 const SLOW_MS = 2_000;
 /** The pause between polls doubles, as each response holds the whole fleet. Polls repeat since a gateway may be catching up. */
@@ -44,6 +45,14 @@ export function followLastReadings(options: LastReadingsOptions): Timer & { read
     options.devices.isLoading = false;
   });
   return { ready, ...repeat(clock, RETRY_MS, () => ready.then(attempt)) };
+}
+
+/** Keeps the silence limits current between those polls, at a cost that does not grow with the fleet. */
+export function followLimits(site: string, gateways: GatewayClient, devices: DeviceTable, clock: Clock): Timer {
+  return repeat(clock, LIMITS_POLL_MS, async () => {
+    const query = { only: `${site}/${devices.nextToRefresh().join()}` };
+    for (const entry of await gateways.read(DEVICES.list, { query }).catch(() => [])) devices.limit(entry);
+  });
 }
 
 /** Copies the gateways' last readings into the device table. Returns false or rejects if a retry is needed. */

@@ -18,7 +18,7 @@ export interface TrendsOptions {
   clock: Clock;
 }
 
-/** Backfills sparklines and intervals from the store after the console was idle, once per device. */
+/** Backfills sparklines from the store after the console was idle, once per device. */
 export class Trends {
   readonly #options: TrendsOptions;
   /** The metric that was requested for each device. */

@@ -1,4 +1,5 @@
 import type { Sees } from '../../../core/auth/index.ts';
+import { livenessOf, type SilenceLimit } from '../../../core/liveness/index.ts';
 import type { DeviceSnapshot } from '../../../core/operations/devices.ts';
 import { isRetired } from '../../../core/operations/devices.ts';
 import type { SiteDevice } from '../../../core/operations/sites.ts';
@@ -21,12 +22,10 @@ import { visibleRow } from './scoped.ts';
 import { Spark } from './spark.ts';
 import type { DeviceList, DeviceRow, DeviceSort, DeviceState, DeviceView, Overview } from './types.ts';
 
-/** A device is silent after SILENT_INTERVALS reporting intervals, and at least this long. */
-const SILENT_MS_MIN = 60_000;
-const SILENT_INTERVALS = 5;
-/** The silence threshold while a device's reporting interval is unknown: twice Tasmota's default of five minutes. */
-const SILENT_MS_UNKNOWN = 600_000;
-const INTERVAL_WEIGHT = 0.2;
+/** Applies until a gateway has supplied the device's limit. */
+const UNKNOWN = { limitMs: 600_000 };
+/** Twice this many device names fit in a URL. */
+const REFRESHED_MAX = 100;
 
 export interface Instant {
   wallMs: number;
@@ -50,7 +49,7 @@ interface Device {
   /** Monotonic time of the last message of any kind; sets the eviction order. */
   lastMessageMs: number;
   tsMs: number | undefined;
-  intervalMs: number | undefined;
+  silence: SilenceLimit | undefined;
   readings: number;
   /** The data from recent MQTT messages, which the gateways' snapshot of the device may not include yet. */
   live: Partial<Pick<Decoded, 'values' | 'availability' | 'meta'>> & { hasReading?: true };
@@ -91,6 +90,8 @@ export class DeviceTable {
   #away: ReadonlySet<string> = new Set();
   #silent: ReadonlyMap<string, number> = new Map();
   readonly #sorted = new Map<string, Device[]>();
+  readonly #shown = new Set<string>();
+  #unrefreshed: string[] = [];
   #revision = 0;
   #forgotten = 0;
   #removals = 0;
@@ -146,9 +147,6 @@ export class DeviceTable {
     // Zero readings means that a hub changed a value without hearing from the device, so the device does not count as seen.
     if (readings === 0) return;
     this.#rate.add(now.monotonicMs, readings);
-    // Measures the interval only between live readings; the console may have missed some since a gateway's cached reading.
-    if (device.seen !== undefined && device.live.hasReading)
-      device.intervalMs = meanInterval(device.intervalMs, now.monotonicMs - device.seen.monotonicMs);
     device.seen = now;
     device.live.hasReading = true;
     device.tsMs = ts;
@@ -171,6 +169,7 @@ export class DeviceTable {
       meta,
       availability,
       settings,
+      silence: entry.silence ?? device.silence,
       states: entry.states,
       roles: kinds ? { ...roles, ...chartRolesOf(kinds, roles) } : roles,
     });
@@ -194,6 +193,7 @@ export class DeviceTable {
     const latest = Object.entries(entry.metrics).filter(([metric]) => !entry.older.includes(metric));
     Object.assign(this.#device(entry.device, now), {
       reportedState: entry.state,
+      isAway: entry.isAway,
       lastValues: Object.fromEntries(latest),
     });
   }
@@ -214,26 +214,28 @@ export class DeviceTable {
     return metric === undefined || seen === undefined ? undefined : { metric, lastSeenMs: seen.wallMs };
   }
 
-  /** Rebuilds the sparkline and the interval from stored readings, oldest first. */
+  /** Rebuilds the sparkline from stored readings, oldest first. */
   restoreTrend(id: string, buckets: readonly Bucket[]): void {
     const device = this.#devices.get(id);
     if (device?.seen === undefined || buckets.length < 2) return;
     const offsetMs = device.seen.monotonicMs - device.seen.wallMs;
     device.spark = new Spark();
-    device.intervalMs = undefined;
-    for (const [index, { startMs, mean }] of buckets.entries()) {
-      device.spark.add(mean, startMs + offsetMs);
-      const before = buckets[index - 1];
-      if (before) device.intervalMs = meanInterval(device.intervalMs, (startMs - before.startMs) / before.count);
-    }
+    for (const { startMs, mean } of buckets) device.spark.add(mean, startMs + offsetMs);
     device.revision = ++this.#revision;
   }
 
-  /** The ids of devices that have not reported for SILENT_MS_MIN; their reporting interval decides whether they are silent. */
-  quiet(now: Instant): string[] {
-    const isQuiet = ({ availability, seen }: Device): boolean =>
-      availability !== 'offline' && seen !== undefined && now.monotonicMs - seen.monotonicMs > SILENT_MS_MIN;
-    return [...this.#devices.values()].filter(isQuiet).map(({ id }) => id);
+  /** The devices whose limits to refresh next: those that pages have shown since the last call, and the others in turn. */
+  nextToRefresh(): string[] {
+    if (this.#unrefreshed.length === 0) this.#unrefreshed = [...this.#devices.keys()];
+    const ids = new Set([...this.#shown, ...this.#unrefreshed.splice(-REFRESHED_MAX)]);
+    this.#shown.clear();
+    return [...ids];
+  }
+
+  limit({ device: id, silence }: Pick<DeviceSnapshot, 'device' | 'silence'>): void {
+    const device = this.#devices.get(id);
+    if (device && silence && JSON.stringify(device.silence) !== JSON.stringify(silence))
+      [device.silence, device.revision] = [silence, ++this.#revision];
   }
 
   meta(id: string, meta: DeviceMeta, now: Instant): void {
@@ -301,12 +303,13 @@ export class DeviceTable {
         (show === 'all' || (isExpected(device) && !isHub(device) && states.includes(stateOf(device, now)))),
     );
     if (tests === 'last') matches.sort((a, b) => +isTest(a) - +isTest(b));
-    const rows = matches.slice(offset, offset + limit).map((device) => visibleRow(rowOf(device, now), sees));
+    const rows = matches.slice(offset, offset + limit).flatMap(({ id }) => this.row(id, now, sees) ?? []);
     return { matched: matches.length, rows };
   }
 
   row(id: string, now: Instant, sees?: Sees): DeviceRow | undefined {
     const device = this.#devices.get(id);
+    if (device && this.#shown.size < REFRESHED_MAX) this.#shown.add(id);
     return device === undefined || sees?.(id) === false ? undefined : visibleRow(rowOf(device, now), sees);
   }
 
@@ -343,7 +346,7 @@ export class DeviceTable {
         seen: undefined,
         lastMessageMs: now.monotonicMs,
         tsMs: undefined,
-        intervalMs: undefined,
+        silence: undefined,
         readings: 0,
         live: {},
         values: {},
@@ -409,10 +412,6 @@ export class DeviceTable {
   }
 }
 
-function meanInterval(meanMs: number | undefined, latestMs: number): number {
-  return meanMs === undefined ? latestMs : meanMs + INTERVAL_WEIGHT * (latestMs - meanMs);
-}
-
 /** Metrics that a reading omits keep their last value. Returns whether a metric is new or has changed its type. */
 function showValues(device: Device, values: Decoded['values'], units: Decoded['units']): boolean {
   let isChanged = false;
@@ -450,7 +449,7 @@ const SORT_KEYS: Record<DeviceSort, (device: Device, now: Instant) => SortKey> =
   location: areaOf,
   state: (device, now) => STATE_RANKS[stateOf(device, now)],
   lastSeen: ({ seen }) => seen?.monotonicMs,
-  interval: ({ intervalMs }) => intervalMs,
+  interval: ({ silence }) => silence?.intervalMs,
 };
 
 /**
@@ -512,10 +511,8 @@ function stateOf(device: Device, now: Instant): DeviceState {
   if (device.reportedState !== undefined) return device.reportedState;
   if (device.availability === 'offline') return 'offline';
   if ((device.seen?.wallMs ?? 0) < (device.silentAtMs ?? Number.NEGATIVE_INFINITY)) return 'silent';
-  const ageMs = now.monotonicMs - (device.seen?.monotonicMs ?? Number.NEGATIVE_INFINITY);
-  const { intervalMs } = device;
-  const limitMs = intervalMs === undefined ? SILENT_MS_UNKNOWN : Math.max(SILENT_MS_MIN, SILENT_INTERVALS * intervalMs);
-  return ageMs > limitMs ? 'silent' : 'online';
+  const heard = { lastSeenMs: device.seen?.monotonicMs, silence: device.silence ?? UNKNOWN };
+  return livenessOf(heard, now.monotonicMs) === 'silent' ? 'silent' : 'online';
 }
 
 /** The units and labels, with those that the user has set. */
@@ -543,7 +540,8 @@ function rowOf(device: Device, now: Instant): DeviceRow {
     state: stateOf(device, now),
     lastSeenMs: device.seen?.wallMs ?? null,
     tsMs: device.tsMs ?? null,
-    intervalMs: device.intervalMs ?? null,
+    silence: device.silence,
+    intervalMs: device.silence?.intervalMs ?? null,
     readings: device.readings,
     values: device.values,
     ...(device.seen === undefined &&

@@ -1,3 +1,4 @@
+import type { SilenceLimit } from '../../../core/liveness/index.ts';
 import type { SwitchView } from '../../../core/protocol/automations.ts';
 import type {
   ClockFault,
@@ -190,7 +191,8 @@ export interface DeviceRow {
   state: DeviceState;
   lastSeenMs: number | null;
   tsMs: number | null;
-  /** Mean time between readings. */
+  silence?: SilenceLimit | undefined;
+  /** The usual time between readings. */
   intervalMs: number | null;
   /** Readings received while the console was in use. */
   readings: number;

@@ -2,27 +2,33 @@ import type { FastifyInstance } from 'fastify';
 import type { z } from 'zod';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { ALERTS } from '../../../core/operations/alerts.ts';
+import type { AlertRule } from '../../../core/protocol/alert-rules.ts';
 import { router } from '../../api/router.ts';
 import { openSource } from '../../history/index.ts';
 import type { Site } from '../../wiring/index.ts';
 import type { AlertService } from './index.ts';
+import { shortWaits } from './silence-limits.ts';
 
 export function alertRoutes(
   app: FastifyInstance,
   alerts: AlertService | undefined,
   inPath: (params: { site: string; device: string }) => string,
-  { config, clock }: Pick<Site, 'config' | 'clock'>,
+  { config, clock, devices }: Pick<Site, 'config' | 'clock' | 'devices'>,
 ): void {
   const route = router(app, { invalid });
   const service = (): AlertService => {
     if (alerts !== undefined) return alerts;
     throw new LatticeError('CONFIG_INVALID', 'Alerts need `agreement` in the gateway configuration.');
   };
+  const warned = (saved: AlertRule): AlertRule => ({
+    ...saved,
+    warnings: [...saved.warnings, ...shortWaits(service().engine.mirror.rules.get(saved.name), devices)],
+  });
   route(ALERTS.view, ({ sees, query }, { identity }) => service().view(sees, query.units, identity));
   route(ALERTS.rules, ({ sees }) => service().rules(sees));
   route(ALERTS.history, ({ query, sees }) => service().history(query, sees));
   route(ALERTS.ofMetric, ({ query, sees }) => service().ofMetric(query, sees));
-  route(ALERTS.add, ({ body, user }) => service().add(body, user));
+  route(ALERTS.add, ({ body, user }) => service().add(body, user).then(warned));
   route(ALERTS.preview, async ({ body }, _request, reply) => {
     const { source, readers } = openSource({ ...config, clock });
     try {
@@ -31,7 +37,7 @@ export function alertRoutes(
       for (const reader of readers) reader.close();
     }
   });
-  route(ALERTS.edit, ({ params, body, user }) => service().edit(params.name, body, user));
+  route(ALERTS.edit, ({ params, body, user }) => service().edit(params.name, body, user).then(warned));
   route(ALERTS.remove, ({ params, user }) => service().remove(params.name, user));
   route(ALERTS.silence, ({ params, body, user, sees }, { identity }) =>
     service().silence(params.name, body, user, sees, identity?.role === 'staff'),

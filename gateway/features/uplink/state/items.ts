@@ -2,12 +2,10 @@ import { hash } from 'node:crypto';
 import { inSlices } from '../../../../core/collections/index.ts';
 import { withoutUrls } from '../../../../core/errors/index.ts';
 import { deviceAtHub } from '../../../../core/hub/device-name.ts';
-import { ITEMS } from '../../../../core/hub/state.ts';
+import { ITEMS, TIME_MS_MAX } from '../../../../core/hub/state.ts';
 import { isProbe } from '../../../../core/protocol/index.ts';
-import { MINUTE_MS } from '../../../../core/time/units.ts';
 import type { DeviceEntry } from '../../../devices/registry/index.ts';
 import { factsOf } from '../../../history/index.ts';
-import { staleAfterMs } from '../../../series/index.ts';
 import type { Site } from '../../../wiring/index.ts';
 import { isHeldState, isInVolts } from '../../alerts/core/index.ts';
 import { type AlertService, activeAlerts, activeText } from '../../alerts/index.ts';
@@ -73,14 +71,11 @@ function historyItems(site: Site, reported: ReadonlyMap<string, unknown>): Encod
   });
 }
 
-function describe({ config, clock, state, devices, authenticator }: Site, entry: DeviceEntry): object {
-  const { site, device, meta, lastSeenMs = 0 } = entry;
+function describe(parts: Site, entry: DeviceEntry): object {
+  const [{ config, state, devices, authenticator }, { site, device, meta }] = [parts, entry];
   const set = site === config.site ? devices.labels.labelOf(device) : undefined;
-  const [limitMs = staleAfterMs(0)] = state.devices.latest(site, device, undefined)?.freshness ?? [];
-  // The silence after which the device counts as stale. It is rounded up to a power of two minutes, since every small variation would
-  // otherwise change the device's description, which would then be sent to the hub again.
-  const staleMs = MINUTE_MS * 2 ** Math.max(2, Math.ceil(Math.log2(limitMs / MINUTE_MS)));
-  const isSilent = Math.abs(clock.wallMs() - lastSeenMs) > staleMs;
+  const { silence, liveness } = parts.livenessOf(entry);
+  const isOffline = entry.availability === 'offline' && liveness !== 'away';
   const metrics = Object.keys({ ...entry.metrics, ...entry.settings }).sort();
   const each = (
     read: (metric: string, value: DeviceEntry['metrics'][string]) => unknown,
@@ -96,8 +91,9 @@ function describe({ config, clock, state, devices, authenticator }: Site, entry:
   const merged = devices.mergedWith(device, site, (removal ?? 0) * 1_000);
   return {
     ...entry,
-    state: entry.availability === 'offline' ? 'offline' : isSilent ? 'silent' : 'online',
-    staleAfterMs: staleMs,
+    state: isOffline ? 'offline' : liveness === 'silent' ? 'silent' : 'online',
+    staleAfterMs: silence.limitMs ?? TIME_MS_MAX,
+    isAway: liveness === 'away' || undefined,
     removal: authenticator.directory.isComplete ? removal : null,
     ownName: ownName === device ? undefined : ownName,
     merged: merged.length > 0 ? merged : undefined,

@@ -1,7 +1,8 @@
 import { useRef, useState } from 'preact/hooks';
+import { shortWaitWarning, silenceText } from '../../../../../core/liveness/words.ts';
 import { ALERTS } from '../../../../../core/operations/alerts.ts';
 import type { ALERT_CONDITIONS, AlertRule } from '../../../../../core/protocol/alert-rules.ts';
-import { selectionText } from '../../../../../core/protocol/alert-selection.ts';
+import { selectionText, selects } from '../../../../../core/protocol/alert-selection.ts';
 import { isSameText } from '../../../../../core/protocol/same-text.ts';
 import { asWritten, COMPARISON } from '../../../../../core/units/conditions.ts';
 import type { DeviceRow } from '../../../model/types.ts';
@@ -26,6 +27,7 @@ import {
   mainSubject,
   obviousSensor,
   SILENT,
+  slowestOf,
   subjectFor,
   unusedLabel,
 } from './suggestions.ts';
@@ -53,6 +55,8 @@ export const KINDS: Record<Example, [label: string, hint: string]> = {
   'readings dropped': ['Readings are dropped', 'A broker or gateway drops readings.'],
   'store unreachable': ['The store is unreachable', 'A gateway cannot write to its store.'],
 };
+/** The gateway's default duration of a `silent` rule. */
+const SILENT_FOR_MS = 300_000;
 const MARGIN = 'Ends when back by';
 const THRESHOLD: Example = 'any temperature < 2';
 const isAboutSites = (example: string): boolean => example.startsWith('site ');
@@ -113,12 +117,14 @@ export function RuleDialog({ rule, about, onSaved, onClose }: Props) {
     if (before !== after) setMargin('');
     set({
       ...(before !== after && { until: '' }),
-      ...(when === SILENT && form.for === '0' && { for: '1 h' }),
+      ...(when === SILENT &&
+        form.when !== SILENT &&
+        (initial || 'for' in edits) && { for: firstDuration(when, covered) }),
       ...change,
     });
   };
   const chooseKind = (example: Example): void =>
-    reword({ when: example === THRESHOLD ? 'any temperature > ' : example, for: '' });
+    reword({ when: example === THRESHOLD ? 'any temperature > ' : example, ...(example !== SILENT && { for: '' }) });
   const generated = ({ when, devices }: Form): string =>
     ((isSentence(when) && labelFor(when, idsOf(devices, rows), rows)) || KINDS[kindOf(when)][0]).slice(0, 90);
   const takenLabels = others.map(({ name, label = name }) => label);
@@ -198,6 +204,11 @@ export function RuleDialog({ rule, about, onSaved, onClose }: Props) {
     form.when === SILENT
       ? `${sensor} stops reporting`
       : worded(form.when).replace(/^(?:Any )?(.*) is /, (_, label) => `${isMain ? '' : `${label} at `}${sensor} is `);
+  const selector = { devices: chosen.length > 0 ? chosen : ['*'], exclude: draft?.exclude ?? [], locations };
+  const watched = covered.filter(({ id, location, isAway }) => !isAway && selects(selector, id, location));
+  const [slowest, silence] = [slowestOf(watched), watched.length === 1 && watched[0]?.silence];
+  const waitMs = form.when === SILENT ? (draft?.forMs ?? SILENT_FOR_MS) : undefined;
+  const tooShort = slowest && waitMs !== undefined && shortWaitWarning(slowest.name, slowest.silence, waitMs);
   if (isAddingPhone) return <ContactDialog isMine onClose={() => setAddingPhone(false)} />;
   return (
     <FormDialog
@@ -224,6 +235,8 @@ export function RuleDialog({ rule, about, onSaved, onClose }: Props) {
           </div>
         </div>
       )}
+      {isAboutDevices && silence && <p class="hint">{silenceText(silence, waitMs ?? silence.limitMs)}</p>}
+      {tooShort && <p class="hint warning">{tooShort}</p>}
       {alerts.data && !who && (
         <p class="hint warning">This alarm will tell nobody. It only shows in the console and on MQTT.</p>
       )}

@@ -1,6 +1,8 @@
+import { isKnownLimit } from '../../../../../core/liveness/words.ts';
 import { COMPARISON, unquoted } from '../../../../../core/units/conditions.ts';
 import { OUTPUT, orderMetrics } from '../../../model/metric-order.ts';
 import type { DeviceRow } from '../../../model/types.ts';
+import { exactDuration } from '../../format.ts';
 import { rowsFor, sentenceOf, wordingOf } from './wording.ts';
 
 /* Suggests default values for the form of a new alert rule, such as the device, the metric and the condition. */
@@ -39,10 +41,17 @@ export function firstCondition(subject: string, rows: readonly DeviceRow[]): str
  * leak or smoke must fire at once. An empty string selects the gateway's default.
  */
 export function firstDuration(when: string, rows: readonly DeviceRow[]): string {
-  if (when === SILENT) return '1 h';
+  const limitMs = slowestOf(rows)?.silence?.limitMs;
+  if (when === SILENT) return limitMs ? exactDuration(limitMs) : '1 h';
   const operator = COMPARISON.exec(when)?.[2];
   if (operator === undefined) return '';
   return /[<>]/.test(operator) || sentenceOf(when, rows)?.endsWith(' is open') ? '10 min' : '0';
+}
+
+/** The device with the longest known silence limit. */
+export function slowestOf(rows: readonly DeviceRow[]): DeviceRow | undefined {
+  const limitMs = ({ silence, isAway }: DeviceRow): number => (isKnownLimit(silence) && !isAway ? silence.limitMs : 0);
+  return rows.filter(limitMs).sort((a, b) => limitMs(b) - limitMs(a))[0];
 }
 
 /** Suggests a rule's label, such as "Cold room is too warm". The label omits the limit, which may be edited or shown in other units. */

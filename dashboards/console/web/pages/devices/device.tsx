@@ -2,7 +2,7 @@ import { DEVICES } from '../../../../../core/operations/devices.ts';
 import type { NumberKind } from '../../../../../core/protocol/index.ts';
 import { chartRolesOf } from '../../../model/metric-order.ts';
 import { Ago, Card, Empty, ErrorMessage, Facts, Page, UsedBy } from '../../components/index.ts';
-import { duration, exactDuration } from '../../format.ts';
+import { exactDuration } from '../../format.ts';
 import { useGateway } from '../../hooks.ts';
 import { useDevices } from '../../live.ts';
 import { useIsOperator, useIsScoped } from '../../session.ts';
@@ -17,12 +17,13 @@ import { MetricsCard, useMetricViews } from './metrics.tsx';
 import { Rejections } from './rejections.tsx';
 import { StateBadge, Values } from './row-parts.tsx';
 import { ShadowCard } from './shadow.tsx';
+import { SilenceSetting } from './silence.tsx';
 
 export function DevicePage({ site, name }: { site: string; name: string }) {
   const params = { site, device: name };
   const { device: row, isLoading } = useDevices({ device: name, limit: 1 });
   const isPolled = row?.model === 'modbus' || row?.model === 'http';
-  const { data: entry, error, reload } = useGateway(DEVICES.get, { params }, isPolled ? 3_000 : undefined);
+  const { data: entry, error, reload } = useGateway(DEVICES.get, { params }, 3_000);
   const { ownName = name, warning } = useGateway(DEVICES.name, { params }).data ?? {};
   const views = useMetricViews(name);
   const isOperator = useIsOperator();
@@ -107,9 +108,9 @@ export function DevicePage({ site, name }: { site: string; name: string }) {
               ['Location', row?.area ?? '–'],
               ['Model', row?.model ?? entry?.input ?? '–'],
               ['Last reading', <Ago key="ago" atMs={lastSeenMs ?? row?.importedUntilMs ?? null} />],
-              ['Interval', row?.intervalMs ? duration(row.intervalMs) : '–'],
             ]}
           />
+          {entry && <SilenceSetting entry={entry} onSaved={reload} />}
           {isOperator && <UsedBy key={row?.area} devices={name} />}
           {poll && <p>{`Read every ${exactDuration(poll.everyMs)} from ${poll.source}`}</p>}
           {Object.keys(values).length > 0 && (

@@ -1,0 +1,31 @@
+import { shortWaitWarning } from '../../../core/liveness/words.ts';
+import type { DeviceEntry } from '../../devices/registry/index.ts';
+import type { Site } from '../../wiring/index.ts';
+import { fieldsRead, isAboutDevices, type Rule, selects } from './core/index.ts';
+import { ALIKE_MAX } from './warnings.ts';
+
+type Devices = Site['devices'];
+
+/** The silence after which the first of these rules reports a device; undefined if none does. */
+export function alarmAfterMs(
+  rules: Rule[],
+  entry: DeviceEntry,
+  devices: Devices,
+  monitors: (field: string) => boolean,
+) {
+  const location = devices.labels.locationOf(entry.device);
+  const limitsMs = rules
+    .filter((rule) => isAboutDevices(rule.condition) && fieldsRead(rule, entry, location, monitors).length > 0)
+    .flatMap(({ condition, forMs }) =>
+      condition.kind === 'silent' ? forMs : (devices.silenceOf(entry).limitMs ?? []),
+    );
+  return limitsMs.length > 0 ? Math.min(...limitsMs) : undefined;
+}
+
+/** Warns of up to three devices that a `silent` rule may report while they work. */
+export function shortWaits(rule: Rule | undefined, { names, entry, labels, silenceOf }: Devices): string[] {
+  if (rule?.condition.kind !== 'silent') return [];
+  const selected = names().filter((name) => selects(rule.selector, name, labels.locationOf(name)));
+  const entries = selected.slice(0, ALIKE_MAX).flatMap((name) => entry(name) ?? []);
+  return entries.flatMap((each) => shortWaitWarning(each.device, silenceOf(each), rule.forMs) ?? []).slice(0, 3);
+}
