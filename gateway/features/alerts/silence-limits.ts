@@ -1,7 +1,8 @@
 import { shortWaitWarning } from '../../../core/liveness/words.ts';
 import type { DeviceEntry } from '../../devices/registry/index.ts';
 import type { Site } from '../../wiring/index.ts';
-import { fieldsRead, isAboutDevices, type Rule, selects } from './core/index.ts';
+import { fieldsRead } from './core/coverage.ts';
+import { isAboutDevices, type Rule, selects } from './core/index.ts';
 import { ALIKE_MAX } from './warnings.ts';
 
 type Devices = Site['devices'];

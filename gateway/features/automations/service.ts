@@ -2,17 +2,26 @@ import { randomUUID } from 'node:crypto';
 import type { SiteKeyRing } from '../../../core/auth/index.ts';
 import { getOrCreate } from '../../../core/collections/index.ts';
 import { LatticeError, messageOf } from '../../../core/errors/index.ts';
+import type { SilenceLimit } from '../../../core/liveness/index.ts';
+import { shortWaitWarning } from '../../../core/liveness/words.ts';
 import { AUTOMATIONS } from '../../../core/operations/automations.ts';
 import type * as api from '../../../core/protocol/automations.ts';
 import { AUTOMATIONS_MAX } from '../../../core/protocol/automations.ts';
 import type { GatewayStatus } from '../../../core/protocol/index.ts';
 import { type Clock, delay, HOUR_MS } from '../../../core/time/index.ts';
 import type { DeviceEntry } from '../../devices/registry/index.ts';
-import { clarifiedWhen, hysteresisWarnings, parseSelector, selectorText } from '../alerts/core/index.ts';
+import {
+  clarifiedWhen,
+  hysteresisWarnings,
+  isHeldState,
+  parseSelector,
+  readsField,
+  selectorText,
+} from '../alerts/core/index.ts';
 import { deviceWarnings } from '../alerts/index.ts';
 import { actionText, checkTopic, parseAction, refuse } from './actions.ts';
 import { checkRule, checkSensors, conflictOf, timeFlags } from './checks.ts';
-import { type Directory, inputsFrom, thresholdOf } from './core/condition.ts';
+import { type Directory, inputName, inputsFrom, thresholdOf } from './core/condition.ts';
 import { INPUT_DEVICES_MAX } from './core/inputs.ts';
 import { isProtected, keyOf, type Request, type Rule, switchKey, type Target } from './core/rule.ts';
 import { OUTPUTS_MAX } from './core/table.ts';
@@ -35,7 +44,11 @@ export interface AutomationServiceOptions {
   tap: Tap;
   book: RuleBook;
   effects: Effects;
-  directory: Directory & { names(): string[]; ownName(device: string): string };
+  directory: Directory & {
+    names(): string[];
+    ownName(device: string): string;
+    silenceOf?(entry: DeviceEntry): SilenceLimit;
+  };
   /** Whether the user's own ACL denies a topic. */
   isDenied: (user: string, topic: string) => boolean;
   keys: SiteKeyRing;
@@ -181,7 +194,26 @@ export class AutomationService {
     );
     const view = await this.#applied(rule);
     if (rule.target?.timer?.caveat) view.warnings.push(rule.target.timer.caveat);
-    return view;
+    return { ...view, warnings: [...view.warnings, ...this.#shortWaits(rule)] };
+  }
+
+  /** Warns of up to three sensors whose measurements may go stale while they work. */
+  #shortWaits(rule: Rule): string[] {
+    const { directory } = this.#options;
+    const read = directory.names().filter((device) => inputsFrom(rule, device, directory).length > 0);
+    const warnings = read.slice(0, INPUT_DEVICES_MAX).flatMap((device) => {
+      const entry = directory.entry(device);
+      if (entry === undefined) return [];
+      const waitsMs = inputsFrom(rule, device, directory)
+        .filter((input) =>
+          Object.entries(entry.metrics).some(
+            ([field, value]) => readsField(input, field, entry) && !isHeldState(field, value, entry),
+          ),
+        )
+        .map((input) => rule.staleMsByInput?.[inputName(input)] ?? rule.staleMs);
+      return shortWaitWarning(device, directory.silenceOf?.(entry), Math.min(...waitsMs)) ?? [];
+    });
+    return warnings.slice(0, 3).map((text) => `${text} Raise the stale time.`);
   }
 
   async remove(name: string, by: string): Promise<api.Automation> {

@@ -40,7 +40,8 @@ it('follows readings only while it is used, and its first response is complete',
   const clock = new VirtualClock();
   const [broker, gateway] = await Promise.all([startBroker('b1'), startGateway('g1')]);
   const lastSeenMs = clock.wallMs() - 120_000;
-  const devices = vi.fn(() => [{ site: SITE, device: 'pump', lastSeenMs, metrics: { level: 3 } }]);
+  const silence = { limitMs: 60_000, intervalMs: 10_000, source: 'learned' };
+  const devices = vi.fn(() => [{ site: SITE, device: 'pump', lastSeenMs, silence, metrics: { level: 3 } }]);
   gateway.routes['GET /devices'] = devices;
   const storeUrl = await startStore([1, 2, 3].map((level) => [lastSeenMs + (level - 3) * 10_000, level, 1]));
   const { url, stop } = await startTestConsole({ brokers: [broker], gateways: [gateway], storeUrl, clock });

@@ -34,6 +34,17 @@ function started(max?: number) {
   return { clock, devices, read, now, pass, entry };
 }
 
+it('refreshes the limits of a large fleet in turn, and that of a shown device at once', () => {
+  const { devices, now, entry } = started();
+  for (let index = 0; index < 1_000; index++)
+    devices.restore({ ...entry(`d${index}`), availability: undefined, meta: undefined }, now());
+  const turns = Array.from({ length: 10 }, () => devices.nextToRefresh()).flat();
+  expect([turns.length, new Set(turns).size]).toEqual([1_000, 1_000]);
+  devices.row('d500', now());
+  expect(devices.nextToRefresh()).toContain('d500');
+  expect(devices.nextToRefresh()).not.toContain('d500');
+});
+
 it('lists what the gateways remember once one responds, and counts no reading for it', async () => {
   const { devices, read, now, pass, entry } = started();
   const dead = entry('dead', 3_600_000);

@@ -90,12 +90,10 @@ describe('devices', () => {
     expect(list(ALL).rows[0]?.values).toEqual({ temperature: null, humidity: 40 });
   });
 
-  it('are online, then silent after five of their intervals, and offline when their last will says so', () => {
-    const { clock, say, list } = modelWithClock();
-    for (let reading = 0; reading < 3; reading++) {
-      clock.advance(30_000);
-      say('slow', 'state', { temperature: reading });
-    }
+  it("are online, then silent after the gateway's limit, and offline when their last will says so", () => {
+    const { clock, model, say, list } = modelWithClock();
+    say('slow', 'state', { temperature: 1 });
+    model.devices.limit({ device: 'slow', silence: { limitMs: 150_000, intervalMs: 30_000, source: 'learned' } });
     clock.advance(149_000);
     expect(list(ALL).rows[0]).toMatchObject({ state: 'online', intervalMs: 30_000 });
     clock.advance(2_000);
@@ -104,7 +102,7 @@ describe('devices', () => {
     expect(list({ ...ALL, show: 'offline' }).rows.map(({ id }) => id)).toEqual(['slow']);
   });
 
-  it('are silent after ten minutes while their interval is unknown', () => {
+  it('are silent after ten minutes while no gateway has supplied their limit', () => {
     const { clock, say, list } = modelWithClock();
     say('plug', 'state', { power: 1 });
     clock.advance(599_000);

@@ -1,3 +1,4 @@
+import { isKnownLimit } from '../../../../../core/liveness/words.ts';
 import { DAYS, dailyCron, dailyOf, runsOf } from '../../../../../core/protocol/automation-runs.ts';
 import type { Automation, AutomationRequest } from '../../../../../core/protocol/automations.ts';
 import type { DeviceRow } from '../../../model/types.ts';
@@ -58,6 +59,17 @@ export function sensorOf({ sensor, metric = '' }: Pick<Form, 'sensor' | 'metric'
   const row = rows.find(({ id }) => id === sensor);
   const states = new Map(Object.entries(row?.states ?? {})).get(metric);
   return { row, metric, states, value: row?.values[metric], unit: display(metric, unitIn(row, metric)) };
+}
+
+/** The sensor's silence limit. A device that sends its metrics separately may send this one less often, so it gets at least the default. */
+export function proposedStale(form: Form, rows: Rows): string {
+  const {
+    silence,
+    older,
+    values = {},
+  } = rows.find(({ id }) => id === (form.kind === 'custom' ? form.devices : form.sensor)) ?? {};
+  if (!isKnownLimit(silence) || isStateTest(form.test)) return '';
+  return exactDuration(Math.max(silence.limitMs, older && Object.keys(values).length > 1 ? 15 * 60_000 : 0));
 }
 
 export function customFormOf(rule: Settings): Form {

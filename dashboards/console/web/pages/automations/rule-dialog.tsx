@@ -41,6 +41,7 @@ export function RuleDialog({ rule, view, rows, onSaved, onClose }: Props) {
   const timer = edited.safe === 'off' ? outputs?.find((output) => output.switch === edited.switch)?.timer : undefined;
   // A new rule gets the timer unless the user declines, or the firmware may be too old: such a plug would never turn on.
   const form = { ...edited, deviceTimerMs: edited.deviceTimerMs ?? (timer && !timer.needs ? PROPOSED_TIMER : '') };
+  form.staleMs ??= forms.proposedStale(form, initial.rows);
   const { kind, test } = form;
   const sensor = forms.sensorOf(form, rows);
   const defaultLabel = switchText(form.switch ?? '', rows);
@@ -69,7 +70,7 @@ export function RuleDialog({ rule, view, rows, onSaved, onClose }: Props) {
   const set = (key: keyof Form) => (value: unknown) => setForm((old) => fitted({ ...old, [key]: value }, old, rows));
   const setKind = (next: string) =>
     next === 'custom' && draft
-      ? setForm({ ...forms.customFormOf(draft), deviceTimerMs: edited.deviceTimerMs })
+      ? setForm({ ...forms.customFormOf(draft), deviceTimerMs: edited.deviceTimerMs, staleMs: edited.staleMs })
       : set('kind')(next);
   const pick = (key: Exclude<keyof Form, 'days' | 'more'>) => ({
     name: key,
@@ -154,8 +155,9 @@ export function RuleDialog({ rule, view, rows, onSaved, onClose }: Props) {
         </div>
       </details>
       <p class="hint">
-        {rule && editNotes(rule, form, rows)} {row && `Without a fresh reading it is ${form.safe}.`} This is no safety
-        system
+        {rule && editNotes(rule, form, rows)}{' '}
+        {row && `Without a fresh reading${form.staleMs && ` for ${form.staleMs}`} it is ${form.safe}.`} This is no
+        safety system
         {form.deviceTimerMs
           ? ': set the plug to start off after a power cut'
           : ': give the device a timeout of its own'}
