@@ -15,6 +15,7 @@ import { savedSchema } from './fallback.ts';
 import { AlertService, clockFindings, fillAlertMetrics } from './index.ts';
 import { EventArchive } from './past/archive.ts';
 import { alertRoutes } from './routes.ts';
+import { alarmAfterMs } from './silence-limits.ts';
 
 const LOW_WEAR_FACTOR = 10;
 /** Extra lag allowed in devices' last-seen times, for the feed's fetch interval and CRDT replication. */
@@ -38,6 +39,7 @@ export const alerts: Feature<Running & { service: AlertService | undefined }> = 
       engine?.watcher.forget(shards);
     });
     for (const each of service?.collections.all ?? []) site.collections.add(each);
+    void site.devices.labels.load();
     engine?.start();
     return {
       service,
@@ -57,6 +59,12 @@ export const alerts: Feature<Running & { service: AlertService | undefined }> = 
       },
       observeNewest: (batch, index) => engine?.watcher.note(batch, index),
       hasRules: () => (engine?.mirror.rules.size ?? 0) > 0,
+      isAway: (device) => engine?.mirror.away.has(device) === true,
+      alarmAfterMs(entry) {
+        if (!engine || entry.site !== config.site || engine.mirror.away.has(entry.device)) return undefined;
+        const monitors = (field: string): boolean => anomalies.detector?.monitors(field) === true;
+        return alarmAfterMs([...engine.mirror.rules.values()], entry, site.devices, monitors);
+      },
       onEdit: (event) => followEdit(event, config.site, service, anomalies),
       findings: () =>
         engine === undefined
