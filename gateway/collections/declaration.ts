@@ -23,6 +23,8 @@ export interface NameChange {
   site?: string;
   /** Set if the name `to` is already in use, so that `from` is merged into it, as when one sensor replaces another. */
   isMerge?: boolean;
+  /** In a merge of devices, the old sensor's name: `from` or `to`. */
+  replaced?: string | undefined;
   /** Set in the first step of a location's rename: a list of locations gains `to` and keeps `from`, so it matches while devices move. */
   keepsFrom?: boolean;
 }

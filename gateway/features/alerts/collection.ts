@@ -5,7 +5,6 @@ import type { Declaration, NameChange } from '../../collections/index.ts';
 import {
   contactsOf,
   isAboutDevices,
-  matches,
   movedLocations,
   movedSelector,
   movedWhen,
@@ -17,6 +16,7 @@ import {
   settingsOf,
   storedWhen,
 } from './core/index.ts';
+import { followsMove } from './core/silences.ts';
 import {
   type AwayRecord,
   awayKey,
@@ -41,7 +41,9 @@ export const ALERT_RULES: Declaration<RuleRecord> = {
   moved: movedRule,
   moveAct: ALERTS.edit.audit,
   moveDetails: (after, _, change) =>
-    after && change?.kind === 'location' ? { locations: ruleOf(after).selector.locations } : {},
+    after && change?.kind === 'location'
+      ? { locations: ruleOf(after).selector.locations }
+      : { ...(change?.replaced && { replaced: change.replaced }) },
   example: ({ device, metric, location, contact }) => ({
     ...settingsOf({ when: `${metric} > 5`, device, locations: [location] }),
     name: 'example',
@@ -101,10 +103,10 @@ function movedRule(record: RuleRecord, change: NameChange): RuleRecord {
   const rule = device === record.device ? record : { ...record, device, selection: selectionOf(record) };
   if (kind === 'location') return rule;
   const follow = <T extends { device: string }>(silence: T, _: number, all: T[]): T[] => {
-    if (isMerge || !matches(silence.device, from) || matches(silence.device, to)) return [silence];
+    if (!followsMove(silence, change)) return [silence];
     const moved = { ...silence, device: to };
-    if (silence.device === from) return [moved];
-    return all.some((each) => isDeepStrictEqual(each, moved)) ? [silence] : [silence, moved];
+    const kept = silence.device === from ? [] : [silence];
+    return all.some((each) => isDeepStrictEqual(each, moved)) ? kept : [...kept, moved];
   };
   return {
     ...rule,

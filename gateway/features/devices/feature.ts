@@ -67,8 +67,11 @@ function start(parts: Site): Running {
       ],
     }),
     async onEdit(event) {
-      if (event.kind === 'move')
-        await collections.move({ ...event.move, kind: 'device', isMerge: event.move.kind === 'merge' });
+      if (event.kind === 'move') {
+        const { kind, from, to, untilMs } = event.move;
+        const merge = kind === 'merge' && { isMerge: true, replaced: untilMs === undefined ? to : from };
+        await collections.move({ ...event.move, kind: 'device', ...merge });
+      }
       if (event.kind === 'siteMove') await collections.move({ ...event, kind: 'device', by: `site ${event.site}` });
       if (event.kind === 'remove' && event.site === site) await collections.release(event.device, 'removed');
     },

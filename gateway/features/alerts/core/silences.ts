@@ -2,6 +2,7 @@ import type { AlertSilence, RecurringSilence } from '../../../../core/protocol/a
 import { WEEKDAYS } from '../../../../core/protocol/alert-selection.ts';
 import { utcOffsetMs } from '../../../../core/protocol/payload/timestamps.ts';
 import { MINUTE_MS } from '../../../../core/time/units.ts';
+import type { NameChange } from '../../../collections/index.ts';
 import { CLOCK_STEP_MS, type Rule } from './rule.ts';
 import { matches } from './selector.ts';
 import { subjectOf } from './subject.ts';
@@ -28,6 +29,17 @@ export function isSilencedThroughout(rule: Silences, key: string, fromMs: number
 /** Whether a silence is active. One that starts in the future was set by a wrong clock, and is ignored. */
 export function isInForce({ sinceMs = 0, untilMs }: AlertSilence, nowMs: number): boolean {
   return nowMs < untilMs && sinceMs < nowMs + CLOCK_STEP_MS;
+}
+
+/**
+ * Whether a rename or merge extends a silence to the name `to`. A new sensor that takes the old one's name brings only the recurring
+ * silences that name it, so that a silence of a spare does not mute the alarm that it takes over.
+ */
+export function followsMove(
+  { device, between }: { device: string; between?: string | undefined },
+  { from, to, replaced }: Pick<NameChange, 'from' | 'to' | 'replaced'>,
+): boolean {
+  return replaced === to ? device === from && between !== undefined : matches(device, from) && !matches(device, to);
 }
 
 /** A window across midnight belongs to the day on which it starts. While the time zone is unknown, nothing is silenced. */

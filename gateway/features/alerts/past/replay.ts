@@ -4,8 +4,8 @@ import type { Past, Recorded } from '../../../../core/hub/records.ts';
 import type { Span } from '../../../../core/time/index.ts';
 import type { Move } from '../../../edits/index.ts';
 import {
+  CLOCK_STEP_MS,
   isAboutDevices,
-  matches,
   movedSelector,
   movedWhen,
   parseSelector,
@@ -16,6 +16,7 @@ import {
   selectorText,
   settingsOf,
 } from '../core/index.ts';
+import { followsMove } from '../core/silences.ts';
 import { limitChecks } from '../metric-alerts.ts';
 
 /*
@@ -24,7 +25,8 @@ import { limitChecks } from '../metric-alerts.ts';
  */
 
 type Texts = Record<'name' | 'when' | 'until' | 'label' | 'device' | 'location' | 'between' | 'reason' | 'by', string>;
-export type Details = Partial<Texts & Selector & { days: string[]; untilMs: number; hysteresis: number }>;
+type Names = Record<'from' | 'to' | 'replaced', string>;
+export type Details = Partial<Texts & Names & Selector & { days: string[]; untilMs: number; hysteresis: number }>;
 export type Change = { atMs: number; act: string; details: Details };
 export type Version = Recorded<'rule'> & Pick<Rule, 'when' | 'until' | 'condition'>;
 type Terms = Pick<Version, 'when' | 'until' | 'label' | 'selector'>;
@@ -69,8 +71,12 @@ export function replay(changes: Change[], moves: Move[], present: Rule[], unknow
       if (isAboutDevices(rule.condition))
         setRule(name, { ...rule, when, until, selector: movedSelector(rule.selector, from, to, isMerge) });
     }
-    for (const each of silenced)
-      if (!isMerge && matches(each.device, from) && !matches(each.device, to)) {
+    // Releases up to 0.5.0 moved no silences in a merge. Their audit entries lack `replaced`.
+    const isOfMove = ({ act, details }: Change): boolean =>
+      act === 'alert.edit' && details.from === from && details.to === to;
+    const replaced = changes.find((each) => each.atMs > atMs - CLOCK_STEP_MS && isOfMove(each))?.details.replaced;
+    for (const each of isMerge && !replaced ? [] : silenced)
+      if (followsMove(each, { from, to, replaced })) {
         silence({ ...each, device: to, fromMs: atMs });
         if (each.device === from) end(each);
       }

@@ -1,6 +1,7 @@
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { InboxWriter } from '../../../../gateway/features/alerts/inbox-writer.ts';
 import { startSite } from '../../../support/in-process/index.ts';
+import { WebhookReceiver } from '../../../support/webhook.ts';
 import { failReplaceEvents } from '../edits/failing-events.ts';
 
 const OLD = { temperature: 1, humidity: 50, battery: 90 };
@@ -221,3 +222,45 @@ it('reports a metric that was lost while the sensor was in another location, and
   await pass(2, { next: OLD });
   expect(await located()).toEqual([]);
 }, 300_000);
+
+it.each([
+  ['old', 'freezer', ['bench', 'plain']],
+  ['new', 'next', ['plain']],
+])('keeps silences through a merge that keeps the %s name', async (keep, name, loud) => {
+  const { node, clock } = await startSite({ at: '2054-01-10T02:00Z' });
+  const phone = await WebhookReceiver.start();
+  onTestFinished(() => phone.stop());
+  const report = async (device: string, temperature: number) => {
+    await node.cli(`pub mesh/v1/home/${device}/state {"temperature":${temperature}}`);
+    await clock.advance(60_000, { stepMs: 2_000 });
+  };
+  const notified = () => phone.notifications.map(({ rule }) => rule).sort();
+  const silences = {
+    bench: ['next --for 10m'],
+    both: ['freezer --between 02:00-02:15', 'next --between 02:00-02:15'],
+    daily: ['freezer --between 02:00-02:15'],
+    early: ['next --between 02:00-02:15'],
+    once: ['freezer --for 10m'],
+    pattern: ['freez* --between 02:00-02:15'],
+    plain: [],
+  };
+  await node.cli('site set --time-zone UTC --yes');
+  for (const device of ['freezer', 'next']) await report(device, 1);
+  for (const [rule, all] of Object.entries(silences)) {
+    await node.cli(`alert add ${rule} --when temperature>5 --webhook ${phone.url}`);
+    for (const each of all) await node.cli(`alert silence ${rule} --device ${each}`);
+  }
+  await report('next', 1);
+  await node.cli(`device merge freezer next --keep ${keep} --yes`);
+  for (const temperature of [1, 9, 9]) await report('next', temperature);
+  expect(notified()).toEqual(loud);
+  const { rules } = await node.json('alert list');
+  expect(rules[1]).toMatchObject({ name: 'both', recurringSilences: [{ device: name }] });
+  while (clock.wallMs() < Date.parse('2054-01-10T02:17Z')) await report('next', 9);
+  expect(notified()).toEqual(Object.keys(silences));
+  const record = await node.json(`data report --device ${name} --month 2054-01`);
+  const texts: string[] = record.rules.entries.map(({ text }: { text: string }) => text);
+  expect(texts.filter((text) => text.includes('“daily”') && text.includes('silence'))).toEqual([
+    '“daily” is silenced 02:00-02:15 daily',
+  ]);
+});

@@ -84,3 +84,17 @@ it.each([
     { name: move.to, fromMs: 9 },
   ]);
 });
+
+it.each([
+  ['0.5.0', {}, ['old']],
+  ['a later release', { replaced: 'old' }, ['old', 'new']],
+])('lists the silences as a merge by %s left them', (_, logged, devices) => {
+  const [name, names] = ['warm', { from: 'old', to: 'new' }];
+  const changes = [
+    { atMs: 1, act: 'alert.add', details: { name, when: 'temperature > 5', device: 'old' } },
+    { atMs: 2, act: 'alert.silence', details: { name, device: 'old', between: '02:00-03:00' } },
+    { atMs: 4, act: 'alert.edit', details: { name, ...names, ...logged } },
+  ];
+  const merge = { kind: 'merge', ...names, atMs: 3, untilMs: 3, firstMs: 0 };
+  expect(replay(changes, [merge as never], [], []).silences.map(({ device }) => device)).toEqual(devices);
+});
