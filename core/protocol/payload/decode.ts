@@ -1,4 +1,5 @@
 import { LatticeError, messageOf } from '../../errors/index.ts';
+import { deviceMetaSchema } from '../device-meta.ts';
 import { MESH_ROOT, parseMeshTopic, parseMetricTopic } from '../topics.ts';
 import { plainAccount } from './bridged.ts';
 import { withBudget } from './budget.ts';
@@ -136,7 +137,9 @@ function labelOf(name: string): string | undefined {
 }
 
 function metaOf(meta: NonNullable<Observation['meta']>): DeviceUpdate['meta'] {
-  const valid: DeviceUpdate['meta'] = {};
+  const reportIntervalMs =
+    meta.reportIntervalMs && deviceMetaSchema.shape.reportIntervalMs.parse(meta.reportIntervalMs);
+  const valid: DeviceUpdate['meta'] = reportIntervalMs ? { reportIntervalMs } : {};
   for (const key of ['name', 'manufacturer', 'model', 'software', 'zigbeeModel'] as const) {
     const text = meta[key];
     if (typeof text === 'string' && text !== '') valid[key] = text.slice(0, META_LENGTH_MAX[key]);

@@ -74,8 +74,10 @@ export interface Observation extends Sample {
   /** Where the device takes switch commands; see `Switching` in core/inputs. */
   address?: string | undefined;
   availability?: 'online' | 'offline' | undefined;
-  meta?: { [Key in 'name' | 'manufacturer' | 'model' | 'software' | 'zigbeeModel']?: string | undefined } | undefined;
+  meta?: { [Key in DecodedMetaKey]?: DeviceMeta[Key] | undefined } | undefined;
 }
+
+type DecodedMetaKey = 'name' | 'manufacturer' | 'model' | 'software' | 'zigbeeModel' | 'reportIntervalMs';
 
 export interface InputMessage {
   topic: string;

@@ -261,6 +261,9 @@ class Edits implements Running {
     registry.remove(site, from);
     this.#state.clearDevice(site, from);
     if (untilMs === undefined) registry.remove(site, to);
+    // A decoded device's display name defaults to its id, so it must change with the id.
+    const { meta, input } = this.#state.devices.get(site, to) ?? {};
+    if (input !== undefined && meta?.name === from) this.#state.noteMeta(site, to, { ...meta, name: to });
     this.#announce(to);
   }
 

@@ -167,7 +167,7 @@ export class PolledDevice {
     };
     [this.#announcedName, this.#announcedZone] = [nameOf(name), timeZone()];
     this.#link.publish('availability', state === 'failed' ? 'offline' : 'online', true);
-    const meta = { name: this.#announcedName, model: kind, source: 'sensor', poll };
+    const meta = { name: this.#announcedName, model: kind, source: 'sensor', reportIntervalMs: everyMs, poll };
     this.#link.publish('meta', JSON.stringify(meta), true);
   }
 }

@@ -63,7 +63,10 @@ export function decodeShellyGen2(message: RoutedMessage): Report[] {
   const reports = isStatus
     ? reportOf({ device }, componentFields(path.slice('status/'.length), json, isMeter))
     : notificationReports(device, json, isMeter);
-  return reports.map((report) => ({ ...report, ...confirmDevice(message) }));
+  // A sleeping sensor reports at least this often, in seconds. A device that stays awake omits the period, or sends 0.
+  const period = asObject(components['sys'])['wakeup_period'];
+  const described = typeof period === 'number' && period > 0 && { meta: { reportIntervalMs: period * 1_000 } };
+  return reports.map((report) => ({ ...report, ...described, ...confirmDevice(message) }));
 }
 
 /** Whether the device is an energy meter. The answer is remembered, because each component may report in a separate message. */

@@ -120,6 +120,7 @@ describeWithPeers('polled devices on two nodes', MODBUS_PEERS, () => {
     expect(status).not.toMatch(/unhealthy/i);
     expect(trace).toMatch(/Failing since .* 503/);
     expect(changed).toMatch(/every 1.0 s.*FAILED/s);
+    await becomes(first, 'probe', { meta: { reportIntervalMs: 1_000 } });
     const errorMs = (await entry(first, 'tank')).meta?.poll?.errorMs;
     page = '<html>';
     await becomes(first, 'tank', { meta: { poll: { error: expect.stringContaining('HTML'), errorMs } } });
