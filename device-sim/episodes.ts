@@ -27,6 +27,22 @@ export function* episodes({ everyS, atS, durationS }: EpisodeTimes, random: Rand
   }
 }
 
+/**
+ * Yields a radio link's bursts of lost readings. A burst follows a delivered reading with probability `chance`, and loses n or more
+ * readings with probability n^-tail (Pareto). A two-state Gilbert model has no such tail: fitted to the short gaps, it lacks the long ones.
+ */
+export function* bursts(
+  { chance, tail }: { chance: number; tail: number },
+  intervalMs: number,
+  random: Random,
+): Generator<Episode, undefined> {
+  for (let end = 0; ; ) {
+    const start = end + 1 + Math.floor(Math.log1p(-random.next()) / Math.log1p(-chance));
+    end = start + Math.floor((1 - random.next()) ** (-1 / tail));
+    yield { fromMs: start * intervalMs, toMs: end * intervalMs };
+  }
+}
+
 /** Steps through episodes; time must not go backwards. */
 export class EpisodeTrack {
   readonly #episodes: Episodes;

@@ -5,7 +5,7 @@ import { VERSION } from '../core/version.ts';
 import type { ClockFault } from './clock/index.ts';
 import { DIALECTS, type Dialect } from './dialects.ts';
 import type { Episode } from './episodes.ts';
-import type { Fault } from './faults/index.ts';
+import type { FaultPlan } from './faults/index.ts';
 import {
   type CsvReplayFleet,
   deviceIds,
@@ -34,7 +34,7 @@ export interface DevicePlan {
   dialect?: Dialect | undefined;
   meta: DeviceMeta;
   clockFault?: ClockFault | undefined;
-  faults?: { list: readonly Fault[]; random: Random } | undefined;
+  faults?: FaultPlan | undefined;
   /** The labelled events of a replayed recording. Stateful. */
   events?: Iterator<Episode, undefined> | undefined;
   /** Produces the device's values. Stateful, so valid for one run only. */
@@ -56,7 +56,7 @@ export async function planDevices(scenario: Scenario, random: Random, onWarning 
     deviceIds(fleet).forEach((id, index) => {
       const device = fleetRandom.fork(id);
       const startMs = plans.length * rampStepMs;
-      plans.push({ id, startMs, ...commonOf(fleet, device), ...plan({ id, index, startMs, device }) });
+      plans.push({ id, startMs, ...commonOf(fleet, fleetRandom, device), ...plan({ id, index, startMs, device }) });
     });
   }
   return plans;
@@ -91,12 +91,16 @@ async function plannerOf(
   }
 }
 
-function commonOf(fleet: FleetShape, device: Random): Pick<DevicePlan, 'dialect' | 'qos' | 'faults' | 'payloadBytes'> {
+function commonOf(
+  fleet: FleetShape,
+  fleetRandom: Random,
+  device: Random,
+): Pick<DevicePlan, 'dialect' | 'qos' | 'faults' | 'payloadBytes'> {
   const { qos, qos0Share, faults, payloadBytes } = fleet;
   return {
     dialect: DIALECTS[fleet.dialect],
     qos: qos0Share > 0 && device.fork('qos').next() < qos0Share ? 0 : qos,
-    faults: faults.length === 0 ? undefined : { list: faults, random: device },
+    faults: faults.length === 0 ? undefined : { list: faults, random: device, fleetRandom },
     payloadBytes: payloadBytes && { ...payloadBytes, random: device.fork('payload') },
   };
 }

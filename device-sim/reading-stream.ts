@@ -36,7 +36,7 @@ export class ReadingStream {
     this.#plan = plan;
     this.#boot = boot;
     this.#noteFault = noteFault;
-    if (plan.faults !== undefined) this.#faults = new DeviceFaults(plan.faults.list, plan.faults.random, noteFault);
+    if (plan.faults !== undefined) this.#faults = new DeviceFaults(plan.faults, plan.intervalMs, noteFault);
     if (plan.events !== undefined) this.#events = new EpisodeTrack(plan.events);
     this.#nextDueMs = plan.firstDueMs;
     this.#pace = { intervalMs: plan.intervalMs, first: 1, firstMs: plan.firstDueMs };

@@ -1,7 +1,7 @@
 import type { MetricValue } from '../../core/protocol/index.ts';
 import type { Random } from '../../core/random/index.ts';
 import { HOUR_MS } from '../../core/time/index.ts';
-import { type Episode, EpisodeTrack, episodes } from '../episodes.ts';
+import { bursts, type Episode, EpisodeTrack, episodes } from '../episodes.ts';
 import type { Fault } from './schema.ts';
 
 export type Delivery =
@@ -18,6 +18,13 @@ export type Delivery =
 export interface FaultNote extends Episode {
   kind: string;
   metric?: string | undefined;
+}
+
+export interface FaultPlan {
+  list: readonly Fault[];
+  random: Random;
+  /** The same for all devices of a fleet, so that their outages coincide. */
+  fleetRandom: Random;
 }
 
 interface Track {
@@ -39,14 +46,14 @@ export class DeviceFaults {
   /** The previous reading was delayed, so this one must overtake it. */
   #wasLate = false;
 
-  constructor(faults: readonly Fault[], random: Random, note: (note: FaultNote) => void) {
+  constructor({ list, random, fleetRandom }: FaultPlan, intervalMs: number, note: (note: FaultNote) => void) {
     this.#note = note;
-    this.#tracks = faults.flatMap((fault, index) => {
+    this.#tracks = list.flatMap((fault, index) => {
       const own = random.fork(`fault/${index}`);
       if (own.next() >= fault.share) return [];
-      return [
-        { fault, episodes: new EpisodeTrack(episodes(fault, own)), random: own, episode: undefined, held: undefined },
-      ];
+      const timing = fault.kind === 'outage' ? fleetRandom.fork(`fault/${index}`) : own;
+      const all = fault.kind === 'burst-loss' ? bursts(fault, intervalMs, timing) : episodes(fault, timing);
+      return [{ fault, episodes: new EpisodeTrack(all), random: own, episode: undefined, held: undefined }];
     });
   }
 
@@ -98,7 +105,12 @@ export class DeviceFaults {
         if (typeof held === 'number') metrics['battery'] = Math.round(held * left * 10) / 10;
         return 'once';
       }
+      case 'error-value':
+        metrics[fault.metric] = fault.value;
+        return 'once';
       case 'dropout':
+      case 'outage':
+      case 'burst-loss':
         return 'never';
       case 'duplicate':
         return 'twice';

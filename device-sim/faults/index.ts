@@ -1,2 +1,2 @@
-export { DeviceFaults, type FaultNote } from './device-faults.ts';
-export { type Fault, faultsSchema } from './schema.ts';
+export { DeviceFaults, type FaultNote, type FaultPlan } from './device-faults.ts';
+export { faultsSchema } from './schema.ts';

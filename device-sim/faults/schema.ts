@@ -23,6 +23,18 @@ const faultSchema = z.discriminatedUnion('kind', [
     perHour: z.number().describe("Drift per hour, in the metric's unit."),
   }),
   z.strictObject({ kind: z.literal('dropout').describe('No readings are produced; none count as lost.'), ...common }),
+  z.strictObject({ kind: z.literal('outage').describe("A dropout that the fleet's devices share."), ...common }),
+  z.strictObject({
+    kind: z.literal('burst-loss').describe('Dropouts of a radio link. The defaults fit a lossy LoRaWAN link.'),
+    chance: z.number().positive().max(1).default(0.33).describe('Probability that a burst follows a reading.'),
+    tail: z.number().min(1).default(1.65).describe('A burst loses n or more readings with probability n^-tail.'),
+    share: common.share,
+  }),
+  z.strictObject({
+    kind: z.literal('error-value').describe('The probe fails to a fixed number.'),
+    ...valued,
+    value: z.number().describe('The number, such as -127 or 85.'),
+  }),
   z.strictObject({
     kind: z.literal('battery-death').describe('`battery` falls to 0 and the device stops.'),
     ...common,
@@ -37,8 +49,8 @@ export const faultsSchema = z
   .max(20)
   .default([])
   .superRefine((faults, context) => {
-    faults.forEach(({ everyS, atS }, index) => {
-      if ((everyS === undefined) !== (atS === undefined)) return;
+    faults.forEach((fault, index) => {
+      if (fault.kind === 'burst-loss' || (fault.everyS === undefined) !== (fault.atS === undefined)) return;
       context.addIssue({
         code: 'custom',
         path: [index, 'everyS'],

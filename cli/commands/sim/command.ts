@@ -76,6 +76,7 @@ Annotated scenarios:
   device-sim/scenarios/thousand.yaml       load, generators and budgets
   device-sim/scenarios/ten-thousand.yaml   10,000 devices
   device-sim/scenarios/faults.yaml         stuck, spike, drift, drop-out, empty battery, duplicates, reordering, wrong clocks
+  device-sim/scenarios/radio.yaml          burst loss, shared outages, probes that fail to a number
   device-sim/scenarios/network.yaml        phases: a slow, a stalled and a cut network, and an unreachable broker
   device-sim/scenarios/updates.yaml        OTA updates, including a faulty release
   device-sim/scenarios/csv.yaml            a CSV file at any speed, sizes of payloads, QoS, commands

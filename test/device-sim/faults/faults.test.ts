@@ -27,6 +27,27 @@ const temperatures = ({ readings }: Run): number[] => readings.map(({ metrics })
 const once = { atS: 100, durationS: 10 };
 
 describe('an injected fault', () => {
+  it('replaces the values of a failed probe', async () => {
+    const failed = await run([{ kind: 'error-value', metric: 'temperature', value: -327.68, ...once }]);
+    expect(temperatures(failed)).toEqual(temperatures(await run([])).fill(-327.68, 100, 110));
+    expect(failed.truths).toMatchObject([{ kind: 'error-value', metric: 'temperature' }]);
+  });
+
+  it.each([
+    [{ kind: 'outage', everyS: 60, durationS: 20 }, 1],
+    [{ kind: 'burst-loss' }, 3],
+  ])('%o silences three devices in %i patterns, as its truth says', async (fault, patterns) => {
+    const [healthy, { readings, truths }] = [await run([], { count: 3 }), await run([fault], { count: 3 })];
+    const times = (all) =>
+      Object.values(Object.groupBy(all, ({ device }) => device)).map((own) => own.map(({ tsMs }) => tsMs).join());
+    const spared = healthy.readings.filter(
+      ({ device, tsMs }) => !truths.some((each) => each.device === device && each.fromMs <= tsMs && tsMs < each.toMs),
+    );
+    expect(spared.length).toBeLessThan(0.9 * healthy.readings.length);
+    expect(times(readings)).toEqual(times(spared));
+    expect(new Set(times(readings)).size).toBe(patterns);
+  });
+
   it('changes only the values in its period', async () => {
     const healthy = temperatures(await run([]));
     const stuck = temperatures(await run([{ kind: 'stuck', metric: 'temperature', ...once }]));
