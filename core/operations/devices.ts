@@ -140,7 +140,7 @@ export const DEVICES = {
     audit: 'device.remove',
     timeoutMs: 600_000,
     body: z.strictObject({ dryRun: z.boolean().default(false).describe('Only list them.') }),
-    response: z.object({ site: z.string(), devices: z.array(z.string()) }),
+    response: z.object({ site: z.string(), devices: z.array(z.string()), running: z.int().optional() }),
   }),
   rotate: operation('POST /devices/:site/:device/rotate', 'Issue a new password and revoke the earlier ones.', {
     ...ofAccount,

@@ -45,6 +45,8 @@ export async function hostService(start: () => Promise<Service>): Promise<number
 }
 
 async function endOfProcess(aborter: AbortController): Promise<void> {
+  // The parent may have died while this process was starting.
+  if (process.connected === false) return;
   const events = ['SIGINT', 'SIGTERM', 'disconnect'].map((event) => once(process, event, { signal: aborter.signal }));
   await Promise.race(events.map((event) => event.catch(() => new Promise(() => {}))));
   aborter.abort();

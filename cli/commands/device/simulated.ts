@@ -28,6 +28,7 @@ export function removeSimulated(options: AccountOptions & { yes: boolean; delete
       if (id && (await followEdit(options, id)).state !== 'done') history = 'is being deleted; see lattice data edits';
     }
     const json = await callSite(options, DEVICES.removeSimulated, { body: {} });
-    return { json, text: `Removed ${json.devices.length} simulated devices. Their history ${history}.` };
+    const kept = json.running ? ` Kept ${json.running} that are still running.` : '';
+    return { json, text: `Removed ${json.devices.length} simulated devices. Their history ${history}.${kept}` };
   });
 }

@@ -1,5 +1,6 @@
 import { forgetDevices } from '../../../core/accounts/index.ts';
 import { pasteableCommand } from '../../../core/command/pasteable-command.ts';
+import { LatticeError } from '../../../core/errors/index.ts';
 import { DEVICES } from '../../../core/operations/devices.ts';
 import { AccountAdmin } from '../../clients/account-admin.ts';
 import { eventually } from '../../clients/eventually.ts';
@@ -14,7 +15,9 @@ const TIMEOUT_MS = 90_000;
 /** Removes the simulated devices and the demo's settings, but no readings. Can be repeated. Returns a text for the user. */
 export function removeDemo(data: string, signal: AbortSignal): Promise<string> {
   const remove = async (admin: AccountAdmin): Promise<string> => {
-    const { devices } = await callSite({ data }, DEVICES.removeSimulated, { body: { dryRun: true } });
+    const { devices, running } = await callSite({ data }, DEVICES.removeSimulated, { body: { dryRun: true } });
+    if (running)
+      throw new LatticeError('REFUSED_FOR_SAFETY', 'Simulated devices are online; stop the simulator first.');
     const isSimulated = (device = ''): boolean => devices.includes(device);
     await removeCooling(data, isSimulated);
     await removeExamples(data, isSimulated);

@@ -90,23 +90,23 @@ Examples:
   $ lattice sim --dry-run --seed 7 --readings 100
   $ lattice sim device-sim/scenarios/faults.yaml --truth truth.ndjson`)
     .run(async (options, scenario) => {
-      if (options.sites) return (await import('./sites.ts')).simulateSites(options, scenario);
+      const { withReservations } = await import('./reservations.ts');
+      if (options.sites) {
+        const { simulateSites } = await import('./sites.ts');
+        return withReservations(options.data, (reserve) => simulateSites(options, reserve, scenario));
+      }
       const { fleetTarget } = await import('./fleet-target.ts');
       const { runSim } = await import('../../../device-sim/index.ts');
       const target = options.dryRun ? { isOwnSite: false } : await fleetTarget(options);
       const scenarioFile = options.demo ? DEMO_SCENARIO : scenario && findScenario(scenario);
-      const site = target.isOwnSite && !options.demo ? await import('./site-devices.ts') : undefined;
-      // Rename simulated devices that clash with real ones, except with --username: that account may own the real devices' names.
-      const prepare = options.username === undefined ? site?.fitToSite.bind(null, options.data) : undefined;
       // The demo does not verify that messages were delivered (`check`), since it never shows the result.
-      const code = await runSim({
-        ...options,
-        ...target,
-        scenarioFile,
-        prepare,
-        check: options.check && !options.demo,
-      });
-      site?.printRemovalHint(options.data);
+      const run = { ...options, ...target, scenarioFile, check: options.check && !options.demo };
+      if (!target.isOwnSite) return runSim(run);
+      const { fitToSite, printRemovalHint } = await import('./site-devices.ts');
+      const code = await withReservations(options.data, (reserve) =>
+        runSim({ ...run, prepare: (given) => fitToSite(options, reserve, given) }),
+      );
+      if (!options.demo) printRemovalHint(options.data);
       return code;
     });
 

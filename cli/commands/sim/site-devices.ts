@@ -2,25 +2,49 @@ import { resolve } from 'node:path';
 import { io } from '../../../core/command/io.ts';
 import { pasteableCommand } from '../../../core/command/pasteable-command.ts';
 import { messageOf } from '../../../core/errors/index.ts';
-import { meshTopic, SIMULATOR } from '../../../core/protocol/index.ts';
+import { meshTopic, parseMeshTopic, SIMULATOR } from '../../../core/protocol/index.ts';
 import { deviceIds, type Scenario } from '../../../device-sim/index.ts';
 import { AccountAdmin } from '../../clients/account-admin.ts';
 import { devicesOf } from '../device/list.ts';
+import type { Reserve } from './reservations.ts';
 
-/** Keeps a scenario off the names of the site's real devices, and marks its devices that publish no `meta` of their own. */
-export function fitToSite(data: string, scenario: Scenario): Promise<Scenario> {
+/** Leaves room for a suffix and a number in a name of 64 characters. */
+const PREFIX_LENGTH_MAX = 50;
+
+interface Options {
+  data: string;
+  demo: boolean;
+  username?: string | undefined;
+}
+
+/** Keeps a scenario off the names of real devices and running fleets, and marks its devices that publish no `meta` of their own. */
+export function fitToSite({ data, demo, username }: Options, reserve: Reserve, scenario: Scenario): Promise<Scenario> {
   return AccountAdmin.use(data, async (admin) => {
-    if (scenario.site !== admin.site) return scenario;
-    const real = new Set((await devicesOf(admin)).flatMap(({ device, simulated }) => (simulated ? [] : device)));
-    const fleets = scenario.fleets.map((given) => {
-      const fleet = { ...given };
-      while (deviceIds(fleet).some((id) => real.has(id))) fleet.prefix += '-sim';
-      if (fleet.prefix !== given.prefix)
-        io().stderr.write(`A real device is named like ${given.prefix}-N, so the simulator uses ${fleet.prefix}-N.\n`);
-      return fleet;
-    });
-    for (const fleet of fleets)
-      if (fleet.dialect !== 'lattice') await markSimulated(admin, deviceIds(fleet), fleet.dialect);
+    // A given account may own the real devices' names, and another site shares only the client ids. Both avoid only connected devices.
+    const isManaged = username === undefined && scenario.site === admin.site;
+    // The demo yields only to accounts, since after a crash it would take its own devices for another fleet.
+    const taken = new Set(
+      [...admin.directory.records].flatMap(([name, { isRemoved }]) => (isManaged && !isRemoved ? name : [])),
+    );
+    for (const { device, topic, simulated, availability } of demo ? [] : await devicesOf(admin)) {
+      // A renamed device keeps the name in its topic as its client id.
+      if (availability === 'online' || (isManaged && !simulated))
+        taken.add(device).add(parseMeshTopic(topic)?.device ?? device);
+    }
+    // Two fleets that share a name also share their first one.
+    const isFree = async (ids: string[]): Promise<boolean> =>
+      !ids.some((id) => taken.has(id)) && (demo || reserve(ids[0] as string));
+    const fleets = structuredClone(scenario.fleets);
+    for (const fleet of fleets) {
+      const { prefix, dialect } = fleet;
+      for (let n = 1; !(await isFree(deviceIds(fleet))); n++)
+        fleet.prefix = `${prefix.slice(0, PREFIX_LENGTH_MAX)}-sim${n > 1 ? n : ''}`;
+      for (const id of deviceIds(fleet)) taken.add(id);
+      const isMoved = fleet.prefix !== prefix;
+      if (isMoved) io().stderr.write(`Names like ${prefix}-N are in use, so the simulator uses ${fleet.prefix}-N.\n`);
+      if (isManaged && dialect !== 'lattice' && (isMoved || !demo))
+        await markSimulated(admin, deviceIds(fleet), dialect);
+    }
     return { ...scenario, fleets };
   }).catch((error: unknown) => {
     io().stderr.write(`The names were not compared with the site's devices: ${messageOf(error)}\n`);

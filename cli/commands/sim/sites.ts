@@ -9,6 +9,7 @@ import { seededRandom } from '../../../core/random/index.ts';
 import { systemClock as clock, HOUR_MS } from '../../../core/time/index.ts';
 import { runSites } from '../../../device-sim/sites/index.ts';
 import { callSite } from '../../clients/gateway-api.ts';
+import type { Reserve } from './reservations.ts';
 
 const CALLS_AT_ONCE = 8;
 const LIMITS = { devicesMax: 500, intervalMsMin: 1_000, intervalMsMax: HOUR_MS };
@@ -24,7 +25,7 @@ interface Options {
 }
 
 /** Invites simulated sites to the hub, runs them, and revokes them. */
-export async function simulateSites(options: Options, scenario?: string): Promise<number> {
+export async function simulateSites(options: Options, reserve: Reserve, scenario?: string): Promise<number> {
   const { devices = 25, intervalMs = 60_000, durationS = Number.POSITIVE_INFINITY } = options;
   if (scenario || devices > LIMITS.devicesMax || intervalMs < LIMITS.intervalMsMin || intervalMs > LIMITS.intervalMsMax)
     throw new LatticeError(
@@ -33,7 +34,9 @@ export async function simulateSites(options: Options, scenario?: string): Promis
     );
   const { sites } = await callSite(options, SITES.list, { query: {} });
   const inUse = new Set(sites.flatMap(({ name, health }) => (health === 'revoked' ? [] : name)));
-  const names = Array.from({ length: options.sites + inUse.size }, (_, at) => `sim-site-${at + 1}`)
+  let prefix = 'sim-site';
+  for (let n = 2; !(await reserve(prefix)); n++) prefix = `sim-site${n}`;
+  const names = Array.from({ length: options.sites + inUse.size }, (_, at) => `${prefix}-${at + 1}`)
     .filter((name) => !inUse.has(name))
     .slice(0, options.sites);
   const stopping = new AbortController();

@@ -110,12 +110,21 @@ export function deviceRoutes(
   // Revokes no password, so that the simulator can use the names again.
   route(DEVICES.removeSimulated, ({ body }, request) =>
     editDevices(accountSite(), clock, async (editor) => {
-      const found = liveDevices().filter((each) => {
+      const simulated = liveDevices().filter((each) => {
         const record = editor.directory.records.get(names.ownName(each.device));
         return each.site === site && each.meta?.manufacturer === SIMULATOR && record?.isRemoved !== false;
       });
       // A running simulated device would reappear with its next reading, and would no longer be marked as simulated.
-      if (found.some((each) => each.availability === 'online' && clock.wallMs() - (each.lastSeenMs ?? 0) < RUNNING_MS))
+      // A connected device may be in a dropout, so it counts as running while any device of its fleet reports.
+      const fleetOf = ({ device }: DeviceEntry): string => names.ownName(device).replace(/-[^-]*$/, '');
+      const isOnline = (each: DeviceEntry): boolean => each.availability === 'online';
+      const reporting = simulated.filter(
+        (each) => isOnline(each) && clock.wallMs() - (each.lastSeenMs ?? 0) < RUNNING_MS,
+      );
+      const fleets = new Set(reporting.map(fleetOf));
+      const found = simulated.filter((each) => !isOnline(each) || !fleets.has(fleetOf(each)));
+      const running = simulated.length - found.length;
+      if (running > 0 && found.length === 0)
         throw new LatticeError('REFUSED_FOR_SAFETY', 'Simulated devices are online; stop the simulator first.');
       if (!body.dryRun)
         await auditOf(request, { simulated: found.length })({ site }, async () => {
@@ -126,7 +135,7 @@ export function deviceRoutes(
             await forgetDevices(editor, [own]);
           }
         });
-      return { site, devices: found.map(({ device }) => device).sort() };
+      return { site, devices: found.map(({ device }) => device).sort(), ...(running > 0 && { running }) };
     }),
   );
   route(DEVICES.call, async ({ params, body: { method, id = randomUUID(), ...body } }, request) => {

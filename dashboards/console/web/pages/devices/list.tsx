@@ -81,7 +81,7 @@ export function DeviceList() {
           onSubmit={() => gateway(DEVICES.removeSimulated, { body: {} })}
           onClose={() => setRemoving(false)}
         >
-          <p>Their history is kept.</p>
+          <p>Their history is kept. Devices that are still running stay.</p>
         </FormDialog>
       )}
       <OtherSites />
