@@ -29,6 +29,8 @@ export const READING = MEASUREMENTS.reading;
 /** One site's stored readings. Methods reject as those of EngineReader do. */
 export interface Source {
   readonly hasRollups: boolean;
+  /** Selects the summaries that `summariesOf` skips. */
+  omits?(summary: Summary): boolean;
   devices(): Promise<string[]>;
   /** Each field that the device has ever had, and whether it is numeric. With `only`, fields not listed there may be omitted. */
   fields(device: string, only?: readonly string[]): Promise<Map<string, boolean>>;

@@ -45,7 +45,8 @@ export function summaryReader(source: Source, { device, field }: FieldRange) {
   async function* readTiers(tiers: Tier[] | AsyncIterable<Tier>, range: TimeRange, stepMs?: number) {
     for await (const tier of tiers) {
       const fromMs = Math.max(tier.fromMs, bucketStart(range.fromMs, tier.level ? ROLLUP_BUCKET_MS[tier.level] : 1));
-      yield* read(source, { ...tier, fromMs, toMs: Math.min(tier.toMs, range.toMs) }, stepMs);
+      for await (const page of read(source, { ...tier, fromMs, toMs: Math.min(tier.toMs, range.toMs) }, stepMs))
+        yield source.omits ? page.filter((summary) => !source.omits?.(summary)) : page;
     }
   }
 }

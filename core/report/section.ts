@@ -12,6 +12,7 @@ import {
 import { HOUR_MS, MINUTE_MS } from '../time/units.ts';
 import type { Conversion } from '../units/index.ts';
 import { minuteAt } from './calendar.ts';
+import { type IsError, withoutErrors } from './error-values.ts';
 import type { Band, CheckedLimit, Day, Excursion, Limit, Section } from './types.ts';
 
 /** Enough for a month of readings every 10 s. With more readings, limits are checked against one-minute summaries. */
@@ -24,15 +25,18 @@ const EXCURSIONS_MAX = 2_000;
 const PAUSE_MS_MAX = 2 * HOUR_MS;
 
 /** The limits are in the stored unit. */
-type Series = FieldRange & { label: string; limits: Limit[]; unit: Conversion };
+type Series = FieldRange & { label: string; limits: Limit[]; unit: Conversion; isError?: IsError };
 type History = { source: Source; timeZone: string; nowMs: number };
 
 /** One metric's part of a report. Rejects with the store's error. */
-export async function sectionOf(series: Series, history: History): Promise<Section> {
+export async function sectionOf(series: Series, stored: History): Promise<Section> {
   const { field: metric, label, unit } = series;
-  const days = await daysOf(series, history);
-  const counts = days.map(({ figures }) => figures?.count ?? 0);
+  const storedDays = await daysOf(series, stored);
+  const counts = storedDays.map(({ figures }) => figures?.count ?? 0);
   const stepMs = counts.reduce((sum, count) => sum + count) > EXACT_READINGS_MAX ? MINUTE_MS : undefined;
+  const cleaned = await withoutErrors(stored.source, series, storedDays, stepMs);
+  const history = { ...stored, source: cleaned?.source ?? stored.source };
+  const days = cleaned ? await daysOf(series, history) : storedDays;
   const pauseMsMax = Math.max(PAUSE_MS_MAX, (1.5 * 24 * HOUR_MS) / Math.max(1, ...counts));
   const checks = series.limits.map((limit) => limitCheck(limit, unit));
   const [gaps, bands] = [[] as TimeRange[], [] as Band[]];
@@ -62,7 +66,8 @@ export async function sectionOf(series: Series, history: History): Promise<Secti
   for (const day of days)
     for (const gap of gaps) day.gapMs += Math.max(0, Math.min(gap.toMs, day.toMs) - Math.max(gap.fromMs, day.fromMs));
   for (const band of bands) [band.min, band.max] = [unit.show(band.min), unit.show(band.max)];
-  const caveats = await caveatsOf(series, history, summarizedUntilMs);
+  const caveats = await caveatsOf(series, stored, summarizedUntilMs);
+  if (cleaned) caveats.push(cleaned.caveat);
   if (pauseMsMax > PAUSE_MS_MAX && bands.length > 0)
     caveats.push(`Readings are rare, at most ${Math.max(...counts)} a day. The values between them are unknown.`);
   return { metric, label, unit: unit.symbol, days, limits: checks.map(({ result }) => result), gaps, bands, caveats };

@@ -10,7 +10,7 @@ const PAGE_READINGS_MAX = 8 * PAGE_VALUES;
 
 /** Wraps a source so that it packs runs of raw readings with `packSteady`. Read the resulting summaries with `eachHold`. */
 export function withPackedReadings(source: Source): Source {
-  return { ...source, rows: (scan) => source.rows(scan.level ? scan : { ...scan, pack: packSteady }) };
+  return { ...source, rows: (scan) => source.rows(scan.level || source.omits ? scan : { ...scan, pack: packSteady }) };
 }
 
 /**

@@ -8,11 +8,13 @@ import { convertUnit } from './units.ts';
  * does not respond, and many firmwares pass that on as a measurement.
  */
 
-/** The unplugged-probe values as devices send them: in °C, in °F, and in whole °F. */
-const SENT = [-127, -196.6, -197];
+/** That value, absolute zero, the lowest values of a 16-bit register, and loggers' placeholders. */
+const SENT_AS_CEL = [-127, -273.15, -327.67, -327.68, -3276.7, -3276.8, -32767, -32768, -999, -999.9, -9999];
+/** The unplugged-probe values as devices send them, also in °F and in whole °F. */
+const SENT = [...SENT_AS_CEL, -196.6, -197, -459.67];
 const CONVERTED = SENT.map((value) => ((value - 32) * 5) / 9);
 /** How far a value may differ from a marker and still match, to allow for rounding to a 32-bit float. */
-const TOLERANCE = 1e-4;
+const TOLERANCE = 2e-4;
 /** No marker is above this value, so that most values skip the other checks. */
 const MARKER_MAX = -88;
 /** A calibration scale below this means that the device sends fractions of a degree, so that -127 is a freezer's -12.7 °C. */
@@ -47,8 +49,8 @@ export function isProbeMarker(name: string, value: unknown, unit?: string, isCon
   const zeroCel = unit === undefined ? undefined : convertUnit('temperature', 0, unit);
   const isNamed = metric ? metric.unit === 'Cel' : isTemperatureName(name);
   if (unit === undefined ? !isNamed : zeroCel === undefined) return false;
-  // If the unit is stated as °C, only -127 is a marker: -196.6 °C is a real temperature, that of liquid nitrogen.
-  return isAmong(value, zeroCel === 0 ? SENT.slice(0, 1) : isConverted ? CONVERTED : SENT);
+  // If the unit is stated as °C, -196.6 is a real temperature, that of liquid nitrogen.
+  return isAmong(value, zeroCel === 0 ? SENT_AS_CEL : isConverted ? CONVERTED : SENT);
 }
 
 /** Whether a calibration's scale is so small that a raw -127 is a real temperature (-12.7 °C at 0.1), and not an unplugged probe. */
@@ -62,11 +64,12 @@ export function removeMarkers(reading: NormalReading, isKept: (field: string) =>
   for (const field in metrics) {
     const from = convertedFrom?.[field];
     if (!isProbeMarker(field, metrics[field], from ?? units?.[field], from !== undefined) || isKept(field)) continue;
+    const sent = from === undefined ? metrics[field] : 'such as -127 °C';
     delete metrics[field];
     delete reading.texts?.[field];
     reading.unavailable = [...(reading.unavailable ?? []), field];
     reading.isCanonical = false;
-    addIssue(reading, field, "is unavailable: it sent an unplugged probe's error value (-127 °C), so check the wiring");
+    addIssue(reading, field, `is unavailable: it sent an unplugged probe's error value (${sent}), so check the wiring`);
   }
 }
 

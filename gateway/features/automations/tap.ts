@@ -29,8 +29,6 @@ interface Watched {
   outputs: string[];
   /** The age of the device's last reading on arrival. */
   ageMs: number;
-  /** The entries of `#probes` whose unit and formula were looked up since this was cached. */
-  probes: Map<string, ProbeHealth>;
 }
 
 export interface TapOptions {
@@ -52,7 +50,7 @@ export class Tap {
   readonly #held = new Map<string, { samples: Map<string, Sample>; timer: Timer }>();
   readonly #shards = new Map<string, number>();
   /** By `DEVICE/METRIC`. They outlive `#watched`, since they remember the last trusted value. */
-  readonly #probes = new Map<string, ProbeHealth>();
+  readonly #probes = new Map<string, { probe: ProbeHealth; describedMs: number }>();
   #clearedMs = 0;
   #isInUse = false;
 
@@ -192,19 +190,18 @@ export class Tap {
 
   /** Returns the value, or null if it is a failed probe's, so that the rules that read it go to their safe state. */
   #trusted(device: string, metric: string, value: Sample['value'], raw: number | undefined): Sample['value'] {
-    const watched = this.#watch(device);
-    if (typeof value !== 'number' || watched === null) return value;
-    const probe = getOrCreate(watched.probes, metric, () => {
-      const entryOf = (name: string): DeviceEntry | undefined => this.#options.directory.entry(name);
-      if (this.#probes.size >= CACHE.devicesMax) this.#probes.clear();
-      const known = getOrCreate(
-        this.#probes,
-        `${device}/${metric}`,
-        () => new ProbeHealth(device, metric, { entryOf }),
-      );
-      return known.describe(entryOf(device));
-    });
-    return probe.note(value, raw, 0) === 'failed' ? null : value;
+    if (typeof value !== 'number') return value;
+    const { directory, engine } = this.#options;
+    if (this.#probes.size >= CACHE.devicesMax) this.#probes.clear();
+    const known = getOrCreate(this.#probes, `${device}/${metric}`, () => ({
+      probe: new ProbeHealth(device, metric, { entryOf: (name) => directory.entry(name) }),
+      describedMs: -Infinity,
+    }));
+    if (engine.nowMs() - known.describedMs > CACHE.ageMsMax) {
+      known.probe.describe(directory.entry(device));
+      known.describedMs = engine.nowMs();
+    }
+    return known.probe.note(value, raw, 0) === 'failed' ? null : value;
   }
 
   #watch(device: string): Watched | null {
@@ -225,9 +222,7 @@ export class Tap {
     const names = new Set([...inputs.map(({ metric }) => metric), ...outputs]);
     const isAll = inputs.some(({ isQuantity }) => isQuantity);
     const watched =
-      names.size === 0
-        ? null
-        : { isUsed: (metric: string) => isAll || names.has(metric), outputs, ageMs: 0, probes: new Map() };
+      names.size === 0 ? null : { isUsed: (metric: string) => isAll || names.has(metric), outputs, ageMs: 0 };
     this.#watched.set(device, watched);
     return watched;
   }

@@ -84,7 +84,7 @@ export class InfluxMapping {
       if (typeof value === 'bigint' && BigInt(Number(value)) !== value)
         this.#report.warn(`${route.from} has integers beyond 2^53, which readings round`);
       if (isProbeMarker(route.metric, value, route.unit || undefined))
-        return void this.#report.warn(`skipped an unplugged probe's error value (-127 °C) in ${route.from}`);
+        return void this.#report.warn(`skipped an unplugged probe's error value in ${route.from}`);
       const stored = typeof value === 'string' ? quoteString(value) : (route.convert ?? Number)(Number(value));
       const field = escapeName(route.field ?? this.#assign(route));
       lines.push(`reading,device=${route.device},site=${this.#site} ${field}=${stored} ${stamp ?? ''}`.trimEnd());

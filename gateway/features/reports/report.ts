@@ -19,6 +19,7 @@ import { union } from '../../../core/time/index.ts';
 import { displayUnit, markedUnit } from '../../../core/units/index.ts';
 import { factsOf, openSource, type Records, type SiteView } from '../../history/index.ts';
 import type { Site } from '../../wiring/index.ts';
+import { isErrorValue, measuredBy } from '../alerts/core/index.ts';
 import { alerts } from '../alerts/feature.ts';
 import { deviceLog } from '../alerts/index.ts';
 import { siteViewOf } from '../export/site-view.ts';
@@ -77,7 +78,14 @@ export async function reportOf(site: Site, request: ReportRequest, scope?: Scope
       const unitSetMs = units.findLast((each) => each.metric === metric.field)?.atMs;
       const ofRules = rules.limitsOf(series, (view.asOf?.(series.fromMs, device) ?? view).device(device), unitSetMs);
       const limits = limitsOf(request, metric.unit.store, ofRules.limits);
-      const section = await sectionOf({ ...series, limits }, { source: metric.source, timeZone, nowMs });
+      const views = [series.fromMs, series.toMs - 1].map((atMs) => ({ ...view, ...view.asOf?.(atMs, device) }));
+      const measure = measuredBy(metric.field, views[1]?.device(device));
+      const calibrations = views.map((each) => each.setting(device, metric.field) ?? {});
+      const isError = (value: number, trusted?: number): boolean =>
+        calibrations.some(({ scale = 1, offset = 0 }) =>
+          isErrorValue(measure, value, (value - offset) / scale, trusted),
+        );
+      const section = await sectionOf({ ...series, limits, isError }, { source: metric.source, timeZone, nowMs });
       const isGiven = request.min !== undefined && request.max !== undefined;
       // Warns of unknown alert limits only for periods with readings. The days before a site was installed thus cause no warning.
       const unknownLimits = ofRules.unknown.filter(

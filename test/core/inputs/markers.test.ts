@@ -8,7 +8,10 @@ const rules = [
 ] as const;
 
 test.each<[string, unknown]>([
-  [STATE, { temperature: -127 }],
+  ...[-127, -273.15, -327.68, Math.fround(-3276.8), -999, -9999].map((temperature): [string, unknown] => [
+    STATE,
+    { temperature },
+  ]),
   [STATE, { tempC: '-127.00' }],
   [STATE, { tempF: Math.fround(-196.6) }],
   ...['t1', 't_out', 'probe_2', 'temp_drawer', 'current_temp'].map((name): [string, unknown] => [
@@ -18,7 +21,7 @@ test.each<[string, unknown]>([
   [STATE, { fridge: { value: -196.6, unit: '°F' } }],
   [STATE, [{ n: 'tank', u: 'Cel', v: -127 }]],
   ['mesh/v1/home/d/temperature', '-127'],
-  ...[-196.6, -197, -127].map((Temperature): [string, unknown] => [
+  ...[-196.6, -197, -127, -999, -459.67].map((Temperature): [string, unknown] => [
     'tele/d/SENSOR',
     { DS18B20: { Temperature }, TempUnit: 'F' },
   ]),
