@@ -477,10 +477,10 @@ describe('rules', () => {
 
 test('after an edit that deletes its input, an automation is in its safe state until the next reading', async () => {
   await start({}, 3);
-  await site.hold(85);
+  await site.hold(70);
   const left = { device: 'greenhouse', metrics: { temperature: 20 } };
   site.update(left.device, left);
-  [...site.nodes.values()].at(-1)?.tap.correct(left, (_, value) => value === 85);
+  [...site.nodes.values()].at(-1)?.tap.correct(left, (_, value) => value === 70);
   await site.pass(2_000);
   await site.hold(35);
   expect(site.toggles).toEqual([true, false, true]);
