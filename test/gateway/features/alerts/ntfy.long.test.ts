@@ -54,7 +54,8 @@ describeWithNtfy('alerts through ntfy', () => {
     expect(await remindersAfter(10)).toBeGreaterThanOrEqual(16);
     const click = `http://127.0.0.9:${new URL(node.endpoints.console).port}/alerts/thaw`;
     expect((await ntfy.messages('ann'))[0]).toMatchObject({ priority: 2, click });
-    expect(await (await fetch(click)).text()).toContain('/login?next=%2Falerts%2Fthaw');
+    const page = await fetch(click, { headers: { accept: 'text/html' } });
+    expect(await page.text()).toContain('/login?next=%2Falerts%2Fthaw');
     await node.interrupt();
     await node.up();
     // Twenty go at once, and one per topic after the restart. A fresh budget would allow twenty more.
