@@ -4,6 +4,7 @@ import { dirname, join, resolve } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
 import { gzipSync } from 'node:zlib';
 import { entryOf } from '../../bin/launcher/entry.js';
+import { recordAged } from './aged-scenario.ts';
 import { recordCopies } from './copies-scenario.ts';
 import { recordFeatures } from './feature-scenario.ts';
 import { recordHub } from './hub-scenario.ts';
@@ -50,9 +51,9 @@ async function recordSurface(file: string): Promise<void> {
   writeFileSync(file, `${JSON.stringify(surface, null, 2)}\n`);
 }
 
-async function recordDashboards(file: string): Promise<void> {
-  const dashboardsOf = await exported<(language: string) => object[]>('dashboardsOf');
-  writeFileSync(file, gzipSync(JSON.stringify(['influxql', 'metricsql'].flatMap(dashboardsOf))));
+async function recordDashboards(file: string, sets: string[]): Promise<void> {
+  const dashboardsOf = await exported<(set: string) => object[]>('dashboardsOf');
+  writeFileSync(file, gzipSync(JSON.stringify(sets.flatMap(dashboardsOf))));
 }
 
 /** Keeps only the lines common to two runs, since some fields depend on timing. */
@@ -91,8 +92,11 @@ if (!existsSync(fixturePath(release, 'features.tar.gz'))) await recordFeatures(c
 const copies = fixturePath(release, 'copies.tar.gz');
 if (!existsSync(copies)) await recordCopies(checkout, copies);
 const dashboards = fixturePath(release, 'dashboards.json.gz');
-if (!existsSync(dashboards)) await recordDashboards(dashboards);
+if (!existsSync(dashboards)) await recordDashboards(dashboards, ['influxql', 'metricsql']);
+const embedded = fixturePath(release, 'dashboards-embedded.json.gz');
+if (!existsSync(embedded)) await recordDashboards(embedded, ['embedded']);
 copyFileSync(join(checkout, 'library', 'api.d.ts'), fixturePath(release, 'library.d.ts'));
 const outputs = fixturePath(release, 'outputs.json');
 if (!existsSync(outputs)) await recordOutputs(release, outputs);
 if (!existsSync(fixturePath(release, 'shop.tar.gz'))) await recordHub(checkout, release);
+if (!existsSync(fixturePath(release, 'aged.tar.gz'))) await recordAged(checkout, release);

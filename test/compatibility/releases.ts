@@ -10,9 +10,11 @@ export const RELEASES: Record<string, string> = {
   '0.2.0': 'ed01b6fe',
   '0.3.0': 'dbc86dfd',
   '0.4.0': 'fa452130',
+  '0.5.0': 'ac15b4df',
 };
 
-export type Archive = `${'data' | 'serve' | 'serve-encrypted' | 'features' | 'copies' | 'hub' | 'shop'}.tar.gz`;
+export type Archive =
+  `${'data' | 'serve' | 'serve-encrypted' | 'features' | 'copies' | 'hub' | 'shop' | 'aged' | 'snapshot' | 'snapshot-encrypted'}.tar.gz`;
 type Fixture =
   | Archive
   | 'surface.json'
@@ -20,10 +22,20 @@ type Fixture =
   | 'site.backup'
   | 'features.backup'
   | 'library.d.ts'
-  | 'dashboards.json.gz';
+  | 'dashboards.json.gz'
+  | 'dashboards-embedded.json.gz';
 
 /** Files left out of the archive, because they are rewritten at each start or specific to the recording machine. */
-const EXCLUDED = ['./cache', './logs', './config', './mesh.json', './shim.sock', './firmware.bin', 'lock-*'];
+const EXCLUDED = [
+  './cache',
+  './logs',
+  './config',
+  './mesh.json',
+  './shim.sock',
+  './firmware.bin',
+  'lock-*',
+  'space.reserve',
+];
 
 /** The releases that have this fixture. */
 export function releases(file: Fixture = 'data.tar.gz'): string[] {
@@ -34,9 +46,11 @@ export function fixturePath(release: string, file: Fixture): string {
   return join(import.meta.dirname, 'releases', release, file);
 }
 
-/** The dashboards that the release pushed to Grafana, in both query languages. */
-export function releasedDashboards(release: string): Dashboard[] {
-  return JSON.parse(gunzipSync(readFileSync(fixturePath(release, 'dashboards.json.gz'))).toString());
+/** The dashboards that the release pushed to Grafana, in both query languages. From 0.5.0, the embedded store has its own. */
+export function releasedDashboards(release: string, isEmbedded = false): Dashboard[] {
+  const own = fixturePath(release, 'dashboards-embedded.json.gz');
+  const file = isEmbedded && existsSync(own) ? own : fixturePath(release, 'dashboards.json.gz');
+  return JSON.parse(gunzipSync(readFileSync(file)).toString());
 }
 
 /** Extracts the release's data folder into an existing directory. */

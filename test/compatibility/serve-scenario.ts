@@ -18,7 +18,7 @@ export const HISTORY = Array.from({ length: 18 }, (_, index) => ({
   ts: HISTORY_START_MS + (index * HOUR_MS) / 6,
   temperature: -40 + index,
 }));
-const KEY = '5a'.repeat(32);
+export const KEY = '5a'.repeat(32);
 const READ_COMMANDS = ['user list', 'alert list', 'kv get app/ --prefix', 'audit list'];
 
 export interface RecordedSite {

@@ -124,8 +124,8 @@ function suite(site: SeededSite): void {
     range: Range,
     picks: Record<string, string>,
     dashboards = current,
+    set: Driver | '0.4.0' = dashboards === INFLUXDB_DASHBOARDS ? 'influx' : site.driver,
   ): Promise<void> {
-    const set = (Object.keys(SETS) as Driver[]).find((driver) => SETS[driver] === dashboards) ?? '0.4.0';
     const view = await open(
       name,
       range,
@@ -213,14 +213,15 @@ function suite(site: SeededSite): void {
   );
 
   it.each(LATER_RELEASES)('shows the exported figures in the dashboards of %s', async (release) => {
-    const released = releasedDashboards(release);
+    const released = releasedDashboards(release, site.driver === 'embedded');
+    const set = release === '0.4.0' ? release : site.driver;
     const metric = 'temperature';
-    await compare('fleet', RANGES['6 hours'], { metric }, released);
-    await compare('fleet', RANGES['an expired day'], { metric: 'contact' }, released);
-    await compare('device', RANGES['6 hours'], { device: FAST, metric }, released);
-    await compare('device', RANGES['6 hours'], { device: 'door', metric: 'contact' }, released);
-    await compare('device', RANGES['an expired day'], { device: 'attic', metric }, released);
-    await compare('daily', { fromMs: midnight(30), toMs: NOW_MS }, { metric }, released);
+    await compare('fleet', RANGES['6 hours'], { metric }, released, set);
+    await compare('fleet', RANGES['an expired day'], { metric: 'contact' }, released, set);
+    await compare('device', RANGES['6 hours'], { device: FAST, metric }, released, set);
+    await compare('device', RANGES['6 hours'], { device: 'door', metric: 'contact' }, released, set);
+    await compare('device', RANGES['an expired day'], { device: 'attic', metric }, released, set);
+    await compare('daily', { fromMs: midnight(30), toMs: NOW_MS }, { metric }, released, set);
     await expectData(NODE_BOARDS, RECENT['15 minutes'], released);
   });
 
