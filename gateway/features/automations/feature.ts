@@ -4,6 +4,7 @@ import { messageOf } from '../../../core/errors/index.ts';
 import { stateFile } from '../../../core/files/index.ts';
 import { decodeMessage, deviceKey, filterMatches, MESH_ROOT, valuesOf } from '../../../core/protocol/index.ts';
 import type { Feature, Running, Site } from '../../wiring/index.ts';
+import type { ProbeState } from '../alerts/core/index.ts';
 import { AutomationService, Engine, MeshEffects, RuleBook, type Saved, Tap } from './index.ts';
 import { automationRoutes } from './routes.ts';
 
@@ -73,7 +74,13 @@ async function start(site: Site): Promise<Running> {
     },
     log,
   });
-  const tap: Tap = new Tap({ site: config.site, clock, directory, engine, liveOf: devices.live });
+  // Saved apart from the alerts' findings, which also count how long a value has stayed the same.
+  const saved = site.state.probesOf<ProbeState>(config.site);
+  const probes: typeof saved = {
+    get: (device, metric) => saved.get(device, `${metric}~switch`),
+    set: (device, metric, state) => saved.set(device, `${metric}~switch`, state),
+  };
+  const tap: Tap = new Tap({ site: config.site, clock, directory, engine, liveOf: devices.live, probes });
   engine.start(await file.load());
   const book = new RuleBook({
     group: agreement.coordinator,

@@ -5,7 +5,7 @@ import { type Clock, DAY_MS, type Timer } from '../../../core/time/index.ts';
 import { type DeviceEntry, type LiveDevice, liveValue } from '../../devices/registry/index.ts';
 import type { IsDeleted } from '../../edits/index.ts';
 import { FLAGS, type ReadingBatch, rawValue, type Shape, takenMsOf } from '../../series/index.ts';
-import { ProbeHealth, readsField } from '../alerts/core/index.ts';
+import { ProbeHealth, type ProbeOptions, readsField } from '../alerts/core/index.ts';
 import { type Directory, inputsFrom, thresholdOf } from './core/condition.ts';
 import { INPUT_DEVICES_MAX } from './core/inputs.ts';
 import type { Rule, Sample } from './core/rule.ts';
@@ -31,7 +31,7 @@ interface Watched {
   ageMs: number;
 }
 
-export interface TapOptions {
+export interface TapOptions extends Pick<ProbeOptions, 'probes'> {
   site: string;
   clock: Clock;
   directory: Directory & { names(): string[] };
@@ -191,10 +191,10 @@ export class Tap {
   /** Returns the value, or null if it is a failed probe's, so that the rules that read it go to their safe state. */
   #trusted(device: string, metric: string, value: Sample['value'], raw: number | undefined): Sample['value'] {
     if (typeof value !== 'number') return value;
-    const { directory, engine } = this.#options;
+    const { directory, engine, probes } = this.#options;
     if (this.#probes.size >= CACHE.devicesMax) this.#probes.clear();
     const known = getOrCreate(this.#probes, `${device}/${metric}`, () => ({
-      probe: new ProbeHealth(device, metric, { entryOf: (name) => directory.entry(name) }),
+      probe: new ProbeHealth(device, metric, { entryOf: (name) => directory.entry(name), probes }),
       describedMs: -Infinity,
     }));
     if (engine.nowMs() - known.describedMs > CACHE.ageMsMax) {
