@@ -19,5 +19,8 @@ interface Heard {
 
 export function livenessOf({ lastSeenMs, silence, isAway }: Heard, nowMs: number): Liveness {
   if (isAway) return 'away';
-  return lastSeenMs === undefined || nowMs - lastSeenMs > (silence.limitMs ?? Infinity) ? 'silent' : 'reporting';
+  // A time far in the future is from before the clock was set back.
+  return lastSeenMs === undefined || Math.abs(nowMs - lastSeenMs) > (silence.limitMs ?? Infinity)
+    ? 'silent'
+    : 'reporting';
 }

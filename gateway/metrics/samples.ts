@@ -1,8 +1,8 @@
 import type { Value } from '../../core/expression/index.ts';
-import { type DeviceRow, nextIntervalMs, staleAfterMs } from '../series/index.ts';
+import type { DeviceRow } from '../series/index.ts';
 
-/** A metric's latest value (null if unavailable), its timestamp and receive time, and its reporting interval (0 if not known yet). */
-export type Sample = [value: number | string | null, tsMs: number, seenMs: number, intervalMs: number];
+/** A metric's latest value (null if unavailable), its timestamp and receive time, and the time since its previous value (0 if none). */
+export type Sample = [value: number | string | null, tsMs: number, seenMs: number, gapMs: number];
 
 /** One metric of a device (`key` is `site/device`), and the leaf of the device's CRDT document that holds its sample. */
 export interface Input {
@@ -20,8 +20,11 @@ export interface Moment {
 
 /** A sample may be this much newer than the reading that uses it, since clocks differ and shards are read independently. */
 const AHEAD_MS_MAX = 5_000;
+/** No silence limit is shorter, so a younger sample needs no lookup. */
+const FRESH_MS = 10_000;
 
 export interface SampleLeaves {
+  staleAfterMs(input: Input): number;
   get(key: string, leaf: string): unknown;
   set(key: string, leaf: string, sample: Sample): void;
 }
@@ -40,7 +43,7 @@ export class Samples {
 
   /** Returns a copy that can read this object's samples. Samples added to the copy are not saved, and do not affect this object. */
   fork(): Samples {
-    return new Samples({ get: (key, leaf) => this.find({ key, leaf, metric: '' }), set() {} });
+    return new Samples({ ...this.#leaves, get: (key, leaf) => this.find({ key, leaf, metric: '' }), set() {} });
   }
 
   note(row: DeviceRow, input: Input, value: Value, { tsMs, seenMs, isLive }: Moment): void {
@@ -49,13 +52,13 @@ export class Samples {
     // An older reading replaces a sample only in a replay, after the clock was set back, or if the sample is a seed.
     const mayGoBack = seenMs < lastSeenMs ? own === undefined || isLive : own === undefined && knownMs === 0;
     if (tsMs < lastMs && !mayGoBack) return;
-    const intervalMs = nextIntervalMs(knownMs, tsMs - lastMs);
+    const gapMs = tsMs > lastMs ? Math.ceil(tsMs - lastMs) : knownMs;
     let device = this.#own.get(row.key);
     if (device?.row !== row) {
       device = { row, samples: new Map(), unsaved: new Set() };
       this.#own.set(row.key, device);
     }
-    device.samples.set(input.leaf, [value ?? null, tsMs, seenMs, intervalMs]);
+    device.samples.set(input.leaf, [value ?? null, tsMs, seenMs, gapMs]);
     if (isLive || seenMs >= (saved?.[2] ?? 0)) device.unsaved.add(input.leaf);
   }
 
@@ -90,13 +93,15 @@ export class Samples {
   /** The input's value at a timestamp; undefined if it was stale or unavailable then, or only a later value is known. */
   valueAt(input: Input, tsMs: number, maxAgeMs: number | undefined): Value {
     const sample = this.find(input, tsMs);
-    return sample && sample[1] <= tsMs + AHEAD_MS_MAX ? fresh(sample, tsMs - sample[1], maxAgeMs) : undefined;
+    return sample && sample[1] <= tsMs + AHEAD_MS_MAX
+      ? this.#fresh(input, sample, tsMs - sample[1], maxAgeMs)
+      : undefined;
   }
 
   /** The input's latest value, if it was still arriving at a receive time. */
   valueSeenAt(input: Input, seenMs: number, maxAgeMs: number | undefined): Value {
     const sample = this.find(input);
-    return sample && fresh(sample, seenMs - sample[2], maxAgeMs);
+    return sample && this.#fresh(input, sample, seenMs - sample[2], maxAgeMs);
   }
 
   #local({ key, leaf }: Input): Sample | undefined {
@@ -110,8 +115,9 @@ export class Samples {
     const sample = this.#leaves.get(key, leaf);
     return Array.isArray(sample) ? (sample as Sample) : undefined;
   }
-}
 
-function fresh([value, , , intervalMs]: Sample, ageMs: number, maxAgeMs: number | undefined): Value {
-  return ageMs <= (maxAgeMs ?? staleAfterMs(intervalMs)) ? (value ?? undefined) : undefined;
+  #fresh(input: Input, [value]: Sample, ageMs: number, maxAgeMs: number | undefined): Value {
+    const limitMs = maxAgeMs ?? (ageMs <= FRESH_MS ? FRESH_MS : this.#leaves.staleAfterMs(input));
+    return ageMs <= limitMs ? (value ?? undefined) : undefined;
+  }
 }

@@ -3,5 +3,4 @@ export { type BatteryScale, isBareBattery, mayBeBattery, nextScale } from './bat
 export { correctedMsOf, deviceClockOf, takenMsOf } from './device-clock.ts';
 export { decodedFields, interned, Reshape, type Stage } from './reshape.ts';
 export { Column, DeviceRow, Layout, Shape, type StoredFields } from './rows.ts';
-export { nextIntervalMs, staleAfterMs } from './staleness.ts';
 export { SeriesTable } from './table.ts';

@@ -5,7 +5,7 @@ import type { SilenceLimit } from '../../core/liveness/index.ts';
 import { isRetired } from '../../core/operations/devices.ts';
 import { isProbe } from '../../core/protocol/index.ts';
 import type { LabelMirror } from '../admin/index.ts';
-import { ageLimitOf } from '../devices/live-state/index.ts';
+import { DeviceLimits } from '../devices/live-state/index.ts';
 import type { DeviceEntry, DeviceRegistry, LiveDevice } from '../devices/registry/index.ts';
 import { DeviceNames, EditLog, type NameUse } from '../edits/index.ts';
 import type { FleetParts } from './fleet.ts';
@@ -113,9 +113,9 @@ export function deviceDirectory(
       for (const each of listed()) if (each.site !== ownSite && each.lastSeenMs !== undefined) sites.add(each.site);
       return [...sites].sort();
     },
-    silenceOf({ site, device }) {
-      const [limitMs] = ageLimitOf(fleet.state?.devices.latest(site, device, undefined)?.freshness, '');
-      return { limitMs, source: 'learned' };
+    silenceOf(entry, fields) {
+      const limits = fleet.state?.devices.limitsOf(entry) ?? new DeviceLimits(entry, [], undefined);
+      return fields === undefined ? limits.whole : limits.device(fields);
     },
     labels,
     entryIn,
@@ -153,8 +153,8 @@ export interface DeviceDirectory {
   scan: () => Generator<DeviceEntry | undefined>;
   /** The mutable state of a device that this gateway ingests. */
   live: (device: string) => LiveDevice | undefined;
-  /** How long a device may send nothing. */
-  silenceOf: (entry: DeviceEntry) => SilenceLimit;
+  /** How long a device may send nothing; with `fields`, for a rule that reads only those. */
+  silenceOf: (entry: DeviceEntry, fields?: readonly string[]) => SilenceLimit;
   labels: LabelMirror;
   /**
    * Maps a device's present name to the name in its login and topics. Any other name is returned as it is. `site` defaults to this site.

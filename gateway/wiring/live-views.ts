@@ -22,6 +22,7 @@ export class LiveViews {
     const { config, deps, publish, devices, features, feedClient, isInUse } = options;
     const { clock, log } = deps;
     this.registry = new DeviceRegistry(table, {
+      recall: ({ key }) => devices.state?.devices.recall(key),
       onDescribed: (device) => this.discovery.noteDescribed(device),
       beforeToggle: (device) => this.discovery.noteToggle(device),
       onNewest: (device, change, batch, index) => {

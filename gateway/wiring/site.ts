@@ -201,6 +201,8 @@ export class Site {
       edits: fleet.edits,
     });
     await fleet.open();
+    this.state.devices.silentAfterMsOf = (site, device) =>
+      site === config.site ? devices.labels.silentAfterMsOf(device) : undefined;
     if (fleet.edits.edits.length > 0) {
       // A newly added store skips the buffered records that the other stores already have, since those records may hold readings that have
       // since been deleted or renamed.

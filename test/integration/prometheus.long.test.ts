@@ -26,7 +26,7 @@ describeWithPeers('Prometheus', ['prometheus'], () => {
     const [job] = config.scrape_configs;
     job.basic_auth.password_file = join(node.dataDir, 'prometheus-password');
     job.static_configs[0].targets = [url.host];
-    // The shortest default expiry is two minutes; test/gateway/devices/live-state/freshness.test.ts covers that rule.
+    // The shortest default expiry is three minutes; test/gateway/devices/live-state/freshness.test.ts covers that rule.
     Object.assign(job, { scrape_interval: '250ms', params: { maxAgeS: ['2'] } });
     job.scrape_timeout = job.scrape_interval;
     writeFileSync(job.basic_auth.password_file, `${reader.password}\n`);

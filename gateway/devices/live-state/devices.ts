@@ -14,10 +14,11 @@ import {
 import type { SharedState } from '../../cluster/crdt/index.ts';
 import type { MetricSettings } from '../../metrics/index.ts';
 import type { BatteryScale } from '../../series/index.ts';
-import type { DeviceEntry, LiveDevice } from '../registry/index.ts';
+import type { Arrival, DeviceEntry, LiveDevice } from '../registry/index.ts';
 import { issuesOf, outOfRangeOf } from './field-notes.ts';
-import { DEFAULT_FRESHNESS, type Freshness, freshnessOf, isUnchanged } from './freshness.ts';
+import { type Freshness, freshnessOf, type SavedDevice, savedArrivals } from './freshness.ts';
 import type { LastValues } from './last-values.ts';
+import { DeviceLimits, leastLimitMs } from './limits.ts';
 import {
   ACCOUNT_LEAF,
   ADDRESS_LEAF,
@@ -46,6 +47,8 @@ import {
 type Doc = ReturnType<SharedState['state']['doc']> & object;
 
 export class SharedDevices {
+  /** Looks up the silence limit that the owner has set for a device. */
+  silentAfterMsOf: (site: string, device: string) => number | undefined = () => undefined;
   readonly #state: SharedState['state'];
   readonly #own: Pick<LastValues, 'refresh' | 'unsaved'>;
   readonly #settings: MetricSettings;
@@ -130,29 +133,38 @@ export class SharedDevices {
     return doc && entryOf(doc, this.#settings);
   }
 
-  /** A device's newest entry, and when its numbers go stale. Unlike `entries`, it causes no write. */
-  latest(
-    site: string,
-    device: string,
-    own: LiveDevice | undefined,
-  ): (DeviceEntry & { freshness: Freshness | undefined }) | undefined {
+  /** A device's newest entry. Unlike `entries`, it causes no write. */
+  latest(site: string, device: string, own = this.#own.unsaved(`${site}/${device}`)): DeviceEntry | undefined {
     const doc = this.#state.doc(DEVICES, `${site}/${device}`);
-    const isOwnNewer = own?.wasSeenAfter(((doc && seenMsOf(doc)) ?? 0) + 1) === true;
-    const entry = isOwnNewer ? this.complete(own.entry()) : this.get(site, device);
-    return entry && { ...entry, freshness: isOwnNewer ? this.freshness(own) : freshnessIn(doc) };
+    return own?.wasSeenAfter(((doc && seenMsOf(doc)) ?? 0) + 1) ? this.complete(own.entry()) : this.get(site, device);
   }
 
-  /** The saved freshness, updated with the device's unsaved readings; the same array if they change nothing. */
-  freshness(own: LiveDevice): Freshness {
-    const doc = this.#state.doc(DEVICES, own.row.key);
-    const freshness = freshnessIn(doc) ?? DEFAULT_FRESHNESS;
-    if (own.hasSavedFreshness && isUnchanged(own, freshness)) return freshness;
-    const numbers: string[] = [];
-    for (const { leaf, value } of doc?.leaves() ?? []) {
-      const metric = typeof value === 'number' ? metricOf(leaf) : undefined;
-      if (metric !== undefined) numbers.push(metric);
-    }
-    return freshnessOf(own, { numbers, seenMs: doc && seenMsOf(doc), freshness });
+  limitsOf(entry: DeviceEntry): DeviceLimits {
+    const { site, device } = entry;
+    return new DeviceLimits(entry, this.#arrivals(`${site}/${device}`), this.silentAfterMsOf(site, device));
+  }
+
+  leastLimitMs(site: string, device: string): number {
+    const key = `${site}/${device}`;
+    const meta = this.#state.doc(DEVICES, key)?.leaf(META_LEAF)?.value as DeviceMeta | undefined;
+    return leastLimitMs(this.#arrivals(key), meta, this.silentAfterMsOf(site, device));
+  }
+
+  /** The saved freshness, updated with the device's unsaved readings. */
+  freshness(own: LiveDevice): Freshness | undefined {
+    return freshnessOf(own, savedIn(this.#state.doc(DEVICES, own.row.key)));
+  }
+
+  /** The saved arrivals of the device `key` (`site/device`), each with its time. */
+  recall(key: string): Arrival[] {
+    const saved = savedIn(this.#state.doc(DEVICES, key));
+    return savedArrivals(saved).map((each) => ({ seenMs: saved.seenMs ?? Number.NaN, ...each }));
+  }
+
+  #arrivals(key: string): readonly Arrival[] {
+    const [saved, own] = [savedIn(this.#state.doc(DEVICES, key)), this.#own.unsaved(key)];
+    if (own !== undefined) saved.freshness = freshnessOf(own, saved);
+    return savedArrivals(saved);
   }
 
   /** Whether the device `key` (`site/device`) has a saved last-seen time. */
@@ -190,10 +202,7 @@ export class SharedDevices {
     return this.#state.doc(DEVICES, `${site}/${device}`)?.leaf(AVAILABILITY_LEAF)?.stampMs;
   }
 
-  /**
-   * A device's saved `reporting` (what alert rules have learned about how often it reports), when it was last seen, and when it went
-   * offline.
-   */
+  /** What alert rules have seen of a device (`reporting`), when it was last seen, and when it went offline. */
   presence<T>(
     site: string,
     device: string,
@@ -205,6 +214,11 @@ export class SharedDevices {
       seenMs: doc && seenMsOf(doc),
       offlineMs: availability?.value === 'offline' ? availability.stampMs : undefined,
     };
+  }
+
+  /** The account that publishes for a device, such as a Zigbee bridge's. */
+  accountOf(site: string, device: string): string | undefined {
+    return this.#state.doc(DEVICES, `${site}/${device}`)?.leaf(ACCOUNT_LEAF)?.value as string | undefined;
   }
 
   meta(site: string, device: string): DeviceMeta | undefined {
@@ -305,9 +319,15 @@ function seenMsOf(doc: Doc): number | undefined {
   return typeof seenMs === 'number' ? seenMs : undefined;
 }
 
-function freshnessIn(doc: Doc | undefined): Freshness | undefined {
-  const value = doc?.leaf(FRESHNESS_LEAF)?.value;
-  return Array.isArray(value) ? (value as Freshness) : undefined;
+function savedIn(doc: Doc | undefined): SavedDevice {
+  const freshness = doc?.leaf(FRESHNESS_LEAF)?.value;
+  return {
+    metrics: () =>
+      [...(doc?.leaves() ?? [])].flatMap(({ leaf, value }) => (value !== undefined && metricOf(leaf)) || []),
+    seenMs: doc && seenMsOf(doc),
+    freshness: Array.isArray(freshness) ? (freshness as unknown as Freshness) : undefined,
+    reporting: doc?.leaf(REPORTING_LEAF)?.value as SavedDevice['reporting'],
+  };
 }
 
 function metaOf(value: unknown): DeviceMeta | undefined {

@@ -12,7 +12,6 @@ import type { LiveDevice } from '../registry/index.ts';
 import type { StateConfig } from './config.ts';
 import { SharedDevices } from './devices.ts';
 import { type FieldNote, FieldNotes } from './field-notes.ts';
-import { DEFAULT_FRESHNESS } from './freshness.ts';
 import { GatewayLink } from './gateway-link.ts';
 import { LastValues } from './last-values.ts';
 import { MetricBudget } from './metric-budget.ts';
@@ -70,7 +69,11 @@ export class FleetState {
   readonly settings: MetricSettings;
   readonly budget: MetricBudget;
   readonly formulas: FormulaBook;
-  readonly samples = new Samples({
+  readonly samples: Samples = new Samples({
+    staleAfterMs: ({ key, metric }) => {
+      const entry = this.devices.latest(...(key.split('/') as [string, string]));
+      return entry === undefined ? 0 : this.devices.limitsOf(entry).staleAfterMs(metric);
+    },
     get: (key, leaf) => this.#get(key, leaf),
     set: (key, leaf, sample) => this.#set(key, leaf, sample),
   });
@@ -105,12 +108,8 @@ export class FleetState {
       write: (key, leaf, value) => {
         if (this.#get(key, leaf) !== value) shared.write({ collection: DEVICES, key, leaf }, value);
       },
-      beforeWrite: (device) => {
-        const [{ key }, freshness] = [device.row, this.devices.freshness(device) as StateValue];
-        if (freshness !== (this.#get(key, FRESHNESS_LEAF) ?? DEFAULT_FRESHNESS))
-          this.#set(key, FRESHNESS_LEAF, freshness);
-        device.hasSavedFreshness = true;
-      },
+      beforeWrite: (device) =>
+        this.#set(device.row.key, FRESHNESS_LEAF, this.devices.freshness(device) as StateValue | undefined),
       read: (key, leaf) => this.#get(key, leaf),
       // Restores the record of which input (firmware type) the device uses, in case another gateway removed the device while it
       // still reports to this one.

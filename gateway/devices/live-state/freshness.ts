@@ -1,68 +1,87 @@
 import { interned } from '../../../core/collections/index.ts';
-import { MINUTE_MS } from '../../../core/time/units.ts';
-import { staleAfterMs } from '../../series/index.ts';
-import type { LiveDevice } from '../registry/index.ts';
+import { type Pace, UNKNOWN_PACE } from '../../../core/liveness/index.ts';
+import { HOUR_MS, MINUTE_MS } from '../../../core/time/units.ts';
+import type { Arrival, LiveDevice } from '../registry/index.ts';
 
 /**
- * When a device's numbers go stale: the usual limit on their age, and the metrics that differ from it. A metric's own receive time
- * is listed only while it is late; otherwise the device's stands for it. So the value does not change while all is well, and is
- * not replicated again.
+ * The saved form of a device's arrivals. An arrival's time is listed only while it is late or another gateway's; otherwise the device's
+ * stands for it. So the value does not change while all is well, and is not replicated again. Releases up to 0.5.0 know only the first two
+ * items: the age at which the device's numbers go stale, which is three intervals, and the metrics that differ from it.
  */
-export type Freshness = [limitMs: number, exceptions: Record<string, [limitMs: number, seenMs?: number]>];
+export type Freshness = [
+  limitMs: number,
+  exceptions: Record<string, [limitMs: number, seenMs?: number]>,
+  arrivals?: readonly Arrival[],
+];
 
-/** A device's numbers, last-seen time and freshness as they are in the CRDT state. */
+/** A device in the CRDT state. */
 export interface SavedDevice {
-  numbers: readonly string[];
+  metrics: () => string[];
   seenMs: number | undefined;
   freshness: Freshness | undefined;
+  /** What the alert rules of 0.5.0 had learned. */
+  reporting?: { gapMs?: number; evidence?: number; repeats?: boolean; pause?: Pace['night'] } | undefined;
 }
 
-type Arrivals = Pick<LiveDevice, 'lastSeenMs' | 'forEachArrival'>;
+/** The limits that 0.5.0 saved for an unknown interval, and for any gap of an hour or more. */
+const OLD_LIMIT_MS = { unknown: 75 * MINUTE_MS, max: 3 * HOUR_MS };
+/** Metrics are late once their device has reported without them for this many of their intervals, within these limits. */
+const LATE = { intervals: 1.5, msMin: 5_000, msMax: 20 * MINUTE_MS };
 
-/** The age limit after which values are stale, for a device that has no saved limits, for example because it has reported only once. */
-export const DEFAULT_FRESHNESS: Freshness = [staleAfterMs(0), {}];
+export const isLate = (lagMs: number, { intervalMs }: Pace): boolean =>
+  lagMs > Math.min(Math.max(LATE.msMin, LATE.intervals * intervalMs), LATE.msMax);
 
-/** A metric is late once its device has reported without it for this many of its intervals. */
-const LATE_INTERVALS = 1.5;
-
-const isLate = (lagMs: number, intervalMs: number): boolean => lagMs > LATE_INTERVALS * intervalMs;
-/** In whole minutes, so that jitter does not change it. */
-const limitOf = (intervalMs: number): number => Math.ceil(staleAfterMs(intervalMs) / MINUTE_MS) * MINUTE_MS;
-
-export function ageLimitOf(freshness: Freshness | undefined, metric: string): [limitMs: number, seenMs?: number] {
-  const [limitMs = staleAfterMs(0), exceptions = {}] = freshness ?? [];
-  return Object.hasOwn(exceptions, metric) ? (exceptions[metric] as [number]) : [limitMs];
+export function savedArrivals({ metrics, freshness, reporting }: SavedDevice): readonly Arrival[] {
+  if (freshness === undefined && !reporting?.gapMs) return [{ metrics: metrics(), pace: UNKNOWN_PACE }];
+  const [usualMs = OLD_LIMIT_MS.unknown, exceptions = {}, arrivals] = freshness ?? [];
+  if (arrivals !== undefined) return arrivals;
+  const { gapMs = 0, evidence = 0, repeats = false, pause } = reporting ?? {};
+  const usual: [number, number?] = [usualMs];
+  const groups = Map.groupBy(metrics(), (metric) => (Object.hasOwn(exceptions, metric) && exceptions[metric]) || usual);
+  return Array.from(groups, ([[limitMs, seenMs], names]) => {
+    // A long gap may have been an outage, so a slow sensor's interval is measured again.
+    const intervalMs = limitMs === OLD_LIMIT_MS.unknown || limitMs >= OLD_LIMIT_MS.max ? 0 : limitMs / 3;
+    const longMs = Math.round(Math.min(gapMs, HOUR_MS));
+    const pace = {
+      intervalMs,
+      gaps: Math.sign(intervalMs),
+      longMs,
+      isPeriodic: intervalMs > 0 && evidence >= 4,
+      repeats,
+    };
+    return { metrics: names, pace: { ...pace, ...(pause && { night: pause }) }, ...(seenMs && { seenMs }) };
+  });
 }
 
-/** Updates the saved freshness with what this process has ingested. */
-export function freshnessOf(device: Arrivals, saved: SavedDevice): Freshness {
+/** Updates the saved freshness with what this process has ingested. Returns the saved one in the usual case that nothing has changed. */
+export function freshnessOf(
+  device: Pick<LiveDevice, 'lastSeenMs' | 'arrivals'>,
+  saved: SavedDevice,
+): Freshness | undefined {
   const { lastSeenMs = 0 } = device;
+  const [own, known] = [device.arrivals(), savedArrivals(saved)];
+  const isSaved = ({ metrics, pace, seenMs }: Required<Arrival>, at: number): boolean =>
+    known[at]?.pace === pace &&
+    known[at].seenMs === (isLate(lastSeenMs - seenMs, pace) ? seenMs : undefined) &&
+    known[at].metrics.length === metrics.length &&
+    metrics.every((metric, index) => known[at]?.metrics[index] === metric);
+  if (own.length === known.length && own.every(isSaved)) return saved.freshness;
+
   const isClockSetBack = (saved.seenMs ?? 0) > lastSeenMs + MINUTE_MS;
-  const ages = new Map<string, [limitMs: number, seenMs?: number]>();
-  for (const metric of saved.numbers) {
-    const [limitMs, seenMs = saved.seenMs ?? 0] = ageLimitOf(saved.freshness, metric);
-    ages.set(metric, [limitMs, Math.min(seenMs, Math.round(lastSeenMs))]);
+  const savedMsOf = ({ seenMs = saved.seenMs ?? 0 }: Arrival): number => Math.min(seenMs, Math.round(lastSeenMs));
+  const savedMs = new Map(known.flatMap((each) => each.metrics.map((metric) => [metric, savedMsOf(each)])));
+  const left = new Set(saved.metrics());
+  const arrivals = own.flatMap(({ metrics, pace, seenMs }): Arrival[] => {
+    const otherMs = savedMs.get(metrics[0] as string) ?? 0;
+    // Another gateway has received them since: third-party firmware's topics can belong to several shards.
+    if ((otherMs < lastSeenMs - 1 || !isClockSetBack) && isLate(otherMs - 1 - seenMs, pace)) return [];
+    for (const metric of metrics) left.delete(metric);
+    return [{ metrics, pace, ...(isLate(lastSeenMs - seenMs, pace) && { seenMs }) }];
+  });
+  for (const each of known) {
+    const metrics = each.metrics.filter((metric) => left.has(metric));
+    if (metrics.length > 0) arrivals.push({ metrics, pace: each.pace, seenMs: savedMsOf(each) });
   }
-  device.forEachArrival((metric, seenMs, intervalMs) => {
-    const [savedLimitMs = staleAfterMs(0), savedMs = 0] = ages.get(metric) ?? [];
-    // Another gateway has received it since: third-party firmware's topics can belong to several shards.
-    if ((savedMs < lastSeenMs - 1 || !isClockSetBack) && isLate(savedMs - 1 - seenMs, intervalMs)) return;
-    const limitMs = intervalMs === 0 ? savedLimitMs : limitOf(intervalMs);
-    ages.set(metric, isLate(lastSeenMs - seenMs, intervalMs) ? [limitMs, Math.round(seenMs)] : [limitMs]);
-  });
-  const [[usualMs] = [staleAfterMs(0)]] = ages.values();
-  const exceptions = [...ages].filter(([, age]) => age.length > 1 || age[0] !== usualMs);
-  if (exceptions.length > 0) return [usualMs, Object.fromEntries(exceptions)];
-  return usualMs === DEFAULT_FRESHNESS[0] ? DEFAULT_FRESHNESS : interned<Freshness>([usualMs, DEFAULT_FRESHNESS[1]]);
-}
-
-/** A cheap test for the usual case, in which `freshnessOf` would return its previous result. */
-export function isUnchanged(device: Arrivals, [usualMs, exceptions]: Freshness): boolean {
-  const { lastSeenMs = 0 } = device;
-  let isSame = true;
-  for (const _ in exceptions) return false;
-  device.forEachArrival((_metric, seenMs, intervalMs) => {
-    isSame &&= !isLate(lastSeenMs - seenMs, intervalMs) && (intervalMs === 0 || limitOf(intervalMs) === usualMs);
-  });
-  return isSame;
+  const freshness: Freshness = [OLD_LIMIT_MS.unknown, {}, arrivals];
+  return arrivals.some(({ seenMs }) => seenMs !== undefined) ? freshness : interned(freshness);
 }

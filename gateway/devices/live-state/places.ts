@@ -7,7 +7,7 @@ export const META_LEAF = '=meta';
 export const AVAILABILITY_LEAF = '=availability';
 /** The receive time of the last reading, in epoch ms. */
 export const SEEN_LEAF = '=seen';
-/** When the device's numbers go stale; see freshness.ts. */
+/** How often the device's metrics arrive; see freshness.ts. */
 export const FRESHNESS_LEAF = '=fresh';
 /** What was learned about how often the device reports, if an alert rule watches it; see gateway/features/alerts/core/reporting.ts. */
 export const REPORTING_LEAF = '=reporting';

@@ -1,7 +1,7 @@
 import { DEVICES_MAX } from '../../../core/process/index.ts';
 import type { DeviceMeta, NormalReading } from '../../../core/protocol/index.ts';
 import { Column, DeviceRow, FLAGS, type ReadingBatch, type SeriesTable, type Shape } from '../../series/index.ts';
-import { CHANGE, type DeviceEntry, LiveDevice } from './live-device.ts';
+import { CHANGE, type DeviceEntry, LiveDevice, type Recall } from './live-device.ts';
 
 /** The extra fraction of `devicesMax` to evict when the device table is full, so that it is not scanned for every new device. */
 const EVICTED_SHARE = 0.05;
@@ -11,6 +11,7 @@ const SILENT_MS = 10 * 60_000;
 const LIVE = new Column<DeviceRow, LiveDevice>(DeviceRow);
 
 export interface RegistryListener {
+  recall?: Recall;
   /** Called when the device's Home Assistant discovery data has changed. */
   onDescribed?(device: LiveDevice): void;
   /** Called before a reading changes the value of one of the device's boolean metrics. */
@@ -137,7 +138,7 @@ export class DeviceRegistry {
     const known = LIVE.get(row);
     if (known !== undefined) return known;
     if (!row.isProbe && !row.isDeleted) this.#size++;
-    return LIVE.set(row, new LiveDevice(row));
+    return LIVE.set(row, new LiveDevice(row, this.#listener.recall));
   }
 
   #delete(row: DeviceRow): void {

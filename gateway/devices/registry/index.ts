@@ -4,4 +4,4 @@ export { DeviceRegistry, type RegistryListener } from './device-registry.ts';
 export { Discovery } from './discovery.ts';
 export { inputProblems } from './input-problems.ts';
 export { STEP_SPREAD_MS, shiftLastSeenOnSteps } from './last-seen-shift.ts';
-export { CHANGE, type DeviceEntry, type LiveDevice } from './live-device.ts';
+export { type Arrival, CHANGE, type DeviceEntry, type LiveDevice } from './live-device.ts';

@@ -1,22 +1,34 @@
-import { interned } from '../../../core/collections/index.ts';
+import { getOrCreate, interned } from '../../../core/collections/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
+import { type Pace, PaceLearner } from '../../../core/liveness/index.ts';
 import type { DeviceSnapshot } from '../../../core/operations/devices.ts';
 import type { DeviceMeta, MetricValue, Values } from '../../../core/protocol/index.ts';
 import {
   type BatteryScale,
   Column,
   type DeviceRow,
+  FLAGS,
   liveValue,
-  nextIntervalMs,
   type ReadingBatch,
   Shape,
   takenMsOf,
 } from '../../series/index.ts';
+import { sendsOnChange } from './quantity.ts';
 
 export interface DeviceEntry extends DeviceSnapshot {
   /** Whether each battery metric is a percentage or a voltage, where its latest value alone would be ambiguous. */
   batteries?: Record<string, BatteryScale>;
 }
+
+/** Metrics that arrive together, and when they last did. */
+export interface Arrival {
+  metrics: readonly string[];
+  pace: Pace;
+  seenMs?: number;
+}
+
+/** Looks up a device's arrivals from before this process, or from another gateway. */
+export type Recall = (row: DeviceRow) => readonly Arrival[] | undefined;
 
 /** Bit flags for what a reading changed. `state`: a boolean, a string or a sensor's availability. `toggle`: a boolean. */
 export const CHANGE = { number: 1, state: 2, toggle: 4, names: 8 } as const;
@@ -24,6 +36,10 @@ export const CHANGE = { number: 1, state: 2, toggle: 4, names: 8 } as const;
 /** A hard limit on a device's metrics. It bounds memory when MetricBudget's lower limits fail because the CRDT state is unwritable. */
 const METRICS_MAX = 1_024;
 const LATE_MS = 30_000;
+/** Late readings this close together are a backlog, which arrives at the speed of the link. */
+const BACKLOG_GAP_MS = 1_000;
+/** A shorter gap since a saved reading is not measured, since saved times lag. */
+const RECALLED_GAP_MS = 3_600_000;
 
 // Flags for each metric's slot. An unavailable metric keeps its last value, from which Home Assistant discovery infers its type.
 const NUMBER = 1;
@@ -34,12 +50,10 @@ const LISTED = 8;
 const UNSAVED = 16;
 const NEW_NUMBER = NUMBER | LISTED | UNSAVED;
 
-// Offsets within a metric's slot: flags (at 0), numeric value, last arrival time (NaN if none in this process), and reporting interval.
+// Offsets within a metric's slot: flags (at 0) and numeric value.
 const VALUE = 1;
-const ARRIVAL = 2;
-const INTERVAL = 3;
-const WIDTH = 4;
-const EMPTY_SLOT = [0, Number.NaN, Number.NaN, 0];
+const WIDTH = 2;
+const EMPTY_SLOT = [0, Number.NaN];
 /** Offsets of the device's timestamps from the end of `#cells`. As object fields, each would cost a heap allocation in V8. */
 const TIME = { saved: 4, late: 3, seen: 2, reading: 1 } as const;
 const NO_TIMES = [Number.NEGATIVE_INFINITY, Number.NEGATIVE_INFINITY, Number.NEGATIVE_INFINITY, Number.NaN];
@@ -59,8 +73,9 @@ export class LiveDevice {
   queues = 0;
   /** Whether it has values that wait to be written to the CRDT state. */
   isUnsaved = false;
-  /** Whether this process has saved the device's freshness: the ages at which its values become stale. */
-  hasSavedFreshness = false;
+  readonly #recall: Recall | undefined;
+  /** By slot. Metrics share a learner for as long as they have always arrived together. */
+  #learners: (PaceLearner | undefined)[] = [];
   #names: readonly string[] = [];
   /**
    * WIDTH numbers for each metric, followed by the device's timestamps (see TIME). It grows by `concat`, since `push` would make V8 reserve
@@ -71,7 +86,8 @@ export class LiveDevice {
   /** The raw value by slot, or NaN if the latest value is unchanged. Undefined until a reading has a raw value. */
   #raws: number[] | undefined;
 
-  constructor(row: DeviceRow) {
+  constructor(row: DeviceRow, recall?: Recall) {
+    this.#recall = recall;
     this.row = row;
     this.shard = row.shard;
   }
@@ -117,7 +133,7 @@ export class LiveDevice {
   /** Moves the metrics' own receive times by as much. */
   set lastSeenMs(seenMs: number | undefined) {
     const byMs = (seenMs ?? Number.NaN) - this.#seenMs;
-    for (let at = ARRIVAL; at < WIDTH * this.#names.length; at += WIDTH) this.#cells[at]! += byMs;
+    for (const learner of new Set(this.#learners)) if (learner) learner.seenMs += byMs;
     this.lateMs += Number.isFinite(byMs) ? byMs : 0;
     this.#seenMs = seenMs ?? Number.NEGATIVE_INFINITY;
   }
@@ -132,7 +148,7 @@ export class LiveDevice {
    */
   update(batch: ReadingBatch, index: number, seenMs: number): number {
     const shape = batch.shapes[index] as Shape;
-    const slots = SLOTS.get(shape) ?? this.#addSlots(shape);
+    const slots = SLOTS.get(shape) ?? this.#addSlots(shape, seenMs);
     const cells = this.#cells;
     const at = batch.valueAt[index] as number;
     let change = 0;
@@ -141,11 +157,6 @@ export class LiveDevice {
     if (seenMs - takenMsOf(batch, index) > LATE_MS) this.lateMs = seenMs;
     for (let field = 0; field < slots.length; field++) {
       const slot = slots[field] as number;
-      cells[WIDTH * slot + INTERVAL] = nextIntervalMs(
-        cells[WIDTH * slot + INTERVAL]!,
-        seenMs - cells[WIDTH * slot + ARRIVAL]!,
-      );
-      cells[WIDTH * slot + ARRIVAL] = seenMs;
       if (shape.kinds[field] !== 'number' || ((cells[WIDTH * slot] as number) | UNSAVED) !== NEW_NUMBER) {
         change |= this.#set(slot, liveValue(batch, index, field), UNSAVED);
         continue;
@@ -157,16 +168,43 @@ export class LiveDevice {
     }
     if (shape.unavailable !== undefined) for (const name of shape.unavailable) change |= this.#setUnavailable(name);
     if (shape.rawOf !== undefined || this.#raws !== undefined) this.#setRaws(shape, slots, batch.values, at);
+    for (let field = 0; field < slots.length; field++) {
+      const slot = slots[field] as number;
+      const learner = this.#learners[slot] as PaceLearner;
+      if (learner.seenMs === seenMs) continue;
+      const isBacklog = this.lateMs === seenMs && seenMs - learner.seenMs < BACKLOG_GAP_MS;
+      if (isBacklog || batch.has(index, FLAGS.unheard)) learner.seenMs = seenMs;
+      else
+        learner.note(seenMs, {
+          value: this.#sampleAt(slot),
+          isBundled: slots.length > 1,
+          isUnchanged: change === 0,
+          sendsOnChange: this.input !== undefined && sendsOnChange(this.input),
+        });
+    }
     return change;
   }
 
-  /** Visits the available numbers that this process has received. An interval of 0 is not known yet. */
-  forEachArrival(visit: (metric: string, seenMs: number, intervalMs: number) => void): void {
-    for (let slot = 0; slot < this.#names.length; slot++) {
-      const seenMs = this.#cells[WIDTH * slot + ARRIVAL] as number;
+  /** Visits the available numbers that this process has received. */
+  forEachArrival(visit: (metric: string, seenMs: number) => void): void {
+    for (const [slot, name] of this.#names.entries()) {
+      const { seenMs = Number.NaN } = this.#learners[slot] ?? {};
       if (((this.#cells[WIDTH * slot] as number) & (NUMBER | UNAVAILABLE)) === NUMBER && Number.isFinite(seenMs))
-        visit(this.#names[slot] as string, seenMs, this.#cells[WIDTH * slot + INTERVAL] as number);
+        visit(name, seenMs);
     }
+  }
+
+  /** The metrics that this process has received. */
+  arrivals(): Required<Arrival>[] {
+    const [first] = this.#learners;
+    const groups = this.#names.every((_, slot) => this.#learners[slot] === first)
+      ? [[first, this.#names] as const]
+      : Map.groupBy(this.#names, (_, slot) => this.#learners[slot]);
+    const arrivals: Required<Arrival>[] = [];
+    for (const [learner, metrics] of groups)
+      if (learner && Number.isFinite(learner.seenMs))
+        arrivals.push({ metrics, pace: learner.pace, seenMs: Math.round(learner.seenMs) });
+    return arrivals;
   }
 
   get hasRawValues(): boolean {
@@ -312,7 +350,7 @@ export class LiveDevice {
     return bits & UNAVAILABLE ? 0 : CHANGE.state;
   }
 
-  #addSlots(shape: Shape): readonly number[] {
+  #addSlots(shape: Shape, seenMs = Number.NaN): readonly number[] {
     const names = shape.series.slice(0, shape.metricCount).map(({ name }) => name);
     const added = names.filter((name) => !this.#names.includes(name));
     if (added.length > 0 && this.#names.length + added.length > METRICS_MAX) {
@@ -320,7 +358,23 @@ export class LiveDevice {
     }
     this.#add(added);
     const slots = names.map((name) => this.#names.indexOf(name));
+    this.#regroup(new Set(slots), seenMs);
     return SLOTS.set(shape, interned(slots));
+  }
+
+  /** Gives the metrics of a new kind of message learners that they share with no other metric. Each continues from what is known. */
+  #regroup(slots: ReadonlySet<number>, nowMs: number): void {
+    const others = new Set(this.#learners.filter((_, slot) => !slots.has(slot)));
+    const recalled = [...slots].some((slot) => !this.#learners[slot]) ? this.#recall?.(this.row) : undefined;
+    const saved = new Map(recalled?.flatMap((each) => each.metrics.map((metric) => [metric, each])));
+    const successors = new Map<PaceLearner | Arrival | undefined, PaceLearner>();
+    this.#learners = this.#names.map((name, slot) => {
+      const known = this.#learners[slot];
+      if (!slots.has(slot) || (known && !others.has(known))) return known;
+      const from = known ?? saved.get(name);
+      const seenMs = known || nowMs - (from?.seenMs ?? nowMs) >= RECALLED_GAP_MS ? from?.seenMs : undefined;
+      return getOrCreate(successors, from, () => new PaceLearner(from?.pace, seenMs));
+    });
   }
 
   #slotOf(name: string): number {

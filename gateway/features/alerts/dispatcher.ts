@@ -15,10 +15,20 @@ const REFUSED_RETRY_MS = 900_000;
 const CONCURRENT_MAX = 32;
 const COMMIT_RETRY_MS = 500;
 
+interface Delivery {
+  lane: string;
+  key: string;
+  event: EventRecord;
+  target: Target;
+}
+
+const laneOf = ({ notification }: EventRecord, target: Target): string =>
+  target.startsWith('to/') ? `${notification.rule}/${target}` : target;
+
 export interface DispatcherOptions {
   mirror: Mirror;
   committer: Committer;
-  targets: Pick<Targets, 'send' | 'labelOf' | 'exists'> & Partial<Pick<Targets, 'reminders'>>;
+  targets: Pick<Targets, 'send' | 'labelOf' | 'exists'> & Partial<Pick<Targets, 'reminders' | 'readerOf'>>;
   /** A clock whose wallMs() returns mesh time. */
   clock: Clock;
   trust?: Pick<TimeTrust, 'doubt'> | undefined;
@@ -28,6 +38,8 @@ export interface DispatcherOptions {
 
 /** Sends queued notifications while this gateway is the leader: in order per destination, and destinations independently. */
 export class Dispatcher {
+  /** Every rule has been evaluated since this event. A later one about a shared outage waits for the other rules' events. */
+  gatheredSequence = 0;
   readonly #options: DispatcherOptions;
   /** In-flight deliveries by lane, which is a contact or one destination of a rule. */
   readonly #sending = new Map<string, Promise<void>>();
@@ -56,16 +68,19 @@ export class Dispatcher {
     this.#sequence = mirror.head.sequence;
     for (const [key, event] of mirror.queue) {
       for (const target of event.targets) {
-        const lane = target.startsWith('to/') ? `${event.notification.rule}/${target}` : target;
+        const lane = laneOf(event, target);
         if (lanes.has(lane) || this.#setAside.has(key + target)) continue;
         lanes.add(lane);
         if (signal.aborted || this.#sending.has(lane) || this.#sending.size >= CONCURRENT_MAX) continue;
         if (clock.monotonicMs() < (this.#failing.get(lane)?.nextMs ?? 0)) continue;
-        const sent = this.#attempt(lane, key, event, target, signal).finally(() => {
-          this.#sending.delete(lane);
+        if (event.incident && event.sequence > this.gatheredSequence) continue;
+        const delivery = { lane, key, event, target };
+        const others = this.#sameOutage(delivery);
+        const sent = this.#attempt(delivery, others, signal).finally(() => {
+          for (const each of [delivery, ...others]) this.#sending.delete(each.lane);
           this.poll(signal);
         });
-        this.#sending.set(lane, sent);
+        for (const each of [delivery, ...others]) this.#sending.set(each.lane, sent);
       }
     }
     for (const lane of this.#failing.keys()) if (!lanes.has(lane)) this.#failing.delete(lane);
@@ -75,11 +90,33 @@ export class Dispatcher {
     await Promise.all(this.#sending.values());
   }
 
-  async #attempt(lane: string, key: string, event: EventRecord, target: Target, signal: AbortSignal): Promise<void> {
+  /** The other rules' notifications of the same outage to the same person, unless an earlier one of their rule has to go first. */
+  #sameOutage({ event: { incident, notification }, target: first }: Delivery): Delivery[] {
+    const { mirror, targets } = this.#options;
+    const reader = incident && targets.readerOf?.(first, notification.rule);
+    const earlier = new Set([`${notification.rule}/${first}`]);
+    return [...(reader ? mirror.queue : [])].flatMap(([key, event]) =>
+      event.targets.flatMap((target) => {
+        const [{ rule, state }, lane] = [event.notification, laneOf(event, target)];
+        const isNext = !earlier.has(`${rule}/${target}`) && !this.#sending.has(lane);
+        earlier.add(`${rule}/${target}`);
+        const isSame = isNext && event.incident === incident && state === notification.state;
+        return isSame && targets.readerOf?.(target, rule) === reader ? { lane, key, event, target } : [];
+      }),
+    );
+  }
+
+  async #attempt({ lane, key, event, target }: Delivery, others: Delivery[], signal: AbortSignal): Promise<void> {
     const { mirror, targets, clock, random, log } = this.#options;
     const { rule } = event.notification;
     try {
-      const isSent = await targets.send(target, event, signal);
+      const isSent = await targets.send(
+        target,
+        event,
+        signal,
+        others.map((each) => each.event.notification),
+      );
+      for (const each of isSent ? others : []) await this.#record(each.key, each.target, 'delivered', signal);
       this.#failing.delete(lane);
       await this.#record(key, target, isSent && !target.startsWith('store/') ? 'delivered' : undefined, signal);
     } catch (error) {

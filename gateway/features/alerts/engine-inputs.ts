@@ -22,7 +22,7 @@ import type { WatcherOptions } from './watcher.ts';
 
 export interface EngineInputs
   extends Pick<TargetsOptions, 'publish' | 'stores' | 'publicUrl' | 'units'>,
-    Pick<NoDataOptions, 'reporting' | 'hasLogin'>,
+    Pick<NoDataOptions, 'reporting' | 'hasLogin' | 'limitsOf' | 'leastLimitMs'>,
     Pick<WatcherOptions, 'probes'>,
     Pick<FallbackOptions, 'disk' | 'isDiskUnwritable'> {
   site: string;
@@ -43,7 +43,7 @@ export interface EngineInputs
   entryOf: Directory['entryOf'];
   labels: LabelMirror;
   names: DeviceNames;
-  freshnessOf: WatcherOptions['freshnessOf'];
+  bridgeOf: NonNullable<Directory['bridgeOf']>;
   /** How far the devices' last-seen times may be behind. */
   seenLagMs: number;
   detector: () => Pick<Detector, 'anomalyOf' | 'monitors'> | undefined;

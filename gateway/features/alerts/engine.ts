@@ -97,7 +97,7 @@ export class Engine {
     const group = new Fallback({ ...options, group: agreement.coordinator, mirror, onChange });
     const committer = new Committer(group, mirror);
     const { entryOf, labels } = options;
-    const directory = { entryOf, labelOf: labels.labelOf, locationOf: labels.locationOf };
+    const directory = { entryOf, bridgeOf: options.bridgeOf, labelOf: labels.labelOf, locationOf: labels.locationOf };
     const inputs = { ...options, mirror, directory };
     const targets = new Targets({ ...inputs, visiblePart: (to, event) => visiblePart(to, event, inputs) }, this.signal);
     this.#options = options;
@@ -118,7 +118,6 @@ export class Engine {
       for (const [rule, breach] of breachesOfMove(inputs, change, clock.wallMs())) this.#writer.add(rule, breach);
     });
     const hasOldPeer = (): boolean => this.gateways.length > 1 && this.reports.fresh().some(isOld);
-    const hasPeers = (): boolean => this.gateways.length > 1;
     this.directory = directory;
     const overflow = new Overflow({
       ...options,
@@ -135,7 +134,7 @@ export class Engine {
       isOver: (rule, device, sinceMs) => this.watcher.isOver(rule, device, sinceMs),
     });
     this.#overflow = overflow;
-    this.watcher = new Watcher({ ...options, mirror, writer: this.#writer, directory, hasOldPeer, hasPeers, overflow });
+    this.watcher = new Watcher({ ...options, mirror, writer: this.#writer, directory, hasOldPeer, overflow });
     this.excursions = new Excursions({
       site,
       timeZone: options.timeZone,
@@ -161,6 +160,10 @@ export class Engine {
       committer,
       directory,
       names: options.names,
+      limitsOf: (device) => {
+        const entry = directory.entryOf(device);
+        return entry && options.limitsOf(entry);
+      },
       stores: stores.length,
       hasArchive: options.archive !== undefined,
       nowMs: () => clock.wallMs(),
@@ -470,5 +473,6 @@ export class Engine {
     if (step.cause === 'suspend' || Math.abs(step.byMs) < CLOCK_STEP_MS) return;
     this.evaluator.clockStep = step;
     this.#views.onClockStep();
+    this.#noData.onClockStep(this.#options.clock.wallMs());
   }
 }

@@ -3,9 +3,11 @@ import { codeOf } from '../../../core/errors/index.ts';
 import { ALERT_HISTORY_MAX } from '../../../core/protocol/index.ts';
 import type { ClockStep } from '../../../core/time/index.ts';
 import type { Operation } from '../../cluster/coordination/index.ts';
+import type { DeviceLimits } from '../../devices/live-state/index.ts';
 import type { DeviceNames } from '../../edits/index.ts';
 import type { Committer } from './committer.ts';
 import {
+  type Alert,
   type Audience,
   breachesAfterEdit,
   endAll,
@@ -74,6 +76,7 @@ export interface EvaluatorOptions {
   committer: Committer;
   directory: Names;
   names: DeviceNames;
+  limitsOf: (device: string) => DeviceLimits | undefined;
   /** The number of stores to which alert history is written. */
   stores: number;
   hasArchive?: boolean;
@@ -150,7 +153,18 @@ export class Evaluator {
     const isCurrent = isAboutDevices(rule.condition)
       ? isSettled && entries.length === waiting.length
       : site?.isWarm === true;
-    const input = { nowMs, observations, isSettled: isCurrent, clockStep: this.clockStep };
+    const intervalMsOf = (key: string): number | undefined => {
+      const { device, metric } = subjectOf(key);
+      const limits = this.#options.limitsOf(device);
+      return metric === undefined ? limits?.whole.intervalMs : limits?.metric(metric).pace.intervalMs;
+    };
+    const othersOf = (incident: number): [string, Alert][] =>
+      [...mirror.states].flatMap(([other, { alerts }]) =>
+        other === name
+          ? []
+          : [...alerts].filter(([, { phase, noData }]) => phase === 'firing' && noData?.incident === incident),
+      );
+    const input = { nowMs, observations, isSettled: isCurrent, clockStep: this.clockStep, intervalMsOf, othersOf };
     const { alerts, transitions, untracked } = step(rule, new Map(parts.get(true)), input);
     for (const observation of untracked) if (!observation.noData) this.#options.onUntracked(rule, observation, nowMs);
     if (this.#staffAmong(targetsOf(rule, 0)).length > 0)
@@ -210,7 +224,19 @@ export class Evaluator {
     if (isJoin) targets = this.#staffAmong(targets);
     const devices = new Set(transition.members.map(([key]) => subjectOf(key).device));
     const unnamed = [...devices].filter((device) => !notification.devices.includes(device));
-    return this.enqueue({ notification, isSilenced, isReminder, targets, unnamed, ...(isJoin && { isJoin }) }, head);
+    const incident = isReminder || notification.isUnwatched ? undefined : transition.members[0]?.[1].noData?.incident;
+    return this.enqueue(
+      {
+        notification,
+        isSilenced,
+        isReminder,
+        targets,
+        unnamed,
+        ...(incident && { incident }),
+        ...(isJoin && { isJoin }),
+      },
+      head,
+    );
   }
 
   #staffAmong(targets: Target[]): Target[] {

@@ -151,13 +151,14 @@ function createService(site: Site, anomalies: Alerts): AlertService | undefined 
     entryOf: site.devices.entry,
     labels: site.devices.labels,
     names: site.fleet.names,
-    freshnessOf: (device) => state.devices.latest(config.site, device, undefined)?.freshness,
+    limitsOf: (entry) => state.devices.limitsOf(entry),
+    leastLimitMs: (device) => state.devices.leastLimitMs(config.site, device),
+    bridgeOf: (device) => state.devices.accountOf(config.site, device),
     hasLogin: site.devices.hasLogin,
     probes: state.probesOf(config.site),
     reporting: {
       get: (device) => state.devices.presence(config.site, device),
       set: (device, reporting) => state.noteReporting(config.site, device, reporting),
-      freshness: (device) => state.devices.latest(config.site, device, site.devices.live(device))?.freshness,
     },
     get seenLagMs() {
       return lagMs + restartLagMs(savedDevices, clock.monotonicMs() - startedMs);

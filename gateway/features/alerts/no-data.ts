@@ -1,11 +1,15 @@
 import type { SiteKeyRing } from '../../../core/auth/index.ts';
 import { getOrCreate, inSlices } from '../../../core/collections/index.ts';
+import { limitForGapMs, SILENCE_MS } from '../../../core/liveness/index.ts';
 import { SHARD_COUNT } from '../../../core/protocol/index.ts';
 import type { Detector } from '../../analytics/anomalies/index.ts';
 import type { Operation } from '../../cluster/coordination/index.ts';
+import type { DeviceLimits } from '../../devices/live-state/index.ts';
 import type { DeviceEntry } from '../../devices/registry/index.ts';
 import { awayChanges } from './away.ts';
-import { fieldsRead, missingKey, namesIn, readsSelected, refersTo, required, valueKindOf } from './core/coverage.ts';
+import { fieldsRead, missingKey, namesIn, readsSelected, refersTo, required } from './core/coverage.ts';
+import { silentSinceMs } from './core/flapping.ts';
+import { chargesOf, deviceGap, fieldGaps, type Gap, type Heard, isUnsteady, share } from './core/gaps.ts';
 import {
   type Alert,
   type Alerts,
@@ -19,33 +23,26 @@ import {
   parseSelector,
   type Rule,
   type SiteView,
-  samplesIn,
   selectionOf,
   selects,
+  sendsOnChange,
   subjectOf,
   supplies,
 } from './core/index.ts';
-import {
-  isEstablished,
-  isOverheard,
-  isPeriodic,
-  learnedLimitMs,
-  type Reporting,
-  SILENCE_MS,
-  silenceLimitMs,
-} from './core/reporting.ts';
 import type { Directory } from './directory.ts';
 import type { Mirror } from './mirror.ts';
 import { Recipients } from './recipients.ts';
-import { assumedReporting, type ReportingStore } from './reporting-log.ts';
+import { isEstablished, isOverheard, NOT_REPORTED, type Reporting, type ReportingStore } from './reporting-log.ts';
 
 /** Silent devices are not reported until some gateway has been up for this long, which gives them time to reconnect. */
 const RECONNECT_MS = 120_000;
 /**
- * A device that has been silent for this fraction of its silence timeout will probably time out soon. The alerts of devices that have
- * already timed out wait a while for it, so that they are all reported as one group.
+ * When a device passes its limit, those that fell silent with it are reported too, once they have used this fraction of theirs. So one
+ * message covers them all, and none has to wait.
  */
-const NEARLY = 0.75;
+const NEARLY = 0.6;
+/** The start of a steady day is moved at most this often, since that is a write. */
+const UNSTEADY_WRITE_MS = 600_000;
 /**
  * How long an alert that a replacement sensor lacks a metric is left unchanged. Just after the two sensors are merged into one device, the
  * leader may still have the old sensor's values, and rules may still use the old name.
@@ -55,10 +52,6 @@ const MERGE_MS = 30_000;
 const UNMATCHED_MS = 3_600_000;
 /** A device that fell silent this long before a rule was added counts as retired: it gets no "no data" alert unless the rule names it. */
 const RETIRED_MS = 30 * 86_400_000;
-/** A device that goes offline this soon after a reading may just be sleeping. */
-const SLEEP_MS = 600_000;
-/** The longest wait before a "no data" alert for a device that still sends readings, but with timestamps too old to evaluate. */
-const SKIPPED_MS_MAX = 900_000;
 /**
  * A silent device gets no "no data" alert once its rule has this many open alerts, which leaves room for other kinds of alert. The limit is
  * higher for `claimed` devices, which a user has shown to be theirs (by a label, say), so that unknown devices cannot crowd them out.
@@ -70,25 +63,32 @@ export interface NoDataOptions {
   directory: Directory;
   keys: SiteKeyRing;
   reporting: ReportingStore;
+  limitsOf: (entry: DeviceEntry) => DeviceLimits;
+  /** A cheap lower bound of a device's limits. */
+  leastLimitMs: (device: string) => number;
   hasLogin: (device: string) => boolean;
   detector: () => Pick<Detector, 'monitors'> | undefined;
 }
 
-/** A device as one scan sees it. */
-interface Device {
-  entry: DeviceEntry;
+interface Device extends Heard {
   reporting: Reporting;
-  /** When the device last sent a reading that could be evaluated, and for how long the site has run since. */
-  seenMs: number;
-  silentMs: number;
-  offlineMs: number | undefined;
 }
 
-interface Silent {
+/** The gap of a device that a rule reads, and those of the fields that it has reported without. */
+interface Silent extends Gap {
   device: Device;
   fields: string[];
-  limitMs: number;
+  late: Gap[];
   isClaimed: boolean;
+}
+
+/** An alert that is due, or nearly so. */
+interface Candidate {
+  rule: Rule;
+  key: string;
+  gap: Gap;
+  found: Silent;
+  isDue: boolean;
 }
 
 /**
@@ -98,16 +98,27 @@ interface Silent {
 type Coverage = 'watching' | 'guests' | 'none';
 
 /**
- * Raises "no data" alerts for devices that have fallen silent, and for rules that match no device. It reads only the devices' replicated
- * state, so it works even when ingestion is stuck. `Watcher` detects the missing metrics of devices that still report.
+ * Raises "no data" alerts for devices and metrics that have fallen silent, and for rules that match no device. It reads only the devices'
+ * replicated state, so it works even when ingestion is stuck. `Watcher` detects the probes that report a failure.
  */
 export class NoData {
   readonly #options: NoDataOptions;
   /** By rule id, the last device found to match the rule. A scan checks it first, to avoid searching all devices for a match. */
   #witnesses = new Map<string, string>();
+  /**
+   * When each device was last found silent, and when the clock last stepped. A metric is missed only by the time since then, because a
+   * device's metrics may return one by one.
+   */
+  #silentAtMs = new Map<string, number>();
+  #steppedMs = 0;
 
   constructor(options: NoDataOptions) {
     this.#options = options;
+  }
+
+  onClockStep(nowMs: number): void {
+    this.#steppedMs = nowMs;
+    this.#silentAtMs.clear();
   }
 
   /**
@@ -118,21 +129,22 @@ export class NoData {
     site: SiteView,
     nowMs: number,
   ): Promise<{ levels: NonNullable<SiteView['noData']>; writes: () => Operation[] }> {
-    const { mirror, directory, reporting: store } = this.#options;
+    const { mirror, directory, reporting: store, limitsOf, leastLimitMs } = this.#options;
     const rules = [...mirror.rules.values()].filter(({ condition }) => isAboutDevices(condition));
     const oldest = site.reports.toSorted((a, b) => (b.upMs ?? 0) - (a.upMs ?? 0))[0];
     const { upMs = Infinity, lastRanMs = 0 } = oldest ?? {};
+    // The site's own downtime is not the device's silence.
+    const ageMs = (sinceMs: number): number =>
+      Math.min(nowMs - sinceMs, upMs + Math.max(0, lastRanMs - sinceMs)) - site.seenLagMs;
     const deviceOf = (name: string): Device | undefined => {
       const [entry, heardMs] = [directory.entryOf(name), site.seenMs.get(name)];
       if (entry === undefined || heardMs === undefined) return undefined;
-      const { reporting = assumedReporting(store, entry), offlineMs } = store.get(name);
-      const seenMs = reporting.skippedMs ?? heardMs;
-      // The site's own downtime is not the device's silence.
-      const silentMs = Math.min(nowMs - seenMs, upMs + Math.max(0, lastRanMs - seenMs)) - site.seenLagMs;
-      return { entry, reporting, seenMs, silentMs, offlineMs };
+      const { reporting = NOT_REPORTED, offlineMs } = store.get(name);
+      const [seenMs, isSkipped] = [reporting.skippedMs ?? heardMs, reporting.skippedMs !== undefined];
+      return { entry, limits: limitsOf(entry), reporting, seenMs, isSkipped, offlineMs, ageMs };
     };
 
-    const silent = new Map<string, Silent[]>();
+    const [silent, silentAtMs] = [new Map<string, Silent[]>(), new Map<string, number>()];
     const reading = rules.filter(({ condition }) => condition.kind !== 'silent');
     const broad = reading.filter(({ selector }) => selector.devices.some(isPattern));
     const byName = Map.groupBy(
@@ -142,8 +154,8 @@ export class NoData {
     for await (const slice of inSlices(reading.length > 0 ? site.seenMs : [])) {
       for (const [name, seenMs] of slice) {
         const { reporting, offlineMs } = store.get(name);
-        const leastMs = reporting && offlineMs === undefined ? learnedLimitMs(reporting, seenMs) : SILENCE_MS.periodic;
-        if (reporting?.skippedMs === undefined && nowMs - seenMs < NEARLY * leastMs) continue;
+        const leastMs = Math.min(leastLimitMs(name), offlineMs === undefined ? Infinity : SILENCE_MS.least);
+        if (reporting?.skippedMs === undefined && Math.abs(nowMs - seenMs) < NEARLY * leastMs) continue;
         const named = byName.get(name)?.map(({ rule }) => rule);
         const covering = (named ? [...new Set([...broad, ...named])] : broad).filter((rule) =>
           this.#covers(rule, name),
@@ -190,12 +202,34 @@ export class NoData {
     }
     this.#witnesses = witnesses;
 
+    for (const found of [...silent.values()].flat()) {
+      const { device } = found.device.entry;
+      const atMs = share(found) >= 1 ? nowMs : this.#silentAtMs.get(device);
+      if (atMs !== undefined && silentAtMs.get(device) !== nowMs) silentAtMs.set(device, atMs);
+    }
+    this.#silentAtMs = silentAtMs;
+    const candidatesOf = (rule: Rule, alerts: Alerts): Candidate[] =>
+      upMs < RECONNECT_MS ? [] : this.#candidates(rule, alerts, silent.get(rule.id) ?? [], nowMs);
+    // Silences count as having begun together if their lengths are within a factor of about two, whichever rules watch them.
+    const scaleOf = ({ gap }: Candidate): number => Math.round(2 * Math.log2(gap.silentMs));
+    const fresh = reading.flatMap((rule) =>
+      candidatesOf(rule, mirror.alertsOf(rule)).filter(
+        ({ key, gap }) => !gap.field && !mirror.alertsOf(rule).get(key)?.end,
+      ),
+    );
+    const scales = [...new Set(fresh.filter(({ isDue }) => isDue).map(scaleOf))];
+    const isWithOthers = (each: Candidate): boolean => scales.some((scale) => Math.abs(scale - scaleOf(each)) <= 2);
+    const together = fresh.filter(isWithOthers);
+    const count = new Set(together.map(({ found }) => found.device.entry.device)).size;
+    const isAcrossRules = [...Map.groupBy(together, ({ rule }) => rule).values()].every(({ length }) => length < count);
+
     const recipients = new Recipients(this.#options, nowMs);
     const levels = (rule: Rule, alerts: Alerts): Observation[] => {
       // The rule has changed during the scan, or the locations are not known.
       if (!rules.includes(rule) || (!site.directory.isLoaded && !site.alone)) return [];
-      const open = [...alerts].filter(([, { phase, end }]) => phase !== 'over' && end === undefined);
-      const observations = open.flatMap(([key, alert]): Observation[] => {
+      const open = [...alerts].filter(([, alert]) => isOpen(alert));
+      const observations = [...alerts].flatMap(([key, alert]): Observation[] => {
+        if (!isOpen(alert) && !(alert.end && alert.flap?.isDropout)) return [];
         const change = this.#review(rule, key, alert, {
           deviceOf,
           isOff,
@@ -208,13 +242,7 @@ export class NoData {
           ? [{ device: key, atMs: change.level === 'breach' ? alert.lastMs + 0.001 : nowMs, ...change }]
           : [];
       });
-      const openKeys = new Set(open.map(([key]) => key));
       const reported = new Set(open.flatMap(([key, { noData }]) => (noData ? subjectOf(key).device : [])));
-      // The devices that need no further "no data" alert. A `replaced` alert does not count: it says only that a replacement sensor lacks a
-      // metric, and that sensor can still fall silent.
-      const unwatched = new Set(
-        open.flatMap(([key, { noData }]) => (noData && noData.cause !== 'replaced' ? subjectOf(key).device : [])),
-      );
       const isYoung = Math.abs(nowMs - rule.createdAtMs) < UNMATCHED_MS;
       for (const device of isYoung || coverage.get(rule.id) === 'none' ? [] : namesIn(rule)) {
         if (reported.has(device) || mirror.away.has(device) || !this.#isAbsent(rule, device)) continue;
@@ -228,38 +256,62 @@ export class NoData {
       const isNew = !witnesses.has(rule.id) && (isYoung || isCatchAll(rule));
       if (coverage.get(rule.id) === 'none' && reported.size === 0 && !isNew)
         observations.push({ device: NO_DEVICE, level: 'breach', atMs: nowMs, noData: { cause: 'unmatched' } });
-      const candidates = (silent.get(rule.id) ?? []).flatMap((each) => {
-        const { entry } = each.device;
-        const keys = required(entry, each.fields).map((field) => missingKey(rule, entry.device, field));
-        const key = keys.find((one) => !openKeys.has(one));
-        if (key === undefined || unwatched.has(entry.device) || mirror.away.has(entry.device)) return [];
-        // Does not reopen an alert that changed recently. `Watcher` may report a recovery before the device's last-seen time is updated, so
-        // the device would still look silent here.
-        const isBack = Math.abs(nowMs - (alerts.get(key)?.lastMs ?? 0)) < NEARLY * SILENCE_MS.periodic;
-        return share(each) < NEARLY || isBack ? [] : { ...each, key };
-      });
-      const due = candidates.filter((each) => share(each) >= 1);
-      const isGathering = due.length < candidates.length && due.every((each) => share(each) < 2 - NEARLY);
-      for (const { key, device, limitMs, isClaimed } of upMs < RECONNECT_MS || isGathering ? [] : due) {
-        if (open.length + observations.length >= OPEN_MAX[isClaimed ? 'claimed' : 'unclaimed']) continue;
-        const cause = causeOf(device, site);
-        const noData = { cause, skipped: recipients.alreadyTold(rule, device.entry.device, cause, limitMs) };
-        observations.push({ device: key, level: 'breach', atMs: nowMs, sinceMs: device.seenMs, noData });
+      for (const { key, gap, found } of candidatesOf(rule, alerts).filter((each) => each.isDue || isWithOthers(each))) {
+        if (open.length + observations.length >= OPEN_MAX[found.isClaimed ? 'claimed' : 'unclaimed']) continue;
+        const cause = causeOf(found.device, site);
+        const skipped = recipients.alreadyTold(rule, found.device.entry.device, cause, gap.limitMs, gap.field);
+        const noData = {
+          cause,
+          skipped,
+          ...(gap.field ? { isPartial: true } : count > 1 && isAcrossRules && { incident: Math.floor(nowMs) }),
+        };
+        observations.push({ device: key, level: 'breach', atMs: nowMs, sinceMs: gap.sinceMs, noData });
       }
       return observations;
     };
     const isOff = (name: string): boolean => {
       const device = deviceOf(name);
-      return device !== undefined && device.silentMs >= silenceLimitMs(device.reporting, 'climate', device.seenMs);
+      if (device === undefined) return false;
+      const { limitMs, intervalMs = 0 } = device.limits.whole;
+      const longestMs = Math.max(SILENCE_MS.repeated, limitForGapMs(intervalMs));
+      return ageMs(device.seenMs) >= Math.min(limitMs ?? Infinity, longestMs);
     };
     return { levels, writes: () => awayChanges(mirror.away, site.seenMs, isOff, nowMs) };
   }
 
-  /** Checks an open alert again. Returns its change, or undefined if it stays as it is. */
+  #candidates(rule: Rule, alerts: Alerts, silent: Silent[], nowMs: number): Candidate[] {
+    // The devices that need no further alert. One that only lacks a metric can still fall silent.
+    const unwatched = new Set<string>();
+    for (const [key, alert] of silent.length > 0 ? alerts : [])
+      if (isOpen(alert) && alert.noData && alert.noData.cause !== 'replaced' && !alert.noData.isPartial)
+        unwatched.add(subjectOf(key).device);
+    return silent.flatMap((found): Candidate[] => {
+      const { entry } = found.device;
+      if (unwatched.has(entry.device) || this.#options.mirror.away.has(entry.device)) return [];
+      const keyFor = (field = ''): string => missingKey(rule, entry.device, field);
+      // Does not reopen an alert that has just ended. `Watcher` may report a recovery before the device's last-seen time is updated.
+      const isFree = (key: string, { limitMs }: Gap): boolean =>
+        !isOpen(alerts.get(key)) &&
+        Math.abs(nowMs - (alerts.get(key)?.lastMs ?? 0)) >= NEARLY * Math.min(limitMs, SILENCE_MS.least);
+      const backMs = Math.max(this.#silentAtMs.get(entry.device) ?? 0, this.#steppedMs);
+      const missed = found.late
+        .filter((gap) => Math.min(gap.silentMs, nowMs - backMs) >= gap.limitMs && isFree(keyFor(gap.field), gap))
+        .map((gap) => ({ rule, key: keyFor(gap.field), gap, found, isDue: true }));
+      const isDue = share(found) >= 1;
+      if (!isDue && (missed.length > 0 || share(found) < NEARLY || found.silentMs < 2 * found.intervalMs))
+        return missed;
+      const key = required(entry, found.fields)
+        .map(keyFor)
+        .find((each) => !isOpen(alerts.get(each)));
+      return key !== undefined && isFree(key, found) ? [{ rule, key, gap: found, found, isDue }] : [];
+    });
+  }
+
+  /** Checks an alert again that is open, or between dropouts. Returns its change, or undefined if it stays as it is. */
   #review(
     rule: Rule,
     key: string,
-    { noData, ack, sinceMs, lastMs }: Alert,
+    alert: Alert,
     scan: {
       deviceOf: (name: string) => Device | undefined;
       isOff: (name: string) => boolean;
@@ -269,11 +321,11 @@ export class NoData {
     },
   ): Pick<Observation, 'level' | 'detail' | 'noData'> | undefined {
     if (key === NO_DEVICE) return scan.coverage === 'watching' ? { level: 'clear' } : undefined;
-    const { device: name } = subjectOf(key);
+    const [{ device: name, metric }, { noData, ack, lastMs, end }] = [subjectOf(key), alert];
     const away = this.#options.mirror.away.get(name);
     // Keeps a recent alert, since it may come from the first reading of a device that is back in use.
-    const isOver = (): boolean => scan.isOff(name) && Math.abs(scan.nowMs - lastMs) > SILENCE_MS.periodic;
-    if (away !== undefined && (noData || rule.condition.kind === 'silent' || isOver()))
+    const isOver = (): boolean => scan.isOff(name) && Math.abs(scan.nowMs - lastMs) > SILENCE_MS.least;
+    if (away !== undefined && (noData || end || rule.condition.kind === 'silent' || isOver()))
       return { level: 'gone', detail: 'was put away' };
     const device = noData && scan.deviceOf(name);
     const dropped = { level: 'gone', detail: 'is no longer watched' } as const;
@@ -300,12 +352,24 @@ export class NoData {
       return noData.selection !== selectionOf(rule) || (ack && scan.coverage !== 'none') ? dropped : undefined;
     }
     if (found === undefined || required(device.entry, found.fields).length === 0) return dropped;
-    const isHeard = Math.abs(device.seenMs - sinceMs) > 1_000 && device.reporting.skippedMs === undefined;
-    const isOnline = noData.cause === 'offline' && device.offlineMs === undefined && !isPeriodic(device.reporting);
-    if (share(found) < NEARLY && (isHeard || isOnline)) return { level: 'clear' };
-    const skipped =
-      noData.skipped && noData.skipped & scan.recipients.alreadyTold(rule, name, noData.cause, found.limitMs);
-    return skipped === noData.skipped ? undefined : { level: 'breach', noData: { ...noData, skipped } };
+    const [missed, sinceMs] = [found.late.find(({ field }) => field === metric), silentSinceMs(alert)];
+    const gap = missed ?? found;
+    if (end !== undefined) {
+      // Long gaps are no fault if the firmware sends on change, or the owner has allowed them.
+      const isNormal = sendsOnChange(device.entry.input) || device.limits.whole.source === 'set';
+      return !isNormal && isUnsteady(gap) && scan.nowMs - sinceMs > UNSTEADY_WRITE_MS ? { level: 'band' } : undefined;
+    }
+    const isHeard = Math.abs(gap.sinceMs - sinceMs) > 1_000 && !device.isSkipped;
+    const isOnline = noData.cause === 'offline' && device.offlineMs === undefined;
+    const isBack =
+      share(found) < NEARLY && (isOnline || Math.abs(found.sinceMs - sinceMs) > 1_000) && !device.isSkipped;
+    if (share(gap) < NEARLY && (isHeard || isOnline)) return { level: 'clear' };
+    const isPartial =
+      (missed && (isBack || (noData.isPartial && (share(found) < 1 || found.fields.length > 1)))) || undefined;
+    const told = (): number => scan.recipients.alreadyTold(rule, name, noData.cause, gap.limitMs, isPartial && metric);
+    const skipped = noData.skipped && noData.skipped & told();
+    if (skipped === noData.skipped && isPartial === noData.isPartial) return undefined;
+    return { level: 'breach', noData: { ...noData, skipped, isPartial } };
   }
 
   /** Whether a device that the rule names has none of the metrics that the rule reads, regardless of its location. */
@@ -324,24 +388,17 @@ export class NoData {
 
   /** Returns the fields that the rule reads from the device, and how long the device may stay silent. Undefined if the rule reads none. */
   #silence(rule: Rule, device: Device): Silent | undefined {
-    const { entry, reporting, seenMs, offlineMs = Number.NaN } = device;
+    const { entry } = device;
     const fields = this.#read(rule, entry);
     if (fields.length === 0) return undefined;
-    const kind = valueKindOf(entry, fields);
-    let limitMs = silenceLimitMs(reporting, kind, seenMs);
-    if (reporting.skippedMs !== undefined) limitMs = Math.min(limitMs, SKIPPED_MS_MAX);
-    else if (offlineMs >= seenMs - 1_000) {
-      const maySleep = entry.input !== 'zigbee2mqtt' && (kind !== 'state' || chargesOf(entry).length > 0);
-      const offlineLimitMs =
-        maySleep && offlineMs - seenMs < SLEEP_MS
-          ? Math.max(SILENCE_MS.unknown, learnedLimitMs(reporting, seenMs))
-          : Math.max(
-              offlineMs - seenMs + SILENCE_MS.periodic,
-              isPeriodic(reporting) ? learnedLimitMs(reporting, seenMs) : 0,
-            );
-      limitMs = Math.min(limitMs, offlineLimitMs);
-    }
-    return { device, fields, limitMs, isClaimed: this.#isClaimed(rule, entry.device, entry) };
+    const late = fieldGaps(device, rule, required(entry, fields));
+    return {
+      ...deviceGap(device, fields),
+      device,
+      fields,
+      late,
+      isClaimed: this.#isClaimed(rule, entry.device, entry),
+    };
   }
 
   /** Whether a user has shown that the device is theirs. Without `entry`, the answer may be a false yes. */
@@ -357,8 +414,7 @@ export class NoData {
   }
 }
 
-/** How much of its limit a device's silence has used. */
-const share = ({ device, limitMs }: Silent): number => device.silentMs / limitMs;
+const isOpen = (alert: Alert | undefined): boolean => alert !== undefined && alert.phase !== 'over' && !alert.end;
 
 const isNamed = (rule: Rule, device: string): boolean =>
   rule.selector.devices.includes(device) || refersTo(rule, device);
@@ -371,10 +427,6 @@ function isCatchAll({ device, condition }: Rule): boolean {
     device === '*' &&
     (condition.kind === 'threshold' ? condition.inputs.every(isBatteryLow) : condition.kind === 'silent')
   );
-}
-
-function chargesOf(entry: DeviceEntry): number[] {
-  return samplesIn(entry, { metric: BATTERY_LOW.metric, isQuantity: true }).map(({ value }) => Number(value));
 }
 
 function causeOf({ entry, reporting, offlineMs }: Device, { reports }: SiteView): NoDataCause {

@@ -27,15 +27,18 @@ export class Recipients {
     [this.#sources, this.#nowMs] = [sources, nowMs];
   }
 
-  /** A bit mask over `targetsOf(rule, 0)`: the targets that another rule already notifies about this device's or site's missing data. */
-  alreadyTold(rule: Rule, device: string, cause: NoDataCause, limitMs: number): number {
+  /**
+   * A bit mask over `targetsOf(rule, 0)`: the targets that another rule already notifies about this device's or site's missing data.
+   * `missing` names the metric if the device still reports its others.
+   */
+  alreadyTold(rule: Rule, device: string, cause: NoDataCause, limitMs: number, missing?: string): number {
     const { mirror, directory } = this.#sources;
-    const metrics = [undefined, ...Object.keys(directory.entryOf(device)?.metrics ?? {})];
+    const metrics = missing ? [missing] : [undefined, ...Object.keys(directory.entryOf(device)?.metrics ?? {})];
     const told = [...mirror.rules.values()].flatMap((other) => {
       if (other === rule || isAboutSites(other.when) !== isAboutSites(rule.when)) return [];
       const alerts = mirror.alertsOf(other);
       const isSilent = ['silent', 'site silent'].includes(other.condition.kind);
-      if (isSilent ? cause === 'late' : alerts.size === 0) return [];
+      if (isSilent ? cause === 'late' || missing : alerts.size === 0) return [];
       const alert = isSilent
         ? alerts.get(device)
         : metrics

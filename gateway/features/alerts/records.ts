@@ -94,6 +94,8 @@ export type Target = 'mqtt' | `store/${number}` | `to/${number}` | `contact/${st
 
 /** An entry of the alert history. It is also in the delivery queue while `targets` is not empty. */
 export interface EventRecord {
+  /** Shared by the events of several rules about one outage. */
+  incident?: number;
   sequence: number;
   queuedMs: number;
   notification: AlertNotification;

@@ -1,39 +1,62 @@
-import type { Freshness } from '../../devices/live-state/index.ts';
+import { DAY_MS, HOUR_MS, MINUTE_MS } from '../../../core/time/units.ts';
 import type { DeviceEntry } from '../../devices/registry/index.ts';
-import { FLAGS, type ReadingBatch, type Shape, staleAfterMs } from '../../series/index.ts';
-import {
-  firstReporting,
-  isClimate,
-  isPeriodic,
-  type Reporting,
-  ReportingLearner,
-  sendsOnChange,
-} from './core/index.ts';
-import type { Watched } from './watched.ts';
+import { FLAGS, type ReadingBatch, type Shape } from '../../series/index.ts';
 
-/** After a gap this long, a device's last-seen time is read from the replicated state, since another gateway may have heard the device. */
+const READINGS_MAX = 10;
+/** Readings this close together are parts of one report. */
+const BURST_MS = 500;
+/** After a gap this long, the saved state is read again, since another gateway may have heard the device. */
 const LOOKUP_MS = 75_000;
+/**
+ * A device is flagged as unevaluated (`skippedMs`) once this many readings in a row, over more than `spanMs`, were too old to evaluate. A
+ * shorter run may just be the upload of buffered readings.
+ */
+const SKIPPED = { readings: 5, spanMs: MINUTE_MS };
+/** The decoders of radio receivers, which also hear the neighbours' and passing cars' sensors. */
+const RECEIVER = /^(?:rtl_433|openmqttgateway)$/;
+
+/** What the rules have seen of a device. It is saved in the device's replicated state. */
+export interface Reporting {
+  /** How many readings were seen and over what time, each up to a limit. */
+  readings: number;
+  knownMs: number;
+  /** Since this time, the device's readings have arrived with timestamps too old for rules to evaluate. */
+  skippedMs?: number;
+  /** Only a leader of release 0.5.0 needs these, to compute a limit. */
+  gapMs: number;
+  evidence: number;
+}
+
+export const NOT_REPORTED: Reporting = { readings: 0, knownMs: 0, gapMs: 0, evidence: 0 };
+
+/** The count of one device's readings at this gateway. */
+export interface Tally {
+  reporting: Reporting;
+  isOverheard: boolean;
+  atMs: number;
+  skipped: number;
+  firstSkippedMs: number;
+}
 
 /** The devices' replicated state. */
 export interface ReportingStore {
   /** `seenMs` does not include the reading that is being ingested. */
   get(device: string): { reporting: Reporting | undefined; seenMs: number | undefined; offlineMs: number | undefined };
   set(device: string, reporting: Reporting): void;
-  /** The ages at which the device's metrics go stale. Also takes into account the readings that are not in the replicated state yet. */
-  freshness(device: string): Freshness | undefined;
 }
 
-/**
- * The reporting pattern to assume for a device until one has been learned. A climate sensor with a measured interval is assumed to be
- * periodic; the interval is derived from the age at which its values go stale, which is three intervals.
- */
-export function assumedReporting(store: ReportingStore, entry: DeviceEntry | undefined): Reporting {
-  const isSampled = entry && !sendsOnChange(entry.input) && Object.keys(entry.metrics).some((name) => isClimate(name));
-  const [staleMs = staleAfterMs(0)] = (isSampled && store.freshness(entry.device)) || [];
-  return firstReporting(staleMs < staleAfterMs(0) ? staleMs / 3 : undefined);
+export const isOverheard = (input = ''): boolean => RECEIVER.test(input);
+
+/** Whether a device has reported for long enough to count as the site's own. */
+export function isEstablished({ readings, knownMs }: Reporting, input: string | undefined): boolean {
+  return isOverheard(input) ? knownMs >= DAY_MS : readings >= READINGS_MAX || (readings >= 3 && knownMs >= HOUR_MS);
 }
 
-/** Learns how often and how regularly each watched device reports. Saves that in the replicated state, for the leader and for restarts. */
+/** Changes whenever the state is worth saving, so that a steady device causes no writes. */
+const stageOf = ({ readings, knownMs, skippedMs = 0 }: Reporting): number =>
+  skippedMs + Math.floor(knownMs / (6 * HOUR_MS)) + (knownMs >= HOUR_MS || readings === READINGS_MAX ? readings : 0);
+
+/** Records whether each watched device has stayed, and whether its readings arrive in time to be evaluated. */
 export class ReportingLog {
   readonly #store: ReportingStore;
   readonly #entryOf: (device: string) => DeviceEntry | undefined;
@@ -42,36 +65,41 @@ export class ReportingLog {
     [this.#store, this.#entryOf] = [store, entryOf];
   }
 
-  note(watched: Watched, batch: ReadingBatch, index: number, isFresh: boolean): void {
-    if (watched.fields.length + watched.rules.anomalies.length === 0 || batch.has(index, FLAGS.unheard)) return;
-    const { series, metricCount } = batch.shapes[index] as Shape;
-    if (metricCount === 0) return;
-    watched.learner ??= this.#learnerOf(watched.device);
-    const { device, learner } = watched;
+  /** `isFresh` is false if the reading was too old to evaluate. */
+  note(
+    watched: { device: string; isRead: boolean; tally: Tally | undefined },
+    batch: ReadingBatch,
+    index: number,
+    isFresh: boolean,
+  ): void {
+    if (!watched.isRead || batch.has(index, FLAGS.unheard)) return;
+    if ((batch.shapes[index] as Shape).metricCount === 0) return;
     const atMs = batch.receivedMs[index] as number;
-    let isSecondary = false;
-    if (!(atMs - learner.atMs < LOOKUP_MS)) {
-      const { seenMs = atMs, reporting } = this.#store.get(device);
-      if (reporting?.skippedMs !== undefined) learner.learned.skippedMs = reporting.skippedMs;
-      // Does not learn a periodic device's gap across a restart (`atMs` is NaN), since that gap only measures the site's downtime.
-      const isLater = Number.isNaN(learner.atMs) ? !isPeriodic(learner.learned) : seenMs > learner.atMs + 5_000;
-      if (isLater && seenMs < atMs - 1) {
-        learner.atMs = seenMs;
-        // A device's MQTT topics can go to different gateways. If the saved pattern is periodic despite the long gap here, another gateway
-        // receives the regular messages, and this one must not overwrite that pattern.
-        isSecondary = reporting !== undefined && isPeriodic(reporting) && reporting.skippedMs === undefined;
-      }
+    watched.tally ??= this.#tallyOf(watched.device, atMs);
+    const { device, tally } = watched;
+    const { reporting } = tally;
+    const gapMs = atMs - tally.atMs;
+    const skippedMs = gapMs < LOOKUP_MS ? undefined : this.#store.get(device).reporting?.skippedMs;
+    if (skippedMs !== undefined) reporting.skippedMs = skippedMs;
+    const stage = stageOf(reporting);
+    const isNewReport = reporting.readings === 0 || Math.abs(gapMs) >= BURST_MS;
+    if (isNewReport) {
+      const wasAway = tally.isOverheard && reporting.knownMs < DAY_MS && gapMs > HOUR_MS;
+      reporting.knownMs = wasAway ? 0 : Math.min(DAY_MS, reporting.knownMs + Math.max(0, Math.round(gapMs)));
+      reporting.readings = Math.min(READINGS_MAX, reporting.readings + 1);
+      tally.atMs = atMs;
     }
-    const [metric, value] = [series[0]?.name as string, batch.value(index, 0)];
-    learner.note({ atMs, metric, value, sum: batch.sum(index), isBundled: metricCount > 1 }, isFresh);
-    if (!isSecondary && learner.takeChange()) this.#store.set(device, { ...learner.learned });
+    if (!isFresh && tally.skipped === 0) tally.firstSkippedMs = atMs;
+    tally.skipped = isFresh ? 0 : tally.skipped + Number(isNewReport);
+    if (tally.skipped >= SKIPPED.readings && atMs - tally.firstSkippedMs > SKIPPED.spanMs)
+      reporting.skippedMs ??= Math.round(atMs);
+    else if (isFresh && reporting.skippedMs !== undefined) delete reporting.skippedMs;
+    if (stageOf(reporting) !== stage) this.#store.set(device, { ...reporting });
   }
 
-  #learnerOf(device: string): ReportingLearner {
-    const entry = this.#entryOf(device);
-    return new ReportingLearner(
-      this.#store.get(device).reporting ?? assumedReporting(this.#store, entry),
-      entry?.input,
-    );
+  #tallyOf(device: string, nowMs: number): Tally {
+    const { reporting = NOT_REPORTED, seenMs: atMs = nowMs } = this.#store.get(device);
+    const { input } = this.#entryOf(device) ?? {};
+    return { reporting: { ...reporting }, isOverheard: isOverheard(input), atMs, skipped: 0, firstSkippedMs: 0 };
   }
 }

@@ -64,11 +64,17 @@ export class Rounds {
     const view = isFull ? await views.read(isScan) : undefined;
     const scan = isScan && view?.isWarm && this.#hasDeviceRules() ? await noData.scan(view, clock.wallMs()) : undefined;
     if (view !== undefined) view.noData = scan?.levels;
-    await evaluator.round(view, isSettled && reports.isSettled(), signal).catch((error: unknown) => {
-      // Still sends notifications if the KV store only rejected the write. After any other error this gateway may no longer lead.
-      if (codeOf(error) === 'COORDINATION_REJECTED') dispatcher.poll(signal);
-      throw error;
-    });
+    const { sequence } = mirror.head;
+    await evaluator
+      .round(view, isSettled && reports.isSettled(), signal)
+      .finally(() => {
+        if (isFull) dispatcher.gatheredSequence = sequence;
+      })
+      .catch((error: unknown) => {
+        // Still sends notifications if the KV store only rejected the write. After any other error this gateway may no longer lead.
+        if (codeOf(error) === 'COORDINATION_REJECTED') dispatcher.poll(signal);
+        throw error;
+      });
     dispatcher.poll(signal);
     if (isFull) stall.noteRound();
     if (scan === undefined) return;

@@ -9,12 +9,12 @@ import type { EventRecord } from './records.ts';
 /** `site` says whether the user may see one of a hub's connected sites. Without it, all connected sites are hidden. */
 type SeesSites = Sees & { site?: (name: string) => boolean };
 
-function outcomeOf({ ack, state, when, isPast, isUnwatched, isMissing }: AlertNotification): string {
+function outcomeOf({ ack, state, when, isPast, isUnwatched, isMissing, isFlapping }: AlertNotification): string {
   if (ack) return `acknowledged by ${ack.by}`;
   if (isPast) return `${when} held during an outage`;
   if (isUnwatched) return 'no longer watched';
   if (state === 'resolved') return isMissing ? 'watched again' : 'the alert is over';
-  return isMissing ? 'no data' : when;
+  return isMissing ? `no data${isFlapping ? '; keeps dropping out' : ''}` : when;
 }
 
 /** The alerts as a user with a scope sees them: none about nodes, and none whose condition reads a hidden value. */

@@ -15,11 +15,11 @@ export function alarmAfterMs(
   monitors: (field: string) => boolean,
 ) {
   const location = devices.labels.locationOf(entry.device);
-  const limitsMs = rules
-    .filter((rule) => isAboutDevices(rule.condition) && fieldsRead(rule, entry, location, monitors).length > 0)
-    .flatMap(({ condition, forMs }) =>
-      condition.kind === 'silent' ? forMs : (devices.silenceOf(entry).limitMs ?? []),
-    );
+  const limitsMs = rules.flatMap((rule) => {
+    const fields = isAboutDevices(rule.condition) ? fieldsRead(rule, entry, location, monitors) : [];
+    if (fields.length === 0) return [];
+    return rule.condition.kind === 'silent' ? rule.forMs : (devices.silenceOf(entry, fields).limitMs ?? []);
+  });
   return limitsMs.length > 0 ? Math.min(...limitsMs) : undefined;
 }
 

@@ -1,11 +1,12 @@
 import type { SiteKeyRing } from '../../../core/auth/index.ts';
 import { codeOf } from '../../../core/errors/index.ts';
+import { ALERT_SEVERITIES } from '../../../core/protocol/alert-selection.ts';
 import { ALERT_TOPIC_PREFIX, type AlertNotification, MEASUREMENTS, type Point } from '../../../core/protocol/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
 import type { UnitSystem } from '../../../core/units/index.ts';
 import { serviceOf } from '../../../core/webhooks/index.ts';
 import { DeliveryError, decryptDestinations, sendTo } from './channels/index.ts';
-import { isAboutSites, severityOf } from './core/index.ts';
+import { combined, isAboutSites, severityOf } from './core/index.ts';
 import { refreshed } from './current.ts';
 import { Emergencies } from './emergencies.ts';
 import { type HistoryStore, HistoryWriter } from './history-writer.ts';
@@ -50,8 +51,11 @@ export class Targets {
     this.#writers = options.stores.map((store) => new HistoryWriter(store, options.clock, stopped));
   }
 
-  /** Resolves with false if the target no longer exists, may not see the event, or has had too many reminders. Rejects with a DeliveryError. */
-  async send(target: Target, event: Event, signal: AbortSignal): Promise<boolean> {
+  /**
+   * Resolves with false if the target no longer exists, may not see the event, or has had too many reminders. Rejects with a DeliveryError.
+   * `others` are further rules' notifications of the same outage, which the message also covers.
+   */
+  async send(target: Target, event: Event, signal: AbortSignal, others: AlertNotification[] = []): Promise<boolean> {
     const { mirror, keys, publish, publicUrl, directory, clock } = this.#options;
     const { notification: stored, sequence, isReminder, queuedMs = clock.wallMs() } = event;
     const [rule, base] = [mirror.rules.get(stored.rule), publicUrl()];
@@ -96,12 +100,21 @@ export class Targets {
     if (destination === undefined) return false;
     const hasQuota = destination.channel === 'webhook' && serviceOf(destination).hasDailyQuota;
     if (hasQuota && !this.reminders.admits(target, stored, clock.wallMs())) return false;
+    if (others.length > 0) {
+      const rules = [stored, ...others].flatMap((each) => mirror.rules.get(each.rule) ?? []);
+      const severity = ALERT_SEVERITIES.find((level) => rules.some((each) => severityOf(each) === level));
+      const all = { ...combined([stored, ...others], directory), severity, ...(base && { url: `${base}/alerts` }) };
+      await sendTo(destination, { ...all, ...this.#worded(all, waitedMs > DELAYED_MS, false, '') }, signal);
+      this.#emergencies.note(destination, all);
+      return true;
+    }
     const worded = this.#worded(queued, waitedMs > DELAYED_MS, !!contact?.staffSecret, rule?.label);
     await sendTo(destination, { ...notification, ...worded }, signal);
     this.#emergencies.note(destination, notification);
     return true;
   }
 
+  /** `rule` is the rule's label, or empty if the notification is for several rules. */
   #worded(sent: AlertNotification, isDelayed: boolean, isForStaff: boolean, rule = sent.rule) {
     const { mirror, directory, clock, timeZone } = this.#options;
     const [units, nowMs] = [this.#options.units?.() ?? 'metric', clock.wallMs()];
@@ -114,7 +127,7 @@ export class Targets {
       const mayBePartial = sent.state === 'resolved' && !sent.isPast && (sent.isMissing || sent.metric !== undefined);
       const open = (mayBePartial ? activeAlerts(mirror, nowMs) : []).find(
         (each) =>
-          each.rule === sent.rule &&
+          (each.rule === sent.rule || rule === '') &&
           each.state === 'firing' &&
           !each.isMissing &&
           sent.devices.includes(each.device) &&
@@ -132,6 +145,21 @@ export class Targets {
       };
     } catch {
       // A formatting error, such as an unknown time zone, must not block the notification, which is then sent with its stored text.
+      return undefined;
+    }
+  }
+
+  /** Identifies a destination that a person reads. Undefined for a program or a staff member, which get each rule's own notification. */
+  readerOf(target: Target, rule: string): string | undefined {
+    const { mirror, keys } = this.#options;
+    const contact = target.startsWith('contact/') ? mirror.contacts.get(nameOf(target)) : undefined;
+    const secret = target.startsWith('to/') ? mirror.rules.get(rule)?.secret : !contact?.staffSecret && contact?.secret;
+    try {
+      const destination = secret ? decryptDestinations(secret, keys)[contact ? 0 : indexOf(target)] : undefined;
+      const isJson = destination?.channel === 'webhook' && serviceOf(destination).name === 'json';
+      return isJson ? undefined : JSON.stringify(destination);
+    } catch {
+      // `send` reports a destination that cannot be decrypted.
       return undefined;
     }
   }

@@ -1,5 +1,4 @@
-import { isSameText } from '../../../core/protocol/index.ts';
-import { ageLimitOf, type Freshness } from '../../devices/live-state/index.ts';
+import { isSameText, type MetricValue } from '../../../core/protocol/index.ts';
 import { liveValue } from '../../devices/registry/index.ts';
 import {
   type BatteryScale,
@@ -9,29 +8,24 @@ import {
   type ReadingBatch,
   rawValue,
   Shape,
-  staleAfterMs,
 } from '../../series/index.ts';
 import {
-  Cadence,
   comparable,
   type DeviceRules,
   type Gauge,
   gaugeOf,
   type Input,
   isBatteryLow,
-  isClimate,
-  isSampled,
   keyOf,
   own,
   ProbeHealth,
   type ProbeOptions,
   quantityOf,
-  type ReportingLearner,
   type RuleIndex,
   readsField,
   type Sample,
-  sendsOnChange,
 } from './core/index.ts';
+import type { Tally } from './reporting-log.ts';
 
 /**
  * How often to look up again which quantity, such as temperature, each field measures. That depends on the field's unit, which a user may
@@ -45,13 +39,9 @@ interface Plan {
   fields: readonly Field[];
   /** For each of `fields`, its index among a reading's metrics; ABSENT if the reading omits it, or UNAVAILABLE if it is marked as such. */
   slots: number[];
-  /** True if a message with this set of fields is expected to carry all of the device's climate metrics. */
-  hasClimate: boolean;
 }
 
 export interface WatchedOptions extends ProbeOptions {
-  freshnessOf: (device: string) => Freshness | undefined;
-  isPeriodic: (device: string) => boolean;
   /** The interval between checks for changes to a device's fields, units, roles and labels. A value below RECHECK_MS has no effect. */
   recheckMs: () => number;
   /** Called when a device that `battery low` covers sends a new set of fields. */
@@ -61,8 +51,13 @@ export interface WatchedOptions extends ProbeOptions {
 const PLANS = new Column<Shape, Plan>(Shape);
 
 /** A device's field that rules read. */
-export class Field extends Cadence {
+export class Field {
   readonly name: string;
+  value: MetricValue | undefined;
+  /** The metric was `null` or out of range after that value. */
+  isUnavailable = false;
+  /** The device's latest reading lacked the field. */
+  isAbsent = false;
   /** The keys of this field's alerts: `key` for a breach, and `missingKey` for missing data. */
   readonly key: string;
   readonly missingKey: string;
@@ -73,27 +68,21 @@ export class Field extends Cadence {
   /** A value strictly between `low` and `high` cannot breach any rule. */
   low = -Infinity;
   high = Infinity;
-  /** Whether the field's absence counts as missing data. Not for text, which is often a rare event such as a button's `action`. */
+  /** Whether the field counts as missing while it is unavailable. Not for text, which is often a rare event such as a button's `action`. */
   isExpected = false;
   /** True if only `battery low` reads the field. A battery is reported too rarely for its absence to count as missing data. */
   isOnlyGauge = false;
   /** Set for a battery field: the scale (percent, volts or lithium-ion) of each of the device's batteries, for `quantity` and `gauge`. */
   scales: Record<string, BatteryScale> | undefined;
-  /** True if the field last arrived in a message without other metrics. */
-  isSentAlone = false;
-  /** The field's value in the live state, if the field was found there before this gateway received a reading of it. */
-  stored: number | undefined;
 
   constructor(device: string, name: string, options: ProbeOptions) {
-    super();
     this.probe = new ProbeHealth(device, name, options);
     this.name = name;
-    this.isClimate = isClimate(name);
     this.key = keyOf({ device, metric: name });
     this.missingKey = keyOf({ device, metric: name, isMissing: true });
   }
 
-  /** The latest value, if there is one. It is stale while the field is missing. */
+  /** The latest value, if there is one. It is stale while the field is unavailable. */
   samples(input: Input): Sample[] {
     const { value: lastValue, quantity } = this;
     if (isBatteryLow(input)) {
@@ -108,7 +97,7 @@ export class Field extends Cadence {
     // A probe that has been unavailable since this process started may still be past its limit.
     if (value === undefined && this.isUnavailable && this.isExpected)
       return [{ metric: this.name, value: 0, isStale: true, isDoubtful: true }];
-    const [isStale, isDoubtful] = [this.isUnavailable || this.isOverdue, this.probe.fault === 'failed'];
+    const [isStale, isDoubtful] = [this.isUnavailable, this.probe.fault === 'failed'];
     return value === undefined ? [] : [{ metric: this.name, value, isStale, isDoubtful }];
   }
 
@@ -137,9 +126,7 @@ export class Field extends Cadence {
   }
 
   get isMissing(): boolean {
-    return (
-      this.isExpected && !this.isOnlyGauge && (this.isUnavailable || this.isOverdue || this.probe.fault !== undefined)
-    );
+    return this.isExpected && !this.isOnlyGauge && (this.isUnavailable || this.probe.fault !== undefined);
   }
 }
 
@@ -160,12 +147,7 @@ export class Watched {
   firstMs = 0;
   /** True if the device's readings have arrived on more than one shard. */
   hasSeveralShards = false;
-  /** True if the device is known to use Lattice's own topics, which all belong to one shard. */
-  isNative = false;
-  /** The receive time of its newest reading, at any gateway. */
-  heardMs = 0;
-  learner: ReportingLearner | undefined;
-  #elsewhereMs = 0;
+  tally: Tally | undefined;
   readonly #options: WatchedOptions;
   #shape: Shape | undefined;
   #recheckMs = Infinity;
@@ -176,61 +158,30 @@ export class Watched {
     this.#options = options;
   }
 
+  get isRead(): boolean {
+    return this.fields.length + this.rules.anomalies.length > 0;
+  }
+
   setRules(index: RuleIndex, rules: DeviceRules): void {
     [this.index, this.rules] = [index, rules];
     this.assign([]);
-    // Marks the regularly sent metrics in the device's stored state as expected. They can then be reported as missing even if they never
-    // arrive again after a restart, a failover or the addition of a rule.
-    const entry = rules.thresholds.length === 0 ? undefined : this.#options.entryOf(this.device);
-    const { metrics = {} } = entry ?? {};
-    const saved = entry && this.#options.isPeriodic(this.device) ? this.#options.freshnessOf(this.device) : undefined;
-    const wasPeriodic = (name: string): boolean =>
-      saved !== undefined &&
-      saved[0] !== staleAfterMs(0) &&
-      !Object.hasOwn(saved[1], name) &&
-      !sendsOnChange(entry?.input);
-    const names = Object.keys(metrics).filter(
-      (name) =>
-        typeof metrics[name] === 'number' &&
-        (isClimate(name) || wasPeriodic(name) || (metrics[name] !== 0 && isSampled(name, entry))),
-    );
-    if (names.length === 0) return;
-    this.assign(names);
-    const unheard = this.fields.filter(({ name, value }) => value === undefined && names.includes(name));
-    const freshness = unheard.length === 0 ? undefined : this.#options.freshnessOf(this.device);
-    for (const field of unheard) {
-      const [limitMs] = ageLimitOf(freshness, field.name);
-      field.stored ??= own(metrics, field.name) as number;
-      field.isExpected = true;
-      field.wasPeriodic = metrics[field.name] !== 0 && wasPeriodic(field.name);
-      field.savedLimitMs = limitMs === staleAfterMs(0) ? 0 : limitMs;
-    }
-  }
-
-  /** Notes a reading that another gateway received. */
-  trackElsewhere(seenMs: number): void {
-    for (const field of this.fields) if (field.value !== undefined) field.skip(seenMs - this.heardMs, false);
-    this.heardMs = this.#elsewhereMs = seenMs;
   }
 
   /** Applies a reading. Returns true if it cannot cause a breach, so that most readings skip the evaluation. */
   track(batch: ReadingBatch, index: number, takenMs: number): boolean {
     const shape = batch.shapes[index] as Shape;
-    const isBundled = shape === this.#shape && shape.metricCount > 1;
-    const afterMs = Math.max(0, takenMs - Math.max(this.newestMs, this.#elsewhereMs));
     this.#shape = shape;
     this.newestMs = takenMs;
-    this.#elsewhereMs = 0;
     if (this.rules.thresholds.length === 0) return true;
     if (takenMs > this.#recheckMs) this.recheck();
     const known = PLANS.get(shape);
-    const { fields, slots, hasClimate } = known?.fields === this.fields ? known : this.#plan(shape);
+    const { fields, slots } = known?.fields === this.fields ? known : this.#plan(shape);
     let isQuiet = true;
     for (let at = 0; at < fields.length; at++) {
       const [field, slot] = [fields[at] as Field, slots[at] as number];
+      field.isAbsent = slot === ABSENT;
       if (slot < 0) {
         if (slot === UNAVAILABLE) field.isUnavailable = true;
-        else field.skip(afterMs, hasClimate && !field.isSentAlone);
         isQuiet &&= !field.isMissing;
         continue;
       }
@@ -240,11 +191,11 @@ export class Watched {
         [field.isUnavailable, isQuiet] = [true, false];
         continue;
       }
-      field.arrive(value, takenMs, isBundled);
+      field.value = value;
+      field.isUnavailable = false;
       if (typeof value === 'number' && field.probe.note(value, rawValue(batch, index, field.name), takenMs))
         isQuiet = false;
       if (field.scales !== undefined) field.learnScale(field.scales);
-      field.isSentAlone = shape.metricCount === 1;
       field.isExpected = shape.kinds[slot] !== 'string';
       const level = field.isOnlyGauge ? (field.gauge?.charge(value) ?? Number.MAX_VALUE) : value;
       isQuiet &&= typeof level === 'number' && level > field.low && level < field.high;
@@ -278,7 +229,6 @@ export class Watched {
       field.probe.describe(notes);
       field.gauge = groups.some(({ input }) => isBatteryLow(input)) ? gaugeOf(name, notes) : undefined;
       field.scales = (field.gauge || quantity?.name === 'battery') && mayBeBattery(name) ? batteries : undefined;
-      field.isSampled = isSampled(name, notes);
       field.isOnlyGauge = field.gauge !== undefined && groups.every(({ input }) => isBatteryLow(input));
       // A field that needs unit conversion is always evaluated, since its raw value cannot be compared with limits in the quantity's unit.
       const isConverted = field.gauge ? !field.isOnlyGauge : quantity !== undefined && quantity.convert(50) !== 50;
@@ -304,10 +254,6 @@ export class Watched {
     const slots = this.fields.map(({ name }) =>
       shape.unavailable?.includes(name) ? UNAVAILABLE : names.includes(name) ? names.indexOf(name) : ABSENT,
     );
-    // A third-party message with one metric need not carry the other climate metrics: each may have its own topic, and so its own gateway.
-    const hasClimate =
-      names.some((name) => isClimate(name)) &&
-      (names.length > 1 || this.#options.entryOf(this.device)?.input === undefined);
-    return PLANS.set(shape, { fields: this.fields, slots, hasClimate });
+    return PLANS.set(shape, { fields: this.fields, slots });
   }
 }

@@ -3,11 +3,12 @@ import { oneLine } from '../../../core/command/output.ts';
 import { DEVICES_MAX } from '../../../core/process/index.ts';
 import { isProbe, isSameText, type MetricValue, TIME_QUALITIES } from '../../../core/protocol/index.ts';
 import type { Detector } from '../../analytics/anomalies/index.ts';
-import { ageLimitOf } from '../../devices/live-state/index.ts';
+import type { DeviceLimits } from '../../devices/live-state/index.ts';
 import { type DeviceEntry, liveValue } from '../../devices/registry/index.ts';
 import type { IsDeleted } from '../../edits/index.ts';
 import { correctedMsOf, type DeviceRow, FLAGS, type ReadingBatch, type Shape, takenMsOf } from '../../series/index.ts';
 import { refersTo } from './core/coverage.ts';
+import { crossesLimit } from './core/flapping.ts';
 import {
   alertVerdictOf,
   causeText,
@@ -16,7 +17,6 @@ import {
   type Input,
   isBatteryLow,
   isOptional,
-  isPeriodic,
   keyOf,
   type Latest,
   type Observation,
@@ -56,14 +56,8 @@ const DETAIL_LENGTH_MAX = { value: 40, causes: 200 };
 const STORED_MS_MAX = 3_600_000;
 /** A new rule is checked against a device's latest values only if the device was last seen within this time. */
 const LATEST_AGE_MS_MAX = 300_000;
-const SWEEP_MS = 20_000;
 /** Delay before a new field is checked again, since its label and unit arrive after its first reading and may identify it as a battery. */
 const DESCRIBED_MS = 15_000;
-/**
- * How long this gateway waits before it reports a metric as missing if another gateway receives that metric. The wait is long because the
- * other gateway knows the metric's usual interval, and should be the one to report it.
- */
-const ELSEWHERE_MS = 86_400_000;
 
 type Metrics = Record<string, MetricValue>;
 
@@ -85,9 +79,8 @@ export interface WatcherOptions extends Pick<WatchedOptions, 'probes'> {
   directory: Pick<Directory, 'entryOf' | 'locationOf'>;
   /** Whether a 0.2.0 gateway is up. As the leader, it would take a field's alert for that of a removed device. */
   hasOldPeer: () => boolean;
-  hasPeers: () => boolean;
   overflow: Overflow;
-  freshnessOf: WatchedOptions['freshnessOf'];
+  limitsOf: (entry: DeviceEntry) => DeviceLimits;
   reporting: ReportingStore;
   detector: () => Pick<Detector, 'anomalyOf'> | undefined;
 }
@@ -114,15 +107,12 @@ export class Watcher {
   #rulesVersion = 0;
   /** The time at the last tick, cached to avoid a clock call for each reading. */
   #nowMs = 0;
-  #sweptMs = 0;
 
   constructor(options: WatcherOptions) {
     this.#options = options;
     this.#reporting = new ReportingLog(options.reporting, options.directory.entryOf);
     this.#watchedOptions = {
-      isPeriodic: (device) => [options.reporting.get(device).reporting].some((saved) => saved && isPeriodic(saved)),
       entryOf: options.directory.entryOf,
-      freshnessOf: options.freshnessOf,
       probes: options.probes,
       recheckMs: () => this.#devices.size * RECHECK_MS_PER_DEVICE,
       onNewFields: (device) => this.#undescribed.set(device, this.#nowMs),
@@ -169,7 +159,6 @@ export class Watcher {
     if (watched.shard < 0) watched.firstMs = this.#nowMs;
     else if (watched.shard !== batch.shard[index]) watched.hasSeveralShards = true;
     watched.shard = batch.shard[index] as number;
-    watched.heardMs = atMs;
     const isNormal = watched.track(batch, index, takenMs);
     this.#reporting.note(watched, batch, index, !isOld);
     const held = this.#held.size === 0 ? undefined : this.#held.get(device);
@@ -314,7 +303,6 @@ export class Watcher {
       this.#evaluate(watched, metrics, { atMs, isLate: true });
     }
     if (isCaughtUp) for (const rule of this.#currentIndex().remote) this.#followRemote(rule);
-    if (isCaughtUp && Math.abs(nowMs - this.#sweptMs) >= SWEEP_MS && this.#options.hasPeers()) this.#sweep();
     if (isCaughtUp) this.#checkNewBatteries();
   }
 
@@ -330,20 +318,6 @@ export class Watcher {
       if (entry?.labels === undefined) continue;
       for (const { input, rules } of this.#devices.get(device)?.rules.thresholds ?? [])
         if (isBatteryLow(input)) for (const rule of rules) this.seed(rule, entry);
-    }
-  }
-
-  /** Finds the metrics that have stopped arriving here while their device's other topics reach another gateway. */
-  #sweep(): void {
-    this.#sweptMs = this.#nowMs;
-    for (const watched of this.#devices.values()) {
-      const { device, heardMs, fields } = watched;
-      if (watched.isNative || heardMs === 0 || fields.length === 0 || this.#nowMs - heardMs < SWEEP_MS) continue;
-      const { lastSeenMs: seenMs = 0, input } = this.#entryOf(device) ?? {};
-      watched.isNative = input === undefined;
-      if (watched.isNative || seenMs < heardMs + LATE.holdMs || this.lagging.has(device)) continue;
-      watched.trackElsewhere(seenMs);
-      this.#evaluate(watched, {}, { atMs: seenMs });
     }
   }
 
@@ -391,7 +365,7 @@ export class Watcher {
       const isFresh = Object.hasOwn(metrics, field.name) && !field.isUnavailable;
       const reads = (rule: Rule): boolean =>
         field.groups.some(({ rules, isRemote }) => !isRemote && rules.includes(rule));
-      if (field.isMissing && !this.#options.hasOldPeer() && this.#isAwaited(device, field)) {
+      if (field.isMissing && !this.#options.hasOldPeer() && !isOptional(this.#entryOf(device), field.name)) {
         const missing = {
           device: field.missingKey,
           level: 'breach',
@@ -402,7 +376,7 @@ export class Watcher {
       }
       if (!isFresh) continue;
       const isSound = field.probe.fault === undefined || isOptional(this.#entryOf(device), field.name);
-      if (isSound && watched.learner?.learned.skippedMs === undefined) this.#endMissing(watched, field, moment);
+      if (isSound && watched.tally?.reporting.skippedMs === undefined) this.#endMissing(watched, field, moment);
       // A value in the normal range is checked only against the rules that have an alert, since it can only resolve those.
       const [openOnDevice, openOnField] = [this.#openRules(device).filter(reads), this.#openRules(field.key)];
       const breached = field.groups.flatMap((group) => (group.isRemote || field.isNormal(group) ? [] : group.rules));
@@ -423,17 +397,13 @@ export class Watcher {
         this.#report(rule, watched, { device: missingKey, level: 'clear', ...moment });
   }
 
-  #isAwaited(device: string, { name, value, stored, isUnavailable }: Field): boolean {
-    const entry = this.#entryOf(device);
-    if (isOptional(entry, name)) return false;
-    if (value !== undefined || isUnavailable) return true;
-    // This gateway has received no value of the metric. Another gateway may ingest the metric's topic, so look for updates in `entry`, the
-    // device state that the gateways share.
-    const hasChanged = own(entry?.metrics, name) !== stored;
-    if (entry?.input === undefined || !this.#options.hasPeers()) return !hasChanged;
-    const { lastSeenMs = 0 } = entry;
-    const [limitMs, seenMs = lastSeenMs] = ageLimitOf(this.#options.freshnessOf(device), name);
-    return lastSeenMs - seenMs > (hasChanged ? ELSEWHERE_MS : limitMs);
+  /** Whether the device has reported without the field for longer than the field's limit. */
+  #isOverdue(device: string, { name, isAbsent }: Field): boolean {
+    const entry = isAbsent ? this.#entryOf(device) : undefined;
+    if (entry === undefined) return false;
+    const limits = this.#options.limitsOf(entry);
+    const { seenMs, limitMs } = limits.metric(name);
+    return (entry.lastSeenMs ?? 0) - seenMs > limitMs && limits.isExpected(name);
   }
 
   #checkField(rule: Rule, watched: Watched, field: Field, moment: Moment): void {
@@ -463,7 +433,10 @@ export class Watcher {
     const fields = watched.fields.filter(
       (field) => (field.value !== undefined || field.isUnavailable) && field.isReadBy(input),
     );
-    const seen = fields.flatMap((field) => field.samples(input));
+    const seen = fields.flatMap((field) => {
+      const isOverdue = !isBatteryLow(input) && this.#isOverdue(watched.device, field);
+      return field.samples(input).map((sample) => (isOverdue ? { ...sample, isStale: true } : sample));
+    });
     const isUsable = ({ metric, isStale }: Sample): boolean =>
       !isStale || !isOptional(this.#entryOf(watched.device), metric);
     if (fields.length > 0 && (!input.isQuantity || this.#nowMs - watched.firstMs > STORED_MS_MAX))
@@ -526,7 +499,8 @@ export class Watcher {
     const sent = writer.levelInFlight(rule, device);
     if (sent !== undefined) return level !== sent && !(sent === 'clear' && level === 'band');
     if (!mirror.open.get(device)?.has(rule.name)) return level === 'breach';
-    const phase = mirror.alertsOf(rule).get(device)?.phase;
+    const { phase, flap } = mirror.alertsOf(rule).get(device) ?? {};
+    if (crossesLimit(flap, level)) return true;
     if (phase === undefined) return level === 'breach';
     return level === 'band' ? phase === 'pending' : level !== 'breach';
   }

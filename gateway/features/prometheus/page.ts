@@ -1,13 +1,13 @@
 import type { Sees } from '../../../core/auth/index.ts';
 import { nextTurn } from '../../../core/collections/index.ts';
 import { type DeviceLabel, guessedKindOf, isRising, statedKindOf } from '../../../core/protocol/index.ts';
-import { ageLimitOf, type Freshness } from '../../devices/live-state/index.ts';
+import type { DeviceLimits } from '../../devices/live-state/index.ts';
 import type { DeviceEntry } from '../../devices/registry/index.ts';
 import { type Family, familyOf } from './names.ts';
 
 export interface PageSource {
   /** Read lazily, a few devices in each turn of the event loop. */
-  devices: Iterable<DeviceEntry & DeviceLabel & { freshness: Freshness | undefined }>;
+  devices: Iterable<DeviceEntry & DeviceLabel & { limits: DeviceLimits }>;
   nowMs: number;
   sees?: Sees | undefined;
   /** Replaces the limit on a value's age that follows from its reporting interval. */
@@ -40,18 +40,16 @@ export async function readingsPage({ devices, nowMs, maxAgeMs, sees }: PageSourc
     part.text = '';
   };
   for (const entry of devices) {
-    const { site, device, location, label, meta, metrics, lastSeenMs, availability, freshness } = entry;
+    const { site, device, location, label, meta, metrics, lastSeenMs, availability, limits } = entry;
     const own = labelsOf({ site, device, location });
     add(INFO, own + labelsOf({ name: label, manufacturer: meta?.manufacturer, model: meta?.model }), 1);
     if (availability !== undefined) add(ONLINE, own, Number(availability === 'online'));
     if (lastSeenMs !== undefined) add(LAST_SEEN, own, Math.round(lastSeenMs) / 1_000);
-    // A state may be sent only when it changes, so it lasts as long as the device's slowest number would.
-    const limits = Object.keys(metrics).map((metric) => ageLimitOf(freshness, metric)[0]);
     for (const [metric, value] of Object.entries(metrics)) {
-      if (sees?.(device, metric) === false) continue;
-      const [limitMs, seenMs = lastSeenMs] =
-        typeof value === 'number' ? ageLimitOf(freshness, metric) : [Math.max(...limits)];
-      if (value === null || seenMs === undefined || nowMs - seenMs > (maxAgeMs ?? limitMs)) continue;
+      if (sees?.(device, metric) === false || value === null || lastSeenMs === undefined) continue;
+      // A state may be sent only when it changes, so `maxAgeMs` counts from its device's last reading.
+      const seenMs = maxAgeMs !== undefined && typeof value !== 'number' ? lastSeenMs : limits.metric(metric).seenMs;
+      if (nowMs - seenMs > (maxAgeMs ?? limits.staleAfterMs(metric))) continue;
       for (const kind of kindsOf(entry, metric)) {
         const unit = ownValue(entry.units, metric);
         const key = JSON.stringify([metric, kind, unit]);

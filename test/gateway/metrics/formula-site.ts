@@ -1,20 +1,29 @@
 import { type AddRequest, METRIC_SETTINGS } from '../../../core/operations/metrics.ts';
 import { VirtualClock } from '../../../core/time/index.ts';
 import type { SharedState } from '../../../gateway/cluster/crdt/index.ts';
+import { DeviceLimits } from '../../../gateway/devices/live-state/index.ts';
+import type { DeviceRegistry } from '../../../gateway/devices/registry/index.ts';
 import { SiteFormulas } from '../../../gateway/features/metrics/site-formulas.ts';
 import { SiteMetrics } from '../../../gateway/features/metrics/site-metrics.ts';
 import { FormulaBook, FormulaStage, FormulaTasks, Samples } from '../../../gateway/metrics/index.ts';
 import { NOW_MS, pipeline, settingsOf } from './site.ts';
 
+const registries = new WeakMap<SharedState, DeviceRegistry[]>();
+
 /** One gateway's formulas, from the API to the decoded readings. Nodes that get the same `shared` and `time` are one site. */
 export function formulaNode(shared: SharedState, time = { nowMs: NOW_MS }, isOwner = true) {
   const settings = settingsOf(shared, time);
   const samples = new Samples({
+    staleAfterMs: ({ key, metric }) => {
+      const live = [...(registries.get(shared) ?? [])].map((each) => each.find('home', key.slice(5))).findLast(Boolean);
+      return live ? new DeviceLimits(live.entry(), live.arrivals(), undefined).staleAfterMs(metric) : 0;
+    },
     get: (key, leaf) => shared.state.leaf({ collection: 'device', key, leaf })?.value,
     set: (key, leaf, sample) => shared.write({ collection: 'device', key, leaf }, sample),
   });
   const state = { settings, samples, formulas: new FormulaBook(settings) };
   const { decode, registry, counts } = pipeline(settings, { stages: [new FormulaStage(() => state)] });
+  registries.set(shared, [...(registries.get(shared) ?? []), registry]);
   const device = (name: string) => {
     const entry = registry.get('home', name);
     return entry && { ...entry, settings: Object.fromEntries(settings.latest(`home/${name}`)?.settings ?? []) };

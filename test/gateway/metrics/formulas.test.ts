@@ -59,9 +59,9 @@ describe('a formula', () => {
     const { add, send, view } = await site();
     await add('in', 'sum', 'temperature + humidity');
     expect(send('in', { temperature: 20 })).toEqual({ temperature: 20, sum: 30 });
-    expect(send('in', { humidity: 50 })).toEqual({ humidity: 50, sum: 70 });
+    for (let at = 0; at < 9; at++) expect(send('in', { humidity: 50 })).toEqual({ humidity: 50, sum: 70 });
     expect(send('in', { battery: 80 })).toEqual({ battery: 80 });
-    expect(send('in', { temperature: 21 }, 100_000)).toEqual({ temperature: 21, sum: 71 });
+    expect(send('in', { temperature: 21 }, 120_000)).toEqual({ temperature: 21, sum: 71 });
     expect(send('in', { battery: 80 }, MINUTE_MS)).toEqual({ battery: 80, unavailable_text: 'sum' });
     expect(send('in', { temperature: 22 })).toEqual({ temperature: 22, unavailable_text: 'sum' });
     expect(view('in', 'sum').problem).toMatch(/^humidity@in is 3 ?m.* old$/);
@@ -70,14 +70,14 @@ describe('a formula', () => {
     expect(send('in', { temperature: 22 })).toEqual({ temperature: 22, unavailable_text: 'sum' });
   });
 
-  test('waits three intervals for an hourly input, or as long as it is told', async () => {
+  test('waits 3.5 intervals for an hourly input, or as long as it is told', async () => {
     const { add, send } = await site();
     await add('in', 'gain', 'temperature - temperature@out');
     await add('in', 'strict', 'temperature - temperature@out', { maxAgeMs: 10 * MINUTE_MS });
     expect(send('in', AIR, 59 * MINUTE_MS)).toEqual({ ...AIR, gain: 20, unavailable_text: 'strict' });
     expect(send('out', { temperature: 6 }, MINUTE_MS)).toEqual({ temperature: 6 });
     expect(send('in', AIR)).toEqual({ ...AIR, gain: 19, strict: 19 });
-    expect(send('in', AIR, 2.9 * HOUR_MS)).toMatchObject({ gain: 19 });
+    expect(send('in', AIR, 3.4 * HOUR_MS)).toMatchObject({ gain: 19 });
     expect(send('in', AIR, 0.2 * HOUR_MS)).toEqual({ ...AIR, unavailable_text: 'gain strict' });
   });
 
@@ -108,7 +108,7 @@ describe('a formula', () => {
     const other = formulaNode(shared, time);
     send('out', { temperature: 6 });
     expect(other.send('in', AIR)).toMatchObject({ gain: 19 });
-    other.send('out', { temperature: 7 });
+    for (let at = 0; at < 3; at++) other.send('out', { temperature: 7 });
     expect(send('in', AIR)).toMatchObject({ gain: 18 });
     expect(formulaNode(shared, time).send('in', AIR, 5 * MINUTE_MS)).toEqual({ ...AIR, unavailable_text: 'gain' });
   });
@@ -225,6 +225,7 @@ test('a virtual device reports when an input does, and once when it loses one', 
   send('plug-1', { power: 150 });
   send('plug-2', { power: 100 }, 1);
   expect(await tick()).toEqual([{ total: 250, kw: 0.25 }]);
+  for (let at = 0; at < 9; at++) send('plug-2', { power: 100 });
   send('plug-1', { power: 150 }, 5 * MINUTE_MS);
   expect(await tick()).toEqual([{ unavailable_text: 'total kw' }]);
   send('plug-1', { power: 160 });

@@ -36,7 +36,7 @@ export async function sendEmail(email: Email, notification: Worded): Promise<voi
   const { rule, when } = words ?? notification;
   const facts = [
     `Site: ${site}`,
-    ...(notification.when === SITE_PROBLEM ? [] : [`Rule: ${rule} (${when})`]),
+    ...(notification.when === SITE_PROBLEM || rule === '' ? [] : [`Rule: ${rule} (${when})`]),
     `Since: ${words?.since ?? new Date(sinceMs).toISOString()}`,
   ];
   if (notification.url !== undefined) facts.push(notification.url);

@@ -26,8 +26,9 @@ export function titleOf(notification: Worded): string {
   const topic = (text = rule): string => (isNamed ? text : `${text} (${subject})`);
   const again = notification.escalatedTo ? 'Nobody has answered: ' : notification.reminder ? 'Reminder: ' : '';
   if (notification.isUnwatched) return `No longer watched: ${topic()}`;
+  if (isMissing && notification.isFlapping && subject) return `${subject} keep${count > 1 ? '' : 's'} dropping out`;
   if (isMissing)
-    return `${again}${state === 'firing' ? 'No data' : 'Data again'}${subject && ` from ${subject}`} for the alarm "${rule}"`;
+    return `${again}${state === 'firing' ? 'No data' : 'Data again'}${subject && ` from ${subject}`}${rule && ` for the alarm "${rule}"`}`;
   if (isPast) return `During an outage: ${topic(rule.replace(IS, ' was '))}`;
   if (state === 'firing')
     return (again || (severity === 'critical' && IS.test(rule) ? '' : `${LEVELS[severity]}: `)) + topic();

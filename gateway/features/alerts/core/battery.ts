@@ -1,7 +1,7 @@
 import { convertUnit, type MetricValue, metricOf } from '../../../../core/protocol/index.ts';
 import type { DeviceEntry } from '../../../devices/registry/index.ts';
+import { BATTERY_STEPS, isInVolts, own, quantityOf, wordsOf } from '../../../devices/registry/quantity.ts';
 import { comparable } from './comparison.ts';
-import { BATTERY_STEPS, isInVolts, own, quantityOf, wordsOf } from './quantity.ts';
 
 /* Puts a battery's percentage, flag, level, word or voltage on one scale, so that `battery low` is an ordinary comparison. */
 

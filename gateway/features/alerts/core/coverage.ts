@@ -1,7 +1,6 @@
 import { isSameText } from '../../../../core/protocol/index.ts';
 import type { DeviceEntry } from '../../../devices/registry/index.ts';
-import { isClimate, isHeldState, isOptional } from './quantity.ts';
-import type { ValueKind } from './reporting.ts';
+import { isOptional } from '../../../devices/registry/quantity.ts';
 import type { Rule } from './rule.ts';
 import { selects } from './selector.ts';
 import { keyOf } from './subject.ts';
@@ -49,20 +48,6 @@ export function fieldsRead(
  */
 export function missingKey({ condition }: Rule, device: string, field: string): string {
   return keyOf({ device, metric: condition.kind === 'threshold' ? field : undefined, isMissing: true });
-}
-
-/**
- * Classifies a device's fields in `read` by how long their values can stay unchanged, and returns the kind that changes soonest: `climate`,
- * then `level` (`held` if the device says that it is online), then `state`.
- */
-export function valueKindOf(entry: DeviceEntry, read: readonly string[]): ValueKind {
-  const { metrics, availability } = entry;
-  if (read.some((field) => isClimate(field, entry))) return 'climate';
-  const isLevel = (field: string): boolean => {
-    const value = metrics[field];
-    return typeof value === 'number' && value !== 0 && !isHeldState(field, value, entry) && !/batt/i.test(field);
-  };
-  return read.some(isLevel) ? (availability === 'online' ? 'held' : 'level') : 'state';
 }
 
 export const required = (entry: DeviceEntry, fields: string[]): string[] =>

@@ -1,5 +1,5 @@
 import { isProbeMarker } from '../../../../core/protocol/index.ts';
-import { own, quantityOf } from './quantity.ts';
+import { own, quantityOf } from '../../../devices/registry/quantity.ts';
 
 /*
  * A failed probe often sends a number. Decoding drops those that cannot be true (core/protocol/payload/markers.ts). Others can: a DS18B20

@@ -1,7 +1,7 @@
 import type { ExpressionNode } from '../../../../core/expression/index.ts';
 import { METRICS, metricOf } from '../../../../core/protocol/index.ts';
+import { isQuantity, own, quantityOf } from '../../../devices/registry/quantity.ts';
 import { isEquality } from './comparison.ts';
-import { isQuantity, own, quantityOf } from './quantity.ts';
 import { type Check, type Input, isBatteryLow, refuse, type Threshold } from './threshold.ts';
 
 /* A rule has one hysteresis, in one unit. Decides whether it fits all of the rule's comparisons. */

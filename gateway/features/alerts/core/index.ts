@@ -1,6 +1,14 @@
+export {
+  isClimate,
+  isHeldState,
+  isInVolts,
+  isOptional,
+  own,
+  quantityOf,
+  sendsOnChange,
+} from '../../../devices/registry/quantity.ts';
 export { acknowledge } from './acknowledge.ts';
 export { BATTERY_LOW, type Gauge, gaugeOf, isLithiumIon } from './battery.ts';
-export { Cadence } from './cadence.ts';
 export { comparable, type Level, levelOf } from './comparison.ts';
 export { type Condition, clarifiedWhen, isUnknownTo030, parseCondition, storedWhen, writtenWhen } from './condition.ts';
 export { isErrorValue, type Measured, measuredBy } from './error-values.ts';
@@ -19,18 +27,7 @@ export {
 } from './machine.ts';
 export { type Machines, machineOf, withParts } from './machines.ts';
 export { ProbeHealth, type ProbeOptions, type ProbeState } from './probe-health.ts';
-export {
-  isClimate,
-  isHeldState,
-  isInVolts,
-  isOptional,
-  isSampled,
-  own,
-  quantityOf,
-  sendsOnChange,
-} from './quantity.ts';
 export { breachesAfterEdit, fieldChanges, metricsLost, supplies } from './replacement.ts';
-export { firstReporting, isPeriodic, type Reporting, ReportingLearner } from './reporting.ts';
 export {
   type Audience,
   CLOCK_STEP_MS,
@@ -68,7 +65,7 @@ export {
   siteLevels,
 } from './site-levels.ts';
 export { keyOf, NO_DEVICE, subjectOf } from './subject.ts';
-export { type Names, notificationOf } from './summary.ts';
+export { combined, type Names, notificationOf } from './summary.ts';
 export { defaultHysteresis, type Input, isBatteryLow, parseThreshold, refuse, type Threshold } from './threshold.ts';
 export { checkThreshold, withUntil } from './until.ts';
 export {

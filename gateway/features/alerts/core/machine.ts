@@ -2,8 +2,17 @@ import type { AlertAck } from '../../../../core/protocol/alert-rules.ts';
 import { fnv1a } from '../../../../core/protocol/index.ts';
 import type { ClockStep } from '../../../../core/time/index.ts';
 import type { Level } from './comparison.ts';
-import { type Flap, isSteady, swung } from './flapping.ts';
-import { type Rule as AlertRule, CLOCK_STEP_MS, contactsOf } from './rule.ts';
+import {
+  crossesLimit,
+  dropoutAt,
+  type Flap,
+  flapWindowOf,
+  isLongDropout,
+  isSteady,
+  silentSinceMs,
+  swung,
+} from './flapping.ts';
+import { type Rule as AlertRule, CLOCK_STEP_MS, contactsOf, isAboutDevices } from './rule.ts';
 import { isSilenced, type Silences } from './silences.ts';
 import { subjectOf } from './subject.ts';
 
@@ -31,9 +40,13 @@ export type NoDataCause =
   | 'absent'
   | 'unmatched';
 
-/** Marks an alert about a whole device, or a whole rule, that has no data. */
+/** Marks an alert about a metric, a device or a whole rule that has no data. */
 interface NoData {
   cause: NoDataCause;
+  /** The device still reports, but without the alert's metric. */
+  isPartial?: boolean | undefined;
+  /** Identifies an outage of devices that different rules watch, by the time at which it was found. */
+  incident?: number;
   /** A bit mask of the rule's targets that are not notified, because another rule already notifies them. */
   skipped?: number | undefined;
   /**
@@ -132,6 +145,10 @@ export interface Step {
   isSettled: boolean;
   /** The last large jump of the site's synchronized clock. The skipped time must not count towards how long a condition has held. */
   clockStep?: ClockStep | undefined;
+  /** The usual interval of the sensor that an alert is about. */
+  intervalMsOf?: (key: string) => number | undefined;
+  /** The other rules' firing alerts of an incident. */
+  othersOf?: (incident: number) => Member[];
 }
 
 type Member = [device: string, alert: Alert];
@@ -142,9 +159,11 @@ export const ALERTS_PER_RULE_MAX = 10_000;
  * step.
  */
 const TRANSITIONS_MAX = 25;
-const GROUP_MIN = { silent: 3, other: 10 };
+const GROUP_MIN = { noData: 2, silent: 3, other: 10 };
 /** For this long, devices that fire late still join an alert group, and a group waits for further recoveries before it notifies. */
 const GROUP_WINDOW_MS = 60_000;
+/** Sensors return from an outage at their own pace, so their group waits for a third of the outage's length, up to this long. */
+const RETURN_MS_MAX = 7_200_000;
 const OVER_KEPT_MS = 300_000;
 const FLAP_NOTICES_MAX = 4;
 const FOLLOW_UPS_MAX = 10;
@@ -179,8 +198,15 @@ export function step(
     else if (next !== undefined) alerts.set(observation.device, next);
   }
   for (const [device, alert] of alerts) {
-    const keptMs = Math.max(OVER_KEPT_MS, (alert.flap && rule.flapWindowMs) ?? 0);
+    const keptMs = Math.max(OVER_KEPT_MS, (alert.flap && (alert.flap.windowMs ?? rule.flapWindowMs)) ?? 0);
     if (alert.phase === 'over' && Math.abs(input.nowMs - alert.lastMs) > keptMs) alerts.delete(device);
+    // The time that a clock step skips does not count towards a steady day.
+    else if (
+      alert.end &&
+      alert.flap?.isDropout &&
+      heldMs(rule, alert.flap.atMs, input.nowMs, input.clockStep) < input.nowMs - alert.flap.atMs
+    )
+      alerts.set(device, { ...alert, flap: swung(alert.flap, input.nowMs) });
     else alerts.set(device, withoutFutureTimes(alert, input.nowMs));
   }
   const { nowMs } = input;
@@ -193,12 +219,16 @@ export function step(
   ];
   return {
     alerts,
-    transitions: [...fired, ...noteFlapping(alerts, nowMs), ...resolve(rule, alerts, nowMs)],
+    transitions: [...fired, ...noteFlapping(rule, alerts, nowMs), ...resolve(rule, alerts, input)],
     untracked,
   };
 }
 
 const isEdited = ({ cause }: NoData): boolean => ['moved', 'replaced', 'absent', 'unmatched'].includes(cause);
+
+/** False if the data is missing because of a user's edit, or a fault of Lattice itself. */
+const isSensorsFault = (noData: NoData | undefined): boolean =>
+  noData === undefined || !(isEdited(noData) || noData.cause === 'broker' || noData.cause === 'stalled');
 
 function isMissing(key: string): boolean {
   return subjectOf(key).isMissing === true;
@@ -212,9 +242,13 @@ function forMsOf({ forMs, condition }: Rule, key: string): number {
 
 /** Clamps an alert's future timestamps, left over from before mesh time was set back, to the present. */
 function withoutFutureTimes(alert: Alert, nowMs: number): Alert {
-  const { phase, sinceMs, firedAtMs, unmutedMs, group, end } = alert;
+  const { phase, sinceMs, firedAtMs, unmutedMs, group, end, flap } = alert;
   const isFuture = (ms = 0): boolean => Math.abs(ms) > nowMs + CLOCK_STEP_MS;
-  if (phase === 'over' || ![sinceMs, firedAtMs, unmutedMs, group, end?.atMs].some(isFuture)) return alert;
+  if (
+    phase === 'over' ||
+    ![sinceMs, firedAtMs, unmutedMs, group, end?.atMs, flap?.isDropout && flap.atMs].some(isFuture)
+  )
+    return alert;
   return {
     ...alert,
     sinceMs: Math.min(sinceMs, nowMs),
@@ -222,6 +256,7 @@ function withoutFutureTimes(alert: Alert, nowMs: number): Alert {
     ...(unmutedMs !== undefined && { unmutedMs: Math.min(unmutedMs, nowMs) }),
     // Backdates the alert's group beyond GROUP_WINDOW_MS, so that no new alert joins it.
     ...(group !== undefined && isFuture(group) && { group: Math.sign(group) * (nowMs - GROUP_WINDOW_MS - 1) }),
+    ...(flap?.isDropout && { flap: { ...flap, atMs: Math.min(flap.atMs, nowMs) } }),
     ...(end !== undefined && { end: { ...end, atMs: Math.min(end.atMs, nowMs) } }),
   };
 }
@@ -241,7 +276,9 @@ function observe(rule: Rule, known: Alert | undefined, seen: Observation, input:
   const { nowMs, clockStep } = input;
   const { level, atMs, value, detail, noData, episode } = seen;
   if (known !== undefined && atMs <= known.lastMs && known.lastMs < nowMs + CLOCK_STEP_MS) return undefined;
-  if (known === undefined || known.phase === 'over') {
+  const isBetweenDropouts = known?.flap?.isDropout && known.end?.isGone === false;
+  if (known === undefined || known.phase === 'over' || (isBetweenDropouts && !isSensorsFault(noData))) {
+    if (level === 'gone' && known?.flap) return { ...known, flap: undefined };
     if (level !== 'breach') return undefined;
     const { sinceMs = rule.condition.kind === 'silent' ? atMs : Math.max(atMs, rule.createdAtMs) } = seen;
     return {
@@ -253,10 +290,12 @@ function observe(rule: Rule, known: Alert | undefined, seen: Observation, input:
       noData,
       ...(seen.severity && { severity: seen.severity }),
       ...(episode && { episode }),
-      flap: swung(known?.flap, atMs, rule.flapWindowMs),
+      flap: isSensorsFault(noData) ? swung(known?.flap, seen.sinceMs ?? atMs, rule.flapWindowMs) : undefined,
     };
   }
   const { end, ...open } = known;
+  if (end === undefined && known.flap && crossesLimit(known.flap, level))
+    return { ...open, lastMs: atMs, flap: { ...known.flap, atMs, isInBand: level === 'band' } };
   if (level === 'breach') {
     // A connected site's alert has fired again. If it was acknowledged, `isMuted` makes `remind` drop the acknowledgement and notify.
     if (episode && episode !== known.episode)
@@ -272,12 +311,18 @@ function observe(rule: Rule, known: Alert | undefined, seen: Observation, input:
     // recipient needs a notification. Setting `isMuted` triggers one, since `remind` notifies about muted alerts that no silence covers.
     const hasUntold = noData !== undefined && ((known.noData?.skipped ?? 0) & ~(noData.skipped ?? 0)) !== 0;
     const again = { ...open, lastMs: atMs, noData, ...(hasUntold && known.phase === 'firing' && { isMuted: true }) };
-    if (end === undefined) return hasUntold ? again : undefined;
-    const flap = swung(known.flap, atMs, rule.flapWindowMs);
+    const isReworded = noData && known.noData && noData.isPartial !== known.noData.isPartial;
+    if (end === undefined) return hasUntold || isReworded ? again : undefined;
+    const flap = swung(known.flap, seen.sinceMs ?? atMs, rule.flapWindowMs);
+    // A failed probe is news, even from a sensor that keeps dropping out.
+    if (flap?.isDropout)
+      return { ...again, flap, ...(detail !== undefined && detail !== known.detail && { detail, isMuted: true }) };
     if (flap === undefined) return { ...unacknowledged(again, nowMs), flap };
     return { ...again, value, detail, flap: { ...flap, state: flap.state ?? 'due' } };
   }
-  if (end !== undefined) return undefined;
+  // Between dropouts, `band` is a long gap within the sensor's limit, after which the steady day starts again.
+  if (isBetweenDropouts && level === 'band') return { ...known, flap: swung(known.flap, atMs) };
+  if (end !== undefined && !(isBetweenDropouts && level === 'gone')) return undefined;
   const isGone = level === 'gone';
   const hasHeld =
     heldMs(rule, known.sinceMs, atMs, clockStep) >= forMsOf(rule, seen.device) &&
@@ -287,7 +332,7 @@ function observe(rule: Rule, known: Alert | undefined, seen: Observation, input:
   if (known.phase === 'pending' && !hasHeld)
     return { phase: 'over', sinceMs: known.sinceMs, lastMs: atMs, flap: known.flap };
   if (level === 'band') return undefined;
-  const flap = isGone ? undefined : swung(known.flap, atMs, rule.flapWindowMs);
+  const flap = isGone ? undefined : swung(known.flap, atMs, rule.flapWindowMs, true);
   // After a long, steady breach, the recovery is reported at once, without the delay that damps flapping.
   const damped =
     flap && flap.state === undefined && isSteady(known.flap, atMs - rule.forMs) ? { ...flap, holdMs: 0 } : flap;
@@ -330,7 +375,8 @@ function fire(rule: Rule, alerts: Map<string, Alert>, input: Step, ofMissing: bo
     const firing: Alert = { ...alert, phase: 'firing', firedAtMs, isMuted, group };
     // Marks the alert as flapping only if the time it needs to settle (`holdMs`) is well above the rule's minimum breach duration
     // (`forMs`). That minimum already suppresses faster flapping.
-    if (alert.flap && alert.flap.holdMs > 2 * forMsOf(rule, device)) firing.flap = { ...alert.flap, state: 'reported' };
+    if (alert.flap && (alert.flap.isDropout || alert.flap.holdMs > 2 * forMsOf(rule, device)))
+      firing.flap = { ...alert.flap, state: 'reported' };
     alerts.set(device, firing);
     if (group === undefined) fresh.push([device, firing]);
   }
@@ -439,13 +485,14 @@ function followUp(rule: Rule, alerts: Map<string, Alert>, { nowMs, isSettled, cl
 }
 
 /** Reports the alerts that have begun to flap, and those whose flapping has ended in a steady breach. */
-function noteFlapping(alerts: Map<string, Alert>, nowMs: number): Transition[] {
-  const transitions: Transition[] = [];
+function noteFlapping(rule: Rule, alerts: Map<string, Alert>, nowMs: number): Transition[] {
+  const transitions = noteLongDropouts(rule, alerts, nowMs);
   for (const [key, alert] of alerts) {
     const { phase, flap, end, group } = alert;
-    if (phase !== 'firing' || flap?.state === undefined || transitions.length >= FLAP_NOTICES_MAX) continue;
+    if (phase !== 'firing' || flap?.state === undefined || flap.isDropout || transitions.length >= FLAP_NOTICES_MAX)
+      continue;
     const isOver = flap.state === 'reported';
-    if (isOver && (end !== undefined || !isSteady(flap, nowMs))) continue;
+    if (isOver && (end !== undefined || flap.isInBand || !isSteady(flap, nowMs))) continue;
     // An acknowledgement from before the last recovery does not cover this breach.
     const settled = isOver && (alert.ack?.atMs ?? 0) < flap.atMs ? unacknowledged(alert, nowMs) : alert;
     alerts.set(key, { ...settled, flap: { ...flap, state: isOver ? undefined : 'reported' } });
@@ -454,6 +501,19 @@ function noteFlapping(alerts: Map<string, Alert>, nowMs: number): Transition[] {
       transitions.push({ ...transition('firing', nowMs, [[key, alert]]), flapping: { isOver, sinceMs: flap.atMs } });
   }
   return transitions;
+}
+
+/** Reports the sensors that kept dropping out, and have now been silent for a day. Those that fell silent soon after them are included. */
+function noteLongDropouts(rule: Rule, alerts: Map<string, Alert>, nowMs: number): Transition[] {
+  const members = [...alerts].filter(
+    ([key, { phase, end, flap }]) =>
+      phase === 'firing' && !end && isLongDropout(flap, nowMs + RETURN_MS_MAX) && !isSilenced(rule, key, nowMs),
+  );
+  const due = members.find(([, { flap }]) => isLongDropout(flap, nowMs));
+  if (due === undefined) return [];
+  for (const [key, alert] of members) alerts.set(key, { ...alert, flap: { ...alert.flap!, remindedMs: nowMs } });
+  const flapping = { isOver: true, sinceMs: silentSinceMs(due[1]) };
+  return [{ ...transition('firing', nowMs, members), isGroup: members.length > 1, flapping }];
 }
 
 function announce(rule: Rule, alerts: Map<string, Alert>, members: Member[], nowMs: number): Transition[] {
@@ -465,34 +525,56 @@ function announce(rule: Rule, alerts: Map<string, Alert>, members: Member[], now
     });
   // Negates the id of a muted group, so that muted and notified devices that fire in the same step get separate groups.
   const group = members[0]?.[1].isMuted ? -nowMs : nowMs;
-  for (const [device, alert] of members) alerts.set(device, { ...alert, group });
-  return [{ ...transition('firing', nowMs, members), isGroup: true }];
+  // One message covers the group, so either all its sensors keep dropping out, or none does.
+  const dropouts = members.filter(([, { flap }]) => flap?.isDropout).length;
+  const isRepeated = 2 * dropouts >= members.length;
+  for (const [device, alert] of members) {
+    const isDamped = isRepeated && isSensorsFault(alert.noData);
+    const flap = isDamped ? { ...dropoutAt(silentSinceMs(alert)), state: 'reported' as const } : undefined;
+    alerts.set(device, { ...alert, group, ...(dropouts > 0 && { flap }) });
+  }
+  const flapping = isRepeated && { flapping: { isOver: false, sinceMs: nowMs } };
+  return [{ ...transition('firing', nowMs, members), isGroup: true, ...flapping }];
 }
 
-function resolve(rule: Rule, alerts: Map<string, Alert>, nowMs: number): Transition[] {
+function resolve(rule: Rule, alerts: Map<string, Alert>, { nowMs, intervalMsOf, othersOf }: Step): Transition[] {
+  /** What to remember of an ended alert, in case it fires again soon. */
+  const flapAfter = (key: string, { lastMs, flap, end, noData }: Alert): Flap | undefined => {
+    if (end?.isGone) return undefined;
+    if (isMissing(key)) return isAboutDevices(rule.condition) && isSensorsFault(noData) ? dropoutAt(lastMs) : undefined;
+    if (rule.flapWindowMs === undefined) return undefined;
+    const windowMs = flapWindowOf(rule.flapWindowMs, intervalMsOf?.(key) ?? 0);
+    return { atMs: lastMs, swingMs: flap?.swingMs ?? 0, holdMs: 0, windowMs };
+  };
   const transitions: Transition[] = [];
   const close = (members: Member[], more: Partial<Transition> = {}): void => {
     if (transitions.length >= TRANSITIONS_MAX) return;
     transitions.push({ ...transition('resolved', lastEndMs(members), members), ...more });
-    for (const [device, { sinceMs, lastMs, flap, end }] of members) {
-      const isDamped = rule.flapWindowMs !== undefined && !end?.isGone;
-      const next = isDamped ? { atMs: lastMs, swingMs: flap?.swingMs ?? 0, holdMs: 0 } : undefined;
-      alerts.set(device, { phase: 'over', sinceMs, lastMs, flap: next });
+    for (const [key, alert] of members) {
+      const ended = alert.flap?.isDropout ? { ...alert, lastMs: Math.max(alert.lastMs, alert.flap.atMs) } : alert;
+      alerts.set(key, { phase: 'over', sinceMs: alert.sinceMs, lastMs: ended.lastMs, flap: flapAfter(key, ended) });
     }
   };
   const firing = [...alerts].filter(([, { phase }]) => phase === 'firing');
+  const isEnded = ([, { end, flap }]: Member): boolean =>
+    end !== undefined && (flap?.holdMs === 0 || isSteady(flap, nowMs));
+  /** Whether the recoveries wait for those of the alerts that fired with them. */
+  const mustWait = (members: Member[], { noData, end }: Alert): boolean => {
+    const all = [...members, ...((noData?.incident && othersOf?.(noData.incident)) || [])];
+    const endMs = lastEndMs(all.filter(isEnded));
+    const sinceMs = all.reduce((firstMs, [, alert]) => Math.min(firstMs, alert.sinceMs), endMs);
+    const returnMs = noData && !isEdited(noData) && end?.isGone === false ? (endMs - sinceMs) / 3 : 0;
+    const waitMs = Math.max(GROUP_WINDOW_MS, Math.min(returnMs, RETURN_MS_MAX));
+    return !all.every(isEnded) && Math.abs(nowMs - endMs) < waitMs;
+  };
   for (const members of Map.groupBy(firing, ([key, { group }]) => `${group} ${isMissing(key)}`).values()) {
-    const group = members[0]?.[1].group;
-    const ended = members.filter(
-      ([, { end, flap }]) => end !== undefined && (flap?.holdMs === 0 || isSteady(flap, nowMs)),
-    );
-    if (group === undefined) for (const one of ended) close([one]);
-    else if (ended.length > 0) {
-      const remaining = members.length - ended.length;
-      const isQuiet = Math.abs(nowMs - lastEndMs(ended)) >= GROUP_WINDOW_MS;
+    const ended = members.filter(isEnded);
+    if (ended[0]?.[1].group === undefined) {
+      for (const one of ended) if (!mustWait([one], one[1])) close([one]);
+    } else if (!mustWait(members, ended[0][1])) {
       // Reports devices that the rule no longer covers (`isGone`) separately, so that they are not listed as recovered.
-      const kinds = Map.groupBy(remaining === 0 || isQuiet ? ended : [], ([, { end }]) => end?.isGone === true);
-      for (const kind of kinds.values()) close(kind, { isGroup: true, remaining });
+      const kinds = Map.groupBy(ended, ([, { end }]) => end?.isGone === true);
+      for (const kind of kinds.values()) close(kind, { isGroup: true, remaining: members.length - ended.length });
     }
   }
   return transitions;
@@ -510,11 +592,15 @@ export function endAll(alerts: Alerts, nowMs: number): Transition[] {
 }
 
 function groupMin({ condition }: Rule, members: Member[]): number {
+  const isOutage = isAboutDevices(condition) && members.every(([, { noData }]) => noData && !isEdited(noData));
+  if (isOutage && new Set(members.map(([key]) => subjectOf(key).device)).size > 1) return GROUP_MIN.noData;
   return condition.kind === 'silent' || members.every(([, { noData }]) => noData) ? GROUP_MIN.silent : GROUP_MIN.other;
 }
 
 function lastEndMs(members: readonly Member[]): number {
-  return members.reduce((last, [, { end, firedAtMs = 0 }]) => Math.max(last, end?.atMs ?? 0, firedAtMs), 0);
+  // Dropouts are over once the steady day is.
+  const endMs = ({ flap, end }: Alert): number => (flap?.isDropout ? flap.atMs + flap.holdMs : (end?.atMs ?? 0));
+  return members.reduce((last, [, alert]) => Math.max(last, endMs(alert), alert.firedAtMs ?? 0), 0);
 }
 
 export function transition(state: Transition['state'], atMs: number, members: Member[]): Transition {

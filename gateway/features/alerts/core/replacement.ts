@@ -1,10 +1,10 @@
 import { referencesOf } from '../../../../core/expression/index.ts';
 import { isSameText, storedName } from '../../../../core/protocol/index.ts';
 import type { DeviceEntry } from '../../../devices/registry/index.ts';
+import { own, quantityOf } from '../../../devices/registry/quantity.ts';
 import type { FieldChanges } from '../../../edits/index.ts';
 import { required } from './coverage.ts';
 import type { Observation } from './machine.ts';
-import { own, quantityOf } from './quantity.ts';
 import { isAboutDevices, type Rule, selectionOf } from './rule.ts';
 import { selects } from './selector.ts';
 import { subjectOf } from './subject.ts';

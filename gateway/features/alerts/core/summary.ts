@@ -1,6 +1,7 @@
 import { duration, oneLine } from '../../../../core/command/output.ts';
 import { ALERT_SEVERITIES } from '../../../../core/protocol/alert-selection.ts';
 import type { AlertNotification, DeviceLabel } from '../../../../core/protocol/index.ts';
+import { silentSinceMs } from './flapping.ts';
 import type { Alert, NoDataCause, Transition } from './machine.ts';
 import { ANY_METRIC } from './replacement.ts';
 import { isAboutDevices, type Rule } from './rule.ts';
@@ -14,6 +15,12 @@ const NAMED_MAX = { summary: 5, payload: 20 };
 const FLAPPING = {
   begun: '. The alert is flapping; the next notification comes when it has settled',
   over: '. The alert has stopped flapping and is still firing',
+};
+const DROPOUTS = {
+  one: '. It keeps dropping out; you hear again if it stays silent for a day, or once it has been steady for a day',
+  many: '. They keep dropping out; you hear again if they stay silent for a day, or once they have been steady for a day',
+  long: '. That has now lasted a day',
+  over: '. That has been steady for a day',
 };
 
 const AFTER_REPLACEMENT = 'Correct the sensor or the rule, or acknowledge to accept that';
@@ -42,6 +49,8 @@ type Described = Pick<Rule, 'name' | 'when' | 'condition'>;
 export interface Names {
   labelOf(device: string): DeviceLabel | undefined;
   entryOf(device: string): FieldTexts;
+  /** The bridge or receiver that publishes a device's readings, if any. */
+  bridgeOf?(device: string): string | undefined;
 }
 
 /**
@@ -75,12 +84,14 @@ export function notificationOf(
   const input = condition.kind === 'threshold' && !isMissing ? condition.inputs[0] : undefined;
   const field = metric === undefined || isGroup ? undefined : { metric, entry, unit: unitOf(input, metric, entry) };
   const subject = isGroup ? `${devices.length} ${nounOf(condition)}s` : titleOf(device);
+  const isOutage =
+    state === 'firing' && isAboutDevices(condition) && ['unknown', 'offline'].includes(alert.noData?.cause ?? '');
   const text = isGroup
-    ? groupText(rule, transition, devices.map(titleOf), isMissing)
+    ? groupText(rule, transition, devices.map(titleOf), isMissing) + (isOutage ? bridgeText(devices, names) : '')
     : values
       ? `${subject}: ${values}`
       : singleText(rule, transition, subject, alert, field && { ...field, isMissing });
-  const note = flapping === undefined ? '' : flapping.isOver ? FLAPPING.over : FLAPPING.begun;
+  const note = isMissing ? dropoutNote(transition) : flapping ? FLAPPING[flapping.isOver ? 'over' : 'begun'] : '';
   const asOf = condition.kind.endsWith('silent') || isGroup || isMissing ? '' : ' (when the alert fired)';
   const expired = transition.hasAckExpired ? `${asOf}. The acknowledgement has expired` : '';
   const waiting = followUp === undefined ? expired : `${asOf}. Not acknowledged after ${waitText(followUp.afterMs)}`;
@@ -113,6 +124,54 @@ export function notificationOf(
   };
 }
 
+/** One notification in place of those of several rules about the same outage. It has the rule and id of the first. */
+export function combined(parts: readonly [AlertNotification, ...AlertNotification[]], names: Names): AlertNotification {
+  const [{ id, site, rule, when, state, atMs, sinceMs }] = parts;
+  const devices = [...new Set(parts.flatMap((each) => each.devices))].sort();
+  const count = parts.reduce((sum, each) => sum + each.count - each.devices.length, devices.length);
+  const listed = listOf(
+    devices.map((device) => names.labelOf(device)?.label ?? device),
+    count,
+  );
+  const isFlapping = parts.some((each) => each.isFlapping);
+  const summary =
+    state === 'firing'
+      ? `No data from ${count} devices: ${listed}${bridgeText(devices, names)}${isFlapping ? DROPOUTS.many : ''}`
+      : `${count} devices watched again: ${listed}`;
+  return {
+    id,
+    site,
+    rule,
+    when,
+    state,
+    atMs,
+    sinceMs,
+    device: 'site',
+    devices,
+    count,
+    isMissing: true,
+    isFlapping,
+    summary,
+  };
+}
+
+function listOf(names: readonly string[], count = names.length): string {
+  const more = count - NAMED_MAX.summary;
+  return `${names.slice(0, NAMED_MAX.summary).join(', ')}${more > 0 ? ` and ${more} more` : ''}`;
+}
+
+function dropoutNote({ state, flapping, members, isGroup }: Transition): string {
+  if (flapping) return DROPOUTS[flapping.isOver ? 'long' : isGroup ? 'many' : 'one'];
+  return state === 'resolved' && members.every(([, { flap }]) => flap?.isDropout) ? DROPOUTS.over : '';
+}
+
+/** Names the bridge that all the devices are behind, if there is one. */
+function bridgeText(devices: readonly string[], names: Names): string {
+  const [bridge, ...others] = new Set(devices.map((device) => names.bridgeOf?.(device) ?? device));
+  if (bridge === undefined || others.length > 0 || devices.length < 2) return '';
+  return `. They all report through ${names.labelOf(bridge)?.label ?? bridge}, so check that first`;
+}
+
 function isUnwatched(condition: Rule['condition'], { state, members }: Transition): boolean {
   if (condition.kind === 'site alert') return state === 'resolved' && members.every(([, { end }]) => end?.isGone);
   const hasLeft = ({ end }: Alert) =>
@@ -135,7 +194,7 @@ function thresholdTexts(
   alert: Alert,
   field: Field | undefined,
 ): [string, string] {
-  const { detail, value, end } = alert;
+  const [{ value, end }, detail] = [alert, alert.noData ? undefined : alert.detail];
   if (field === undefined) return [`${detail ?? value} (${when})`, `no longer ${when}`];
   const { metric, entry, unit, isMissing } = field;
   const label = metricLabel(metric, entry);
@@ -165,9 +224,12 @@ function singleText(
   // For `node down`, takes the machine's name from the first word of `detail`, as in "pi-2 is down (broker-2 is unreachable)".
   const subject = (condition.kind === 'node down' && name !== 'site' && detail?.split(' ')[0]) || name;
   if (end?.isGone && state === 'resolved' && condition.kind !== 'site alert')
-    return `${subject}${field && end.detail && !alert.noData && end.detail !== 'was put away' ? `: ${metricLabel(field.metric, field.entry)}` : ''} ${end.detail ?? 'was removed'}`;
+    return `${subject}${field && end.detail && (!alert.noData || alert.noData.isPartial) && end.detail !== 'was put away' ? `: ${metricLabel(field.metric, field.entry)}` : ''} ${end.detail ?? 'was removed'}`;
   const pick = (firing: string, resolved: string): string => (state === 'firing' ? firing : resolved);
-  if (alert.noData && condition.kind !== 'site alert') return pick(...noDataTexts(alert.noData, name, atMs - sinceMs));
+  if (end && alert.flap?.isDropout && state === 'firing' && atMs > (alert.firedAtMs ?? 0))
+    return `${name} keeps dropping out, and is reporting now`;
+  if (alert.noData && !alert.noData.isPartial && condition.kind !== 'site alert')
+    return pick(...noDataTexts(alert.noData, name, atMs - silentSinceMs(alert)));
   switch (condition.kind) {
     case 'threshold':
       return `${name}: ${pick(...thresholdTexts(condition, when, alert, field))}`;
@@ -236,14 +298,15 @@ function groupText(rule: Described, transition: Transition, devices: string[], i
     if (members.length > named.length) texts.push(`and ${members.length - named.length} more`);
     return [...texts, ...(remaining > 0 ? [`${remaining} still firing`] : [])].join('; ');
   }
-  const more = devices.length - NAMED_MAX.summary;
-  const names = `${devices.slice(0, NAMED_MAX.summary).join(', ')}${more > 0 ? ` and ${more} more` : ''}`;
+  const names = listOf(devices);
   const subject = `${devices.length} ${nounOf(condition)}${devices.length === 1 ? '' : 's'}`;
-  const [over, open] = isMissing ? ['watched again', 'without data'] : ['recovered', 'firing'];
+  const [over, open] = isMissing
+    ? ['watched again', members[0]?.[1].flap?.isDropout ? 'dropping out' : 'without data']
+    : ['recovered', 'firing'];
   if (state === 'resolved')
     return `${subject} ${isUnwatched(condition, transition) ? 'no longer watched' : over}: ${names}${remaining > 0 ? `; ${remaining} still ${open}` : ''}`;
   const [cause, ...others] = new Set(members.map(([, { noData }]) => noData && CAUSES[noData.cause]));
-  if (cause !== undefined)
+  if (cause !== undefined && !members.every(([, { noData }]) => noData?.isPartial))
     return `No data from ${subject}: ${names}${cause && others.length === 0 ? `; ${cause}` : ''}`;
   if (isMissing && members.every(([, { detail }]) => detail === 'stuck' || detail === 'failed'))
     return `A probe has failed or is stuck on ${subject}: ${names}`;

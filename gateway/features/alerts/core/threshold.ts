@@ -5,9 +5,9 @@ import {
   parseExpression,
   type Reference,
 } from '../../../../core/expression/index.ts';
+import { isQuantity, quantityOf } from '../../../devices/registry/quantity.ts';
 import { BATTERY_LOW } from './battery.ts';
 import { comparable, isEquality, OPERATORS, type Operator } from './comparison.ts';
-import { isQuantity, quantityOf } from './quantity.ts';
 
 /* A condition on metrics, as a tree of `and` and `or` over comparisons. Each `not` is moved into the comparisons below it. */
 

@@ -2,11 +2,11 @@ import { evaluate } from '../../../../core/expression/index.ts';
 import type { MetricValue } from '../../../../core/protocol/index.ts';
 import { isSameText, storedName } from '../../../../core/protocol/index.ts';
 import type { DeviceEntry } from '../../../devices/registry/index.ts';
+import { isOptional, own, quantityOf } from '../../../devices/registry/quantity.ts';
 import { gaugeOf } from './battery.ts';
 import { comparable, type Level, levelOf } from './comparison.ts';
 import { isErrorValue, measuredBy } from './error-values.ts';
 import { fitsAll, takesHysteresis } from './hysteresis.ts';
-import { isOptional, own, quantityOf } from './quantity.ts';
 import { type Check, type Input, isBatteryLow, isSameInput, type Test, type Threshold } from './threshold.ts';
 
 /** A field's latest value. If the rule reads a quantity, such as `any temperature`, the value is converted to the quantity's unit. */

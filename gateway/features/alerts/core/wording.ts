@@ -2,7 +2,7 @@ import { oneLine } from '../../../../core/command/output.ts';
 import { METRICS, type Metric, type MetricValue, metricOf } from '../../../../core/protocol/index.ts';
 import { RELATIONS } from '../../../../core/units/index.ts';
 import type { DeviceEntry } from '../../../devices/registry/index.ts';
-import { isInVolts, own } from './quantity.ts';
+import { isInVolts, own } from '../../../devices/registry/quantity.ts';
 import { type Check, type Input, isBatteryLow } from './threshold.ts';
 import type { Sample } from './verdict.ts';
 

@@ -220,6 +220,8 @@ it('reports one absent device among those that a rule names', async () => {
 });
 
 it('can put away a slow sensor that last reported over a day ago', async () => {
+  site.send('pond', { temperature: -20 });
+  await wait(DAY);
   await site.add({ when: WARM });
   site.send('pond', { temperature: -20 });
   await wait(25 * HOUR);
@@ -351,6 +353,7 @@ describe('a wrong device clock', () => {
 describe('a firing alert', () => {
   it.each([503, 302, 429])('is delivered once after 10 days of HTTP %i, with the present value', async (status) => {
     let accepted = 0;
+    site.silentAfterMs.set('freezer', 2 * DAY);
     phone.respond = (response) => void response.writeHead(status).end();
     await site.add({ when: 'temperature > -15', destinations: [hook()] });
     site.send('freezer', { temperature: -14 });

@@ -245,7 +245,7 @@ describe('a missing metric', () => {
     await repeat(1, without);
     await repeat(6, { [A]: 9, [B]: 8 });
     expect(site.sent).toEqual([]);
-    await repeat(9, without);
+    await repeat(44, without);
     await repeat(1, { [A]: 9, [B]: 8 });
     expect(site.summaries).toEqual([
       `firing: barn: DS18B20-2 temperature ${text}`,
@@ -274,7 +274,7 @@ describe('a missing metric', () => {
     await site.add({ when: FROST });
     await repeat(1, { [A]: 9, [B]: 8 });
     await between();
-    await repeat(28, { [A]: 9 });
+    await minutes(215, () => site.send('barn', { [A]: 9 }));
     expect(site.sent).toMatchObject([{ state: 'firing', metric: B, isMissing: true }]);
   });
 
@@ -340,11 +340,11 @@ describe('a missing metric', () => {
   });
 
   it.each([
-    ['three readings', 3, 3, ''],
-    ['one reading', 1, 11, ''],
-    ['a failover', 3, 12, 'failover'],
+    ['three readings', 3, 4, ''],
+    ['one reading', 1, 211, ''],
+    ['a failover', 3, 4, 'failover'],
     ['three readings, while its other topics go to another gateway', 3, 4, 'gateway-2'],
-  ])("notifies in minutes if a device's only sensor stops after %s", async (_, readings, minutes, via) => {
+  ])("notifies within its limit if a device's only sensor stops after %s", async (_, readings, minutes, via) => {
     const status = async (): Promise<void> => {
       site.send('barn', { uptime: 1, signal_strength: -60 }, { via });
       site.clock.advance(29 * S);
@@ -370,7 +370,7 @@ describe('a missing metric', () => {
   it('ends with its threshold alert once it is optional, and is watched again if it returns', async () => {
     await site.add({ when: FROST });
     await repeat(3, { [A]: 9, [B]: -3 });
-    await repeat(8, { [A]: 9 });
+    await repeat(44, { [A]: 9 });
     site.devices.get('barn')!.settings = { [B]: { optional: true } };
     await repeat(6, { [A]: 9 });
     expect(site.summaries.slice(2)).toEqual(
@@ -381,12 +381,14 @@ describe('a missing metric', () => {
   });
 
   it.each([
-    ['is not assumed after a steady ramp', (at: number) => 5 + at / 2, 0],
-    ['is learned from noise at equal gaps', (at: number) => 5 + (at % 2), 1],
-  ])('%s', async (_, valueAt, notifications) => {
+    ['is not assumed after a steady ramp from firmware that sends on change', 'shelly-gen2', 0],
+    ['is learned from equal gaps', 'tasmota', 1],
+  ])('%s', async (_, input, notifications) => {
     await site.add({ when: FROST });
-    for (let at = 0; at < 30; at++) await report({ temperature: valueAt(at) }, S);
-    await repeat(9, { uptime: 1 });
+    await minutes(1);
+    site.devices.get('barn')!.input = input;
+    await minutes(30, (at) => site.send('barn', { temperature: 5 + at / 2 }));
+    await minutes(10);
     expect(site.sent).toHaveLength(notifications);
   });
 

@@ -20,12 +20,14 @@ import { changeLabel, LabelMirror } from '../../../../gateway/admin/index.ts';
 import { Detector } from '../../../../gateway/analytics/anomalies/index.ts';
 import { beginAuditLog, selfEnrolling } from '../../../../gateway/cluster/audit-log/index.ts';
 import type { Transport } from '../../../../gateway/cluster/transport/index.ts';
-import { type Freshness, freshnessOf } from '../../../../gateway/devices/live-state/freshness.ts';
-import { type DeviceEntry, shiftLastSeenOnSteps } from '../../../../gateway/devices/registry/index.ts';
+import { type Freshness, freshnessOf, savedArrivals } from '../../../../gateway/devices/live-state/freshness.ts';
+import { DeviceLimits, leastLimitMs } from '../../../../gateway/devices/live-state/limits.ts';
+import { type DeviceEntry, DeviceRegistry, shiftLastSeenOnSteps } from '../../../../gateway/devices/registry/index.ts';
 import { DeviceNames, type Edit } from '../../../../gateway/edits/index.ts';
-import type { ProbeState, Report, Reporting } from '../../../../gateway/features/alerts/core/index.ts';
+import type { ProbeState, Report } from '../../../../gateway/features/alerts/core/index.ts';
 import { AlertService } from '../../../../gateway/features/alerts/index.ts';
-import { FLAGS, nextIntervalMs, SeriesTable } from '../../../../gateway/series/index.ts';
+import type { Reporting } from '../../../../gateway/features/alerts/reporting-log.ts';
+import { FLAGS, SeriesTable } from '../../../../gateway/series/index.ts';
 import { MemoryCoordinator, MemoryStore } from '../../../support/memory-coordinator.ts';
 import { batchOf } from '../../series/batch-of.ts';
 
@@ -36,8 +38,7 @@ interface Gateway {
   service: AlertService;
   detector: Detector;
   table: SeriesTable;
-  /** When each metric last arrived and its estimated reporting interval, keyed by device and then by metric. */
-  arrivals: Record<string, Record<string, [seenMs: number, intervalMs: number]>>;
+  registry: DeviceRegistry;
   lead: (token: number | undefined) => void;
   onFrame?: Parameters<Transport['onFrame']>[1];
 }
@@ -73,7 +74,8 @@ export class Site {
   sites: (() => SiteContacts) | undefined;
   report: Partial<Report> = {};
   readonly #gateways = new Map<string, Gateway>();
-  readonly #freshness = new Map<string, Freshness>();
+  readonly #freshness = new Map<string, Freshness | undefined>();
+  readonly silentAfterMs = new Map<string, number>();
   readonly reporting = new Map<string, Reporting>();
   readonly probes = new Map<string, ProbeState>();
   readonly offlineMs = new Map<string, number>();
@@ -168,7 +170,7 @@ export class Site {
       metrics: {},
     };
     this.devices.set(device, { ...known, lastSeenMs, metrics: { ...known.metrics, ...values } });
-    const { service, detector, table } = this.#gateways.get(via) ?? this.#first;
+    const { service, detector, table, registry } = this.#gateways.get(via) ?? this.#first;
     const batch = batchOf(
       [reading],
       table,
@@ -177,34 +179,22 @@ export class Site {
     if (unavailable.length > 0) batch.shapes[0] = table.rowOf('home', device).shapeOf(metrics, undefined, unavailable);
     if (shard >= 0) batch.shard[0] = shard;
     batch.receivedMs[0] = receivedMs;
+    registry.noteInput('home', device, this.devices.get(device)?.input, undefined);
+    registry.noteBatch(batch, 0, 1);
+    this.#freshness.set(device, freshnessOf(registry.find('home', device)!, this.#saved(device)));
     service.engine.watcher.note(batch, 0);
     service.engine.excursions.note(batch, 0, 1);
     service.engine.watcher.noteAnomalies(batch, 0, 1, detector);
-    this.#noteArrival(this.#gateways.get(via) ?? this.#first, known, Object.keys(metrics), lastSeenMs);
     this.#savedMs.set(device, lastSeenMs);
   }
 
-  /**
-   * Records the arrival of the metrics in `names`, and recomputes the age at which the device's values go stale, as a real gateway does.
-   */
-  #noteArrival(
-    { arrivals }: Gateway,
-    before: Pick<DeviceEntry, 'device' | 'metrics'> & Partial<DeviceEntry>,
-    names: string[],
-    lastSeenMs: number,
-  ): void {
-    const { device, metrics, lastSeenMs: seenMs } = before;
-    arrivals[device] ??= {};
-    const own = arrivals[device];
-    for (const name of names) {
-      const [seenMs, intervalMs] = own[name] ?? [lastSeenMs, 0];
-      own[name] = [lastSeenMs, nextIntervalMs(intervalMs, lastSeenMs - seenMs)];
-    }
-    const forEachArrival = (visit: (name: string, seenMs: number, intervalMs: number) => void): void => {
-      for (const [name, arrival] of Object.entries(own)) visit(name, ...arrival);
-    };
-    const saved = { numbers: Object.keys(metrics), seenMs, freshness: this.#freshness.get(device) };
-    this.#freshness.set(device, freshnessOf({ lastSeenMs, forEachArrival }, saved));
+  #saved(device: string) {
+    const metrics = () => Object.keys(this.devices.get(device)?.metrics ?? {});
+    return { metrics, seenMs: this.#savedMs.get(device), freshness: this.#freshness.get(device) };
+  }
+
+  limitsOf(device: string, entry = this.devices.get(device)!): DeviceLimits {
+    return new DeviceLimits(entry, savedArrivals(this.#saved(device)), this.silentAfterMs.get(device));
   }
 
   async label(device: string, change: DeviceLabel): Promise<void> {
@@ -253,7 +243,15 @@ export class Site {
 
   boot(name: string): void {
     const detector = new Detector({ by: name, metrics: { temperature: 0.2 }, devicesMax: 10, onAlert: () => {} });
-    const gateway = { detector, table: new SeriesTable(), arrivals: {} } as Gateway;
+    const table = new SeriesTable();
+    const registry = new DeviceRegistry(table, {
+      recall: ({ device }) =>
+        savedArrivals(this.#saved(device)).map((each) => ({
+          seenMs: this.#savedMs.get(device) ?? Number.NaN,
+          ...each,
+        })),
+    });
+    const gateway = { detector, table, registry } as Gateway;
     const { group } = this;
     const unavailable = (): Promise<never> =>
       Promise.reject(new LatticeError('COORDINATION_UNAVAILABLE', 'No quorum.'));
@@ -320,7 +318,14 @@ export class Site {
       },
       entryOf: (device) => this.devices.get(device),
       names: new DeviceNames(this),
-      freshnessOf: (device) => this.#freshness.get(device),
+      limitsOf: (entry) => this.limitsOf(entry.device, entry),
+      leastLimitMs: (device) =>
+        leastLimitMs(
+          savedArrivals(this.#saved(device)),
+          this.devices.get(device)?.meta,
+          this.silentAfterMs.get(device),
+        ),
+      bridgeOf: (device) => device.split('.')[0],
       hasLogin: () => false,
       probes: {
         get: (device, field) => this.probes.get(`${device}/${field}`),
@@ -337,7 +342,6 @@ export class Site {
           offlineMs: this.offlineMs.get(device),
         }),
         set: (device, reporting) => this.reporting.set(device, reporting),
-        freshness: (device) => this.#freshness.get(device),
       },
       devices: {
         entries: () => this.#entries(),

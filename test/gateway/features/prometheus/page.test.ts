@@ -1,15 +1,18 @@
 import { spawnSync } from 'node:child_process';
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
+import { UNKNOWN_PACE } from '../../../../core/liveness/index.ts';
 import { METRICS, rolesOf } from '../../../../core/protocol/index.ts';
+import { DeviceLimits } from '../../../../gateway/devices/live-state/index.ts';
 import { type PageSource, readingsPage } from '../../../../gateway/features/prometheus/page.ts';
 import { describeWithPeers } from '../../../support/peers.ts';
 
 type Entry = PageSource['devices'] extends Iterable<infer Each> ? Each : never;
 
-function entry(metrics: Entry['metrics'], more: Partial<Entry> = {}): Entry {
-  const known = { availability: undefined, meta: undefined, freshness: undefined };
-  return { site: 'home', device: 'd', lastSeenMs: 1_500, metrics, roles: rolesOf(metrics), ...known, ...more };
+function entry(metrics: Entry['metrics'], more: Partial<Entry> = {}, arrivals = []): Entry {
+  const known = { availability: undefined, meta: undefined };
+  const device = { site: 'home', device: 'd', lastSeenMs: 1_500, metrics, roles: rolesOf(metrics), ...known, ...more };
+  return { ...device, limits: new DeviceLimits(device, arrivals, undefined) };
 }
 const pageOf = async (devices: Entry[], more: Partial<PageSource> = {}): Promise<string> =>
   Buffer.concat(await readingsPage({ devices, nowMs: 2_000, ...more })).toString();
@@ -54,15 +57,22 @@ it.each([
 });
 
 it('leaves out unavailable and expired values, and keeps the last-seen time', async () => {
+  const every = (intervalMs) => ({ ...UNKNOWN_PACE, intervalMs, isPeriodic: true });
   const devices = [
-    entry({ a: 1, slow: 2, dead: 3, gone: null, door: true }, { freshness: [100, { slow: [900], dead: [100, 0] }] }),
+    entry({ a: 1, slow: 2, dead: 3, gone: null, door: true }, {}, [
+      { metrics: ['a'], pace: every(60_000) },
+      { metrics: ['slow'], pace: every(600_000), seenMs: -2_000_000 },
+      { metrics: ['dead'], pace: every(60_000), seenMs: -300_000 },
+      { metrics: ['door'], pace: UNKNOWN_PACE, seenMs: -1e9 },
+    ]),
   ];
   const metricsAt = async (nowMs: number, maxAgeMs?: number) =>
     (await pageOf(devices, { nowMs, maxAgeMs })).match(/(?<=metric=")\w+/g);
-  expect(await metricsAt(1_600)).toEqual(['a', 'door', 'slow']);
-  expect(await metricsAt(1_601)).toEqual(['door', 'slow']);
-  expect(await metricsAt(2_401)).toBeNull();
-  expect(await metricsAt(2_401, 1_000)).toEqual(['a', 'door', 'slow']);
+  expect(await metricsAt(100_000)).toEqual(['a', 'door', 'slow']);
+  expect(await metricsAt(100_001)).toEqual(['a', 'door']);
+  expect(await metricsAt(211_500)).toEqual(['a', 'door']);
+  expect(await metricsAt(211_501)).toBeNull();
+  expect(await metricsAt(211_501, 300_000)).toEqual(['a', 'door']);
   expect(await pageOf(devices, { nowMs: 1e9 })).toContain('last_seen_timestamp_seconds{site="home",device="d"} 1.5\n');
 });
 

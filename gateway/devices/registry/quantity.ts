@@ -1,3 +1,5 @@
+import type { ValueKind } from '../../../core/liveness/index.ts';
+import type { DeviceSnapshot } from '../../../core/operations/devices.ts';
 import {
   type Converter,
   converterOf,
@@ -5,13 +7,14 @@ import {
   type MetricName,
   type MetricValue,
   rolesOf,
-} from '../../../../core/protocol/index.ts';
-import type { DeviceEntry } from '../../../devices/registry/index.ts';
-import { isBareBattery, nextScale } from '../../../series/index.ts';
+} from '../../../core/protocol/index.ts';
+import { type BatteryScale, isBareBattery, nextScale } from '../../series/index.ts';
 
 /* Decides which of a device's fields measure a quantity, such as temperature, from their names, units and roles. */
 
-type FieldNotes = Pick<DeviceEntry, 'units' | 'roles' | 'settings' | 'input' | 'batteries'>;
+type FieldNotes = Pick<DeviceSnapshot, 'units' | 'roles' | 'settings' | 'input'> & {
+  batteries?: Record<string, BatteryScale>;
+};
 
 interface Quantity {
   name: MetricName;
@@ -69,6 +72,8 @@ const EVENT = word(
 const TWO_STATES =
   /(?:^|_)(?:contact|door|window|reed|float|switch|relay|input|open|closed|leak|flood|motion|occupancy|presence|state|mode|full|empty|low)(?:_?\d+)?$/;
 const GAUGED = word('(?:level|depth|distance|volume|lit(?:er|re)s|flow|weight|soil|tank|vwc|ph|ec|tds|orp|oxygen)\\d*');
+const GENERATED = word('p_?[ad]c|watts?|energy|yield[a-z]*');
+const SOLAR = word('pv\\d*|yield[a-z]*|inverter|mppt\\d*|(?:solar|dc)_power|p(?:ower)?_?dc');
 /** The decoders of firmware that sends a value only when it changes. */
 const ON_CHANGE_INPUT = /^(?:shelly-gen2|zigbee2mqtt|sparkplug|homie)$/;
 /** Ecowitt's battery levels, from 0 to 5. */
@@ -144,7 +149,7 @@ function fitsName(quantity: MetricName, field: string, stated: string | undefine
 }
 
 /** Whether a metric's absence is expected: it is marked optional, or the device no longer has it (its formula was deleted, say). */
-export function isOptional(entry: Pick<DeviceEntry, 'metrics' | 'settings'> | undefined, metric: string): boolean {
+export function isOptional(entry: Pick<DeviceSnapshot, 'metrics' | 'settings'> | undefined, metric: string): boolean {
   return (
     entry !== undefined && (own(entry.settings, metric)?.optional === true || !Object.hasOwn(entry.metrics, metric))
   );
@@ -174,10 +179,36 @@ export function isClimate(field: string, notes?: FieldNotes): boolean {
 
 /** Whether a numeric field is a sensor's measurement that its firmware probably sends at intervals. */
 export function isSampled(field: string, notes: FieldNotes = {}): boolean {
+  if (sendsOnChange(notes.input) || !isMeasurement(field, notes)) return false;
+  return quantityOf(field, notes) !== undefined || GAUGED.test(wordsOf(field));
+}
+
+/** False for a counter, a diagnostic, a setting, a state or an event. */
+function isMeasurement(field: string, notes: FieldNotes): boolean {
   const words = wordsOf(field);
-  if (sendsOnChange(notes.input) || own(rolesOf({ [field]: 0 }, notes.roles), field)) return false;
-  if ([NOT_MEASURED, FLAG, EVENT, TWO_STATES].some((pattern) => pattern.test(words))) return false;
-  return quantityOf(field, notes) !== undefined || GAUGED.test(words);
+  const isOther = [NOT_MEASURED, FLAG, EVENT, TWO_STATES].some((pattern) => pattern.test(words));
+  return !isOther && !own(rolesOf({ [field]: 0 }, notes.roles), field);
+}
+
+/** How long the field's latest value can stay unchanged. */
+export function valueKindOf(field: string, entry: DeviceSnapshot): ValueKind {
+  const value = own(entry.metrics, field) ?? null;
+  if (typeof value === 'boolean' || typeof value === 'string') return 'state';
+  if (isClimate(field, entry)) return 'continuous';
+  if (!value || /batt/i.test(field) || isHeldState(field, value, entry)) return 'state';
+  const words = wordsOf(field);
+  // Firmware that sends on change also reports settings, such as a lamp's brightness, so only a known measurement counts there.
+  const isKnown = !sendsOnChange(entry.input) || quantityOf(field, entry) !== undefined || GAUGED.test(words);
+  if (isKnown && isMeasurement(field, entry)) return 'continuous';
+  return entry.availability === 'online' ? 'held' : 'level';
+}
+
+/** Whether a device may be a solar inverter. One whose temperature is among the `fields` read must also have an inverter's metrics. */
+export function maySleep(entry: DeviceSnapshot, fields: readonly string[]): boolean {
+  const names = Object.keys(entry.metrics).map(wordsOf);
+  const measuresPower = Object.keys(entry.metrics).some((field) => quantityOf(field, entry)?.name === 'power');
+  if (!measuresPower && !names.some((name) => GENERATED.test(name))) return false;
+  return names.some((name) => SOLAR.test(name)) || !fields.some((field) => isClimate(field, entry));
 }
 
 export function wordsOf(name: string): string {

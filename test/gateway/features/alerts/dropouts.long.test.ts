@@ -1,0 +1,192 @@
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { WebhookReceiver } from '../../../support/webhook.ts';
+import { Site } from './site.ts';
+
+const [S, MINUTE, HOUR, DAY] = [1_000, 60_000, 3_600_000, 86_400_000];
+const WARM = 'temperature > 8';
+let site: Site;
+let phone: WebhookReceiver;
+let readings: number;
+
+beforeEach(async () => {
+  [site, phone] = await Promise.all([Site.start(), WebhookReceiver.start()]);
+  site.store.stop();
+  readings = 0;
+});
+afterEach(async () => {
+  await Promise.all([site.stop(), phone.stop()]);
+  expect(site.errors).toEqual([]);
+});
+
+const cold = () => ({ temperature: 4 + (++readings % 7) / 10 });
+const wait = (ms) => site.pass(ms, Math.max(MINUTE, ms / 100));
+const news = () => site.sent.splice(0).map(({ summary }) => summary);
+const like = (...patterns) => patterns.map((pattern) => expect.stringMatching(pattern));
+
+/** The devices report in turn, each every `intervalMs`. */
+async function report(devices: string, forMs: number, values: () => object = cold, intervalMs = 10 * MINUTE) {
+  const names = devices.split(' ');
+  for (let ms = 0; ms < forMs; ms += intervalMs)
+    for (const device of names) {
+      site.send(device, { ...values() });
+      await site.pass(intervalMs / names.length, intervalMs / 2);
+    }
+}
+
+describe('a sensor that keeps dropping out', () => {
+  beforeEach(async () => {
+    await site.add({ when: WARM });
+    for (let outage = 0; outage < 5; outage++) {
+      await report('room', 2 * HOUR);
+      await wait(HOUR);
+    }
+    await report('room', HOUR);
+    expect(news()).toEqual(like(/no data for 3\d min/, /reporting again$/, /keeps dropping out/));
+  });
+
+  it('gets one more message after a silent day, and an all-clear after a steady one, also across a failover', async () => {
+    await site.kill('gateway-1');
+    await wait(23 * HOUR);
+    expect(news()).toEqual([]);
+    await wait(2 * HOUR);
+    expect(news()).toEqual(like(/no data for 24 h/));
+    await wait(20 * DAY);
+    await report('room', 23 * HOUR);
+    expect(news()).toEqual([]);
+    await report('room', 2 * HOUR);
+    expect(news()).toEqual(like(/reporting again.*steady for a day/));
+    expect((await site.service.view()).active).toEqual([]);
+  });
+
+  it('still raises its alarm, and reports a failed probe', async () => {
+    await report('room', HOUR, () => ({ temperature: 12 }));
+    await report('room', HOUR);
+    await report('room', HOUR, () => ({ temperature: null }));
+    expect(news()).toEqual(like(/above 8/, /is back at/, /probe may have failed/));
+  });
+
+  it('is shown as such', async () => {
+    const { active } = await site.service.view(undefined, 'metric');
+    expect(active).toMatchObject([{ isFlapping: true, text: 'room keeps dropping out, and is reporting now' }]);
+  });
+
+  it.each([
+    ['put away', () => site.settle(site.service.setAway('room', true, 'ada'))],
+    ['removed', () => site.devices.delete('room')],
+  ])('gets no all-clear once it is %s', async (word, act) => {
+    await act();
+    await report('other', 2 * DAY);
+    expect(news()).toEqual([`room was ${word}`]);
+  });
+
+  it.each([-30 * DAY, 30 * DAY])('is not called steady after a clock step of %i ms', async (byMs) => {
+    site.stepClock(byMs);
+    await site.pass(MINUTE);
+    await report('room', HOUR);
+    expect(news()).toEqual([]);
+    await report('room', DAY);
+    expect(news()).toEqual(like(/steady/));
+  });
+});
+
+it.each([
+  ['a cold room', WARM, cold, ['firing', 'resolved', 'firing']],
+  ['a cold room with a power meter', WARM, () => ({ ...cold(), power: 80 }), ['firing', 'resolved', 'firing']],
+  ['an inverter', 'power > 9000', () => ({ power: 80 + readings++ }), ['firing', 'resolved', 'firing', 'resolved']],
+  [
+    'an inverter with a thermometer',
+    WARM,
+    () => ({ ...cold(), power: 80, yield_day: 1 }),
+    ['firing', 'resolved', 'firing', 'resolved'],
+  ],
+])('the silent nights of %s, under %s', async (_, when, values, states) => {
+  await site.add({ when });
+  for (let day = 0; day < 7; day++) {
+    await report('a', 14 * HOUR, values);
+    await wait(10 * HOUR);
+  }
+  expect(site.states).toEqual(states);
+  await wait(states.length === 3 ? 15 * HOUR : 7 * HOUR);
+  expect(site.states.slice(states.length)).toEqual(['firing']);
+});
+
+it.each([
+  ['set', () => site.silentAfterMs.set('a', 9 * HOUR), 9 * HOUR],
+  ['declared', () => Object.assign(site.devices.get('a')!, { meta: { reportIntervalMs: 2 * HOUR } }), 7 * HOUR],
+])('waits for a limit that is %s, even while the device is offline', async (source, act, limitMs) => {
+  await site.add({ when: WARM });
+  await report('a', HOUR);
+  act();
+  site.offlineMs.set('a', site.clock.wallMs());
+  expect(site.limitsOf('a').whole).toMatchObject({ source, limitMs });
+  await wait(limitMs - 11 * MINUTE);
+  expect(site.states).toEqual([]);
+  await wait(6 * MINUTE);
+  expect(site.states).toEqual(['firing']);
+});
+
+it('never counts a car that passes each day as part of the site, but does a radio sensor that stays', async () => {
+  await site.add({ when: WARM });
+  await report('car shed room', 10 * MINUTE);
+  for (const name of ['car', 'shed']) site.devices.get(name)!.input = 'rtl_433';
+  await site.kill('gateway-1');
+  for (let visit = 0; visit < 4; visit++) {
+    await report('car shed room', HOUR);
+    await report('shed room', 11 * HOUR);
+  }
+  await report('room', 4 * HOUR);
+  expect(site.sent).toMatchObject([{ device: 'shed' }]);
+});
+
+describe('sensors that go quiet together', () => {
+  const NAMES = 'zigbee.a zigbee.b zigbee.c zigbee.d zigbee.e';
+  const delivered = () =>
+    expect.poll(() => site.pass(S).then(() => site.service.engine.mirror.queue.size), { interval: 1 }).toBe(0);
+
+  it.each([
+    ['one rule', ['*'], false],
+    ['a rule each', NAMES.split(' '), false],
+    ['a rule each, and a contact', NAMES.split(' '), true],
+  ])('are one incident that names their bridge, under %s', async (_, devices, hasContact) => {
+    const [ntfy, json] = ['ntfy', 'json'].map((format) => ({
+      channel: 'webhook',
+      url: `${phone.url}/${format}`,
+      format,
+    }));
+    await site.settle(
+      site.service.setup.add({ name: 'owner', destination: ntfy }, { username: 'ada', role: 'operator' }),
+    );
+    const audience = hasContact ? { contacts: ['owner'], destinations: [json] } : { destinations: [ntfy, json] };
+    for (const [at, device] of devices.entries())
+      await site.add({ name: `rule-${at}`, when: WARM, device, ...audience });
+    await site.label('zigbee', { label: 'Hall stick' });
+    await report(NAMES, 2 * HOUR);
+    await wait(HOUR);
+    await delivered();
+    await report(NAMES, 20 * MINUTE);
+    await delivered();
+    const { read, parsed } = Object.groupBy(phone.requests, ({ path }) => (path.endsWith('ntfy') ? 'read' : 'parsed'));
+    expect(read.map(({ headers }) => headers['title'])).toEqual(
+      like(/^No data from 5 devices/, /^Data again from 5 devices/),
+    );
+    expect(read[0].body).toContain('They all report through Hall stick');
+    expect(parsed).toHaveLength(2 * devices.length);
+  });
+
+  it('do not include one that keeps reporting', async () => {
+    await site.add({ when: WARM });
+    await report('a b c', 2 * HOUR);
+    await report('c', 2 * HOUR);
+    expect(news()).toEqual(['No data from 2 devices: a, b']);
+  });
+});
+
+it('damps a 15-minute sensor that crosses its limit every hour, and confirms a breach that lasts', async () => {
+  await site.add({ when: WARM });
+  await report('room', DAY, () => ({ temperature: ++readings % 4 ? 7 : 9 }), 15 * MINUTE);
+  expect(news()).toEqual(like(/above/, /back at/, /is flapping/));
+  await report('room', 9 * HOUR, () => ({ temperature: ++readings % 4 ? 7.9 : 9 }), 15 * MINUTE);
+  expect(news()).toEqual([]);
+  await report('room', 1.75 * HOUR, () => ({ temperature: 12 }), 15 * MINUTE);
+  expect(news()).toEqual(like(/still firing/));
+});
