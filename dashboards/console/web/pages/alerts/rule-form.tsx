@@ -209,6 +209,8 @@ export function RuleDialog({ rule, about, onSaved, onClose }: Props) {
   const [slowest, silence] = [slowestOf(watched), watched.length === 1 && watched[0]?.silence];
   const waitMs = form.when === SILENT ? (draft?.forMs ?? SILENT_FOR_MS) : undefined;
   const tooShort = slowest && waitMs !== undefined && shortWaitWarning(slowest.name, slowest.silence, waitMs);
+  // A rule on a state or a battery may wait longer than the limit that was learned from the device's measurements.
+  const heardMs = silence && (silence.source !== 'learned' || /[<>]/.test(form.when)) ? silence.limitMs : undefined;
   if (isAddingPhone) return <ContactDialog isMine onClose={() => setAddingPhone(false)} />;
   return (
     <FormDialog
@@ -235,7 +237,7 @@ export function RuleDialog({ rule, about, onSaved, onClose }: Props) {
           </div>
         </div>
       )}
-      {isAboutDevices && silence && <p class="hint">{silenceText(silence, waitMs ?? silence.limitMs)}</p>}
+      {isAboutDevices && silence && <p class="hint">{silenceText(silence, waitMs ?? heardMs)}</p>}
       {tooShort && <p class="hint warning">{tooShort}</p>}
       {alerts.data && !who && (
         <p class="hint warning">This alarm will tell nobody. It only shows in the console and on MQTT.</p>
