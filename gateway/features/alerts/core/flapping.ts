@@ -15,7 +15,7 @@ export interface Flap {
   /** How long the present state must last to count as settled. */
   holdMs: number;
   /** How long a recovery is remembered. Without it, the rule's window applies. */
-  windowMs?: number;
+  windowMs?: number | undefined;
   /** `due`: the alert has begun to flap. `reported`: that was notified. */
   state?: 'due' | 'reported' | undefined;
   /** The value is back within its limit, but not past the hysteresis. That time does not count towards a lasting breach. */
@@ -27,15 +27,16 @@ export interface Flap {
 
 export const FLAP_WINDOW_MS = { threshold: 900_000, state: 30_000, dropout: 7 * DAY_MS };
 /**
- * A threshold's window lasts for this many of its sensor's `intervals`, but ends before a daily event recurs. The all-clear waits for all
- * but `spareMs` of it. A breach is confirmed once it has lasted for `breachIntervals`, so that a real failure is not hidden for that long.
+ * The window of a sensor slower than `intervalMsMin` lasts for this many of its `intervals`, but ends before a daily event recurs. Its
+ * all-clear waits that long. A breach is confirmed after `breachIntervals`, so that flapping does not hide a real failure.
  */
-const WINDOW = { intervals: 80, msMax: 20 * HOUR_MS, spareMs: 2 * HOUR_MS, breachIntervals: 6 };
+const SLOW = { intervalMsMin: 90_000, intervals: 80, msMax: 20 * HOUR_MS, breachIntervals: 6 };
 const HOLD_MS_MIN = 10_000;
 
-export function flapWindowOf(ruleWindowMs: number, intervalMs: number): number {
-  if (ruleWindowMs < FLAP_WINDOW_MS.threshold) return ruleWindowMs;
-  return Math.max(ruleWindowMs, Math.min(WINDOW.intervals * intervalMs, WINDOW.msMax));
+/** Undefined if the rule's own window applies. */
+export function flapWindowOf(ruleWindowMs: number, intervalMs = 0): number | undefined {
+  const isSlow = ruleWindowMs === FLAP_WINDOW_MS.threshold && intervalMs > SLOW.intervalMsMin;
+  return isSlow ? Math.min(SLOW.intervals * intervalMs, SLOW.msMax) : undefined;
 }
 
 /** Notes a breach or a recovery. Undefined once the alert has been steady for its window. */
@@ -44,14 +45,14 @@ export function swung(flap: Flap | undefined, atMs: number, ruleWindowMs = 0, is
   if (flap === undefined || (flap.state === undefined && Math.abs(atMs - flap.atMs) > windowMs)) return undefined;
   if (flap.isDropout) return { ...flap, atMs, holdMs: DAY_MS };
   const swingMs = Math.max(flap.swingMs, Math.round(atMs - flap.atMs));
-  const leastMs = Math.max(HOLD_MS_MIN, isRecovery ? windowMs - WINDOW.spareMs : 0);
-  const mostMs = isRecovery ? windowMs : Math.max(ruleWindowMs, (windowMs * WINDOW.breachIntervals) / WINDOW.intervals);
-  return { ...flap, atMs, isInBand: false, swingMs, holdMs: Math.min(Math.max(3 * swingMs, leastMs), mostMs) };
+  const slowMs = flap.windowMs && (isRecovery ? windowMs : (windowMs * SLOW.breachIntervals) / SLOW.intervals);
+  const holdMs = slowMs ?? Math.min(Math.max(3 * swingMs, HOLD_MS_MIN), windowMs);
+  return { ...flap, atMs, isInBand: false, swingMs, holdMs };
 }
 
 /** Whether a slow sensor's flapping alert has gone from a breach into the hysteresis band, or the reverse. */
 export function crossesLimit(flap: Flap | undefined, level: string): boolean {
-  const isSlow = flap?.state !== undefined && !flap.isDropout && (flap.windowMs ?? 0) > WINDOW.spareMs;
+  const isSlow = flap?.state !== undefined && !flap.isDropout && flap.windowMs !== undefined;
   return isSlow && level === (flap.isInBand ? 'breach' : 'band');
 }
 

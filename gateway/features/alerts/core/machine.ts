@@ -543,7 +543,7 @@ function resolve(rule: Rule, alerts: Map<string, Alert>, { nowMs, intervalMsOf, 
     if (end?.isGone) return undefined;
     if (isMissing(key)) return isAboutDevices(rule.condition) && isSensorsFault(noData) ? dropoutAt(lastMs) : undefined;
     if (rule.flapWindowMs === undefined) return undefined;
-    const windowMs = flapWindowOf(rule.flapWindowMs, intervalMsOf?.(key) ?? 0);
+    const windowMs = flapWindowOf(rule.flapWindowMs, intervalMsOf?.(key));
     return { atMs: lastMs, swingMs: flap?.swingMs ?? 0, holdMs: 0, windowMs };
   };
   const transitions: Transition[] = [];

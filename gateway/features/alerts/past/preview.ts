@@ -31,7 +31,10 @@ export interface PreviewOptions extends SampleOptions {
 
 type Observe = (key: string, level: Level, atMs: number) => void;
 
-/** Runs the engine's state machine over the stored readings of the week before `toMs`. Throws ALERT_RULE_INVALID. */
+/**
+ * Runs the engine's state machine over the stored readings of the week before `toMs`. It leaves out the longer damping of slow sensors,
+ * which would hide that a limit is too tight. Throws ALERT_RULE_INVALID.
+ */
 export async function preview(request: AlertPreviewRequest, options: PreviewOptions): Promise<AlertPreview> {
   const rule: Rule = { ...ruleOf(settingsOf(request) as RuleRecord), silences: [], createdAtMs: 0 };
   const { directory, locationOf, toMs } = options;
