@@ -17,7 +17,7 @@ const FIELDS = [
     'Such as dew_point(temperature, humidity), vpd(temperature, humidity) or temperature - temperature@outside.',
   ],
   ['unit', 'Unit', "Optional. Default: a built-in function's. Write Δ°C for a difference of temperatures."],
-  ['maxAgeMs', MAX_AGE, 'Optional, such as 10 minutes. Default: three reporting intervals, from 2 minutes to 3 hours.'],
+  ['maxAgeMs', MAX_AGE, 'Optional, such as 10 minutes. Default: until its sensor counts as silent.'],
 ] as const;
 
 /** Adds a formula, or edits that of `view`. */
