@@ -77,7 +77,7 @@ it('stops alerting and switching on a deleted spike', async () => {
   const rule = { name: 'hot', when: 'temperature > 30' };
   await api('/alerts/rules', rule);
   expect(await api('/automations', { ...rule, devices: ['shed'], switch: 'fan' })).toHaveProperty('name');
-  await send('shed/state', { temperature: 75 });
+  await send('shed/state', { temperature: 90 });
   const states = async () => [(await api('/alerts/history?rule=hot'))[0]?.state, commands.at(-1)];
   await soon(states).toEqual(['firing', 'ON']);
   await client.publishAsync('stat/fan/POWER', 'ON', { qos: 1 });

@@ -17,6 +17,8 @@ const MOVING: Record<string, [above: number, below: number] | undefined> = {
   co2: [500, 2_000],
   pressure: [500, 1_100],
 };
+/** An ordinary temperature of air, in °C and in °F. */
+const AIR = 20;
 const FORMULA_DEPTH_MAX = 4;
 
 /** What survives a restart. */
@@ -49,6 +51,8 @@ export class ProbeHealth {
   readonly #field: string;
   readonly #options: ProbeOptions;
   readonly #state: ProbeState;
+  /** The first value after a start would be an error after an ordinary one, and has not changed since. */
+  #isUnproven = false;
   #formula: string | undefined;
   #inputs: ProbeHealth[] | undefined;
   /** When the state was saved with the present value; NaN if it was not. */
@@ -59,6 +63,10 @@ export class ProbeHealth {
     this.#state = { atMs: 0, flatMs: 0, longestMs: 0, fineSteps: 0, ...options.probes?.get(device, field) };
     if (this.#state.hasFailed) this.fault = 'failed';
     if (this.#state.value !== undefined) this.#savedMs = this.#state.atMs;
+  }
+
+  get isDoubtful(): boolean {
+    return this.fault === 'failed' || this.#isUnproven;
   }
 
   /** Call before the first value, and when the field's unit or formula may have changed. */
@@ -89,6 +97,7 @@ export class ProbeHealth {
       if (state.flatMs > state.longestMs && !this.#isStuck()) state.longestMs = state.flatMs;
       const isFine = this.measured?.name === 'co2' || Math.abs(value - (state.value ?? Number.NaN)) < FINE.stepMax;
       if (isFine && state.fineSteps < FINE.steps) state.fineSteps++;
+      this.#isUnproven = state.value === undefined && isErrorValue(this.measured, value, raw, AIR);
       state.value = value;
       state.atMs = atMs;
       state.flatMs = 0;

@@ -67,6 +67,14 @@ describe('an error value', () => {
     });
   });
 
+  it.each([85, 125])('does not end an alarm if %d is the first reading after a failover', async (temperature) => {
+    await site.add({ when: 'temperature < 2' });
+    await report({ temperature: -1 });
+    await site.kill('gateway-1');
+    await report({ temperature });
+    expect(alarms()).toEqual(['firing']);
+  });
+
   it('does not end an alarm by arriving late', async () => {
     await site.add({ when: 'temperature < 2' });
     await report({ temperature: -1 });
