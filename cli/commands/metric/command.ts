@@ -63,11 +63,7 @@ Examples:
       '--formula <expression>',
       "arithmetic over the device's metrics, and other devices' as METRIC@DEVICE",
     )
-    .option(
-      '--max-age <duration>',
-      'ignore an older input (default: three of its reporting intervals, from 2m to 3h)',
-      age,
-    )
+    .option('--max-age <duration>', 'ignore an older input (default: the silence limit of its sensor)', age)
     .option('--unit <unit>', "unit of the result (default: a built-in function's)")
     .option('--label <text>', 'name to show in the console and Home Assistant')
     .details(`

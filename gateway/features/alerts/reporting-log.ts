@@ -2,7 +2,9 @@ import { DAY_MS, HOUR_MS, MINUTE_MS } from '../../../core/time/units.ts';
 import type { DeviceEntry } from '../../devices/registry/index.ts';
 import { FLAGS, type ReadingBatch, type Shape } from '../../series/index.ts';
 
+/** A device has stayed after this many readings, or after three that span STAY_MS. */
 const READINGS_MAX = 10;
+const STAY_MS = 2 * MINUTE_MS;
 /** Readings this close together are parts of one report. */
 const BURST_MS = 500;
 /** After a gap this long, the saved state is read again, since another gateway may have heard the device. */
@@ -49,12 +51,12 @@ export const isOverheard = (input = ''): boolean => RECEIVER.test(input);
 
 /** Whether a device has reported for long enough to count as the site's own. */
 export function isEstablished({ readings, knownMs }: Reporting, input: string | undefined): boolean {
-  return isOverheard(input) ? knownMs >= DAY_MS : readings >= READINGS_MAX || (readings >= 3 && knownMs >= HOUR_MS);
+  return isOverheard(input) ? knownMs >= DAY_MS : readings >= READINGS_MAX || (readings >= 3 && knownMs >= STAY_MS);
 }
 
 /** Changes whenever the state is worth saving, so that a steady device causes no writes. */
 const stageOf = ({ readings, knownMs, skippedMs = 0 }: Reporting): number =>
-  skippedMs + Math.floor(knownMs / (6 * HOUR_MS)) + (knownMs >= HOUR_MS || readings === READINGS_MAX ? readings : 0);
+  skippedMs + Math.floor(knownMs / (6 * HOUR_MS)) + (knownMs >= STAY_MS || readings === READINGS_MAX ? readings : 0);
 
 /** Records whether each watched device has stayed, and whether its readings arrive in time to be evaluated. */
 export class ReportingLog {

@@ -21,8 +21,8 @@ export interface Flap {
   /** The value is back within its limit, but not past the hysteresis. That time does not count towards a lasting breach. */
   isInBand?: boolean;
   isDropout?: true;
-  /** For dropouts: when a whole day of silence was last notified. */
-  remindedMs?: number;
+  /** For dropouts: the start of the last long silence that was notified. */
+  remindedOfMs?: number;
 }
 
 export const FLAP_WINDOW_MS = { threshold: 900_000, state: 30_000, dropout: 7 * DAY_MS };
@@ -69,9 +69,8 @@ export function silentSinceMs({ flap, sinceMs }: { flap?: Flap | undefined; sinc
   return flap?.isDropout ? flap.atMs : sinceMs;
 }
 
-/** Whether a silence that lasts for a day at `atMs` is news. It is notified once for each silence, and at most once a week. */
+/** Whether a silence is due to be notified at `atMs`: the first that lasts a day, and any later one that lasts a week. */
 export function isLongDropout(flap: Flap | undefined, atMs: number): boolean {
-  if (!flap?.isDropout || !isSteady(flap, atMs)) return false;
-  const { remindedMs = 0 } = flap;
-  return (remindedMs < flap.atMs || remindedMs > atMs) && Math.abs(atMs - remindedMs) >= FLAP_WINDOW_MS.dropout;
+  if (!flap?.isDropout || flap.remindedOfMs === flap.atMs) return false;
+  return atMs - flap.atMs >= (flap.remindedOfMs === undefined ? DAY_MS : FLAP_WINDOW_MS.dropout);
 }

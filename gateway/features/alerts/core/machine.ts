@@ -511,7 +511,8 @@ function noteLongDropouts(rule: Rule, alerts: Map<string, Alert>, nowMs: number)
   );
   const due = members.find(([, { flap }]) => isLongDropout(flap, nowMs));
   if (due === undefined) return [];
-  for (const [key, alert] of members) alerts.set(key, { ...alert, flap: { ...alert.flap!, remindedMs: nowMs } });
+  for (const [key, alert] of members)
+    alerts.set(key, { ...alert, flap: { ...alert.flap!, remindedOfMs: silentSinceMs(alert) } });
   const flapping = { isOver: true, sinceMs: silentSinceMs(due[1]) };
   return [{ ...transition('firing', nowMs, members), isGroup: members.length > 1, flapping }];
 }

@@ -51,6 +51,11 @@ describe('a sensor that keeps dropping out', () => {
     await wait(2 * HOUR);
     expect(news()).toEqual(like(/no data for 24 h/));
     await wait(20 * DAY);
+    await report('room', HOUR);
+    await wait(6 * DAY);
+    expect(news()).toEqual([]);
+    await wait(2 * DAY);
+    expect(news()).toEqual(like(/no data for 7 d/));
     await report('room', 23 * HOUR);
     expect(news()).toEqual([]);
     await report('room', 2 * HOUR);
