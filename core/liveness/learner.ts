@@ -12,7 +12,7 @@ const SCORE = { needed: 4, max: 20 };
  */
 const LONG = { rise: 1.5, decay: 0.9992 };
 /** Readings within a tenth of the gap before them are parts of one report. That window stays between these limits. */
-const BURST_MS = { min: 500, max: MINUTE_MS };
+const BURST_MS = { min: 500, max: 5 * MINUTE_MS };
 /** This many equal gaps in a row are a schedule rather than chance. */
 const STREAK = 3;
 const NIGHT = { leastMs: 5 * HOUR_MS, forgottenMs: 3 * DAY_MS };
@@ -91,10 +91,12 @@ export class PaceLearner {
   /** Returns the usual interval after this gap. */
   #noteInterval(gapMs: number, isOutage: boolean): number {
     const { intervalMs, gaps } = this.pace;
+    // A gap that could raise the ceiling counts only as part of a schedule, once the sensor is known.
+    const isSuspect = isOutage || (intervalMs <= NORMAL_GAP_MS_MAX && gapMs > NORMAL_GAP_MS_MAX);
     // Outages of equal length, one after the other, mean that the sensor was set to a longer interval.
     if (isOutage && this.#streak >= STREAK && rounded(gapMs) <= NORMAL_GAP_MS_MAX)
       [this.#gaps, this.#recent] = [0, undefined];
-    else if (isOutage && this.#streak < STREAK && this.#gaps === WINDOW) return intervalMs;
+    else if (isSuspect && this.#streak < STREAK && this.#gaps === WINDOW) return intervalMs;
     const isUsual = Math.abs(gapMs - intervalMs) <= Math.max(intervalMs / 20, 500);
     if (!isUsual) this.#recent ??= new Array(this.#gaps).fill(intervalMs);
     else if (this.#streak >= WINDOW) this.#recent = undefined;
@@ -121,7 +123,10 @@ export class PaceLearner {
     if (this.#sameMs >= HOUR_MS) return true;
     // A shorter run may prove nothing, since a plug or a motion sensor repeats its value for a while after an event.
     if (sendsOnChange || (gapMs > 5_000 && (value === true || value === 1 || typeof value === 'string'))) return false;
-    return this.#sameMs > 2.5 * gapMs || (isBundled && typeof value === 'number' && value !== 0 && value !== 1);
+    return (
+      this.#sameMs > 2.5 * gapMs ||
+      ((isBundled || this.#streak > WINDOW) && typeof value === 'number' && value !== 0 && value !== 1)
+    );
   }
 
   #nightAfter(gapMs: number, isOutage: boolean): Pace['night'] {

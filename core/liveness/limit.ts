@@ -38,7 +38,7 @@ export const UNKNOWN_PACE: Pace = { intervalMs: 0, gaps: 0, longMs: 0, isPeriodi
 
 /**
  * How long a value can stay the same, and so go unreported by firmware that sends only changes. A `continuous` measurement, such as a
- * temperature, keeps changing. A `level`, such as a meter's total, can rest for days; it is `held` while its device says that it is online.
+ * temperature, keeps changing. A `level`, such as a meter's total, can rest for days; a `held` one is missed only if it was periodic.
  * A `state`, such as a shut door or a power of 0, can last for ever.
  */
 export type ValueKind = 'continuous' | 'level' | 'held' | 'state';

@@ -24,7 +24,7 @@ const AHEAD_MS_MAX = 5_000;
 const FRESH_MS = 10_000;
 
 export interface SampleLeaves {
-  staleAfterMs(input: Input): number;
+  isFresh(input: Input, ageMs: number): boolean;
   get(key: string, leaf: string): unknown;
   set(key: string, leaf: string, sample: Sample): void;
 }
@@ -117,7 +117,8 @@ export class Samples {
   }
 
   #fresh(input: Input, [value]: Sample, ageMs: number, maxAgeMs: number | undefined): Value {
-    const limitMs = maxAgeMs ?? (ageMs <= FRESH_MS ? FRESH_MS : this.#leaves.staleAfterMs(input));
-    return ageMs <= limitMs ? (value ?? undefined) : undefined;
+    const isFresh =
+      maxAgeMs === undefined ? ageMs <= FRESH_MS || this.#leaves.isFresh(input, ageMs) : ageMs <= maxAgeMs;
+    return isFresh ? (value ?? undefined) : undefined;
   }
 }

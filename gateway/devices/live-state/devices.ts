@@ -146,8 +146,10 @@ export class SharedDevices {
 
   leastLimitMs(site: string, device: string): number {
     const key = `${site}/${device}`;
-    const meta = this.#state.doc(DEVICES, key)?.leaf(META_LEAF)?.value as DeviceMeta | undefined;
-    return leastLimitMs(this.#arrivals(key), meta, this.silentAfterMsOf(site, device));
+    const doc = this.#state.doc(DEVICES, key);
+    const lastSeenMs = this.#own.unsaved(key)?.lastSeenMs ?? (doc && seenMsOf(doc));
+    const meta = doc?.leaf(META_LEAF)?.value as DeviceMeta | undefined;
+    return leastLimitMs(this.#arrivals(key), { meta, lastSeenMs }, this.silentAfterMsOf(site, device));
   }
 
   /** The saved freshness, updated with the device's unsaved readings. */

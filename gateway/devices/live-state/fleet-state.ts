@@ -70,9 +70,11 @@ export class FleetState {
   readonly budget: MetricBudget;
   readonly formulas: FormulaBook;
   readonly samples: Samples = new Samples({
-    staleAfterMs: ({ key, metric }) => {
-      const entry = this.devices.latest(...(key.split('/') as [string, string]));
-      return entry === undefined ? 0 : this.devices.limitsOf(entry).staleAfterMs(metric);
+    isFresh: ({ key, metric }, ageMs) => {
+      const [site = '', device = ''] = key.split('/');
+      if (this.devices.hasReported(key) && ageMs <= this.devices.leastLimitMs(site, device)) return true;
+      const entry = this.devices.latest(site, device);
+      return entry !== undefined && ageMs <= this.devices.limitsOf(entry).staleAfterMs(metric);
     },
     get: (key, leaf) => this.#get(key, leaf),
     set: (key, leaf, sample) => this.#set(key, leaf, sample),

@@ -25,6 +25,7 @@ export interface SavedDevice {
 
 /** The limits that 0.5.0 saved for an unknown interval, and for any gap of an hour or more. */
 const OLD_LIMIT_MS = { unknown: 75 * MINUTE_MS, max: 3 * HOUR_MS };
+const SLOW_HOURS = [4, 6, 8, 12, 24];
 /** Metrics are late once their device has reported without them for this many of their intervals, within these limits. */
 const LATE = { intervals: 1.5, msMin: 5_000, msMax: 20 * MINUTE_MS };
 
@@ -39,8 +40,11 @@ export function savedArrivals({ metrics, freshness, reporting }: SavedDevice): r
   const usual: [number, number?] = [usualMs];
   const groups = Map.groupBy(metrics(), (metric) => (Object.hasOwn(exceptions, metric) && exceptions[metric]) || usual);
   return Array.from(groups, ([[limitMs, seenMs], names]) => {
-    // A long gap may have been an outage, so a slow sensor's interval is measured again.
-    const intervalMs = limitMs === OLD_LIMIT_MS.unknown || limitMs >= OLD_LIMIT_MS.max ? 0 : limitMs / 3;
+    // A long gap may have been an outage, so a slow sensor's interval is measured again, unless it is a usual setting.
+    const slowMs = SLOW_HOURS.map((hours) => hours * HOUR_MS).find(
+      (ms) => evidence >= 4 && Math.abs(gapMs / ms - 1) < 0.02,
+    );
+    const intervalMs = limitMs >= OLD_LIMIT_MS.max ? (slowMs ?? 0) : limitMs === OLD_LIMIT_MS.unknown ? 0 : limitMs / 3;
     const longMs = Math.round(Math.min(gapMs, HOUR_MS));
     const pace = {
       intervalMs,

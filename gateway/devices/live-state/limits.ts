@@ -1,3 +1,4 @@
+import { getOrCreate } from '../../../core/collections/index.ts';
 import {
   learnedLimitMs,
   limitForGapMs,
@@ -20,11 +21,17 @@ export interface MetricLimit {
   isLate: boolean;
 }
 
-/** A lower bound of a device's limits, or 0 if a metric of it is late. Far cheaper than `DeviceLimits`. */
-export function leastLimitMs(arrivals: readonly Arrival[], meta: DeviceEntry['meta'], setMs = Infinity): number {
+/** A lower bound of the time after a device's last reading at which it, or a metric of it, is silent. Far cheaper than `DeviceLimits`. */
+export function leastLimitMs(
+  arrivals: readonly Arrival[],
+  { meta, lastSeenMs = 0 }: Pick<DeviceEntry, 'meta' | 'lastSeenMs'>,
+  setMs = Infinity,
+): number {
+  const mostMs = Math.min(setMs, limitForGapMs(meta?.reportIntervalMs ?? Infinity), SILENCE_MS.continuous);
   return arrivals.reduce(
-    (leastMs, { pace, seenMs }) => (seenMs === undefined ? Math.min(leastMs, limitForGapMs(pace.intervalMs)) : 0),
-    Math.min(setMs, limitForGapMs(meta?.reportIntervalMs ?? Infinity), SILENCE_MS.continuous),
+    (leastMs, { pace, seenMs = lastSeenMs }) =>
+      Math.min(leastMs, Math.min(mostMs, limitForGapMs(pace.intervalMs)) - (lastSeenMs - seenMs)),
+    mostMs,
   );
 }
 
@@ -36,6 +43,7 @@ export class DeviceLimits {
   readonly #entry: DeviceEntry;
   readonly #arrivals = new Map<string, Arrival>();
   readonly #setMs: number | undefined;
+  readonly #learnedLimits = new Map<string, MetricLimit>();
   #whole: SilenceLimit | undefined;
 
   constructor(entry: DeviceEntry, arrivals: readonly Arrival[], setMs: number | undefined) {
@@ -77,7 +85,8 @@ export class DeviceLimits {
     const learned = this.#learned(metric);
     const { pace, seenMs, limitMs } = learned;
     const setMs = this.#setMs ?? 0;
-    if (pace.intervalMs < setMs && pace.isPeriodic && limitMs < Infinity) return { ...learned, limitMs: setMs };
+    if (pace.intervalMs < setMs && (pace.isPeriodic ? limitMs < Infinity : limitMs <= SILENCE_MS.continuous))
+      return { ...learned, limitMs: setMs };
     const nightMs = pace.night && maySleep(this.#entry, [metric]) ? sleepMs(pace, seenMs) : 0;
     const declaredMs = limitForGapMs(this.#entry.meta?.reportIntervalMs ?? 0);
     return { ...learned, limitMs: Math.max(limitMs, setMs, declaredMs, nightMs) };
@@ -98,14 +107,23 @@ export class DeviceLimits {
     // An offline device cannot send changes, so its silence does not confirm a value. It may still be asleep until its next report.
     const isOffline = availability === 'offline' && whole.source === 'learned';
     const offlineMs = isOffline ? learnedLimitMs({ ...pace, isPeriodic: pace.gaps > 0 }, 'continuous') : Infinity;
-    const deviceMs = Math.min(whole.limitMs ?? Infinity, offlineMs);
+    // A sleeping inverter is alive, but its last power does not stand for the night.
+    const isAsleep =
+      whole.source !== 'set' && sleepMs(pace, seenMs) > 0 && valueKindOf(metric, this.#entry) === 'continuous';
+    const deviceMs = Math.min(
+      whole.limitMs ?? Infinity,
+      offlineMs,
+      isAsleep ? this.#learned(metric).limitMs : Infinity,
+    );
     return Math.min(isLate ? limitMs : Infinity, lastSeenMs - seenMs + deviceMs);
   }
 
   #learned(metric: string): MetricLimit {
-    const { lastSeenMs = 0 } = this.#entry;
-    const { pace = UNKNOWN_PACE, seenMs = lastSeenMs } = this.#arrivals.get(metric) ?? {};
-    const limitMs = learnedLimitMs(pace, valueKindOf(metric, this.#entry));
-    return { pace, limitMs, seenMs, isLate: isLate(lastSeenMs - seenMs, pace) };
+    return getOrCreate(this.#learnedLimits, metric, () => {
+      const { lastSeenMs = 0 } = this.#entry;
+      const { pace = UNKNOWN_PACE, seenMs = lastSeenMs } = this.#arrivals.get(metric) ?? {};
+      const limitMs = learnedLimitMs(pace, valueKindOf(metric, this.#entry));
+      return { pace, limitMs, seenMs, isLate: isLate(lastSeenMs - seenMs, pace) };
+    });
   }
 }

@@ -1,3 +1,4 @@
+import { getOrCreate } from '../../../core/collections/index.ts';
 import type { ValueKind } from '../../../core/liveness/index.ts';
 import type { DeviceSnapshot } from '../../../core/operations/devices.ts';
 import {
@@ -23,6 +24,7 @@ interface Quantity {
 }
 
 const CACHE_MAX = 4_096;
+const byName = new Map<string, ReturnType<typeof nameOf>>();
 const cache = new Map<string, Quantity | undefined>();
 
 /** Longest first, so that `power_factor` is not taken for a power. */
@@ -72,6 +74,9 @@ const EVENT = word(
 const TWO_STATES =
   /(?:^|_)(?:contact|door|window|reed|float|switch|relay|input|open|closed|leak|flood|motion|occupancy|presence|state|mode|full|empty|low)(?:_?\d+)?$/;
 const GAUGED = word('(?:level|depth|distance|volume|lit(?:er|re)s|flow|weight|soil|tank|vwc|ph|ec|tds|orp|oxygen)\\d*');
+/** Measurements that rest at 0, and what an inverter does not measure. */
+const IDLES = word('(?:a?power|watts?|current|flow|illuminance|lux|speed|rate|rain)\\d*');
+const NOT_ELECTRIC = /^(?:temperature|humidity|co2|pressure|moisture)$/;
 const GENERATED = word('p_?[ad]c|watts?|energy|yield[a-z]*');
 const SOLAR = word('pv\\d*|yield[a-z]*|inverter|mppt\\d*|(?:solar|dc)_power|p(?:ower)?_?dc');
 /** The decoders of firmware that sends a value only when it changes. */
@@ -88,7 +93,7 @@ export function isQuantity(name: string): name is MetricName {
 export function quantityOf(field: string, notes: FieldNotes = {}): Quantity | undefined {
   const [unit, role] = [own(notes.units, field), own(notes.roles, field)];
   const isComputed = own(notes.settings, field)?.formula !== undefined;
-  const key = `${isComputed}${role}"${unit}"${field}`;
+  const key = isComputed || role || unit !== undefined ? `\0${isComputed}${role}"${unit}"${field}` : field;
   if (cache.size >= CACHE_MAX) cache.clear();
   if (!cache.has(key)) cache.set(key, classify(field, unit, role, isComputed));
   const found = cache.get(key);
@@ -185,9 +190,7 @@ export function isSampled(field: string, notes: FieldNotes = {}): boolean {
 
 /** False for a counter, a diagnostic, a setting, a state or an event. */
 function isMeasurement(field: string, notes: FieldNotes): boolean {
-  const words = wordsOf(field);
-  const isOther = [NOT_MEASURED, FLAG, EVENT, TWO_STATES].some((pattern) => pattern.test(words));
-  return !isOther && !own(rolesOf({ [field]: 0 }, notes.roles), field);
+  return own(notes.roles, field) === undefined && nameOf(field).isMeasurement;
 }
 
 /** How long the field's latest value can stay unchanged. */
@@ -195,24 +198,39 @@ export function valueKindOf(field: string, entry: DeviceSnapshot): ValueKind {
   const value = own(entry.metrics, field) ?? null;
   if (typeof value === 'boolean' || typeof value === 'string') return 'state';
   if (isClimate(field, entry)) return 'continuous';
-  if (!value || /batt/i.test(field) || isHeldState(field, value, entry)) return 'state';
+  if (value === null || /batt/i.test(field) || ((value === 0 || value === 1) && isHeldState(field, value, entry)))
+    return 'state';
+  const role = own(entry.roles, field);
   const words = wordsOf(field);
+  if (role === 'state' || value === 0)
+    return role || IDLES.test(words) || !isMeasurement(field, entry) ? 'state' : 'held';
   // Firmware that sends on change also reports settings, such as a lamp's brightness, so only a known measurement counts there.
   const isKnown = !sendsOnChange(entry.input) || quantityOf(field, entry) !== undefined || GAUGED.test(words);
   if (isKnown && isMeasurement(field, entry)) return 'continuous';
   return entry.availability === 'online' ? 'held' : 'level';
 }
 
-/** Whether a device may be a solar inverter. One whose temperature is among the `fields` read must also have an inverter's metrics. */
+/** Whether a device may be a solar inverter. One with a temperature or a level among the `fields` read must also have an inverter's metrics. */
 export function maySleep(entry: DeviceSnapshot, fields: readonly string[]): boolean {
   const names = Object.keys(entry.metrics).map(wordsOf);
   const measuresPower = Object.keys(entry.metrics).some((field) => quantityOf(field, entry)?.name === 'power');
   if (!measuresPower && !names.some((name) => GENERATED.test(name))) return false;
-  return names.some((name) => SOLAR.test(name)) || !fields.some((field) => isClimate(field, entry));
+  return (
+    names.some((name) => SOLAR.test(name)) ||
+    !fields.some((field) => NOT_ELECTRIC.test(quantityOf(field, entry)?.name ?? '') || GAUGED.test(wordsOf(field)))
+  );
 }
 
-export function wordsOf(name: string): string {
-  return name.replace(/(?<=[a-z])(?=[A-Z])|[^\p{L}\d]+/gu, '_').toLowerCase();
+export const wordsOf = (name: string): string => nameOf(name).words;
+
+/** What a field's name alone says. Cached, since a device list asks for every metric of every device. */
+function nameOf(name: string): { words: string; isMeasurement: boolean } {
+  if (byName.size >= CACHE_MAX) byName.clear();
+  return getOrCreate(byName, name, () => {
+    const words = name.replace(/(?<=[a-z])(?=[A-Z])|[^\p{L}\d]+/gu, '_').toLowerCase();
+    const isOther = [NOT_MEASURED, FLAG, EVENT, TWO_STATES].some((pattern) => pattern.test(words));
+    return { words, isMeasurement: !isOther && !own(rolesOf({ [name]: 0 }), name) };
+  });
 }
 
 export function own<T>(record: Record<string, T> | undefined, key: string): T | undefined {

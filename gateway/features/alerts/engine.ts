@@ -160,10 +160,7 @@ export class Engine {
       committer,
       directory,
       names: options.names,
-      limitsOf: (device) => {
-        const entry = directory.entryOf(device);
-        return entry && options.limitsOf(entry);
-      },
+      sensorOf: (key) => this.#noData.sensorOf(key),
       stores: stores.length,
       hasArchive: options.archive !== undefined,
       nowMs: () => clock.wallMs(),

@@ -3,7 +3,6 @@ import { codeOf } from '../../../core/errors/index.ts';
 import { ALERT_HISTORY_MAX } from '../../../core/protocol/index.ts';
 import type { ClockStep } from '../../../core/time/index.ts';
 import type { Operation } from '../../cluster/coordination/index.ts';
-import type { DeviceLimits } from '../../devices/live-state/index.ts';
 import type { DeviceNames } from '../../edits/index.ts';
 import type { Committer } from './committer.ts';
 import {
@@ -26,6 +25,7 @@ import {
   type Transition,
   writtenWhen,
 } from './core/index.ts';
+import type { Step } from './core/machine.ts';
 import { isStillFiring } from './expiry.ts';
 import { inboxWrite } from './inbox-writer.ts';
 import type { Mirror, RuleState } from './mirror.ts';
@@ -76,7 +76,7 @@ export interface EvaluatorOptions {
   committer: Committer;
   directory: Names;
   names: DeviceNames;
-  limitsOf: (device: string) => DeviceLimits | undefined;
+  sensorOf: NonNullable<Step['sensorOf']>;
   /** The number of stores to which alert history is written. */
   stores: number;
   hasArchive?: boolean;
@@ -153,18 +153,20 @@ export class Evaluator {
     const isCurrent = isAboutDevices(rule.condition)
       ? isSettled && entries.length === waiting.length
       : site?.isWarm === true;
-    const intervalMsOf = (key: string): number | undefined => {
-      const { device, metric } = subjectOf(key);
-      const limits = this.#options.limitsOf(device);
-      return metric === undefined ? limits?.whole.intervalMs : limits?.metric(metric).pace.intervalMs;
-    };
     const othersOf = (incident: number): [string, Alert][] =>
       [...mirror.states].flatMap(([other, { alerts }]) =>
         other === name
           ? []
           : [...alerts].filter(([, { phase, noData }]) => phase === 'firing' && noData?.incident === incident),
       );
-    const input = { nowMs, observations, isSettled: isCurrent, clockStep: this.clockStep, intervalMsOf, othersOf };
+    const input = {
+      nowMs,
+      observations,
+      isSettled: isCurrent,
+      clockStep: this.clockStep,
+      sensorOf: this.#options.sensorOf,
+      othersOf,
+    };
     const { alerts, transitions, untracked } = step(rule, new Map(parts.get(true)), input);
     for (const observation of untracked) if (!observation.noData) this.#options.onUntracked(rule, observation, nowMs);
     if (this.#staffAmong(targetsOf(rule, 0)).length > 0)

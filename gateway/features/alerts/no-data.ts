@@ -29,6 +29,7 @@ import {
   subjectOf,
   supplies,
 } from './core/index.ts';
+import { isSensorsFault } from './core/machine.ts';
 import type { Directory } from './directory.ts';
 import type { Mirror } from './mirror.ts';
 import { Recipients } from './recipients.ts';
@@ -114,6 +115,19 @@ export class NoData {
 
   constructor(options: NoDataOptions) {
     this.#options = options;
+  }
+
+  sensorOf(key: string): { intervalMs: number | undefined; seenMs: number | undefined } | undefined {
+    const { device, metric } = subjectOf(key);
+    const entry = this.#options.directory.entryOf(device);
+    if (entry === undefined) return undefined;
+    const limits = this.#options.limitsOf(entry);
+    const { intervalMs, limitMs } = metric === undefined ? limits.whole : limits.device([metric]);
+    const seenMs = metric !== undefined && limits.isExpected(metric) ? limits.metric(metric).seenMs : entry.lastSeenMs;
+    return {
+      intervalMs: (metric && limits.metric(metric).pace.intervalMs) || intervalMs,
+      seenMs: limitMs === null ? undefined : seenMs,
+    };
   }
 
   onClockStep(nowMs: number): void {
@@ -221,7 +235,8 @@ export class NoData {
     const isWithOthers = (each: Candidate): boolean => scales.some((scale) => Math.abs(scale - scaleOf(each)) <= 2);
     const together = fresh.filter(isWithOthers);
     const count = new Set(together.map(({ found }) => found.device.entry.device)).size;
-    const isAcrossRules = [...Map.groupBy(together, ({ rule }) => rule).values()].every(({ length }) => length < count);
+    const isAcrossRules =
+      count > 1 && [...Map.groupBy(together, ({ rule }) => rule).values()].every(({ length }) => length < count);
 
     const recipients = new Recipients(this.#options, nowMs);
     const levels = (rule: Rule, alerts: Alerts): Observation[] => {
@@ -229,7 +244,7 @@ export class NoData {
       if (!rules.includes(rule) || (!site.directory.isLoaded && !site.alone)) return [];
       const open = [...alerts].filter(([, alert]) => isOpen(alert));
       const observations = [...alerts].flatMap(([key, alert]): Observation[] => {
-        if (!isOpen(alert) && !(alert.end && alert.flap?.isDropout)) return [];
+        if (!isOpen(alert) && !(alert.end && alert.flap?.windowMs)) return [];
         const change = this.#review(rule, key, alert, {
           deviceOf,
           isOff,
@@ -257,13 +272,19 @@ export class NoData {
       if (coverage.get(rule.id) === 'none' && reported.size === 0 && !isNew)
         observations.push({ device: NO_DEVICE, level: 'breach', atMs: nowMs, noData: { cause: 'unmatched' } });
       for (const { key, gap, found } of candidatesOf(rule, alerts).filter((each) => each.isDue || isWithOthers(each))) {
-        if (open.length + observations.length >= OPEN_MAX[found.isClaimed ? 'claimed' : 'unclaimed']) continue;
+        const used = (mirror.states.get(rule.name)?.active ?? 0) + observations.length;
+        if (!alerts.get(key)?.end && used >= OPEN_MAX[found.isClaimed ? 'claimed' : 'unclaimed']) continue;
         const cause = causeOf(found.device, site);
-        const skipped = recipients.alreadyTold(rule, found.device.entry.device, cause, gap.limitMs, gap.field);
+        const skipped = recipients.alreadyTold(rule, found.device.entry.device, cause, gap.limitMs, {
+          ...subjectOf(key),
+          isPartial: gap.field !== undefined,
+        });
         const noData = {
           cause,
           skipped,
-          ...(gap.field ? { isPartial: true } : count > 1 && isAcrossRules && { incident: Math.floor(nowMs) }),
+          ...(gap.field
+            ? { isPartial: true }
+            : isAcrossRules && isSensorsFault({ cause }) && { incident: Math.floor(nowMs) }),
         };
         observations.push({ device: key, level: 'breach', atMs: nowMs, sinceMs: gap.sinceMs, noData });
       }
@@ -355,18 +376,21 @@ export class NoData {
     const [missed, sinceMs] = [found.late.find(({ field }) => field === metric), silentSinceMs(alert)];
     const gap = missed ?? found;
     if (end !== undefined) {
-      // Long gaps are no fault if the firmware sends on change, or the owner has allowed them.
-      const isNormal = sendsOnChange(device.entry.input) || device.limits.whole.source === 'set';
-      return !isNormal && isUnsteady(gap) && scan.nowMs - sinceMs > UNSTEADY_WRITE_MS ? { level: 'band' } : undefined;
+      // The outages were none if the owner has since allowed gaps that long, or the sensor was set to such an interval.
+      const isSet = device.limits.whole.source === 'set';
+      const normalMs = isSet ? NEARLY * gap.limitMs : noData.cause === 'offline' ? 0 : 1.5 * gap.intervalMs;
+      if ((alert.flap?.swingMs ?? 0) < normalMs) return { level: 'gone', detail: 'is reporting within its new limit' };
+      const isDue = !isSet && !sendsOnChange(device.entry.input) && scan.nowMs - sinceMs > UNSTEADY_WRITE_MS;
+      return isDue && isUnsteady(gap) ? { level: 'band' } : undefined;
     }
-    const isHeard = Math.abs(gap.sinceMs - sinceMs) > 1_000 && !device.isSkipped;
     const isOnline = noData.cause === 'offline' && device.offlineMs === undefined;
-    const isBack =
-      share(found) < NEARLY && (isOnline || Math.abs(found.sinceMs - sinceMs) > 1_000) && !device.isSkipped;
-    if (share(gap) < NEARLY && (isHeard || isOnline)) return { level: 'clear' };
+    const isBack = (each: Gap): boolean =>
+      share(each) < NEARLY && (isOnline || (Math.abs(each.sinceMs - sinceMs) > 1_000 && !device.isSkipped));
+    if (isBack(gap)) return { level: 'clear' };
     const isPartial =
-      (missed && (isBack || (noData.isPartial && (share(found) < 1 || found.fields.length > 1)))) || undefined;
-    const told = (): number => scan.recipients.alreadyTold(rule, name, noData.cause, gap.limitMs, isPartial && metric);
+      missed && isBack(found) ? true : noData.isPartial && (share(found) < 1 || found.fields.length > 1);
+    const told = (): number =>
+      scan.recipients.alreadyTold(rule, name, noData.cause, gap.limitMs, { metric, isPartial });
     const skipped = noData.skipped && noData.skipped & told();
     if (skipped === noData.skipped && isPartial === noData.isPartial) return undefined;
     return { level: 'breach', noData: { ...noData, skipped, isPartial } };

@@ -11,6 +11,12 @@ import type { Mirror } from './mirror.ts';
  */
 const SILENT_FOR_MS_MAX = 3_600_000;
 
+/** The metric of an alert, and whether its device still reports the others. */
+interface Missing {
+  metric?: string | undefined;
+  isPartial?: boolean | undefined;
+}
+
 interface Sources {
   mirror: Mirror;
   directory: Directory;
@@ -27,22 +33,23 @@ export class Recipients {
     [this.#sources, this.#nowMs] = [sources, nowMs];
   }
 
-  /**
-   * A bit mask over `targetsOf(rule, 0)`: the targets that another rule already notifies about this device's or site's missing data.
-   * `missing` names the metric if the device still reports its others.
-   */
-  alreadyTold(rule: Rule, device: string, cause: NoDataCause, limitMs: number, missing?: string): number {
+  /** A bit mask over `targetsOf(rule, 0)`: the targets that another rule already notifies about this device's or site's missing data. */
+  alreadyTold(rule: Rule, device: string, cause: NoDataCause, limitMs: number, about: Missing = {}): number {
     const { mirror, directory } = this.#sources;
-    const metrics = missing ? [missing] : [undefined, ...Object.keys(directory.entryOf(device)?.metrics ?? {})];
+    const metrics = about.isPartial
+      ? [about.metric]
+      : [undefined, ...Object.keys(directory.entryOf(device)?.metrics ?? {})];
     const told = [...mirror.rules.values()].flatMap((other) => {
       if (other === rule || isAboutSites(other.when) !== isAboutSites(rule.when)) return [];
       const alerts = mirror.alertsOf(other);
       const isSilent = ['silent', 'site silent'].includes(other.condition.kind);
-      if (isSilent ? cause === 'late' || missing : alerts.size === 0) return [];
+      if (isSilent ? cause === 'late' || about.isPartial : alerts.size === 0) return [];
       const alert = isSilent
         ? alerts.get(device)
         : metrics
             .map((metric) => alerts.get(keyOf({ device, metric, isMissing: true })))
+            // A message about another metric has not said that the device is silent.
+            .filter((each, at) => each?.noData?.isPartial === undefined || metrics[at] === about.metric)
             .find((each) => each?.noData && !['moved', 'replaced'].includes(each.noData.cause));
       const willFire = isSilent
         ? other.forMs <= Math.max(SILENT_FOR_MS_MAX, limitMs) &&

@@ -8,7 +8,7 @@ import { type DeviceEntry, liveValue } from '../../devices/registry/index.ts';
 import type { IsDeleted } from '../../edits/index.ts';
 import { correctedMsOf, type DeviceRow, FLAGS, type ReadingBatch, type Shape, takenMsOf } from '../../series/index.ts';
 import { refersTo } from './core/coverage.ts';
-import { crossesLimit } from './core/flapping.ts';
+import { crossesLimit, isFarBreach } from './core/flapping.ts';
 import {
   alertVerdictOf,
   causeText,
@@ -473,7 +473,7 @@ export class Watcher {
     );
     if (level === undefined) return;
     if (level !== 'breach') this.#options.overflow.note(rule, { device: key, level, ...moment }, this.#nowMs);
-    if (!this.#isNews(rule, key, level)) return;
+    if (!this.#isNews(rule, key, level, causes[0]?.samples[0]?.value)) return;
     // A simple condition reports its own metric's value, since on a recovery `causes` may hold another metric, from the `until` condition.
     const sample = condition.isSimple ? latest(condition.inputs[0] as Input)[0] : causes[0]?.samples[0];
     const value = sample?.reported ?? sample?.value;
@@ -494,13 +494,13 @@ export class Watcher {
     this.#report(rule, this.#watched(subject), { device: key, level, ...seen, ...moment });
   }
 
-  #isNews(rule: Rule, device: string, level: Observation['level']): boolean {
+  #isNews(rule: Rule, device: string, level: Observation['level'], value: unknown): boolean {
     const { mirror, writer } = this.#options;
     const sent = writer.levelInFlight(rule, device);
     if (sent !== undefined) return level !== sent && !(sent === 'clear' && level === 'band');
     if (!mirror.open.get(device)?.has(rule.name)) return level === 'breach';
     const { phase, flap } = mirror.alertsOf(rule).get(device) ?? {};
-    if (crossesLimit(flap, level)) return true;
+    if (crossesLimit(flap, level) || isFarBreach(rule, flap, { level, value })) return true;
     if (phase === undefined) return level === 'breach';
     return level === 'band' ? phase === 'pending' : level !== 'breach';
   }
@@ -509,7 +509,7 @@ export class Watcher {
     const { mirror, writer, overflow } = this.#options;
     const { device, level, atMs } = observation;
     if (level !== 'breach') overflow.note(rule, observation, this.#nowMs);
-    if (!this.#isNews(rule, device, level)) return;
+    if (!this.#isNews(rule, device, level, observation.value)) return;
     const hasRoom = level !== 'breach' || !mirror.isFull(rule) || mirror.alertsOf(rule).has(device);
     // Breaks ties by adding 1 µs: the leader orders observations by time, and several readings may arrive in one millisecond.
     const isTied = atMs <= watched.observedMs && watched.observedMs - atMs < 1;

@@ -22,7 +22,13 @@ function serve(app: FastifyInstance, { config: { site }, clock, state, devices: 
       if (response.destroyed) return;
       if (sees?.(device) === false) continue;
       const entry = state.devices.latest(site, device, live(device));
-      if (entry !== undefined) yield { ...entry, ...labels.labelOf(device), limits: state.devices.limitsOf(entry) };
+      if (entry !== undefined)
+        yield {
+          ...entry,
+          ...labels.labelOf(device),
+          limits: () => state.devices.limitsOf(entry),
+          leastLimitMs: state.devices.leastLimitMs(site, device),
+        };
     }
   }
   const scrapes = quotasOf(app).of('scrapes', SCRAPES_MAX);

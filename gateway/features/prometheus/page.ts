@@ -7,7 +7,7 @@ import { type Family, familyOf } from './names.ts';
 
 export interface PageSource {
   /** Read lazily, a few devices in each turn of the event loop. */
-  devices: Iterable<DeviceEntry & DeviceLabel & { limits: DeviceLimits }>;
+  devices: Iterable<DeviceEntry & DeviceLabel & { limits: () => DeviceLimits; leastLimitMs: number }>;
   nowMs: number;
   sees?: Sees | undefined;
   /** Replaces the limit on a value's age that follows from its reporting interval. */
@@ -40,16 +40,22 @@ export async function readingsPage({ devices, nowMs, maxAgeMs, sees }: PageSourc
     part.text = '';
   };
   for (const entry of devices) {
-    const { site, device, location, label, meta, metrics, lastSeenMs, availability, limits } = entry;
+    const { site, device, location, label, meta, metrics, lastSeenMs, availability } = entry;
     const own = labelsOf({ site, device, location });
     add(INFO, own + labelsOf({ name: label, manufacturer: meta?.manufacturer, model: meta?.model }), 1);
     if (availability !== undefined) add(ONLINE, own, Number(availability === 'online'));
     if (lastSeenMs !== undefined) add(LAST_SEEN, own, Math.round(lastSeenMs) / 1_000);
+    const limits =
+      maxAgeMs === undefined && nowMs - (lastSeenMs ?? 0) <= entry.leastLimitMs ? undefined : entry.limits();
     for (const [metric, value] of Object.entries(metrics)) {
       if (sees?.(device, metric) === false || value === null || lastSeenMs === undefined) continue;
       // A state may be sent only when it changes, so `maxAgeMs` counts from its device's last reading.
-      const seenMs = maxAgeMs !== undefined && typeof value !== 'number' ? lastSeenMs : limits.metric(metric).seenMs;
-      if (nowMs - seenMs > (maxAgeMs ?? limits.staleAfterMs(metric))) continue;
+      const isHeld = maxAgeMs !== undefined && typeof value !== 'number';
+      if (
+        limits &&
+        nowMs - (isHeld ? lastSeenMs : limits.metric(metric).seenMs) > (maxAgeMs ?? limits.staleAfterMs(metric))
+      )
+        continue;
       for (const kind of kindsOf(entry, metric)) {
         const unit = ownValue(entry.units, metric);
         const key = JSON.stringify([metric, kind, unit]);

@@ -14,9 +14,11 @@ const registries = new WeakMap<SharedState, DeviceRegistry[]>();
 export function formulaNode(shared: SharedState, time = { nowMs: NOW_MS }, isOwner = true) {
   const settings = settingsOf(shared, time);
   const samples = new Samples({
-    staleAfterMs: ({ key, metric }) => {
+    isFresh: ({ key, metric }, ageMs) => {
       const live = [...(registries.get(shared) ?? [])].map((each) => each.find('home', key.slice(5))).findLast(Boolean);
-      return live ? new DeviceLimits(live.entry(), live.arrivals(), undefined).staleAfterMs(metric) : 0;
+      return (
+        live !== undefined && ageMs <= new DeviceLimits(live.entry(), live.arrivals(), undefined).staleAfterMs(metric)
+      );
     },
     get: (key, leaf) => shared.state.leaf({ collection: 'device', key, leaf })?.value,
     set: (key, leaf, sample) => shared.write({ collection: 'device', key, leaf }, sample),

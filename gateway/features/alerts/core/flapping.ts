@@ -1,8 +1,9 @@
 import { DAY_MS, HOUR_MS } from '../../../../core/time/units.ts';
+import type { Condition } from './condition.ts';
 
 /*
  * Damps an alert that fires again soon after its recovery. That firing says that the alert is flapping, and the next notification
- * has the state in which it settles, by lasting three times the longest swing so far. A firing is never held back.
+ * has the state in which it settles, by lasting three times the longest swing so far.
  *
  * Missing data is damped likewise, but for longer: a sensor with two outages in a week keeps dropping out, until it has been steady for a day.
  */
@@ -10,7 +11,7 @@ import { DAY_MS, HOUR_MS } from '../../../../core/time/units.ts';
 export interface Flap {
   /** The time of the last breach or recovery. During a dropout, the time of the last reading. */
   atMs: number;
-  /** The longest recent time between a breach and a recovery, or the reverse. */
+  /** The longest recent time between a breach and a recovery, or the reverse. For dropouts, the longest outage. */
   swingMs: number;
   /** How long the present state must last to count as settled. */
   holdMs: number;
@@ -31,29 +32,50 @@ export const FLAP_WINDOW_MS = { threshold: 900_000, state: 30_000, dropout: 7 * 
  * all-clear waits that long. A breach is confirmed after `breachIntervals`, so that flapping does not hide a real failure.
  */
 const SLOW = { intervalMsMin: 90_000, intervals: 80, msMax: 20 * HOUR_MS, breachIntervals: 6 };
+/** A breach is beyond doubt at this many times the hysteresis past its limit or, without a hysteresis, this fraction of the limit. */
+const FAR = { margins: 3, fraction: 0.2 };
 const HOLD_MS_MIN = 10_000;
 
-/** Undefined if the rule's own window applies. */
-export function flapWindowOf(ruleWindowMs: number, intervalMs = 0): number | undefined {
-  const isSlow = ruleWindowMs === FLAP_WINDOW_MS.threshold && intervalMs > SLOW.intervalMsMin;
-  return isSlow ? Math.min(SLOW.intervals * intervalMs, SLOW.msMax) : undefined;
+const breachHoldMs = (windowMs: number): number => (windowMs * SLOW.breachIntervals) / SLOW.intervals;
+
+/** Undefined if the rule's own window applies, as when its duration `forMs` already damps the sensor. */
+export function flapWindowOf(ruleWindowMs: number, forMs: number, intervalMs = 0): number | undefined {
+  const windowMs = Math.min(SLOW.intervals * intervalMs, SLOW.msMax);
+  const isScaled = ruleWindowMs === FLAP_WINDOW_MS.threshold && intervalMs > SLOW.intervalMsMin;
+  return isScaled && breachHoldMs(windowMs) > 2 * forMs ? windowMs : undefined;
 }
 
 /** Notes a breach or a recovery. Undefined once the alert has been steady for its window. */
 export function swung(flap: Flap | undefined, atMs: number, ruleWindowMs = 0, isRecovery = false): Flap | undefined {
   const { windowMs = ruleWindowMs } = flap ?? {};
   if (flap === undefined || (flap.state === undefined && Math.abs(atMs - flap.atMs) > windowMs)) return undefined;
-  if (flap.isDropout) return { ...flap, atMs, holdMs: DAY_MS };
+  if (flap.isDropout)
+    return { ...flap, atMs, swingMs: Math.max(flap.swingMs, isRecovery ? Math.round(atMs - flap.atMs) : 0) };
   const swingMs = Math.max(flap.swingMs, Math.round(atMs - flap.atMs));
-  const slowMs = flap.windowMs && (isRecovery ? windowMs : (windowMs * SLOW.breachIntervals) / SLOW.intervals);
+  const slowMs = flap.windowMs && (isRecovery ? windowMs : breachHoldMs(windowMs));
   const holdMs = slowMs ?? Math.min(Math.max(3 * swingMs, HOLD_MS_MIN), windowMs);
   return { ...flap, atMs, isInBand: false, swingMs, holdMs };
 }
 
+const isSlow = (flap: Flap | undefined): boolean => flap?.windowMs !== undefined && !flap.isDropout;
+
 /** Whether a slow sensor's flapping alert has gone from a breach into the hysteresis band, or the reverse. */
 export function crossesLimit(flap: Flap | undefined, level: string): boolean {
-  const isSlow = flap?.state !== undefined && !flap.isDropout && flap.windowMs !== undefined;
-  return isSlow && level === (flap.isInBand ? 'breach' : 'band');
+  return isSlow(flap) && flap?.state !== undefined && level === (flap.isInBand ? 'breach' : 'band');
+}
+
+/** Whether a slow sensor's damped alert has a breach so far past its limit that it must not wait. */
+export function isFarBreach(
+  { condition, hysteresis, forMs }: { condition: Condition; hysteresis?: number; forMs: number },
+  flap: Flap | undefined,
+  { level, value }: { level: string; value?: unknown },
+): boolean {
+  if (!isSlow(flap) || level !== 'breach' || condition.kind !== 'threshold') return false;
+  if (flap?.state === undefined || flap.holdMs <= forMs) return false;
+  return condition.checks.every(({ limit, hysteresis: usual }) => {
+    const margin = FAR.margins * (hysteresis || usual) || FAR.fraction * Math.abs(Number(limit));
+    return !(Math.abs(Number(value) - Number(limit)) <= margin);
+  });
 }
 
 export function isSteady(flap: Flap | undefined, nowMs: number): boolean {

@@ -1,4 +1,4 @@
-import { learnedLimitMs, SILENCE_MS } from '../../../../core/liveness/index.ts';
+import { learnedLimitMs, limitForGapMs, SILENCE_MS } from '../../../../core/liveness/index.ts';
 import type { DeviceLimits } from '../../../devices/live-state/index.ts';
 import type { DeviceEntry } from '../../../devices/registry/index.ts';
 import { valueKindOf } from '../../../devices/registry/quantity.ts';
@@ -39,7 +39,7 @@ export interface Gap {
 export const share = ({ silentMs, limitMs }: Gap): number => silentMs / limitMs;
 
 export const isUnsteady = ({ silentMs, intervalMs, limitMs }: Gap): boolean =>
-  limitMs <= SILENCE_MS.continuous && silentMs > Math.max(UNSTEADY_MS, 3.5 * intervalMs);
+  limitMs <= SILENCE_MS.continuous && silentMs > Math.max(UNSTEADY_MS, limitForGapMs(intervalMs));
 
 /** The gap of a whole device, for a rule that reads its `fields`. Being offline shortens a limit that the owner has not set. */
 export function deviceGap(

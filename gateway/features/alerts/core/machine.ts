@@ -7,6 +7,7 @@ import {
   dropoutAt,
   type Flap,
   flapWindowOf,
+  isFarBreach,
   isLongDropout,
   isSteady,
   silentSinceMs,
@@ -43,7 +44,7 @@ export type NoDataCause =
 /** Marks an alert about a metric, a device or a whole rule that has no data. */
 interface NoData {
   cause: NoDataCause;
-  /** The device still reports, but without the alert's metric. */
+  /** True while the device reports without the alert's metric; false if it has since fallen silent too. */
   isPartial?: boolean | undefined;
   /** Identifies an outage of devices that different rules watch, by the time at which it was found. */
   incident?: number;
@@ -145,8 +146,8 @@ export interface Step {
   isSettled: boolean;
   /** The last large jump of the site's synchronized clock. The skipped time must not count towards how long a condition has held. */
   clockStep?: ClockStep | undefined;
-  /** The usual interval of the sensor that an alert is about. */
-  intervalMsOf?: (key: string) => number | undefined;
+  /** The usual interval of the sensor that an alert is about, and its last reading unless it may stay silent for ever. */
+  sensorOf?: (key: string) => { intervalMs: number | undefined; seenMs: number | undefined } | undefined;
   /** The other rules' firing alerts of an incident. */
   othersOf?: (incident: number) => Member[];
 }
@@ -227,7 +228,7 @@ export function step(
 const isEdited = ({ cause }: NoData): boolean => ['moved', 'replaced', 'absent', 'unmatched'].includes(cause);
 
 /** False if the data is missing because of a user's edit, or a fault of Lattice itself. */
-const isSensorsFault = (noData: NoData | undefined): boolean =>
+export const isSensorsFault = (noData: NoData | undefined): boolean =>
   noData === undefined || !(isEdited(noData) || noData.cause === 'broker' || noData.cause === 'stalled');
 
 function isMissing(key: string): boolean {
@@ -294,6 +295,8 @@ function observe(rule: Rule, known: Alert | undefined, seen: Observation, input:
     };
   }
   const { end, ...open } = known;
+  if (known.flap && isFarBreach(rule, known.flap, seen))
+    return { ...open, lastMs: atMs, value, detail, flap: { ...known.flap, atMs, isInBand: false, holdMs: rule.forMs } };
   if (end === undefined && known.flap && crossesLimit(known.flap, level))
     return { ...open, lastMs: atMs, flap: { ...known.flap, atMs, isInBand: level === 'band' } };
   if (level === 'breach') {
@@ -322,7 +325,7 @@ function observe(rule: Rule, known: Alert | undefined, seen: Observation, input:
   }
   // Between dropouts, `band` is a long gap within the sensor's limit, after which the steady day starts again.
   if (isBetweenDropouts && level === 'band') return { ...known, flap: swung(known.flap, atMs) };
-  if (end !== undefined && !(isBetweenDropouts && level === 'gone')) return undefined;
+  if (end !== undefined && !(known.flap?.windowMs && level === 'gone')) return undefined;
   const isGone = level === 'gone';
   const hasHeld =
     heldMs(rule, known.sinceMs, atMs, clockStep) >= forMsOf(rule, seen.device) &&
@@ -377,6 +380,13 @@ function fire(rule: Rule, alerts: Map<string, Alert>, input: Step, ofMissing: bo
     // (`forMs`). That minimum already suppresses faster flapping.
     if (alert.flap && (alert.flap.isDropout || alert.flap.holdMs > 2 * forMsOf(rule, device)))
       firing.flap = { ...alert.flap, state: 'reported' };
+    // Nobody has heard that a muted or joining alert is damped, and a breach far past its limit is more than flapping.
+    if (
+      firing.flap?.windowMs &&
+      (isMuted || group !== undefined || isFarBreach(rule, firing.flap, { ...alert, level: 'breach' }))
+    )
+      firing.flap = undefined;
+    else if (firing.flap && isLongDropout(firing.flap, nowMs)) firing.flap.remindedOfMs = firing.flap.atMs;
     alerts.set(device, firing);
     if (group === undefined) fresh.push([device, firing]);
   }
@@ -526,25 +536,21 @@ function announce(rule: Rule, alerts: Map<string, Alert>, members: Member[], now
     });
   // Negates the id of a muted group, so that muted and notified devices that fire in the same step get separate groups.
   const group = members[0]?.[1].isMuted ? -nowMs : nowMs;
-  // One message covers the group, so either all its sensors keep dropping out, or none does.
-  const dropouts = members.filter(([, { flap }]) => flap?.isDropout).length;
-  const isRepeated = 2 * dropouts >= members.length;
-  for (const [device, alert] of members) {
-    const isDamped = isRepeated && isSensorsFault(alert.noData);
-    const flap = isDamped ? { ...dropoutAt(silentSinceMs(alert)), state: 'reported' as const } : undefined;
-    alerts.set(device, { ...alert, group, ...(dropouts > 0 && { flap }) });
-  }
+  // One message covers the group, so it is damped for hours only if all its sensors keep dropping out.
+  const isRepeated = members.every(([, { flap }]) => flap?.isDropout);
+  for (const [device, alert] of members)
+    alerts.set(device, { ...alert, group, ...(!isRepeated && alert.flap?.windowMs && { flap: undefined }) });
   const flapping = isRepeated && { flapping: { isOver: false, sinceMs: nowMs } };
   return [{ ...transition('firing', nowMs, members), isGroup: true, ...flapping }];
 }
 
-function resolve(rule: Rule, alerts: Map<string, Alert>, { nowMs, intervalMsOf, othersOf }: Step): Transition[] {
+function resolve(rule: Rule, alerts: Map<string, Alert>, { nowMs, sensorOf, othersOf }: Step): Transition[] {
   /** What to remember of an ended alert, in case it fires again soon. */
-  const flapAfter = (key: string, { lastMs, flap, end, noData }: Alert): Flap | undefined => {
-    if (end?.isGone) return undefined;
+  const flapAfter = (key: string, { lastMs, flap, end, noData, isMuted }: Alert): Flap | undefined => {
+    if (end?.isGone || (isMuted && isMissing(key))) return undefined;
     if (isMissing(key)) return isAboutDevices(rule.condition) && isSensorsFault(noData) ? dropoutAt(lastMs) : undefined;
     if (rule.flapWindowMs === undefined) return undefined;
-    const windowMs = flapWindowOf(rule.flapWindowMs, intervalMsOf?.(key));
+    const windowMs = isMuted ? undefined : flapWindowOf(rule.flapWindowMs, rule.forMs, sensorOf?.(key)?.intervalMs);
     return { atMs: lastMs, swingMs: flap?.swingMs ?? 0, holdMs: 0, windowMs };
   };
   const transitions: Transition[] = [];
@@ -557,8 +563,11 @@ function resolve(rule: Rule, alerts: Map<string, Alert>, { nowMs, intervalMsOf, 
     }
   };
   const firing = [...alerts].filter(([, { phase }]) => phase === 'firing');
-  const isEnded = ([, { end, flap }]: Member): boolean =>
-    end !== undefined && (flap?.holdMs === 0 || isSteady(flap, nowMs));
+  const isEnded = ([key, { end, flap }]: Member): boolean => {
+    if (end === undefined || !isSteady(flap, nowMs)) return false;
+    // The sensor may have died during a long wait, so only a reading can end that.
+    return !flap?.windowMs || isSteady(flap, Math.max(flap.atMs, sensorOf?.(key)?.seenMs ?? nowMs));
+  };
   /** Whether the recoveries wait for those of the alerts that fired with them. */
   const mustWait = (members: Member[], { noData, end }: Alert): boolean => {
     const all = [...members, ...((noData?.incident && othersOf?.(noData.incident)) || [])];

@@ -82,6 +82,7 @@ it('learns a daily interval although the gateway restarts every day', () => {
 
 it.each([
   ['a steady sensor', 30, 10, 35],
+  ['a daily sensor', 180, 1_441, 5_040],
   ['a lossy link', 60, 450, 210],
   ['a sensor that has just had an outage', 180, 1_170, 210],
 ])('caps what 0.5.0 had learned of %s', (_, staleMin, gapMin, limitMin) => {

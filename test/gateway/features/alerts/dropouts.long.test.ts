@@ -70,6 +70,12 @@ describe('a sensor that keeps dropping out', () => {
     expect(news()).toEqual(like(/above 8/, /is back at/, /probe may have failed/));
   });
 
+  it('is not called steady after a day in which the site was off', async () => {
+    site.report = { lastRanMs: site.clock.wallMs(), upMs: 150 * S };
+    await wait(26 * HOUR);
+    expect(news()).toEqual([]);
+  });
+
   it('is shown as such', async () => {
     const { active } = await site.service.view(undefined, 'metric');
     expect(active).toMatchObject([{ isFlapping: true, text: 'room keeps dropping out, and is reporting now' }]);
@@ -97,6 +103,7 @@ describe('a sensor that keeps dropping out', () => {
 it.each([
   ['a cold room', WARM, cold, ['firing', 'resolved', 'firing']],
   ['a cold room with a power meter', WARM, () => ({ ...cold(), power: 80 }), ['firing', 'resolved', 'firing']],
+  ['a tank with a pump', 'tank_level < 1', () => ({ tank_level: 50, power: 80 }), ['firing', 'resolved', 'firing']],
   ['an inverter', 'power > 9000', () => ({ power: 80 + readings++ }), ['firing', 'resolved', 'firing', 'resolved']],
   [
     'an inverter with a thermometer',
@@ -186,12 +193,59 @@ describe('sensors that go quiet together', () => {
   });
 });
 
-it('damps a 15-minute sensor that crosses its limit every hour, and confirms a breach that lasts', async () => {
+describe('a 15-minute sensor that crosses its limit every hour', () => {
+  const send = (forMs, next) => report('room', forMs, () => ({ temperature: next() }), 15 * MINUTE);
+  beforeEach(async () => {
+    await site.add({ when: WARM });
+    await send(DAY, () => (++readings % 4 ? 7 : 9));
+    await send(6 * HOUR, () => (++readings % 4 ? 7.9 : 9));
+    await send(HOUR, () => 7);
+    expect(news()).toEqual(like(/above/, /back at/, /is flapping/));
+  });
+
+  it.each([[[9, 9, 9, 9, 9, 9, 9]], [[30]], [[9, 10]]])('reports the breach %j', async (values) => {
+    for (const value of values) await send(15 * MINUTE, () => value);
+    expect(news()).toEqual(like(/still firing/));
+  });
+
+  it('gets its all-clear only from a reading', async () => {
+    await wait(2 * DAY);
+    expect(news()).toEqual(like(/no data/));
+    await send(HOUR, () => 7);
+    expect(news().sort()).toEqual(like(/reporting again/, /back at/));
+  });
+});
+
+it('reports a dead device to a phone that only knows of its missing humidity', async () => {
+  const destinations = [{ channel: 'webhook', url: phone.url }];
+  await site.add({ name: 'damp', when: 'humidity > 90', destinations });
+  await site.add({ name: 'warm', when: WARM, destinations });
+  await report('room', HOUR, () => ({ ...cold(), humidity: 50 }));
+  await report('room', HOUR);
+  await wait(HOUR);
+  await expect
+    .poll(() => site.pass(S).then(() => phone.notifications.map(({ rule }) => rule).sort()))
+    .toEqual(['damp', 'warm']);
+});
+
+it.each([
+  ['pressure', 0],
+  ['fridge', 0],
+  ['battery_voltage', 12.5],
+])('misses a lone periodic %s that ends at %d', async (metric, last) => {
+  await site.add({ when: `${metric} > 99` });
+  await report('a', 40 * MINUTE, () => ({ [metric]: ++readings < 40 ? 12 + readings / 100 : last }), MINUTE);
+  await wait(10 * MINUTE);
+  expect(news()).toEqual(like(/no data/));
+});
+
+it('ends the dropouts of a sensor that was only set to a longer interval', async () => {
   await site.add({ when: WARM });
-  await report('room', DAY, () => ({ temperature: ++readings % 4 ? 7 : 9 }), 15 * MINUTE);
-  expect(news()).toEqual(like(/above/, /back at/, /is flapping/));
-  await report('room', 9 * HOUR, () => ({ temperature: ++readings % 4 ? 7.9 : 9 }), 15 * MINUTE);
-  expect(news()).toEqual([]);
-  await report('room', 1.75 * HOUR, () => ({ temperature: 12 }), 15 * MINUTE);
-  expect(news()).toEqual(like(/still firing/));
+  await report('a', 10 * MINUTE, cold, 10 * S);
+  for (let at = 0; at < 6; at++) {
+    site.send('a', cold());
+    await wait(10 * MINUTE);
+  }
+  expect(news().at(-1)).toBe('a is reporting within its new limit');
+  expect((await site.service.view()).active).toEqual([]);
 });

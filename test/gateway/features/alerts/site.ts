@@ -322,7 +322,7 @@ export class Site {
       leastLimitMs: (device) =>
         leastLimitMs(
           savedArrivals(this.#saved(device)),
-          this.devices.get(device)?.meta,
+          this.devices.get(device) ?? {},
           this.silentAfterMs.get(device),
         ),
       bridgeOf: (device) => device.split('.')[0],

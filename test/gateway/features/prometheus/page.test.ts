@@ -3,7 +3,7 @@ import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { UNKNOWN_PACE } from '../../../../core/liveness/index.ts';
 import { METRICS, rolesOf } from '../../../../core/protocol/index.ts';
-import { DeviceLimits } from '../../../../gateway/devices/live-state/index.ts';
+import { DeviceLimits, leastLimitMs } from '../../../../gateway/devices/live-state/limits.ts';
 import { type PageSource, readingsPage } from '../../../../gateway/features/prometheus/page.ts';
 import { describeWithPeers } from '../../../support/peers.ts';
 
@@ -12,7 +12,11 @@ type Entry = PageSource['devices'] extends Iterable<infer Each> ? Each : never;
 function entry(metrics: Entry['metrics'], more: Partial<Entry> = {}, arrivals = []): Entry {
   const known = { availability: undefined, meta: undefined };
   const device = { site: 'home', device: 'd', lastSeenMs: 1_500, metrics, roles: rolesOf(metrics), ...known, ...more };
-  return { ...device, limits: new DeviceLimits(device, arrivals, undefined) };
+  return {
+    ...device,
+    leastLimitMs: leastLimitMs(arrivals, device),
+    limits: () => new DeviceLimits(device, arrivals, undefined),
+  };
 }
 const pageOf = async (devices: Entry[], more: Partial<PageSource> = {}): Promise<string> =>
   Buffer.concat(await readingsPage({ devices, nowMs: 2_000, ...more })).toString();

@@ -12,8 +12,8 @@ function messages(memory, noise, intervalMs) {
   for (let nowMs = INTERVAL_MS; nowMs < 60 * 86_400_000; nowMs += INTERVAL_MS) {
     deviation = memory * deviation + (noise * (random.below(101) + random.below(101) - 100)) / 100;
     const level = deviation > 0.5 ? 'breach' : deviation > 0 ? 'band' : 'clear';
-    const observations = [{ device: 'room', level, atMs: nowMs }];
-    const next = step(rule, alerts, { nowMs, observations, isSettled: true, intervalMsOf: () => intervalMs });
+    const observations = [{ device: 'room', level, value: 7.5 + deviation, atMs: nowMs }];
+    const next = step(rule, alerts, { nowMs, observations, isSettled: true, sensorOf: () => ({ intervalMs }) });
     [alerts, sent] = [next.alerts, sent.concat(next.transitions)];
     if (level === 'breach') expect(sent.at(-1).state).toBe('firing');
   }
