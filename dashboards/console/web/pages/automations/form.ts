@@ -61,15 +61,11 @@ export function sensorOf({ sensor, metric = '' }: Pick<Form, 'sensor' | 'metric'
   return { row, metric, states, value: row?.values[metric], unit: display(metric, unitIn(row, metric)) };
 }
 
-/** The sensor's silence limit. A device that sends its metrics separately may send this one less often, so it gets at least the default. */
-export function proposedStale(form: Form, rows: Rows): string {
-  const {
-    silence,
-    older,
-    values = {},
-  } = rows.find(({ id }) => id === (form.kind === 'custom' ? form.devices : form.sensor)) ?? {};
-  if (!isKnownLimit(silence) || isStateTest(form.test)) return '';
-  return exactDuration(Math.max(silence.limitMs, older && Object.keys(values).length > 1 ? 15 * 60_000 : 0));
+/** The sensor's silence limit. A learned one is raised to the default, since it may come from a burst of readings, or a faster metric. */
+export function proposedStale({ kind, devices, sensor, test }: Form, rows: Rows): string {
+  const silence = rows.find(({ id }) => id === (kind === 'custom' ? devices : sensor))?.silence;
+  if (!isKnownLimit(silence) || isStateTest(test)) return '';
+  return exactDuration(Math.max(silence.limitMs, silence.source === 'learned' ? 15 * 60_000 : 0));
 }
 
 export function customFormOf(rule: Settings): Form {
