@@ -66,7 +66,7 @@ export function listText({ rules, active, deliveries, away }: AlertsView): strin
       ...[
         rule,
         `${device} ${metric ?? ''}`.trim(),
-        `${state}${isFlapping ? ' (flapping)' : ''}${isSilenced ? ' (silenced)' : ''}`,
+        `${state}${isFlapping ? ` (${isMissing ? 'keeps dropping out' : 'flapping'})` : ''}${isSilenced ? ' (silenced)' : ''}`,
       ],
       ...[time(sinceMs), isMissing ? 'missing' : String(currentValue ?? value ?? '')],
       ack

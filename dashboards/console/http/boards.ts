@@ -70,9 +70,17 @@ export function boardRoutes(sources: BoardSources): FastifyPluginAsync {
       const from = name
         ? { ...(await sites.read(name, user?.scope)), sees: undefined }
         : { devices, tiles, alerts: firing, sees };
-      const alerts = from.alerts.flatMap(({ rule, ruleLabel, device, isSilenced, severity, isMissing, metric }) =>
+      const alerts = from.alerts.flatMap(({ rule, ruleLabel, device, isSilenced, severity, isMissing, ...of }) =>
         tiled.includes(device)
-          ? { rule, ruleLabel, device, isSilenced, severity, isMissing, ...(isMissing && { metric }) }
+          ? {
+              rule,
+              ruleLabel,
+              device,
+              isSilenced,
+              severity,
+              isMissing,
+              ...(isMissing && { metric: of.metric, isFlapping: of.isFlapping }),
+            }
           : [],
       );
       return { ...from, alerts, days: hasDays ? await from.tiles.of(tiled, from.sees) : [] };

@@ -36,5 +36,8 @@ export interface BoardView {
   /** Changes with the page's script. */
   version: string;
   pins: PinView[];
-  alerts: Pick<ActiveAlert, 'rule' | 'ruleLabel' | 'device' | 'isSilenced' | 'severity' | 'isMissing' | 'metric'>[];
+  alerts: Pick<
+    ActiveAlert,
+    'rule' | 'ruleLabel' | 'device' | 'isSilenced' | 'severity' | 'isMissing' | 'isFlapping' | 'metric'
+  >[];
 }

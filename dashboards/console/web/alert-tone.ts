@@ -1,5 +1,7 @@
 import type { ActiveAlert } from '../../../core/protocol/alert-rules.ts';
 
+export const missingText = (isFlapping?: boolean): string => (isFlapping ? 'Keeps dropping out' : 'No data');
+
 /** The color of the most severe of some firing alerts. */
 export function toneOf(
   alerts: readonly Partial<Pick<ActiveAlert, 'severity' | 'isSilenced'>>[],

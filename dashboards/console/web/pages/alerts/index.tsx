@@ -1,7 +1,7 @@
 import { useState } from 'preact/hooks';
 import { ALERTS } from '../../../../../core/operations/alerts.ts';
 import type { AlertDeliveries, AlertsView } from '../../../../../core/protocol/alert-rules.ts';
-import { toneOf } from '../../alert-tone.ts';
+import { missingText, toneOf } from '../../alert-tone.ts';
 import { alertText, useAlerts } from '../../alerts.tsx';
 import { Ago, Badge, Card, Empty, Facts, Loaded, Page, Table, Time } from '../../components/index.ts';
 import { plainText } from '../../errors.ts';
@@ -112,13 +112,13 @@ function Active({ view, onChange }: { view: AlertsView; onChange: () => void }) 
               <>
                 {state === 'firing' ? (
                   <Badge tone={toneOf([{ severity }])}>
-                    {alert.isMissing ? 'No data' : FIRING[severity ?? 'critical']}
+                    {alert.isMissing ? missingText(isFlapping) : FIRING[severity ?? 'critical']}
                   </Badge>
                 ) : (
                   <Badge tone="warn">Pending</Badge>
                 )}{' '}
-                {isFlapping && <Badge tone="warn">Flapping</Badge>} {isSilenced && <Badge>Silenced</Badge>}{' '}
-                <a href={`/alerts/${rule}`}>{ruleLabel}</a>
+                {isFlapping && !alert.isMissing && <Badge tone="warn">Flapping</Badge>}{' '}
+                {isSilenced && <Badge>Silenced</Badge>} <a href={`/alerts/${rule}`}>{ruleLabel}</a>
                 <p>{alertText(alert)}</p>
               </>
             ),

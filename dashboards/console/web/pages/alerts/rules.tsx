@@ -4,7 +4,7 @@ import type { AlertRule, AlertsView, AlertUnsilence } from '../../../../../core/
 import { audienceOf, recurrenceText, selectionText } from '../../../../../core/protocol/alert-selection.ts';
 import { amountIn, asWritten } from '../../../../../core/units/conditions.ts';
 import type { DeviceRow } from '../../../model/types.ts';
-import { toneOf } from '../../alert-tone.ts';
+import { missingText, toneOf } from '../../alert-tone.ts';
 import { gateway } from '../../api.ts';
 import {
   Badge,
@@ -169,7 +169,8 @@ function Condition(props: { rule: AlertRule; rows: readonly DeviceRow[]; nameOf:
 function State({ alerts }: { alerts: AlertsView['active'] }) {
   const firing = alerts.filter(({ state, isMissing }) => state === 'firing' && !isMissing).length;
   if (firing > 0) return <Badge tone={toneOf(alerts)}>{count(firing)} firing</Badge>;
-  if (alerts.some(({ state }) => state === 'firing')) return <Badge tone={toneOf(alerts)}>No data</Badge>;
+  if (alerts.some(({ state }) => state === 'firing'))
+    return <Badge tone={toneOf(alerts)}>{missingText(alerts.every(({ isFlapping }) => isFlapping))}</Badge>;
   return alerts.length > 0 ? <Badge tone="warn">{count(alerts.length)} pending</Badge> : <Badge tone="ok">OK</Badge>;
 }
 

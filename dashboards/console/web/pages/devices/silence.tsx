@@ -22,18 +22,20 @@ export function SilenceSetting({ entry, onSaved }: { entry: DeviceSnapshot; onSa
   const unwatched = `No alarm tells you of its silence${liveness === 'away' ? ' while it is put away' : ''}.`;
   const hint = 'Such as 1 hour. Leave it empty to follow how often the device reports.';
   return (
-    <div>
+    <>
       <p>{`${silenceText(silence, alarmAfterMs)} ${alarmAfterMs === undefined ? unwatched : ''}`}</p>
       {isOperator && (
-        <button type="button" class="quiet" onClick={open}>
-          Change silence limit
-        </button>
+        <div>
+          <button type="button" class="quiet" onClick={open}>
+            Change silence limit
+          </button>
+        </div>
       )}
       {text !== undefined && (
         <FormDialog title="Silence limit" submitLabel="Save" onSubmit={save} onClose={() => setText(undefined)}>
           <TextField label={LABEL} name="silentAfterMs" hint={hint} value={text} onInput={setText} />
         </FormDialog>
       )}
-    </div>
+    </>
   );
 }

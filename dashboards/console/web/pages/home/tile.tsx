@@ -5,7 +5,7 @@ import type { ActiveAlert } from '../../../../../core/protocol/alert-rules.ts';
 import { DAY_MS } from '../../../../../core/time/units.ts';
 import { type OrderedMetric, OUTPUT, orderMetrics } from '../../../model/metric-order.ts';
 import type { DeviceDay, DeviceRow, TileData } from '../../../model/types.ts';
-import { toneOf } from '../../alert-tone.ts';
+import { missingText, toneOf } from '../../alert-tone.ts';
 import { AMOUNT } from '../../chart/index.ts';
 import { Ago, Badge, Icon, Spark } from '../../components/index.ts';
 import { metricLabel, shown } from '../../format.ts';
@@ -26,7 +26,10 @@ const TREND_POINTS_MIN = 4;
 export interface DeviceTileProps extends TileData {
   /** Firing alerts; those of other devices are ignored. */
   alerts?:
-    | readonly Pick<ActiveAlert, 'rule' | 'ruleLabel' | 'device' | 'isSilenced' | 'severity' | 'isMissing' | 'metric'>[]
+    | readonly Pick<
+        ActiveAlert,
+        'rule' | 'ruleLabel' | 'device' | 'isSilenced' | 'severity' | 'isMissing' | 'isFlapping' | 'metric'
+      >[]
     | undefined;
   /** Needed for the switches. */
   site?: string | undefined;
@@ -97,7 +100,8 @@ export function DeviceTile(props: DeviceTileProps) {
         <AlarmLimits row={row} metric={main[0]?.metric} />
         {[...firing].map(([key, alert]) => (
           <Badge key={key} tone={toneOf([alert])}>
-            {alert.isSilenced ? 'Silenced' : alert.isMissing ? 'No data' : 'Alert'}: {alert.ruleLabel ?? alert.rule}
+            {alert.isSilenced ? 'Silenced' : alert.isMissing ? missingText(alert.isFlapping) : 'Alert'}:{' '}
+            {alert.ruleLabel ?? alert.rule}
           </Badge>
         ))}
         {row.state !== 'online' || row.isAway ? <StateBadge row={row} /> : row.isSimulated && <span>simulated</span>}

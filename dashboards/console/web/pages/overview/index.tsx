@@ -1,6 +1,6 @@
 import { useEffect } from 'preact/hooks';
 import type { Overview } from '../../../model/types.ts';
-import { toneOf } from '../../alert-tone.ts';
+import { missingText, toneOf } from '../../alert-tone.ts';
 import { alertText, firingOf, useAlerts } from '../../alerts.tsx';
 import { Ago, Badge, Card, Empty } from '../../components/index.ts';
 import { count } from '../../format.ts';
@@ -75,7 +75,13 @@ export function Attention({ overview }: { overview: Overview }) {
         {firing.slice(0, ALERTS_SHOWN).map(({ rule, device, metric, isMissing, sinceMs, firedAtMs, ...alert }) => (
           <li key={`${rule} ${device} ${metric} ${isMissing}`}>
             <Badge tone={toneOf([alert])}>
-              {alert.isSilenced ? 'Silenced' : alert.ack ? 'Acknowledged' : isMissing ? 'No data' : 'Firing'}
+              {alert.isSilenced
+                ? 'Silenced'
+                : alert.ack
+                  ? 'Acknowledged'
+                  : isMissing
+                    ? missingText(alert.isFlapping)
+                    : 'Firing'}
             </Badge>
             <a href={`/alerts/${rule}`}>{alertText({ ...alert, device, metric })}</a>
             <span class="hint">
