@@ -15,6 +15,7 @@ it("keeps a Shelly's wake-up period through other messages, a rename and a resta
   await notify({ wakeup_period: 7_200 });
   for (const period of [undefined, 0, -1, '60', null, 1e12]) await notify({ wakeup_period: period });
   expect(await metaOf('shellyht')).toMatchObject({ area: 'Cellar', reportIntervalMs: 7_200_000 });
+  expect((await node.json('device show shellyht')).silence).toMatchObject({ source: 'declared', limitMs: 25_200_000 });
 
   // On USB power, the sensor wakes more often.
   await publish('shellyht/status/sys', { uptime: 1, wakeup_period: 600 });
