@@ -95,7 +95,7 @@ export class PaceLearner {
     const isSuspect = isOutage || (intervalMs <= NORMAL_GAP_MS_MAX && gapMs > NORMAL_GAP_MS_MAX);
     // Outages of equal length, one after the other, mean that the sensor was set to a longer interval.
     if (isOutage && this.#streak >= STREAK && rounded(gapMs) <= NORMAL_GAP_MS_MAX)
-      [this.#gaps, this.#recent] = [0, undefined];
+      this.#recent = new Array(this.#gaps).fill(gapMs);
     else if (isSuspect && this.#streak < STREAK && this.#gaps === WINDOW) return intervalMs;
     const isUsual = Math.abs(gapMs - intervalMs) <= Math.max(intervalMs / 20, 500);
     if (!isUsual) this.#recent ??= new Array(this.#gaps).fill(intervalMs);

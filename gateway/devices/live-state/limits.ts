@@ -75,7 +75,13 @@ export class DeviceLimits {
     const declaredMs = meta?.reportIntervalMs;
     const usual = { intervalMs: declaredMs ?? (intervalMs || undefined) };
     if (this.#setMs !== undefined) return { ...usual, limitMs: this.#setMs, source: 'set' };
-    if (declaredMs !== undefined) limitMs = limitForGapMs(declaredMs);
+    // A sensor that usually reports far more often than it declares stays under the ceiling, as far as one declared interval allows.
+    const isFaster = intervalMs > 0 && limitMs <= SILENCE_MS.continuous;
+    if (declaredMs !== undefined)
+      limitMs = Math.min(
+        limitForGapMs(declaredMs),
+        isFaster ? Math.max(SILENCE_MS.continuous, 1.5 * declaredMs) : Infinity,
+      );
     if (sleepsMs > limitMs && maySleep(this.#entry, fields)) limitMs = Math.round(sleepsMs);
     return { ...usual, limitMs: limitMs === Infinity ? null : limitMs, source: declaredMs ? 'declared' : 'learned' };
   }

@@ -124,7 +124,7 @@ it.each([
 
 it.each([
   ['set', () => site.silentAfterMs.set('a', 9 * HOUR), 9 * HOUR],
-  ['declared', () => Object.assign(site.devices.get('a')!, { meta: { reportIntervalMs: 2 * HOUR } }), 7 * HOUR],
+  ['declared', () => Object.assign(site.devices.get('a')!, { meta: { reportIntervalMs: 2 * HOUR } }), 3.5 * HOUR],
 ])('waits for a limit that is %s, even while the device is offline', async (source, act, limitMs) => {
   await site.add({ when: WARM });
   await report('a', HOUR);
