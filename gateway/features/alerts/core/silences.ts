@@ -32,14 +32,15 @@ export function isInForce({ sinceMs = 0, untilMs }: AlertSilence, nowMs: number)
 }
 
 /**
- * Whether a rename or merge extends a silence to the name `to`. A new sensor that takes the old one's name brings only the recurring
- * silences that name it, so that a silence of a spare does not mute the alarm that it takes over.
+ * Whether a rename or merge extends a silence to the name `to`. A merge extends only recurring ones, so that the silence of a broken sensor
+ * or a spare does not mute the alarm afterwards.
  */
 export function followsMove(
   { device, between }: { device: string; between?: string | undefined },
   { from, to, replaced }: Pick<NameChange, 'from' | 'to' | 'replaced'>,
 ): boolean {
-  return replaced === to ? device === from && between !== undefined : matches(device, from) && !matches(device, to);
+  if (replaced !== undefined && between === undefined) return false;
+  return replaced === to ? device === from : matches(device, from) && !matches(device, to);
 }
 
 /** A window across midnight belongs to the day on which it starts. While the time zone is unknown, nothing is silenced. */

@@ -225,7 +225,7 @@ it('reports a metric that was lost while the sensor was in another location, and
 
 it.each([
   ['old', 'freezer', ['bench', 'plain']],
-  ['new', 'next', ['plain']],
+  ['new', 'next', ['once', 'plain']],
 ])('keeps silences through a merge that keeps the %s name', async (keep, name, loud) => {
   const { node, clock } = await startSite({ at: '2054-01-10T02:00Z' });
   const phone = await WebhookReceiver.start();
