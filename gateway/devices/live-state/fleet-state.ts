@@ -303,6 +303,7 @@ export class FleetState {
       TYPE_PREFIX + metric,
       BATTERY_PREFIX + metric,
       PROBE_PREFIX + metric,
+      `${PROBE_PREFIX}${metric}~switch`,
     ])
       this.#set(deviceKey(site, device), leaf, undefined);
   }

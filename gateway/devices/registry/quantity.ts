@@ -189,7 +189,7 @@ export function isSampled(field: string, notes: FieldNotes = {}): boolean {
 }
 
 /** False for a counter, a diagnostic, a setting, a state or an event. */
-function isMeasurement(field: string, notes: FieldNotes): boolean {
+export function isMeasurement(field: string, notes: FieldNotes): boolean {
   return own(notes.roles, field) === undefined && nameOf(field).isMeasurement;
 }
 

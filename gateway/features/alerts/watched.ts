@@ -97,7 +97,7 @@ export class Field {
     // A probe that has been unavailable since this process started may still be past its limit.
     if (value === undefined && this.isUnavailable && this.isExpected)
       return [{ metric: this.name, value: 0, isStale: true, isDoubtful: true }];
-    const [isStale, isDoubtful] = [this.isUnavailable, this.probe.isDoubtful];
+    const [isStale, isDoubtful] = [this.isUnavailable, this.probe.fault === 'failed'];
     return value === undefined ? [] : [{ metric: this.name, value, isStale, isDoubtful }];
   }
 

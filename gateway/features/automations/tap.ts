@@ -1,4 +1,5 @@
 import { getOrCreate } from '../../../core/collections/index.ts';
+import { SILENCE_MS } from '../../../core/liveness/index.ts';
 import { DEVICES_MAX } from '../../../core/process/index.ts';
 import { isProbe, shardOf } from '../../../core/protocol/index.ts';
 import { type Clock, DAY_MS, type Timer } from '../../../core/time/index.ts';
@@ -191,10 +192,13 @@ export class Tap {
   /** Returns the value, or null if it is a failed probe's, so that the rules that read it go to their safe state. */
   #trusted(device: string, metric: string, value: Sample['value'], raw: number | undefined): Sample['value'] {
     if (typeof value !== 'number') return value;
-    const { directory, engine, probes } = this.#options;
+    const { directory, engine, probes, clock } = this.#options;
+    // A formula holds a float switch's state for ever, but a switch must not stay on because of one that may be dead.
+    const isUnheard = ({ availability, lastSeenMs = 0 }: DeviceEntry): boolean =>
+      availability !== 'online' && clock.wallMs() - lastSeenMs > SILENCE_MS.continuous;
     if (this.#probes.size >= CACHE.devicesMax) this.#probes.clear();
     const known = getOrCreate(this.#probes, `${device}/${metric}`, () => ({
-      probe: new ProbeHealth(device, metric, { entryOf: (name) => directory.entry(name), probes }),
+      probe: new ProbeHealth(device, metric, { entryOf: (name) => directory.entry(name), probes, isUnheard }),
       describedMs: -Infinity,
     }));
     if (engine.nowMs() - known.describedMs > CACHE.ageMsMax) {

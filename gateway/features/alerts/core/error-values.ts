@@ -1,5 +1,5 @@
 import { isProbeMarker } from '../../../../core/protocol/index.ts';
-import { own, quantityOf } from '../../../devices/registry/quantity.ts';
+import { isMeasurement, own, quantityOf } from '../../../devices/registry/quantity.ts';
 
 /*
  * A failed probe often sends a number. Decoding drops those that cannot be true (core/protocol/payload/markers.ts). Others can: a DS18B20
@@ -17,21 +17,31 @@ const CODES: Record<string, Set<number> | undefined> = {
   temperature: new Set([...DRIVERS, 185, ...PLACEHOLDERS.flatMap((each) => [each, (each - 32) / 1.8])].map(hundredths)),
   humidity: new Set([-1, -127, 127.5, 255, ...PLACEHOLDERS].map(hundredths)),
 };
-/** The ends of sensors' ranges, and round placeholders. Ovens and freezers hold these, so only a leap from ordinary air counts. */
+/** For any other measurement, only the codes that are unlikely as values. Power, light and signal strength can be any of them. */
+const OTHER_CODES = new Set(
+  [...PLACEHOLDERS.filter((each) => each < 0 || each % 1 > 0 || each > 1e4), -127, -273.15].map(hundredths),
+);
+const JUMPY = /power|energy|illuminance|signal/;
+/** A temperature that leaps this far, to this close to a code, is that code after rounding or a device's own offset. */
+const NEAR_CEL = { leap: 80, within: 2, codes: [...DRIVERS.filter((each) => each !== 85), ...PLACEHOLDERS] };
+/** The ends of sensors' ranges, and round placeholders. Ovens and freezers hold these, so only a leap counts: down, or up from air. */
 const RANGE_ENDS = new Set(
   [-100, -99.9, -99, -55, -50, -46.85, -45, -40, 125, 127, 128, 130, 255, 850].map(hundredths),
 );
-const AIR_CEL = { min: -30, max: 50, leap: 40 };
-/** A step counts as a jump above this share of the value: 10 °C on the way to 85 °C. */
-const JUMP_SHARE = 0.12;
+const LEAP = { least: 25, airCelMax: 50 };
+/** A step counts as a jump above this share of the value: 21 °C on the way to 85 °C. */
+const JUMP_SHARE = 0.25;
 
-export type Measured = ReturnType<typeof quantityOf>;
+export type Measured = { name: string; convert: (value: number) => number | undefined } | undefined;
+const UNNAMED: Measured = { name: '', convert: (value) => value };
 
-/** Like `quantityOf`, but also takes names such as `ds18b20` and `probe1` for temperatures. */
+/** Like `quantityOf`, but also takes names such as `ds18b20` and `probe1` for temperatures, and covers unknown measurements. */
 export function measuredBy(field: string, notes: Parameters<typeof quantityOf>[1]): Measured {
   const found = quantityOf(field, notes);
-  if (found !== undefined || own(notes?.units, field) !== undefined || !isProbeMarker(field, -127)) return found;
-  return quantityOf(field, { ...notes, units: { [field]: 'Cel' } });
+  if (found !== undefined) return JUMPY.test(found.name) ? undefined : found;
+  if (own(notes?.units, field) === undefined && isProbeMarker(field, -127))
+    return quantityOf(field, { ...notes, units: { [field]: 'Cel' } });
+  return isMeasurement(field, notes ?? {}) ? UNNAMED : undefined;
 }
 
 /**
@@ -39,14 +49,18 @@ export function measuredBy(field: string, notes: Parameters<typeof quantityOf>[1
  * without one, every error code counts.
  */
 export function isErrorValue(measured: Measured, value: number, raw = value, trusted = Number.NaN): boolean {
-  const codes = measured && CODES[measured.name];
-  if (!measured || !codes || Math.abs(value - trusted) <= JUMP_SHARE * Math.abs(value)) return false;
+  if (!measured || Math.abs(value - trusted) <= JUMP_SHARE * Math.abs(value)) return false;
   const [now = 0, sent = 0, before = Number.NaN] = [value, raw, trusted].map((each) => measured.convert(each));
   // After a large correction, the raw value is in another unit: 85 tenths of a degree are no error.
   const isRawAlike = Math.abs(raw - value) < Math.abs(raw) / 4;
   const isIn = (set: Set<number>): boolean => set.has(hundredths(now)) || (isRawAlike && set.has(hundredths(sent)));
-  if (isIn(codes)) return true;
-  if (measured.name === 'humidity') return before > 0 && before <= 100 && (now < -5 || now > before + 100);
-  const isLeap = before >= AIR_CEL.min && before <= AIR_CEL.max && Math.abs(now - before) > AIR_CEL.leap;
-  return isLeap && (now <= -273 || isIn(RANGE_ENDS));
+  if (isIn(CODES[measured.name] ?? OTHER_CODES)) return true;
+  if (measured.name === 'humidity')
+    return before > 0 && before <= 100 && (now < -5 || now > before + 100 || (now === 0 && before > LEAP.least));
+  if (measured.name !== 'temperature') return false;
+  const leap = Math.abs(now - before);
+  if (leap > NEAR_CEL.leap && NEAR_CEL.codes.some((code) => Math.abs(now - code) <= NEAR_CEL.within)) return true;
+  // A sensor that has been below absolute zero all along sends other units, such as hundredths.
+  if (now <= -273) return before > -100 && leap > LEAP.least;
+  return leap > LEAP.least && (now < 0 ? now < before : before <= LEAP.airCelMax) && isIn(RANGE_ENDS);
 }

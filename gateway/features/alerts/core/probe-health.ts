@@ -17,8 +17,11 @@ const MOVING: Record<string, [above: number, below: number] | undefined> = {
   co2: [500, 2_000],
   pressure: [500, 1_100],
 };
-/** An ordinary temperature of air, in °C and in °F. */
-const AIR = 20;
+/**
+ * After a start, a temperature without a saved value counts as having been that of ordinary air. So only one outside this range is saved,
+ * whenever it has moved by `step` and a tenth.
+ */
+const AIR = { usual: 20, min: -25, max: 60, step: 5 };
 const FORMULA_DEPTH_MAX = 4;
 
 /** What survives a restart. */
@@ -35,6 +38,8 @@ export interface ProbeState {
 
 export interface ProbeOptions {
   entryOf: (device: string) => DeviceEntry | undefined;
+  /** Whether a device has been silent for too long for a formula's result to be trusted. */
+  isUnheard?: ((entry: DeviceEntry) => boolean) | undefined;
   probes?:
     | {
         get(device: string, field: string): ProbeState | undefined;
@@ -51,8 +56,7 @@ export class ProbeHealth {
   readonly #field: string;
   readonly #options: ProbeOptions;
   readonly #state: ProbeState;
-  /** The first value after a start would be an error after an ordinary one, and has not changed since. */
-  #isUnproven = false;
+  #savedValue: number | undefined;
   #formula: string | undefined;
   #inputs: ProbeHealth[] | undefined;
   /** When the state was saved with the present value; NaN if it was not. */
@@ -63,10 +67,6 @@ export class ProbeHealth {
     this.#state = { atMs: 0, flatMs: 0, longestMs: 0, fineSteps: 0, ...options.probes?.get(device, field) };
     if (this.#state.hasFailed) this.fault = 'failed';
     if (this.#state.value !== undefined) this.#savedMs = this.#state.atMs;
-  }
-
-  get isDoubtful(): boolean {
-    return this.fault === 'failed' || this.#isUnproven;
   }
 
   /** Call before the first value, and when the field's unit or formula may have changed. */
@@ -80,11 +80,13 @@ export class ProbeHealth {
   note(value: number, raw: number | undefined, atMs: number, depth = 0): ProbeHealth['fault'] {
     const [state, before] = [this.#state, this.fault];
     const isComputed = this.#formula !== undefined;
+    const isTemperature = this.measured?.name === 'temperature';
     const hasFailed = isComputed
       ? this.#hasFailedInput(atMs, depth)
-      : isErrorValue(this.measured, value, raw, state.value);
+      : isErrorValue(this.measured, value, raw, state.value ?? (isTemperature && value > -273 ? AIR.usual : undefined));
     if (hasFailed || isComputed || MOVING[this.measured?.name ?? ''] === undefined) {
       this.fault = hasFailed ? 'failed' : undefined;
+      if (!hasFailed) state.value = value;
       if (this.fault !== before) this.#save(state);
     } else if (value === state.value) {
       // An outage, or a step of the clock, counts for a day at most.
@@ -94,22 +96,29 @@ export class ProbeHealth {
       const isDue = state.flatMs >= HOUR_MS && !(Math.abs(atMs - this.#savedMs) < 6 * HOUR_MS);
       if (isDue || this.fault !== before) this.#save(state);
     } else {
+      const wasFlat = state.flatMs >= HOUR_MS;
       if (state.flatMs > state.longestMs && !this.#isStuck()) state.longestMs = state.flatMs;
       const isFine = this.measured?.name === 'co2' || Math.abs(value - (state.value ?? Number.NaN)) < FINE.stepMax;
       if (isFine && state.fineSteps < FINE.steps) state.fineSteps++;
-      this.#isUnproven = state.value === undefined && isErrorValue(this.measured, value, raw, AIR);
       state.value = value;
       state.atMs = atMs;
       state.flatMs = 0;
       this.fault = undefined;
-      // Saves no changing value, since it would be outdated by the next restart.
-      if (before || this.#savedMs >= 0)
+      if (isTemperature && (value < AIR.min || value > AIR.max)) {
+        if (
+          before ||
+          wasFlat ||
+          !(Math.abs(value - (this.#savedValue ?? Number.NaN)) < Math.max(AIR.step, Math.abs(value) / 10))
+        )
+          this.#save(state);
+      } else if (before || this.#savedMs >= 0)
         this.#save({ atMs, flatMs: 0, longestMs: state.longestMs, fineSteps: state.fineSteps });
     }
     return this.fault;
   }
 
   #save(state: ProbeState): void {
+    this.#savedValue = state.value;
     this.#savedMs = state.value === undefined ? Number.NaN : state.atMs;
     this.#options.probes?.set(this.#device, this.#field, { ...state, hasFailed: this.fault === 'failed' });
   }
@@ -128,13 +137,15 @@ export class ProbeHealth {
 
   /** A computed field has failed while one of its inputs has. */
   #hasFailedInput(atMs: number, depth: number): boolean {
-    const { entryOf } = this.#options;
+    const { entryOf, isUnheard } = this.#options;
     if (depth === 0) this.describe(entryOf(this.#device));
     const follow = ({ metric, device = this.#device }: Reference): ProbeHealth =>
-      new ProbeHealth(device, metric, { entryOf });
+      new ProbeHealth(device, metric, { entryOf, isUnheard });
     this.#inputs ??= depth < FORMULA_DEPTH_MAX ? referencesOf(this.#formula ?? '').map(follow) : [];
+    const hasOwnAge = isUnheard && own(entryOf(this.#device)?.settings, this.#field)?.maxAgeMs !== undefined;
     const faults = this.#inputs.map((input) => {
       const entry = entryOf(input.#device);
+      if (entry && !hasOwnAge && isUnheard?.(entry)) return 'failed';
       const [value, raw] = [own(entry?.metrics, input.#field), own(entry?.raw, input.#field)];
       return typeof value === 'number' && input.describe(entry).note(value, raw, atMs, depth + 1);
     });

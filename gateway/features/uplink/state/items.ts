@@ -92,7 +92,7 @@ function describe(parts: Site, entry: DeviceEntry): object {
   return {
     ...entry,
     state: isOffline ? 'offline' : liveness === 'silent' ? 'silent' : 'online',
-    staleAfterMs: silence.limitMs ?? TIME_MS_MAX,
+    staleAfterMs: (liveness === 'away' ? null : silence.limitMs) ?? TIME_MS_MAX,
     isAway: liveness === 'away' || undefined,
     removal: authenticator.directory.isComplete ? removal : null,
     ownName: ownName === device ? undefined : ownName,

@@ -61,10 +61,13 @@ export function sensorOf({ sensor, metric = '' }: Pick<Form, 'sensor' | 'metric'
   return { row, metric, states, value: row?.values[metric], unit: display(metric, unitIn(row, metric)) };
 }
 
+/** A switch must not stay on for longer on a dead sensor unless the owner chooses that. */
+const PROPOSED_STALE_MS_MAX = 4 * 3_600_000;
+
 /** The sensor's silence limit. A learned one is raised to the default, since it may come from a burst of readings, or a faster metric. */
 export function proposedStale({ kind, devices, sensor, test }: Form, rows: Rows): string {
   const silence = rows.find(({ id }) => id === (kind === 'custom' ? devices : sensor))?.silence;
-  if (!isKnownLimit(silence) || isStateTest(test)) return '';
+  if (!isKnownLimit(silence) || silence.limitMs > PROPOSED_STALE_MS_MAX || isStateTest(test)) return '';
   return exactDuration(Math.max(silence.limitMs, silence.source === 'learned' ? 15 * 60_000 : 0));
 }
 

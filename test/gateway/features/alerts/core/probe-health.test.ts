@@ -47,6 +47,51 @@ it.each([
   expect(stuckAfterDays(field, [...moving(value, step), ...flat(value, hours)])).toEqual([]);
 });
 
+it.each([
+  ['freezer', [-10, -327.68], true],
+  ['co2', [1_500, -999], true],
+  ['level', [80, -9_999], true],
+  ['soil_moisture', [12, 6_553.5], true],
+  ['humidity', [90, -1], true],
+  ...[
+    [12, -128],
+    [12, -126.5],
+    [-1, 327.7],
+    [-1, 1_000],
+    [-10, -45],
+    [70, -45],
+    [-1, -40],
+    [70, -300],
+  ].map((values) => ['temperature', values, true]),
+  ...[
+    [55, 70, 85],
+    [83, 84, 85, 85],
+    [700, 888.8],
+    [-38, -40],
+    [110, 125],
+  ].map((values) => ['temperature', values, false]),
+  ['power', [300, -999], false],
+  ['co2', [600, 999], false],
+])('judges a %s of %j as failed: %s, also across a restart', (field, values, hasFailed) => {
+  for (const restarts of [false, true]) {
+    let saved: ProbeState | undefined;
+    const store = { get: () => saved, set: (_device, _field, state) => (saved = state) };
+    const probe = probeOf(field, store);
+    for (const value of values.slice(0, -1)) expect(probe.note(value, undefined, 0)).toBeUndefined();
+    expect((restarts ? probeOf(field, store) : probe).note(values.at(-1), undefined, 1) === 'failed').toBe(hasFailed);
+  }
+});
+
+it.each([
+  [{}, 'failed'],
+  [{ maxAgeMs: 1e9 }, undefined],
+])('does not trust a formula %j whose input may be dead, unless it has its own age', (more, fault) => {
+  const pump = { device: 'pump', metrics: { need: 1 }, settings: { need: { formula: 'float@tank', ...more } } };
+  const entryOf = (device) => (device === 'pump' ? pump : { device, metrics: { float: true } });
+  const probe = new ProbeHealth('pump', 'need', { entryOf, isUnheard: ({ device }) => device === 'tank' });
+  expect(probe.describe(pump).note(1, undefined, 0)).toBe(fault);
+});
+
 it.skipIf(!existsSync(TRACES))('calls no healthy sensor stuck (needs the recordings)', () => {
   const faults = new Set();
   for (const file of readdirSync(TRACES).filter((name) => name.endsWith('.json.gz'))) {
@@ -56,10 +101,12 @@ it.skipIf(!existsSync(TRACES))('calls no healthy sensor stuck (needs the recordi
       for (const [seconds, values] of readings) {
         for (const [field, value] of Object.entries(values)) {
           probes[field] ??= probeOf(field);
-          faults.add(probes[field].note(Number(value), undefined, seconds * 1_000));
+          const fault = probes[field].note(Number(value), undefined, seconds * 1_000);
+          // One recorded humidity really is an error code.
+          if (value !== 655.35) faults.add(fault);
         }
       }
     }
   }
-  expect([...faults].filter((fault) => fault !== 'failed')).toEqual([undefined]);
+  expect([...faults]).toEqual([undefined]);
 });
