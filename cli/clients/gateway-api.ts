@@ -33,6 +33,7 @@ const liveDeviceSchema = z.object({
   availability: z.string().optional(),
   lastSeenMs: z.number().optional(),
   liveness: z.custom<Liveness>().optional(),
+  overdue: z.array(z.string()).optional(),
   silence: z.custom<SilenceLimit>().optional(),
   meta: z.record(z.string(), z.unknown()).optional(),
   metrics: z.record(z.string(), z.unknown()),

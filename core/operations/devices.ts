@@ -25,9 +25,11 @@ export interface DeviceSnapshot {
   meta: protocol.DeviceMeta | undefined;
   /** Receive time of the last reading, in epoch ms. */
   lastSeenMs: number | undefined;
-  /** The HTTP API adds these two, except before 0.6.0. */
+  /** The HTTP API adds these three, except before 0.6.0. */
   silence?: SilenceLimit;
   liveness?: Liveness;
+  /** The metrics that have stopped arriving although the device went on reporting. */
+  overdue?: string[];
   /** The silence after which the first alert rule fires, if any does. Only in the response for a single device. */
   alarmAfterMs?: number | undefined;
   /** The newest value of every metric seen; null while its sensor is unavailable. */

@@ -45,6 +45,7 @@ export function visibleEntry(entry: DeviceEntry, sees: Sees): DeviceEntry | unde
       ['metrics', 'units', 'labels', 'states', 'roles', 'kinds', 'settings', 'raw', 'outOfRange'],
       has,
     ),
+    ...(entry.overdue && { overdue: entry.overdue.filter(has) }),
     ...(entry.issues && { issues: entry.issues.filter(({ field }) => has(field)) }),
   };
 }

@@ -32,7 +32,7 @@ export interface ApiOptions extends ClusterApi, CoordinationApi {
   device: (site: string, device: string) => DeviceEntry | undefined;
   /** The timestamp of the device's last reading, if this gateway knows it. */
   timestampOf?: (entry: DeviceEntry) => number | undefined;
-  liveness?: (entry: DeviceEntry) => Pick<DeviceEntry, 'silence' | 'liveness'>;
+  liveness?: (entry: DeviceEntry) => Pick<DeviceEntry, 'silence' | 'liveness' | 'overdue'>;
   alarmAfterMs?: (entry: DeviceEntry) => number | undefined;
   /** The replicated state, whose versions give clients session guarantees. */
   shared?: SessionState | undefined;

@@ -164,10 +164,15 @@ export class Site {
       : this.shards.settings.hasCopy && this.shards.service.roles.of(shard) === 'owner';
 
   /** A device's silence limit, and its state by that limit now. */
-  livenessOf(entry: DeviceEntry): { silence: SilenceLimit; liveness: Liveness } {
-    const [{ site, device, lastSeenMs }, silence] = [entry, this.devices.silenceOf(entry)];
+  livenessOf(entry: DeviceEntry): { silence: SilenceLimit; liveness: Liveness; overdue?: string[] } {
+    const [{ site, device, lastSeenMs }, limits] = [entry, this.state.devices.limitsOf(entry)];
+    const [silence, overdue] = [limits.whole, Object.keys(entry.metrics).filter((metric) => limits.isOverdue(metric))];
     const isAway = site === this.config.site && this.features.with('isAway').some((each) => each.isAway(device));
-    return { silence, liveness: livenessOf({ lastSeenMs, silence, isAway }, this.clock.wallMs()) };
+    return {
+      silence,
+      liveness: livenessOf({ lastSeenMs, silence, isAway }, this.clock.wallMs()),
+      ...(overdue.length > 0 && { overdue }),
+    };
   }
 
   /** The CRDT state that the gateways share. */

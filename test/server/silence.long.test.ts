@@ -142,3 +142,17 @@ it("audits the owner's limit, warns of shorter rules, and keeps it through a ren
   await node.up();
   await eventually(async () => expect(await node.cli('device show cool')).toContain('after 1 hour (your setting)'));
 });
+
+it('does not show a vanished probe as current while its device reports', async () => {
+  const { node, clock, send } = await start();
+  for (let minute = 0; minute < 10; minute++) {
+    await send('barn', { uptime: minute, ...(minute < 4 && { temperature: 3.4 }) });
+    await clock.advance(MINUTE_MS, { stepMs: 5_000 });
+  }
+  expect(await node.cli('device show barn')).toContain('No longer arriving: temperature.');
+  const headers = { authorization: basicAuthHeader(node.endpoints.username, node.endpoints.password) };
+  await eventually(async () => {
+    const { rows } = await (await fetch(`${consoleUrlOf(node)}/api/devices`, { headers })).json();
+    expect(rows).toMatchObject([{ state: 'online', values: { temperature: null, uptime: 9 } }]);
+  });
+});

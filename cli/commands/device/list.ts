@@ -85,6 +85,7 @@ export function deviceShow(name: string, options: ListOptions): Promise<number> 
         [...HEADINGS, 'TOPIC'],
         [[...rowOf(device), device.input === undefined ? device.topic : `(${device.input} input)`]],
       ),
+      ...(device.overdue ? [oneLine(`No longer arriving: ${device.overdue.join(', ')}.`, 300)] : []),
       ...(device.silence ? [silenceText(device.silence)] : []),
       ...(device.poll ? [pollingLines(device.poll, systemClock.wallMs()).join('\n')] : []),
     ];

@@ -182,6 +182,7 @@ export class DeviceTable {
       device.tsMs = entry.tsMs;
       device.lastValues = {};
     }
+    this.limit(entry);
     chooseSpark(device);
     device.lastMessageMs = device.seen?.monotonicMs ?? now.monotonicMs;
   }
@@ -232,8 +233,12 @@ export class DeviceTable {
     return [...ids];
   }
 
-  limit({ device: id, silence }: Pick<DeviceSnapshot, 'device' | 'silence'>): void {
+  limit({ device: id, silence, overdue = [] }: Pick<DeviceSnapshot, 'device' | 'silence' | 'overdue'>): void {
     const device = this.#devices.get(id);
+    // An overdue value is shown as unavailable, since it would look as recent as the device's last reading.
+    for (const metric of overdue)
+      if (device?.values[metric] != null && !Object.hasOwn(device.lastValues, metric))
+        [device.values[metric], device.revision] = [null, ++this.#revision];
     if (device && silence && JSON.stringify(device.silence) !== JSON.stringify(silence))
       [device.silence, device.revision] = [silence, ++this.#revision];
   }

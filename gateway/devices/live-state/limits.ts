@@ -106,6 +106,12 @@ export class DeviceLimits {
     return valueKindOf(metric, entry) === 'continuous' && (pace.isPeriodic || isSampled(metric, entry));
   }
 
+  /** Whether the device has reported without an expected metric for longer than that metric's limit. */
+  isOverdue(metric: string): boolean {
+    const { isLate, seenMs } = this.#learned(metric);
+    return isLate && (this.#entry.lastSeenMs ?? 0) - seenMs > this.metric(metric).limitMs && this.isExpected(metric);
+  }
+
   /** The age at which a value no longer stands for the present. */
   staleAfterMs(metric: string): number {
     const { lastSeenMs = 0, availability } = this.#entry;

@@ -153,12 +153,7 @@ export class Evaluator {
     const isCurrent = isAboutDevices(rule.condition)
       ? isSettled && entries.length === waiting.length
       : site?.isWarm === true;
-    const othersOf = (incident: number): [string, Alert][] =>
-      [...mirror.states].flatMap(([other, { alerts }]) =>
-        other === name
-          ? []
-          : [...alerts].filter(([, { phase, noData }]) => phase === 'firing' && noData?.incident === incident),
-      );
+    const othersOf = (incident: number): [string, Alert][] => mirror.alertsIn(incident, name);
     const input = {
       nowMs,
       observations,

@@ -29,7 +29,11 @@ export function noDataFindings(mirror: Mirror, names: Naming, nowMs: number, isS
     const more = alerts.length > 1 ? ` and ${alerts.length - 1} more` : '';
     const from = device === 'site' ? '' : ` from ${deviceLabel(device, names)}${more}`;
     const text = activeText(alerts[0]!, mirror, names, 'metric', nowMs);
-    return { code: 'ALERT_NO_DATA', rule, reason: `The alert rule ${ruleLabel} has no data${from}. ${text}.` };
+    return {
+      code: 'ALERT_NO_DATA',
+      rule,
+      reason: `The alert rule ${ruleLabel} ${alerts[0]?.isFlapping ? 'has gaps in the data' : 'has no data'}${from}. ${text}.`,
+    };
   });
 }
 

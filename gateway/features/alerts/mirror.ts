@@ -98,6 +98,15 @@ export class Mirror {
     return state?.ruleId === id ? state.alerts : new Map();
   }
 
+  /** The firing alerts of a shared outage, except those of one rule. */
+  alertsIn(incident: number | undefined, except?: string): [key: string, alert: Alert][] {
+    return [...this.states].flatMap(([name, { alerts }]) =>
+      name === except
+        ? []
+        : [...alerts].filter(([, { phase, noData }]) => phase === 'firing' && noData?.incident === incident),
+    );
+  }
+
   isFull({ name, id }: Rule): boolean {
     const state = this.states.get(name);
     return state?.ruleId === id && state.active >= ALERTS_PER_RULE_MAX;

@@ -6,7 +6,7 @@ import type { Clock } from '../../../core/time/index.ts';
 import type { UnitSystem } from '../../../core/units/index.ts';
 import { serviceOf } from '../../../core/webhooks/index.ts';
 import { DeliveryError, decryptDestinations, sendTo } from './channels/index.ts';
-import { combined, isAboutSites, severityOf } from './core/index.ts';
+import { combined, isAboutSites, severityOf, subjectOf } from './core/index.ts';
 import { refreshed } from './current.ts';
 import { Emergencies } from './emergencies.ts';
 import { type HistoryStore, HistoryWriter } from './history-writer.ts';
@@ -103,7 +103,13 @@ export class Targets {
     if (others.length > 0) {
       const rules = [stored, ...others].flatMap((each) => mirror.rules.get(each.rule) ?? []);
       const severity = ALERT_SEVERITIES.find((level) => rules.some((each) => severityOf(each) === level));
-      const all = { ...combined([stored, ...others], directory), severity, ...(base && { url: `${base}/alerts` }) };
+      const open = mirror.alertsIn(event.incident).filter(([, { end }]) => end === undefined);
+      const remaining = new Set(open.map(([key]) => subjectOf(key).device)).size;
+      const all = {
+        ...combined([stored, ...others], directory, remaining),
+        severity,
+        ...(base && { url: `${base}/alerts` }),
+      };
       await sendTo(destination, { ...all, ...this.#worded(all, waitedMs > DELAYED_MS, false, '') }, signal);
       this.#emergencies.note(destination, all);
       return true;

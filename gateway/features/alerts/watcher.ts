@@ -397,15 +397,6 @@ export class Watcher {
         this.#report(rule, watched, { device: missingKey, level: 'clear', ...moment });
   }
 
-  /** Whether the device has reported without the field for longer than the field's limit. */
-  #isOverdue(device: string, { name, isAbsent }: Field): boolean {
-    const entry = isAbsent ? this.#entryOf(device) : undefined;
-    if (entry === undefined) return false;
-    const limits = this.#options.limitsOf(entry);
-    const { seenMs, limitMs } = limits.metric(name);
-    return (entry.lastSeenMs ?? 0) - seenMs > limitMs && limits.isExpected(name);
-  }
-
   #checkField(rule: Rule, watched: Watched, field: Field, moment: Moment): void {
     const [input] = (rule.condition as Threshold).inputs as [Input];
     if (field.isReadBy(input)) this.#check(rule, watched.device, field.key, () => field.samples(input), moment);
@@ -434,7 +425,8 @@ export class Watcher {
       (field) => (field.value !== undefined || field.isUnavailable) && field.isReadBy(input),
     );
     const seen = fields.flatMap((field) => {
-      const isOverdue = !isBatteryLow(input) && this.#isOverdue(watched.device, field);
+      const entry = field.isAbsent && !isBatteryLow(input) ? this.#entryOf(watched.device) : undefined;
+      const isOverdue = entry && this.#options.limitsOf(entry).isOverdue(field.name);
       return field.samples(input).map((sample) => (isOverdue ? { ...sample, isStale: true } : sample));
     });
     const isUsable = ({ metric, isStale }: Sample): boolean =>

@@ -26,7 +26,7 @@ const JUMPY = /power|energy|illuminance|signal/;
 const NEAR_CEL = { leap: 80, within: 2, codes: [...DRIVERS.filter((each) => each !== 85), ...PLACEHOLDERS] };
 /** The ends of sensors' ranges, and round placeholders. Ovens and freezers hold these, so only a leap counts: down, or up from air. */
 const RANGE_ENDS = new Set(
-  [-100, -99.9, -99, -55, -50, -46.85, -45, -40, 125, 127, 128, 130, 255, 850].map(hundredths),
+  [-100, -99.9, -99, -55, -50, -46.85, -45, -40, 125, 127, 127.9, 127.94, 128, 130, 255, 850].map(hundredths),
 );
 const LEAP = { least: 25, airCelMax: 50 };
 /** A step counts as a jump above this share of the value: 21 °C on the way to 85 °C. */

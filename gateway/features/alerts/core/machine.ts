@@ -317,9 +317,13 @@ function observe(rule: Rule, known: Alert | undefined, seen: Observation, input:
     const isReworded = noData && known.noData && noData.isPartial !== known.noData.isPartial;
     if (end === undefined) return hasUntold || isReworded ? again : undefined;
     const flap = swung(known.flap, seen.sinceMs ?? atMs, rule.flapWindowMs);
-    // A failed probe is news, even from a sensor that keeps dropping out.
+    // The first failure of its probe is news, even from a sensor that keeps dropping out.
     if (flap?.isDropout)
-      return { ...again, flap, ...(detail !== undefined && detail !== known.detail && { detail, isMuted: true }) };
+      return {
+        ...again,
+        flap,
+        ...(detail !== undefined && { detail, ...(known.detail === undefined && { isMuted: true }) }),
+      };
     if (flap === undefined) return { ...unacknowledged(again, nowMs), flap };
     return { ...again, value, detail, flap: { ...flap, state: flap.state ?? 'due' } };
   }

@@ -125,7 +125,11 @@ export function notificationOf(
 }
 
 /** One notification in place of those of several rules about the same outage. It has the rule and id of the first. */
-export function combined(parts: readonly [AlertNotification, ...AlertNotification[]], names: Names): AlertNotification {
+export function combined(
+  parts: readonly [AlertNotification, ...AlertNotification[]],
+  names: Names,
+  remaining: number,
+): AlertNotification {
   const [{ id, site, rule, when, state, atMs, sinceMs }] = parts;
   const devices = [...new Set(parts.flatMap((each) => each.devices))].sort();
   const count = parts.reduce((sum, each) => sum + each.count - each.devices.length, devices.length);
@@ -133,11 +137,13 @@ export function combined(parts: readonly [AlertNotification, ...AlertNotificatio
     devices.map((device) => names.labelOf(device)?.label ?? device),
     count,
   );
-  const isFlapping = parts.some((each) => each.isFlapping);
+  const repeated = parts.flatMap((each) => (each.isFlapping ? each.devices : []));
+  const isFlapping = parts.every((each) => each.isFlapping);
+  const note = isFlapping ? DROPOUTS.many : repeated.length > 0 ? `. Keeps dropping out: ${listOf(repeated)}` : '';
   const summary =
     state === 'firing'
-      ? `No data from ${count} devices: ${listed}${bridgeText(devices, names)}${isFlapping ? DROPOUTS.many : ''}`
-      : `${count} devices watched again: ${listed}`;
+      ? `No data from ${count} devices: ${listed}${bridgeText(devices, names)}${note}`
+      : `${count} devices watched again: ${listed}${remaining > 0 ? `; ${remaining} still without data` : ''}`;
   return {
     id,
     site,
