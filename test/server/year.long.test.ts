@@ -8,15 +8,12 @@ import { connect } from './served-node.ts';
 
 /*
  * Simulates a shop's year on `lattice serve`. Its freezers report only once a day, since the run time grows with how often the test
- * advances the clock; reporting.test.ts covers sensors that report more often. CI runs the first weeks on one node. `test:full` runs the
- * whole year, on one node and on three.
+ * advances the clock; test/gateway/features/alerts/year.long.test.ts covers faster sensors, with burst loss and shared outages.
+ * CI runs the first weeks on one node. `test:full` runs the whole year, on one node and on three.
  */
 
 const [MINUTE, DAY] = [60_000, 86_400_000];
-/**
- * The most simulated days to wait for an outcome. A dead sensor's alert is due after 3.5 times its longest gap between readings, which is
- * two days if it has missed a reading.
- */
+/** The most simulated days to wait for an outcome. A dead sensor's alert is due after 3.5 days. */
 const TURNS_MAX = 10;
 const SEED = Number(process.env['LATTICE_TEST_SEED'] ?? 1);
 
@@ -47,7 +44,8 @@ async function startShop(size: number) {
     const send = (id, values) => client.publish(`mesh/v1/home/${id}/state`, JSON.stringify(values), { qos: 1 });
     for (const { id, isWarm, offsetMs, fault } of freezers) {
       const temperature = fault === 'probe' ? null : (isWarm ? 4 : -20) + random.below(10) / 10;
-      if (fault !== 'dead') send(id, { temperature, rssi: -60, ts: Date.now() + offsetMs });
+      if (fault !== 'dead')
+        send(id, { temperature: fault === 'code' ? -327.68 : temperature, rssi: -60, ts: Date.now() + offsetMs });
     }
     if (world.turns % 100 === 0) send('door', { open: false });
     if (random.below(10) === 0) send(`car-${world.turns}`, { temperature: 20 });
@@ -98,6 +96,7 @@ async function startShop(size: number) {
   const faults = {
     'dead sensor': setting('fault', 'dead', ''),
     'failed probe': setting('fault', 'probe', ''),
+    'error value': setting('fault', 'code', ''),
     'slow clock': setting('offsetMs', -6 * MINUTE, 0),
     'fast clock': setting('offsetMs', 60 * MINUTE, 0),
     'no internet': () => setting('isOnline', false, true)(world),
@@ -139,7 +138,12 @@ describe.each(sweep([1], [1, 3]))(`a shop with %i nodes (seed ${SEED})`, { timeo
         const heard = world.messages.map(({ rule, summary }) => `${rule}: ${summary}`);
         expect(holds(), `${what} in turn ${world.turns}, after ${world.log.slice(-6)}; heard ${heard}`).toBe(true);
       };
-      const count = (state) => world.messages.filter((each) => each.state === state && !each.isPast).length;
+      // Checks each alert's last message, since a dropout that lasts for a day is announced twice and resolved once.
+      const isClear = () => {
+        const present = world.messages.filter(({ isPast }) => !isPast);
+        const alerts = Map.groupBy(present, ({ rule, isMissing = false }) => `${rule} ${isMissing}`);
+        return alerts.values().every((messages) => messages.at(-1).state === 'resolved');
+      };
       const isTold = () =>
         world.messages.some(({ state, devices }) => state === 'firing' && devices.includes(freezer.name));
       await edit();
@@ -152,7 +156,7 @@ describe.each(sweep([1], [1, 3]))(`a shop with %i nodes (seed ${SEED})`, { timeo
       await until('delivered', isTold);
       freezer.isWarm = false;
       await turn();
-      await until('recovered', () => count('firing') === count('resolved') && world.hasBeaten);
+      await until('recovered', () => isClear() && world.hasBeaten);
       expect(world.messages.splice(0).filter(({ devices }) => devices.some((each) => each !== freezer.name))).toEqual(
         [],
       );

@@ -1,0 +1,88 @@
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { type AlertNotification, parseMeshTopic, parseReading } from '../../../../core/protocol/index.ts';
+import { DAY_MS, HOUR_MS, MINUTE_MS } from '../../../../core/time/index.ts';
+import { dryRun, parseScenario, type Truth } from '../../../../device-sim/index.ts';
+import { sweep } from '../../../support/tier.ts';
+import { Site } from './site.ts';
+
+/* Feeds the simulator's radio faults to the alert service. CI runs weeks of each, and `test:full` a year. */
+
+const DAYS = sweep(30, 365);
+const DAY_S = DAY_MS / 1_000;
+const STEP_MS = 5 * MINUTE_MS;
+const SEED = Number(process.env['LATTICE_TEST_SEED'] ?? 1);
+const GOOD_LINK = { kind: 'burst-loss', chance: 0.0037 };
+
+const air = (mean: number, decimals = 1) => ({
+  temperature: { kind: 'diurnal', mean, amplitude: 0.5, noise: { sd: 0.4, timeS: DAY_S / 4 }, decimals },
+});
+
+/**
+ * Runs a fleet under one rule. Checks that, whenever a gap passes the ceiling, the last message about that sensor says that its data is
+ * missing, and that no sensor is called stuck. Returns the messages, the injected faults and the number of such gaps.
+ */
+async function live(given: object, { when = 'any temperature > 60', days = DAYS } = {}) {
+  const fleet = { kind: 'simulated', count: 1, intervalMs: 10 * MINUTE_MS, metrics: air(20), ...given };
+  const ceilingMs = Math.max(4 * HOUR_MS, 3.5 * fleet.intervalMs);
+  const site = await Site.start(['gateway-1']);
+  onTestFinished(() => site.stop());
+  // Stops the KV store's lease timer. Alerts use no leases.
+  site.store.stop();
+  await site.add({ when });
+  const [seenMs, longGaps, faults] = [new Map<string, number>(), new Set<string>(), [] as Truth[]];
+  const startWallMs = site.clock.wallMs();
+
+  async function passUntil(untilMs: number) {
+    while (site.clock.wallMs() + STEP_MS <= untilMs) {
+      await site.pass(STEP_MS, STEP_MS);
+      for (const [device, atMs] of seenMs) {
+        if (site.clock.wallMs() - atMs <= ceilingMs) continue;
+        const gap = `${device}, silent since day ${(atMs - startWallMs) / DAY_MS}`;
+        longGaps.add(gap);
+        const last = site.sent.findLast(({ devices }) => devices.includes(device));
+        expect(last, gap).toMatchObject({ state: 'firing', isMissing: true });
+      }
+    }
+  }
+
+  const scenario = { ...parseScenario({ stop: { afterS: days * DAY_S }, fleets: [fleet] }), seed: SEED };
+  for await (const { topic, payload } of dryRun(scenario, { startWallMs, onTruth: (each) => faults.push(each) })) {
+    const { device } = parseMeshTopic(topic)!;
+    await passUntil(JSON.parse(payload).ts);
+    site.send(device, parseReading(Buffer.from(payload), site.clock.wallMs()).metrics);
+    seenMs.set(device, site.clock.wallMs());
+  }
+  await passUntil(startWallMs + days * DAY_MS);
+  expect(site.errors).toEqual([]);
+  expect(site.summaries.filter((summary) => summary.includes('stuck'))).toEqual([]);
+  const perSensorMonth = site.sent.length / fleet.count / (days / 30);
+  return { sent: site.sent, faults, longGaps: longGaps.size, perSensorMonth };
+}
+
+const statesOf = (messages: AlertNotification[]) => messages.map(({ state }) => state);
+
+describe(`simulated sensors (seed ${SEED})`, { timeout: 5 * MINUTE_MS }, () => {
+  it('sends nothing about healthy sensors that report whole degrees', async () => {
+    expect((await live({ count: 3, intervalMs: HOUR_MS, metrics: air(20, 0) })).sent).toEqual([]);
+  });
+
+  it.each([
+    ['temperature > 8', 15, [-327.68, -999, -273.15]],
+    ['temperature < 2', -5, [85, 888.8]],
+  ])('never ends %s at %d °C for the error values %j', async (when, mean, values) => {
+    const errors = values.map((value) => ({
+      kind: 'error-value',
+      metric: 'temperature',
+      value,
+      everyS: 5 * DAY_S,
+      durationS: 6 * 3_600,
+    }));
+    const { sent, faults } = await live(
+      { metrics: air(mean), faults: [GOOD_LINK, ...errors] },
+      { when, days: sweep(10, 365) },
+    );
+    expect(faults).toContainEqual(expect.objectContaining({ kind: 'error-value' }));
+    expect(statesOf(sent.filter(({ isMissing }) => !isMissing))).toEqual(['firing']);
+    expect(sent.map(({ summary }) => summary)).toContainEqual(expect.stringContaining('probe'));
+  });
+});
