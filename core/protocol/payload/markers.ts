@@ -49,6 +49,8 @@ export function isProbeMarker(name: string, value: unknown, unit?: string, isCon
   const zeroCel = unit === undefined ? undefined : convertUnit('temperature', 0, unit);
   const isNamed = metric ? metric.unit === 'Cel' : isTemperatureName(name);
   if (unit === undefined ? !isNamed : zeroCel === undefined) return false;
+  // 0 K is stored, since cached decoding plans look only at the number that was sent. Rules still take it for an error value.
+  if (isConverted && zeroCel !== undefined && zeroCel < -273) return false;
   // If the unit is stated as °C, -196.6 is a real temperature, that of liquid nitrogen.
   return isAmong(value, zeroCel === 0 ? SENT_AS_CEL : isConverted ? CONVERTED : SENT);
 }
