@@ -44,6 +44,8 @@ const RECONNECT_MS = 120_000;
 const NEARLY = 0.6;
 /** The start of a steady day is moved at most this often, since that is a write. */
 const UNSTEADY_WRITE_MS = 600_000;
+/** After this long without an outage, a sensor's smaller gaps no longer delay its all-clear. */
+const UNSTEADY_MS_MAX = 14 * 86_400_000;
 /**
  * How long an alert that a replacement sensor lacks a metric is left unchanged. Just after the two sensors are merged into one device, the
  * leader may still have the old sensor's values, and rules may still use the old name.
@@ -319,8 +321,10 @@ export class NoData {
         .filter((gap) => Math.min(gap.silentMs, nowMs - backMs) >= gap.limitMs && isFree(keyFor(gap.field), gap))
         .map((gap) => ({ rule, key: keyFor(gap.field), gap, found, isDue: true }));
       const isDue = share(found) >= 1;
-      if (!isDue && (missed.length > 0 || share(found) < NEARLY || found.silentMs < 2 * found.intervalMs))
-        return missed;
+      // Earlier losses raise a periodic sensor's limit, which must not split it from the sensors that fell silent with it.
+      const isRaised = found.limitMs < SILENCE_MS.continuous && found.device.limits.whole.source === 'learned';
+      const isNear = found.silentMs >= NEARLY * (isRaised ? limitForGapMs(found.intervalMs) : found.limitMs);
+      if (!isDue && (missed.length > 0 || !isNear || found.silentMs < 2 * found.intervalMs)) return missed;
       const key = required(entry, found.fields)
         .map(keyFor)
         .find((each) => !isOpen(alerts.get(each)));
@@ -381,7 +385,7 @@ export class NoData {
       const normalMs = isSet ? NEARLY * gap.limitMs : noData.cause === 'offline' ? 0 : 1.5 * gap.intervalMs;
       if ((alert.flap?.swingMs ?? 0) < normalMs) return { level: 'gone', detail: 'is reporting within its new limit' };
       const isDue = !isSet && !sendsOnChange(device.entry.input) && scan.nowMs - sinceMs > UNSTEADY_WRITE_MS;
-      return isDue && isUnsteady(gap) ? { level: 'band' } : undefined;
+      return isDue && scan.nowMs - end.atMs < UNSTEADY_MS_MAX && isUnsteady(gap) ? { level: 'band' } : undefined;
     }
     const isOnline = noData.cause === 'offline' && device.offlineMs === undefined;
     const isBack = (each: Gap): boolean =>

@@ -1,4 +1,4 @@
-import { learnedLimitMs, limitForGapMs, SILENCE_MS } from '../../../../core/liveness/index.ts';
+import { learnedLimitMs, SILENCE_MS } from '../../../../core/liveness/index.ts';
 import type { DeviceLimits } from '../../../devices/live-state/index.ts';
 import type { DeviceEntry } from '../../../devices/registry/index.ts';
 import { valueKindOf } from '../../../devices/registry/quantity.ts';
@@ -11,8 +11,8 @@ import { readsField, samplesIn } from './verdict.ts';
 const SLEEP_MS = 600_000;
 /** The longest wait before a "no data" alert for a device that still sends readings, but with timestamps too old to evaluate. */
 const SKIPPED_MS_MAX = 900_000;
-/** A sensor that keeps dropping out is not steady while it has gaps of this length, or of 3.5 intervals if that is longer. */
-const UNSTEADY_MS = 65 * 60_000;
+/** A sensor that keeps dropping out is not steady while it has gaps that exceed 1.5 intervals by this much. */
+const UNSTEADY_MS = 900_000;
 
 /** A device as one check for missing data sees it. */
 export interface Heard {
@@ -39,7 +39,7 @@ export interface Gap {
 export const share = ({ silentMs, limitMs }: Gap): number => silentMs / limitMs;
 
 export const isUnsteady = ({ silentMs, intervalMs, limitMs }: Gap): boolean =>
-  limitMs <= SILENCE_MS.continuous && silentMs > Math.max(UNSTEADY_MS, limitForGapMs(intervalMs));
+  limitMs <= SILENCE_MS.continuous && silentMs > 1.5 * intervalMs + UNSTEADY_MS;
 
 /** The gap of a whole device, for a rule that reads its `fields`. Being offline shortens a limit that the owner has not set. */
 export function deviceGap(

@@ -66,6 +66,38 @@ describe(`simulated sensors (seed ${SEED})`, { timeout: 5 * MINUTE_MS }, () => {
     expect((await live({ count: 3, intervalMs: HOUR_MS, metrics: air(20, 0) })).sent).toEqual([]);
   });
 
+  it.each(sweep([10], [5, 10, 60]))(
+    'reports every long gap of lossy %i-minute sensors, in few messages',
+    async (minutes) => {
+      // A month is too short for a rate, since it takes three messages to learn that a sensor keeps dropping out.
+      const { longGaps, perSensorMonth } = await live(
+        {
+          count: 4,
+          intervalMs: minutes * MINUTE_MS,
+          faults: [{ kind: 'burst-loss' }],
+        },
+        { days: sweep(90, 365) },
+      );
+      expect(longGaps).toBeGreaterThan(0);
+      expect(perSensorMonth).toBeLessThanOrEqual(4);
+    },
+  );
+
+  it('reports a shared outage as one incident', async () => {
+    const outages = Array.from({ length: DAYS / 30 }, (_, month) => ({
+      kind: 'outage',
+      atS: (30 * month + 20) * DAY_S,
+      durationS: 14 * 3_600,
+    }));
+    const { sent, faults, longGaps, perSensorMonth } = await live({ count: 13, faults: [GOOD_LINK, ...outages] });
+    expect(longGaps).toBeGreaterThanOrEqual(13 * outages.length);
+    expect(perSensorMonth).toBeLessThanOrEqual(4);
+    for (const { fromMs, toMs } of faults.filter(({ kind }) => kind === 'outage')) {
+      const during = sent.filter(({ atMs }) => atMs > fromMs + 20 * MINUTE_MS && atMs < toMs + HOUR_MS);
+      expect(statesOf(during), during.map(({ summary }) => summary).join('\n')).toEqual(['firing', 'resolved']);
+    }
+  });
+
   it.each([
     ['temperature > 8', 15, [-327.68, -999, -273.15]],
     ['temperature < 2', -5, [85, 888.8]],
