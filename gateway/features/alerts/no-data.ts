@@ -114,6 +114,8 @@ export class NoData {
    */
   #silentAtMs = new Map<string, number>();
   #steppedMs = 0;
+  /** Until the first scan has accounted for the site's downtime, no sensor counts as steady. */
+  #hasScanned = false;
 
   constructor(options: NoDataOptions) {
     this.#options = options;
@@ -128,7 +130,7 @@ export class NoData {
     const seenMs = metric !== undefined && limits.isExpected(metric) ? limits.metric(metric).seenMs : entry.lastSeenMs;
     return {
       intervalMs: (metric && limits.metric(metric).pace.intervalMs) || intervalMs,
-      seenMs: limitMs === null ? undefined : seenMs,
+      seenMs: !this.#hasScanned ? 0 : limitMs === null ? undefined : seenMs,
     };
   }
 
@@ -244,6 +246,7 @@ export class NoData {
     const levels = (rule: Rule, alerts: Alerts): Observation[] => {
       // The rule has changed during the scan, or the locations are not known.
       if (!rules.includes(rule) || (!site.directory.isLoaded && !site.alone)) return [];
+      this.#hasScanned = true;
       const open = [...alerts].filter(([, alert]) => isOpen(alert));
       const observations = [...alerts].flatMap(([key, alert]): Observation[] => {
         if (!isOpen(alert) && !(alert.end && alert.flap?.windowMs)) return [];
@@ -384,6 +387,8 @@ export class NoData {
       const isSet = device.limits.whole.source === 'set';
       const normalMs = isSet ? NEARLY * gap.limitMs : noData.cause === 'offline' ? 0 : 1.5 * gap.intervalMs;
       if ((alert.flap?.swingMs ?? 0) < normalMs) return { level: 'gone', detail: 'is reporting within its new limit' };
+      // The site's downtime is no part of a steady day.
+      if (scan.nowMs - sinceMs - device.ageMs(sinceMs) > SILENCE_MS.continuous) return { level: 'band' };
       const isDue = !isSet && !sendsOnChange(device.entry.input) && scan.nowMs - sinceMs > UNSTEADY_WRITE_MS;
       return isDue && scan.nowMs - end.atMs < UNSTEADY_MS_MAX && isUnsteady(gap) ? { level: 'band' } : undefined;
     }

@@ -54,6 +54,8 @@ export function isErrorValue(measured: Measured, value: number, raw = value, tru
   // After a large correction, the raw value is in another unit: 85 tenths of a degree are no error.
   const isRawAlike = Math.abs(raw - value) < Math.abs(raw) / 4;
   const isIn = (set: Set<number>): boolean => set.has(hundredths(now)) || (isRawAlike && set.has(hundredths(sent)));
+  // The air's pressure really is 999.9 hPa at times.
+  if (measured.name === 'pressure' && now > 500 && now < 1_100) return false;
   if (isIn(CODES[measured.name] ?? OTHER_CODES)) return true;
   if (measured.name === 'humidity')
     return before > 0 && before <= 100 && (now < -5 || now > before + 100 || (now === 0 && before > LEAP.least));

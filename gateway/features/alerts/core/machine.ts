@@ -165,6 +165,8 @@ const GROUP_MIN = { noData: 2, silent: 3, other: 10 };
 const GROUP_WINDOW_MS = 60_000;
 /** Sensors return from an outage at their own pace, so their group waits for a third of the outage's length, up to this long. */
 const RETURN_MS_MAX = 7_200_000;
+/** A larger outage is not remembered as its sensors' dropouts, since their state might not fit in one KV transaction. */
+const DROPOUTS_MAX = 500;
 const OVER_KEPT_MS = 300_000;
 const FLAP_NOTICES_MAX = 4;
 const FOLLOW_UPS_MAX = 10;
@@ -343,7 +345,9 @@ function observe(rule: Rule, known: Alert | undefined, seen: Observation, input:
   // After a long, steady breach, the recovery is reported at once, without the delay that damps flapping.
   const damped =
     flap && flap.state === undefined && isSteady(known.flap, atMs - rule.forMs) ? { ...flap, holdMs: 0 } : flap;
-  return { ...open, lastMs: atMs, end: { atMs, value, isGone, ...(isGone && { detail }) }, flap: damped };
+  // A probe's failure that ended before it was notified must not mute the all-clear of its dropouts.
+  const unsent = known.flap?.isDropout && known.isMuted && { isMuted: false, detail: undefined };
+  return { ...open, ...unsent, lastMs: atMs, end: { atMs, value, isGone, ...(isGone && { detail }) }, flap: damped };
 }
 
 /**
@@ -551,10 +555,14 @@ function announce(rule: Rule, alerts: Map<string, Alert>, members: Member[], now
 function resolve(rule: Rule, alerts: Map<string, Alert>, { nowMs, sensorOf, othersOf }: Step): Transition[] {
   /** What to remember of an ended alert, in case it fires again soon. */
   const flapAfter = (key: string, { lastMs, flap, end, noData, isMuted }: Alert): Flap | undefined => {
-    if (end?.isGone || (isMuted && isMissing(key))) return undefined;
+    if (end?.isGone || ((isMuted || firing.length > DROPOUTS_MAX) && isMissing(key))) return undefined;
     if (isMissing(key)) return isAboutDevices(rule.condition) && isSensorsFault(noData) ? dropoutAt(lastMs) : undefined;
     if (rule.flapWindowMs === undefined) return undefined;
-    const windowMs = isMuted ? undefined : flapWindowOf(rule.flapWindowMs, rule.forMs, sensorOf?.(key)?.intervalMs);
+    // After a breach that was confirmed, the next one starts undamped.
+    const windowMs =
+      isMuted || (flap?.holdMs === 0 && flap.windowMs)
+        ? undefined
+        : flapWindowOf(rule.flapWindowMs, rule.forMs, sensorOf?.(key)?.intervalMs);
     return { atMs: lastMs, swingMs: flap?.swingMs ?? 0, holdMs: 0, windowMs };
   };
   const transitions: Transition[] = [];
@@ -567,10 +575,17 @@ function resolve(rule: Rule, alerts: Map<string, Alert>, { nowMs, sensorOf, othe
     }
   };
   const firing = [...alerts].filter(([, { phase }]) => phase === 'firing');
+  const missing = [...alerts].flatMap(([key, { phase, end }]) =>
+    phase !== 'over' && !end && isMissing(key) ? subjectOf(key) : [],
+  );
+  const failed = Map.groupBy(missing, ({ device }) => device);
   const isEnded = ([key, { end, flap }]: Member): boolean => {
     if (end === undefined || !isSteady(flap, nowMs)) return false;
-    // The sensor may have died during a long wait, so only a reading can end that.
-    return !flap?.windowMs || isSteady(flap, Math.max(flap.atMs, sensorOf?.(key)?.seenMs ?? nowMs));
+    if (!flap?.windowMs || flap.holdMs === 0) return true;
+    // The sensor may have died or failed during a long wait, so only a sound reading can end that.
+    const { device, metric } = subjectOf(key);
+    const hasFailed = failed.get(device)?.some((each) => metric === undefined || each.metric === metric);
+    return !hasFailed && isSteady(flap, Math.max(flap.atMs, sensorOf?.(key)?.seenMs ?? nowMs));
   };
   /** Whether the recoveries wait for those of the alerts that fired with them. */
   const mustWait = (members: Member[], { noData, end }: Alert): boolean => {

@@ -22,6 +22,8 @@ const MOVING: Record<string, [above: number, below: number] | undefined> = {
  * whenever it has moved by `step` and a tenth.
  */
 const AIR = { usual: 20, min: -25, max: 60, step: 5 };
+/** A first value above this may be a kiln's, which can hold a temperature close to an error code. */
+const KILN_CEL = 800;
 const FORMULA_DEPTH_MAX = 4;
 
 /** What survives a restart. */
@@ -83,7 +85,12 @@ export class ProbeHealth {
     const isTemperature = this.measured?.name === 'temperature';
     const hasFailed = isComputed
       ? this.#hasFailedInput(atMs, depth)
-      : isErrorValue(this.measured, value, raw, state.value ?? (isTemperature && value > -273 ? AIR.usual : undefined));
+      : isErrorValue(
+          this.measured,
+          value,
+          raw,
+          state.value ?? (isTemperature && value > -273 && value < KILN_CEL ? AIR.usual : undefined),
+        );
     if (hasFailed || isComputed || MOVING[this.measured?.name ?? ''] === undefined) {
       this.fault = hasFailed ? 'failed' : undefined;
       if (!hasFailed) state.value = value;

@@ -19,7 +19,7 @@ const FLAPPING = {
 const DROPOUTS = {
   one: '. It keeps dropping out; you hear again if it stays silent for a day, or once it has been steady for a day',
   many: '. They keep dropping out; you hear again if they stay silent for a day, or once they have been steady for a day',
-  long: '. That has lasted for a day or more',
+  long: '. That has lasted for a day or more; you hear again after a steady day, or if a later silence lasts a week',
   over: '. That has been steady for a day',
 };
 

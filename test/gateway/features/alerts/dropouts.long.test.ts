@@ -72,7 +72,10 @@ describe('a sensor that keeps dropping out', () => {
 
   it('is not called steady after a day in which the site was off', async () => {
     site.report = { lastRanMs: site.clock.wallMs(), upMs: 150 * S };
+    for (const name of ['gateway-2', 'gateway-1']) await site.kill(name);
     await wait(26 * HOUR);
+    for (const name of ['gateway-1', 'gateway-2']) site.boot(name);
+    await report('room', MINUTE, cold, 2 * S);
     expect(news()).toEqual([]);
   });
 
@@ -206,6 +209,11 @@ describe('a 15-minute sensor that crosses its limit every hour', () => {
   it.each([[[9, 9, 9, 9, 9, 9, 9]], [[30]], [[9, 10]]])('reports the breach %j', async (values) => {
     for (const value of values) await send(15 * MINUTE, () => value);
     expect(news()).toEqual(like(/still firing/));
+  });
+
+  it.each([null, -45])('gets no all-clear while its probe sends %j', async (value) => {
+    await send(DAY, () => value);
+    expect(news()).toEqual(like(/probe/));
   });
 
   it('gets its all-clear only from a reading', async () => {

@@ -58,7 +58,7 @@ it.each([
     [12, -128],
     [12, -126.5],
     [-1, 327.7],
-    [-1, 1_000],
+    [-1, 655.4],
     [-10, -45],
     [70, -45],
     [-1, -40],
@@ -69,9 +69,11 @@ it.each([
     [83, 84, 85, 85],
     [700, 888.8],
     [-38, -40],
+    [1_000, 999.5],
     [110, 125],
   ].map((values) => ['temperature', values, false]),
   ['power', [300, -999], false],
+  ['pressure', [1_000, 999.9], false],
   ['co2', [600, 999], false],
 ])('judges a %s of %j as failed: %s, also across a restart', (field, values, hasFailed) => {
   for (const restarts of [false, true]) {
