@@ -37,7 +37,7 @@ export function describeFirstDevice(executable: () => string): void {
         expect(await lan.temperatures(printedUrl('Store'), 'plug')).toEqual([21.5]);
         expect(await lan.temperatures(printedUrl('Store'), 'mote-1')).not.toEqual([]);
         const devices = await lan.get(`${printedUrl('Console')}/api/devices`);
-        expect(devices).toMatch(/"plug"[^}]*"temperature":21\.5/);
+        expect(JSON.parse(devices).rows.find(({ id }) => id === 'plug').values).toEqual({ temperature: 21.5 });
         expect(devices).toContain('"mote-1"');
       });
 
