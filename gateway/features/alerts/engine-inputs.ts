@@ -22,7 +22,7 @@ import type { WatcherOptions } from './watcher.ts';
 
 export interface EngineInputs
   extends Pick<TargetsOptions, 'publish' | 'stores' | 'publicUrl' | 'units'>,
-    Pick<NoDataOptions, 'reporting' | 'hasLogin' | 'limitsOf' | 'leastLimitMs'>,
+    Pick<NoDataOptions, 'reporting' | 'hasLogin' | 'hasExternalKv' | 'limitsOf' | 'leastLimitMs'>,
     Pick<WatcherOptions, 'probes'>,
     Pick<FallbackOptions, 'disk' | 'isDiskUnwritable'> {
   site: string;

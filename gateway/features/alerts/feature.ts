@@ -154,6 +154,7 @@ function createService(site: Site, anomalies: Alerts): AlertService | undefined 
     limitsOf: (entry) => state.devices.limitsOf(entry),
     leastLimitMs: (device) => state.devices.leastLimitMs(config.site, device),
     bridgeOf: (device) => state.devices.accountOf(config.site, device),
+    hasExternalKv: agreement.driver !== 'raft',
     hasLogin: site.devices.hasLogin,
     probes: state.probesOf(config.site),
     reporting: {

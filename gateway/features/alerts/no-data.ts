@@ -60,6 +60,8 @@ const RETIRED_MS = 30 * 86_400_000;
  * higher for `claimed` devices, which a user has shown to be theirs (by a label, say), so that unknown devices cannot crowd them out.
  */
 const OPEN_MAX = { unclaimed: 5_000, claimed: 8_000 };
+/** ZooKeeper and etcd refuse a transaction of over about 1 MB, which would also hold up the rule's other alerts. */
+const OPEN_MAX_EXTERNAL = { unclaimed: 1_500, claimed: 2_000 };
 
 export interface NoDataOptions {
   mirror: Mirror;
@@ -69,6 +71,7 @@ export interface NoDataOptions {
   limitsOf: (entry: DeviceEntry) => DeviceLimits;
   /** A cheap lower bound of a device's limits. */
   leastLimitMs: (device: string) => number;
+  hasExternalKv?: boolean;
   hasLogin: (device: string) => boolean;
   detector: () => Pick<Detector, 'monitors'> | undefined;
 }
@@ -242,6 +245,7 @@ export class NoData {
     const isAcrossRules =
       count > 1 && [...Map.groupBy(together, ({ rule }) => rule).values()].every(({ length }) => length < count);
 
+    const openMax = this.#options.hasExternalKv ? OPEN_MAX_EXTERNAL : OPEN_MAX;
     const recipients = new Recipients(this.#options, nowMs);
     const levels = (rule: Rule, alerts: Alerts): Observation[] => {
       // The rule has changed during the scan, or the locations are not known.
@@ -278,7 +282,7 @@ export class NoData {
         observations.push({ device: NO_DEVICE, level: 'breach', atMs: nowMs, noData: { cause: 'unmatched' } });
       for (const { key, gap, found } of candidatesOf(rule, alerts).filter((each) => each.isDue || isWithOthers(each))) {
         const used = (mirror.states.get(rule.name)?.active ?? 0) + observations.length;
-        if (!alerts.get(key)?.end && used >= OPEN_MAX[found.isClaimed ? 'claimed' : 'unclaimed']) continue;
+        if (!alerts.get(key)?.end && used >= openMax[found.isClaimed ? 'claimed' : 'unclaimed']) continue;
         const cause = causeOf(found.device, site);
         const skipped = recipients.alreadyTold(rule, found.device.entry.device, cause, gap.limitMs, {
           ...subjectOf(key),
