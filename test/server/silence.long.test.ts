@@ -118,7 +118,7 @@ it('gives every reader the same answer for a 10-second, an hourly, a daily, an o
   expect(await node.cli('device list')).toMatch(/hourly .*\(silent\).*pool .*\(put away\)/s);
 });
 
-it("audits the owner's limit, warns of shorter rules, and keeps it through a rename and a restart", async () => {
+it("audits the owner's limit, warns of shorter rules, and keeps it through a rename, a merge and a restart", async () => {
   const { node, client, send } = await start();
   await TasmotaPlug.attach(client, 'fan');
   await send('cold');
@@ -137,7 +137,9 @@ it("audits the owner's limit, warns of shorter rules, and keeps it through a ren
   expect(await eventually(() => node.cli(add))).toContain(warning);
   expect(await node.cli(`${add} --replace --stale 1h`)).not.toContain(warning);
 
-  await node.cli('device rename cold cool --yes');
+  await node.cli('device rename cold chill --yes');
+  await send('cool');
+  await eventually(() => node.cli('device merge chill cool --keep new --yes'));
   await node.interrupt();
   await node.up();
   await eventually(async () => expect(await node.cli('device show cool')).toContain('after 1 hour (your setting)'));
