@@ -134,7 +134,7 @@ class Site {
     });
     await client.publishAsync('mesh/v1/home/freezer/state', '{"temperature":-20}', { qos: 1 });
     await soon(() => expect(this.webhook.states).toContain('resolved'));
-    expect(this.webhook.states).toEqual(['firing', 'resolved']);
+    expect(this.webhook.states, JSON.stringify(this.webhook.notifications)).toEqual(['firing', 'resolved']);
   }
 
   async stop(): Promise<void> {
@@ -166,6 +166,12 @@ describe('settings on Raft', () => {
     expect(await site.get(site.second, 2, '/devices')).toContain('SETTINGS_NOT_LOADED');
     await site.first.up();
     await site.expectStored();
+    // Delivery is at least once, so an alert may arrive twice while a node that was on its own rejoins the quorum.
+    await soon(async () => {
+      await command(site.second, 'device set tank-0 --label Tank');
+      for (const number of [1, 2])
+        expect(JSON.parse(await site.get(site.second, number, '/status')).alerts.alone).toBeUndefined();
+    });
     await site.expectAlertAndSwitch();
   });
 });
