@@ -1,0 +1,80 @@
+import { closeSync, openSync, statSync, utimesSync, writeSync } from 'node:fs';
+import { pino } from 'pino';
+import { bucketStart, DAY_MS, HOUR_MS, systemClock, VirtualClock } from '../../core/time/index.ts';
+import { readCatalogue } from '../../store/engine/catalogue/database-file.ts';
+import { chunkPath, placesOf } from '../../store/engine/maintenance/jobs.ts';
+import { RollupChecker } from '../../store/rollups/checker.ts';
+import { LIMITS, openHere } from './engine/engine-support.ts';
+
+export const DEVICES = ['d0', 'd1', 'd2'];
+export const READINGS = 28_800;
+const EVERY_MS = 15 * 60_000;
+const SECTOR_BYTES = 512;
+
+export type Reading = [device: string, atMs: number, temperature: number];
+
+/** 28,800 readings over the 100 days that end three hours before `nowMs`. Values are multiples of 0.25, so sums are exact. */
+export function hundredDays(nowMs = Date.now()): Reading[] {
+  const fromMs = bucketStart(nowMs, HOUR_MS) - 3 * HOUR_MS - 100 * DAY_MS;
+  return Array.from({ length: READINGS }, (_, n) => [
+    DEVICES[n % DEVICES.length] as string,
+    fromMs + Math.floor(n / DEVICES.length) * EVERY_MS,
+    (((n * n) % 7_919) % 128) / 4,
+  ]);
+}
+
+/** Line protocol, with timestamps in ns. */
+export const linesOf = (readings: readonly Reading[], site: string): string =>
+  readings
+    .map(([device, atMs, value]) => `reading,device=${device},site=${site} temperature=${value} ${atMs}000000`)
+    .join('\n');
+
+/** Adds `hundredDays` to the folder of a new or stopped store, in sealed months with verified rollups. */
+export async function writeSealedMonths(
+  dataDir: string,
+  { database = 'lattice', site = 'test', nowMs = Date.now() } = {},
+): Promise<Reading[]> {
+  const readings = hundredDays(nowMs);
+  const limits = { ...LIMITS, bodyBytesMax: 25e6, writeQueueBytesMax: 25e6, fieldsPerMeasurementMax: 1_000 };
+  const engine = await openHere(dataDir, { clock: new VirtualClock(nowMs), limits });
+  try {
+    await engine.createDatabase(database);
+    for (const level of ['1m', '1h'])
+      if (!engine.database(database)?.policy(level)) await engine.createPolicy(database, level, {});
+    await engine.write({ database, body: Buffer.from(linesOf(readings, site)), stampUnitNs: 1n });
+    await engine.rollUp({ database, nowMs, isTimeDoubtful: false, isExpiringOnly: false });
+    await new RollupChecker({ engine, clock: systemClock, log: pino({ level: 'silent' }) }).run();
+    await engine.compact();
+  } finally {
+    await engine.close();
+  }
+  return readings;
+}
+
+/** The chunk files of a retention policy: `autogen` for readings, `1m` or `1h` for rollups. */
+export function filesOf(dataDir: string, policy: string): string[] {
+  const places = placesOf(dataDir);
+  const { policies, files } = readCatalogue(places.catalogue);
+  const own = files.filter(({ policyId }) => policies.some(({ id, name }) => id === policyId && name === policy));
+  return own.map(({ id }) => chunkPath(places, id)).sort();
+}
+
+/**
+ * Zeroes the sector at `share` (0 to below 1) of a policy's bytes, and returns its file. Like a failing card, it keeps the file's size
+ * and modification time, so a running store notices nothing until it reads that chunk from the disk.
+ */
+export function zeroSector(dataDir: string, policy: string, share: number): string {
+  const files = filesOf(dataDir, policy).map((path) => ({ path, ...statSync(path) }));
+  let at = Math.floor(share * files.reduce((sum, { size }) => sum + size, 0));
+  for (const { path, size, atimeMs, mtimeMs } of files) {
+    if (at < size) {
+      const [file, start] = [openSync(path, 'r+'), at - (at % SECTOR_BYTES)];
+      writeSync(file, Buffer.alloc(SECTOR_BYTES), 0, Math.min(SECTOR_BYTES, size - start), start);
+      closeSync(file);
+      utimesSync(path, atimeMs / 1_000, mtimeMs / 1_000);
+      return path;
+    }
+    at -= size;
+  }
+  throw new Error(`${policy} has no chunk files`);
+}
