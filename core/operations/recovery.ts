@@ -68,7 +68,13 @@ export const RECOVERY = {
   }),
   download: operation('GET /backups/download', 'A new backup file, encrypted with the recovery key.', {
     ...admin,
-    query: z.object({ ticket }),
+    query: z.object({
+      ticket,
+      format: z
+        .enum(['file', 'snapshot'])
+        .optional()
+        .describe('Default: `file`. A snapshot is a tar archive, and much faster.'),
+    }),
     responseType: 'application/octet-stream',
     timeoutMs: 12 * 3_600_000,
   }),

@@ -53,7 +53,7 @@ export async function backup(path: string, options: BackupOptions): Promise<numb
   return missing.size === 0 ? EXIT.ok : EXIT.failed;
 }
 
-/** For the console's download, which the gateway encrypts. An incomplete backup gives only a warning. */
+/** For a download in the `file` format, which the gateway encrypts. An incomplete backup gives only a warning. */
 export async function backupToStdout(options: BackupOptions): Promise<number> {
   const endpoints = loadEndpoints(resolve(options.data));
   const save: Save = (records) => pipeline(archiveOf(records), io().stdout, { end: false });

@@ -27,7 +27,7 @@ export function addBackupCommands(program: Command): void {
     .option('--no-history', 'keep no further snapshots (default: those of 7 days, 4 weeks and 12 months)')
     .option('--reread-all', 'check all files of earlier snapshots, rather than a share')
     .addOption(progressOption())
-    .addOption(new Option('--stdout', 'write it unencrypted to standard output, for the console').hideHelp())
+    .addOption(new Option('--stdout', 'write it to standard output, for the console').hideHelp())
     .option('--force', 'replace the file if it exists; for a snapshot, accept a mount point without its drive', false)
     .option(
       '--encryption-key-file <file>',
@@ -51,6 +51,7 @@ Examples:
 To back up on a schedule, see \`lattice backups --help\`.`)
     .run(async (options, file) => {
       lowerPriority();
+      if (options.stdout && options.snapshot) return (await import('./snapshots/take.ts')).snapshotToStdout(options);
       if (options.stdout) return (await import('./backup.ts')).backupToStdout(options);
       if (options.snapshot) return (await import('./snapshots/take.ts')).snapshotTo(file, options);
       if (options.keep || !options.history || options.rereadAll)

@@ -31,6 +31,7 @@ import { bytesOf, refsOf } from './snapshots/manifest.ts';
 import { type ReadOptions, SnapshotReader } from './snapshots/reader.ts';
 import { withRemote } from './snapshots/remote.ts';
 import { keysIn, prefixOf } from './snapshots/repository.ts';
+import { tarReader } from './snapshots/tar.ts';
 import { folderTarget, type Target } from './snapshots/target.ts';
 import { Summary } from './summary.ts';
 
@@ -55,8 +56,9 @@ export async function restore(path: string, options: RestoreOptions): Promise<nu
   let key = givenKey(options);
   const typed = options.recoveryKey ? readRecoveryKey(await readPassword('Recovery key')) : undefined;
   const keyOf = typed ? () => typed : (): EncryptionKey | undefined => (key ??= keyToRead(file));
-  if (existsSync(file) && statSync(file).isDirectory()) {
-    const { target, keys } = await findSnapshots(file, typed).catch(failed(options));
+  const found = await findSnapshots(file, typed).catch(failed(options));
+  if (found !== undefined) {
+    const { target, keys } = found;
     const isPlain = keys.has(prefixOf(undefined)) && (keys.size === 1 || !keys.has(prefixOf(keyOf())));
     const readKey = isPlain ? undefined : keyOf();
     return restoreSnapshot(target, readKey, { ...options, ...(key && { encryptionKeyFile: key.file }) });
@@ -80,13 +82,20 @@ export async function restore(path: string, options: RestoreOptions): Promise<nu
   });
 }
 
-/** Finds the snapshots in `folder`, or if it has none, in the subfolder that scheduled backups create on a drive or server. */
-async function findSnapshots(folder: string, key?: EncryptionKey): Promise<{ target: Target; keys: Set<string> }> {
-  const target = folderTarget(folder);
+/**
+ * Finds the snapshots in a download or a folder, or if that has none, in the subfolder that scheduled backups create on a drive or server.
+ * Undefined for any other file.
+ */
+async function findSnapshots(
+  folder: string,
+  key?: EncryptionKey,
+): Promise<{ target: Target; keys: Set<string> } | undefined> {
+  const target = isFolder(folder) ? folderTarget(folder) : await tarReader(folder);
+  if (target === undefined) return undefined;
   const keys = keysIn((await target.list()).keys());
   for (const name of [...(key ? [remoteFolderOf(key)] : []), DRIVE_FOLDER]) {
     const below = join(folder, name);
-    if (!statSync(below, { throwIfNoEntry: false })?.isDirectory()) continue;
+    if (!isFolder(below)) continue;
     if (keys.size === 0) return findSnapshots(below);
     io().stderr.write(`Warning: ${below} may hold newer snapshots.\n`);
   }
@@ -119,6 +128,8 @@ export async function restoreSnapshot(
     return failed(options)(error);
   }
 }
+
+const isFolder = (path: string): boolean => existsSync(path) && statSync(path).isDirectory();
 
 const givenKey = ({ encryptionKeyFile: file }: RestoreOptions) => (file === undefined ? undefined : readKeyFile(file));
 

@@ -42,10 +42,12 @@ function serve(app: FastifyInstance, { config, admin, clock, cluster, deps }: Si
     const [closed, work] = [new AbortController(), { progress: {} } as Work];
     [running, download] = [closed, work];
     reply.raw.once('close', () => closed.abort());
-    const { output, ended } = spawnCommand(['backup', '-', '--stdout', '--data', config.admin?.meshDir as string], {
-      signal: closed.signal,
-      onProgress: (progress) => Object.assign(work, { progress }),
-    });
+    const isSnapshot = query.format === 'snapshot';
+    const { output, ended } = spawnCommand(
+      ['backup', '-', '--stdout', ...(isSnapshot ? ['--snapshot'] : []), '--data', config.admin?.meshDir as string],
+      { signal: closed.signal, onProgress: (progress) => Object.assign(work, { progress }) },
+      allowed.recoveryKey,
+    );
     void ended
       .catch((error) => (closed.signal.aborted ? 'The download was interrupted.' : messageOf(error)))
       .then((problem) => Object.assign(work, { problem, progress: undefined }));
@@ -54,7 +56,8 @@ function serve(app: FastifyInstance, { config, admin, clock, cluster, deps }: Si
       yield* output;
       await ended;
     }
-    return Readable.from(encryptStream(readRecoveryKey(allowed.recoveryKey), whole()));
+    // The command encrypts a snapshot's files one by one, so that a restore can read them in any order.
+    return Readable.from(isSnapshot ? whole() : encryptStream(readRecoveryKey(allowed.recoveryKey), whole()));
   });
   route(RECOVERY.downloadState, () => download);
 

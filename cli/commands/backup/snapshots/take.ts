@@ -1,5 +1,7 @@
 import { existsSync, readdirSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
+import { text } from 'node:stream/consumers';
+import { promisify } from 'node:util';
 import { io } from '../../../../core/command/io.ts';
 import { bytes, count, printResult } from '../../../../core/command/output.ts';
 import { replaceLine } from '../../../../core/command/terminal.ts';
@@ -8,7 +10,13 @@ import { type EncryptionKey, findKeyNote, makePrivateDirectory } from '../../../
 import { guardSpace, loadEndpoints } from '../../../../core/local-mesh/index.ts';
 import { isRemoteAddress } from '../../../../core/operations/backup-remote.ts';
 import { systemClock } from '../../../../core/time/index.ts';
-import { guardDrive, isUnmounted, lacksDrive, whyUnwritable } from '../../../../gateway/jobs/backups/index.ts';
+import {
+  guardDrive,
+  isUnmounted,
+  lacksDrive,
+  readRecoveryKey,
+  whyUnwritable,
+} from '../../../../gateway/jobs/backups/index.ts';
 import type { StoreListing } from '../../../../store/http/snapshot.ts';
 import { type StoreRemote, withStores } from '../../store/remote.ts';
 import { betweenEdits } from '../between-edits.ts';
@@ -19,6 +27,7 @@ import { machineId } from './lock.ts';
 import { bytesOf, refsOf } from './manifest.ts';
 import { withRemote } from './remote.ts';
 import { type RunOptions, runSnapshot } from './run.ts';
+import { tarWriter } from './tar.ts';
 import { folderTarget, type Target } from './target.ts';
 
 export interface SnapshotOptions extends RunOptions {
@@ -61,12 +70,21 @@ async function snapshotToFolder(path: string, options: SnapshotOptions & KeyOpti
   return takeSnapshot(folderTarget(folder, guard), key, options);
 }
 
-/** Prints the result. Exit code 1 when the snapshot is usable but incomplete. */
-export async function takeSnapshot(
+/** For the console's download. Standard input has the recovery key. An incomplete snapshot gives only a warning. */
+export async function snapshotToStdout(options: SnapshotOptions): Promise<number> {
+  const { stdin, stdout } = io();
+  const target = tarWriter('the download', promisify<Buffer, void>(stdout.write.bind(stdout)));
+  await writeSnapshot(target, readRecoveryKey(await text(stdin)), options, 1);
+  await target.close();
+  return EXIT.ok;
+}
+
+async function writeSnapshot(
   target: Target,
   key: EncryptionKey | undefined,
   options: SnapshotOptions,
-): Promise<number> {
+  attempts?: number,
+) {
   const dataDir = resolve(options.data);
   const endpoints = loadEndpoints(dataDir);
   const source = {
@@ -76,12 +94,19 @@ export async function takeSnapshot(
     clock: systemClock,
   };
   const run = (remotes: readonly StoreRemote[]) =>
-    betweenEdits(endpoints, async (missing, verify) => {
-      const summary = new Summary();
-      const records = summary.track(siteRecords(endpoints, missing));
-      const stores = remotes.filter(({ isOffline }) => !isOffline).map(sourceOf);
-      return { summary, ...(await runSnapshot(target, key, { ...source, records, missing, verify, stores }, options)) };
-    });
+    betweenEdits(
+      endpoints,
+      async (missing, verify) => {
+        const summary = new Summary();
+        const records = summary.track(siteRecords(endpoints, missing));
+        const stores = remotes.filter(({ isOffline }) => !isOffline).map(sourceOf);
+        return {
+          summary,
+          ...(await runSnapshot(target, key, { ...source, records, missing, verify, stores }, options)),
+        };
+      },
+      attempts,
+    );
   const { manifest, summary, ...outcome } = await (externalStoreOf(endpoints)
     ? run([])
     : withStores(dataDir, 'backup', run)
@@ -91,6 +116,16 @@ export async function takeSnapshot(
   summary.addSnapshot(manifest);
   for (const warning of [...manifest.missing.map((what) => `the backup lacks ${what}`), ...outcome.warnings])
     io().stderr.write(`Warning: ${warning}.\n`);
+  return { manifest, summary, endpoints, outcome };
+}
+
+/** Prints the result. Exit code 1 when the snapshot is usable but incomplete. */
+export async function takeSnapshot(
+  target: Target,
+  key: EncryptionKey | undefined,
+  options: SnapshotOptions,
+): Promise<number> {
+  const { manifest, summary, endpoints, outcome } = await writeSnapshot(target, key, options);
   const size = bytesOf(refsOf(manifest));
   const { addedBytes, rereadBytes, replaced, removed } = outcome;
   const lines = [

@@ -88,12 +88,15 @@ it('lets no session send backups to a server, or choose their key, without the p
     expect(await post(session, '/backups', body)).toMatchObject(refused('password is not'));
 });
 
-it('downloads a file that the command line opens with the recovery key, which stays the same', async () => {
+it.each([
+  ['file', ''],
+  ['snapshot', '&format=snapshot'],
+])('downloads a %s that the command line opens with the recovery key, which stays the same', async (format, query) => {
   const { username, password } = hub.endpoints;
   const session = await logIn(hub, { username, password });
   const { recoveryKey } = (await post(session, '/backups/download', { password })).body;
   const { ticket } = (await post(session, '/backups/download', { password })).body;
-  const response = await fetch(`${consoleUrlOf(hub)}/api/gateway/backups/download?ticket=${ticket}`, {
+  const response = await fetch(`${consoleUrlOf(hub)}/api/gateway/backups/download?ticket=${ticket}${query}`, {
     headers: { cookie: session.cookie },
   });
   const file = join(drive, 'download');
@@ -102,6 +105,9 @@ it('downloads a file that the command line opens with the recovery key, which st
     new TestCommand(['restore', file, '--dry-run', ...args], `${recoveryKey}\n`).ended;
   expect((await verify()).stderr).toContain('--recovery-key');
   expect((await verify('--recovery-key')).stdout).toContain('intact');
+  const { snapshot } = JSON.parse((await verify('--recovery-key', '--json')).stdout);
+  expect(snapshot).toBe(format === 'snapshot' ? 1 : undefined);
+  expect((await session.send('GET', '/api/gateway/backups/download/state')).body.problem).toBe('');
   expect(await post(session, '/restore', { password, source: file, recoveryKey, confirm })).toMatchObject(
     refused('This site is kept'),
   );

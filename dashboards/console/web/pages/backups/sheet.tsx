@@ -86,7 +86,11 @@ function Download({ ticket, gateway, site, recoveryKey }: ResponseOf<typeof RECO
       <Progress label="Downloading" progress={progress} />
       <ErrorMessage error={errorOf(problem)} />
       {!progress && (
-        <a class="primary" download={name} href={gatewayUrl(RECOVERY.download, { gateway, query: { ticket } })}>
+        <a
+          class="primary"
+          download={name}
+          href={gatewayUrl(RECOVERY.download, { gateway, query: { ticket, format: 'snapshot' } })}
+        >
           Download
         </a>
       )}
