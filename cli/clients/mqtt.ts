@@ -1,7 +1,8 @@
 import { resolve } from 'node:path';
 import { ErrorWithSubackPacket, type MqttClient } from 'mqtt';
+import { ADMIN_USERNAME, derivedPassword } from '../../core/auth/index.ts';
 import { codeOf, EXIT, LatticeError, messageOf } from '../../core/errors/index.ts';
-import { commandBrokerUrl, type Endpoints, loadEndpoints } from '../../core/local-mesh/index.ts';
+import { commandBrokerUrl, type Endpoints, loadEndpoints, readSecrets } from '../../core/local-mesh/index.ts';
 import { hostOf } from '../../core/net/index.ts';
 import { BrokerConnector } from '../../core/net/mqtt/index.ts';
 import { trustCa } from '../../core/tls/index.ts';
@@ -33,8 +34,14 @@ export function connectClient(options: ConnectionOptions): Promise<MqttClient> {
 
 /** Connects to one of a mesh's brokers as its operator. Throws UNREACHABLE, AUTH_FAILED. */
 export function connectToBroker(endpoints: Endpoints, broker: Endpoints['brokers'][number]): Promise<MqttClient> {
-  const { username, password } = endpoints;
+  const { username, password } = loginOf(endpoints);
   return connectTo({ url: commandBrokerUrl(broker), http: broker.http, username, password });
+}
+
+/** A trial copy's broker accepts only the admin account. */
+function loginOf(endpoints: Endpoints): { username: string; password: string } {
+  const key = endpoints.isTrial && readSecrets(endpoints.dataDir)?.siteKey;
+  return key ? { username: ADMIN_USERNAME, password: derivedPassword(key, 'operator', ADMIN_USERNAME) } : endpoints;
 }
 
 /** Does not retry, so that a command reports a failure at once. */
@@ -136,7 +143,7 @@ function addressOf({ data, broker, username, password }: ConnectionOptions): Add
   return {
     url: commandBrokerUrl(first),
     http: first.http,
-    username: username ?? endpoints.username,
-    password: password ?? endpoints.password,
+    username: username ?? loginOf(endpoints).username,
+    password: password ?? loginOf(endpoints).password,
   };
 }

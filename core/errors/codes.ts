@@ -37,6 +37,10 @@ export const ERROR_CODES = {
     what: 'Another Lattice process has locked this data folder.',
     remedy: 'Stop it, or choose another folder with --data DIR.',
   },
+  TRIAL_COPY: {
+    what: 'This site is a trial copy, which affects nothing outside its data folder.',
+    remedy: 'For a real site, restore the backup into an empty folder without --trial.',
+  },
   REFUSED_FOR_SAFETY: {
     what: 'A safety check blocked the operation.',
     remedy: 'Fix the cause, or use the override option if the message names one.',

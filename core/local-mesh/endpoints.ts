@@ -56,6 +56,8 @@ export const endpointsSchema = z.object({
   ca: z.string().optional(),
   /** The listeners refuse unencrypted connections. */
   tlsRequired: z.boolean().optional(),
+  /** The site was restored with `--trial`. */
+  isTrial: z.boolean().optional(),
   site: z.string(),
   dataDir: z.string(),
 });

@@ -1,4 +1,5 @@
 import { readCas } from '../tls/index.ts';
+import { isTrialFolder } from '../trial/index.ts';
 import { credentialsOf } from './built-in-users.ts';
 import { siteDirOf } from './certificates.ts';
 import { coordinatorIn } from './coordinators.ts';
@@ -47,6 +48,7 @@ export function endpointsOf(layout: MeshLayout, { secrets, dataDir, pidOf, liste
       tlsRequired: layout.tls.required,
     }),
     ...credentialsOf(secrets),
+    ...(isTrialFolder(dataDir) && { isTrial: true }),
     site,
     dataDir,
   };

@@ -17,7 +17,7 @@ const restoreSchema = confirmation.extend({
   remotePassword: line.default(''),
   recoveryKey: line.default(''),
   confirm: z
-    .strictObject({ revokeSites: z.array(line), disconnectHub: z.boolean() })
+    .strictObject({ revokeSites: z.array(line), disconnectHub: z.boolean(), trial: z.boolean().optional() })
     .optional()
     .describe('Without it, the backup is only described.'),
 });
@@ -29,7 +29,9 @@ export interface Work {
   problem?: string | undefined;
 }
 
-export type FoundBackup = { source: string; snapshot?: number; atMs: number };
+export type FoundBackup = { source: string; atMs: number } & Partial<FoundSnapshot>;
+/** `siteId` distinguishes installations of the same name. `readings` is an estimate. */
+type FoundSnapshot = { snapshot: number; site: string; siteId: string; readings: number };
 
 export interface RestoreState extends Work {
   isConfirmed?: boolean;

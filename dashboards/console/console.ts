@@ -9,6 +9,7 @@ import { listenError, type Service } from '../../core/process/index.ts';
 import { outputOf } from '../../core/store-client/index.ts';
 import { type Clock, waitAtMost } from '../../core/time/index.ts';
 import { secureApp, trustConfigured } from '../../core/tls/index.ts';
+import { runningTrial } from '../../core/trial/index.ts';
 import type { ConsoleConfig } from './config.ts';
 import { BoardFeed } from './feed/boards.ts';
 import { BrokerFeed } from './feed/brokers.ts';
@@ -27,6 +28,7 @@ import { Tiles } from './feed/tiles.ts';
 import { TopicWatches } from './feed/topic-watches.ts';
 import { Trends } from './feed/trends.ts';
 import { boardRoutes } from './http/boards.ts';
+import { addTrialNotice } from './http/html.ts';
 import { Login } from './http/login.ts';
 import { applyScopes, SCOPE } from './http/scopes.ts';
 import { consoleServer } from './http/server.ts';
@@ -152,6 +154,7 @@ export async function startConsole(config: ConsoleConfig, ports: { clock: Clock;
     clock,
     log,
   });
+  if (runningTrial()) addTrialNotice(app);
   applyScopes(app, directory, model.devices, site);
   app.get('/api/gateways', SCOPE.open, async () => config.gateways.map(({ http }) => http));
   void app.register(tileRoutes(tiles, demand, sites));

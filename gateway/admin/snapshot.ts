@@ -7,6 +7,7 @@ import { LatticeError } from '../../core/errors/index.ts';
 import { readMirrored } from '../../core/files/index.ts';
 import { gatewayRequest } from '../../core/gateway-client/index.ts';
 import { loadEndpoints } from '../../core/local-mesh/index.ts';
+import { runningTrial, trialRefusal } from '../../core/trial/index.ts';
 import type { Coordinator } from '../cluster/coordination/index.ts';
 import type { SharedState } from '../cluster/crdt/index.ts';
 import { adminAccount } from './accounts.ts';
@@ -65,6 +66,8 @@ export interface SnapshotSources {
 /** Streams all of a site's data except readings. It loads most of it up front, so that a failure can still set the HTTP status. */
 export async function snapshotSite(site: SnapshotSources): Promise<AsyncIterable<SnapshotRecord>> {
   const { meshDir, coordinator, shared, sources } = site;
+  // Its backup would pass for the real site's newest.
+  if (runningTrial()) throw trialRefusal('make backups');
   // Exports the CRDT state first: its device shadows copy values from the KV store, and must not be newer than that.
   const state = await shared.exportCheckpoint('gateway-1');
   const { keyValues, revision } = await coordinator.range({ prefix: '' });

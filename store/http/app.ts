@@ -2,6 +2,7 @@ import { randomUUID } from 'node:crypto';
 import Fastify, { type FastifyInstance, type FastifyReply, type FastifyRequest, LogController } from 'fastify';
 import { codeOf } from '../../core/errors/index.ts';
 import { quotasOf } from '../../core/net/http/index.ts';
+import { runningTrial } from '../../core/trial/index.ts';
 import { groupRoutes } from '../group/index.ts';
 import { authenticate } from './auth.ts';
 import { BodyBudget } from './body-budget.ts';
@@ -68,7 +69,8 @@ export function buildStoreApp(deps: StoreAppDeps): FastifyInstance {
   editRoutes(app, deps);
   metricsRoute(app, deps);
   const fastPath = new WriteFastPath(deps, room);
-  fastPath.attach(app.server);
+  // The fast path bypasses the HTTP server, where a trial copy refuses writes.
+  if (!runningTrial()) fastPath.attach(app.server);
   app.addHook('preClose', async () => fastPath.close());
   const { shared } = deps;
   if (shared !== undefined) {

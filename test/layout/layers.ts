@@ -12,7 +12,7 @@ const LAYERS: Record<string, readonly (readonly string[])[]> = {
     ['command', 'config', 'liveness', 'protocol'],
     ['auth', 'clock-sync', 'data-files', 'process', 'units', 'wal'],
     ['encryption', 'net'],
-    ['tls'],
+    ['tls', 'trial'],
     ['accounts', 'gateway-client', 'store-client'],
     ['device', 'history', 'line-protocol', 'modbus'],
     ['inputs', 'polling', 'report'],

@@ -1,6 +1,7 @@
-import type { Authenticator, Identity } from '../../../core/auth/index.ts';
+import { ADMIN_USERNAME, type Authenticator, type Identity } from '../../../core/auth/index.ts';
 import { type ErrorCode, LatticeError } from '../../../core/errors/index.ts';
 import { type Clock, systemClock } from '../../../core/time/index.ts';
+import { runningTrial, trialRefusal } from '../../../core/trial/index.ts';
 import { ANONYMOUS } from './acl.ts';
 import { type ClientCertificate, certificateIdentity } from './client-certificate.ts';
 
@@ -14,6 +15,7 @@ const CONNACK_CODES: Partial<Record<ErrorCode, 2 | 3 | 4 | 5>> = {
   DISK_FULL: 3,
   DISK_FAILED: 3,
   LOG_FULL: 3,
+  TRIAL_COPY: 3,
   // Use 3 (server unavailable), because clients report 4 and 5 as a wrong password, and many stop retrying.
   AUTH_THROTTLED: 3,
   AUTH_FAILED: 4,
@@ -30,7 +32,7 @@ export interface Login {
   certificate?: ClientCertificate | undefined;
 }
 
-/** Throws AUTH_REQUIRED, AUTH_FAILED or AUTH_THROTTLED. */
+/** Throws AUTH_REQUIRED, AUTH_FAILED, AUTH_THROTTLED or TRIAL_COPY. */
 export class ClientAuthenticator {
   readonly #authenticator: Authenticator;
   readonly #allowAnonymous: boolean;
@@ -43,6 +45,8 @@ export class ClientAuthenticator {
   }
 
   async identify({ address, username, password, certificate }: Login): Promise<Identity> {
+    // A real device may have any account, even the operator's, except the one that commands derive from the site key.
+    if (runningTrial() && address !== 'in-process' && username !== ADMIN_USERNAME) throw trialRefusal('accept devices');
     // Ignore the certificate if the client logs in as another account: a bridge or node may present an unrelated one.
     const isOtherAccount = username && password !== undefined && username !== certificate?.device?.name;
     const isAnonymous = this.#allowAnonymous && !username && certificate?.device === undefined;

@@ -99,6 +99,8 @@ Examples:
     .option('--allow-damaged', 'restore a snapshot without the readings in its damaged files')
     .addOption(progressOption())
     .option('--dry-run', 'only verify the backup and list its contents', false)
+    .option('--trial', 'make a passive copy, which takes no readings, switches nothing and notifies nobody')
+    .option('--no-trial', 'restore the real site without asking (default without a terminal)')
     .option('--single-node', 'restore a larger `lattice up` mesh as one broker, gateway and store', false)
     .option('--encryption-key-file <file>', 'key of an encrypted backup; the restored folder is encrypted with it too')
     .option(
@@ -112,7 +114,7 @@ Examples:
     )
     .option('--revoke-site <name...>', 'for a hub: the sites that were revoked or replaced since the backup')
     .option('--keep-sites', 'for a hub: confirm that all sites in the backup may still send')
-    .option('--disconnect-hub', 'for a connected site: do not send to its hub, as for a trial copy')
+    .option('--disconnect-hub', 'for a connected site: do not send to its hub')
     .details(`
 A damaged backup changes nothing. A site of several nodes is restored as one node, which the others join again.
 For a remote, it asks for the password and the key on the recovery sheet, or reads them as two lines of input.
@@ -121,6 +123,7 @@ Examples:
   $ lattice restore /mnt/usb/lattice
   $ lattice restore sftp://ada@nas.example.com/backups
   $ lattice restore site.backup --dry-run
+  $ lattice restore site.backup --trial --data trial
   $ lattice restore hub.backup --revoke-site shop
   $ lattice restore site.backup --data /var/lib/lattice`)
     .run(async (options, file) => (await import('./restore.ts')).restore(file, options));

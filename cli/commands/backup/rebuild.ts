@@ -23,6 +23,7 @@ import { restored } from '../../../gateway/features/restore.ts';
 import { DEPS } from '../../clients/site.ts';
 import type { BackupRecord } from './archive.ts';
 import { restoreSequences } from './restore-sequences.ts';
+import { markTrial } from './trial.ts';
 
 const ONE_NODE = { brokers: 1, gateways: 1, stores: 1 };
 /** Files that stay unencrypted even in an encrypted data folder. */
@@ -37,7 +38,7 @@ const decoded = (data: string): Buffer => Buffer.from(data, 'base64');
 export async function rebuildFolder(
   dataDir: string,
   records: AsyncIterable<BackupRecord>,
-  options: { singleNode: boolean },
+  options: { singleNode: boolean; trial?: boolean },
 ): Promise<void> {
   const write = async (name: string, data: Buffer): Promise<void> => {
     await makePrivateDirectory(dirname(join(dataDir, name)));
@@ -59,6 +60,7 @@ export async function rebuildFolder(
     if (record.type === 'revision') revision = record.revision;
   }
   await write('gateway-1/state/checkpoint', Buffer.concat(state));
+  if (options.trial) await markTrial(dataDir);
   // Uses a new etcd prefix or ZooKeeper path, so that the backup's keys stay apart from the original site's.
   const engines = readEngines(dataDir);
   if (coordinatorIn(engines)) await saveEngines(dataDir, withNewNamespace(engines, randomUUID()));
@@ -71,7 +73,7 @@ export async function rebuildFolder(
     // Saves the time of the restore. Automations treat all earlier time as an outage, since the backup's device states may be outdated.
     await writeFileAtomic(join(dataDir, id, 'restored'), String(Math.round(DEPS.clock.wallMs())));
   }
-  await restoreSequences(dataDir, gateways, hasExternalStore);
+  await restoreSequences(dataDir, gateways, hasExternalStore && !options.trial);
   // Restores the retained messages to every broker, so that each knows the revoked passwords before it accepts a client.
   for (const { id } of brokers) await restoreRetained(dataDir, id, retained);
 }

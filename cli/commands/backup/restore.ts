@@ -17,6 +17,7 @@ import {
 } from '../../../core/files/index.ts';
 import { guardSpace, RESTORE_FOLDER, readCounts } from '../../../core/local-mesh/index.ts';
 import { isRemoteAddress } from '../../../core/operations/backup-remote.ts';
+import { TRIAL_NOTICE } from '../../../core/trial/index.ts';
 import { RESTORE_POLICIES } from '../../../gateway/features/restore.ts';
 import { DRIVE_FOLDER, readRecoveryKey, remoteFolderOf } from '../../../gateway/jobs/backups/index.ts';
 import { keyToRead } from '../encryption/encryption.ts';
@@ -34,10 +35,12 @@ import { keysIn, prefixOf } from './snapshots/repository.ts';
 import { tarReader } from './snapshots/tar.ts';
 import { folderTarget, type Target } from './snapshots/target.ts';
 import { Summary } from './summary.ts';
+import { asksForTrial } from './trial.ts';
 
 /** The options of `lattice restore`. Feature-specific restore hooks (RESTORE_POLICIES) read further options from the same object. */
 export interface RestoreOptions extends ReadOptions {
   list?: boolean;
+  trial?: boolean;
   recoveryKey?: boolean;
   unverified?: boolean;
   snapshot?: number;
@@ -156,7 +159,12 @@ async function restoreSite(
   if (options.dryRun) {
     return print(summary, `The backup is ${summary.missing?.length ? 'incomplete' : 'intact'}. It holds ${contents}.`);
   }
-  const advice = RESTORE_POLICIES.flatMap((policy) => policy.review?.(summary, options) ?? []);
+  // Changes `options` in place, since `fill` reads them too.
+  if (options.trial ?? (await asksForTrial(options.json)))
+    Object.assign(options, { trial: true, singleNode: true, disconnectHub: true });
+  const advice = options.trial
+    ? [TRIAL_NOTICE]
+    : RESTORE_POLICIES.flatMap((policy) => policy.review?.(summary, options) ?? []);
   if (summary.wasEncrypted && key === undefined)
     io().stderr.write(
       'Warning: the original data folder was encrypted. To encrypt this one, start it with --encryption-key-file.\n',
@@ -170,7 +178,7 @@ async function restoreSite(
     ? `Once started, it deletes readings older than ${summary.retentionDays} days. To keep them, first set a higher gateway.retention.readingsDays in its settings.yaml.\n`
     : '';
   const text = `Restored ${contents}.\n${expiry}${advice.join('\n')}\nStart it with: lattice ${command} --data ${shellQuote(dataDir)}`;
-  return print({ ...summary, dataDir }, text);
+  return print({ ...summary, dataDir, ...(options.trial && { isTrial: true }) }, text);
 }
 
 const fillFolder: typeof fillEmptyFolder = (dataDir, fill) =>

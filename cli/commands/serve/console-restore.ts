@@ -107,6 +107,7 @@ export class ConsoleRestore implements Restorer {
     await makePrivateDirectory(this.#staging);
     const staged = await mkdtemp(join(this.#staging, 'site-'));
     const choices = confirm.revokeSites.map((name) => `--revoke-site=${name}`);
+    if (confirm.trial) choices.push('--trial');
     if (confirm.disconnectHub) choices.push('--disconnect-hub');
     try {
       await runRestore(job, '--data', staged, '--single-node', '--keep-sites', ...choices);

@@ -23,11 +23,11 @@ export async function runRestore(job: Job, ...options: string[]) {
 export async function findBackups(job: Job): Promise<FoundBackup[]> {
   const { source, snapshot } = job;
   const snapshotsIn = async (source: string): Promise<FoundBackup[]> => {
-    const { snapshots }: { snapshots: { snapshot: number; createdAt: string }[] } = await runRestore(
+    const { snapshots }: { snapshots: (FoundBackup & { snapshot: number; createdAt: string })[] } = await runRestore(
       { ...job, source },
       '--list',
     );
-    return snapshots.map(({ snapshot, createdAt }) => ({ source, snapshot, atMs: Date.parse(createdAt) }));
+    return snapshots.map(({ createdAt, ...listed }) => ({ ...listed, source, atMs: Date.parse(createdAt) }));
   };
   if (snapshot !== undefined) return [{ source, snapshot, atMs: 0 }];
   if (!isAbsolute(source)) return snapshotsIn(source);

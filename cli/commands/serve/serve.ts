@@ -6,6 +6,7 @@ import { printResult } from '../../../core/command/output.ts';
 import { codeOf, EXIT, LatticeError, messageOf } from '../../../core/errors/index.ts';
 import { diskFailureOf } from '../../../core/files/index.ts';
 import { systemClock as clock, delay } from '../../../core/time/index.ts';
+import { runningTrial } from '../../../core/trial/index.ts';
 import { startNodeApi } from '../../../server/api.ts';
 import { nodeFile } from '../../../server/folder.ts';
 import { growHeapWhenBusy } from '../../../server/heap-growth.ts';
@@ -14,6 +15,7 @@ import { LOG_LEVEL } from '../../../server/plan.ts';
 import { type NodeChoice, prepareNode } from '../../../server/prepare.ts';
 import { nodeName } from '../../../server/roster.ts';
 import { SiteNode } from '../../../server/site-node.ts';
+import { confineTrial } from '../../../server/trial.ts';
 import { startWatchdog, type Watchdog } from '../../../server/watchdog.ts';
 import { banner } from '../up/banner.ts';
 import { inDataFolder, waitForShutdown } from '../up/lifecycle.ts';
@@ -46,6 +48,7 @@ export async function serve(options: ServeOptions): Promise<number> {
   let shutdown: Promise<void> | undefined;
   const runs = { watchdog, restorer, awaitShutdown: () => (shutdown ??= waitForShutdown()) };
   try {
+    await confineTrial(dataDir);
     const fault = existsSync(nodeFile(dataDir, 'node.json')) ? await diskFailureOf(dataDir) : undefined;
     if (fault !== undefined) {
       const { awaitDisk } = await import('../../../server/disk-wait.ts');
@@ -74,6 +77,8 @@ async function runNode(
     awaitShutdown,
   }: { watchdog: Watchdog; restorer: ConsoleRestore; awaitShutdown(): Promise<void> },
 ): Promise<boolean> {
+  // A restore from the console may have made it a trial copy since the process started.
+  await confineTrial(dataDir);
   const isJoining = options.join !== undefined && !existsSync(nodeFile(dataDir, 'node.json'));
   let replaced: string | undefined;
   const chooseReplaced: NodeChoice['chooseReplaced'] = async (offline) => {
@@ -91,6 +96,7 @@ async function runNode(
   const ended = Promise.withResolvers<unknown>();
   void awaitShutdown().then(ended.resolve);
   const node = new SiteNode(setup, createNodeLog({ level: LOG_LEVEL, base: null }), ended.resolve);
+  if (runningTrial()) await confineTrial(dataDir, node.endpoints());
   node.parts.restorer = restorer;
   restorer.onStaged = () => ended.resolve(undefined);
   const api = await startNodeApi(node);

@@ -29,6 +29,7 @@ import {
 import { movesShards, storeShortfall, verdictOf } from '../../../core/protocol/verdict.ts';
 import { COUNT_DELETED, countReadings, outputOf, type Series } from '../../../core/store-client/index.ts';
 import { type Clock, delay, systemClock } from '../../../core/time/index.ts';
+import { TRIAL_NOTICE } from '../../../core/trial/index.ts';
 import { floatingFault } from '../../clients/floating-address.ts';
 import { gatewayStatus } from '../../clients/gateway-api.ts';
 import { inputsIfKnown } from '../../clients/inputs.ts';
@@ -58,6 +59,7 @@ import { findingsOf } from './findings.ts';
 
 export interface MeshStatus {
   site: string;
+  isTrial?: true;
   brokers: ({ id: string; up: true } & BrokerHealth)[];
   brokersDown: { id: string; reason: string }[];
   /** Absent if no broker responds, and for a single node that does not replicate. */
@@ -132,6 +134,7 @@ export async function fullStatus(dataDir: string): Promise<MeshStatus> {
   ]);
   if (byConsole > 0) parts.requestsRefused = { console: byConsole };
   parts.floatingFault = fault;
+  if (endpoints.isTrial) parts.isTrial = true;
   const gateways = endpoints.gateways.filter(({ id }) => parts.gateways.some((up) => up.id === id));
   const { unread: all = [], omitted = 0 } = (await inputsIfKnown({ ...endpoints, gateways })) ?? {};
   // An entry with `keys` is a topic that discovery decodes, apart from those payload keys. That is normal, so `status` omits the entry;
@@ -376,6 +379,7 @@ export function statusText(mesh: MeshStatus): string {
     ...hubLines(mesh.gateways),
     ...alertLines(mesh.gateways),
     ...verdictLines(mesh),
+    ...(mesh.isTrial ? ['', TRIAL_NOTICE] : []),
   ].join('\n');
 }
 

@@ -2,6 +2,7 @@ import { pasteableCommand } from '../../../core/command/pasteable-command.ts';
 import { coordinatorIn, deviceBrokerUrls, type Endpoints, storeTitle } from '../../../core/local-mesh/index.ts';
 import { hostOf, hostPort, isLoopback, withHost } from '../../../core/net/index.ts';
 import { outputOf } from '../../../core/store-client/index.ts';
+import { TRIAL_NOTICE } from '../../../core/trial/index.ts';
 
 /** The text that `lattice up` prints when the mesh is ready, with the addresses that other machines use. */
 export function banner(all: Endpoints, command = pasteableCommand(all.dataDir)): string {
@@ -20,7 +21,7 @@ export function banner(all: Endpoints, command = pasteableCommand(all.dataDir)):
     ? `${stores.map(({ url }) => shown(url)).join('   ')}   (InfluxDB 1.x API, database ${store.db})`
     : `${storeTitle(store)}   (database ${store.db}${store.queryUrl ? `, queried at ${store.queryUrl}` : ''})`;
   return `
-  Lattice is running${nodes ? ` as ${nodes[0]?.name}` : ''}.
+  Lattice is running${nodes ? ` as ${nodes[0]?.name}` : ''}.${all.isTrial ? `\n  ${TRIAL_NOTICE}` : ''}
 
   Console      ${shown(console)}
   MQTT         ${deviceBrokerUrls(endpoints).join('   ')}

@@ -16,6 +16,7 @@ import {
 } from '../../../core/local-mesh/index.ts';
 import { meshDelivery } from '../../../core/protocol/index.ts';
 import { repeat, systemClock } from '../../../core/time/index.ts';
+import { isTrialFolder, trialRefusal } from '../../../core/trial/index.ts';
 import type { EngineOptions } from '../../../server/engines/options.ts';
 import { adoptEngines, withEngineOptions } from '../../../server/engines/settle.ts';
 import { gatewayStatus } from '../../clients/gateway-api.ts';
@@ -52,6 +53,7 @@ export async function up(options: UpOptions): Promise<number> {
 }
 
 async function runMesh(options: UpOptions, dataDir: string): Promise<number> {
+  if (isTrialFolder(dataDir)) throw trialRefusal('run as a demo; start it with `lattice serve`');
   const say = options.json ? () => {} : (line: string) => io().stdout.write(`${line}\n`);
   const tell = (line: string): void => {
     replaceLine(io().stdout);

@@ -3,15 +3,16 @@ import { BACKUPS_KEY, schedulesSnapshots } from '../../jobs/backups/index.ts';
 
 /**
  * Pauses scheduled backups in a restored site. The restore may be only a test while the original site still runs, and must then neither add
- * snapshots to the original's backup destination nor prune the ones there.
+ * snapshots to the original's backup destination nor prune the ones there. A trial copy gets no schedule at all.
  */
-export const backupsRestore: RestorePolicy<{ hasSchedule?: true | undefined }> = {
+export const backupsRestore: RestorePolicy<{ hasSchedule?: true | undefined }, { trial?: boolean }> = {
   prefix: BACKUPS_KEY,
   summarize: (entry, facts) => (facts.hasSchedule ||= schedulesSnapshots(entry) || undefined),
   review: ({ hasSchedule }) =>
     hasSchedule &&
     'Unless this is a trial copy, continue its scheduled snapshots once it runs: lattice backups --resume',
-  restored: (entry) => (schedulesSnapshots(entry) ? withFields(entry, { isRestored: true }) : entry),
+  restored: (entry, { trial }) =>
+    trial ? [] : schedulesSnapshots(entry) ? withFields(entry, { isRestored: true }) : entry,
   separated: () => [],
   separation: {
     change: 'Scheduled backups are off.',

@@ -2,7 +2,7 @@ import { HUB_KEYS } from '../../../core/operations/hub.ts';
 import type { RestorePolicy } from '../../collections/index.ts';
 
 const ADVICE =
-  'Once started, it sends its readings and deletions to its hub, unless the original still runs. For a trial copy, restore with --disconnect-hub instead.';
+  'Once started, it sends its readings and deletions to its hub, unless the original still runs. To prevent that, restore with --trial or --disconnect-hub instead.';
 
 export const uplinkRestore: RestorePolicy<{ hasHub?: true }, { disconnectHub?: boolean }> = {
   prefix: HUB_KEYS.uplink,

@@ -81,6 +81,7 @@ describeWithPeers('an owner with a phone', ['chromium', 'rclone'], () => {
     await choose();
     await confirm();
     await expect.poll(text, POLL).toContain('The site farm, as of');
+    await field('Restore it as').selectOption('real');
     await click('Restore');
     await expect.poll(text, POLL).toContain('Stay signed in');
     await fill({ Username: old.username, Password: old.password });

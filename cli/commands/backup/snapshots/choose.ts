@@ -30,7 +30,12 @@ export function listSnapshots(repository: Repository, json: boolean): number {
     state: repository.stateOf(one),
   }));
   const rows = snapshots.map((one) => Object.values({ ...one, bytes: bytes(one.bytes) }).map(String));
-  return printResult(json, { snapshots }, table(['SNAPSHOT', 'SITE', 'HOST', 'TAKEN', 'SIZE', 'STATE'], rows));
+  const detailed = repository.snapshots.map(({ siteId, readings }, at) => ({ ...snapshots[at], siteId, readings }));
+  return printResult(
+    json,
+    { snapshots: detailed },
+    table(['SNAPSHOT', 'SITE', 'HOST', 'TAKEN', 'SIZE', 'STATE'], rows),
+  );
 }
 
 /** Returns the snapshot with this number. Without a number, returns the newest, and throws if that could be the wrong choice. */

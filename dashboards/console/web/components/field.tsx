@@ -79,13 +79,18 @@ export function TextField({ label, name, hint, error, onInput, rows, ...rest }: 
 }
 
 export function SelectField<Value extends string>(
-  props: FieldProps & { value: Value; options: Options<Value>; onChange: (value: Value) => void },
+  props: FieldProps & { required?: boolean; value: Value; options: Options<Value>; onChange: (value: Value) => void },
 ) {
-  const { value, options, onChange, ...field } = props;
+  const { value, options, onChange, required, ...field } = props;
   return (
     <Field {...field}>
       {(control) => (
-        <select {...control} value={value} onChange={(event) => onChange(event.currentTarget.value as Value)}>
+        <select
+          {...control}
+          required={required}
+          value={value}
+          onChange={(event) => onChange(event.currentTarget.value as Value)}
+        >
           {options.map(([option, label]) => (
             <option key={option} value={option}>
               {label}

@@ -2,7 +2,7 @@ import { useEffect, useRef, useState } from 'preact/hooks';
 import { type FoundBackup, RECOVERY, type RestoreState } from '../../../../../core/operations/recovery.ts';
 import { gateway } from '../../api.ts';
 import { Dialog, ErrorMessage, Field, Form, SelectField, TextField } from '../../components/index.ts';
-import { dateAndTime } from '../../format.ts';
+import { count, dateAndTime } from '../../format.ts';
 import { useAction } from '../../hooks.ts';
 import { Checklist } from '../alerts/pickers.tsx';
 import { DriveFields, errorOf, OperatorPassword, Progress, useFields } from './parts.tsx';
@@ -13,10 +13,24 @@ const SOURCES = [
   ['drive', 'A drive on this machine'],
   ['file', 'A backup file'],
 ] as const;
-const HUB_CHOICES = [
-  ['', 'Send to it again'],
-  ['trial', 'Stay disconnected: this is a trial copy'],
+const PURPOSES = [
+  ['', 'Choose …'],
+  ['real', 'The real site: the original is off'],
+  ['trial', 'A trial copy, only to look at'],
 ] as const;
+const EFFECTS: Record<string, string> = {
+  real: 'Its passwords and automations apply again, even those that you removed since. Later automations are gone, so check that their switches are off.',
+  trial: 'It takes no readings, switches nothing and notifies nobody. It cannot become the real site later.',
+};
+
+/** Scheduled backup files of one site differ only in their date. Any other file may be of any site. */
+const hasSeveralSites = (found: FoundBackup[]): boolean =>
+  new Set(found.map(({ siteId, source }) => siteId ?? source.replace(/\d{8}T\d{6}Z\.backup$/, ''))).size > 1;
+
+function labelOf({ atMs, source, site = source.split('/').at(-1), readings }: FoundBackup): string {
+  const size = readings === undefined ? '' : `, ${readings ? count(readings) : 'no'} readings`;
+  return `${site}${size}, ${dateAndTime(atMs)}`;
+}
 
 export function RestoreDialog({ onClose }: { onClose: () => void }) {
   const { values, bind } = useFields({
@@ -26,7 +40,7 @@ export function RestoreDialog({ onClose }: { onClose: () => void }) {
     remotePassword: '',
     recoveryKey: '',
     password: '',
-    hub: '',
+    purpose: '',
     at: '0',
   });
   const { kind, password, remotePassword, recoveryKey } = values;
@@ -53,7 +67,8 @@ export function RestoreDialog({ onClose }: { onClose: () => void }) {
   const submit = async () => {
     const confirm = {
       revokeSites: revokeSites.filter((name) => backup?.hubSites?.includes(name)),
-      disconnectHub: values.hub === 'trial',
+      disconnectHub: false,
+      trial: values.purpose === 'trial',
     };
     if (found.length > 0) return send(found[Number(values.at)], backup && { confirm });
     if (kind === 'file' && unsent.current) await upload(unsent.current, password, signal, setState);
@@ -61,6 +76,11 @@ export function RestoreDialog({ onClose }: { onClose: () => void }) {
     const { found: all = [], problem } = await send({
       source: { remote: values.address, drive: values.folder }[kind]?.trim(),
     });
+    // The newest backup may be that of an empty reinstallation, so the owner must choose.
+    if (hasSeveralSites(all)) {
+      bind('at').onInput('');
+      setState({});
+    }
     return setFound(problem && all.length < 2 ? [] : all);
   };
   // A restore continues when the page is closed, so this looks for one in progress.
@@ -73,7 +93,7 @@ export function RestoreDialog({ onClose }: { onClose: () => void }) {
   }, []);
 
   const select = (label: string, key: keyof typeof values, options: readonly (readonly [string, string])[]) => (
-    <SelectField label={label} value={values[key]} options={options} onChange={bind(key).onInput} />
+    <SelectField required label={label} value={values[key]} options={options} onChange={bind(key).onInput} />
   );
   const pick = ({ currentTarget }: { currentTarget: HTMLInputElement }): void => {
     unsent.current = currentTarget.files?.[0];
@@ -96,22 +116,22 @@ export function RestoreDialog({ onClose }: { onClose: () => void }) {
       <OperatorPassword {...bind('password')} />
     </>
   );
-  const choices = found.map(
-    ({ atMs, source }, at) =>
-      [String(at), dateAndTime(atMs) + (kind === 'drive' ? `, ${source.split('/').at(-1)}` : '')] as const,
-  );
+  const choices = found.map((each, at): readonly [string, string] => [String(at), labelOf(each)]);
+  if (hasSeveralSites(found)) choices.unshift(PURPOSES[0]);
   const isRestoring = action.isBusy && isConfirmed;
   return (
     <Dialog title="Restore a backup" onClose={onClose}>
       <Form action={action} onSubmit={submit}>
         <fieldset class="form restore-fields" disabled={action.isBusy} hidden={isRestoring}>
           {found.length === 0 && sourceFields}
+          {values.at === '' && <p>These backups may be of different sites or installations. Choose yours.</p>}
           {found.length > 1 && <div onChange={() => setState({})}>{select('Backup', 'at', choices)}</div>}
           {backup && <Contents {...backup} />}
-          {backup?.hasHub && select('Its hub', 'hub', HUB_CHOICES)}
+          {backup && select('Restore it as', 'purpose', PURPOSES)}
+          {backup && values.purpose && <p>{EFFECTS[values.purpose]}</p>}
           <Checklist
             label="Connected sites that were revoked or replaced since"
-            all={backup?.hubSites ?? []}
+            all={(values.purpose === 'real' && backup?.hubSites) || []}
             checked={revokeSites}
             onChange={setRevokeSites}
           />
@@ -150,10 +170,6 @@ function Contents({
   return (
     <>
       <b>{`The site ${site}, as of ${dateAndTime(Date.parse(createdAt))}`}</b>
-      <p>
-        Its passwords and automations apply again, even those that you removed since. Later automations are gone, so
-        check that their switches are off.
-      </p>
       {retentionDays && <p>It deletes readings that are older than {retentionDays} days.</p>}
       {externalStore && <p>Its readings are in {externalStore}, not in the backup.</p>}
       {wasEncrypted && (
