@@ -80,7 +80,7 @@ export class Scrubber {
     for (const { text } of losses) if (!this.#logged.has(text)) log.error({ loss: text }, 'store is damaged');
     this.#logged = new Set(losses.map(({ text }) => text));
     for (const file of await engine.damage.repair()) log.warn({ file }, 'repaired a damaged file; nothing was lost');
-    for (const loss of losses) {
+    for (const loss of engine.damage.losses()) {
       if ((await group?.heal(loss)) !== true) continue;
       await loss.settle();
       log.info({ loss: loss.text }, 'restored damaged data from the other stores');

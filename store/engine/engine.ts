@@ -221,7 +221,12 @@ export class ColumnarEngine implements Engine {
   }
 
   async rollUp(request: RollupRequest, progress?: Progress): Promise<RollupOutcome> {
+    this.damage.notice();
     return this.#rollerOf(request.database).run(request, progress);
+  }
+
+  catchUpRollups(database: string): Promise<void> {
+    return this.#rollerOf(database).catchUp();
   }
 
   #rollerOf(database: string): Roller {
@@ -254,6 +259,7 @@ export class ColumnarEngine implements Engine {
 
   async watch(request: WatchRequest): Promise<WatchResponse> {
     this.#assertDatabase(request.database);
+    this.damage.notice();
     return answerWatch(request, {
       database: this.#state.catalogue.databases.get(request.database) as DatabaseRecord,
       lost: this.damage.losses().reduce((sum, { parts }) => sum + parts, 0),

@@ -5,7 +5,7 @@ import { checkLogFormat, type LogFs, openLog, type SegmentedLog } from '../../co
 import { changeCatalogue, isCatalogueLost, readOrResetCatalogue, upgradeCatalogue } from './catalogue/index.ts';
 import { removeChunkFile } from './chunks/index.ts';
 import { Compactor } from './compactor.ts';
-import { Damage, LogLoss, Scrub } from './damage/index.ts';
+import { Damage, distrust, LogLoss, Scrub } from './damage/index.ts';
 import { checkStoreFormats, encryptStoreFiles } from './encrypt.ts';
 import { ColumnarEngine, type EngineParts } from './engine.ts';
 import { ExpiryClock } from './expiry-clock.ts';
@@ -92,9 +92,19 @@ export async function openEngine(options: EngineOptions): Promise<Engine> {
       onSealed: (below) => log.trim(below).catch(() => {}),
     });
     const scrub = new Scrub(state.points, `${dataDir}/indexes/scrub`);
-    const damage = new Damage({ state, scrub, compactor, logLoss, nowNs: (policy) => expiry.nowNs(policy) });
+    const damage = new Damage({
+      state,
+      scrub,
+      compactor,
+      logLoss,
+      nowNs: (policy) => expiry.nowNs(policy),
+      rollUp: (database): Promise<void> => engine.catchUpRollups(database),
+    });
     scrub.start();
+    // The log may clear the catalogue's record of damaged spans, but not the catalogue's verified spans, which only a flush saves.
+    for (const database of state.catalogue.databases.values()) distrust(database);
     await replay({ state, compactor, log, expiry }, { position, logLoss });
+    damage.notice();
     // Recompute all rollups after log damage: a lost record may have held rollups that a later record reports as written.
     if (logLoss.records > 0) for (const { backlog } of state.catalogue.databases.values()) backlog.add([ALL_TIME]);
     const { writeQueueBytesMax } = limits;

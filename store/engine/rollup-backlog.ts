@@ -14,6 +14,7 @@ export interface StoredBacklog {
   stale?: Span[];
   unwritten?: Span[];
   unmatched?: Record<RollupLevel, Span[]>;
+  damaged?: Span[] | undefined;
   time: SiteTime;
   /** Readings before this time may have expired, possibly under a previous retention setting. */
   expiredBeforeMs?: number | undefined;
@@ -42,6 +43,8 @@ export class RollupBacklog {
   unwritten: Span[] = [];
   /** The spans in which no rollup run has confirmed that the rollups equal the readings. The rollup checker verifies them. */
   unmatched: Record<RollupLevel, Span[]> = { '1m': [ALL_TIME], '1h': [ALL_TIME] };
+  /** The spans that have damaged chunks. Undefined for a backlog that a release up to 0.5.0 stored. */
+  damaged: Span[] | undefined = [];
   /** Counts device renames and retention policy changes, so that a rollup run can detect one that happened while it ran. */
   edits = 0;
   /** Set while the store writes rollups, so that those writes do not add to the backlog. */
@@ -143,6 +146,7 @@ export class RollupBacklog {
       stale,
       unwritten: this.unwritten,
       unmatched: { ...this.unmatched },
+      damaged: this.damaged,
       time: this.time,
       hold: this.hold,
       expiredBeforeMs: this.expiredBeforeMs,
@@ -163,6 +167,7 @@ export class RollupBacklog {
     this.#fold();
     this.#shared &&= union(this.#shared, minus(spans, this.#spans));
     this.#spans = spans;
+    this.damaged = stored.damaged;
     this.time = time;
     this.hold = hold;
     this.expiredBeforeMs = expiredBeforeMs;

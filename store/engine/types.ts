@@ -80,6 +80,8 @@ export interface Rollup {
   readonly measurement: Measurement;
   /** Spans of whole buckets (ms) in which the rollups match the readings and neither has expired. */
   verified(): Span[];
+  /** Whether damage was met since `rollups()` returned this. If so, discard what was read from it and ask `rollups()` again. */
+  isOutdated(): boolean;
   /** Time spans whose rollups are written but not yet compared with the readings. */
   pending(): readonly Span[];
   /** Tracks changes in the span until endCheck or abandonCheck. One check at a time. */
@@ -195,11 +197,11 @@ export interface LostExtent {
 }
 
 export interface StoreDamage {
-  /** Known data losses that no replica has restored and no operator has accepted. They survive a restart. */
+  /** Known data losses that no replica has restored and no operator has accepted, without what can be rebuilt. They survive a restart. */
   losses(): Loss[];
   /** Verifies the next chunks, about `bytesMax` of them. Returns true at the end of a pass over all files. */
   scrub(bytesMax: number): boolean;
-  /** Rewrites damaged files that lost no points, and resolves with their paths. */
+  /** Rebuilds damaged rollups, rewrites the damaged files of which nothing is lost, and resolves with their paths. */
   repair(): Promise<string[]>;
 }
 

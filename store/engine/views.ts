@@ -22,7 +22,7 @@ import type { Database, Field, Measurement, RetentionPolicy, Rollup, ScanRange, 
 
 export interface ViewContext {
   points: Points;
-  damage: Pick<Damage, 'warnings'>;
+  damage: Pick<Damage, 'warnings' | 'notice'>;
   nowNs(policy: PolicyRecord): bigint;
 }
 
@@ -128,11 +128,13 @@ function rollupView(source: MeasurementRecord, level: RollupLevel, context: View
     const oldestMs = bucketStart(Math.max(dueMs, ...horizons), bucketMs) + 2 * bucketMs;
     return spans.flatMap(([from, to]): Span[] => (to > oldestMs ? [[Math.max(from, oldestMs), to]] : []));
   };
+  const knownDamage = context.damage.notice();
   return {
     level,
     bucketMs,
     measurement: measurementView(home, context),
     verified: () => unexpired(union(state.verified, backlog?.matched(level) ?? [], Number.POSITIVE_INFINITY)),
+    isOutdated: () => context.damage.notice() !== knownDamage,
     pending: () => unexpired(backlog?.unchecked(level, state.pending) ?? state.pending),
     beginCheck(span) {
       state.beginCheck(span);

@@ -49,6 +49,7 @@ export function scan(engine: Engine, request: ScanRequest): ScanPage | undefined
         if (page.nextMs !== undefined) break;
       }
     }
+    if (parts?.find(({ rollup }) => rollup)?.rollup?.isOutdated()) return scan(engine, request);
   }
   const warnings = measurement?.warnings?.(range, series ? [series] : []) ?? [];
   return { columns: page.columns(), nextMs: page.nextMs, rowsRead: page.rowsRead, warnings };

@@ -19,6 +19,8 @@ export class ChunkCache {
   }
 
   read(file: ChunkFile, at: number): Chunk | undefined {
+    // A cached copy of a damaged chunk would hide the loss from a comparison, but only until it is evicted.
+    if (file.damaged.has(at)) return undefined;
     const key = file.id * CHUNKS_PER_FILE + at;
     const known = this.#chunks.get(key);
     if (known !== undefined) {

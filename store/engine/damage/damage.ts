@@ -1,14 +1,14 @@
-import { ROLLUP_LEVELS } from '../../../core/protocol/index.ts';
-import type { Span } from '../../../core/time/index.ts';
+import { union } from '../../../core/time/index.ts';
 import type { MeasurementRecord, PolicyRecord } from '../catalogue/index.ts';
 import type { ChunkFile } from '../chunks/index.ts';
 import type { Compactor } from '../compactor.ts';
-import { readingsBehind } from '../horizon.ts';
+import { isRollupPolicy } from '../horizon.ts';
 import type { StoredFile } from '../points.ts';
 import { ALL_TIME } from '../rollup-backlog.ts';
-import type { StoreState } from '../state.ts';
+import { findPolicy, type StoreState } from '../state.ts';
 import type { Loss, Series, StoreDamage } from '../types.ts';
-import { extentsOf, extentsText, type LostChunk, lostChunksOf } from './file-loss.ts';
+import { awaitsGateway, distrust, isRebuildable, isRefilled, isRollup } from './derived.ts';
+import { extentsOf, extentsText, type LostChunk, lostChunksOf, spanOf } from './file-loss.ts';
 import type { LogLoss } from './log-loss.ts';
 import type { Scrub } from './scrub.ts';
 
@@ -18,50 +18,85 @@ export interface DamageParts {
   logLoss: LogLoss;
   scrub: Scrub;
   nowNs(policy: PolicyRecord): bigint;
+  /** Works off a database's rollup backlog. */
+  rollUp(database: string): Promise<void>;
 }
 
-const NS_PER_MS = 1_000_000n;
+/** A damaged file, and its unreadable chunks that have not expired. */
+interface Found {
+  stored: StoredFile;
+  policy: PolicyRecord;
+  oldestNs: bigint;
+  chunks: LostChunk[];
+}
+
 const EARLIEST_NS = -(2n ** 63n);
 
 /**
- * Tracks data loss. A damaged file stays untouched, as the record of its loss, until a replica restores the points or an operator
- * accepts the loss.
+ * Tracks data loss. A damaged file stays untouched, as the record of its loss, until the points are restored or rebuilt, or an
+ * operator accepts the loss.
  */
 export class Damage implements StoreDamage {
   readonly #parts: DamageParts;
+  /** The files whose lost rollups are all back, with their number of damaged chunks at that time. */
+  readonly #refilled = new WeakMap<ChunkFile, number>();
+  #noticed: string | undefined;
 
   constructor(parts: DamageParts) {
     this.#parts = parts;
   }
 
+  /**
+   * Ends the trust in derived data wherever damage has appeared or disappeared since the last call. Any read can meet damage, so call
+   * this before relying on derived data. Returns a key that changes with the known damage.
+   */
+  notice(): string {
+    const { points, catalogue } = this.#parts.state;
+    let key = '';
+    for (const { file } of points.files) if (file.isDamaged) key += `${file.id}:${file.damaged.size} `;
+    if (key === this.#noticed) return key;
+    this.#noticed = key;
+    const found = this.#found();
+    // Discards the cached newest values.
+    for (const { seriesByKey } of new Set(found.flatMap(({ chunks }) => chunks.map((one) => one.measurement))))
+      for (const series of seriesByKey.values()) series.version++;
+    for (const database of catalogue.databases.values()) {
+      const own = found.filter(({ policy }) => policy.database === database && isRollupPolicy(policy));
+      const spans = own.flatMap(({ stored, chunks }) => (stored.file.isComplete ? chunks.map(spanOf) : [ALL_TIME]));
+      distrust(database);
+      database.backlog.damaged = union(spans, []);
+      distrust(database);
+    }
+    return key;
+  }
+
   losses(): Loss[] {
-    const { state, logLoss } = this.#parts;
-    const losses = state.points.files.flatMap((stored) => this.#lossOf(stored)?.loss ?? []);
+    const { logLoss } = this.#parts;
+    const losses = this.#found().flatMap((found) => this.#lossOf(found) ?? []);
     if (logLoss.records === 0) return losses;
     const settle = (): Promise<void> => logLoss.settle(() => this.#invalidateWatches());
     return [...losses, { text: logLoss.text, parts: logLoss.records, extents: undefined, settle }];
   }
 
-  /** Describes known data loss in a range, including in the measurement's rollups, which queries may read instead. */
+  /** Describes the known damage in a range. For rollups, that includes damage to their readings. */
   warnings(record: MeasurementRecord, range: { fromNs: bigint; toNs: bigint }, series?: readonly Series[]): string[] {
     const { state, logLoss } = this.#parts;
     const found = logLoss.records > 0 ? [logLoss.text] : [];
     if (!state.points.lacksFiles) return found;
-    const { policy } = record;
-    const rollups = policy.isDefault ? ROLLUP_LEVELS.map((level) => policy.database.policies.get(level)) : [];
     const read = [
       record,
-      readingsBehind(record) ?? record,
-      ...rollups.flatMap((home) => home?.measurements.get(record.name) ?? []),
+      record.rollup && findPolicy(record.policy.database, undefined)?.measurements.get(record.name),
     ];
     const isTouched = ({ measurement, firstSeries, lastSeries, fromNs, toNs }: LostChunk): boolean => {
       if (!read.includes(measurement) || fromNs > range.toNs || toNs < range.fromNs) return false;
       const ids = series?.map(({ key }) => measurement.seriesByKey.get(key)?.id ?? -1);
       return ids?.some((id) => id >= firstSeries && id <= lastSeries) ?? true;
     };
-    for (const stored of state.points.files) {
-      const lost = read.some((one) => one.policy.id === stored.policy) ? this.#lossOf(stored) : undefined;
-      if (lost && (!stored.file.isComplete || lost.chunks.some(isTouched))) found.push(lost.loss.text);
+    for (const damaged of this.#found()) {
+      if (!read.some((one) => one?.policy === damaged.policy)) continue;
+      if (damaged.stored.file.isComplete && !damaged.chunks.some(isTouched)) continue;
+      const loss = this.#lossOf(damaged, damaged.chunks);
+      if (loss !== undefined) found.push(loss.text);
     }
     return found;
   }
@@ -71,42 +106,62 @@ export class Damage implements StoreDamage {
   }
 
   async repair(): Promise<string[]> {
+    const { points } = this.#parts.state;
     const repaired: string[] = [];
-    for (const stored of this.#parts.state.points.files.filter(({ file }) => file.needsRewrite)) {
-      if (this.#lossOf(stored) !== undefined) continue;
-      await this.#rewriting(stored.file)();
-      repaired.push(stored.file.path);
+    const rebuilt = await this.#rebuild();
+    const kept = this.#found().filter((found) => this.#lossOf(found) || found.chunks.some(awaitsGateway));
+    const due = points.files.filter((stored) => stored.file.needsRewrite && !kept.some((one) => one.stored === stored));
+    // The rebuild met more damage, which it may not have covered.
+    if (rebuilt !== this.notice()) return this.repair();
+    for (const [{ id, path }, rewrite] of due.map(({ file }) => [file, this.#rewriting(file)] as const)) {
+      await rewrite();
+      if (!points.files.some(({ file }) => file.id === id)) repaired.push(path);
     }
     return repaired;
   }
 
-  #lossOf({ file, policy: id }: StoredFile): { loss: Loss; chunks: LostChunk[] } | undefined {
-    if (!file.isDamaged) return undefined;
+  /** Computes damaged rollups again. Resolves with the key of the damage that this covers; see `notice`. */
+  async #rebuild(): Promise<string> {
+    const { state, rollUp } = this.#parts;
+    const key = this.notice();
+    for (const { stored, policy, chunks } of this.#found()) {
+      const [{ size }, rollups] = [stored.file.damaged, chunks.filter(isRollup)];
+      if (rollups.length === 0) continue;
+      await rollUp(policy.database.name);
+      if (key !== this.notice() || !state.points.files.includes(stored)) return this.#rebuild();
+      if (isRefilled(state.points, stored, rollups)) this.#refilled.set(stored.file, size);
+    }
+    return key;
+  }
+
+  #found(): Found[] {
     const { state, nowNs } = this.#parts;
-    const policies = [...state.catalogue.databases.values()].flatMap(({ policies }) => [...policies.values()]);
-    const policy = policies.find((one) => one.id === id);
-    if (policy === undefined) return undefined;
-    const oldestNs = policy.durationNs === 0n ? EARLIEST_NS : nowNs(policy) - policy.durationNs;
-    const chunks = lostChunksOf(file, policy, oldestNs);
-    const extents = extentsOf(chunks, oldestNs);
+    return state.points.files.flatMap((stored) => {
+      if (!stored.file.isDamaged) return [];
+      const policies = [...state.catalogue.databases.values()].flatMap(({ policies }) => [...policies.values()]);
+      const policy = policies.find(({ id }) => id === stored.policy);
+      if (policy === undefined) return [];
+      const oldestNs = policy.durationNs === 0n ? EARLIEST_NS : nowNs(policy) - policy.durationNs;
+      return { stored, policy, oldestNs, chunks: lostChunksOf(stored.file, policy, oldestNs) };
+    });
+  }
+
+  /** The loss of some of a file's chunks, by default those that cannot be rebuilt. */
+  #lossOf({ stored: { file }, policy, oldestNs, chunks }: Found, lost?: LostChunk[]): Loss | undefined {
+    const hasRollupsBack = this.#refilled.get(file) === file.damaged.size;
+    lost ??= chunks.filter((chunk) => !isRebuildable(chunk) && !(hasRollupsBack && isRollup(chunk)));
+    const extents = extentsOf(lost, oldestNs);
     if (file.isComplete && extents.length === 0) return undefined;
     const what = file.isComplete ? extentsText(extents) : `an unknown part of ${policy.database.name}.${policy.name}`;
-    const hasRollups = ROLLUP_LEVELS.some((level) => level === policy.name);
-    const hint = hasRollups
-      ? ' These are rollups: accepting the loss recomputes those whose readings have not expired.'
+    const hint = lost.some(isRollup)
+      ? ' These are rollups: the store recomputes those whose readings it still has.'
       : '';
-    const rewrite = this.#rewriting(file);
-    const loss = {
+    return {
       text: `${file.path} is ${file.isMissing ? 'missing or unreadable' : 'damaged'}: ${what} cannot be read.${hint}`,
-      parts: chunks.length + Number(!file.isComplete),
+      parts: lost.length + Number(!file.isComplete),
       extents: file.isComplete ? extents : undefined,
-      settle: async (): Promise<void> => {
-        if (hasRollups) await this.#invalidate(policy, file.isComplete ? chunks.map(spanOf) : [ALL_TIME]);
-        if (policy.database.watches.all.length > 0) await this.#invalidateWatches();
-        await rewrite();
-      },
+      settle: this.#rewriting(file),
     };
-    return { loss, chunks };
   }
 
   /** Marks every meter's consumption for recomputation, since the lost points may include its readings or its stored consumption. */
@@ -115,20 +170,14 @@ export class Damage implements StoreDamage {
     return this.#parts.compactor.sealer.seal();
   }
 
-  /** Queries trust verified rollups, so mark the lost spans as unverified and queue them for recomputation. */
-  #invalidate(policy: PolicyRecord, spans: readonly Span[]): Promise<void> {
-    for (const { rollup } of policy.measurements.values()) for (const span of spans) rollup?.invalidate(span);
-    policy.database.backlog.add(spans);
-    return this.#parts.compactor.sealer.seal();
-  }
-
   /** Returns a function that rewrites the file without the chunks known to be damaged now, but not any found later. */
   #rewriting({ id, damaged, isComplete }: ChunkFile): () => Promise<void> {
     const entries = [...damaged];
-    return () => this.#parts.compactor.rewrite(id, { entries, isComplete });
+    const { compactor } = this.#parts;
+    return async () => {
+      // The file is the record of its damage, so the distrust of derived data must be durable before the file goes.
+      if (this.notice() !== '') await compactor.sealer.seal();
+      await compactor.rewrite(id, { entries, isComplete });
+    };
   }
-}
-
-function spanOf({ fromNs, toNs }: LostChunk): Span {
-  return [Number(fromNs / NS_PER_MS), Number(toNs / NS_PER_MS) + 1];
 }

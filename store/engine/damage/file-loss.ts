@@ -1,3 +1,4 @@
+import type { Span } from '../../../core/time/index.ts';
 import type { MeasurementRecord, PolicyRecord } from '../catalogue/index.ts';
 import type { ChunkFile } from '../chunks/index.ts';
 import { toTimeNs } from '../era.ts';
@@ -28,6 +29,11 @@ export function lostChunksOf({ entries, damaged }: ChunkFile, policy: PolicyReco
     return [{ measurement, firstSeries, lastSeries, fromNs, toNs, rows }];
   });
 }
+
+export const spanOf = ({ fromNs, toNs }: LostChunk): Span => [
+  Number(fromNs / 1_000_000n),
+  Number(toNs / 1_000_000n) + 1,
+];
 
 /** Summarizes lost chunks as one range of series and time for each measurement that still has a series in them. */
 export function extentsOf(chunks: readonly LostChunk[], oldestNs: bigint): (LostExtent & { rows: number })[] {

@@ -1,3 +1,4 @@
 export { Damage } from './damage.ts';
+export { distrust } from './derived.ts';
 export { LogLoss } from './log-loss.ts';
 export { Scrub } from './scrub.ts';

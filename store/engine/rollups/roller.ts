@@ -77,6 +77,19 @@ export class Roller {
     return this.#inTurn(() => this.#run(request, reportedAtMs, progress));
   }
 
+  /** Works off the backlog up to the time of the last run, so it needs no leader. The next run reports any refused rollup. */
+  catchUp(): Promise<void> {
+    return this.#inTurn(async () => {
+      const { record, save } = this.#host;
+      const { nowMs } = record.backlog.time;
+      if (nowMs === undefined || !hasRollups(record)) return;
+      const outcome = { minutes: 0, hours: 0, kept: 0, isTimeTrusted: false };
+      await this.#rollUp(bucketStart(nowMs - REST_MS, MINUTE_MS), outcome);
+      for (const policy of record.policies.values()) noteExpired(policy);
+      await save(record.backlog.snapshot());
+    });
+  }
+
   /** Writes all postponed minute rollups, and then runs `change`, after which they could no longer be computed from the readings. */
   detach(change: () => Promise<void>): Promise<void> {
     return this.#inTurn(async () => {
@@ -200,7 +213,9 @@ export class Roller {
       watchAll(record);
       const rules = { untilMs, partialBeforeMs, writtenBeforeMs: this.#expiringMs };
       backlog.unwritten = union(backlog.unwritten, without(taken, [ALL_TIME[0], rules.writtenBeforeMs]));
-      for (const level of ROLLUP_LEVELS) backlog.unmatched[level] = minus(backlog.unmatched[level], shared);
+      // A mismatch in a damaged span stays on record: it shows that the unreadable rollups may have held more than the readings do.
+      const checked = minus(shared, inBuckets(backlog.damaged ?? [], HOUR_MS));
+      for (const level of ROLLUP_LEVELS) backlog.unmatched[level] = minus(backlog.unmatched[level], checked);
       const byStart = new Map<number, Span[]>();
       // The spans to recompute for one device: those that are stale for all devices, plus the backlog from its own oldest late reading on.
       // A late reading thus does not cause other devices' history to be read again.

@@ -2,7 +2,7 @@ import type { RollupLevel } from '../../../core/protocol/index.ts';
 import { inStoredOrder, type Measurement, type Series, toTimeNs } from '../../engine/index.ts';
 import { BYTES } from '../sizes.ts';
 import type { Grid } from './grid.ts';
-import type { Part } from './parts.ts';
+import { type Part, partsOf } from './parts.ts';
 import { type VectorCall, VectorFold, type VectorWindow } from './vector-fold.ts';
 
 /** Rows read per time slice. The store may change in between, so the scan then restarts from its position. */
@@ -44,6 +44,11 @@ export async function foldSeries(
   const read = canUseRollups ? parts : [wholeOf(parts)];
   for (const one of series.length > KEY_ORDER_MAX ? inStoredOrder(series) : series) {
     for (const part of read) if (!(await foldPart(fold, measurement, one, part, passed))) return undefined;
+  }
+  if (read.find(({ rollup }) => rollup)?.rollup?.isOutdated()) {
+    hold(-foldBytes);
+    const again = { calls, grid, isRounded, parts: partsOf(measurement, calls, wholeOf(parts), grid) };
+    return foldSeries(measurement, series, again, passed, hold);
   }
   const windows = calls.map((_, call) => {
     const results = fold.results(call);

@@ -12,7 +12,8 @@ import { startStore } from '../../../../store/service.ts';
 import { KINDS, meterOf } from '../../../core/history/consumption/meters.ts';
 import { DAY_MS, HOUR_MS, type Reading, START_MS } from '../../../core/history/consumption/site.ts';
 import { startGroup } from '../../../store/group/stores.ts';
-import { PASSWORD, storeConfig, tempFolder, USERNAME } from '../../../store/servers.ts';
+import { filesOf } from '../../../store/sealed-months.ts';
+import { ask, PASSWORD, storeConfig, tempFolder, USERNAME } from '../../../store/servers.ts';
 import { crashCopy } from '../../../support/crash-copy.ts';
 import { freePort } from '../../../support/free-port.ts';
 import { SEED } from '../../../support/seed.ts';
@@ -273,6 +274,29 @@ describe(`consumption in a store that records its changes (seed ${SEED})`, () =>
       );
       await site.checkReader('1d', `round ${round}`);
     }
+  });
+
+  it('rebuilds lost consumption, which warns until then and is never reported as a loss', async () => {
+    const server = await restartable();
+    const site = await siteOn(server, LOGIN, 'UTC');
+    const check = async () =>
+      (await fetch(`${server.url}/store/check?u=${USERNAME}&p=${PASSWORD}`, { method: 'POST' })).json();
+    const usage = async () =>
+      (await ask(server.url, { db: 'lattice', q: 'SELECT sum(amount) FROM lattice_usage' })).text;
+    await site.write('meter', 'energy', steady(20));
+    await site.run();
+    await check();
+    const before = await usage();
+    await server.restart(false, (data) => {
+      for (const path of filesOf(data, '1h')) rmSync(path);
+    });
+    expect(await check()).toMatchObject({ damaged: 0 });
+    expect(await usage()).toContain('damaged');
+    await site.checkReader('1d', 'damaged');
+    await site.run();
+    await site.check('rebuilt');
+    await check();
+    expect(await usage()).toBe(before);
   });
 
   it('follows imported rollups, a rename and lost files, and forgets a dropped meter', async () => {

@@ -5,7 +5,6 @@ import { RollupState } from '../../../../store/engine/rollup-state.ts';
 import { DeviceRollups } from '../../../../store/engine/rollups/device-rollups.ts';
 import { RollupChecker } from '../../../../store/rollups/checker.ts';
 import { cases } from '../../../support/tier.ts';
-import { chunkFiles, spoilFirstChunk } from '../../damage-support.ts';
 import { course, DAY, expectedRollups, HOUR, keyOf, MINUTE, type Reading, SiteStore, START_MS } from './site-store.ts';
 
 let store: SiteStore;
@@ -22,37 +21,6 @@ function expectRollups(readings: readonly Reading[], site = store): void {
 
 const old = course('pump', START_MS - 20 * DAY, START_MS, 17 * MINUTE);
 const within = (days: number): number => old.filter(([, atMs]) => atMs >= START_MS + MINUTE - days * DAY).length;
-
-it('recomputes rollups whose loss was accepted, and does not answer queries from them meanwhile', async () => {
-  const old = course('pump', START_MS - 20 * DAY, START_MS, HOUR);
-  await store.write(old);
-  await store.rollUp();
-  await store.engine.check();
-  const hours = () =>
-    store.engine
-      .database('db')!
-      .defaultPolicy!.measurement('reading')!
-      .rollups()
-      .find(({ level }) => level === '1h')!;
-  const checker = new RollupChecker({ engine: store.engine, clock: store.time, log: pino({ level: 'silent' }) });
-  await checker.run();
-  const isVerified = () =>
-    hours()
-      .verified()
-      .some(([fromMs, toMs]) => fromMs <= old[0]![1] && old[0]![1] < toMs);
-  expect(isVerified()).toBe(true);
-  // Damage the largest chunk file, which holds the hour rollups: they have five fields for each reading.
-  spoilFirstChunk(chunkFiles(store.dataDir)[0]!);
-  await store.open();
-  const [loss] = store.engine.damage.losses();
-  expect(loss?.text).toMatch(/points of db.1h .* recomputes/);
-  await loss!.settle();
-  await store.open();
-  expect(store.rollups('1h').size).toBeLessThan(old.length);
-  expect(isVerified()).toBe(false);
-  await store.rollUp();
-  expectRollups(old);
-});
 
 it('verifies new hours before a backlog of minutes, and nothing that has expired', async () => {
   await store.keep('autogen', 5);
