@@ -3,6 +3,8 @@ import { basename, dirname, join, resolve } from 'node:path';
 import { errnoOf } from '../errors/index.ts';
 import { serviceOwnerOf } from './service-folder.ts';
 
+export type Owner = { uid: number; gid: number };
+
 /** Makes temporary names unique, so that concurrent writes of one file do not collide. */
 let writes = 0;
 /** Paths already checked for stale temporary files. */
@@ -16,6 +18,7 @@ export async function writeFileAtomic(
   path: string,
   data: string | Uint8Array | AsyncIterable<Uint8Array>,
   mode = 0o600,
+  owner = serviceOwnerOf(path),
 ): Promise<void> {
   if (!swept.has(path)) {
     swept.add(path);
@@ -23,11 +26,10 @@ export async function writeFileAtomic(
   }
   const temporary = `${path}.${process.pid}-${++writes}.tmp`;
   try {
-    const owner = serviceOwnerOf(path);
     // Under sudo, create the file exclusively (`wx`), so that root does not follow a symlink made by the service's user.
     const file = await open(temporary, owner ? 'wx' : 'w', mode);
     try {
-      if (owner) await file.chown(owner.uid, owner.gid);
+      if (owner) await file.chown(owner.uid, owner.gid).catch(unlessOwnerless);
       await file.writeFile(data);
       await file.datasync();
     } finally {
@@ -45,7 +47,12 @@ export async function makePrivateDirectory(path: string, owner = serviceOwnerOf(
   const first = await mkdir(path, { recursive: true, mode: 0o700 });
   if (first === undefined || owner === undefined) return;
   for (let made = resolve(path); made.startsWith(resolve(first)); made = dirname(made))
-    await lchown(made, owner.uid, owner.gid);
+    await lchown(made, owner.uid, owner.gid).catch(unlessOwnerless);
+}
+
+/** FAT and some network drives refuse a change of owner, even by root. */
+function unlessOwnerless(error: unknown): void {
+  if (!['EPERM', 'EACCES', 'ENOTSUP', 'ENOSYS', 'EINVAL'].includes(errnoOf(error) ?? '')) throw error;
 }
 
 export async function removeIfThere(path: string): Promise<void> {

@@ -1,4 +1,4 @@
-export { makePrivateDirectory, removeIfThere, syncDirectory, writeFileAtomic } from './atomic-write.ts';
+export { makePrivateDirectory, type Owner, removeIfThere, syncDirectory, writeFileAtomic } from './atomic-write.ts';
 export { acknowledgeDamage, type Damage, damageProblems, recordDamage } from './damage.ts';
 export {
   checkEncryptedHeader,

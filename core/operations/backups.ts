@@ -24,6 +24,7 @@ const changeSchema = settingSchema.extend({
     .optional()
     .describe('Continue, on this gateway, the backups that a restore or a key rotation has paused.'),
   newKey: z.boolean().optional().describe('Start again with a new recovery key.'),
+  ack: z.boolean().optional().describe('Acknowledge the damaged or vanished snapshots.'),
 });
 export type BackupsChange = z.output<typeof changeSchema>;
 
@@ -69,6 +70,8 @@ const viewSchema = z.object({
   isPaused: z.boolean().optional(),
   /** Nobody has fetched the recovery sheet (the credentials for a restore) since the backup server or the recovery key changed. */
   needsSheet: z.boolean().optional(),
+  /** Snapshots are damaged or have vanished, and nobody has acknowledged it. */
+  hasDamage: z.boolean().optional(),
   /** The site has a month of readings, and no recent copy off its disk. */
   lacksCopy: z.boolean().optional(),
   /** Set if each scheduled backup is one large file, so that changing `kind` to `snapshots` would make backups faster and smaller. */
@@ -97,6 +100,17 @@ export const sheetSchema = z.object({
 });
 export type RecoverySheet = z.output<typeof sheetSchema>;
 
+const ids = z.array(z.string().max(64));
+const reportSchema = z.object({
+  place: z.string().max(4_096),
+  key: z.string().max(8).describe("The prefix of the snapshots' file names."),
+  isScheduled: z.boolean(),
+  taking: ids.element,
+  present: ids.describe('The earlier snapshots of this machine and data folder, newest first.'),
+  end: z.object({ intact: ids, damaged: ids, kept: ids }).optional(),
+});
+export type SnapshotReport = z.output<typeof reportSchema>;
+
 const password = z
   .string()
   .max(1_024)
@@ -113,6 +127,13 @@ export const BACKUPS = {
     timeoutMs: 60_000,
     body: changeSchema.extend({ password }),
     response: viewSchema,
+  }),
+  report: operation('POST /backups/report', 'Record what `lattice backup --snapshot` finds in its folder.', {
+    access: 'admin',
+    isIdempotent: true,
+    bodyLimit: 1024 * 1024,
+    body: reportSchema,
+    response: z.object({ known: ids }),
   }),
   drives: operation('GET /backups/drives', 'The mounted drives of this node, other than the disk of its data.', {
     access: 'admin',

@@ -26,6 +26,7 @@ export function backupRoutes(route: Route, api: AdminApi & { backups?: Scheduled
       ? confirmedRequest(api, request, password, change, shown)
       : auditedRequest(api, request, shown, change);
   });
+  route(BACKUPS.report, async ({ body }) => ({ known: await backups().report(body) }));
   route(BACKUPS.drives, async () => ({ drives: await backups().drives() }));
   route(BACKUPS.sheet, ({ body }, request, reply) => {
     reply.header('cache-control', 'no-store');

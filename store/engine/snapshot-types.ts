@@ -20,11 +20,15 @@ export interface Listing {
   files: ListedFile[];
   /** Why the newest points are not in the files. */
   unflushed?: string | undefined;
+  /** The time of the last `noteLoss`. */
+  lossMs?: number | undefined;
 }
 
 export interface SnapshotSource {
   /** Flushes all points to files, and lists those without reading them. */
   list(): Promise<Listing>;
+  /** Records that lost points are given up, so that backups keep the last snapshot that has them. */
+  noteLoss(): Promise<void>;
   /** Undefined if the file has changed or gone since it was listed. */
   read(id: number, version: string): Promise<Buffer | undefined>;
 }

@@ -84,6 +84,7 @@ export function maintenanceRoutes(app: FastifyInstance, deps: StoreAppDeps): voi
     '/store/damage/accept',
     asOperator(async () => {
       const losses = engine.damage.losses();
+      if (losses.length > 0) await engine.snapshot.noteLoss();
       for (const loss of losses) {
         // Restores what it can from other stores first, so that only data that no store has is accepted as lost.
         await shared?.group.heal(loss);

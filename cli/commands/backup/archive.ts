@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { createReadStream } from 'node:fs';
+import { createReadStream, statSync } from 'node:fs';
 import { pipeline } from 'node:stream';
 import { setFlagsFromString } from 'node:v8';
 import { createGunzip, createGzip } from 'node:zlib';
@@ -15,6 +15,7 @@ import {
 } from '../../../core/files/index.ts';
 import type { SpaceGuard } from '../../../core/local-mesh/index.ts';
 import { snapshotRecordSchema } from '../../../gateway/admin/index.ts';
+import { readMedium } from './snapshots/medium.ts';
 
 /* A backup is gzipped NDJSON: a format line, the records, and a line with the SHA-256 of all lines before it. It may be encrypted as a whole. */
 const FORMAT = { format: 'lattice-backup', version: 1 } as const;
@@ -107,7 +108,8 @@ export async function* readArchive(
 
 async function* linesOf(file: string, keyOf: () => EncryptionKey | undefined): AsyncGenerator<string> {
   try {
-    yield* splitLines(pipeline(decryptStream(createReadStream(file), keyOf, file), createGunzip(CHUNKS), () => {}));
+    const bytes = statSync(file).isFile() ? readMedium(file) : createReadStream(file);
+    yield* splitLines(pipeline(decryptStream(bytes, keyOf, file), createGunzip(CHUNKS), () => {}));
   } catch (cause) {
     if (isRefusedData(cause)) throw cause;
     if (codeOf(cause) === 'DATA_DAMAGED')

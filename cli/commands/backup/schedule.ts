@@ -1,4 +1,5 @@
-import { resolve } from 'node:path';
+import { statSync } from 'node:fs';
+import { join, resolve } from 'node:path';
 import { bytes, duration, oneLine, printResult } from '../../../core/command/output.ts';
 import { readPassword } from '../../../core/command/prompter.ts';
 import { EXIT, LatticeError } from '../../../core/errors/index.ts';
@@ -7,8 +8,9 @@ import { callGateways } from '../../../core/gateway-client/index.ts';
 import { loadEndpoints } from '../../../core/local-mesh/index.ts';
 import { isRemoteAddress, parseAddress } from '../../../core/operations/backup-remote.ts';
 import { BACKUPS, type BackupsChange, type BackupsView, type RecoverySheet } from '../../../core/operations/backups.ts';
-import { lacksDrive } from '../../../gateway/jobs/backups/index.ts';
+import { DRIVE_FOLDER, lacksDrive } from '../../../gateway/jobs/backups/index.ts';
 import { isContext } from '../../clients/contexts.ts';
+import { handOver } from './snapshots/owner.ts';
 
 /** Shows the backup schedule, after any change. Without a change, exits with 1 if backups are failing or overdue. */
 export async function backups(
@@ -20,7 +22,7 @@ export async function backups(
     sheet?: boolean;
   },
 ): Promise<number> {
-  const { schedule, keep, kind, resume, newKey, node } = options;
+  const { schedule, keep, kind, resume, newKey, ack, node } = options;
   const endpoints = loadEndpoints(resolve(options.data));
   if (options.sheet)
     return printResult(options.json, await callGateways(endpoints, BACKUPS.sheet, { body: {} }), sheetText);
@@ -39,10 +41,12 @@ export async function backups(
     folder = resolve(folder);
     // A failure to create the folder is ignored here, since the gateway reports what is wrong with it.
     if (!(await lacksDrive(folder))) await makePrivateDirectory(folder, serviceOwnerOf(options.data)).catch(() => {});
+    for (const each of [folder, join(folder, DRIVE_FOLDER)])
+      await handOver(each, statSync(options.data)).catch(() => {});
   }
   const remote =
     options.remote === undefined ? undefined : { ...parseAddress(options.remote), password: await readPassword() };
-  const body = { schedule, folder, keep, kind, remote, resume, newKey };
+  const body = { schedule, folder, keep, kind, remote, resume, newKey, ack };
   const isChange = Object.values(body).some((value) => value !== undefined);
   const view = isChange
     ? await callGateways(endpoints, BACKUPS.set, { body, ...(at && { at }) })
@@ -65,7 +69,7 @@ Print this, and keep it safe in another building. It gives full access to the si
 
 function textOf({ backups, problem, progress, ...view }: BackupsView): string {
   if (backups === undefined)
-    return 'No backups are scheduled. Start with: lattice backups --schedule daily --folder DIR';
+    return problem ?? 'No backups are scheduled. Start with: lattice backups --schedule daily --folder DIR';
   const { schedule, timeZone, folder, gateway, host, keep, last, dueMs } = backups;
   const time = (ms: number): string => new Date(ms).toLocaleString('sv', { timeZone });
   return [
@@ -81,6 +85,7 @@ function textOf({ backups, problem, progress, ...view }: BackupsView): string {
     last?.isOffDisk === false &&
       'The last backup is on the same disk as the site, or in memory, and would be lost with it.',
     view.needsSheet && 'Print the recovery sheet now, since no restore works without it: lattice backups --sheet',
+    view.hasDamage && 'To acknowledge the damaged or vanished snapshots: lattice backups --ack',
     view.lacksCopy && 'The site has no recent copy off its disk.',
     view.suggestsSnapshots && 'Snapshots would be faster and smaller. To change: lattice backups --kind snapshots',
   ]

@@ -19,6 +19,8 @@ export class Summary {
   missing: string[] | undefined;
   /** The original data folder was encrypted. */
   wasEncrypted: boolean | undefined;
+  /** The folders of other recovery keys that may have newer snapshots. */
+  newerFolders: string[] | undefined;
   readings = 0;
   /** Undefined if readings do not expire. */
   retentionDays: number | undefined;

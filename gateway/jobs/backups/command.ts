@@ -20,7 +20,13 @@ export type WriteBackup = (
   args: string[],
   run: Run,
   input?: string,
-) => Promise<{ bytes: number; snapshot?: number; warnings?: string[] }>;
+) => Promise<{
+  bytes: number;
+  snapshot?: number;
+  keep?: number | undefined;
+  replaced?: number;
+  warnings?: string[] | undefined;
+}>;
 
 export function backupCommand(meshDir: string): WriteBackup {
   return (args, run, input) => commandResult(['backup', ...args, '--data', meshDir], run, input);

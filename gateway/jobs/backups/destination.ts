@@ -3,11 +3,15 @@ import { encryptSecret, type SiteKeyRing } from '../../../core/auth/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { addressOf, isRemoteAddress, parseAddress } from '../../../core/operations/backup-remote.ts';
 import type { BackupsChange } from '../../../core/operations/backups.ts';
+import { type Clock, DAY_MS } from '../../../core/time/index.ts';
 import { lacksDrive } from './drives.ts';
 import { checkFolder } from './files.ts';
 import { testRemote } from './rclone.ts';
-import { firstRecoveryKey, newRecoveryKey, readRecoveryKey } from './recovery.ts';
-import { kindOf, type Setting, secretsOf } from './setting.ts';
+import { firstRecoveryKey, newRecoveryKey, readRecoveryKey, sheetOf } from './recovery.ts';
+import { kindOf, type Secrets, type Setting, secretsOf } from './setting.ts';
+
+const sheetText = (secrets?: Secrets) =>
+  secrets?.login && JSON.stringify(sheetOf('', secrets.login, secrets.recoveryKey, secrets.hostKeys));
 
 /**
  * Validates and tests the backup destination in `change`, and returns the settings to save. `place` is undefined if the change neither
@@ -16,7 +20,7 @@ import { kindOf, type Setting, secretsOf } from './setting.ts';
 export async function changeDestination(
   old: Setting | undefined,
   change: BackupsChange,
-  { meshDir, keys }: { meshDir: string; keys: SiteKeyRing },
+  { meshDir, keys, clock }: { clock: Clock; meshDir: string; keys: SiteKeyRing },
 ): Promise<{ place?: Pick<Setting, 'folder' | 'isMounted'> | undefined; snapshots: Setting['snapshots'] }> {
   const { remote, resume, newKey } = change;
   // An unchanged folder is not normalized: the console of 0.4.0 sends a remote's address back in this field, and its `//` must survive.
@@ -32,6 +36,7 @@ export async function changeDestination(
   if ((resume || (newKey && !remote)) && !old) throw new LatticeError('USAGE', 'No backups are scheduled.');
 
   const snapshots = { ...old?.snapshots, folder: kind === 'snapshots' ? folder : undefined };
+  if (change.keep || folder !== old?.folder) snapshots.adoptsKeep = change.keep === undefined;
   const saved = secretsOf(old, keys);
   const predatesRotation = saved && !(resume && isRemote) && !secretsOf(old, { siteKey: keys.siteKey });
   if (remote || newKey) {
@@ -39,7 +44,8 @@ export async function changeDestination(
       newKey || predatesRotation ? newRecoveryKey() : (saved?.recoveryKey ?? firstRecoveryKey(keys.siteKey));
     const tested = remote && { login: remote, hostKeys: await testRemote(remote, readRecoveryKey(recoveryKey)) };
     snapshots.secret = encryptSecret('backups', { ...(isRemote && saved), ...tested, recoveryKey }, keys);
-    snapshots.needsSheet = true;
+    snapshots.needsSheet ||= sheetText(saved) !== sheetText({ ...saved, ...tested, recoveryKey }) || undefined;
+    if (!saved?.login) snapshots.sheetDueMs = clock.wallMs() + DAY_MS;
   } else if (predatesRotation && !isRemote) snapshots.secret = undefined;
   else if (saved?.login && !isRemote)
     snapshots.secret = encryptSecret('backups', { recoveryKey: saved.recoveryKey }, keys);

@@ -5,7 +5,7 @@ import { makePrivateDirectory, removeIfThere, syncDirectory } from '../../../cor
 import { guardSpace } from '../../../core/local-mesh/index.ts';
 import type { Run, WriteBackup } from './command.ts';
 import { guardDrive, isMountPoint, isOffDisk, isUnmounted, whyUnwritable } from './drives.ts';
-import { kindOf, type Setting } from './setting.ts';
+import { keepOption, kindOf, type Setting } from './setting.ts';
 
 export const DRIVE_FOLDER = 'lattice';
 const STAMP = /^\d{8}T\d{6}Z\.backup$/;
@@ -48,12 +48,13 @@ export async function writeToFolder(setting: Setting, run: FolderRun) {
  * If the destination is a drive's root, writes to a subfolder. The subfolder vanishes if the drive is unmounted, so nothing is written to
  * the disk that holds the mount point.
  */
-async function writeSnapshot({ folder, keep }: Setting, run: FolderRun, isDrive: boolean) {
+async function writeSnapshot(setting: Setting, run: FolderRun, isDrive: boolean) {
+  const { folder } = setting;
   const file = isDrive ? join(folder, DRIVE_FOLDER) : folder;
   // `--force` skips the command's check for an unmounted drive, since `writeToFolder` has already checked this folder.
   const force = file === folder ? ['--force'] : [];
-  const { bytes, warnings } = await run.write(['--snapshot', file, '--keep', String(keep), ...force], run);
-  return { file, bytes, warnings };
+  const { bytes, warnings, keep } = await run.write(['--snapshot', file, ...keepOption(setting), ...force], run);
+  return { file, bytes, warnings, keep };
 }
 
 /** Writes a backup, and only then deletes the oldest. A file gets its dated name once it is complete. */

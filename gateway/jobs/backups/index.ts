@@ -1,6 +1,7 @@
 export { backupCommand, commandResult, type Run, spawnCommand } from './command.ts';
 export { guardDrive, isUnmounted, lacksDrive, whyUnwritable } from './drives.ts';
 export { DRIVE_FOLDER } from './files.ts';
+export { INVENTORY_KEY, inventoryIn } from './inventory.ts';
 export { monthOfReadings } from './needs-copy.ts';
 export { openRemote, remoteFolderOf } from './rclone.ts';
 export { checkedHostKeys } from './rclone-config.ts';

@@ -80,6 +80,20 @@ export async function assertBucket(login: RemoteLogin): Promise<void> {
   });
 }
 
+/** The folders of other recovery keys at a remote that have a snapshot no older than those in `own`. */
+export async function newerFolders(login: RemoteLogin, own: string, knownHostsFile?: string): Promise<string[]> {
+  const { env, root } = await rcloneConfig(login, knownHostsFile);
+  const flags =
+    '-R --max-depth=2 --files-only --format=tp --use-server-modtime --disable=ListR --include=/lattice-*/*.snapshot';
+  const lines = await outputOf('rclone', ['lsf', ...flags.split(' '), root], '', { ...env, TZ: 'UTC' });
+  const files = [...lines.matchAll(/^(.*);(lattice-[0-9a-f]+)\//gm)].map(([, time = '', folder = '']) => ({
+    time,
+    folder,
+  }));
+  const newer = files.filter(({ time }) => files.every((file) => file.folder !== own || file.time <= time));
+  return [...new Set(newer.map(({ folder }) => folder))].filter((folder) => folder !== own);
+}
+
 /** Defines the remote in the environment, where a value is never parsed for further options, and other users cannot read it. */
 export async function rcloneConfig(login: RemoteLogin, knownHostsFile = '') {
   const env = bareEnvironment();
@@ -101,6 +115,8 @@ async function optionsOf(login: RemoteLogin, knownHostsFile: string) {
       ENV_AUTH: false,
       // Keeps rclone from creating the bucket, as it would for a mistyped name.
       NO_CHECK_BUCKET: true,
+      // rclone 1.60 would check an upload by its `?versionId`, which Cloudflare R2 refuses. A run checks its files in a listing instead.
+      NO_HEAD: true,
     };
   const account = { USER: login.user, PASS: await outputOf('rclone', ['obscure', '-'], login.password) };
   if (login.type === 'webdav') {

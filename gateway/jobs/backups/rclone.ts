@@ -10,7 +10,7 @@ import { LatticeError, messageOf } from '../../../core/errors/index.ts';
 import type { EncryptionKey } from '../../../core/files/index.ts';
 import { addressOf, type RemoteLogin } from '../../../core/operations/backup-remote.ts';
 import { delay, systemClock } from '../../../core/time/index.ts';
-import { assertBucket, failureOf, rcloneConfig, scanHostKeys } from './rclone-config.ts';
+import { assertBucket, failureOf, newerFolders, rcloneConfig, scanHostKeys } from './rclone-config.ts';
 
 /*
  * One `rclone serve restic --stdio` carries all files, as HTTP/2 on its pipes, so no port is opened. Its responses give no causes:
@@ -37,6 +37,8 @@ async function startRclone(
   const { connect } = await import('node:http2');
   // Disables recursive listing (ListR), with which rclone does not log why a listing failed.
   const flags = ['--stdio', '--disable=ListR', `--low-level-retries=${attempts}`];
+  // rclone would read and delete a cached upload by its `?versionId`, which Cloudflare R2 refuses.
+  if (login.type === 's3') flags.push('--cache-objects=false');
   const child = spawn('rclone', ['serve', 'restic', ...flags, root], { env });
   await once(child, 'spawn');
   const closed = once(child, 'close');
@@ -85,14 +87,15 @@ async function startRclone(
   return { request, fail, close, needsRestart: () => hasStarted && !isClosed && isBroken() };
 }
 
-async function startPinned(login: RemoteLogin, options: Options) {
+const startPinned = (login: RemoteLogin, options: Options) =>
+  withHostKeys(login, options, (file) => startRclone(login, file, options));
+
+async function withHostKeys<T>(login: RemoteLogin, options: Options, work: (knownHostsFile?: string) => Promise<T>) {
   const scratch = options.hostKeys === undefined ? undefined : await mkdtemp(join(tmpdir(), 'lattice-hosts-'));
   const knownHostsFile = scratch && join(scratch, 'known_hosts');
   try {
     if (knownHostsFile) await writeFile(knownHostsFile, `${options.hostKeys}\n`);
-    return await startRclone(login, knownHostsFile, options).catch((error) =>
-      Promise.reject(failureOf(login, messageOf(error))),
-    );
+    return await work(knownHostsFile).catch((error) => Promise.reject(failureOf(login, messageOf(error))));
   } finally {
     if (scratch) await rm(scratch, { recursive: true });
   }
@@ -124,6 +127,9 @@ export async function openRemote(login: RemoteLogin, key: EncryptionKey, options
   return {
     title: addressOf(login),
     list,
+    // An account may be limited to its own folder.
+    newerFolders: () =>
+      withHostKeys(login, options, (file) => newerFolders(login, remoteFolderOf(key), file)).catch(() => []),
     read: (name: string) => unlessMissing('GET', name),
     remove: async (name: string) => void (await unlessMissing('DELETE', name)),
     async write(name: string, bytes: Buffer): Promise<void> {

@@ -3,7 +3,14 @@ import type { Logger } from 'pino';
 import type { SiteKeyRing } from '../../../core/auth/index.ts';
 import { type ErrorCode, LatticeError, messageOf } from '../../../core/errors/index.ts';
 import { addressOf, isRemoteAddress, parseAddress } from '../../../core/operations/backup-remote.ts';
-import type { Backups, BackupsChange, BackupsView, Drive, RecoverySheet } from '../../../core/operations/backups.ts';
+import type {
+  Backups,
+  BackupsChange,
+  BackupsView,
+  Drive,
+  RecoverySheet,
+  SnapshotReport,
+} from '../../../core/operations/backups.ts';
 import { type Random, randomDigits } from '../../../core/random/index.ts';
 import { type Clock, DAY_MS, HOUR_MS, type Timer } from '../../../core/time/index.ts';
 import { type Coordinator, type Followed, follow } from '../../cluster/coordination/index.ts';
@@ -12,8 +19,9 @@ import type { Run, WriteBackup } from './command.ts';
 import { changeDestination } from './destination.ts';
 import { listDrives } from './drives.ts';
 import { writeToFolder } from './files.ts';
+import { acknowledged, damageIn, INVENTORY_KEY, type Inventory, inventoryIn, withReport } from './inventory.ts';
 import { firstRecoveryKey, sheetOf } from './recovery.ts';
-import { KEY, kindOf, type Setting, SNAPSHOTS_KEY, secretsOf, settingIn } from './setting.ts';
+import { KEY, keepOption, kindOf, type Setting, SNAPSHOTS_KEY, secretsOf, settingIn } from './setting.ts';
 
 const PRESETS = new Map([
   ['hourly', '0 * * * *'],
@@ -55,6 +63,7 @@ export class ScheduledBackups {
   readonly #options: ScheduledBackupsOptions;
   readonly #stopped = new AbortController();
   #backups: Setting | undefined;
+  #damage: string | undefined;
   #progress: { shown: BackupsView['progress']; atMs: number } | undefined;
   #schedule: Schedule | undefined;
   #retry: Timer | undefined;
@@ -67,6 +76,7 @@ export class ScheduledBackups {
   /** Follows the setting until `stop`. Never rejects. */
   start(): Promise<void> {
     const apply = ({ records, changed, isReload }: Followed): void => {
+      this.#damage = damageIn(inventoryIn([...records.values()]));
       if (changed.length > 0) this.#follow(settingIn([...records.values()]), isReload ? RETRY_MS.min : 0);
     };
     // Without a quorum, the last known setting stays in force.
@@ -86,21 +96,29 @@ export class ScheduledBackups {
   /** A failure is reported by the gateway that makes the backups, and their absence by all. */
   get problems(): { code: ErrorCode; reason: string }[] {
     const backups = this.#backups;
-    const reason = backups && this.#problemOf(backups, backups.gateway === this.#options.gateway);
-    return reason === undefined ? [] : [{ code: 'BACKUP_FAILED', reason }];
+    const isOwn = !backups || backups.schedule === 'off' || backups.gateway === this.#options.gateway;
+    const own = isOwn
+      ? [this.#damage && `${this.#damage} Or run \`lattice backups --ack\`.`, this.#sheetProblem(backups)]
+      : [];
+    return [backups && this.#problemOf(backups, isOwn), ...own].flatMap((reason) =>
+      reason ? { code: 'BACKUP_FAILED' as const, reason } : [],
+    );
   }
 
   async view(): Promise<BackupsView> {
     const { clock, needsCopy } = this.#options;
-    const setting = await this.#read();
+    const { keyValues } = await this.#options.group.range({ prefix: KEY });
+    const [setting, damage] = [settingIn(keyValues), damageIn(inventoryIn(keyValues))];
+    const hasDamage = damage !== undefined || undefined;
     const last = setting?.last;
     const hasCopy = last && (last.isOffDisk ?? setting.isMounted) && clock.wallMs() - last.atMs < COPY_AGE_MS_MAX;
     const lacksCopy = (!hasCopy && (await needsCopy?.())) || undefined;
-    if (setting === undefined) return { lacksCopy };
+    if (setting === undefined) return { lacksCopy, problem: damage, hasDamage };
     const [{ snapshots, ...backups }, kind] = [setting, kindOf(setting)];
     return {
       backups,
-      problem: this.#problemOf(setting, true),
+      problem: this.#problemOf(setting, true) ?? damage ?? this.#sheetProblem(setting),
+      hasDamage,
       kind,
       ...(isRemoteAddress(backups.folder) && {
         remote: parseAddress(backups.folder),
@@ -111,6 +129,11 @@ export class ScheduledBackups {
       lacksCopy,
       suggestsSnapshots: (kind === 'files' && (last?.bytes ?? 0) >= LARGE_FILE_BYTES) || undefined,
     };
+  }
+
+  /** Resolves with the snapshots that the site remembers in the reporting folder. */
+  async report(report: SnapshotReport): Promise<string[]> {
+    return (await this.#updateInventory((old) => withReport(old, report)))[0]?.kept ?? [];
   }
 
   drives(): Promise<Drive[]> {
@@ -129,7 +152,8 @@ export class ScheduledBackups {
   /** Throws USAGE without a remote. */
   async sheet(): Promise<RecoverySheet> {
     const setting = await this.#update((old) => {
-      if (old && isRemoteAddress(old.folder)) return { ...old, snapshots: { ...old.snapshots, needsSheet: undefined } };
+      if (old && isRemoteAddress(old.folder))
+        return { ...old, snapshots: { ...old.snapshots, needsSheet: undefined, sheetDueMs: undefined } };
       throw new LatticeError('USAGE', 'Only backups to a remote have a recovery sheet.');
     });
     const { login, recoveryKey, hostKeys } = this.#secretsOf(setting);
@@ -137,9 +161,12 @@ export class ScheduledBackups {
   }
 
   /** Choosing a destination moves the backups to this gateway. The first one there starts at once. Throws USAGE. */
-  async change(change: BackupsChange): Promise<BackupsView> {
+  async change({ ack, ...change }: BackupsChange): Promise<BackupsView> {
     const { gateway, host, timeZone, clock, random } = this.#options;
-    await this.#update(async (old) => {
+    if (ack) await this.#updateInventory((all) => all.map(acknowledged));
+    if (ack && Object.values(change).every((value) => value === undefined)) return this.view();
+    const before = await this.#read();
+    const { folder } = await this.#update(async (old) => {
       const { schedule = old?.schedule ?? 'daily', keep = old?.keep ?? 7 } = change;
       const { place, snapshots } = await changeDestination(old, change, this.#options);
       const here = place && { ...place, gateway, host, timeZone: timeZone() };
@@ -156,6 +183,10 @@ export class ScheduledBackups {
       const isCovered = !place && old?.last && isSameTarget(old, next) && !old.error && old.dueMs > clock.wallMs();
       return { ...next, dueMs: isCovered ? laterMs : Math.floor(clock.wallMs()) };
     });
+    if (before && before.folder !== folder)
+      await this.#updateInventory((all) =>
+        all.map((one) => (one.isScheduled ? { ...acknowledged(one), isScheduled: false } : one)),
+      );
     return this.view();
   }
 
@@ -189,6 +220,13 @@ export class ScheduledBackups {
     return (
       isRemoteAddress(setting.folder) && !secretsOf(setting, { siteKey: keys.siteKey }) && !!secretsOf(setting, keys)
     );
+  }
+
+  #sheetProblem(setting: Setting | undefined): string | undefined {
+    if (!setting?.snapshots.needsSheet || setting.schedule === 'off' || !isRemoteAddress(setting.folder))
+      return undefined;
+    if (this.#options.clock.wallMs() < (setting.snapshots.sheetDueMs ?? 0)) return undefined;
+    return 'The recovery sheet is out of date or was never printed, and no new backup can be restored without it. Print it under Backups in the console.';
   }
 
   #problemOf(setting: Setting, withError: boolean): string | undefined {
@@ -235,7 +273,11 @@ export class ScheduledBackups {
       this.#progress = { shown, atMs: clock.monotonicMs() };
     };
     const outcome = await this.#write(backups, { atMs, signal, onProgress }).then(
-      (file) => ({ last: { atMs, durationMs: Math.round(clock.monotonicMs() - beganMs), ...file }, error: undefined }),
+      ({ keep, ...file }) => ({
+        keep,
+        last: { atMs, durationMs: Math.round(clock.monotonicMs() - beganMs), ...file },
+        error: undefined,
+      }),
       (error: unknown) => ({ error: messageOf(error).slice(0, 500) }),
     );
     this.#progress = undefined;
@@ -245,25 +287,37 @@ export class ScheduledBackups {
     const ended = (now = backups): Setting => {
       if (!isSameTarget(now, backups)) return now;
       if (outcome.error !== undefined) return { ...now, ...outcome, failures: now.failures + 1 };
-      const snapshots = { ...now.snapshots, isRestored: undefined };
-      return { ...now, ...outcome, snapshots, failures: 0, dueMs: now.schedule === 'off' ? 0 : this.#nextMs(now) };
+      const snapshots = { ...now.snapshots, isRestored: undefined, adoptsKeep: undefined };
+      const keep = Math.min(1_000, (now.snapshots.adoptsKeep && outcome.keep) || now.keep);
+      return {
+        ...now,
+        ...outcome,
+        keep,
+        snapshots,
+        failures: 0,
+        dueMs: now.schedule === 'off' ? 0 : this.#nextMs(now),
+      };
     };
     // Also kept in memory, so that `status` shows a failure that the KV store could not record.
     this.#backups = await this.#update(ended).catch(() => ended(this.#backups));
   }
 
-  async #write(setting: Setting, run: Run & { atMs: number }) {
+  async #write(
+    setting: Setting,
+    run: Run & { atMs: number },
+  ): Promise<{ file: string } & Awaited<ReturnType<WriteBackup>> & { isOffDisk: boolean }> {
     const { site, meshDir } = this.#options;
     const write: WriteBackup = async (args, ...rest) => {
       const result = await this.#options.write(args, ...rest);
+      if (result.replaced) result.warnings?.push('damaged files were replaced, so the drive or server may be failing');
       if (result.snapshot !== 1 || setting.last?.file !== args[1]) return result;
       return { ...result, warnings: ['the earlier snapshots are no longer there, or have another key'] };
     };
     if (!isRemoteAddress(setting.folder)) return writeToFolder(setting, { ...run, site, meshDir, write });
     const { login, recoveryKey, hostKeys = '' } = this.#secretsOf(setting);
     const [file, input] = [addressOf(login), [login.password, recoveryKey, hostKeys].join('\n')];
-    const { bytes, warnings } = await write(['--snapshot', file, '--keep', String(setting.keep)], run, input);
-    return { file, bytes, warnings, isOffDisk: true };
+    const { bytes, warnings, keep } = await write(['--snapshot', file, ...keepOption(setting)], run, input);
+    return { file, bytes, warnings, keep, isOffDisk: true };
   }
 
   #secretsOf(setting: Setting) {
@@ -290,6 +344,17 @@ export class ScheduledBackups {
         { op: 'put', key: SNAPSHOTS_KEY, value: JSON.stringify(snapshots) } as const,
       ];
       if ((await group.transaction({ compare, success, failure: [] }, { signal })).succeeded) return after;
+    }
+  }
+
+  async #updateInventory(change: (old: Inventory) => Inventory): Promise<Inventory> {
+    const [{ group }, key] = [this.#options, INVENTORY_KEY];
+    for (;;) {
+      const { keyValues } = await group.range({ prefix: key });
+      const after = change(inventoryIn(keyValues));
+      const compare = [{ key, target: 'version', op: '=', value: keyValues[0]?.version ?? 0 } as const];
+      const success = [{ op: 'put', key, value: JSON.stringify(after) } as const];
+      if ((await group.transaction({ compare, success, failure: [] })).succeeded) return after;
     }
   }
 

@@ -17,6 +17,10 @@ const snapshotsSchema = z.looseObject({
   /** `Secrets`, encrypted. */
   secret: z.string().optional(),
   needsSheet: z.boolean().optional(),
+  /** Until then, a site's first sheet may wait without being a problem. */
+  sheetDueMs: z.number().optional(),
+  /** The destination was chosen without `keep`, so its first run takes the folder's own if that is higher. */
+  adoptsKeep: z.boolean().optional(),
   isRestored: z.boolean().optional(),
 });
 export type Setting = Backups & { snapshots: z.output<typeof snapshotsSchema> };
@@ -39,6 +43,9 @@ export function settingIn(records: readonly Pick<KeyValue, 'key' | 'value'>[]): 
 
 export const kindOf = ({ folder, snapshots }: Setting): 'snapshots' | 'files' =>
   snapshots.folder === folder || isRemoteAddress(folder) ? 'snapshots' : 'files';
+
+export const keepOption = ({ keep, snapshots }: Setting): string[] =>
+  snapshots.adoptsKeep ? [] : ['--keep', String(keep)];
 
 export const secretsOf = (setting: Setting | undefined, keys: SiteKeyRing) =>
   decryptSecret('backups', setting?.snapshots.secret ?? '', keys) as Secrets | undefined;

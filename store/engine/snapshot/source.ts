@@ -1,10 +1,11 @@
 import { hash } from 'node:crypto';
 import { statSync } from 'node:fs';
+import { dirname, join } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { gzip } from 'node:zlib';
 import { LatticeError, messageOf } from '../../../core/errors/index.ts';
-import { keyFor, readProtectedFile } from '../../../core/files/index.ts';
+import { keyFor, readProtectedFile, writeFileAtomic } from '../../../core/files/index.ts';
 import { readCopy } from '../catalogue/copy.ts';
 import { readImage } from '../catalogue/encrypted-image.ts';
 import { HEADER_BYTES } from '../chunks/frame.ts';
@@ -25,7 +26,10 @@ const HOLD_MS = 120_000;
 
 /** Lets a snapshot list and read a running store's files. It yields to the event loop between chunks, and makes no copies on disk. */
 export function snapshotSource(points: Points, compactor: Compactor, cataloguePath: string): SnapshotSource {
+  // An empty file, whose modification time is the record, so that it needs no space and has no contents to damage.
+  const lossPath = join(dirname(cataloguePath), 'accepted-loss');
   return {
+    noteLoss: () => writeFileAtomic(lossPath, ''),
     async list(): Promise<Listing> {
       const [image, files, unflushed] = await compactor.holdFiles(HOLD_MS, async () => {
         // Flush once compaction has paused. It may have removed the originals of values that a deletion wrote back, leaving them only in
@@ -43,7 +47,8 @@ export function snapshotSource(points: Points, compactor: Compactor, cataloguePa
       });
       const days = await readProtectedFile(daysPath(cataloguePath)).catch(() => undefined);
       const catalogue = await promisify(gzip)(image.bytes);
-      return { catalogue: catalogue.toString('base64'), days: days?.toString('base64'), files, unflushed };
+      const lossMs = statSync(lossPath, { throwIfNoEntry: false })?.mtimeMs;
+      return { catalogue: catalogue.toString('base64'), days: days?.toString('base64'), files, unflushed, lossMs };
     },
     async read(id, version) {
       compactor.renewHold(HOLD_MS);

@@ -184,6 +184,7 @@ POST /meters/remove admin console meter.remove
 GET /energy reader console
 GET /backups reader console
 POST /backups admin console backups.set
+POST /backups/report admin
 GET /backups/drives admin console
 POST /backups/sheet admin console backups.sheet
 POST /backups/download admin console backups.download

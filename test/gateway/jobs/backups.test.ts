@@ -241,8 +241,9 @@ it.for([
   expect(clock.nextDueMs()).toBeUndefined();
   await own.change({ [choice]: true });
   await run(own, 0);
-  expect((await own.view()).problem).toBeUndefined();
+  expect((await own.view()).problem).toEqual(choice === 'newKey' ? expect.stringContaining('out of date') : undefined);
   const { password, recoveryKey } = await own.sheet();
+  expect((await own.view()).problem).toBeUndefined();
   expect([password, recoveryKey === 'old']).toEqual(['secret', choice === 'resume']);
 });
 

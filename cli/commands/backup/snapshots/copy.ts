@@ -8,7 +8,7 @@ import type { Progress } from '../progress.ts';
 import { bytesOf, type Manifest, type Ref } from './manifest.ts';
 import type { Repository } from './repository.ts';
 
-export interface SourceStore extends SnapshotSource {
+export interface SourceStore extends Pick<SnapshotSource, 'read'> {
   name: string;
   list(): Promise<StoreListing>;
 }
@@ -92,7 +92,13 @@ export async function copyStores(
       if (files.some(isDamaged))
         copied.missing.push(`the readings in damaged files of ${name}; see \`lattice status\``);
       if (unflushed) copied.missing.push(`the newest readings of ${name} (${unflushed})`);
-      copied.stores.push({ name, catalogue: await put(catalogue), days: days ? await put(days) : undefined, files });
+      copied.stores.push({
+        name,
+        catalogue: await put(catalogue),
+        days: days ? await put(days) : undefined,
+        files,
+        lossMs: listing.lossMs,
+      });
       copied.readings += Math.round(listing.readings);
       copied.retentionDays ??= listing.retentionDays;
     }

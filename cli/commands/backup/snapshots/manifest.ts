@@ -33,7 +33,15 @@ export const manifestSchema = z.object({
   origin: z.string(),
   /** Gzipped NDJSON: a backup file's records, except for the points. */
   state: z.array(ref),
-  stores: z.array(z.object({ name: z.string(), catalogue: ref, days: ref.optional(), files: z.array(file) })),
+  stores: z.array(
+    z.object({
+      name: z.string(),
+      catalogue: ref,
+      days: ref.optional(),
+      files: z.array(file),
+      lossMs: z.number().optional(),
+    }),
+  ),
   group: z.object({ placedBy: z.string(), order: z.array(z.array(z.string())) }).optional(),
   readings: z.number(),
   retentionDays: z.number().optional(),
@@ -42,6 +50,12 @@ export const manifestSchema = z.object({
   rereadTo: z.string(),
   /** The damaged objects of earlier snapshots that this run could not replace. */
   damaged: z.array(z.string()),
+  /** This run's retention, which is the next run's default. Release 0.5.0 writes neither it nor the fields below. */
+  retention: z.object({ keep: z.int().min(1), history: z.boolean() }).optional(),
+  /** The numbers of the earlier snapshots that are exempt from thinning; see holds.ts. */
+  held: z.array(z.int()).optional(),
+  /** The site recorded this snapshot before it was copied. */
+  isReported: z.boolean().optional(),
 });
 export type Manifest = z.infer<typeof manifestSchema>;
 

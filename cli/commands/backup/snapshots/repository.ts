@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import { gunzipSync, gzipSync } from 'node:zlib';
-import { unsupportedFormat } from '../../../../core/errors/index.ts';
+import { LatticeError, unsupportedFormat } from '../../../../core/errors/index.ts';
 import { CIPHER_OVERHEAD_BYTES, type EncryptionKey } from '../../../../core/files/index.ts';
 import { MANIFEST_VERSION, type Manifest, manifestSchema, type Ref, refsOf } from './manifest.ts';
 import type { Target } from './target.ts';
@@ -13,7 +13,7 @@ import type { Target } from './target.ts';
  * the opposite order. So a truncated `snapshot` without a `mirror` is an interrupted write. Other damage is repaired from the intact copy,
  * or reported if there is none.
  */
-const NAME = /^(plain|[0-9a-f]{8})-([0-9a-f]{32})\.(data|snapshot|mirror)(\..*(?:tmp|partial))?$/;
+export const NAME = /^(plain|[0-9a-f]{8})-([0-9a-f]{32})\.(data|snapshot|mirror)(\..*(?:tmp|partial))?$/;
 const COPIES = ['snapshot', 'mirror'];
 const CONTEXT = Buffer.from('lattice-snapshot');
 
@@ -34,6 +34,8 @@ export class Repository {
   snapshots: Manifest[] = [];
   /** The file names of manifests without an intact copy. */
   readonly unreadable: string[] = [];
+  /** The result of `Target.newerFolders`, if the repository was opened for a restore. */
+  newerFolders: string[] = [];
   addedBytes = 0;
   readonly target: Target;
   readonly #key: EncryptionKey | undefined;
@@ -107,6 +109,9 @@ export class Repository {
     const bytes = gzipSync(JSON.stringify(manifest));
     const hash = this.#hashOf(bytes);
     for (const kind of COPIES) await this.#write(this.#name(hash, kind), bytes);
+    const sizes = await this.target.list();
+    if (COPIES.map((kind) => this.#name(hash, kind)).some((name) => sizes.get(name) !== this.#sizes.get(name)))
+      throw new LatticeError('BACKUP_FAILED', `${this.target.title} did not keep the snapshot's manifest.`);
     this.#hashes.set(manifest, hash);
     this.snapshots.unshift(manifest);
   }

@@ -2,10 +2,12 @@ import { hash } from 'node:crypto';
 import { hostname } from 'node:os';
 import { codeOf, LatticeError, messageOf } from '../../../../core/errors/index.ts';
 import type { EncryptionKey } from '../../../../core/files/index.ts';
+import type { SnapshotReport } from '../../../../core/operations/backups.ts';
 import type { Clock } from '../../../../core/time/index.ts';
 import type { BackupRecord } from '../archive.ts';
 import { progressOf } from '../progress.ts';
 import { copyState, copyStores, type SourceStore } from './copy.ts';
+import { heldOf, idOf, lastCopies } from './holds.ts';
 import { withLock } from './lock.ts';
 import { bytesOf, MANIFEST_VERSION, type Manifest, type Ref, refsOf } from './manifest.ts';
 import { Repository } from './repository.ts';
@@ -27,9 +29,16 @@ export interface Source {
   missing: Iterable<string>;
   stores: readonly SourceStore[];
   clock: Clock;
+  restoredMs?: number;
 }
 
 export interface RunOptions extends Retention {
+  /** The `keep` of the site's schedule, if that writes to this target. */
+  scheduledKeep?: number | undefined;
+  /** The number of a held snapshot that may be thinned again. */
+  release?: number | undefined;
+  /** Reports to the site's inventory, and resolves with the snapshots that it remembers. */
+  report?(report: Pick<SnapshotReport, 'taking' | 'present' | 'end'>): Promise<string[]>;
   rereadAll?: boolean;
   rereadBytesMin?: number;
   progress?: boolean;
@@ -46,13 +55,38 @@ export function runSnapshot(target: Target, key: EncryptionKey | undefined, sour
     const { rereadTo, rereadBytes } = await reread(repository, old, options);
     let replaced = lacking(old).length;
     const origin = hash('sha256', source.place);
+    const local = repository.snapshots.filter((one) => one.origin === origin);
+    const { release, report } = options;
+    if (release && !local.find(({ held }) => held)?.held?.includes(release))
+      throw new LatticeError('USAGE', `Snapshot ${release} in ${target.title} is not held.`);
+    const retention = retentionOf(local, options);
+    // An unreadable manifest may have the next number, and become readable again.
+    const number = (repository.snapshots[0]?.number ?? 0) + 1 + repository.unreadable.length;
+    const createdMs = source.clock.wallMs();
+    const run = { taking: idOf({ number, createdMs }), present: local.map(idOf) };
+    // A site that cannot record the run, as on a failing disk, needs its backup all the more.
+    const known = await report?.(run).catch(() => undefined);
+    const heldFor = (next: Manifest): number[] =>
+      heldOf(
+        local.filter(({ siteId }) => siteId === next.siteId),
+        next,
+        { known, restoredMs: source.restoredMs },
+      ).filter((one) => one !== release);
+    const thin = async (last: Manifest, failedMs?: number): Promise<number> => {
+      const surplus = surplusOf(repository, { ...last, held: heldFor(last) }, retention, failedMs);
+      const end = endOf(repository, origin, surplus);
+      // A failed run has saved no holds, so the next must still find which snapshots the site did not know.
+      if (failedMs !== undefined) end.kept = end.kept.filter((id) => known?.includes(id));
+      if (known) await report?.({ ...run, end });
+      return repository.prune(surplus);
+    };
     let manifest: Manifest;
     try {
       replaced += await repository.repairManifests();
       manifest = {
         version: MANIFEST_VERSION,
-        number: (repository.snapshots[0]?.number ?? 0) + 1,
-        createdMs: source.clock.wallMs(),
+        number,
+        createdMs,
         site: source.site,
         host: hostname(),
         wasEncrypted: source.isEncrypted,
@@ -61,7 +95,10 @@ export function runSnapshot(target: Target, key: EncryptionKey | undefined, sour
         ...(await copyStores(repository, source.stores, progressOf('Backing up', options))),
         rereadTo,
         damaged: lacking(old),
+        retention,
+        isReported: known !== undefined,
       };
+      manifest.held = heldFor(manifest);
       await source.verify?.();
       manifest.missing.push(...source.missing);
       const sizes = await target.list();
@@ -70,15 +107,15 @@ export function runSnapshot(target: Target, key: EncryptionKey | undefined, sour
       await repository.commit(manifest);
     } catch (error) {
       // On a full disk, removes this run's files and the expired snapshots. After other failures, the files stay for the next run.
-      const last = repository.snapshots.find((one) => one.origin === origin);
       if (codeOf(error) === 'DISK_FULL')
-        await repository.prune(last ? surplusOf(repository, last, options, source.clock.wallMs()) : []).catch(() => {});
+        await (local[0] ? thin(local[0], source.clock.wallMs()) : repository.prune([])).catch(() => {});
       throw error;
     }
     const warnings = repository.unreadable.map(
-      (name) => `a snapshot's manifest is damaged, so nothing is removed until you delete ${name} in ${target.title}`,
+      (name) =>
+        `a snapshot's manifest is unreadable, so nothing is removed until you delete ${name} in ${target.title}, or if root owns it, make one snapshot there with sudo`,
     );
-    const removed = await repository.prune(surplusOf(repository, manifest, options)).catch((error: unknown) => {
+    const removed = await thin(manifest).catch((error: unknown) => {
       warnings.push(`old snapshots were not removed: ${messageOf(error)}`);
       return 0;
     });
@@ -92,17 +129,37 @@ export function runSnapshot(target: Target, key: EncryptionKey | undefined, sour
   });
 }
 
-/** Verifies stored objects by reading them again. Successive runs cycle through all objects, in the order of their hashes. */
+/** Without `keep`, a run follows the folder's last run or the schedule, whichever keeps more. */
+function retentionOf(local: readonly Manifest[], { keep, history = true, scheduledKeep }: RunOptions) {
+  if (keep !== undefined) return { keep, history };
+  // Release 0.5.0 recorded none, but its `keep` shows in the number of consecutive snapshots.
+  const consecutive = local.filter(({ number }, at) => number + at === local[0]?.number).length;
+  const last = local[0]?.retention ?? { keep: Math.max(scheduledKeep ?? 7, consecutive), history: true };
+  return { keep: Math.max(last.keep, scheduledKeep ?? 0), history: history && (last.history || !!scheduledKeep) };
+}
+
+function endOf(repository: Repository, origin: string, surplus: readonly Manifest[]) {
+  const intact = repository.snapshots.filter((one) => repository.stateOf(one) !== 'damaged');
+  const besides = (others: readonly Manifest[]): string[] =>
+    repository.snapshots.filter((one) => one.origin === origin && !others.includes(one)).map(idOf);
+  return { intact: intact.map(idOf), damaged: [...besides(intact), ...repository.unreadable], kept: besides(surplus) };
+}
+
+/**
+ * Verifies stored objects by reading them again. Successive runs cycle through all objects, in the order of their hashes. A run that finds
+ * new damage reads them all, since bad blocks seldom come alone.
+ */
 async function reread(repository: Repository, all: Ref[], options: RunOptions) {
   const { rereadAll, rereadBytesMin = REREAD.bytesMin } = options;
-  const total = Math.min(bytesOf(all), Math.max(rereadBytesMin, bytesOf(all) * (rereadAll ? 1 : REREAD.share)));
+  let total = Math.min(bytesOf(all), Math.max(rereadBytesMin, bytesOf(all) * (rereadAll ? 1 : REREAD.share)));
   const progress = progressOf('Checking', options);
   let [rereadTo, rereadBytes] = [repository.snapshots[0]?.rereadTo ?? '', 0];
   const placeOf = (ref: Ref): string => `${Number(ref.hash <= rereadTo)}${ref.hash}`;
   for (const ref of all.toSorted((a, b) => (placeOf(a) < placeOf(b) ? -1 : 1))) {
     if (rereadBytes >= total) break;
     progress(rereadBytes, total);
-    await repository.get(ref);
+    const seemedIntact = repository.has(ref);
+    if (!(await repository.get(ref)) && seemedIntact) total = bytesOf(all);
     [rereadTo, rereadBytes] = [ref.hash, rereadBytes + ref.bytes];
   }
   return { rereadTo, rereadBytes };
@@ -111,12 +168,12 @@ async function reread(repository: Repository, all: Ref[], options: RunOptions) {
 /** The snapshots to remove. An incomplete or damaged snapshot never displaces a complete one. */
 function surplusOf(
   repository: Repository,
-  { origin, siteId }: Manifest,
+  { origin, siteId, held }: Manifest,
   retention: Retention,
   failedMs?: number,
 ): Manifest[] {
   const own = repository.snapshots.filter((one) => one.origin === origin && one.siteId === siteId);
   const complete = own.filter((one) => repository.stateOf(one) === 'complete');
-  const kept = [own, complete].flatMap((all) => keptOf(all, retention, failedMs));
-  return own.filter((one) => !kept.includes(one));
+  const kept = [own, complete].flatMap((all) => keptOf(all, retention, failedMs)).concat(lastCopies(own));
+  return own.filter((one) => !kept.includes(one) && !held?.includes(one.number));
 }

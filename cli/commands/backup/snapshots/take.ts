@@ -1,5 +1,6 @@
-import { existsSync, readdirSync } from 'node:fs';
-import { dirname, resolve } from 'node:path';
+import { existsSync, readdirSync, statSync } from 'node:fs';
+import { readFile, realpath } from 'node:fs/promises';
+import { dirname, join, resolve } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { promisify } from 'node:util';
 import { io } from '../../../../core/command/io.ts';
@@ -7,10 +8,13 @@ import { bytes, count, printResult } from '../../../../core/command/output.ts';
 import { replaceLine } from '../../../../core/command/terminal.ts';
 import { EXIT, LatticeError, messageOf } from '../../../../core/errors/index.ts';
 import { type EncryptionKey, findKeyNote, makePrivateDirectory } from '../../../../core/files/index.ts';
+import { callGateways } from '../../../../core/gateway-client/index.ts';
 import { guardSpace, loadEndpoints } from '../../../../core/local-mesh/index.ts';
 import { isRemoteAddress } from '../../../../core/operations/backup-remote.ts';
+import { BACKUPS } from '../../../../core/operations/backups.ts';
 import { systemClock } from '../../../../core/time/index.ts';
 import {
+  DRIVE_FOLDER,
   guardDrive,
   isUnmounted,
   lacksDrive,
@@ -18,14 +22,17 @@ import {
   whyUnwritable,
 } from '../../../../gateway/jobs/backups/index.ts';
 import type { StoreListing } from '../../../../store/http/snapshot.ts';
+import { isContext } from '../../../clients/contexts.ts';
 import { type StoreRemote, withStores } from '../../store/remote.ts';
 import { betweenEdits } from '../between-edits.ts';
-import { adviceFor, externalStoreOf, type KeyOptions, keyToWrite, siteRecords } from '../site-records.ts';
+import { adviceFor, atAnyGateway, externalStoreOf, type KeyOptions, keyToWrite, siteRecords } from '../site-records.ts';
 import { Summary } from '../summary.ts';
 import type { SourceStore } from './copy.ts';
 import { machineId } from './lock.ts';
 import { bytesOf, refsOf } from './manifest.ts';
+import { handOver } from './owner.ts';
 import { withRemote } from './remote.ts';
+import { prefixOf } from './repository.ts';
 import { type RunOptions, runSnapshot } from './run.ts';
 import { tarWriter } from './tar.ts';
 import { folderTarget, type Target } from './target.ts';
@@ -43,8 +50,12 @@ export function snapshotTo(path: string, options: SnapshotOptions & KeyOptions):
   if (!isRemoteAddress(path)) return snapshotToFolder(path, options);
   if (options.unencrypted || options.encryptionKeyFile)
     throw new LatticeError('USAGE', "A remote's snapshots are always encrypted with the recovery key.");
-  return withRemote(path, (target, key) =>
-    takeSnapshot(target, key, { ...options, rereadBytesMin: REMOTE_REREAD_BYTES_MIN }),
+  return withRemote(path, async (target, key) =>
+    takeSnapshot(target, key, {
+      ...options,
+      ...(await linkToSite(options, target.title, key)),
+      rereadBytesMin: REMOTE_REREAD_BYTES_MIN,
+    }),
   );
 }
 
@@ -60,14 +71,39 @@ async function snapshotToFolder(path: string, options: SnapshotOptions & KeyOpti
     refuse('its drive is not mounted; to use the disk below, add --force');
   loadEndpoints(resolve(options.data));
   const key = keyToWrite(options);
-  await makePrivateDirectory(folder).catch(failed(folder));
+  const user = statSync(options.data);
+  const isUsers = process.geteuid?.() === 0 && statSync(dirname(folder)).uid === user.uid;
+  await makePrivateDirectory(folder, isUsers ? user : undefined).catch(failed(folder));
+  const link = await linkToSite(options, await realpath(folder), key);
+  const owner = await handOver(folder, link.scheduledKeep ? user : undefined).catch(failed(folder));
   const assertDrive = await guardDrive(folder);
   // Check the drive and its free space before each write instead of up front, so that a backup to a full disk can still prune snapshots.
   const guard = async (size: number) => {
     await assertDrive();
     await guardSpace(options.data, folder, size);
   };
-  return takeSnapshot(folderTarget(folder, guard), key, options);
+  return takeSnapshot(folderTarget(folder, { guard, owner }), key, { ...options, ...link });
+}
+
+/** Connects a run to the site's schedule and inventory. `place` is a real path or a server's address. */
+async function linkToSite(
+  { data }: SnapshotOptions,
+  place: string,
+  key: EncryptionKey | undefined,
+): Promise<RunOptions> {
+  const endpoints = loadEndpoints(resolve(data));
+  const { backups, kind, remote } = await callGateways(endpoints, BACKUPS.get);
+  const isLocal = !isContext(data) && endpoints.gateways.some(({ id, pid }) => id === backups?.gateway && pid !== 0);
+  const isHere = backups && kind === 'snapshots' && (remote || isLocal);
+  const folder = isHere && (await realpath(backups.folder).catch(() => backups.folder));
+  const isScheduled = !!folder && [folder, join(folder, DRIVE_FOLDER)].includes(place);
+  return {
+    scheduledKeep: isScheduled ? backups?.keep : undefined,
+    async report(run) {
+      const body = { ...run, place, key: prefixOf(key), isScheduled };
+      return (await atAnyGateway(endpoints, (at) => callGateways(endpoints, BACKUPS.report, { at, body }))).known;
+    },
+  };
 }
 
 /** For the console's download. Standard input has the recovery key. An incomplete snapshot gives only a warning. */
@@ -92,6 +128,7 @@ async function writeSnapshot(
     place: `${machineId()}:${dataDir}`,
     isEncrypted: findKeyNote(dataDir) !== undefined,
     clock: systemClock,
+    restoredMs: await readFile(join(dataDir, 'gateway-1', 'restored'), 'utf8').then(Number, () => 0),
   };
   const run = (remotes: readonly StoreRemote[]) =>
     betweenEdits(
@@ -128,15 +165,24 @@ export async function takeSnapshot(
   const { manifest, summary, endpoints, outcome } = await writeSnapshot(target, key, options);
   const size = bytesOf(refsOf(manifest));
   const { addedBytes, rereadBytes, replaced, removed } = outcome;
+  const { retention, held = [] } = manifest;
   const lines = [
     `Backed up the site ${summary.site} to ${target.title} as snapshot ${manifest.number} (${bytes(size)}, ${bytes(addedBytes)} written): ${summary}.`,
     rereadBytes > 0 &&
       `Checked ${bytes(rereadBytes)} of earlier files${replaced ? `, and replaced ${count(replaced)} damaged` : ''}.`,
     removed > 0 && `Removed ${count(removed)} old ${removed === 1 ? 'snapshot' : 'snapshots'}.`,
+    ...held.map(
+      (one) =>
+        `Snapshot ${one} is held, since it may have readings that the site has lost. To end that, add --release ${one}.`,
+    ),
     adviceFor('snapshot', endpoints, key),
   ];
   const result = { target: target.title, bytes: size, ...outcome, encrypted: key !== undefined, ...summary };
-  printResult(options.json, { ...result, missing: manifest.missing }, lines.filter(Boolean).join('\n'));
+  printResult(
+    options.json,
+    { ...result, ...retention, held, missing: manifest.missing },
+    lines.filter(Boolean).join('\n'),
+  );
   return manifest.missing.length === 0 ? EXIT.ok : EXIT.failed;
 }
 

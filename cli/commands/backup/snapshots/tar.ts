@@ -1,5 +1,6 @@
-import { type FileHandle, open, stat } from 'node:fs/promises';
+import { access, constants, stat } from 'node:fs/promises';
 import { errnoOf, LatticeError } from '../../../../core/errors/index.ts';
+import { bytesOnMedium } from './medium.ts';
 import { keysIn } from './repository.ts';
 import type { Target } from './target.ts';
 
@@ -49,10 +50,12 @@ export function tarWriter(title: string, send: (bytes: Buffer) => Promise<void>)
 
 /** Opens an archive for reading. Undefined if `path` is something else. Rejects with BACKUP_DAMAGED if its end is missing. */
 export async function tarReader(path: string): Promise<Target | undefined> {
-  const found = await stat(path).catch(() => undefined);
-  const file = found?.isFile() && (await open(path).catch(() => undefined));
-  if (!found || !file) return undefined;
-  const members = await membersOf(file, found.size).finally(() => file.close());
+  const found = await access(path, constants.R_OK).then(
+    () => stat(path),
+    () => undefined,
+  );
+  if (!found?.isFile()) return undefined;
+  const members = await membersOf(path, found.size);
   if (members.size === 0) return undefined;
   if (keysIn(members.keys()).size === 0)
     throw new LatticeError('BACKUP_DAMAGED', `${path} is truncated, or damaged at its end. Nothing was changed.`);
@@ -62,8 +65,7 @@ export async function tarReader(path: string): Promise<Target | undefined> {
     list: async () => new Map([...members].map(([name, { bytes }]) => [name, bytes])),
     async read(name) {
       const member = members.get(name);
-      const file = member && (await open(path));
-      return file && readAt(file, member.at, member.bytes).finally(() => file.close());
+      return member && readAt(path, member.at, member.bytes);
     },
     write: refuse,
     remove: refuse,
@@ -72,7 +74,7 @@ export async function tarReader(path: string): Promise<Target | undefined> {
 }
 
 /** After a damaged header other than the first, it looks for the next one block by block, so that only one member is lost. */
-async function membersOf(file: FileHandle, size: number): Promise<Map<string, { at: number; bytes: number }>> {
+async function membersOf(file: string, size: number): Promise<Map<string, { at: number; bytes: number }>> {
   const members = new Map<string, { at: number; bytes: number }>();
   for (let at = BLOCK; at <= size && (at === BLOCK || members.size > 0); at += BLOCK) {
     const header = parseHeader(await readAt(file, at - BLOCK, BLOCK));
@@ -84,10 +86,9 @@ async function membersOf(file: FileHandle, size: number): Promise<Map<string, { 
 }
 
 /** Unreadable sectors give zeros, which fail the checks. */
-async function readAt(file: FileHandle, at: number, length: number): Promise<Buffer> {
-  const bytes = Buffer.alloc(length);
-  await file.read(bytes, 0, length, at).catch((error: unknown) => {
+async function readAt(file: string, at: number, length: number): Promise<Buffer> {
+  const bytes = await bytesOnMedium(file, at, at + length).catch((error: unknown) => {
     if (errnoOf(error) !== 'EIO') throw error;
   });
-  return bytes;
+  return bytes?.length === length ? bytes : Buffer.alloc(length);
 }

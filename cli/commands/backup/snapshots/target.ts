@@ -1,8 +1,11 @@
-import { lstat, readdir, readFile } from 'node:fs/promises';
-import { join } from 'node:path';
+import { lstat, readdir } from 'node:fs/promises';
+import { basename, dirname, join } from 'node:path';
 import { errnoOf, LatticeError } from '../../../../core/errors/index.ts';
-import { removeIfThere, writeFileAtomic } from '../../../../core/files/index.ts';
+import { type Owner, removeIfThere, writeFileAtomic } from '../../../../core/files/index.ts';
 import type { SpaceGuard } from '../../../../core/local-mesh/index.ts';
+import { bytesOnMedium } from './medium.ts';
+
+const REMOTE_FOLDER = /^lattice-[0-9a-f]{8,}$/;
 
 /** A place for files of a few megabytes, with flat names of lower-case letters, digits, dots and dashes. */
 export interface Target {
@@ -16,14 +19,19 @@ export interface Target {
   write(name: string, bytes: Buffer): Promise<void>;
   /** A missing file is no error. */
   remove(name: string): Promise<void>;
+  /** The folders beside this one that have newer snapshots, with another recovery key. */
+  newerFolders?(): Promise<string[]>;
   close(): Promise<void>;
 }
 
 /** A target in a local folder. It never creates the folder, so backups for a disconnected drive cannot land on the system disk. */
-export function folderTarget(folder: string, guard?: SpaceGuard): Target {
+export function folderTarget(folder: string, writer?: { guard: SpaceGuard; owner?: Owner | undefined }): Target {
+  // Another user's files must not stop new backups, so a writer treats them as damaged.
+  const lost = ['ENOENT', 'EIO', ...(writer ? ['EACCES'] : [])];
   const unlessLost = (error: unknown): undefined => {
-    if (!['ENOENT', 'EIO'].includes(errnoOf(error) ?? '')) throw error;
+    if (!lost.includes(errnoOf(error) ?? '')) throw error;
   };
+  const read = (name: string) => bytesOnMedium(join(folder, name)).catch(unlessLost);
   return {
     title: folder,
     async list() {
@@ -34,14 +42,21 @@ export function folderTarget(folder: string, guard?: SpaceGuard): Target {
       }
       return sizes;
     },
-    read: (name) => readFile(join(folder, name)).catch(unlessLost),
+    async newerFolders() {
+      // In a copy of a server's folders, the files' times say nothing, so any other key may be newer.
+      const names = REMOTE_FOLDER.test(basename(folder)) ? await readdir(dirname(folder)).catch(() => []) : [];
+      return names.filter((name) => REMOTE_FOLDER.test(name) && name !== basename(folder));
+    },
+    read,
     async write(name, bytes) {
-      if (bytes.length > 0) await guard?.(bytes.length);
-      await writeFileAtomic(join(folder, name), bytes).catch((cause: unknown) => {
+      if (bytes.length > 0) await writer?.guard(bytes.length);
+      await writeFileAtomic(join(folder, name), bytes, 0o600, writer?.owner).catch((cause: unknown) => {
         if (!['ENOSPC', 'EDQUOT'].includes(errnoOf(cause) ?? '')) throw cause;
         const remedy = 'Free space on it, keep fewer snapshots, or use a larger disk.';
         throw new LatticeError('DISK_FULL', `The disk of ${folder} is full.`, { remedy });
       });
+      if (bytes.length > 0 && !(await read(name))?.equals(bytes))
+        throw new LatticeError('BACKUP_FAILED', `The drive of ${folder} does not keep what is written. Replace it.`);
     },
     remove: (name) => removeIfThere(join(folder, name)),
     close: async () => {},

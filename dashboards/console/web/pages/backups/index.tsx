@@ -65,6 +65,7 @@ export function Backups() {
         {isOperator && view && (
           <div class="actions">
             {isPaused && button('Resume backups', change({ resume: true }), true)}
+            {view.hasDamage && button('Acknowledge lost backups', change({ ack: true }))}
             {button(backups ? 'Change backups' : 'Set up backups', () => show('schedule'), !backups)}
             {suggestsSnapshots && button('Use snapshots', change({ kind: 'snapshots' }))}
             {remote && button('Recovery sheet', () => show('sheet'), needsSheet)}
