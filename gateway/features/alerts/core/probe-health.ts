@@ -19,11 +19,11 @@ const MOVING: Record<string, [above: number, below: number] | undefined> = {
 };
 /**
  * After a start, a temperature without a saved value counts as having been that of ordinary air. So only one outside this range is saved,
- * whenever it has moved by `step` and a tenth.
+ * whenever it has moved by `step` and a tenth. Within the range, `isAir` is saved once.
  */
 const AIR = { usual: 20, min: -25, max: 60, step: 5 };
-/** A first value above this may be a kiln's, which can hold a temperature close to an error code. */
-const KILN_CEL = 800;
+/** A sensor that starts outside this range may send hundredths of a degree, or be a kiln's that holds a value close to an error code. */
+const ORDINARY_CEL = { min: -273, max: 800 };
 const FORMULA_DEPTH_MAX = 4;
 
 /** What survives a restart. */
@@ -36,6 +36,8 @@ export interface ProbeState {
   longestMs: number;
   fineSteps: number;
   hasFailed?: boolean;
+  /** The sensor has measured the temperature of ordinary air. */
+  isAir?: true;
 }
 
 export interface ProbeOptions {
@@ -59,6 +61,7 @@ export class ProbeHealth {
   readonly #options: ProbeOptions;
   readonly #state: ProbeState;
   #savedValue: number | undefined;
+  #firstValue: number | undefined;
   #formula: string | undefined;
   #inputs: ProbeHealth[] | undefined;
   /** When the state was saved with the present value; NaN if it was not. */
@@ -89,7 +92,7 @@ export class ProbeHealth {
           this.measured,
           value,
           raw,
-          state.value ?? (isTemperature && value > -273 && value < KILN_CEL ? AIR.usual : undefined),
+          state.value ?? (isTemperature ? this.#assumedBefore(value) : undefined),
         );
     if (hasFailed || isComputed || MOVING[this.measured?.name ?? ''] === undefined) {
       this.fault = hasFailed ? 'failed' : undefined;
@@ -118,10 +121,20 @@ export class ProbeHealth {
           !(Math.abs(value - (this.#savedValue ?? Number.NaN)) < Math.max(AIR.step, Math.abs(value) / 10))
         )
           this.#save(state);
-      } else if (before || this.#savedMs >= 0)
-        this.#save({ atMs, flatMs: 0, longestMs: state.longestMs, fineSteps: state.fineSteps });
+      } else if (before || this.#savedMs >= 0 || (isTemperature && !state.isAir)) {
+        if (isTemperature) state.isAir = true;
+        const { value: _value, ...rest } = state;
+        this.#save(rest);
+      }
     }
     return this.fault;
+  }
+
+  /** Stands in for the last trusted temperature. An unknown sensor's extreme value is trusted once it moves, which a code does not. */
+  #assumedBefore(value: number): number | undefined {
+    this.#firstValue ??= value;
+    const isExtreme = value <= ORDINARY_CEL.min || value >= ORDINARY_CEL.max;
+    return isExtreme && !this.#state.isAir && value !== this.#firstValue ? undefined : AIR.usual;
   }
 
   #save(state: ProbeState): void {
@@ -147,7 +160,7 @@ export class ProbeHealth {
     const { entryOf, isUnheard } = this.#options;
     if (depth === 0) this.describe(entryOf(this.#device));
     const follow = ({ metric, device = this.#device }: Reference): ProbeHealth =>
-      new ProbeHealth(device, metric, { entryOf, isUnheard });
+      new ProbeHealth(device, metric, this.#options);
     this.#inputs ??= depth < FORMULA_DEPTH_MAX ? referencesOf(this.#formula ?? '').map(follow) : [];
     const hasOwnAge = isUnheard && own(entryOf(this.#device)?.settings, this.#field)?.maxAgeMs !== undefined;
     const faults = this.#inputs.map((input) => {

@@ -63,13 +63,15 @@ it.each([
     [70, -45],
     [-1, -40],
     [70, -300],
+    [12, -300],
+    [-1, 1_000],
   ].map((values) => ['temperature', values, true]),
   ...[
     [55, 70, 85],
     [83, 84, 85, 85],
     [700, 888.8],
     [-38, -40],
-    [1_000, 999.5],
+    [950, 1_000, 999.5],
     [110, 125],
   ].map((values) => ['temperature', values, false]),
   ['power', [300, -999], false],
@@ -82,6 +84,27 @@ it.each([
     const probe = probeOf(field, store);
     for (const value of values.slice(0, -1)) expect(probe.note(value, undefined, 0)).toBeUndefined();
     expect((restarts ? probeOf(field, store) : probe).note(values.at(-1), undefined, 1) === 'failed').toBe(hasFailed);
+  }
+});
+
+it.each([
+  ['an unknown sensor at a constant code', [], [-300, -300, -300], 3],
+  ['a room sensor at a noisy code', [12], [-300, -301, -299], 3],
+  ['an unknown sensor of hundredths', [], [-1_800, -1_810, -1_810], 1],
+  ['an unknown kiln', [], [1_000, 1_000.5, 1_000], 1],
+  ['a known sensor of hundredths', [-1_800, -1_810], [-1_810, -1_810], 0],
+])('after a start, doubts %s, also in a formula', (_, earlier, values, doubted) => {
+  for (const field of ['temperature', 'half']) {
+    const saved = new Map();
+    const probes = { get: (_, name) => saved.get(name), set: (_, name, state) => saved.set(name, state) };
+    const entry = { device: 'a', metrics: { temperature: 0 }, settings: { half: { formula: 'temperature / 2' } } };
+    const [, faults] = [earlier, values].map((run) => {
+      const probe = new ProbeHealth('a', field, { entryOf: () => entry, probes }).describe(entry);
+      return run.map((value) =>
+        probe.note(Object.assign(entry.metrics, { temperature: value }).temperature, undefined, 0),
+      );
+    });
+    expect(faults).toEqual(values.map((_, at) => (at < doubted ? 'failed' : undefined)));
   }
 });
 
