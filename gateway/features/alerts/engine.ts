@@ -118,6 +118,8 @@ export class Engine {
       for (const [rule, breach] of breachesOfMove(inputs, change, clock.wallMs())) this.#writer.add(rule, breach);
     });
     const hasOldPeer = (): boolean => this.gateways.length > 1 && this.reports.fresh().some(isOld);
+    const hasOldLeader = (): boolean =>
+      this.reports.fresh().some(({ role, findsMissingMetrics }) => role === 'leader' && !findsMissingMetrics);
     this.directory = directory;
     const overflow = new Overflow({
       ...options,
@@ -134,7 +136,15 @@ export class Engine {
       isOver: (rule, device, sinceMs) => this.watcher.isOver(rule, device, sinceMs),
     });
     this.#overflow = overflow;
-    this.watcher = new Watcher({ ...options, mirror, writer: this.#writer, directory, hasOldPeer, overflow });
+    this.watcher = new Watcher({
+      ...options,
+      mirror,
+      writer: this.#writer,
+      directory,
+      hasOldPeer,
+      hasOldLeader,
+      overflow,
+    });
     this.excursions = new Excursions({
       site,
       timeZone: options.timeZone,
@@ -457,6 +467,7 @@ export class Engine {
     return {
       ...this.#stall.report(this.#writer),
       automations,
+      findsMissingMetrics: true,
       ...own,
       currentShards,
       role,

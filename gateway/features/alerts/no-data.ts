@@ -29,7 +29,7 @@ import {
   subjectOf,
   supplies,
 } from './core/index.ts';
-import { isSensorsFault } from './core/machine.ts';
+import { isSensorsFault, type Sensor } from './core/machine.ts';
 import type { Directory } from './directory.ts';
 import type { Mirror } from './mirror.ts';
 import { Recipients } from './recipients.ts';
@@ -119,12 +119,13 @@ export class NoData {
   #steppedMs = 0;
   /** Until the first scan has accounted for the site's downtime, no sensor counts as steady. */
   #hasScanned = false;
+  #ageMs: Sensor['ageMs'] = () => 0;
 
   constructor(options: NoDataOptions) {
     this.#options = options;
   }
 
-  sensorOf(key: string): { intervalMs: number | undefined; seenMs: number | undefined } | undefined {
+  sensorOf(key: string): Sensor | undefined {
     const { device, metric } = subjectOf(key);
     const entry = this.#options.directory.entryOf(device);
     if (entry === undefined) return undefined;
@@ -134,6 +135,7 @@ export class NoData {
     return {
       intervalMs: (metric && limits.metric(metric).pace.intervalMs) || intervalMs,
       seenMs: !this.#hasScanned ? 0 : limitMs === null ? undefined : seenMs,
+      ageMs: this.#ageMs,
     };
   }
 
@@ -157,6 +159,7 @@ export class NoData {
     // The site's own downtime is not the device's silence.
     const ageMs = (sinceMs: number): number =>
       Math.min(nowMs - sinceMs, upMs + Math.max(0, lastRanMs - sinceMs)) - site.seenLagMs;
+    if (upMs >= RECONNECT_MS) this.#ageMs = ageMs;
     const deviceOf = (name: string): Device | undefined => {
       const [entry, heardMs] = [directory.entryOf(name), site.seenMs.get(name)];
       if (entry === undefined || heardMs === undefined) return undefined;

@@ -58,6 +58,7 @@ const STORED_MS_MAX = 3_600_000;
 const LATEST_AGE_MS_MAX = 300_000;
 /** Delay before a new field is checked again, since its label and unit arrive after its first reading and may identify it as a battery. */
 const DESCRIBED_MS = 15_000;
+const SWEEP_MS = 60_000;
 
 type Metrics = Record<string, MetricValue>;
 
@@ -79,6 +80,8 @@ export interface WatcherOptions extends Pick<WatchedOptions, 'probes'> {
   directory: Pick<Directory, 'entryOf' | 'locationOf'>;
   /** Whether a 0.2.0 gateway is up. As the leader, it would take a field's alert for that of a removed device. */
   hasOldPeer: () => boolean;
+  /** Whether the leader runs 0.5.0 or earlier. */
+  hasOldLeader: () => boolean;
   overflow: Overflow;
   limitsOf: (entry: DeviceEntry) => DeviceLimits;
   reporting: ReportingStore;
@@ -107,6 +110,7 @@ export class Watcher {
   #rulesVersion = 0;
   /** The time at the last tick, cached to avoid a clock call for each reading. */
   #nowMs = 0;
+  #sweptMs = 0;
 
   constructor(options: WatcherOptions) {
     this.#options = options;
@@ -304,6 +308,24 @@ export class Watcher {
     }
     if (isCaughtUp) for (const rule of this.#currentIndex().remote) this.#followRemote(rule);
     if (isCaughtUp) this.#checkNewBatteries();
+    if (isCaughtUp && Math.abs(nowMs - this.#sweptMs) >= SWEEP_MS) this.#sweep();
+  }
+
+  /** During an upgrade, reports the metrics that have stopped to a leader that does not look for them itself. */
+  #sweep(): void {
+    const { hasOldLeader, hasOldPeer, directory, limitsOf } = this.#options;
+    this.#sweptMs = this.#nowMs;
+    for (const device of hasOldLeader() && !hasOldPeer() ? this.#devices.keys() : []) {
+      const watched = this.#watched(device);
+      const entry = watched.rules.thresholds.length > 0 ? directory.entryOf(device) : undefined;
+      if (entry === undefined) continue;
+      const limits = limitsOf(entry);
+      const overdue = Object.keys(entry.metrics).filter((name) => limits.isOverdue(name) && !isOptional(entry, name));
+      if (overdue.length > 0) watched.assign(overdue);
+      for (const { name, groups, missingKey, isOnlyGauge } of watched.fields)
+        for (const rule of overdue.includes(name) && !isOnlyGauge ? groups.flatMap(({ rules }) => rules) : [])
+          this.#report(rule, watched, { device: missingKey, level: 'breach', atMs: entry.lastSeenMs ?? 0 });
+    }
   }
 
   /**

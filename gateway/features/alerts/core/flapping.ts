@@ -91,8 +91,8 @@ export function silentSinceMs({ flap, sinceMs }: { flap?: Flap | undefined; sinc
   return flap?.isDropout ? flap.atMs : sinceMs;
 }
 
-/** Whether a silence is due to be notified at `atMs`: the first that lasts a day, and any later one that lasts a week. */
-export function isLongDropout(flap: Flap | undefined, atMs: number): boolean {
-  if (!flap?.isDropout || flap.remindedOfMs === flap.atMs) return false;
-  return atMs - flap.atMs >= (flap.remindedOfMs === undefined ? DAY_MS : FLAP_WINDOW_MS.dropout);
+/** Whether a silence is due to be notified: the first that lasts a day, and any later one that lasts a week. */
+export function isLongDropout(flap: Flap, silentMs: number): boolean {
+  if (!flap.isDropout || flap.remindedOfMs === flap.atMs) return false;
+  return silentMs >= (flap.remindedOfMs === undefined ? DAY_MS : FLAP_WINDOW_MS.dropout);
 }

@@ -139,6 +139,15 @@ export interface Transition {
 /** `afterMs` is how long the alert had to be unacknowledged. */
 type FollowUp = { afterMs: number; escalatedTo?: string[]; reminder?: number };
 
+/** The sensor that an alert is about. */
+export interface Sensor {
+  intervalMs: number | undefined;
+  /** Its last reading, unless it may stay silent for ever. */
+  seenMs: number | undefined;
+  /** For how long the site could have heard it since a time. */
+  ageMs: (sinceMs: number) => number;
+}
+
 export interface Step {
   nowMs: number;
   observations: readonly Observation[];
@@ -146,8 +155,7 @@ export interface Step {
   isSettled: boolean;
   /** The last large jump of the site's synchronized clock. The skipped time must not count towards how long a condition has held. */
   clockStep?: ClockStep | undefined;
-  /** The usual interval of the sensor that an alert is about, and its last reading unless it may stay silent for ever. */
-  sensorOf?: (key: string) => { intervalMs: number | undefined; seenMs: number | undefined } | undefined;
+  sensorOf?: (key: string) => Sensor | undefined;
   /** The other rules' firing alerts of an incident. */
   othersOf?: (incident: number) => Member[];
 }
@@ -222,7 +230,7 @@ export function step(
   ];
   return {
     alerts,
-    transitions: [...fired, ...noteFlapping(rule, alerts, nowMs), ...resolve(rule, alerts, input)],
+    transitions: [...fired, ...noteFlapping(rule, alerts, input), ...resolve(rule, alerts, input)],
     untracked,
   };
 }
@@ -394,7 +402,7 @@ function fire(rule: Rule, alerts: Map<string, Alert>, input: Step, ofMissing: bo
       (isMuted || group !== undefined || isFarBreach(rule, firing.flap, { ...alert, level: 'breach' }))
     )
       firing.flap = undefined;
-    else if (firing.flap && isLongDropout(firing.flap, nowMs)) firing.flap.remindedOfMs = firing.flap.atMs;
+    else if (firing.flap && isLongSilent([device, firing], input)) firing.flap.remindedOfMs = firing.flap.atMs;
     alerts.set(device, firing);
     if (group === undefined) fresh.push([device, firing]);
   }
@@ -503,8 +511,8 @@ function followUp(rule: Rule, alerts: Map<string, Alert>, { nowMs, isSettled, cl
 }
 
 /** Reports the alerts that have begun to flap, and those whose flapping has ended in a steady breach. */
-function noteFlapping(rule: Rule, alerts: Map<string, Alert>, nowMs: number): Transition[] {
-  const transitions = noteLongDropouts(rule, alerts, nowMs);
+function noteFlapping(rule: Rule, alerts: Map<string, Alert>, input: Step): Transition[] {
+  const [{ nowMs }, transitions] = [input, noteLongDropouts(rule, alerts, input)];
   for (const [key, alert] of alerts) {
     const { phase, flap, end, group } = alert;
     if (phase !== 'firing' || flap?.state === undefined || flap.isDropout || transitions.length >= FLAP_NOTICES_MAX)
@@ -521,13 +529,23 @@ function noteFlapping(rule: Rule, alerts: Map<string, Alert>, nowMs: number): Tr
   return transitions;
 }
 
+/** Whether a dropout will be long enough to notify in `aheadMs`, without the site's own downtime. */
+function isLongSilent([key, { flap }]: Member, { nowMs, sensorOf }: Step, aheadMs = 0): boolean {
+  if (flap === undefined || !isLongDropout(flap, nowMs - flap.atMs + aheadMs)) return false;
+  return isLongDropout(flap, (sensorOf?.(key)?.ageMs(flap.atMs) ?? Infinity) + aheadMs);
+}
+
 /** Reports the sensors that kept dropping out, and have now been silent for a day. Those that fell silent soon after them are included. */
-function noteLongDropouts(rule: Rule, alerts: Map<string, Alert>, nowMs: number): Transition[] {
+function noteLongDropouts(rule: Rule, alerts: Map<string, Alert>, input: Step): Transition[] {
+  const { nowMs } = input;
   const members = [...alerts].filter(
-    ([key, { phase, end, flap }]) =>
-      phase === 'firing' && !end && isLongDropout(flap, nowMs + RETURN_MS_MAX) && !isSilenced(rule, key, nowMs),
+    ([key, alert]) =>
+      alert.phase === 'firing' &&
+      !alert.end &&
+      isLongSilent([key, alert], input, RETURN_MS_MAX) &&
+      !isSilenced(rule, key, nowMs),
   );
-  const due = members.find(([, { flap }]) => isLongDropout(flap, nowMs));
+  const due = members.find((member) => isLongSilent(member, input));
   if (due === undefined) return [];
   for (const [key, alert] of members)
     alerts.set(key, { ...alert, flap: { ...alert.flap!, remindedOfMs: silentSinceMs(alert) } });

@@ -1,4 +1,5 @@
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
+import { NoData } from '../../../../gateway/features/alerts/no-data.ts';
 import { WebhookReceiver } from '../../../support/webhook.ts';
 import { Site } from './site.ts';
 
@@ -77,6 +78,20 @@ describe('a sensor that keeps dropping out', () => {
     for (const name of ['gateway-1', 'gateway-2']) site.boot(name);
     await report('room', MINUTE, cold, 2 * S);
     expect(news()).toEqual([]);
+  });
+
+  it("keeps its notice of a silent day through the site's own downtime", async () => {
+    await wait(2 * HOUR);
+    site.report = { lastRanMs: site.clock.wallMs(), upMs: 150 * S };
+    for (const name of ['gateway-2', 'gateway-1']) await site.kill(name);
+    await wait(26 * HOUR);
+    for (const name of ['gateway-1', 'gateway-2']) site.boot(name);
+    await site.pass(MINUTE);
+    await report('room', HOUR);
+    expect(news()).toEqual([]);
+    site.report = {};
+    await wait(25 * HOUR);
+    expect(news()).toEqual(like(/no data for 24 h/));
   });
 
   it('is shown as such', async () => {
@@ -256,4 +271,39 @@ it('ends the dropouts of a sensor that was only set to a longer interval', async
   }
   expect(news().at(-1)).toBe('a is reporting within its new limit');
   expect((await site.service.view()).active).toEqual([]);
+});
+
+it.each([false, true])(
+  'tells a 0.5.0 leader of a metric that has stopped (before the upgrade: %s)',
+  async (restarts) => {
+    // That release's leader looks only for silent devices.
+    const scan = vi.spyOn(NoData.prototype, 'scan').mockResolvedValue({ levels: () => [], writes: () => [] });
+    onTestFinished(() => scan.mockRestore());
+    await site.add({ when: 'humidity > 90' });
+    await report('room', HOUR, () => ({ ...cold(), humidity: 50 }));
+    await report('room', HOUR);
+    expect(news()).toEqual([]);
+    if (restarts) await site.kill('gateway-1');
+    const { reports } = site.service.engine;
+    const fresh = reports.fresh.bind(reports);
+    reports.fresh = () => fresh().map((each) => ({ ...each, findsMissingMetrics: undefined }));
+    await report('room', 20 * MINUTE);
+    await report('room', HOUR, () => ({ ...cold(), humidity: 50 }));
+    expect(site.sent).toMatchObject(['firing', 'resolved'].map((state) => ({ state, metric: 'humidity' })));
+  },
+);
+
+it('leaves room for an alarm in an external KV store, after a mass outage', async () => {
+  site.hasExternalKv = true;
+  for (const name of ['gateway-2', 'gateway-1']) await site.kill(name);
+  site.boot('gateway-1');
+  await site.add({ when: WARM, device: 'room-*' });
+  for (let round = 0; round < 5; round++) {
+    for (let at = 0; at < 2_100; at++) site.send(`room-${at}`, cold());
+    await wait(MINUTE);
+  }
+  await wait(HOUR);
+  expect(site.service.engine.mirror.states.get('rule')?.active).toBe(2_000);
+  await report('room-new', MINUTE, () => ({ temperature: 12 }), 2 * S);
+  expect(news()).toContainEqual(expect.stringContaining('above 8'));
 });

@@ -61,6 +61,7 @@ export class Site {
   };
   edits: Edit[] = [];
   isBrokerUp = true;
+  hasExternalKv = false;
   timeZone = 'UTC';
   publicUrl: string | undefined;
   /** The gateways that cannot reach the KV store, and those that can read it but not write. */
@@ -326,6 +327,7 @@ export class Site {
           this.silentAfterMs.get(device),
         ),
       bridgeOf: (device) => device.split('.')[0],
+      hasExternalKv: this.hasExternalKv,
       hasLogin: () => false,
       probes: {
         get: (device, field) => this.probes.get(`${device}/${field}`),
