@@ -21,7 +21,7 @@ Times are medians, without a command's start-up. Run \`npm run build\` first. Ex
                   tenfold   queries of one range on ten years of a meter and a sensor that report each minute, against one year
                   pages     Home, a meter's page and Energy in Chromium, against Home on an empty site
                   live      CPU, memory and disk writes of these sites while the 40 devices report
-                  backups   snapshots and their restore, against \`influxd backup -portable\`; needs GNU time
+                  backups   snapshots, a download and their restore, against \`influxd backup -portable\`; needs GNU time
                   file      a backup file and the memory of its restore; needs GNU time
   --days N      of history (default: 365)
   --minutes N   of the live case (default: 15)

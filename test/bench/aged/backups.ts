@@ -1,5 +1,6 @@
 import { execFile } from 'node:child_process';
 import { readdirSync, readFileSync, rmSync, statSync } from 'node:fs';
+import { writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
@@ -24,10 +25,12 @@ let probes = 0;
 const LATTICE = [process.execPath, join(ROOT, 'bin/lattice.js')];
 
 /** Runs a program under GNU time. The CPU time includes the program's start-up, and what the server used meanwhile. */
-async function costOf(args: string[], server?: { pid: number }) {
+async function costOf(args: string[], server?: { pid: number }, input = '') {
   const serverS = (): number => (server ? cpuMs(server.pid) / 1_000 : 0);
   const [beforeS, env] = [serverS(), { ...process.env, PATH: PEER_PATH }];
-  const { stderr } = await promisify(execFile)('time', ['-f', '\n%U %S %M', ...args], { env });
+  const run = promisify(execFile)('time', ['-f', '\n%U %S %M', ...args], { env });
+  run.child.stdin?.end(input);
+  const { stderr } = await run;
   const [user = 0, system = 0, peakKib = 0] = stderr.trim().split('\n').at(-1)!.split(' ').map(Number);
   return { cpuS: user + system + serverS() - beforeS, peakMb: short((peakKib * 1_024) / 1e6) };
 }
@@ -35,8 +38,9 @@ async function costOf(args: string[], server?: { pid: number }) {
 const megabytesIn = (folder: string): number =>
   readdirSync(folder).reduce((sum, name) => sum + statSync(join(folder, name)).size / 1e6, 0);
 
-async function restore(from: string, kind: string) {
-  const { cpuS, peakMb } = await costOf([...LATTICE, 'restore', from, '--data', `${from}.restored`]);
+async function restore(from: string, kind: string, key?: string) {
+  const args = ['restore', from, '--data', `${from}.restored`, ...(key ? ['--recovery-key'] : [])];
+  const { cpuS, peakMb } = await costOf([...LATTICE, ...args], undefined, key);
   const memory = figureOf(
     `restore of a ${kind}, peak RSS`,
     peakMb,
@@ -45,6 +49,16 @@ async function restore(from: string, kind: string) {
     peakMb < RESTORE_MB_MAX,
   );
   return { cpuS, memory };
+}
+
+/** Saves a backup as the console does. Resolves with its recovery key. */
+async function download({ endpoints }: TestMesh, file: string): Promise<string> {
+  const url = `${endpoints.gateways[0]?.http}/backups/download`;
+  const authorization = `Basic ${btoa(`${endpoints.username}:${endpoints.password}`)}`;
+  const headers = { authorization, 'content-type': 'application/json' };
+  const { ticket, recoveryKey } = await (await fetch(url, { method: 'POST', headers, body: '{}' })).json();
+  await writeFile(file, (await fetch(`${url}?ticket=${ticket}&format=snapshot`, { headers })).body!);
+  return recoveryKey;
 }
 
 export async function backups(sites: Sites): Promise<OwnFigure[]> {
@@ -65,6 +79,7 @@ export async function backups(sites: Sites): Promise<OwnFigure[]> {
   const next = await snapshot();
   const addedMb = megabytesIn(folder) - firstMb;
   const restored = await restore(folder, 'snapshot');
+  const downloaded = await restore(pathOf('download'), 'download', await download(node, pathOf('download')));
 
   for (let rule = 0; rule < RULES; rule++)
     await command(node, `alert add probe-${rule} --when level>5 --device probe-${rule}-*`);
@@ -83,6 +98,8 @@ export async function backups(sites: Sites): Promise<OwnFigure[]> {
     against("next day's snapshot, size", 'MB', [addedMb, storeMb], "the store's sealed files", 0.03),
     figureOf("next day's snapshot", short(next.cpuS), 'CPU-s'),
     restored.memory,
+    against('restore of a download', 'CPU-s', [downloaded.cpuS, restored.cpuS], "a snapshot's", 3),
+    downloaded.memory,
     against('alert during a first snapshot', 'ms', [during, without].map(median), 'without', 1.25),
     figureOf('slowest alert during a first snapshot', short(Math.max(...during)), 'ms'),
     figureOf('slowest alert without', short(Math.max(...without)), 'ms'),
