@@ -47,6 +47,7 @@ export interface RestoreState extends Work {
     retentionDays?: number;
     externalStore?: string;
     missing?: string[];
+    newerFolders?: string[];
   };
 }
 

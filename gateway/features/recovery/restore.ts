@@ -1,5 +1,5 @@
 import { type RestorePolicy, withFields } from '../../collections/index.ts';
-import { BACKUPS_KEY, schedulesSnapshots } from '../../jobs/backups/index.ts';
+import { BACKUPS_KEY, INVENTORY_KEY, inventoryIn, schedulesSnapshots } from '../../jobs/backups/index.ts';
 
 /**
  * Pauses scheduled backups in a restored site. The restore may be only a test while the original site still runs, and must then neither add
@@ -11,8 +11,13 @@ export const backupsRestore: RestorePolicy<{ hasSchedule?: true | undefined }, {
   review: ({ hasSchedule }) =>
     hasSchedule &&
     'Unless this is a trial copy, continue its scheduled snapshots once it runs: lattice backups --resume',
-  restored: (entry, { trial }) =>
-    trial ? [] : schedulesSnapshots(entry) ? withFields(entry, { isRestored: true }) : entry,
+  restored(entry, { trial }) {
+    if (trial) return [];
+    if (schedulesSnapshots(entry)) return withFields(entry, { isRestored: true });
+    if (entry.key !== INVENTORY_KEY) return entry;
+    // The snapshots that were thinned since the backup have not vanished.
+    return { ...entry, value: JSON.stringify(inventoryIn([entry]).map((one) => ({ ...one, kept: [], faults: [] }))) };
+  },
   separated: () => [],
   separation: {
     change: 'Scheduled backups are off.',

@@ -10,6 +10,11 @@ import type { Target } from './target.ts';
 /** Opens a repository for reading. Rejects with USAGE if there is none, and for a wrong or missing key. */
 export async function openRepository(target: Target, key: EncryptionKey | undefined): Promise<Repository> {
   const keys = keysIn((await target.list()).keys());
+  const newerFolders = (await target.newerFolders?.()) ?? [];
+  if (newerFolders.length > 0)
+    io().stderr.write(
+      `Warning: newer snapshots may be in the folder ${newerFolders.join(' or ')}, which has another recovery key. Unless that is another site's, this sheet is out of date; use the newest one.\n`,
+    );
   const hint = isRemoteAddress(target.title)
     ? ' of this recovery key. Use the address and the key of your newest sheet'
     : '. If a subfolder has them, give that';
@@ -17,7 +22,7 @@ export async function openRepository(target: Target, key: EncryptionKey | undefi
   if (!keys.has(prefixOf(key))) throw key ? wrongKey(key, target.title) : missingKey(target.title);
   if (keys.size > 1)
     io().stderr.write(`Warning: ${target.title} also holds snapshots of another key, which may be newer.\n`);
-  return new Repository(target, key).load();
+  return Object.assign(new Repository(target, key), { newerFolders }).load();
 }
 
 export function listSnapshots(repository: Repository, json: boolean): number {

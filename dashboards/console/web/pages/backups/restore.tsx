@@ -166,6 +166,7 @@ function Contents({
   externalStore,
   wasEncrypted,
   missing = [],
+  newerFolders,
 }: NonNullable<RestoreState['backup']>) {
   return (
     <>
@@ -176,6 +177,12 @@ function Contents({
         <p class="fault">
           Its data folder was encrypted, and the restored one will not be. To keep it encrypted, use{' '}
           <code>lattice restore --encryption-key-file</code> instead.
+        </p>
+      )}
+      {newerFolders && (
+        <p class="fault">
+          Newer backups may be in the folder {newerFolders.join(' or ')}. Unless they are another site’s, this recovery
+          sheet is out of date: use the newest one.
         </p>
       )}
       {missing.length > 0 && <p class="fault">The backup lacks {missing.join(', and ')}.</p>}
