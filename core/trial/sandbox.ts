@@ -14,8 +14,8 @@ import net from 'node:net';
 import { resolve, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import threads from 'node:worker_threads';
-import { parseBasicAuth } from '../auth/index.ts';
 import { hostPort, isLoopback } from '../net/index.ts';
+import { PortSocket } from '../store-client/index.ts';
 import { runningTrial, type Trial, trialRefusal } from './index.ts';
 
 /** These only ping systemd's watchdog and read the state of the clock. */
@@ -54,9 +54,8 @@ wrap(net.Socket.prototype, 'connect', (proceed, args, socket) => {
 /** Beside the console, only queries and logged-in administration pass: no readings, no connected sites and no joining nodes. */
 function admitsRequest({ socket: { localPort = 0 }, method, url = '', headers }: IncomingMessage): boolean {
   if (!trial().apiPorts.includes(localPort)) return localPort === trial().consolePort;
-  const [[path = ''], login] = [url.split('?'), parseBasicAuth(headers.authorization)];
-  if (path.endsWith('/write')) return login?.username === 'gateway-1';
-  return method === 'GET' || path === '/query' || login !== undefined;
+  const [path = ''] = url.split('?');
+  return method === 'GET' || path === '/query' || ('authorization' in headers && !path.endsWith('/write'));
 }
 
 /** Other machines reach only the console. */
@@ -66,6 +65,8 @@ function admitsSocket({ localAddress, localPort, remoteAddress }: net.Socket): b
 }
 
 wrap(net.Server.prototype, 'emit', (proceed, [event, incoming, response], server) => {
+  // A PortSocket connects two threads of the copy.
+  if ((incoming?.socket ?? incoming) instanceof PortSocket) return proceed();
   if (event === 'connection' && server.listening && !admitsSocket(incoming)) return incoming.destroy();
   if (event !== 'request' || admitsRequest(incoming)) return proceed();
   // After a 503, a sender keeps its readings and tries again.

@@ -32,6 +32,7 @@ export function loginOf({ username, password }: URL): { user: string; pass: stri
 
 /** Explains a TLS error code from Node.js; undefined for other codes. `howToTrust` is the remedy for an unknown issuer. */
 export function connectionFault(code: string, howToTrust: string): string | undefined {
+  if (code === 'TRIAL_COPY') return 'a trial copy notifies nobody';
   if (/SELF_SIGNED|UNABLE_TO_(?:GET_ISSUER|VERIFY_LEAF)/.test(code))
     return `the certificate is not trusted; ${howToTrust}`;
   if (/CERT_(?:HAS_EXPIRED|NOT_YET_VALID)/.test(code)) return "the certificate is not valid at this node's time";
