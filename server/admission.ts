@@ -101,11 +101,12 @@ export class Admission {
 
   /**
    * Removes the nodes, then waits for the remaining ones to restart their services. Otherwise a restarting gateway could interrupt the
-   * user's next command, such as `lattice gap ack`.
+   * user's next command, such as `lattice gap ack`. Resolves with the risks that `force` accepted.
    */
-  async remove(names: readonly string[], force: boolean): Promise<void> {
-    await this.#inTurn(async () => this.#remove(await this.#node.list(), names, force));
+  async remove(names: readonly string[], force: boolean): Promise<string[]> {
+    const risks = await this.#inTurn(async () => this.#remove(await this.#node.list(), names, force));
     await this.#node.awaitReconfiguredPeers();
+    return risks;
   }
 
   async #replace(name: string): Promise<void> {
@@ -116,13 +117,14 @@ export class Admission {
     await this.#remove(nodes, [name], true);
   }
 
-  async #remove(nodes: readonly NodeView[], names: readonly string[], force: boolean): Promise<void> {
+  async #remove(nodes: readonly NodeView[], names: readonly string[], force: boolean): Promise<string[]> {
     const node = this.#node;
-    this.#checkRemoval(nodes, names, force);
+    const risks = this.#checkRemoval(nodes, names, force);
     if (names.includes(nodeName(node.own))) refuse('A node cannot remove itself, and no other node responded.');
     const leaving = node.setup.state.nodes.filter((each) => names.includes(nodeName(each)));
     await node.merge(leaving.map((each) => ({ ...each, isRemoved: true })));
     await node.apply();
+    return risks;
   }
 
   #checkRemoval(nodes: readonly NodeView[], names: readonly string[], force: boolean): string[] {

@@ -96,8 +96,8 @@ export async function startNodeApi(node: SiteNode): Promise<{ stop(): Promise<vo
     users.post('/v1/tokens', ({ body }) => admission.createToken(tokenRequestSchema.parse(body).ttlMs));
     users.post('/v1/nodes/remove', async ({ body }) => {
       const { names, force } = removeRequestSchema.parse(body);
-      await admission.remove(names, force);
-      return { nodes: await node.list() };
+      const risks = await admission.remove(names, force);
+      return { nodes: await node.list(), risks };
     });
   });
 

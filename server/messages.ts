@@ -92,3 +92,4 @@ const nodeViewSchema = z.object({
 });
 export type NodeView = z.infer<typeof nodeViewSchema>;
 export const nodeListSchema = z.object({ nodes: z.array(nodeViewSchema), floatingAddress: z.string().optional() });
+export const removeResponseSchema = nodeListSchema.extend({ risks: z.array(z.string()).default([]) });

@@ -102,11 +102,13 @@ export class Archive {
     }
   }
 
-  async read(series: Series, span: Span): Promise<Point[]> {
+  /** Calls `onDamage` if the store has lost points in the range. */
+  async read(series: Series, span: Span, onDamage?: () => void): Promise<Point[]> {
     const { measurement = MEASUREMENTS.reading, policy } = series;
     if (this.victoria) return this.#export(this.victoria, series, span);
     return this.#any(async ({ client }) => {
-      const found = await client.readExact(`SELECT *::field ${clauseOf(series, span)} GROUP BY "site", "device"`);
+      const statement = `SELECT *::field ${clauseOf(series, span)} GROUP BY "site", "device"`;
+      const found = await client.readExact(statement, undefined, onDamage);
       const [keys] =
         found.length === 0 ? [] : await client.query(`SHOW FIELD KEYS FROM ${sourceOf(policy, measurement)}`);
       const fields = (keys?.values ?? []).map(([name, type]) => ({ name: String(name), type: type as 'float' }));

@@ -76,10 +76,15 @@ async function copyPolicy(
       const { toNs } = extent ?? ALL_TIME;
       for (let { fromNs } = extent ?? ALL_TIME; fromNs <= toNs; ) {
         const series = [ids[at] as number];
-        const found = await peer.columns({ ...request, series, fromNs, toNs, bytesMax: 2 ** 30 }, warn);
+        let isDamaged = false;
+        const found = await peer.columns(
+          { ...request, series, fromNs, toNs, bytesMax: 2 ** 30 },
+          () => (isDamaged = true),
+        );
+        if (isDamaged) warn();
         const range = { fromNs, toNs, descending: false, rowsMax };
         const rows = pageOf(new HeldPoints(found, fields, range).runs(range), fields, range);
-        const lacking = lackingOf(engine, place, key, fields, rows);
+        const lacking = lackingOf(measurementAt(engine, place), key, fields, rows, isDamaged);
         if (lacking.length > 0) {
           // Creates the database and policy if missing, since the lost log record may be the one that created them.
           await engine.createDatabase(database);
@@ -96,17 +101,30 @@ async function copyPolicy(
   }
 }
 
-/** The rows that are missing or different here: a lost chunk may have overwritten older values. */
-function lackingOf(engine: Engine, place: Place, key: string, fields: readonly Field[], rows: ScanRow[]): ScanRow[] {
-  const measurement = measurementAt(engine, place);
+/** The rows that are missing here, or different, since a lost chunk may have overwritten older values. So a damaged peer replaces none. */
+function lackingOf(
+  measurement: Measurement | undefined,
+  key: string,
+  fields: readonly Field[],
+  rows: ScanRow[],
+  isPeerDamaged: boolean,
+): ScanRow[] {
   const series = measurement?.find(key);
   const [first, last] = [rows[0], rows.at(-1)];
   if (measurement === undefined || series === undefined || first === undefined || last === undefined) return rows;
   // A field that this store lacks gets id -1, which matches no column.
   const ownFields = fields.map((field) => measurement.fields.get(field.name) ?? { ...field, id: -1 });
-  const range = { fromNs: first[0], toNs: last[0], descending: false, rowsMax: 2 * rows.length };
+  const range = {
+    fromNs: first[0],
+    toNs: last[0],
+    descending: false,
+    rowsMax: isPeerDamaged ? Infinity : 2 * rows.length,
+  };
   const own = new Map(measurement.page(series, ownFields, range).map((row) => [row[0], row]));
-  return rows.filter((row) => row.some((value, at) => value !== null && value !== own.get(row[0])?.[at]));
+  const merged = (row: ScanRow) => row.map((value, at) => own.get(row[0])?.[at] ?? value) as ScanRow;
+  return (isPeerDamaged ? rows.map(merged) : rows).filter((row) =>
+    row.some((value, at) => value !== null && value !== own.get(row[0])?.[at]),
+  );
 }
 
 function rowsIn(engine: Engine, extent: LostExtent): number {

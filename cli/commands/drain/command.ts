@@ -11,7 +11,8 @@ export function addDrainCommand(program: Command, audited: Audited): void {
 The broker refuses new clients. Lattice devices and gateways finish in-flight messages and switch brokers; after 5
 s, other clients are disconnected in batches, and the persistent sessions of offline clients move to other brokers.
 If those cannot move for 30 s, --wait gives the reason and exits with 1. Federation links, operators and consoles
-stay connected. A drain persists across restarts until --undo. A site's only broker keeps its sessions.
+stay connected. A drain persists across restarts until --undo. A site's only broker keeps its sessions. On a node,
+--wait also checks the other nodes' stores, and copies any readings that they lack.
 
 Examples:
   $ lattice drain broker-1 --wait

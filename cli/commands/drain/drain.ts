@@ -9,6 +9,7 @@ import { type Endpoints, loadEndpoints } from '../../../core/local-mesh/index.ts
 import { type BrokerCommand, type BrokerReply, brokerReplySchema, meshTopic } from '../../../core/protocol/index.ts';
 import { type Clock, delay, systemClock } from '../../../core/time/index.ts';
 import { connectionLost, connectToBroker, subscribe } from '../../clients/mqtt.ts';
+import { warnOfOnlyCopies } from '../node/only-copies.ts';
 import { brokerHealth } from '../status/status.ts';
 
 export interface DrainOptions {
@@ -69,6 +70,7 @@ export async function drain({ data, broker: id, undo, wait, json }: DrainOptions
       io().stderr.write(
         `${id} keeps ${counted(state.sessionsConnected, 'persistent session')} of connected operators or switches. Disconnect them before you remove it.\n`,
       );
+    if (wait) await warnOfOnlyCopies(data, [id.replace('broker', 'node')]);
     return EXIT.ok;
   } finally {
     await client.endAsync(true);

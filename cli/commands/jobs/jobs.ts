@@ -36,8 +36,15 @@ export async function listJobs({ data, json }: Options): Promise<number> {
   return view.jobs.some(({ last }) => last?.outcome === 'failed') ? EXIT.failed : EXIT.ok;
 }
 
-/** Throws UNREACHABLE, COORDINATION_UNAVAILABLE and the leader's errors. */
-export async function runJob({ data, json, name, timeoutS, wait }: RunOptions) {
+export async function runJob(options: RunOptions): Promise<number> {
+  const [{ json, name }, last] = [options, await awaitJob(options)];
+  if (json) printJson({ name, ...last });
+  else io().stdout.write(`${name} ${last.outcome} after ${duration(last.durationMs)}: ${last.detail ?? 'done'}\n`);
+  return last.outcome === 'succeeded' ? EXIT.ok : EXIT.failed;
+}
+
+/** Runs a job to its end. Throws UNREACHABLE, COORDINATION_UNAVAILABLE and the leader's errors. */
+export async function awaitJob({ data, json, name, timeoutS, wait }: RunOptions): Promise<Run> {
   const endpoints = loadEndpoints(resolve(data));
   const engineJob = engineJobs(endpoints).find((job) => job === name);
   if (engineJob !== undefined) throw externalStoreError(endpoints.store, engineJob);
@@ -68,9 +75,7 @@ export async function runJob({ data, json, name, timeoutS, wait }: RunOptions) {
   }
   if (last === undefined)
     throw new LatticeError('COORDINATION_TIMEOUT', `${name} is still running; check \`lattice jobs\`.`);
-  if (json) printJson({ name, ...last });
-  else io().stdout.write(`${name} ${last.outcome} after ${duration(last.durationMs)}: ${last.detail ?? 'done'}\n`);
-  return last.outcome === 'succeeded' ? EXIT.ok : EXIT.failed;
+  return last;
 }
 
 export function jobsTable({ leader, jobs }: JobsView): string {

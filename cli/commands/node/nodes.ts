@@ -1,10 +1,12 @@
 import { resolve } from 'node:path';
 import { io } from '../../../core/command/io.ts';
 import { oneLine, table } from '../../../core/command/output.ts';
+import { printWarning } from '../../../core/data-files/index.ts';
 import { EXIT } from '../../../core/errors/index.ts';
 import { type Endpoints, loadEndpoints } from '../../../core/local-mesh/index.ts';
 import { askNodes } from '../../../server/client.ts';
-import { nodeListSchema, tokenResponseSchema } from '../../../server/messages.ts';
+import { nodeListSchema, removeResponseSchema, tokenResponseSchema } from '../../../server/messages.ts';
+import { refuse } from '../../../server/refuse.ts';
 import { decodeToken, isLocalToken } from '../../../server/tokens.ts';
 import { auditedOrDeferred } from '../../clients/audit-log.ts';
 import { holderWarning } from '../../clients/floating-address.ts';
@@ -66,9 +68,13 @@ export async function removeNodes({
   names,
   force,
 }: Options & { names: string[]; force: boolean }): Promise<number> {
-  const { nodes } = await auditedOrDeferred(data, { act: 'node.remove', details: { names, force } }, () =>
-    askNodes(gatewayNodes(data, names), '/v1/nodes/remove', { body: { names, force }, schema: nodeListSchema }),
+  const { warnOfOnlyCopies } = await import('./only-copies.ts');
+  if ((await warnOfOnlyCopies(data, names)) && !force)
+    refuse('Nothing was removed. Run the node until `lattice status` succeeds, or add --force.');
+  const { nodes, risks } = await auditedOrDeferred(data, { act: 'node.remove', details: { names, force } }, () =>
+    askNodes(gatewayNodes(data, names), '/v1/nodes/remove', { body: { names, force }, schema: removeResponseSchema }),
   );
+  for (const risk of risks) printWarning(risk);
   if (json) printJson({ removed: names, nodes });
   else {
     io().stdout.write(`Removed ${names.join(', ')}. Remaining: ${nodes.map(({ name }) => name).join(', ')}.

@@ -44,6 +44,7 @@ export function storeRepair(options: StoreRepairOptions, url: string): Promise<n
     const fromMs = options.days === undefined ? 0 : nowMs - options.days * DAY_MS;
     const [from, to] = options.give ? [own, other] : [other as RepairSide, own];
     try {
+      if ('check' in to) await to.check?.();
       const counts = await repair(from, to, {
         clock: systemClock,
         signal: new AbortController().signal,

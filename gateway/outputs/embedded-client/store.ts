@@ -134,8 +134,11 @@ export class EmbeddedStoreClient implements FencedStore, RepairSide {
     return requestScan(whole, (sent) => this.#http.exchange(sent, signal));
   }
 
-  async readExact(statement: string, signal?: AbortSignal): Promise<ExactSeries[]> {
-    return exactSeries(await this.#post({ q: statement, db: this.database }, signal));
+  async readExact(statement: string, signal?: AbortSignal, onWarning?: () => void): Promise<ExactSeries[]> {
+    const answer = await this.#post({ q: statement, db: this.database }, signal);
+    // Stored text cannot match, since JSON escapes its quotes.
+    if (onWarning && answer.body.includes('"messages":[')) onWarning();
+    return exactSeries(answer);
   }
 
   async days(rp: string, measurement: string, signal: AbortSignal): Promise<StoreDays | undefined> {
@@ -144,6 +147,10 @@ export class EmbeddedStoreClient implements FencedStore, RepairSide {
     // A member of a group of replicated stores summarizes only the data that it holds itself. Discard its summaries unless this client is
     // also limited to that member's data (`own`).
     return days?.member && !this.#own['own'] ? undefined : days;
+  }
+
+  check(): Promise<unknown> {
+    return this.#http.send({ method: 'POST', path: '/store/check' });
   }
 
   async startedMs(signal?: AbortSignal): Promise<number | undefined> {

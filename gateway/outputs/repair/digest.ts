@@ -1,4 +1,4 @@
-import { isView } from '../../../core/protocol/index.ts';
+import { isView, type Point, ROLLUP_LEVELS, rollupField } from '../../../core/protocol/index.ts';
 import { quoteIdentifier } from '../../../core/store-client/index.ts';
 import type { ExactSeries } from './side.ts';
 
@@ -47,6 +47,8 @@ export function digestStatement(
       ? [count, `sum(${field}) AS s${at}`, `min(${field}) AS l${at}`, `max(${field}) AS h${at}`]
       : [count];
   });
+  // Rollups cannot answer `first`, so a store of any version then reads the points themselves, which may be damaged or outlive damaged rollups.
+  if (fields[0]?.type === 'float') calls.push(`first(${quoteIdentifier(fields[0].name)}) AS f`);
   return (
     `SELECT ${calls.join(', ')} FROM ${sourceOf(policy, measurement)} ` +
     `WHERE time >= ${fromMs}ms AND time < ${toMs}ms GROUP BY time(${windowMs}ms), "${GROUP}" fill(none)`
@@ -72,7 +74,7 @@ export function digestsIn(answer: readonly ExactSeries[], fields: readonly Repai
   return digests;
 }
 
-/** The (time window, device) keys for which `other` lacks data or has different values. Extra data in `other` is ignored. */
+/** The (time window, device) keys for which `other` may lack data or has different values. */
 export function lackingIn(other: Digests, own: Digests): string[] {
   return [...own].flatMap(([key, digest]) => (isSame(digest, other.get(key)) ? [] : [key]));
 }
@@ -83,10 +85,29 @@ const ROUNDING = 1e-13;
 function isSame(own: Digest, other: Digest | undefined): boolean {
   return own.every(({ count, sum, scale }, at) => {
     const there = other?.[at];
-    if (there === undefined || there.count < count) return count === 0;
-    // Treats a side with more points as complete. Repair in the opposite direction reveals any points that are missing.
-    if (there.count > count) return true;
+    if (there?.count !== count) return count === 0;
     return Math.abs(there.sum - sum) <= ROUNDING * count * Math.max(scale, there.scale);
+  });
+}
+
+/** Whether `other` has more points than `own`, or rollups of more readings. */
+export function hasMore(other: Digest, own: Digest, { policy, fields }: RepairPlace): boolean {
+  const isRollup = ROLLUP_LEVELS.some((level) => level === policy);
+  return fields.some(({ name }, at) => {
+    const size = isRollup && name.endsWith(rollupField('', 'count')) ? 'sum' : 'count';
+    return (other[at]?.[size] ?? 0) > (own[at]?.[size] ?? 0);
+  });
+}
+
+/** The values of `points` that `held` has no value for. */
+export function absentFrom(held: readonly Point[], points: readonly Point[]): Point[] {
+  const keyOf = ({ tags, timeNs }: Point): string => `${timeNs} ${JSON.stringify(tags)}`;
+  const known = new Map(held.map((point) => [keyOf(point), point.fields]));
+  return points.flatMap((point) => {
+    const there = known.size > 0 && known.get(keyOf(point));
+    if (!there) return point;
+    const absent = Object.entries(point.fields).filter(([name]) => !Object.hasOwn(there, name));
+    return absent.length > 0 ? { ...point, fields: Object.fromEntries(absent) } : [];
   });
 }
 

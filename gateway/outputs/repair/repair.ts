@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util';
 import { crc32 } from 'node:zlib';
 import { type FencingToken, isDerived, MEASUREMENTS, type Point } from '../../../core/protocol/index.ts';
 import { equalSpans, type StoreDays } from '../../../core/store-client/index.ts';
@@ -14,11 +15,13 @@ import {
 } from '../../../core/time/index.ts';
 import type { QuerySeries, TimeSeriesStore } from '../types.ts';
 import {
+  absentFrom,
   cellOf,
   type Digests,
   digestStatement,
   digestsIn,
   groupOf,
+  hasMore,
   lackingIn,
   pointsStatement,
   type RepairField,
@@ -48,6 +51,8 @@ export interface RepairOptions {
   span: Stretch;
   /** Skips rollups, for a target that has none. */
   isDefaultOnly?: boolean;
+  /** Writes no points, and counts as `copied` those that the target lacks. */
+  isDryRun?: boolean;
   /** By default the newest days come first, since those are queried most. */
   isOldestFirst?: boolean;
   /** Selects the devices to repair. For a series without a device, `device` is empty, so select by measurement. Default: all. */
@@ -91,6 +96,8 @@ type Place = RepairPlace & Pick<RepairPolicy, 'other' | 'isDefault' | 'keepMs'>;
 /** The devices for which the target lacks data, and their number of points. */
 interface Lack {
   devices: Set<string>;
+  /** The devices whose values in the target are not replaced: it has more of them, or the source is damaged and may show older ones. */
+  kept: Set<string>;
   points: number;
 }
 
@@ -229,27 +236,31 @@ class Repair {
 
   /** The windows in which the target lacks data, by start time. */
   async #lacking(place: Place, stretch: Stretch, windowMs: number): Promise<Map<number, Lack>> {
-    const { signal, isWanted = () => true } = this.#options;
+    const { signal, isDryRun, isWanted = () => true } = this.#options;
+    let isDamaged = false;
     const found = new Map<number, Lack>();
     for (let start = 0; start < place.fields.length; start += FIELDS_PER_STATEMENT) {
       const fields = place.fields.slice(start, start + FIELDS_PER_STATEMENT);
-      const ask = async (side: RepairTarget, policy: string): Promise<Digests> => {
+      const ask = async (side: RepairTarget, policy: string, onWarning?: () => void): Promise<Digests> => {
         if (!('readExact' in side)) return new Map();
         const statement = digestStatement({ ...place, policy, fields }, stretch, windowMs);
-        return digestsIn(await side.readExact(statement, signal), fields);
+        return digestsIn(await side.readExact(statement, signal, onWarning), fields);
       };
       const [own, other] = await this.#paced(() => {
-        return Promise.all([ask(this.#from, place.policy), ask(this.#to, place.other)]);
+        return Promise.all([ask(this.#from, place.policy, () => (isDamaged = true)), ask(this.#to, place.other)]);
       });
       this.#counts.compared += own.size;
       for (const key of lackingIn(other, own)) {
         const { windowMs: at, device } = cellOf(key);
         if (!isWanted(device, place.measurement)) continue;
-        const cell = found.get(at) ?? { devices: new Set(), points: 0 };
+        const cell = found.get(at) ?? { devices: new Set(), kept: new Set(), points: 0 };
         found.set(at, cell);
+        const [here = [], there = []] = [own.get(key), other.get(key)];
+        if (other.has(key) && (isDryRun || isDamaged || hasMore(there, here, { ...place, fields })))
+          cell.kept.add(device);
         if (cell.devices.has(device)) continue;
         cell.devices.add(device);
-        cell.points += Math.max(...(own.get(key) ?? []).map(({ count }) => count));
+        cell.points += Math.max(...[...here, ...there].map(({ count }) => count));
       }
     }
     return found;
@@ -258,28 +269,40 @@ class Repair {
   async #copy(
     place: Place,
     [fromMs, toMs]: Stretch,
-    { devices, points, windows }: Lack & { windows: number },
+    { devices, kept, points, windows }: Lack & { windows: number },
   ): Promise<void> {
-    const { signal, fence, edit, onCopied } = this.#options;
-    this.#counts.differed += devices.size * windows;
-    const named = devices.size <= DEVICES_NAMED_MAX ? [...devices] : [];
+    const { signal, fence, edit, onCopied, isDryRun } = this.#options;
+    const differing = new Set<string>();
     const stepMs = Math.ceil((toMs - fromMs) / Math.ceil(points / POINTS_MAX));
     for (let startMs = fromMs; startMs < toMs; startMs += stepMs) {
-      const statement = pointsStatement(place, [startMs, Math.min(startMs + stepMs, toMs)], named);
+      const step: Stretch = [startMs, Math.min(startMs + stepMs, toMs)];
       await this.#paced(async () => {
-        const series = await this.#from.readExact(statement, signal);
-        const lacking = series.filter(({ tags }) => devices.has(groupOf(tags)));
-        const read = lacking.flatMap((one) => pointsOf(place, one));
+        const own = await this.#read(this.#from, place, step, devices);
+        const read = absentFrom(
+          await this.#read(this.#to, { ...place, policy: place.other, fields: [] }, step, kept),
+          own,
+        );
+        for (const { tags } of read) differing.add(groupOf(tags));
         const written = edit ? await edit(read, place.policy) : read;
+        this.#counts.copied += written.length;
+        if (isDryRun) return;
         const { rejected } = await ('writeTo' in this.#to
           ? this.#to.writeTo(written, { signal, policy: place.other, fence })
           : this.#to.write(written, signal));
-        this.#counts.copied += written.length - rejected.length;
+        this.#counts.copied -= rejected.length;
         this.#counts.refused += rejected.length;
         if (place.isDefault && onCopied) for (const { timeNs } of written) onCopied(Number(timeNs / 1_000_000n));
       });
       this.#tell();
     }
+    this.#counts.differed += differing.size * windows;
+  }
+
+  async #read(side: RepairTarget, place: RepairPlace, stretch: Stretch, devices: Set<string>): Promise<Point[]> {
+    if (devices.size === 0 || !('readExact' in side)) return [];
+    const statement = pointsStatement(place, stretch, devices.size <= DEVICES_NAMED_MAX ? [...devices] : []);
+    const series = await side.readExact(statement, this.#options.signal);
+    return series.flatMap((one) => (devices.has(groupOf(one.tags)) ? pointsOf(place, one) : []));
   }
 
   async #paced<T>(work: () => Promise<T>): Promise<T> {
@@ -308,14 +331,14 @@ const daysIn = ([fromMs, toMs]: Stretch): number => Math.ceil(toMs / DAY_MS) - M
 /** Merges consecutive hours that lack the same devices, so that a lost day is copied in one query. */
 function joined(hours: ReadonlyMap<number, Lack>): (Lack & { fromMs: number; toMs: number; windows: number })[] {
   const stretches: (Lack & { fromMs: number; toMs: number; windows: number })[] = [];
-  for (const [fromMs, { devices, points }] of [...hours].sort(([a], [b]) => a - b)) {
+  for (const [fromMs, { devices, kept, points }] of [...hours].sort(([a], [b]) => a - b)) {
     const last = stretches.at(-1);
     const isNext = last?.toMs === fromMs && last.points + points <= POINTS_MAX;
-    if (isNext && last.devices.size === devices.size && [...devices].every((one) => last.devices.has(one))) {
+    if (isNext && isDeepStrictEqual([last.devices, last.kept], [devices, kept])) {
       last.toMs += HOUR_MS;
       last.points += points;
       last.windows++;
-    } else stretches.push({ fromMs, toMs: fromMs + HOUR_MS, devices, points, windows: 1 });
+    } else stretches.push({ fromMs, toMs: fromMs + HOUR_MS, devices, kept, points, windows: 1 });
   }
   return stretches;
 }

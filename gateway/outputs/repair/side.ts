@@ -11,12 +11,14 @@ import type { FencedWriteOptions, TimeSeriesStore, WriteResult } from '../types.
 /** A source or target of repair: an embedded store or InfluxDB. */
 export interface RepairSide extends Pick<TimeSeriesStore, 'name' | 'query' | 'close'> {
   readonly database: string;
-  /** Like `query`, but with ns timestamps and exact integers. */
-  readExact(statement: string, signal?: AbortSignal): Promise<ExactSeries[]>;
+  /** Like `query`, but with ns timestamps and exact integers. Calls `onWarning` if the result may be incomplete, as after damage. */
+  readExact(statement: string, signal?: AbortSignal, onWarning?: () => void): Promise<ExactSeries[]>;
   /** Reads a page of one device's numeric values. Undefined if the store cannot scan them, in which case use `query`. */
   scan?(request: Omit<ScanRequest, 'database'>, signal?: AbortSignal): Promise<ScanPage | undefined>;
   /** The hashes of a measurement's past days; undefined if the store has none. */
   days?(policy: string, measurement: string, signal: AbortSignal): Promise<StoreDays | undefined>;
+  /** Makes an embedded store read all its files, so that `days` reflects any damage. Ignored unless the login is an operator's. */
+  check?(): Promise<unknown>;
   /** The store's start time by its own clock; undefined if it does not report one, like InfluxDB. */
   startedMs(signal?: AbortSignal): Promise<number | undefined>;
   /**

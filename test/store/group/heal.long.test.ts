@@ -92,3 +92,19 @@ test('damage in every store is not considered healed, and queries over it warn t
   expect(await call(0, 'POST', '/store/damage/accept')).toEqual({ accepted: [expect.any(String)] });
   expect(await problems(0)).toEqual([]);
 });
+
+test('a damaged store does not hand out the older values that its lost chunk had replaced', async () => {
+  for (const at of ALL) {
+    await call(at, 'POST', '/store/check');
+    await sendLines(url(at), 'lattice', LINES.join('\n').replaceAll('v=', 'v=1'), {}, { own: 'true' });
+    await call(at, 'POST', '/store/check');
+  }
+  whole = await select(0, 'SELECT * FROM m');
+  await Promise.all(ALL.map(stop));
+  spoilFirstChunk(chunkFiles(dataDir(0)).sort()[0] as string);
+  spoilFirstChunk(chunkFiles(dataDir(1)).sort()[1] as string);
+  await start(1);
+  await start(0);
+  await call(0, 'POST', '/store/damage/accept');
+  await expectHealed(0);
+});

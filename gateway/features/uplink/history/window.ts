@@ -22,8 +22,12 @@ export interface Evidence {
 export const overlap = (one: Span, other: Span): Span => [Math.max(one[0], other[0]), Math.min(one[1], other[1])];
 
 /** Reads the site's readings in a time range, and converts them to the form in which they are sent to the hub. */
-export async function readingsIn({ archive, site, tags }: Evidence, span: Span): Promise<Point[]> {
-  const points = await archive.read({ tags: { site: tags } }, span);
+export async function readingsIn(
+  { archive, site, tags }: Evidence,
+  span: Span,
+  onDamage?: () => void,
+): Promise<Point[]> {
+  const points = await archive.read({ tags: { site: tags } }, span, onDamage);
   // The hub got each reading with `seq` added to its timestamp as nanoseconds. VictoriaMetrics keeps only milliseconds, so add it again.
   for (const point of archive.victoria ? points : [])
     point.timeNs += BigInt(Math.round(Number(point.fields['seq'] ?? 0)) % 1e6);
@@ -43,11 +47,14 @@ export async function suspectsIn(evidence: Evidence, span: Span): Promise<Suspec
     ),
   );
   const suspects = new Map<string, Suspect>();
+  let isDamaged = false;
   let present: Map<string, Point[]> | undefined;
   for (const [fromMs, toMs, shiftMs] of [[...span, 0] as Retiming, ...retimings]) {
     const source = overlap([fromMs, toMs], [span[0] - shiftMs, span[1] - shiftMs]);
     if (source[0] >= source[1]) continue;
-    const readings = byKey(await readingsIn(evidence, source), isNumeric);
+    const readings = byKey(await readingsIn(evidence, source, () => (isDamaged = true)), isNumeric);
+    // A reading that was stored again after its deletion, and then lost, would look deleted.
+    if (isDamaged) return [];
     present ??= readings;
     const marks = await archive.read({ tags: { site: [site] }, measurement: MEASUREMENTS.deletion }, source);
     const deleted = marks
