@@ -29,6 +29,7 @@ import {
   selects,
   type Threshold,
 } from './core/index.ts';
+import { isBackFailed } from './core/machine.ts';
 import type { Directory } from './directory.ts';
 import type { InboxWriter } from './inbox-writer.ts';
 import type { Mirror } from './mirror.ts';
@@ -523,7 +524,8 @@ export class Watcher {
     const { mirror, writer, overflow } = this.#options;
     const { device, level, atMs } = observation;
     if (level !== 'breach') overflow.note(rule, observation, this.#nowMs);
-    if (!this.#isNews(rule, device, level, observation.value)) return;
+    const isBack = !writer.levelInFlight(rule, device) && isBackFailed(mirror.alertsOf(rule).get(device), observation);
+    if (!isBack && !this.#isNews(rule, device, level, observation.value)) return;
     const hasRoom = level !== 'breach' || !mirror.isFull(rule) || mirror.alertsOf(rule).has(device);
     // Breaks ties by adding 1 µs: the leader orders observations by time, and several readings may arrive in one millisecond.
     const isTied = atMs <= watched.observedMs && watched.observedMs - atMs < 1;

@@ -64,6 +64,11 @@ export function crossesLimit(flap: Flap | undefined, level: string): boolean {
   return isSlow(flap) && flap?.state !== undefined && level === (flap.isInBand ? 'breach' : 'band');
 }
 
+/** Whether a slow sensor's flapping alert has breached again for less than the rule's duration. */
+export function isUnconfirmed(flap: Flap | undefined, forMs: number, nowMs: number): boolean {
+  return isSlow(flap) && flap?.state !== undefined && Math.abs(nowMs - flap.atMs) < forMs;
+}
+
 /** Whether a slow sensor's damped alert has a breach so far past its limit that it must not wait. */
 export function isFarBreach(
   { condition, hysteresis, forMs }: { condition: Condition; hysteresis?: number; forMs: number },

@@ -10,6 +10,7 @@ import {
   isFarBreach,
   isLongDropout,
   isSteady,
+  isUnconfirmed,
   silentSinceMs,
   swung,
 } from './flapping.ts';
@@ -241,6 +242,10 @@ const isEdited = ({ cause }: NoData): boolean => ['moved', 'replaced', 'absent',
 export const isSensorsFault = (noData: NoData | undefined): boolean =>
   noData === undefined || !(isEdited(noData) || noData.cause === 'broker' || noData.cause === 'stalled');
 
+/** Whether a breach reports the failed probe of a sensor whose alert says that it sends nothing. */
+export const isBackFailed = (alert: Alert | undefined, { detail }: Observation): boolean =>
+  detail !== undefined && alert?.noData !== undefined && !isEdited(alert.noData) && alert.noData.cause !== 'late';
+
 function isMissing(key: string): boolean {
   return subjectOf(key).isMissing === true;
 }
@@ -320,6 +325,11 @@ function observe(rule: Rule, known: Alert | undefined, seen: Observation, input:
       noData?.metrics?.some((metric) => !known.noData?.metrics?.includes(metric))
     )
       return { ...open, lastMs: atMs, noData, isMuted: known.phase === 'firing' };
+    // The sensor is back, but its probe has failed. That is news unless it failed earlier in this alert.
+    if (end === undefined && !noData && isBackFailed(known, seen)) {
+      const isNews = known.phase === 'firing' && known.detail === undefined;
+      return { ...open, lastMs: atMs, detail, noData, ...(isNews && { isMuted: true }) };
+    }
     // `skipped` is a bit mask of the recipients that were left out because another rule notified them. If a bit has been cleared, that
     // recipient needs a notification. Setting `isMuted` triggers one, since `remind` notifies about muted alerts that no silence covers.
     const hasUntold = noData !== undefined && ((known.noData?.skipped ?? 0) & ~(noData.skipped ?? 0)) !== 0;
@@ -471,6 +481,7 @@ function followUp(rule: Rule, alerts: Map<string, Alert>, { nowMs, isSettled, cl
   const due = [...alerts].flatMap(([key, alert]): { member: Member; followUp: FollowUp }[] => {
     const { phase, end, ack, group, unmutedMs, firedAtMs = nowMs, escalatedMs = 0 } = alert;
     if (phase !== 'firing' || end !== undefined || ack !== undefined || isSilenced(rule, key, nowMs)) return [];
+    if (isUnconfirmed(alert.flap, rule.forMs, nowMs)) return [];
     const waitedMs = heldMs(rule, unmutedMs ?? group ?? firedAtMs, nowMs, clockStep);
     // If a user has edited the escalation steps that already ran, the escalation starts over.
     const doneMs = escalatedMs > 0 && alert.escalatedHash === hashUpTo(escalatedMs) ? escalatedMs : 0;
@@ -519,6 +530,7 @@ function noteFlapping(rule: Rule, alerts: Map<string, Alert>, input: Step): Tran
       continue;
     const isOver = flap.state === 'reported';
     if (isOver && (end !== undefined || flap.isInBand || !isSteady(flap, nowMs))) continue;
+    if (!alert.isMuted && isSilenced(rule, key, nowMs)) continue;
     // An acknowledgement from before the last recovery does not cover this breach.
     const settled = isOver && (alert.ack?.atMs ?? 0) < flap.atMs ? unacknowledged(alert, nowMs) : alert;
     alerts.set(key, { ...settled, flap: { ...flap, state: isOver ? undefined : 'reported' } });

@@ -132,9 +132,11 @@ export class ProbeHealth {
 
   /** Stands in for the last trusted temperature. An unknown sensor's extreme value is trusted once it moves, which a code does not. */
   #assumedBefore(value: number): number | undefined {
+    // Hundredths are whole numbers.
+    const isExtreme = (value <= ORDINARY_CEL.min && Number.isInteger(value)) || value >= ORDINARY_CEL.max;
+    if (!isExtreme || this.#state.isAir) return AIR.usual;
     this.#firstValue ??= value;
-    const isExtreme = value <= ORDINARY_CEL.min || value >= ORDINARY_CEL.max;
-    return isExtreme && !this.#state.isAir && value !== this.#firstValue ? undefined : AIR.usual;
+    return value !== this.#firstValue && value * this.#firstValue > 0 ? undefined : AIR.usual;
   }
 
   #save(state: ProbeState): void {

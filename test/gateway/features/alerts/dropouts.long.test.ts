@@ -231,6 +231,14 @@ describe('a 15-minute sensor that crosses its limit every hour', () => {
     expect(news()).toEqual(like(/probe/));
   });
 
+  it('keeps a silence, and reports a breach that outlasts it', async () => {
+    await site.settle(site.service.silence('rule', { forMs: HOUR }, 'ada'));
+    await send(45 * MINUTE, () => 30);
+    expect(news()).toEqual([]);
+    await send(HOUR, () => 30);
+    expect(news()).toEqual(like(/still firing/));
+  });
+
   it('gets its all-clear only from a reading', async () => {
     await wait(2 * DAY);
     expect(news()).toEqual(like(/no data/));
@@ -306,4 +314,28 @@ it('leaves room for an alarm in an external KV store, after a mass outage', asyn
   expect(site.service.engine.mirror.states.get('rule')?.active).toBe(2_000);
   await report('room-new', MINUTE, () => ({ temperature: 12 }), 2 * S);
   expect(news()).toContainEqual(expect.stringContaining('above 8'));
+});
+
+it.each([85, null])('sends no all-clear for a silent sensor that returns with %s', async (temperature) => {
+  await site.add({ when: 'temperature < 2' });
+  await report('room', 2 * HOUR);
+  await wait(HOUR);
+  site.send('room', { temperature });
+  await site.pass(MINUTE);
+  await report('room', HOUR, () => ({ temperature }));
+  expect(news()).toEqual(like(/no data/, /probe/));
+  await report('room', HOUR);
+  expect(site.states).toEqual(['resolved']);
+});
+
+it("reminds of a slow sensor's flapping alert only once a breach has lasted the rule's duration", async () => {
+  await site.add({ when: WARM, forMs: 20 * MINUTE, repeatMs: 2 * HOUR });
+  const send = async (temperature, count) => report('room', count * 15 * MINUTE, () => ({ temperature }), 15 * MINUTE);
+  for (const count of [8, 2, 6, 2, 30]) await send(count === 2 ? 9 : 7, count);
+  expect(news()).toEqual(like(/above/, /back at/, /is flapping/));
+  await send(9, 1);
+  await send(7, 1);
+  expect(news()).toEqual([]);
+  await send(9, 2);
+  expect(site.states).toEqual(['firing']);
 });

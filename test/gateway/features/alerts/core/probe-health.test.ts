@@ -89,6 +89,7 @@ it.each([
 
 it.each([
   ['an unknown sensor at a constant code', [], [-300, -300, -300], 3],
+  ['an unknown sensor at several codes', [], [85, -300, -300.1, 1_000], 4],
   ['a room sensor at a noisy code', [12], [-300, -301, -299], 3],
   ['an unknown sensor of hundredths', [], [-1_800, -1_810, -1_810], 1],
   ['an unknown kiln', [], [1_000, 1_000.5, 1_000], 1],
