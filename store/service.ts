@@ -57,7 +57,7 @@ export async function startStore(
   const running = new RunningQueries(limits.queryMemoryBytesMax);
   const shared = await openGroup(config, { engine, running, clock, log });
   const days = daysReader(engine, config, clock);
-  const appDeps = { engine, days, authenticator, limits, running, clock, site, log, shared };
+  const appDeps = { engine, days, authenticator, limits, running, clock, site, log, shared, dataDir: config.dataDir };
   const app = buildStoreApp(appDeps);
   // Saves the connection listeners before TLS wraps them, since in-process connections need no TLS.
   const plainListeners = app.server.listeners('connection');

@@ -1,6 +1,6 @@
 import type { Command } from './lattice-command.ts';
 
-const gather = (value: string, earlier: string[] = []): string[] => [...earlier, value];
+export const gather = (value: string, earlier: string[] = []): string[] => [...earlier, value];
 
 export const TIMES_HELP = `Times are in the site's time zone unless they have an offset: 2026-03, 2026-03-29, "2026-03-29 14:30",
 2026-03-29T12:30Z, today, yesterday, now, or 7d for 7 days ago. --to is not included.`;

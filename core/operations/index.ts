@@ -17,6 +17,7 @@ import { INPUTS } from './inputs.ts';
 import { METRIC_SETTINGS } from './metrics.ts';
 import { NOTES } from './notes.ts';
 import { PRICES } from './prices.ts';
+import { READINGS_BACK } from './readings-back.ts';
 import { RECOVERY } from './recovery.ts';
 import { REPORTS } from './reports.ts';
 import { SETTINGS } from './settings.ts';
@@ -50,6 +51,7 @@ const AREAS = [
   ROLLOUTS,
   BACKUPS,
   RECOVERY,
+  READINGS_BACK,
   EDITS,
   SETTINGS,
   PRICES,

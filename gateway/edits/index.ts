@@ -1,6 +1,14 @@
 export type { EditEvent } from './events.ts';
 export { deletedBy, type IsDeleted, replacements } from './latest.ts';
-export { type Deletion, type Edit, EditLog, type FieldChanges, type Move, type Replacement } from './log.ts';
+export {
+  type Deletion,
+  type Edit,
+  EditLog,
+  type FieldChanges,
+  finishedEdits,
+  type Move,
+  type Replacement,
+} from './log.ts';
 export { DeviceNames, type NameUse } from './names.ts';
 export { devicesIn, levelsIn, literal, sourceOf } from './queries.ts';
 export { EditRunner } from './runner.ts';

@@ -1,7 +1,7 @@
 import { serial } from '../../core/collections/serial.ts';
 import { LatticeError } from '../../core/errors/index.ts';
 import { ALL_TIME, type Erasure, matchesPattern } from '../../core/history/index.ts';
-import type { SharedState, StateValue } from '../cluster/crdt/index.ts';
+import type { Place, SharedState, StateValue } from '../cluster/crdt/index.ts';
 import type { EraTimes } from '../pipeline/edit-filter.ts';
 
 /*
@@ -83,6 +83,16 @@ export interface EditStatus {
 
 /** By edit: the stores, by index, that still lack readings which a gateway had buffered when it learned of the edit. */
 export type Report = Record<string, number[]>;
+
+/** The ids of the edits that had finished when these CRDT entries were saved. */
+export function finishedEdits(site: string, entries: readonly (Place & { value: unknown })[]): Set<string> {
+  const own = entries.filter(
+    ({ collection, key, leaf }) => collection === COLLECTION && key === site && leaf.startsWith(STATUS),
+  );
+  return new Set(
+    own.flatMap(({ leaf, value }) => ((value as EditStatus)?.state === 'done' ? leaf.slice(STATUS.length) : [])),
+  );
+}
 
 export class EditLog {
   /** Must not read the log at once. */

@@ -24,6 +24,21 @@ export interface Listing {
   lossMs?: number | undefined;
 }
 
+/** What a lost chunk held, so that a snapshot can supply it. Ranges are inclusive. */
+export interface Hole {
+  database: string;
+  policy: string;
+  measurement: string;
+  file: number;
+  /** Identifies the chunk. Undefined if an unknown part of the file is lost. */
+  chunk: string | undefined;
+  rows: number;
+  fromNs: bigint;
+  toNs: bigint;
+  /** `deleted` has the tombstones that are newer than the chunk. */
+  series: { key: string; deleted: { fromNs: bigint; toNs: bigint }[] }[];
+}
+
 export interface SnapshotSource {
   /** Flushes all points to files, and lists those without reading them. */
   list(): Promise<Listing>;

@@ -11,7 +11,7 @@ import type {
 import type { Span } from '../../core/time/index.ts';
 import type { BodyRows } from './body-rows.ts';
 import type { Run } from './columns.ts';
-import type { SnapshotSource } from './snapshot-types.ts';
+import type { Hole, SnapshotSource } from './snapshot-types.ts';
 
 /** The storage interface used by the query language and the HTTP layer. */
 export type { FieldType, FieldValue };
@@ -180,6 +180,8 @@ export interface Loss {
   readonly parts: number;
   /** The affected ranges, if known. */
   readonly extents: readonly LostExtent[] | undefined;
+  /** Absent for lost log records, which no snapshot has. */
+  holes?(): Hole[];
   /** Clears the loss once a replica has restored the points or an operator accepts it. Rejects with DISK_FULL or DISK_FAILED. */
   settle(): Promise<void>;
 }

@@ -10,6 +10,7 @@ import type { RunningQueries } from '../influxql/index.ts';
 
 export interface StoreAppDeps {
   engine: Engine;
+  dataDir: string;
   authenticator: Authenticator;
   limits: StoreLimits;
   running: RunningQueries;

@@ -8,6 +8,7 @@ import { exportDatabase, exportedLines, type Maintenance } from '../engine/index
 import { authenticate, mayDo } from './auth.ts';
 import type { StoreAppDeps } from './deps.ts';
 import { sendError } from './errors.ts';
+import { idOf, lastSnapshotOf, problemsOf } from './losses.ts';
 import { parametersOf } from './parameters.ts';
 import { listForSnapshot } from './snapshot.ts';
 
@@ -73,18 +74,22 @@ export function maintenanceRoutes(app: FastifyInstance, deps: StoreAppDeps): voi
   });
   app.get('/store/damage', async (request, reply) => {
     if ((await authenticate(authenticator, request, reply, parametersOf(request))) === undefined) return reply;
-    const remedy =
-      shared === undefined ? 'Restore a backup, or' : 'It is being restored from the other stores. If none has it,';
-    const problems = engine.damage.losses().map(({ text }) => {
-      return `${shared?.own.name ?? 'The store'} has lost data: ${text} ${remedy} accept the loss: lattice gap ack damage`;
-    });
-    return { problems };
+    return { problems: await problemsOf(deps) };
   });
+  app.get(
+    '/store/damage/holes',
+    asOperator(async (_parameters, reply) => {
+      const losses = engine.damage.losses().map((loss) => ({ id: idOf(loss), holes: loss.holes?.() }));
+      reply.type('application/json');
+      return JSON.stringify(losses, (_key, value) => (typeof value === 'bigint' ? String(value) : value));
+    }),
+  );
   app.post(
     '/store/damage/accept',
-    asOperator(async () => {
-      const losses = engine.damage.losses();
-      if (losses.length > 0) await engine.snapshot.noteLoss();
+    asOperator(async (parameters) => {
+      const losses = engine.damage.losses().filter((loss) => [null, idOf(loss)].includes(parameters.get('id')));
+      // With `id`, a restore ends a loss that it has filled.
+      if (losses.length > 0 && !parameters.has('id')) await engine.snapshot.noteLoss();
       for (const loss of losses) {
         // Restores what it can from other stores first, so that only data that no store has is accepted as lost.
         await shared?.group.heal(loss);
@@ -104,6 +109,14 @@ export function maintenanceRoutes(app: FastifyInstance, deps: StoreAppDeps): voi
   app.post(
     '/store/snapshot',
     asOperator(() => listForSnapshot(deps)),
+  );
+  app.post(
+    '/store/snapshot/saved',
+    asOperator(async (parameters) => {
+      const saved = { target: parameters.get('target') ?? '', atMs: deps.clock.wallMs() };
+      if (engine.damage.losses().length === 0) await lastSnapshotOf(deps).save(saved);
+      return {};
+    }),
   );
   app.get(
     '/store/snapshot',

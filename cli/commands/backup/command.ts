@@ -4,6 +4,7 @@ import { ownsProcess } from '../../../core/command/io.ts';
 import { meshOptions, whole } from '../../../core/command/options.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import type { Command } from '../../arguments/lattice-command.ts';
+import { gather } from '../../arguments/selection-options.ts';
 
 const progressOption = () => new Option('--progress', 'write the progress to standard error as lines of JSON');
 
@@ -96,9 +97,22 @@ Examples:
     .description('restore a backup file or a snapshot into an empty data folder')
     .option('--list', 'only list the snapshots in the folder <file>')
     .option('--snapshot <n>', 'the number of the snapshot (default: the newest)', whole(1, 1_000_000_000))
+    .addOption(
+      new Option(
+        '--readings',
+        'only bring back readings, into the running site (default: those that damage took)',
+      ).conflicts(['list', 'trial', 'singleNode', 'revokeSite', 'keepSites', 'disconnectHub']),
+    )
+    .option(
+      '--device <pattern>',
+      'with --readings: those of this device or * pattern, even if deleted; repeatable',
+      gather,
+    )
+    .option('--from <time>', 'with --readings: those from this time on, even if deleted')
+    .option('--to <time>', 'with --readings: those before this time, even if deleted')
     .option('--allow-damaged', 'restore a snapshot without the readings in its damaged files')
     .addOption(progressOption())
-    .option('--dry-run', 'only verify the backup and list its contents', false)
+    .option('--dry-run', 'only verify the backup and list its contents; with --readings, a preview', false)
     .option('--trial', 'make a passive copy, which takes no readings, switches nothing and notifies nobody')
     .option('--no-trial', 'restore the real site without asking (default without a terminal)')
     .option('--single-node', 'restore a larger `lattice up` mesh as one broker, gateway and store', false)
@@ -118,10 +132,13 @@ Examples:
     .details(`
 A damaged backup changes nothing. A site of several nodes is restored as one node, which the others join again.
 For a remote, it asks for the password and the key on the recovery sheet, or reads them as two lines of input.
+--readings searches all snapshots of this site, and overwrites no value. Exit code 1 if a loss from damage remains.
 
 Examples:
   $ lattice restore /mnt/usb/lattice
   $ lattice restore sftp://ada@nas.example.com/backups
+  $ lattice restore /mnt/usb/lattice --readings --dry-run
+  $ lattice restore /mnt/usb/lattice --readings --device freezer --from 2026-03-01 --to 2026-03-08
   $ lattice restore site.backup --dry-run
   $ lattice restore site.backup --trial --data trial
   $ lattice restore hub.backup --revoke-site shop

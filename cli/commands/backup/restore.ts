@@ -24,6 +24,7 @@ import { keyToRead } from '../encryption/encryption.ts';
 import { replacingEmptySite } from '../serve/replace-site.ts';
 import { belongsToSite } from '../up/staged-site.ts';
 import { readArchive, whileRoom } from './archive.ts';
+import type { ReadingsOptions } from './bring-back/command.ts';
 import { progressOf } from './progress.ts';
 import { rebuildFolder } from './rebuild.ts';
 import { restoreStore } from './restore-store.ts';
@@ -38,7 +39,8 @@ import { Summary } from './summary.ts';
 import { asksForTrial } from './trial.ts';
 
 /** The options of `lattice restore`. Feature-specific restore hooks (RESTORE_POLICIES) read further options from the same object. */
-export interface RestoreOptions extends ReadOptions {
+export interface RestoreOptions extends ReadOptions, ReadingsOptions {
+  readings?: boolean;
   list?: boolean;
   trial?: boolean;
   recoveryKey?: boolean;
@@ -53,12 +55,16 @@ export interface RestoreOptions extends ReadOptions {
 
 /** Restores a file or a folder of snapshots; a damaged one changes nothing. Throws BACKUP_DAMAGED, REFUSED_FOR_SAFETY, BACKUP_FAILED. */
 export async function restore(path: string, options: RestoreOptions): Promise<number> {
+  if (!options.readings && (options.device ?? options.from ?? options.to) !== undefined)
+    throw new LatticeError('USAGE', '--device, --from and --to need --readings.');
   if (isRemoteAddress(path)) return withRemote(path, (target, key) => restoreSnapshot(target, key, options));
   const file = resolve(path);
   // The restored folder uses the given key, or else the key that decrypted the backup.
   let key = givenKey(options);
   const typed = options.recoveryKey ? readRecoveryKey(await readPassword('Recovery key')) : undefined;
-  const keyOf = typed ? () => typed : (): EncryptionKey | undefined => (key ??= keyToRead(file));
+  const keyOf = typed
+    ? () => typed
+    : (): EncryptionKey | undefined => (key ??= keyToRead(options.readings ? options.data : file));
   const found = await findSnapshots(file, typed).catch(failed(options));
   if (found !== undefined) {
     const { target, keys } = found;
@@ -66,7 +72,7 @@ export async function restore(path: string, options: RestoreOptions): Promise<nu
     const readKey = isPlain ? undefined : keyOf();
     return restoreSnapshot(target, readKey, { ...options, ...(key && { encryptionKeyFile: key.file }) });
   }
-  if (options.list || options.snapshot !== undefined || options.allowDamaged)
+  if (options.list || options.readings || options.snapshot !== undefined || options.allowDamaged)
     throw new LatticeError('USAGE', `${file} is not a folder of snapshots.`);
   if (keysIn([basename(file)]).size > 0)
     throw new LatticeError('USAGE', `${file} is only a part of a snapshot. Give its folder instead.`);
@@ -113,6 +119,7 @@ export async function restoreSnapshot(
 ): Promise<number> {
   const repository = await openRepository(target, key).catch(failed(options));
   if (options.list) return listSnapshots(repository, options.json);
+  if (options.readings) return (await import('./bring-back/command.ts')).restoreReadings(repository, options);
   const manifest = chooseSnapshot(repository, options.snapshot);
   const [reader, summary] = [new SnapshotReader(repository, manifest, options), new Summary()];
   try {

@@ -82,7 +82,7 @@ export async function awaitEdits(endpoints: Endpoints): Promise<void> {
  * Adapts a deletion of raw readings to a rollup point. If the point's bucket overlaps the deleted time range, the result deletes all rollup
  * fields of each metric whose minimum or maximum the deletion matches.
  */
-function ofRollup(edit: PointEdit, { fields }: Point, bucketMs: number): PointEdit {
+export function ofRollup(edit: PointEdit, { fields }: Point, bucketMs: number): PointEdit {
   if (edit.kind !== 'delete') return edit;
   const metrics = Object.keys(fields).filter((name) => {
     const metric = name.slice(0, name.lastIndexOf('_'));

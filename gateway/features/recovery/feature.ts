@@ -8,11 +8,20 @@ import { RECOVERY, type Work } from '../../../core/operations/recovery.ts';
 import { adminAccess, confirmedRequest, router } from '../../api/index.ts';
 import { readRecoveryKey, spawnCommand } from '../../jobs/backups/index.ts';
 import type { Feature, Site } from '../../wiring/index.ts';
+import { readingsRoutes } from './readings.ts';
 
 const TICKET_MS = 3_600_000;
 
-/** Downloads a backup, and restores one on a new installation. */
-export const recovery: Feature = { name: 'recovery', start: (site) => ({ routes: (app) => serve(app, site) }) };
+/** Downloads a backup, restores one on a new installation, and brings back readings. */
+export const recovery: Feature = {
+  name: 'recovery',
+  start: (site) => ({
+    routes(app) {
+      serve(app, site);
+      readingsRoutes(app, site);
+    },
+  }),
+};
 
 function refuse(reason: string): never {
   throw new LatticeError('REFUSED_FOR_SAFETY', reason);

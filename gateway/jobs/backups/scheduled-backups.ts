@@ -136,6 +136,14 @@ export class ScheduledBackups {
     return (await this.#updateInventory((old) => withReport(old, report)))[0]?.kept ?? [];
   }
 
+  /** Where the backups are, and for a remote the input that `lattice restore` needs to open it. */
+  async destination(): Promise<[place?: string | undefined, input?: string]> {
+    const setting = await this.#read();
+    if (!setting || !isRemoteAddress(setting.folder)) return [setting?.folder];
+    const { login, recoveryKey, hostKeys = '' } = this.#secretsOf(setting);
+    return [addressOf(login), [login.password, recoveryKey, hostKeys].join('\n')];
+  }
+
   drives(): Promise<Drive[]> {
     return listDrives(this.#options.meshDir);
   }

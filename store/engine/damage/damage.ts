@@ -9,6 +9,7 @@ import { findPolicy, type StoreState } from '../state.ts';
 import type { Loss, Series, StoreDamage } from '../types.ts';
 import { awaitsGateway, distrust, isRebuildable, isRefilled, isRollup } from './derived.ts';
 import { extentsOf, extentsText, type LostChunk, lostChunksOf, spanOf } from './file-loss.ts';
+import { holesOf } from './holes.ts';
 import type { LogLoss } from './log-loss.ts';
 import type { Scrub } from './scrub.ts';
 
@@ -147,7 +148,8 @@ export class Damage implements StoreDamage {
   }
 
   /** The loss of some of a file's chunks, by default those that cannot be rebuilt. */
-  #lossOf({ stored: { file }, policy, oldestNs, chunks }: Found, lost?: LostChunk[]): Loss | undefined {
+  #lossOf({ stored, policy, oldestNs, chunks }: Found, lost?: LostChunk[]): Loss | undefined {
+    const { file } = stored;
     const hasRollupsBack = this.#refilled.get(file) === file.damaged.size;
     lost ??= chunks.filter((chunk) => !isRebuildable(chunk) && !(hasRollupsBack && isRollup(chunk)));
     const extents = extentsOf(lost, oldestNs);
@@ -159,6 +161,7 @@ export class Damage implements StoreDamage {
     return {
       text: `${file.path} is ${file.isMissing ? 'missing or unreadable' : 'damaged'}: ${what} cannot be read.${hint}`,
       parts: lost.length + Number(!file.isComplete),
+      holes: () => holesOf(stored, policy),
       extents: file.isComplete ? extents : undefined,
       settle: this.#rewriting(file),
     };

@@ -194,6 +194,9 @@ POST /restore/upload admin console restore.upload
 POST /restore/upload/part admin console
 POST /restore admin console restore.start
 GET /restore admin console
+POST /restore/readings admin console restore.readings.start
+GET /restore/readings admin console
+POST /restore/readings/audit admin restore.readings
 GET /v1/admin/site reader console
 GET /v1/coordination/status reader console
 GET /v1/coordination/range reader console

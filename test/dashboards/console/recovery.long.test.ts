@@ -9,14 +9,16 @@ import type { Page } from 'playwright-core';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { queryStore } from '../../../cli/clients/store-query.ts';
 import { STAGING_FOLDER } from '../../../cli/commands/up/staged-site.ts';
-import { gatewayRequest } from '../../../core/gateway-client/index.ts';
+import { callGateways, gatewayRequest } from '../../../core/gateway-client/index.ts';
 import type { RemoteLogin } from '../../../core/operations/backup-remote.ts';
+import { BACKUPS } from '../../../core/operations/backups.ts';
 import { openRemote, readRecoveryKey } from '../../../gateway/jobs/backups/index.ts';
 import { connect, kill, mqttLogin } from '../../server/served-node.ts';
 import { startRcloneServer, startS3Server } from '../../support/backup-servers.ts';
 import { ENTRY, TestMesh } from '../../support/mesh.ts';
 import { describeWithPeers, hasCondaPeer } from '../../support/peers.ts';
 import { type Browser, launchBrowser } from '../support/browser.ts';
+import { auditPage } from '../support/page-audit.ts';
 import { consoleUrlOf, loginLinkOf } from '../support/session.ts';
 
 const POLL = { timeout: 90_000, interval: 100 };
@@ -166,6 +168,26 @@ describeWithPeers('an owner with a phone', ['chromium', 'rclone'], () => {
   it('restores from `rclone serve` with the sheet alone, after a kill and flipped bits', LONG, async () => {
     const { login, port } = await startRcloneServer('webdav');
     await surviveWith(login, { Address: `http://127.0.0.1:${port}/`, User: login.user, Password: login.password });
+  });
+
+  it('previews and brings back deleted readings from the scheduled server', LONG, async () => {
+    const { login, port } = await startRcloneServer('webdav');
+    await callGateways(node.endpoints, BACKUPS.set, { body: { remote: login } });
+    await expect.poll(async () => (await node.json('backups')).backups.last?.file, POLL).toContain(`:${port}`);
+    const before = await contents();
+    await node.cli('data delete --device tank --yes');
+    await openBackups();
+    await click('Bring back readings');
+    await field('What is missing').selectOption('deletion');
+    await fill({ Device: 'tank', From: '2020-01-01T00:00' });
+    await click('Preview');
+    await expect.poll(text, POLL).toContain('00 readings can be brought back');
+    await auditPage(page, 'bring back readings');
+    expect(await contents()).not.toEqual(before);
+    await click('Bring them back');
+    await expect.poll(text, POLL).toContain('00 readings are back');
+    expect(await contents()).toEqual(before);
+    await click('Done');
   });
 
   it.runIf(hasCondaPeer('weed'))('does so from an S3 server', LONG, async () => {

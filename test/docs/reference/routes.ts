@@ -107,6 +107,7 @@ const STORE: Api = {
     },
     'POST /store/damage/accept': {
       summary: 'Give up the damaged data that no other store has.',
+      query: z.object({ id: z.string().optional().describe('Only this loss.') }),
       response: z.object({ accepted: z.array(z.string()) }),
     },
     'POST /store/compact': { summary: 'Compact the data files.', response: report },
@@ -116,6 +117,8 @@ const STORE: Api = {
     ),
     'POST /store/scan': internal("Read a page of a device's numbers as binary columns.", scanRequestSchema),
     'POST /store/snapshot': internal('Flush, and list the files for a snapshot.'),
+    'POST /store/snapshot/saved': internal('Note where the last snapshot is.'),
+    'GET /store/damage/holes': internal('The series and times of each lost chunk.'),
     'GET /store/snapshot': internal('Read a piece of a listed file.'),
     'GET /store/days': internal("Counts and hashes of this store's past days."),
     'GET /store/size': internal("This store's share of the rows of readings, from its index."),

@@ -247,6 +247,10 @@ export const NO_NAMES = [
   'POST /dead-letters/replay',
   'POST /dead-letters/discard',
   'POST /gaps/acknowledge',
+  // These match present names in a snapshot; see test/cli/commands/backup/bring-back.
+  'restore',
+  'POST /restore/readings',
+  'POST /restore/readings/audit',
   // These take device patterns that limit what a user may see. The patterns are stored as typed, and matched to devices only on access.
   'user add',
   'user set',

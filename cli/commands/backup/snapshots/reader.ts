@@ -105,7 +105,10 @@ export class SnapshotReader {
   }
 }
 
+export const openTemporary = (dataDir: string): Promise<Engine> =>
+  openEngine({ dataDir, clock: systemClock, limits: storeLimitsSchema.parse(MERGE_LIMITS) });
+
 async function withEngine<T>(dataDir: string, work: (engine: Engine) => Promise<T>): Promise<T> {
-  const engine = await openEngine({ dataDir, clock: systemClock, limits: storeLimitsSchema.parse(MERGE_LIMITS) });
+  const engine = await openTemporary(dataDir);
   return work(engine).finally(() => engine.close());
 }

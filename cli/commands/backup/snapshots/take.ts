@@ -23,6 +23,7 @@ import {
 } from '../../../../gateway/jobs/backups/index.ts';
 import type { StoreListing } from '../../../../store/http/snapshot.ts';
 import { isContext } from '../../../clients/contexts.ts';
+import { eachStore } from '../../../clients/store-damage.ts';
 import { type StoreRemote, withStores } from '../../store/remote.ts';
 import { betweenEdits } from '../between-edits.ts';
 import { adviceFor, atAnyGateway, externalStoreOf, type KeyOptions, keyToWrite, siteRecords } from '../site-records.ts';
@@ -163,6 +164,9 @@ export async function takeSnapshot(
   options: SnapshotOptions,
 ): Promise<number> {
   const { manifest, summary, endpoints, outcome } = await writeSnapshot(target, key, options);
+  // A store names this destination if it loses readings later.
+  const path = `/store/snapshot/saved?target=${encodeURIComponent(target.title)}`;
+  await eachStore(endpoints, 5_000, (http) => http.send({ method: 'POST', path }).catch(() => {}));
   const size = bytesOf(refsOf(manifest));
   const { addedBytes, rereadBytes, replaced, removed } = outcome;
   const { retention, held = [] } = manifest;

@@ -51,7 +51,7 @@ export function Field(props: FieldProps & { children: (control: ControlProps) =>
 interface TextFieldProps extends FieldProps {
   value: string;
   onInput: (value: string) => void;
-  type?: 'date' | 'time' | 'password';
+  type?: 'date' | 'datetime-local' | 'time' | 'password';
   /** `new-password` keeps the browser from filling in the console's own password. */
   autocomplete?: 'new-password';
   placeholder?: string;

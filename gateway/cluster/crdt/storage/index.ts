@@ -1,2 +1,2 @@
-export { frames as checkpointFrames } from './checkpoint.ts';
+export { frames as checkpointFrames, readCheckpoint } from './checkpoint.ts';
 export { checkStateFormat, StateStore } from './state-store.ts';

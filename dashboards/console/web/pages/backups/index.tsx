@@ -9,6 +9,7 @@ import { setParams, useUrl } from '../../router.ts';
 import { useIsOperator } from '../../session.ts';
 import { NO_COPY, rememberNotice } from './notice.ts';
 import { errorOf, Progress } from './parts.tsx';
+import { ReadingsDialog } from './readings.tsx';
 import { RestoreDialog } from './restore.tsx';
 import { ScheduleDialog } from './schedule.tsx';
 import { DownloadDialog, SheetDialog } from './sheet.tsx';
@@ -22,10 +23,11 @@ export function Backups() {
   // Only the gateway that makes the backups knows their progress.
   const maker = backups && overview?.gateways[1] && { gateway: backups.gateway };
   const progress = (useGateway(BACKUPS.get, maker, REFRESH_MS).data ?? view)?.progress;
-  const linked = useUrl().searchParams.has('restore') ? 'restore' : undefined;
-  const [dialog, setDialog] = useState<'schedule' | 'sheet' | 'download' | 'restore' | undefined>(linked);
+  const { searchParams } = useUrl();
+  const linked = (['restore', 'readings'] as const).find((name) => searchParams.has(name));
+  const [dialog, setDialog] = useState<'schedule' | 'sheet' | 'download' | typeof linked>(linked);
   // Removes `restore` from the URL, since the login after a restore returns here and would reopen the dialog.
-  useEffect(() => linked && setParams({ restore: undefined }, { replace: true }), []);
+  useEffect(() => linked && setParams({ [linked]: undefined }, { replace: true }), []);
   useEffect(() => void (view && rememberNotice(view)), [view]);
   const show = (next?: typeof dialog): void => {
     setDialog(next);
@@ -37,6 +39,7 @@ export function Backups() {
       {label}
     </button>
   );
+  const reader = backups?.gateway ?? overview?.gateways.find(({ state }) => state === 'up')?.id;
   const last = backups?.last;
   const at = (place: string): string => (place.includes('://') ? place : `${place} on ${backups?.host}`);
   return (
@@ -70,6 +73,7 @@ export function Backups() {
             {suggestsSnapshots && button('Use snapshots', change({ kind: 'snapshots' }))}
             {remote && button('Recovery sheet', () => show('sheet'), needsSheet)}
             {button('Download a backup', () => show('download'))}
+            {button('Bring back readings', () => show('readings'))}
             {overview?.devices.total === 0 && button('Restore a backup', () => show('restore'))}
           </div>
         )}
@@ -77,6 +81,9 @@ export function Backups() {
       {dialog === 'schedule' && view && <ScheduleDialog view={view} onClose={() => show()} />}
       {dialog === 'sheet' && <SheetDialog onClose={() => show()} />}
       {dialog === 'download' && <DownloadDialog onClose={() => show()} />}
+      {dialog === 'readings' && isOperator && view && reader && (
+        <ReadingsDialog maker={reader} onClose={() => show()} />
+      )}
       {dialog === 'restore' && <RestoreDialog onClose={() => show()} />}
     </Card>
   );

@@ -66,7 +66,7 @@ export function Attention({ overview }: { overview: Overview }) {
   const alerts = useAlerts();
   const firing = firingOf(alerts.data);
   const { problems } = overview;
-  const isScoped = useIsScoped();
+  const [isScoped, isOperator] = [useIsScoped(), useIsOperator()];
   const backup = useBackupNotice();
   if (firing.length === 0 && problems.length === 0 && !backup && alerts.error === undefined) return null;
   return (
@@ -93,6 +93,12 @@ export function Attention({ overview }: { overview: Overview }) {
           <li>
             <Badge tone="bad">Firing</Badge>
             <a href="/alerts">{count(firing.length - ALERTS_SHOWN)} more alerts</a>
+          </li>
+        )}
+        {isOperator && overview.store.problems?.[0] && (
+          <li>
+            <Badge tone="bad">Critical</Badge>
+            <a href="/cluster/backups?readings">A damaged file has lost readings. Look for them in your backups.</a>
           </li>
         )}
         {problems.map(({ tone, text, subject }) => (
