@@ -24,7 +24,12 @@ export function addBackupCommands(program: Command): void {
   meshOptions(program.command('backup <file>'))
     .description('back up a running site into one file, or as a snapshot')
     .option('--snapshot', 'add a snapshot to the folder <file>, copying only what is new')
-    .option('--keep <n>', 'how many of the newest snapshots to keep (default: 7)', whole(1, 1_000))
+    .option(
+      '--keep <n>',
+      'how many of the newest snapshots to keep (default: as the folder last did, or 7)',
+      whole(1, 1_000),
+    )
+    .option('--release <n>', 'stop holding this snapshot from before a restore or a loss', whole(1, 1_000_000_000))
     .option('--no-history', 'keep no further snapshots (default: those of 7 days, 4 weeks and 12 months)')
     .option('--reread-all', 'check all files of earlier snapshots, rather than a share')
     .addOption(progressOption())
@@ -55,8 +60,8 @@ To back up on a schedule, see \`lattice backups --help\`.`)
       if (options.stdout && options.snapshot) return (await import('./snapshots/take.ts')).snapshotToStdout(options);
       if (options.stdout) return (await import('./backup.ts')).backupToStdout(options);
       if (options.snapshot) return (await import('./snapshots/take.ts')).snapshotTo(file, options);
-      if (options.keep || !options.history || options.rereadAll)
-        throw new LatticeError('USAGE', '--keep, --no-history and --reread-all need --snapshot.');
+      if (options.keep || !options.history || options.release || options.rereadAll)
+        throw new LatticeError('USAGE', '--keep, --no-history, --release and --reread-all need --snapshot.');
       return (await import('./backup.ts')).backup(file, options);
     });
   meshOptions(program.command('backups'))
@@ -71,6 +76,7 @@ To back up on a schedule, see \`lattice backups --help\`.`)
     .option('--keep <n>', 'how many to keep, besides daily, weekly and monthly snapshots (default: 7)', whole(1, 1_000))
     .option('--node <name>', 'the node that has the folder (default: this one, or the first that responds)')
     .option('--resume', 'continue the backups on this node, after a restore or a key rotation')
+    .option('--ack', 'acknowledge damaged or vanished snapshots')
     .option('--new-key', "replace the recovery key; a remote's snapshots start again")
     .addOption(
       new Option('--sheet', "print a remote's recovery sheet").conflicts([
@@ -81,6 +87,7 @@ To back up on a schedule, see \`lattice backups --help\`.`)
         'keep',
         'resume',
         'newKey',
+        'ack',
       ]),
     )
     .details(`

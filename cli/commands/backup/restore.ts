@@ -126,6 +126,7 @@ export async function restoreSnapshot(
     for await (const _record of summary.track(reader.records()));
     summary.addSnapshot(manifest);
     summary.missing = reader.missing;
+    if (repository.newerFolders.length > 0) summary.newerFolders = repository.newerFolders;
     summary.wasEncrypted = manifest.wasEncrypted;
     if (options.dryRun && !options.unverified) await reader.verifyStores();
     return await restoreSite(summary, givenKey(options), options, async (staging) => {
