@@ -75,7 +75,7 @@ export function passesOf({ lines, reopen, report }: TextFile): () => LineBatches
     for await (const batch of lines) {
       for (const line of batch) characters += line.length;
       if (characters > PIPE_CHARACTERS_MAX)
-        throw report.error('CSV from a pipe is limited to 64 MiB; pass a file instead');
+        throw report.error('CSV or NDJSON from a pipe is limited to 64 MiB; pass a file instead');
       kept.push(batch);
       yield batch;
     }

@@ -37,7 +37,7 @@ export function eventLine(event: ExportEvent): string {
   return `${JSON.stringify({ ...event, rows, more })}\n`;
 }
 
-function parseEvent(line: string): ExportEvent {
+export function parseEvent(line: string): ExportEvent {
   const { more, ...event } = JSON.parse(line) as ExportEvent & { more?: (number | null)[][] };
   if (event.type !== 'rows' || event.rows[0]?.length !== 1 + ROW_COLUMNS.length) return event;
   for (const [at, row] of event.rows.entries()) row.push(...(more?.[at] ?? MORE_COLUMNS.map(() => null)));

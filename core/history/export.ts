@@ -82,7 +82,7 @@ export interface Column {
 }
 
 /** Fields about the reading itself, which are exported only by name. */
-const BOOKKEEPING = new Set(['seq', 'boot', 'tq']);
+export const BOOKKEEPING = new Set(['seq', 'boot', 'tq']);
 const AGGREGATES_PER_EVENT = 500;
 const PATTERN_CHARS_PER_TURN = 100_000;
 /** Limits an export's warnings that a metric does not behave like a meter's total. Further such metrics still get a note in their rows. */
@@ -283,7 +283,9 @@ function columnsOf(request: ExportRequest, site: Describer, device: string, fiel
       const [unit, kind, isGuess] = [isNumeric ? own.unit : '', asked ?? own.kind, asked === undefined && own.isGuess];
       if ((request.every !== undefined && !isNumeric) || (request.onlyCounters && kind === 'measurement')) return [];
       // If a metric has both numbers and text, the text column keeps its `_text` suffix, so that the two columns have different names.
-      return [{ field, metric: fields.has(name) ? field : name, unit, kind, isGuess, era }];
+      // So does a name that an import would take for another field.
+      const keepsSuffix = fields.has(name) || BOOKKEEPING.has(name) || name.endsWith('_text');
+      return [{ field, metric: keepsSuffix ? field : name, unit, kind, isGuess, era }];
     });
   });
 }

@@ -14,10 +14,13 @@ export const BYTE_ORDER_MARK = '\uFEFF';
 /**
  * Where a spreadsheet would start a formula: at the start of a cell, and after a character at which some locales split a
  * line despite the quotes. https://owasp.org/www-community/attacks/CSV_Injection
+ * Text that already has an apostrophe there gets another, so that `unguarded` can restore both.
  */
-const FORMULA_START = /(?<=^|[;\t\r\n])(?=[\s\p{Cc}\p{Cf}"]*[=+\-@＝＋－＠])/gu;
+const FORMULA_START = /(?<=^|[;\t\r\n])(?=[\s\p{Cc}\p{Cf}"']*[=+\-@＝＋－＠])/gu;
 /** A spreadsheet may also split a semicolon-separated file at its commas, so text after a comma could become a formula. */
-const FORMULA_AFTER_COMMA = /(?<=,)(?=[\s\p{Cc}\p{Cf}"]*[=+\-@＝＋－＠])/gu;
+const FORMULA_AFTER_COMMA = /(?<=,)(?=[\s\p{Cc}\p{Cf}"']*[=+\-@＝＋－＠])/gu;
+const FORMULA_LEAD = /[;,]?[\s\p{Cc}\p{Cf}"']+([=+\-@＝＋－＠])?/gu;
+const NUMERAL = /^\d+(?:\.\d+)?(?:e[+-]?\d+)?$/i;
 const PLAIN = /^[\w°%][\w./-]*$/;
 
 // biome-ignore lint/style/noRestrictedGlobals: formats a timestamp, and reads no clock
@@ -61,6 +64,13 @@ export function csvCell(value: string | number | null, { separator, decimalMark 
   return /[",;\t\r\n]/.test(text) ? `"${text.replaceAll('"', '""')}"` : text;
 }
 
+/** Removes the apostrophes that `csvCell` adds, in linear time. */
+export function unguarded(cell: string, separator: string): string {
+  if (!cell.includes("'")) return cell;
+  const guard = separator === ';' ? /(?<=[,;\t\r\n])'/g : /(?<=[;\t\r\n])'/g;
+  return `;${cell}`.replace(FORMULA_LEAD, (lead, sign) => (sign ? lead.replace(guard, '') : lead)).slice(1);
+}
+
 /** `time_utc` has the milliseconds, and disambiguates the hour that daylight saving repeats. */
 export function csvEncoder(start: ExportStart, columns = columnsOf(start), dialect: CsvDialect = RFC_4180): Encoder {
   const names = ['time', ...columns, 'time_utc'];
@@ -68,8 +78,13 @@ export function csvEncoder(start: ExportStart, columns = columnsOf(start), diale
   const rank = (at: number): number => Number([...MORE_COLUMNS, ...(start.extra ?? [])].includes(names[at] as string));
   const order = [...names.keys()].sort((one, other) => rank(one) - rank(other));
   const joined = (texts: string[]): string => `${order.map((at) => texts[at]).join(dialect.separator)}\n`;
+  // Quotes distinguish the text "42" from the number for an import. Other CSV readers see the same cell.
+  const written = (cell: ExportRow[number], at: number): string =>
+    columns[at] === 'value' && typeof cell === 'string'
+      ? csvCell(cell, dialect).replace(NUMERAL, '"$&"')
+      : csvCell(cell, dialect);
   const line = ([timeMs, ...cells]: ExportRow): string =>
-    joined([localTime(timeMs, start.timeZone), ...cells.map((cell) => csvCell(cell, dialect)), isoOf(timeMs)]);
+    joined([localTime(timeMs, start.timeZone), ...cells.map(written), isoOf(timeMs)]);
   return { head: joined(names), rows: (rows) => rows.map(line).join('') };
 }
 

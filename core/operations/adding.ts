@@ -31,6 +31,8 @@ export interface ImportResult {
   series: { device: string; metric: string; count: number; fromMs: number; toMs: number; min: number; max: number }[];
   /** The kind of number, such as `total` or `measurement`, that the caller must set for each listed metric once the readings are stored. */
   kinds: { site: string; device: string; metric: string; kind: NumberKind }[];
+  /** The units in an export of Lattice that the names do not imply, which the caller must set likewise. */
+  units?: { site: string; device: string; metric: string; unit: string }[];
   /** Everything that was assumed, skipped or rejected. */
   notes: string[];
   isPartial: boolean;

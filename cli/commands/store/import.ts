@@ -4,17 +4,20 @@ import { io } from '../../../core/command/io.ts';
 import { count, oneLine, table } from '../../../core/command/output.ts';
 import { replaceLine, writeRaw } from '../../../core/command/terminal.ts';
 import { openTextFile, printWarning } from '../../../core/data-files/index.ts';
+import { type MetricUnit, saveUnits } from '../../../core/data-files/units.ts';
 import { EXIT, LatticeError } from '../../../core/errors/index.ts';
 import { keepBytesOf, loadEndpoints } from '../../../core/local-mesh/index.ts';
 import { METRIC_SETTINGS } from '../../../core/operations/metrics.ts';
 import { ROLLUP_BUCKET_MS } from '../../../core/protocol/index.ts';
 import { outputOf } from '../../../core/store-client/index.ts';
 import type { ImportPiece } from '../../../gateway/features/imports/bodies.ts';
+import { underPresentNames } from '../../../gateway/features/imports/edited.ts';
 import { hasForeignLines } from '../../../gateway/features/imports/influx-mapping.ts';
 import type { KindSetting } from '../../../gateway/features/imports/kinds.ts';
 import { type ReadOptions, readImport } from '../../../gateway/features/imports/read.ts';
 import { withLiveTypes } from '../../../gateway/features/imports/sources.ts';
 import { assertImportFits, retentionNote, type StoreRemote } from '../../../gateway/features/imports/store-remote.ts';
+import { atStoredTimes } from '../../../gateway/features/imports/stored-times.ts';
 import { callSite } from '../../clients/gateway-api.ts';
 import { siteDecoding } from '../../clients/site-decoding.ts';
 
@@ -40,7 +43,7 @@ export async function storeImport(options: ImportOptions, path: string): Promise
   const file = openTextFile(path, { encoding: options.encoding, unreadable: 'USAGE' });
   const { report } = file;
   const { timeZone, site } = await siteDecoding(options.data);
-  const { format, scaler, devices, series, kinds, pieces } = await readImport(file, options, site, timeZone);
+  const { format, scaler, devices, series, kinds, units, pieces } = await readImport(file, options, site, timeZone);
   const moved = new Map<string, Set<string>>();
   const written = await (options.dryRun ? preview(pieces, options) : store(pieces, options, moved)).finally(() =>
     report.warnings.forEach(printWarning),
@@ -48,7 +51,13 @@ export async function storeImport(options: ImportOptions, path: string): Promise
   const settings = kinds.settings(moved);
   if (!options.dryRun) await saveKinds(settings, options);
   const { skipped, warnings } = report;
-  const mapping: Mapping = format === 'csv' ? report.mapping : series.mapping;
+  const list = () => callSite(options, METRIC_SETTINGS.list, { query: {} });
+  const set = ({ metric, unit, ...params }: MetricUnit) =>
+    callSite(options, METRIC_SETTINGS.set, { params, body: { metric, unit } });
+  const unset = options.dryRun ? [] : await saveUnits(underPresentNames(units, moved), list, set);
+  unset.forEach(printWarning);
+  warnings.push(...unset);
+  const mapping: Mapping = format !== 'line-protocol' ? report.mapping : series.mapping;
   for (const { device } of mapping) if (device !== undefined) devices.add(device);
   if (options.json) {
     const result = {
@@ -65,7 +74,7 @@ export async function storeImport(options: ImportOptions, path: string): Promise
     printMapping(mapping, options.dryRun ? mapping.length : SERIES_SHOWN);
     for (const text of new Set(settings.map(({ metric, kind }) => `Kind of ${oneLine(metric, 120)}: ${kind}.\n`)))
       io().stderr.write(text);
-    const shown = format === 'csv' ? [...devices] : [];
+    const shown = format !== 'line-protocol' ? [...devices] : [];
     if (!options.dryRun) io().stdout.write(`${summary(written, shown, skipped, scaler.untimed)}.\n`);
   }
   return written.refusals.length + skipped === 0 ? EXIT.ok : EXIT.failed;
@@ -113,6 +122,7 @@ async function store(
     const keepBytes = keepBytesOf(data);
     const endpoints = loadEndpoints(resolve(data));
     const edit = await importEditor(endpoints, moved);
+    const place = (lines: string, isDeleting: boolean) => atStoredTimes(lines, remote.select, isDeleting);
     const written: Written = { lines: 0, refusals: [] };
     const unseen = new Set<string>();
     showProgress('Reading …');
@@ -125,7 +135,8 @@ async function store(
       if (database !== remote.database && !hasForeignLines(piece.text)) unseen.add(database);
       const isLive = database === remote.database && !Object.hasOwn(ROLLUP_BUCKET_MS, policy ?? '');
       const typed = isLive && !outputOf(endpoints.store).isEmbedded ? withLiveTypes(piece.text) : piece.text;
-      const text = database === remote.database ? edit(typed, policy === undefined) : typed;
+      const text =
+        database === remote.database ? await edit(typed, policy === undefined, piece.isRounded && place) : typed;
       if (outputOf(endpoints.store).isEmbedded) await assertImportFits(stores, text, keepBytes);
       const refusal = await remote.write(text, { db: database, ...(policy === undefined ? {} : { rp: policy }) });
       written.lines += piece.lines;

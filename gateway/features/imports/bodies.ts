@@ -13,6 +13,8 @@ export type ImportPiece =
       policy: string | undefined;
       /** Set for lines converted to readings. They go to the site's database, whatever the export's CONTEXT comments say. */
       isReadings?: true;
+      /** Set for lines from an export whose timestamps are rounded to milliseconds; see `atStoredTimes`. */
+      isRounded?: true;
     };
 
 const BODY_CHARACTERS = 1024 * 1024;

@@ -8,6 +8,8 @@ import { encodePoint } from '../../outputs/index.ts';
 
 /** A reading in line protocol: its device, and its timestamp in ns. */
 const READING = /^reading,(?:\S*?,)?device=([^\s,]+)[, ].* (-?\d+)$/gm;
+/** A reading and its device, including the line breaks in its strings. */
+const WHOLE_READING = /^reading,(?:\S*?,)?device=([^\s,]+)(?:="(?:[^"\\]|\\.)*"|[^\n])*/gms;
 
 const moveSchema = z.object({
   firstMs: z.number().default(0),
@@ -26,6 +28,7 @@ export interface KnownEdits extends z.output<typeof EDITS.list.response> {
 /**
  * Returns a function that applies the site's renames and merges to imported lines. If a running deletion would erase a line, the function
  * adds a mark that exempts it, or throws if it cannot. `moved` collects the names under which each former `SITE/DEVICE` was stored.
+ * The function's `place` may change the timestamps of the renamed lines, before they are marked.
  */
 export function lineEditor(
   { site, edits, renamed, log }: KnownEdits,
@@ -64,12 +67,23 @@ export function lineEditor(
     moved.set(key, used.add(name));
     return line.replace(`,device=${typed}`, `,device=${name}`);
   };
-  return (text: string, isRaw: boolean): string => {
-    const lines = former.size === 0 ? text : text.replace(/^reading,(?:\S*?,)?device=([^\s,]+).*/gm, rename);
+  return async (text: string, isRaw: boolean, place?: (lines: string, isDeleting: boolean) => Promise<string>) => {
+    const named = former.size === 0 ? text : text.replace(WHOLE_READING, rename);
+    const lines = (await place?.(named, pending.length > 0)) ?? named;
     if (isRaw && unfinished) return [...markLines(lines, unfinished), lines].join('\n');
     checkNotDeleted(lines, pending);
     return lines;
   };
+}
+
+/** Repeats each setting for the names under which `lineEditor` stored its device. */
+export function underPresentNames<T extends { site: string; device: string }>(
+  all: T[],
+  moved: ReadonlyMap<string, Set<string>>,
+): T[] {
+  return all.flatMap((each) =>
+    Array.from(moved.get(`${each.site}/${each.device}`) ?? [each.device], (device) => ({ ...each, device })),
+  );
 }
 
 function markLines(lines: string, unfinished: readonly PointEdit[]): string[] {

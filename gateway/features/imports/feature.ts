@@ -23,7 +23,7 @@ function start({ config: { site, store, buffer }, admin, clock, decoding, device
       await assertImportFits(remotesOf(store), lines, keepBytesFor(buffer.freeBytesMin));
       return remote.write(lines, { db: store.database });
     };
-    const result = await importUpload(upload, write, signal);
+    const result = await importUpload(upload, write, signal, remote.select);
     if (!upload.dryRun) await features.emit({ kind: 'import' });
     const note = await Promise.race([retentionNote(remote, store.database), aborted(signal)]).catch(() => {});
     return { ...result, notes: result.notes.concat(note ?? []) };

@@ -8,6 +8,7 @@ import {
   quantityOf,
   standardUnit,
 } from '../../../core/data-files/index.ts';
+import { BOOKKEEPING } from '../../../core/history/export.ts';
 import { type ParsedLine, parseLines, parseSeriesKey } from '../../../core/line-protocol/index.ts';
 import {
   type Converter,
@@ -17,9 +18,11 @@ import {
   isProbeMarker,
   MEASUREMENTS,
   metricOf,
+  ROLLUP_BUCKET_MS,
   textField,
 } from '../../../core/protocol/index.ts';
 import { escapeName, quoteString } from '../../../core/store-client/index.ts';
+import { encodeLine } from '../../outputs/line-protocol/index.ts';
 import type { ImportPiece } from './bodies.ts';
 
 /** Limit on converted series. Beyond it, a tag probably has a unique value per point, which would exhaust the series cardinality. */
@@ -29,7 +32,8 @@ const FOREIGN_LINE = new RegExp(`^(?!${OWN_KEY}|(?:${MEASUREMENTS.sensors}|${MEA
 /** Names that a converted metric may not use: the gateways' own fields and tags, and the `_text` suffix of text fields. */
 const RESERVED = /^(?:time|seq|boot|tq|site|device)$|_text$/;
 
-export type MappingOptions = FileOptions & { device?: string | undefined };
+/** `takesOwn`: also copies this site's readings, as in a file of `lattice store export`. */
+export type MappingOptions = FileOptions & { device?: string | undefined; takesOwn?: boolean };
 type InfluxSeries = Parameters<typeof mapSeries>[0];
 type Lines = Extract<ImportPiece, { type: 'lines' }>;
 
@@ -90,7 +94,10 @@ export class InfluxMapping {
       lines.push(`reading,device=${route.device},site=${this.#site} ${field}=${stored} ${stamp ?? ''}`.trimEnd());
     };
     const own = this.#parse(piece, add, (message) => isOnlyCopy && this.#skip(message));
-    if (own > 0 && isOnlyCopy) this.#skip("Lattice's own measurements; import them with --layout original");
+    if (own > 0 && isOnlyCopy && !this.#copyOwn(piece, lines))
+      this.#skip(
+        `Lattice's own ${this.#options.takesOwn && !this.#options.device ? "summaries, logs or other sites' readings" : 'measurements'}; import them with --layout original`,
+      );
     return lines;
   }
 
@@ -108,6 +115,24 @@ export class InfluxMapping {
     if (unknown !== undefined) throw this.#report.error(`no tag "${unknown}"; available: ${tags.join(', ')}`);
     const metrics = [...this.#rivals.values()].flat().map(({ metric }) => metric);
     this.#choices.checkUsed([...new Set(metrics), ...tags]);
+  }
+
+  /** Adds this site's readings to `lines`, without the gateways' bookkeeping. Returns whether no other line of Lattice's is left. */
+  #copyOwn({ text, policy = '' }: Lines, lines: string[]): boolean {
+    const { takesOwn, device } = this.#options;
+    if (!takesOwn || device || Object.hasOwn(ROLLUP_BUCKET_MS, policy)) return false;
+    let isAll = true;
+    const line = ({ key, names, values, stamp: timeNs }: ParsedLine): undefined => {
+      const isLocal = key === `reading,device=${deviceId(key.split(/[,=]/)[2] ?? '')},site=${this.#site}`;
+      const fields = Object.fromEntries(
+        names.flatMap((name, at) => (BOOKKEEPING.has(name) ? [] : [[name, values[at]!]])),
+      );
+      const copy = isLocal && timeNs !== undefined && encodeLine(key, { fields, timeNs });
+      if (typeof copy === 'string') lines.push(copy);
+      else isAll &&= hasForeignLines(key);
+    };
+    parseLines(Buffer.from(text), { line, malformed: (message) => this.#skip(message) });
+    return isAll;
   }
 
   #skip(what: string): void {

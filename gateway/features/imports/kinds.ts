@@ -5,6 +5,7 @@ import { type ParsedLine, parseLines, parseSeriesKey } from '../../../core/line-
 import { isRawField, MEASUREMENTS, metricOf, ROLLUP_BUCKET_MS } from '../../../core/protocol/index.ts';
 import { guessedKindOf, isNumberKind, NUMBER_KINDS, type NumberKind } from '../../../core/protocol/number-kinds.ts';
 import type { ImportPiece } from './bodies.ts';
+import { underPresentNames } from './edited.ts';
 
 /** The most metrics for which an import sets a kind, such as `total` or `measurement`. Each one costs a replicated write. */
 const METRICS_MAX = 10_000;
@@ -62,10 +63,9 @@ export class ImportKinds {
         `--kind ${name || kind} matches no metric, so no kind was set; repeat the import with --kind METRIC=${kind} for one of: ${metrics.join(', ')}`,
       );
     }
-    return imported.flatMap((each) => {
+    return underPresentNames(imported, moved).flatMap((each) => {
       const kind = kinds.get(each.metric);
-      const devices = moved.get(`${each.site}/${each.device}`) ?? [each.device];
-      return kind === undefined ? [] : Array.from(devices, (device) => ({ ...each, device, kind }));
+      return kind === undefined ? [] : { ...each, kind };
     });
   }
 

@@ -39,6 +39,14 @@ export class StoreRemote {
     return JSON.parse(await text(await this.open(method, path, parameters)));
   }
 
+  /** The first series of a query in the site's database. Rejects as `ask` does. */
+  readonly select = async (q: string): Promise<Series | undefined> => {
+    const response = await this.ask('GET', '/query', { q, db: this.database });
+    const { series, error } = (response as { results: { series?: Series[]; error?: string }[] }).results[0] ?? {};
+    if (error !== undefined) throw new LatticeError('STORE_REFUSED', `${this.url}: ${error}.`);
+    return series?.[0];
+  };
+
   async open(method: 'GET' | 'POST', path: string, parameters: Record<string, string> = {}): Promise<IncomingMessage> {
     const answer = await streamRequest({ url: this.url, ...this.account }, { method, path, parameters });
     if ((answer.statusCode as number) < BAD_REQUEST) return answer;

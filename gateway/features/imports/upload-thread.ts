@@ -7,13 +7,14 @@ import { openTextFile } from '../../../core/data-files/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { type ParsedLine, parseLines } from '../../../core/line-protocol/index.ts';
 import type { ImportResult } from '../../../core/operations/adding.ts';
-import { lineEditor } from './edited.ts';
+import { lineEditor, underPresentNames } from './edited.ts';
 import { readImport } from './read.ts';
+import { atStoredTimes } from './stored-times.ts';
 import type { Upload } from './upload.ts';
 
 const SERIES_MAX = 2_000;
 
-const { name, contentBase64, options, known, timeZone } = workerData as Upload;
+const { name, contentBase64, options, known, timeZone, dryRun } = workerData as Upload;
 const file = openTextFile(name, { ...options, unreadable: 'USAGE', bytes: Buffer.from(contentBase64, 'base64') });
 const { report } = file;
 const series = new Map<string, ImportResult['series'][number]>();
@@ -33,21 +34,30 @@ function summarize({ key, names, values, stamp }: ParsedLine): undefined {
   if (series.size > SERIES_MAX) throw report.error(`it has over ${SERIES_MAX} series; import it on the command line`);
 }
 
+async function ask(message: string | { query: string }) {
+  parentPort!.postMessage(message);
+  return (await once(parentPort!, 'message'))[0];
+}
+
 const result: ImportResult = { series: [], kinds: [], notes: [], isPartial: false };
 try {
   // Forces the `devices` layout, which yields only readings of this site. An upload thus cannot run an InfluxQL statement or write to
   // another database.
-  const asked = { ...options, kind: [options.kind ?? []].flat(), layout: 'devices' as const };
-  const { pieces, kinds } = await readImport(file, asked, known.site, timeZone);
+  const asked = { ...options, kind: [options.kind ?? []].flat(), layout: 'devices' as const, takesOwn: true };
+  const { pieces, kinds, units } = await readImport(file, asked, known.site, timeZone);
   const moved = new Map<string, Set<string>>();
   const edit = lineEditor(known, moved, (text) => report.warn(text));
   for await (const piece of pieces) {
-    const lines = edit(piece.text, true);
-    parseLines(Buffer.from(lines), { line: summarize, malformed() {} });
-    parentPort!.postMessage(lines);
-    await once(parentPort!, 'message');
+    const lines = await edit(piece.text, true, async (named, isDeleting) => {
+      parseLines(Buffer.from(named), { line: summarize, malformed() {} });
+      return piece.type === 'lines' && piece.isRounded && !dryRun
+        ? atStoredTimes(named, (query) => ask({ query }), isDeleting)
+        : named;
+    });
+    await ask(lines);
   }
   Object.assign(result, { series: [...series.values()], kinds: kinds.settings(moved), isPartial: report.skipped > 0 });
+  result.units = underPresentNames(units, moved);
   result.notes = report.warnings.map((warning) => inFormWords(warning).text);
 } catch (error) {
   if (!(error instanceof LatticeError)) throw error;

@@ -5,6 +5,7 @@ import type { Output } from '../../../core/gateway-client/index.ts';
 import type { IMPORT, ImportResult } from '../../../core/operations/adding.ts';
 import { aborted } from '../../../core/time/index.ts';
 import type { KnownEdits } from './edited.ts';
+import type { Select } from './stored-times.ts';
 
 const resourceLimits = { maxOldGenerationSizeMb: 256 };
 
@@ -15,16 +16,21 @@ export async function importUpload(
   upload: Upload,
   write: (lines: string) => Promise<string | undefined>,
   signal: AbortSignal,
+  select?: Select,
 ): Promise<ImportResult> {
   signal.throwIfAborted();
   const worker = new Worker(new URL('upload-thread.ts', import.meta.url), { workerData: upload, resourceLimits });
   const [messages, ended, refusals] = [on(worker, 'message', { signal }), aborted(signal), [] as string[]];
   try {
     for (;;) {
-      const message: string | ImportResult = (await messages.next()).value?.[0];
+      const message: string | { query: string } | ImportResult = (await messages.next()).value?.[0];
+      if (typeof message !== 'string' && 'query' in message) {
+        worker.postMessage(await Promise.race([select?.(message.query), ended]));
+        continue;
+      }
       if (typeof message !== 'string')
         return refusals[0] ? { ...message, isPartial: true, notes: [...refusals, ...message.notes] } : message;
-      const refusal = upload.dryRun ? undefined : await Promise.race([write(message), ended]);
+      const refusal = upload.dryRun || !message ? undefined : await Promise.race([write(message), ended]);
       if (refusal !== undefined) refusals.push(`Some readings were rejected: ${refusal}`);
       worker.postMessage('next');
     }

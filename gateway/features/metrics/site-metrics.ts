@@ -90,7 +90,8 @@ export class SiteMetrics {
   /** Throws USAGE, and as `view` does. */
   async set(device: string, { metric, ...change }: SetRequest, audit: Audit): Promise<MetricChanged> {
     const isImported =
-      (change.kind !== undefined || change.counter !== undefined) && (await this.#isImported(device, metric));
+      [change.kind, change.counter, change.unit].some((each) => each !== undefined) &&
+      (await this.#isImported(device, metric));
     checkChange(isImported ? this.#view(this.#entryOrBlank(device), metric) : this.view(device, metric), change);
     if (typeof change.unit === 'string') checkUnit(metric, change.unit, this.#options.statedUnit(device, metric));
     // `kind` and `counter` both say whether the metric is a counter, so setting only one clears the other.

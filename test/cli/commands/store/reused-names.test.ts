@@ -57,7 +57,9 @@ it("imports a replaced sensor's readings into the history that they belong to", 
   const edits = [move('t1', 'freezer', 10), { ...move('t2', 'freezer', 20, renamed), kind: 'merge' }];
   const edit = await importEditor(await siteWith(edits, renamed));
   const line = (device: string, ms: number, site = 'home') => `reading,device=${device},site=${site} t=1 ${ms}000000`;
-  for (const ms of [5, 15]) expect(edit(line('t1', ms), true)).toBe(line('freezer', ms));
-  expect(edit(line('t1', 25), true)).toBe(line('freezer-replaced', 25));
-  expect(edit(line('t1', 5, 'barn'), true)).toBe(line('t1', 5, 'barn'));
+  for (const ms of [5, 15]) expect(await edit(line('t1', ms), true)).toBe(line('freezer', ms));
+  const note = (device: string) => line(device, 5).replace('t=1', 'note_text="a\nb"');
+  expect(await edit(note('t1'), true)).toBe(note('freezer'));
+  expect(await edit(line('t1', 25), true)).toBe(line('freezer-replaced', 25));
+  expect(await edit(line('t1', 5, 'barn'), true)).toBe(line('t1', 5, 'barn'));
 });

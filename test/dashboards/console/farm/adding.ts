@@ -149,6 +149,16 @@ export default (farm: Farm): void => {
       expect(await stored()).toBe(2);
       const metrics = await farm.call(METRIC_SETTINGS.list, { query: { device: 'old-logger' } });
       expect(metrics).toMatchObject([{ settings: { kind: 'amount' } }]);
+
+      await choose(
+        Buffer.from('time,device,metric,value,unit,time_utc\n,old-logger,Depth,7,cm,2026-02-01T10:00:00.000Z\n'),
+      );
+      await press(page, 'Preview');
+      await card(page, 'Preview');
+      await press(page, 'Import');
+      await card(page, 'Stored');
+      const [depth] = await farm.call(METRIC_SETTINGS.list, { query: { device: 'old-logger' } });
+      expect(depth).toMatchObject({ metric: 'Depth', settings: { unit: 'cm' } });
     });
   });
 };

@@ -1,5 +1,6 @@
 import { useState } from 'preact/hooks';
 import { IMPORT_FIELDS, UPLOAD_MB_MAX } from '../../../../../core/data-files/form.ts';
+import { type MetricUnit, saveUnits } from '../../../../../core/data-files/units.ts';
 import { IMPORT, type ImportResult } from '../../../../../core/operations/adding.ts';
 import { METRIC_SETTINGS } from '../../../../../core/operations/metrics.ts';
 import { gateway } from '../../api.ts';
@@ -46,7 +47,7 @@ export function ImportFile() {
       throw new FieldError('File', `Choose a file of up to ${UPLOAD_MB_MAX} MB.`);
     const given = Object.entries(typed).flatMap(([key, text]) => (text ? [[key, optionOf(key, text)]] : []));
     const body = { name: file.name, contentBase64: await base64Of(file), options: Object.fromEntries(given), dryRun };
-    const { question, series, kinds, notes, isPartial } = await gateway(IMPORT.file, { body });
+    const { question, series, kinds, units = [], notes, isPartial } = await gateway(IMPORT.file, { body });
     if (question) {
       setAsked([...new Set([...asked, ...question.fields])]);
       // `setAsked` moves these fields out of the collapsed "More options" section. Waits for that render before showing an error on one of
@@ -57,6 +58,9 @@ export function ImportFile() {
     if (series.length === 0) throw new FieldError('File', ['The file has no readings to import.', ...notes].join('\n'));
     for (const { metric, kind, ...params } of dryRun ? [] : kinds)
       await gateway(METRIC_SETTINGS.set, { params, body: { metric, kind } });
+    const set = ({ metric, unit, ...params }: MetricUnit) =>
+      gateway(METRIC_SETTINGS.set, { params, body: { metric, unit } });
+    if (!dryRun) notes.push(...(await saveUnits(units, () => gateway(METRIC_SETTINGS.list, { query: {} }), set)));
     const view = <Table label="Readings" columns={columns} rows={series} rowKey={JSON.stringify} pageSize={20} />;
     return { view, notes, isDoubtful: isPartial };
   };
@@ -69,7 +73,7 @@ export function ImportFile() {
   };
   // Clears the typed options when the file is replaced, so that they do not silently apply to the new file.
   const choose = (file?: File) => setInput({ file, typed: input.file ? {} : input.typed });
-  const hint = `CSV or line protocol, up to ${UPLOAD_MB_MAX} MB. Its values replace stored ones of the same time.`;
+  const hint = `CSV, line protocol or an export from Lattice, up to ${UPLOAD_MB_MAX} MB. Its values replace stored ones of the same time.`;
   return (
     <PreviewForm input={input} preview={() => send(true)} save={() => send(false)} saveLabel="Import">
       <Field label="File" hint={hint}>

@@ -1,0 +1,149 @@
+/* Converts Lattice's own exports to line protocol. Unlike in other files, no name is recognized and no value converted, unless the user asks. */
+import { getOrCreate } from '../../../core/collections/index.ts';
+import { ColumnChoices, type FileReport, parseNumber, standardUnit } from '../../../core/data-files/index.ts';
+import type { MetricUnit } from '../../../core/data-files/units.ts';
+import { BOOKKEEPING } from '../../../core/history/export.ts';
+import { converterOf, deviceId, fieldName, metricOf, textField } from '../../../core/protocol/index.ts';
+import { escapeName, quoteString } from '../../../core/store-client/index.ts';
+import { MINUTE_MS } from '../../../core/time/index.ts';
+import type { ImportPiece } from './bodies.ts';
+import type { MappingOptions } from './influx-mapping.ts';
+import type { OwnExport } from './own-records.ts';
+
+const PIECE_CHARACTERS = 512 * 1024;
+/** A store's timestamps are 64-bit nanoseconds. */
+const TIME_MS_MAX = 9.2e12;
+const AGGREGATE = /^(?:min|mean|max|count|consumption|import|export|coverage|cost|(?:hours|degree_days)_\w+)$/;
+
+type Target = { site: string; report: FileReport; devices: Set<string>; units: MetricUnit[] };
+
+/** Yields a line for each value, and fills `devices` and `units`. Throws FILE_INVALID. */
+export async function* ownPieces(own: OwnExport, options: MappingOptions, target: Target): AsyncGenerator<ImportPiece> {
+  const { site, report, devices, units } = target;
+  const choices = new ColumnChoices(options, report);
+  const isSteered = [options.device, options.rename, options.unit, options.drop].flat().some(Boolean);
+  const texts = own.format === 'csv' || isSteered ? await survey(own, options, choices, report) : undefined;
+  const routeOf = (owner: string, from: string, stated: string, isText: boolean) => {
+    const choice = choices.of(from);
+    const [device, name] = [deviceId(options.device ?? owner), choice.name ?? from];
+    if (choice.isDropped) return null;
+    if (BOOKKEEPING.has(name)) return void report.warn(`skipped "${name}": the name is reserved`);
+    const base = name.replace(/_text$/, '');
+    const metric = isText || base !== name ? textField(fieldName(base)) : fieldName(name);
+    const unit = choice.unit ?? stated;
+    const convert = (choice.name ?? choice.unit) && unit ? converterOf(metric, standardUnit(unit)) : undefined;
+    if (!convert && (choice.unit || (choice.name && unit && metricOf(metric))))
+      throw report.error(`${metric} cannot be converted from ${unit}; --rename it to a quantity in that unit`);
+    if (unit && !convert && unit !== metricOf(metric)?.symbol) units.push({ site, device, metric, unit });
+    getOrCreate(mapped, `${from} ${metric}`, () => report.mapping.push({ from, to: metric, ...(unit && { unit }) }));
+    devices.add(device);
+    const start = `reading,device=${device},site=${site} ${escapeName(metric)}=`;
+    return { start, convert: convert ?? Number, isText: metric.endsWith('_text') };
+  };
+  const [routes, mapped] = [new Map<string, ReturnType<typeof routeOf>>(), new Map<string, number>()];
+  const rest = { type: 'lines', database: undefined, policy: undefined, isRounded: true } as const;
+  let [text, lines, lastMs, repeats] = ['', 0, 0, new Map<string, number>()];
+  for await (const { line, ts, device, metric, value, unit } of valuesOf(own, report)) {
+    const isText = own.format === 'csv' ? !!texts?.has(`${device}\n${metric}`) : typeof value === 'string';
+    const route = getOrCreate(routes, `${device}\n${metric}\n${unit}\n${isText}`, () =>
+      routeOf(device, metric, unit, isText),
+    );
+    if (!route || options.missing?.includes(String(value))) continue;
+    const stored = route.isText ? quoteString(String(value)) : route.convert(numberOf(String(value), options));
+    if (typeof stored !== 'string' && !Number.isFinite(stored)) {
+      report.skip(`a value of "${metric}" that is not a number`, line, String(value));
+      continue;
+    }
+    // Values that share a millisecond stay in one piece, 1 ns apart.
+    if (ts !== lastMs && text.length >= PIECE_CHARACTERS) {
+      yield { ...rest, text: text.trimEnd(), lines };
+      [text, lines] = ['', 0];
+    }
+    if (ts !== lastMs) [lastMs, repeats] = [ts, new Map()];
+    const offsetNs = repeats.get(route.start) ?? 0;
+    repeats.set(route.start, offsetNs + 1);
+    text += `${route.start}${stored} ${BigInt(ts) * 1_000_000n + BigInt(offsetNs)}\n`;
+    lines++;
+  }
+  if (lines > 0) yield { ...rest, text: text.trimEnd(), lines };
+}
+
+/** A row's value, or each of its aggregates under a name of its own. */
+async function* valuesOf(own: OwnExport, report?: FileReport) {
+  for await (const { line, row, isQuoted } of own.records(report)) {
+    const { ts, device, metric, value, unit } = row;
+    const isValid =
+      Number.isInteger(ts) &&
+      Math.abs(Number(ts)) < TIME_MS_MAX &&
+      !(own.format === 'ndjson' && Math.abs(Date.parse(`${row['time']}`) - Number(ts)) > MINUTE_MS) &&
+      device &&
+      metric &&
+      ('mean' in row || typeof (value ?? {}) !== 'object');
+    const each = {
+      line,
+      isQuoted,
+      value,
+      ts: Number(ts),
+      device: `${device}`.trim(),
+      metric: `${metric}`,
+      unit: `${unit ?? ''}`,
+    };
+    if (row['location'] || (row['name'] ?? device) !== device) report?.warn('labels and locations are not imported');
+    if (!isValid) report?.skip('a row that is incomplete or has no valid time', line);
+    else if ('value' in row) yield each;
+    else {
+      report?.warn('these are summaries of periods, not readings, so they get names such as temperature.mean');
+      // A name such as `energy.import` would be taken for a meter's total, so it becomes `energy.imported`.
+      for (const [name, value] of Object.entries(row))
+        if (AGGREGATE.test(name) && (value ?? '') !== '')
+          yield { ...each, value, metric: `${metric}.${name.replace(/port$/, 'ported')}`, unit: '', isSummary: true };
+    }
+  }
+}
+
+/**
+ * Checks the options before anything is stored, and returns the series of a CSV file that are text. An exported series has one type, and
+ * text has no unit, so one cell that Lattice would not write for a number decides.
+ */
+async function survey(own: OwnExport, options: MappingOptions, choices: ColumnChoices, report: FileReport) {
+  const [texts, devices, metrics] = [new Set<string>(), new Set<string>(), new Set<string>()];
+  const bare = new Map<string, string>();
+  for await (const each of valuesOf(own)) {
+    const [key, cell] = [`${each.device}\n${each.metric}`, String(each.value)];
+    devices.add(each.device);
+    metrics.add(each.metric);
+    if (own.format !== 'csv' || each.unit || 'isSummary' in each || options.missing?.includes(cell)) continue;
+    const number = numberOf(cell, options);
+    const isNumber = Number.isFinite(number) && (options.decimal || String(number) === cell.replace(',', '.'));
+    // A spreadsheet also puts quotes around a number with a decimal comma.
+    const isQuoted = each.isQuoted && !cell.includes(',');
+    if ((options.decimal ? isQuoted : each.isQuoted) || !isNumber) texts.add(key);
+    if (!isQuoted && Number.isFinite(number) && !each.metric.endsWith('_text')) bare.set(key, each.metric);
+  }
+  const guessed = (isText: boolean): string =>
+    [
+      ...new Set(
+        [...bare].flatMap(([key, name]) => (texts.has(key) === isText && (isText || !metricOf(name)) ? name : [])),
+      ),
+    ].join(', ');
+  if (guessed(true))
+    report.warn(
+      `read as text, though some values look like numbers; --decimal and --missing override this: ${guessed(true)}`,
+    );
+  if (guessed(false))
+    report.warn(
+      `read as numbers; up to 0.5.0, text such as "42" looks the same, and needs --rename with NAME=NAME_text: ${guessed(false)}`,
+    );
+  if (options.device !== undefined && devices.size > 1)
+    throw report.error(`--device would merge the rows of ${devices.size} devices; omit it`);
+  const names = [...metrics].flatMap((name) => (choices.of(name).isDropped ? [] : (choices.of(name).name ?? name)));
+  if (new Set(names).size < names.length) throw report.error('--rename would merge two metrics');
+  choices.checkUsed([...metrics]);
+  return texts;
+}
+
+/** NaN unless the cell is a number. An export never groups thousands, so a lone mark is the decimal one. */
+function numberOf(cell: string, { decimal }: MappingOptions): number {
+  const number = parseNumber(cell.trim());
+  return number?.unit === '' ? number[decimal ?? (/,[^.]*$/.test(cell) ? 'comma' : 'point')] : Number.NaN;
+}
