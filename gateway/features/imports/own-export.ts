@@ -49,7 +49,9 @@ export async function* ownPieces(own: OwnExport, options: MappingOptions, target
       routeOf(device, metric, unit, isText),
     );
     if (!route || options.missing?.includes(String(value))) continue;
-    const stored = route.isText ? quoteString(String(value)) : route.convert(numberOf(String(value), options));
+    const stored = route.isText
+      ? quoteString(String(value))
+      : route.convert(numberOf(String(value), own.format === 'csv' ? options : {}));
     if (typeof stored !== 'string' && !Number.isFinite(stored)) {
       report.skip(`a value of "${metric}" that is not a number`, line, String(value));
       continue;

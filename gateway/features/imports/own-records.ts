@@ -104,5 +104,7 @@ function headingsOf(cells: readonly string[]): string[] | undefined {
 }
 
 function named(columns: readonly string[], cells: readonly unknown[]): OwnRecord['row'] {
-  return Object.fromEntries(columns.map((name, at) => [name, cells[at]]));
+  const row: OwnRecord['row'] = {};
+  for (const [at, name] of columns.entries()) row[name] = cells[at];
+  return row;
 }
