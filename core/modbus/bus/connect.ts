@@ -9,6 +9,7 @@ export type Connect = (endpoint: Endpoint, clock: Clock, signal: AbortSignal) =>
 
 const CONNECT_TIMEOUT_MS = 3_000;
 const CAUSES: Record<string, string> = {
+  TRIAL_COPY: 'a trial copy contacts no devices',
   ECONNREFUSED: 'connection refused; check the port, and that Modbus TCP is enabled',
   ENOTFOUND: 'unknown host',
   EHOSTUNREACH: 'host unreachable',

@@ -10,7 +10,7 @@ export const backupsRestore: RestorePolicy<{ hasSchedule?: true | undefined }, {
   summarize: (entry, facts) => (facts.hasSchedule ||= schedulesSnapshots(entry) || undefined),
   review: ({ hasSchedule }) =>
     hasSchedule &&
-    'Unless this is a trial copy, continue its scheduled snapshots once it runs: lattice backups --resume',
+    'Unless the original still runs, continue its scheduled snapshots once it runs: lattice backups --resume',
   restored(entry, { trial }) {
     if (trial) return [];
     if (schedulesSnapshots(entry)) return withFields(entry, { isRestored: true });

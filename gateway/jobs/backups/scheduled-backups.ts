@@ -241,7 +241,7 @@ export class ScheduledBackups {
     const { schedule, error, dueMs, last, gateway, host } = setting;
     if (schedule === 'off') return undefined;
     if (this.#isPaused(setting))
-      return 'Backups are paused since the restore. Unless this is a trial copy, resume them in the console or with `lattice backups --resume`.';
+      return 'Backups are paused since the restore. Unless the original still runs, resume them in the console or with `lattice backups --resume`.';
     if ((withError || setting.snapshots.isRestored) && this.#predatesRotation(setting)) return ROTATED;
     if (error !== undefined && withError) return `The scheduled backup failed, and is retried: ${error}`;
     // A backup that is making progress is not overdue, since a first upload can take hours.

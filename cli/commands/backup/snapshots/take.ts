@@ -13,6 +13,7 @@ import { guardSpace, loadEndpoints } from '../../../../core/local-mesh/index.ts'
 import { isRemoteAddress } from '../../../../core/operations/backup-remote.ts';
 import { BACKUPS } from '../../../../core/operations/backups.ts';
 import { systemClock } from '../../../../core/time/index.ts';
+import { trialRefusal } from '../../../../core/trial/index.ts';
 import {
   DRIVE_FOLDER,
   guardDrive,
@@ -70,7 +71,8 @@ async function snapshotToFolder(path: string, options: SnapshotOptions & KeyOpti
   if (reason !== undefined) refuse(reason);
   if (!options.force && (await (isNew || readdirSync(folder).length === 0 ? lacksDrive : isUnmounted)(folder)))
     refuse('its drive is not mounted; to use the disk below, add --force');
-  loadEndpoints(resolve(options.data));
+  // Even a failed run would prune the real site's snapshots.
+  if (loadEndpoints(resolve(options.data)).isTrial) throw trialRefusal('make backups');
   const key = keyToWrite(options);
   const user = statSync(options.data);
   const isUsers = process.geteuid?.() === 0 && statSync(dirname(folder)).uid === user.uid;

@@ -61,7 +61,7 @@ export function Backups() {
         {last?.warnings?.map((warning) => (
           <p key={warning}>Warning: {warning}.</p>
         ))}
-        {isPaused && <p>Resume them, unless this is a trial copy.</p>}
+        {isPaused && <p>Resume them, unless the original site still runs.</p>}
         {lacksCopy && <p>{NO_COPY}</p>}
         {needsSheet && <p>Print the recovery sheet. Without it, nobody can open these backups.</p>}
         {suggestsSnapshots && <p>On a site this large, snapshots are much faster and smaller than files.</p>}
