@@ -1,0 +1,287 @@
+/*
+ * A seeded owner of a failing card. Any file of a store with sealed months is damaged, between joins, repairs, deletions, snapshots,
+ * restores, restarts and acknowledgements. Only damage may take readings, the store must report that, and every aggregate must equal
+ * one computed from the surviving readings, or warn. `LATTICE_TEST_SEED` selects other runs.
+ */
+import { cpSync, readdirSync, rmSync, statSync, truncateSync, utimesSync } from 'node:fs';
+import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
+import type { Point } from '../../core/protocol/index.ts';
+import { type Random, seededRandom } from '../../core/random/index.ts';
+import { bucketStart, type Clock, DAY_MS, HOUR_MS, systemClock, VirtualClock } from '../../core/time/index.ts';
+import { repair } from '../../gateway/outputs/index.ts';
+import type { Listing } from '../../store/engine/index.ts';
+import { restoreFiles } from '../../store/engine/snapshot/restore.ts';
+import { crashCopy } from '../support/crash-copy.ts';
+import { SEED } from '../support/seed.ts';
+import { sweep } from '../support/tier.ts';
+import { editFile, flipBit } from './damage-support.ts';
+import { LIMITS, openHere } from './engine/engine-support.ts';
+import { ALL } from './engine/rollups/site-store.ts';
+import { chartOf, FailingStore } from './failing-store.ts';
+import { DEVICES, filesOf, type Reading, writeSealedMonths } from './sealed-months.ts';
+import { tempFolder } from './servers.ts';
+
+/** By device and time. */
+type Readings = Map<string, Reading>;
+
+const template = tempFolder();
+/** Skips the pauses of a repair. */
+const clock: Clock = { ...systemClock, setTimer: (_, callback) => systemClock.setTimer(0, callback) };
+const keyed = (readings: Reading[]): Readings => new Map(readings.map((one) => [`${one[0]} ${one[1]}`, one]));
+const lacking = (all: Readings, some: Readings): string[] =>
+  [...all.keys()].filter((key) => some.get(key)?.[2] !== all.get(key)?.[2]);
+let written: Reading[];
+
+beforeAll(async () => {
+  written = await writeSealedMonths(template.path);
+});
+afterAll(template.remove);
+
+class Owner {
+  readonly folder = tempFolder();
+  readonly steps: string[] = [];
+  readonly #random: Random;
+  #folders = 0;
+  store = this.#newStore(template.path);
+  #alive = keyed(written);
+  #deleted = new Set<string>();
+  #snapshots = [{ path: template.path, alive: keyed(written), deleted: new Set<string>() }];
+  /** Set while the store may not have read a damaged sector of readings yet. Its rollups then still count them. */
+  #isUnaware = false;
+
+  constructor(seed: number) {
+    this.#random = seededRandom(seed);
+  }
+
+  pick<T>(all: readonly T[]): T {
+    return all[this.#random.below(all.length)] as T;
+  }
+
+  /** Damages any file of the stopped store. */
+  async damage(): Promise<void> {
+    const { dataDir } = this.store;
+    let path = '';
+    await this.store.restart(() => {
+      const names = readdirSync(dataDir, { recursive: true, encoding: 'utf8' }).sort();
+      const files = names.filter((name) => statSync(`${dataDir}/${name}`).isFile());
+      const kinds = [...Map.groupBy(files, (name) => name.replace(/\d+/g, '')).values()];
+      const chunks = kinds.filter(([name]) => name?.startsWith('chunks'));
+      path = this.pick(this.pick([...kinds, ...chunks, ...chunks]));
+      this.#spoil(`${dataDir}/${path}`, this.pick(['zero', 'flip', 'truncate', 'remove']));
+    });
+    const before = this.#alive;
+    if (/^(chunks|log)/.test(path)) this.#alive = await this.#onDisk();
+    if (lacking(before, this.#alive).length > 0) expect(await this.store.problems()).not.toEqual([]);
+    // A lost log record may have been a deletion.
+    if (path.startsWith('log')) this.#deleted = this.#deleted.difference(this.#alive);
+    else expect(lacking(this.#alive, before)).toEqual([]);
+    this.#isUnaware = false;
+  }
+
+  /** Zeroes a sector below the running store, so that the next step is the first to meet it. */
+  async rot(): Promise<void> {
+    await this.#check();
+    await this.store.post('compact');
+    await this.restart();
+    const policy = this.pick(['autogen', '1h']);
+    const path = this.pick(filesOf(this.store.dataDir, policy));
+    if (!statSync(path ?? '', { throwIfNoEntry: false })) return;
+    this.steps.push(policy);
+    this.#spoil(path, 'zero');
+    this.#isUnaware = policy === 'autogen';
+    if (this.#isUnaware) this.#alive = await this.#onDisk();
+  }
+
+  async restart(): Promise<void> {
+    await this.store.restart();
+    this.#isUnaware = false;
+  }
+
+  async acknowledge(): Promise<void> {
+    await this.#check();
+    await this.store.post('damage/accept');
+    expect(await this.store.problems()).toEqual([]);
+  }
+
+  async maintain(): Promise<void> {
+    await this.store.rollUp();
+    await this.store.post('compact');
+  }
+
+  /** Fills an empty store as a joining node's is filled, and removes the old one. */
+  async join(): Promise<void> {
+    const old = this.store;
+    this.store = await this.#newStore().restart();
+    await this.#copyFrom(old);
+    this.#isUnaware = false;
+  }
+
+  /** Runs `store repair` against a restored snapshot. */
+  async repair(): Promise<void> {
+    const { path, alive } = this.pick(this.#snapshots);
+    await this.#check();
+    await this.#copyFrom(await this.#newStore(path).restart(), this.#deleted);
+    for (const [key, reading] of alive) if (!this.#deleted.has(key)) this.#alive.set(key, reading);
+  }
+
+  async delete(): Promise<void> {
+    const [device, fromMs] = [this.pick(DEVICES), this.pick(written)[1]];
+    const value = this.pick([undefined, this.pick(written)[2]]);
+    const toMs = fromMs + (1 + this.#random.below(value === undefined ? 100 : 1_500)) * HOUR_MS;
+    const selected = keyed(
+      written.filter((one) => one[0] === device && one[1] >= fromMs && one[1] < toMs && one[2] === (value ?? one[2])),
+    );
+    const gone = [...selected.keys()].filter((key) => this.#alive.delete(key));
+    this.#deleted = this.#deleted.union(selected);
+    expect(await this.store.delete([device], { value, fromMs, toMs })).toBe(gone.length);
+  }
+
+  async backUp(): Promise<void> {
+    const [{ store }, { dataDir: path }] = [this, this.#newStore()];
+    const { catalogue, days, files }: Listing = await store.post('snapshot');
+    const listed = {
+      catalogue: Buffer.from(catalogue, 'base64'),
+      days: days === undefined ? undefined : Buffer.from(days, 'base64'),
+      files: files.map((file) => ({
+        ...file,
+        pieces: file.pieces.map((one) => `file=${file.id}&version=${one.version}`),
+      })),
+    };
+    let isChanged = false;
+    await restoreFiles(path, listed, async (piece) => {
+      const response = await store.send('GET', `snapshot?${piece}`);
+      isChanged ||= response.status === 204;
+      return Buffer.from(await response.arrayBuffer());
+    });
+    if (isChanged) return this.backUp();
+    this.#snapshots.push({ path, alive: new Map(this.#alive), deleted: this.#deleted });
+    this.#isUnaware = false;
+  }
+
+  async restore(): Promise<void> {
+    const { path, alive, deleted } = this.#snapshots.at(-1)!;
+    await this.store.stop();
+    [this.store, this.#alive, this.#deleted] = [this.#newStore(path), new Map(alive), deleted];
+    await this.restart();
+  }
+
+  async expectSurvivors(): Promise<void> {
+    const found = await this.#onDisk();
+    const wrong = { lost: lacking(this.#alive, found).length, revived: lacking(found, this.#alive).length };
+    expect(wrong).toEqual({ lost: 0, revived: 0 });
+  }
+
+  async expectAggregates(): Promise<void> {
+    if (this.#isUnaware) return;
+    const windowMs = this.pick([DAY_MS, 6 * HOUR_MS, 1.5 * HOUR_MS]);
+    const { rows, warns } = await this.store.chart(windowMs);
+    expect(rows.join('\n')).toBe(chartOf(this.#alive.values(), windowMs).join('\n'));
+    if (warns) expect(await this.store.problems()).not.toEqual([]);
+  }
+
+  /** The hours themselves outlast lost readings, so they equal the readings once a complete snapshot has brought those back. */
+  async expectRecovery(): Promise<void> {
+    this.#snapshots.length = 1;
+    await this.repair();
+    await this.acknowledge();
+    await this.store.rollUp();
+    await this.#check();
+    await this.expectSurvivors();
+    await this.expectAggregates();
+    for (const level of ['1h', '1m'] as const)
+      expect(await this.store.chart(DAY_MS, level), level).toEqual({
+        rows: chartOf(this.#alive.values(), DAY_MS),
+        warns: false,
+      });
+  }
+
+  async #check(): Promise<void> {
+    await this.store.post('check');
+    this.#isUnaware = false;
+  }
+
+  /** Omits the `deleted` readings and the hours whose extremes they are, as `store repair` does. Stops the source. */
+  async #copyFrom(source: FailingStore, deleted = new Set<string>()): Promise<void> {
+    const gone = written.filter(([device, atMs]) => deleted.has(`${device} ${atMs}`));
+    const inHours = new Set(gone.map(([device, atMs, value]) => `${device} ${bucketStart(atMs, HOUR_MS)} ${value}`));
+    const edit = async (points: Point[], policy: string) =>
+      points.filter(({ tags, timeNs, fields }) => {
+        const key = `${tags['device']} ${timeNs / 1_000_000n}`;
+        if (policy !== '1h') return !deleted.has(key);
+        return !['min', 'max'].some((part) => inHours.has(`${key} ${fields[`temperature_${part}`]}`));
+      });
+    const { signal } = new AbortController();
+    await repair(source.side, this.store.side, { clock, signal, span: [0, Date.now()], edit }).finally(() =>
+      source.stop(),
+    );
+  }
+
+  #spoil(path: string, how: string): void {
+    const { size, atime, mtimeMs } = statSync(path);
+    const at = Math.floor(this.#random.next() * size);
+    this.steps.push(`(${how} ${path.slice(this.store.dataDir.length)} at ${at} of ${size})`);
+    if (how === 'remove' || size === 0) rmSync(path);
+    else if (how === 'truncate') truncateSync(path, at);
+    else {
+      if (how === 'flip') flipBit(path, 8 * at);
+      else
+        editFile(path, (bytes) =>
+          bytes
+            .subarray(at - (at % 512))
+            .subarray(0, 512)
+            .fill(0),
+        );
+      utimesSync(path, atime, mtimeMs / 1_000);
+    }
+  }
+
+  #newStore(from?: string): FailingStore {
+    const path = `${this.folder.path}/${this.#folders++}`;
+    if (from) cpSync(from, path, { recursive: true, preserveTimestamps: true });
+    return new FailingStore(path);
+  }
+
+  /** Reads every reading from a copy of the folder, so that the store itself learns nothing. */
+  async #onDisk(): Promise<Readings> {
+    const { dataDir } = this.#newStore();
+    crashCopy(this.store.dataDir, dataDir);
+    const limits = { ...LIMITS, bodyBytesMax: 25e6, writeQueueBytesMax: 25e6 };
+    const engine = await openHere(dataDir, { clock: new VirtualClock(Date.now()), limits });
+    const raw = engine.database('lattice')?.defaultPolicy?.measurement('reading');
+    const found = raw
+      ?.series()
+      .flatMap((series) =>
+        raw
+          .page(series, [raw.fields.get('temperature')!], ALL)
+          .map(([ns, value]): Reading => [series.tags.get('device')!, Number(ns / 1_000_000n), Number(value)]),
+      );
+    await engine.close();
+    rmSync(dataDir, { recursive: true });
+    return keyed(found ?? []);
+  }
+}
+
+const FAULTS = ['damage', 'rot'] as const;
+const STEPS = ['join', 'repair', 'delete', 'backUp', 'restore', 'restart', 'acknowledge', 'maintain'] as const;
+
+it.each(Array.from({ length: sweep(2, 30) }, (_, at) => SEED * 100 + at))(
+  'keeps every intact reading, and aggregates that agree with them (seed %d)',
+  async (seed) => {
+    const owner = new Owner(seed);
+    onTestFinished(() => owner.store.stop().then(owner.folder.remove));
+    await owner.restart();
+    try {
+      for (let turn = 0; turn < 12; turn++) {
+        const step = turn % 3 === 0 ? owner.pick(FAULTS) : owner.pick([...FAULTS, ...STEPS]);
+        owner.steps.push(step);
+        await owner[step]();
+        await owner.expectSurvivors();
+        if (step !== 'rot' || owner.pick([true, false])) await owner.expectAggregates();
+      }
+      owner.steps.push('recovery');
+      await owner.expectRecovery();
+    } catch (cause) {
+      throw new Error(`Failed after: ${owner.steps.join(' ')}`, { cause });
+    }
+  },
+);
