@@ -77,10 +77,19 @@ it('counts only the surviving readings, also once the loss is accepted, and all 
     expect(await count()).toBe(left);
   }
   // The hours are the only record of the lost readings.
-  expect(await store.chart(DAY_MS, '1h')).toEqual(whole);
+  expect((await store.select('SELECT count(temperature_count) FROM "1h".reading')).rows[0]?.[1]).toBe(READINGS / 4);
   await sendLines(store.url, 'lattice', linesOf(readings, 'test'));
   await store.rollUp();
   expect(await store.chart(DAY_MS)).toEqual(whole);
+});
+
+it('drops from the hours the values that were deleted while they were lost, once the rest is written back', async () => {
+  spoil('autogen');
+  await store.delete(DEVICES, { value: 5, fromMs: 0, toMs: Date.now() });
+  const left = readings.filter(([, , value]) => value !== 5);
+  await sendLines(store.url, 'lattice', linesOf(left, 'test'));
+  await store.rollUp();
+  expect((await store.chart(DAY_MS, '1h')).rows).toEqual(chartOf(left, DAY_MS));
 });
 
 it('corrects the hours that were rebuilt from a damaged file when an intact copy replaces it', async () => {

@@ -10,7 +10,7 @@ it('keeps wide chunks while few of their columns are read, and stays within its 
   const [writer, columns] = [new SectionWriter(), Array(COLUMNS).fill({ values })];
   writeChunk(writer, { rows: ROWS, series: [1], counts: [ROWS], timesNs: values, columns });
   const read = vi.fn(() => new Chunk(0, writer.bytes));
-  const file = { id: 1, read } as unknown as ChunkFile;
+  const file = { id: 1, damaged: new Set(), read } as unknown as ChunkFile;
   const bytesMax = 20 * ROWS * values.BYTES_PER_ELEMENT;
   const cache = new ChunkCache(bytesMax);
   for (const at of [0, 1, 2, 0, 1, 2]) expect(cache.read(file, at)?.column(0)?.values).toEqual(values);
