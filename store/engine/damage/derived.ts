@@ -66,7 +66,11 @@ export function isRefilled(points: Points, stored: StoredFile, chunks: readonly 
   return lacking === 0;
 }
 
-const rowsIn = (runs: Generator<Run>): number => runs.reduce((sum, { from, to }) => sum + to - from, 0);
+function rowsIn(runs: Iterable<Run>): number {
+  let rows = 0;
+  for (const { from, to } of runs) rows += to - from;
+  return rows;
+}
 
 function overlaps(spans: readonly Span[], chunk: LostChunk): boolean {
   const [fromMs, toMs] = spanOf(chunk);
