@@ -16,11 +16,11 @@ import {
   MEASUREMENTS,
   type Point,
   ROLLUP_BUCKET_MS,
-  type RollupLevel,
+  ROLLUP_LEVELS, rollupField, type RollupLevel,
 } from '../../../../core/protocol/index.ts';
 import { bucketStart, HOUR_MS } from '../../../../core/time/index.ts';
 import { DEFAULT_POLICY, type Hole } from '../../../../store/engine/index.ts';
-import type { Place } from '../../../../store/group/member.ts';
+import type { Place as StorePlace } from '../../../../store/group/member.ts';
 import { ofRollup } from '../../store/edited.ts';
 import { type Copy, type CopyOptions, copiesIn, partName } from './copies.ts';
 import { engineStore, heldAt, keyOf, lackingIn, type PointStore, pagesOf, type Stretch } from './point-store.ts';
@@ -53,6 +53,8 @@ export interface Found {
   filled: Set<StoreHole>;
 }
 
+/** `isReset`: the points are bookkeeping, and overwrite what the site has. */
+type Place = StorePlace & { isReset?: true };
 type Search = BringBackOptions & { copy: Copy; collect(place: Place, points: Point[]): Promise<void> };
 type Range = Pick<Stretch, 'fromNs' | 'toNs'>;
 
@@ -63,7 +65,7 @@ const nsOf = (ms: number): bigint => BigInt(Math.floor(Math.max(ms, ALL_TIME.fro
 const rangeOf = ({ fromMs, toMs }: TimeRange): Range => ({ fromNs: nsOf(fromMs), toNs: nsOf(toMs) - 1n });
 const overlaps = (a: Range, b: Range): boolean => a.fromNs <= b.toNs && b.fromNs <= a.toNs;
 const bucketMsOf = ({ policy }: Place): number | undefined => ROLLUP_BUCKET_MS[policy as RollupLevel];
-const nameOf = ({ database, policy, measurement }: Place): string => JSON.stringify([database, policy, measurement]);
+const nameOf = ({ database, policy, measurement, isReset }: Place): string => JSON.stringify([database, policy, measurement, isReset]);
 /** The temporary store has a database for each place, so that nothing in it expires or counts as a rollup. */
 const staged = (place: Place): Place => ({ ...place, database: nameOf(place), policy: DEFAULT_POLICY });
 
@@ -71,16 +73,15 @@ export async function bringBack(options: BringBackOptions): Promise<Found> {
   const { live, wanted } = options;
   const found: Found = { devices: new Map(), otherPoints: 0, snapshots: new Set(), filled: new Set() };
   const isSelected = !Array.isArray(wanted);
-  const isRevival = ({ measurement }: Place): boolean => isSelected && measurement === MEASUREMENTS.deletion;
   const engine = await options.open(join(options.folder, 'found'));
-  const [staging, series] = [engineStore(engine), new Map<string, Stretch>()];
+  const [staging, series] = [engineStore(engine), new Map<string, Stretch & Place>()];
   async function collect(snapshot: number, place: Place, all: Point[]): Promise<void> {
     const [held, points] = [await heldAt(staging, staged(place), all), await lackingIn(staging, staged(place), all)];
     if (points[0] === undefined) return;
     await staging.write(staged(place), points);
     series.set(nameOf(place) + keyOf(points[0]), { ...place, tags: points[0].tags, ...rangeOf(ALL_TIME) });
     found.snapshots.add(snapshot);
-    const times = isRevival(place) ? [] : points.filter(({ timeNs }) => !held.get(timeNs)).map(msOf);
+    const times = place.isReset ? [] : points.filter(({ timeNs }) => !held.get(timeNs)).map(msOf);
     if (place.measurement !== MEASUREMENTS.reading || bucketMsOf(place)) {
       found.otherPoints += times.length;
       return;
@@ -106,9 +107,9 @@ export async function bringBack(options: BringBackOptions): Promise<Found> {
     }
     if ((await options.confirm?.(found)) === false) return found;
     // Marks go first, so that `status` reports the readings that an interrupted run has not written.
-    for (const stretch of [...series.values()].sort((a, b) => Number(isRevival(b)) - Number(isRevival(a))))
+    for (const stretch of [...series.values()].sort((a, b) => Number(!a.isReset) - Number(!b.isReset)))
       for await (const page of pagesOf(staging, { ...stretch, ...staged(stretch) })) {
-        const points = isRevival(stretch) ? page : await lackingIn(live, stretch, page);
+        const points = stretch.isReset ? page : await lackingIn(live, stretch, page);
         if (points.length > 0) await live.write(stretch, points);
       }
     return found;
@@ -137,7 +138,7 @@ async function revive(search: Search, { database, devices, ...times }: Selected)
           const tags = series.names[at] ?? {};
           const counted = lacking.filter((point) => 'tq' in point.fields && covers(edit, tags['device'], msOf(point)));
           const marks = counted.map(({ timeNs }) => markOf({ tags, timeNs }, edit, REVIVED));
-          await search.collect({ ...place, measurement: MEASUREMENTS.deletion }, marks);
+          await search.collect({ ...place, measurement: MEASUREMENTS.deletion, isReset: true }, marks);
         }
       }
     }
@@ -151,7 +152,7 @@ async function fill(search: Search, hole: StoreHole, all: readonly Hole[]): Prom
   const [lost, bucketMs] = [new Map(hole.series.map(({ key, deleted }) => [key, deleted])), bucketMsOf(hole)];
   const isSame = search.copy.intact.has(partName(hole.store, hole.file, hole.chunk));
   const nearby = all.filter((other) => nameOf(other) === nameOf(hole) && overlaps(other, hole));
-  const [pending, unseenEnds] = [[] as Point[][], new Set([hole.fromNs, hole.toNs])];
+  const [pending, unseenEnds] = [[] as (() => Promise<void>)[], new Set([hole.fromNs, hole.toNs])];
   let [lackingRows, deletedRows, isOutdated] = [0, 0, false];
   for (const { names, edits, pages } of seriesIn(search, hole)) {
     const keys = names.map((tags) => keyOf({ ...hole, tags }));
@@ -166,10 +167,12 @@ async function fill(search: Search, hole: StoreHole, all: readonly Hole[]): Prom
           covers({ ...edit, fromMs: bucketStart(edit.fromMs, HOUR_MS) }, names[at]?.['device'], hourMs),
       );
     for await (const page of pages(range)) {
+      const erased: Point[] = [];
       const left = page.flatMap((point) => {
         unseenEnds.delete(point.timeNs);
         const isBuried = tombstones.some(({ fromNs, toNs }) => point.timeNs >= fromNs && point.timeNs <= toNs);
         const now = applyEdits(point, bucketMs ? edits.map((edit) => ofRollup(edit, point, bucketMs)) : edits);
+        if (now.fields !== point.fields && !bucketMs) erased.push(point);
         if (now.measurement === point.measurement && (!isBuried || isRewritten(bucketStart(msOf(point), HOUR_MS))))
           return now;
         deletedRows += Number(isBuried);
@@ -178,15 +181,35 @@ async function fill(search: Search, hole: StoreHole, all: readonly Hole[]): Prom
       const lacking = await lackingIn(search.live, hole, left);
       lackingRows += lacking.length;
       if (lacking.length === 0) isOutdated ||= await differs(search.live, hole, left);
-      if (isSame) await search.collect(hole, lacking);
+      const collect = () => search.collect(hole, lacking).then(() => resetRollups(search, hole, erased, lacking));
+      if (isSame) await collect();
       // If more is missing than the damage explains, something outside the edit log deleted it, and the two cannot be told apart.
       else if (lackingRows > nearby.reduce((sum, { rows }) => sum + rows, 0)) return false;
-      else pending.push(lacking);
+      else pending.push(collect);
     }
   }
-  for (const points of pending) await search.collect(hole, points);
+  for (const collect of pending) await collect();
   // If the lost chunk only corrected older values, those show again, and the warning must stay.
   return isSame ? lackingRows > 0 || !isOutdated : unseenEnds.size === 0 && lackingRows + deletedRows >= hole.rows;
+}
+
+/**
+ * A deletion cannot correct the rollup of readings that it cannot read, and the store keeps a rollup that counts more than the readings.
+ * A count of 0 makes the store compute it again, from the `restored` readings.
+ */
+async function resetRollups(search: Search, place: Place, erased: Point[], restored: Point[]): Promise<void> {
+  const policies = erased[0] ? await search.live.policies(place.database) : [];
+  for (const policy of ROLLUP_LEVELS.filter((level) => policies.some(({ name }) => name === level))) {
+    const bucketOf = (point: Point): bigint => nsOf(bucketStart(msOf(point), ROLLUP_BUCKET_MS[policy]));
+    const [stale, rollups] = [new Set(erased.map(bucketOf)), { ...place, policy, isReset: true } as const];
+    const points = restored.flatMap((one) => (stale.has(bucketOf(one)) ? { ...one, timeNs: bucketOf(one) } : []));
+    const held = await heldAt(search.live, rollups, points);
+    const resets = points.flatMap((point) => {
+      const counts = Object.keys(point.fields).map((name) => rollupField(name, 'count'));
+      return counts.flatMap((name) => (held.get(point.timeNs)?.[name] ? { ...point, fields: { [name]: 0n } } : []));
+    });
+    await search.collect(rollups, resets);
+  }
 }
 
 async function differs(store: PointStore, place: Place, points: Point[]): Promise<boolean> {

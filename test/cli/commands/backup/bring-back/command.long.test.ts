@@ -47,6 +47,7 @@ it('brings back a damaged month under its present names, without the values dele
   expect((await rowsOf(node)).map(String).sort()).toEqual(expected.sort());
   const counted = async (query: string) => expect((await rowsOf(node, query))[0]?.[1]).toBe(expected.length);
   await counted('SELECT count(temperature) FROM reading');
+  await eventually(() => node.cli('jobs run rollups'));
   await eventually(() => counted('SELECT sum(temperature_count) FROM "1h".reading'));
   await expectBalanced(node);
   expect(await node.cli('restore --readings', folder)).toContain('No readings are lost');
@@ -69,6 +70,8 @@ it('undoes only the selected deletion, for good, on each node and at the hub', a
   await node.cli('backup --snapshot', folder);
   await eventually(async () => expect((await select(hub)).rows).toBe(READINGS));
   await node.cli('data delete --device tank-2 --yes');
+  const { storeDeleted } = await fullStatus(node.dataDir);
+  expect(storeDeleted?.points).toBe(600);
   const middle = new Date(Number(before[100]?.[0])).toISOString();
   await node.cli('data delete --device tank-1 --yes --from', middle);
   await node.cli('device rename tank-1 cistern --yes');
@@ -98,5 +101,5 @@ it('undoes only the selected deletion, for good, on each node and at the hub', a
   await node.cli('hub backfill');
   await holds(READINGS - 600);
   expect(await rowsOf(node, `SELECT *::field FROM reading WHERE device = 'cistern'`)).toEqual(before);
-  expect((await fullStatus(node.dataDir)).storeDeleted).toEqual({ points: 600, numbered: 600 });
+  expect((await fullStatus(node.dataDir)).storeDeleted).toEqual(storeDeleted);
 });
