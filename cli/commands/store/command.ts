@@ -35,7 +35,7 @@ Example:
     .description('check stored chunks for corruption')
     .details(`
 Corrects single flipped bits and damaged indexes. Exit code 1 if points are lost; it names them. Several stores heal
-each other. Otherwise restore a backup, or accept the loss with \`lattice gap ack damage\`.
+each other. Otherwise use \`lattice restore --readings\`, or accept the loss with \`lattice gap ack damage\`.
 
 Examples:
   $ lattice store check

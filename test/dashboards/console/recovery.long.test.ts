@@ -173,7 +173,9 @@ describeWithPeers('an owner with a phone', ['chromium', 'rclone'], () => {
   it('previews and brings back deleted readings from the scheduled server', LONG, async () => {
     const { login, port } = await startRcloneServer('webdav');
     await callGateways(node.endpoints, BACKUPS.set, { body: { remote: login } });
-    await expect.poll(async () => (await node.json('backups')).backups.last?.file, POLL).toContain(`:${port}`);
+    await node.cli('backups --sheet');
+    const lastFile = async () => (await callGateways(node.endpoints, BACKUPS.get)).backups?.last?.file;
+    await expect.poll(lastFile, POLL).toContain(`:${port}`);
     const before = await contents();
     await node.cli('data delete --device tank --yes');
     await openBackups();

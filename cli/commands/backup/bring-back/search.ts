@@ -16,7 +16,9 @@ import {
   MEASUREMENTS,
   type Point,
   ROLLUP_BUCKET_MS,
-  ROLLUP_LEVELS, rollupField, type RollupLevel,
+  ROLLUP_LEVELS,
+  type RollupLevel,
+  rollupField,
 } from '../../../../core/protocol/index.ts';
 import { bucketStart, HOUR_MS } from '../../../../core/time/index.ts';
 import { DEFAULT_POLICY, type Hole } from '../../../../store/engine/index.ts';
@@ -65,7 +67,8 @@ const nsOf = (ms: number): bigint => BigInt(Math.floor(Math.max(ms, ALL_TIME.fro
 const rangeOf = ({ fromMs, toMs }: TimeRange): Range => ({ fromNs: nsOf(fromMs), toNs: nsOf(toMs) - 1n });
 const overlaps = (a: Range, b: Range): boolean => a.fromNs <= b.toNs && b.fromNs <= a.toNs;
 const bucketMsOf = ({ policy }: Place): number | undefined => ROLLUP_BUCKET_MS[policy as RollupLevel];
-const nameOf = ({ database, policy, measurement, isReset }: Place): string => JSON.stringify([database, policy, measurement, isReset]);
+const nameOf = ({ database, policy, measurement, isReset }: Place): string =>
+  JSON.stringify([database, policy, measurement, isReset]);
 /** The temporary store has a database for each place, so that nothing in it expires or counts as a rollup. */
 const staged = (place: Place): Place => ({ ...place, database: nameOf(place), policy: DEFAULT_POLICY });
 
