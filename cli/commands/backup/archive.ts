@@ -15,7 +15,7 @@ import {
 } from '../../../core/files/index.ts';
 import type { SpaceGuard } from '../../../core/local-mesh/index.ts';
 import { snapshotRecordSchema } from '../../../gateway/admin/index.ts';
-import { readMedium } from './snapshots/medium.ts';
+import { readMedium } from './medium.ts';
 
 /* A backup is gzipped NDJSON: a format line, the records, and a line with the SHA-256 of all lines before it. It may be encrypted as a whole. */
 const FORMAT = { format: 'lattice-backup', version: 1 } as const;

@@ -36,13 +36,15 @@ export const inventoryIn = (records: readonly Pick<KeyValue, 'key' | 'value'>[])
 export function withReport(inventory: Inventory, { present, end, ...run }: SnapshotReport): Inventory {
   const all = structuredClone(inventory);
   const here = all.filter(({ place, key }) => place === run.place && key === run.key);
-  const found = here.find(({ kept, taking }) =>
-    [run.taking, ...present].some((id) => id === taking || kept.includes(id)),
+  const [found] = [run.taking, ...present].flatMap((id) =>
+    here.filter(({ kept, taking }) => id === taking || kept.includes(id)),
   );
   // Only a scheduled folder is expected to stay: a script may empty its own before each run.
   const fresh = folderSchema.parse({ ...run, kept: run.isScheduled ? here[0]?.kept : [] });
   const folder = found ?? here.find(({ hasEnded }) => !hasEnded) ?? fresh;
   if (end) {
+    // An unreadable manifest has a file pattern in place of an id, so it is a fault only while runs report it.
+    for (const each of here) each.faults = each.faults.filter((id) => !id.endsWith('*'));
     folder.acknowledged = folder.acknowledged.filter((id) => end.damaged.includes(id));
     folder.faults = without([...folder.faults, ...folder.kept, ...end.damaged], folder.acknowledged);
     for (const each of [folder, ...here]) each.faults = without(each.faults, end.intact).slice(-FAULTS_MAX);

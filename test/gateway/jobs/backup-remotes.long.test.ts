@@ -4,7 +4,7 @@ import { existsSync, readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, expect, it, onTestFinished, vi } from 'vitest';
 import type { RemoteLogin } from '../../../core/operations/backup-remote.ts';
-import { openRemote, testRemote } from '../../../gateway/jobs/backups/rclone.ts';
+import { openRemote, remoteFolderOf, testRemote } from '../../../gateway/jobs/backups/rclone.ts';
 import { newRecoveryKey, readRecoveryKey } from '../../../gateway/jobs/backups/recovery.ts';
 import { scratchFolder } from '../../core/wal/support.ts';
 import { startRcloneServer, startS3Server } from '../../support/backup-servers.ts';
@@ -30,6 +30,11 @@ async function checkContract({ login, stop }: { login: RemoteLogin; stop(): Prom
   await remote.remove('a');
   await remote.remove('a');
   expect(await remote.read('a')).toBeUndefined();
+  await remote.write('a.snapshot', Buffer.from('old'));
+  const newKey = readRecoveryKey(newRecoveryKey());
+  const newer = await openRemote(login, newKey);
+  await newer.write('b.snapshot', Buffer.from('new')).finally(newer.close);
+  expect(await remote.newerFolders()).toEqual([remoteFolderOf(newKey)]);
   await stop();
   // An outage must not look like a missing file.
   await expect(remote.read('b.x')).rejects.toThrow('refuses the connection');

@@ -46,7 +46,7 @@ async function bench() {
         disk.writers.push(gateway);
         if (args[0] !== '--snapshot') writeFileSync(args[0]!, 'backup');
         if (disk.isFull) throw new Error('no space left');
-        return { bytes: 6 };
+        return { bytes: 6, keep: 30 };
       },
       schedule(expression) {
         disk.expressions.push(expression);
@@ -146,6 +146,15 @@ it('fails while its folder is missing, until it is turned off', async () => {
   await run(backups, 0);
   expect((await backups.view()).problem).toMatch(/does not exist/);
   expect((await backups.change({ schedule: 'off' })).problem).toBeUndefined();
+});
+
+it.for([undefined, 3])("takes a chosen folder's own retention, unless given one (%s)", async (keep) => {
+  const { folder, disk, start, run } = await bench();
+  const own = start('g1');
+  await own.change({ folder, keep });
+  await run(own, 0);
+  expect(disk.args.includes('--keep')).toBe(keep !== undefined);
+  expect((await own.view()).backups?.keep).toBe(keep ?? 30);
 });
 
 it('refuses a bad schedule or folder, and changes nothing', async () => {

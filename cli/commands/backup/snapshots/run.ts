@@ -64,7 +64,7 @@ export function runSnapshot(target: Target, key: EncryptionKey | undefined, sour
     const number = (repository.snapshots[0]?.number ?? 0) + 1 + repository.unreadable.length;
     const createdMs = source.clock.wallMs();
     const run = { taking: idOf({ number, createdMs }), present: local.map(idOf) };
-    // A site that cannot record the run, as on a failing disk, needs its backup all the more.
+    // The backup goes on without the inventory, which a gateway of release 0.5.0 lacks.
     const known = await report?.(run).catch(() => undefined);
     const heldFor = (next: Manifest): number[] =>
       heldOf(

@@ -1,6 +1,6 @@
 import { access, constants, stat } from 'node:fs/promises';
 import { errnoOf, LatticeError } from '../../../../core/errors/index.ts';
-import { bytesOnMedium } from './medium.ts';
+import { bytesOnMedium } from '../medium.ts';
 import { keysIn } from './repository.ts';
 import type { Target } from './target.ts';
 
