@@ -1,4 +1,4 @@
-import { existsSync } from 'node:fs';
+import { existsSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { getEnvironmentData } from 'node:worker_threads';
 import { LatticeError } from '../errors/index.ts';
@@ -20,6 +20,8 @@ export interface Trial {
 /** The key of the `Trial` in the environment data, which worker threads inherit. */
 export const TRIAL_KEY = 'lattice trial';
 export const runningTrial = () => getEnvironmentData(TRIAL_KEY) as Trial | undefined;
-export const isTrialFolder = (dataDir: string): boolean => existsSync(join(dataDir, TRIAL_FILE));
+/** A subfolder of that name, such as a trial copy's own data folder, does not count. */
+export const isTrialFolder = (dataDir: string): boolean =>
+  existsSync(join(dataDir, TRIAL_FILE)) && statSync(join(dataDir, TRIAL_FILE)).isFile();
 export const trialRefusal = (action: string): LatticeError =>
   new LatticeError('TRIAL_COPY', `A trial copy does not ${action}.`);

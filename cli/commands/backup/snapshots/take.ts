@@ -13,7 +13,7 @@ import { guardSpace, loadEndpoints } from '../../../../core/local-mesh/index.ts'
 import { isRemoteAddress } from '../../../../core/operations/backup-remote.ts';
 import { BACKUPS } from '../../../../core/operations/backups.ts';
 import { systemClock } from '../../../../core/time/index.ts';
-import { trialRefusal } from '../../../../core/trial/index.ts';
+import { isTrialFolder, trialRefusal } from '../../../../core/trial/index.ts';
 import {
   DRIVE_FOLDER,
   guardDrive,
@@ -49,6 +49,8 @@ export interface SnapshotOptions extends RunOptions {
 const REMOTE_REREAD_BYTES_MIN = 8 * 1024 * 1024;
 
 export function snapshotTo(path: string, options: SnapshotOptions & KeyOptions): Promise<number> {
+  // Even a failed run would prune the real site's snapshots.
+  if (isTrialFolder(options.data)) throw trialRefusal('make backups');
   if (!isRemoteAddress(path)) return snapshotToFolder(path, options);
   if (options.unencrypted || options.encryptionKeyFile)
     throw new LatticeError('USAGE', "A remote's snapshots are always encrypted with the recovery key.");
@@ -71,8 +73,7 @@ async function snapshotToFolder(path: string, options: SnapshotOptions & KeyOpti
   if (reason !== undefined) refuse(reason);
   if (!options.force && (await (isNew || readdirSync(folder).length === 0 ? lacksDrive : isUnmounted)(folder)))
     refuse('its drive is not mounted; to use the disk below, add --force');
-  // Even a failed run would prune the real site's snapshots.
-  if (loadEndpoints(resolve(options.data)).isTrial) throw trialRefusal('make backups');
+  loadEndpoints(resolve(options.data));
   const key = keyToWrite(options);
   const user = statSync(options.data);
   const isUsers = process.geteuid?.() === 0 && statSync(dirname(folder)).uid === user.uid;
