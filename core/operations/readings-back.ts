@@ -14,6 +14,9 @@ export interface ReadingsBack {
   warnings: string[];
 }
 
+/** A clock correction, which moved readings by `offsetMs` into this time range. */
+export type Retiming = { offsetMs: number; fromMs: number; toMs: number };
+
 const line = z.string().regex(/^\P{Cc}{1,1024}$/u, 'must be one line');
 const selection = z.strictObject({
   source: line.optional().describe("A folder of snapshots on the node. Default: the scheduled backups' destination."),
@@ -37,7 +40,7 @@ export const READINGS_BACK = {
   state: operation('GET /restore/readings', "That run's result, and the ids that this site's snapshots may have.", {
     access: 'admin',
     console: true,
-    response: objectOf<Work & { result?: ReadingsBack; siteIds: string[]; timeZone: string }>(),
+    response: objectOf<Work & { result?: ReadingsBack; siteIds: string[]; timeZone: string; retimings: Retiming[] }>(),
   }),
   audit: operation(
     'POST /restore/readings/audit',

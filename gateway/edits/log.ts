@@ -1,17 +1,19 @@
 import { serial } from '../../core/collections/serial.ts';
 import { LatticeError } from '../../core/errors/index.ts';
 import { ALL_TIME, type Erasure, matchesPattern } from '../../core/history/index.ts';
+import type { Retiming } from '../../core/operations/readings-back.ts';
 import type { Place, SharedState, StateValue } from '../cluster/crdt/index.ts';
 import type { EraTimes } from '../pipeline/edit-filter.ts';
 
 /*
  * The site's deletions, renames and merges, in one CRDT document: every gateway has them at startup, even without a quorum. A leaf
- * holds an edit, the leader's status of it, a gateway's report, or a merge's Replacement. See docs/design/edits.md.
+ * holds an edit, the leader's status of it, a gateway's report, a merge's Replacement, or a Retiming. See docs/design/edits.md.
  */
 const COLLECTION = 'edit';
-const [EDIT, STATUS, REPORT, REPLACEMENT] = ['=e.', '=s.', '=g.', '=r.'];
+const [EDIT, STATUS, REPORT, REPLACEMENT, RETIMINGS] = ['=e.', '=s.', '=g.', '=r.', '=t.'];
 /** Finished deletions beyond this number are forgotten. Moves are kept, since they decide the devices' names. */
 const DELETIONS_KEPT = 500;
+const RETIMINGS_KEPT = 400;
 const EDITS_MAX = 5_000;
 const TIMEOUT_MS = { disk: 10_000, peers: 5_000 };
 
@@ -194,6 +196,31 @@ export class EditLog {
 
   setReport(gateway: string, report: Report): void {
     this.#set(REPORT + gateway, Object.keys(report).length === 0 ? undefined : report);
+  }
+
+  /** The clock corrections. Those of release 0.5.0 are known only from the edits that followed them. */
+  get retimings(): Retiming[] {
+    const noted = this.#retimings().map(([, one]) => one);
+    const offsets = new Map(
+      this.edits.flatMap(({ eras = {}, atMs }) => Object.values(eras).map(([, ms]) => [ms, atMs] as const)),
+    );
+    for (const { offsetMs } of noted) offsets.delete(offsetMs);
+    return [...noted, ...[...offsets].flatMap(([offsetMs, toMs]) => (offsetMs ? { ...ALL_TIME, offsetMs, toMs } : []))];
+  }
+
+  noteRetiming(gateway: string, next: Retiming): void {
+    const leaf = `${RETIMINGS}${gateway}.${next.offsetMs}`;
+    const { fromMs, toMs } = this.#get<Retiming>(leaf) ?? next;
+    for (const [old] of this.#retimings().slice(RETIMINGS_KEPT)) this.#set(old);
+    this.#set(leaf, { ...next, fromMs: Math.min(fromMs, next.fromMs), toMs: Math.max(toMs, next.toMs) });
+  }
+
+  #retimings(): (readonly [leaf: string, Retiming])[] {
+    return [...(this.#shared?.state.doc(COLLECTION, this.#site)?.leaves() ?? [])]
+      .flatMap(({ leaf, value }) =>
+        leaf.startsWith(RETIMINGS) && value ? [[leaf, value as unknown as Retiming] as const] : [],
+      )
+      .sort(([, one], [, other]) => other.toMs - one.toMs);
   }
 
   /** Adds an edit at once, and resolves with its id when it is durable. Throws STATE_FULL, STATE_BEHIND. */

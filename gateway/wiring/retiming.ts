@@ -39,6 +39,13 @@ export function createRetimer(options: ReadingsOptions, readings: Readings): Ret
     delivery: recovered.delivery,
     save: () => checkpoints.save({ isForced: true }),
     onTouched: (atMs) => recovered.touched.note(atMs),
+    onRetimed([fromMs, toMs], offsetMs) {
+      try {
+        devices.edits?.noteRetiming(config.id, { offsetMs, fromMs, toMs });
+      } catch (error) {
+        log.warn({ err: error }, 'failed to record a clock correction');
+      }
+    },
   });
   if (devices.edits) devices.edits.eraTimes = (atMs) => retimer.eraTimes(atMs);
   return retimer;

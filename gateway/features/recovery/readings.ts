@@ -13,14 +13,14 @@ import { spawnCommand } from '../../jobs/backups/index.ts';
 import type { Site } from '../../wiring/index.ts';
 
 /** Serves `lattice restore --readings`, and runs it for the console. */
-export function readingsRoutes(app: FastifyInstance, { config, admin, cluster, decoding }: Site): void {
+export function readingsRoutes(app: FastifyInstance, { config, admin, cluster, decoding, fleet }: Site): void {
   const [route, meshDir, closed] = [router(app, adminAccess(config)), config.admin?.meshDir, new AbortController()];
   let work: Work & { result?: ReadingsBack } = {};
   app.addHook('onClose', async () => closed.abort());
   route(READINGS_BACK.state, () => {
     const files = meshDir ? ['secrets.json', 'node/ca.crt'].map((name) => join(meshDir, name)).filter(existsSync) : [];
     const siteIds = files.map((file) => hash('sha256', readMirrored(file).toString('base64')));
-    return { ...work, siteIds, timeZone: decoding.timeZone };
+    return { ...work, siteIds, timeZone: decoding.timeZone, retimings: fleet.edits.retimings };
   });
   route(READINGS_BACK.audit, ({ body }, request) =>
     auditedRequest(admin, request, JSON.parse(JSON.stringify(body)), async () => {}),

@@ -31,6 +31,7 @@ export interface RetimerOptions {
   /** Persists the losses added to `delivery`, and the timestamps of changed points that were passed to `onTouched`. */
   save: () => Promise<void>;
   onTouched: (atMs: number) => void;
+  onRetimed: (span: Span, offsetMs: number) => void;
 }
 
 type Mark = HeldEra['settled'];
@@ -364,6 +365,7 @@ export class Retimer {
     const result = await move(readings(), { ...correction, target, edits, era, writes, clock, onTouched, signal });
     const shiftsMs = staleOffsetsMs.map((staleMs) => staleMs - offsetMs);
     if (writes && fromMs < toMs) {
+      for (const shiftMs of shiftsMs) this.#options.onRetimed([fromMs, toMs], -shiftMs);
       if (this.onMoved) await this.onMoved([fromMs, toMs], shiftsMs);
       else if (this.unreported.push([[fromMs, toMs], shiftsMs]) > UNREPORTED_MAX) this.unreported.shift();
     }

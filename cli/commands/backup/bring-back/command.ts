@@ -41,7 +41,7 @@ export async function restoreReadings(repository: Repository, options: ReadingsO
     systemClock.wallMs(),
   ];
   const [endpoints, source] = [loadEndpoints(dataDir), repository.target.title];
-  const { siteIds, timeZone } = await callSite(options, READINGS_BACK.state);
+  const { siteIds, timeZone, retimings } = await callSite(options, READINGS_BACK.state);
   const chosen =
     snapshot === undefined && repository.snapshots[0] ? repository.snapshots : [chooseSnapshot(repository, snapshot)];
   const snapshots = chosen.filter(({ siteId }) => siteIds.includes(siteId));
@@ -93,7 +93,7 @@ export async function restoreReadings(repository: Repository, options: ReadingsO
       const wanted = selected ?? losses.flatMap(({ holes = [] }) => holes);
       const [guard, warn] = [await guardSpace(dataDir, folder), (what: string) => void warnings.add(what)];
       const from = { repository, snapshots, site: endpoints.site, folder, open: openTemporary, guard, warn };
-      return bringBack({ ...from, live: { ...remote, write }, wanted, edits, nowMs, confirm });
+      return bringBack({ ...from, live: { ...remote, write }, wanted, edits, retimings, nowMs, confirm });
     }).finally(() => Promise.all([...clients.values()].map((client) => client.close())));
     for (const { store, id } of dryRun ? [] : endedBy(found)) await store.ask('POST', '/store/damage/accept', { id });
     if (!dryRun && found.snapshots.size > 0) await startRecomputing(dataDir);

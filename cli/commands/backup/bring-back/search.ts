@@ -11,6 +11,7 @@ import {
   type PointEdit,
   type TimeRange,
 } from '../../../../core/history/index.ts';
+import type { Retiming } from '../../../../core/operations/readings-back.ts';
 import {
   isDerived,
   MEASUREMENTS,
@@ -41,6 +42,7 @@ export interface BringBackOptions extends CopyOptions {
   wanted: StoreHole[] | Selected;
   /** The site's edit log. Every edit must be finished. */
   edits: readonly (PointEdit & { id: string })[];
+  retimings?: readonly Retiming[];
   nowMs: number;
   /** Resolves with whether to write what was found. Default: yes. */
   confirm?(found: Found): Promise<boolean>;
@@ -57,7 +59,11 @@ export interface Found {
 
 /** `isReset`: the points are bookkeeping, and overwrite what the site has. */
 type Place = StorePlace & { isReset?: true };
-type Search = BringBackOptions & { copy: Copy; collect(place: Place, points: Point[]): Promise<void> };
+type Search = BringBackOptions & {
+  copy: Copy;
+  staging: PointStore;
+  collect(place: Place, points: Point[]): Promise<void>;
+};
 type Range = Pick<Stretch, 'fromNs' | 'toNs'>;
 
 const MOVED: string[] = [MEASUREMENTS.reading, MEASUREMENTS.gap, MEASUREMENTS.alert];
@@ -66,6 +72,10 @@ const REVIVED = { readings: 0n, numbered: 0n, digest: 0n };
 const nsOf = (ms: number): bigint => BigInt(Math.floor(Math.max(ms, ALL_TIME.fromMs))) * 1_000_000n;
 const rangeOf = ({ fromMs, toMs }: TimeRange): Range => ({ fromNs: nsOf(fromMs), toNs: nsOf(toMs) - 1n });
 const overlaps = (a: Range, b: Range): boolean => a.fromNs <= b.toNs && b.fromNs <= a.toNs;
+const clipped = (a: Range, b: Range): Range => ({
+  fromNs: a.fromNs > b.fromNs ? a.fromNs : b.fromNs,
+  toNs: a.toNs < b.toNs ? a.toNs : b.toNs,
+});
 const bucketMsOf = ({ policy }: Place): number | undefined => ROLLUP_BUCKET_MS[policy as RollupLevel];
 const nameOf = ({ database, policy, measurement, isReset }: Place): string =>
   JSON.stringify([database, policy, measurement, isReset]);
@@ -98,10 +108,15 @@ export async function bringBack(options: BringBackOptions): Promise<Found> {
     let open = isSelected ? [] : wanted;
     const isWanted = (range: Range, file: string): boolean =>
       isSelected
-        ? overlaps(range, rangeOf(wanted))
+        ? sourcesOf(rangeOf(wanted), options.retimings).some((source) => overlaps(range, source))
         : open.some((hole) => (hole.chunk ? overlaps(range, hole) : partName(hole.store, hole.file) === file));
     for await (const copy of isSelected || open[0] ? copiesIn(options, isWanted) : []) {
-      const search: Search = { ...options, copy, collect: (place, points) => collect(copy.snapshot, place, points) };
+      const search: Search = {
+        ...options,
+        copy,
+        staging,
+        collect: (place, points) => collect(copy.snapshot, place, points),
+      };
       if (isSelected) await revive(search, wanted);
       else for (const hole of open) if (await fill(search, hole, wanted)) found.filled.add(hole);
       // An edit after the damage hides the lost points in later snapshots too, so the search goes on for a hole with tombstones.
@@ -129,7 +144,7 @@ async function revive(search: Search, { database, devices, ...times }: Selected)
     for (const series of seriesIn(search, place)) {
       const { site = search.site, device = '' } = series.names.at(-1) ?? {};
       if (site !== search.site || !devices.some((pattern) => matchesPattern(pattern, device))) continue;
-      for await (const page of series.pages(range)) {
+      for await (const page of bucketMsOf(place) ? series.pages(range) : retimed(search, place, series, range)) {
         const moves = series.edits.filter(({ kind }) => kind !== 'delete');
         const lacking = await lackingIn(
           search.live,
@@ -146,6 +161,65 @@ async function revive(search: Search, { database, devices, ...times }: Selected)
       }
     }
   }
+}
+
+/** A range, and those that its readings were in before a clock correction. */
+function sourcesOf(range: Range, retimings: readonly Retiming[] = []): Range[] {
+  const earlier = retimings.map(({ offsetMs, ...times }) => {
+    const { fromNs, toNs } = clipped(range, rangeOf(times));
+    return { fromNs: fromNs - nsOf(offsetMs), toNs: toNs - nsOf(offsetMs) };
+  });
+  return [range, ...earlier.filter(({ fromNs, toNs }) => fromNs <= toNs)];
+}
+
+/**
+ * A series' readings in a range, at their corrected times. A correction moves only some readings, and keeps their nanoseconds. So a reading
+ * was moved if the site, a deletion's mark or a newer snapshot has one at exactly its corrected time.
+ */
+async function* retimed(
+  search: Search,
+  place: Place,
+  series: ReturnType<typeof seriesIn>[number],
+  range: Range,
+): AsyncGenerator<Point[]> {
+  const [{ live, staging, retimings = [] }, { names, edits }] = [search, series];
+  const isIn =
+    (within: Range) =>
+    ({ timeNs }: Point) =>
+      timeNs >= within.fromNs && timeNs <= within.toNs;
+  // A device's own round timestamps are never moved, and could match by chance.
+  const isMovable = ({ fields, timeNs }: Point) =>
+    fields['tq'] === 'none' || 'seq' in fields || timeNs % nsOf(1) !== 0n;
+  for (const source of sourcesOf(range, retimings))
+    for await (let page of series.pages(source)) {
+      for (const { offsetMs, ...times } of retimings) {
+        const [offsetNs, span] = [nsOf(offsetMs), rangeOf(times)];
+        if (
+          !overlaps(span, { fromNs: (page[0]?.timeNs ?? 0n) + offsetNs, toNs: (page.at(-1)?.timeNs ?? 0n) + offsetNs })
+        )
+          continue;
+        const moved = page
+          .filter(isMovable)
+          .map((one) => ({ ...one, timeNs: one.timeNs + offsetNs }))
+          .filter(isIn(span));
+        const named = moved.map((one) => ({ ...one, tags: names.at(-1) ?? {} }));
+        const traces = [await heldAt(live, place, named), await heldAt(staging, staged(place), named)];
+        for (const [at, edit] of edits.entries()) {
+          const deleted = moved.filter((one) => covers(edit, names[at]?.['device'], msOf(one)));
+          traces.push(
+            await heldAt(
+              live,
+              place,
+              deleted.map((one) => markOf({ ...one, tags: names[at] ?? {} }, edit, {})),
+            ),
+          );
+        }
+        const hasTrace = (timeNs: bigint): boolean => traces.some((held) => held.get(timeNs));
+        yield moved.filter(({ timeNs }) => hasTrace(timeNs)).filter(isIn(range));
+        page = page.filter(({ timeNs }) => !hasTrace(timeNs + offsetNs));
+      }
+      yield page.filter(isIn(range));
+    }
 }
 
 /** Collects a hole's points, except those that were deleted. Resolves with whether this copy accounts for all of them. */
@@ -228,7 +302,7 @@ async function keptPart({ live, nowMs }: Search, place: Place, { fromNs, toNs }:
   const firstNs = nsOf(nowMs - (policies.find(({ name }) => name === place.policy)?.keepMs ?? 0));
   const isRollup = place.measurement === MEASUREMENTS.reading && bucketMsOf(place);
   const lastNs = isRollup ? nsOf(nowMs - (policies.find(({ isDefault }) => isDefault)?.keepMs ?? 0)) - 1n : toNs;
-  return { fromNs: fromNs > firstNs ? fromNs : firstNs, toNs: toNs < lastNs ? toNs : lastNs };
+  return clipped({ fromNs, toNs }, { fromNs: firstNs, toNs: lastNs });
 }
 
 /** The copy's series, each with the edits since the snapshot, and in `names` its tags before each of them and today. */

@@ -1,15 +1,18 @@
-import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
+import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
+import { connectToBroker } from '../../../../../cli/clients/mqtt.ts';
 import { queryStore } from '../../../../../cli/clients/store-query.ts';
 import { fullStatus } from '../../../../../cli/commands/status/status.ts';
 import type { ReadingsBack } from '../../../../../core/operations/readings-back.ts';
+import { consoleUrlOf, logIn } from '../../../../dashboards/support/session.ts';
 import { READINGS as SEALED, writeSealedMonths, zeroSector } from '../../../../store/sealed-months.ts';
 import { expectBalanced, publishReadings, READINGS, select, storeFolder } from '../../../../store/served-readings.ts';
+import { timeMaster } from '../../../../support/clock-checks.ts';
 import { eventually } from '../../../../support/eventually.ts';
-import { startSite, TestNode } from '../../../../support/in-process/index.ts';
-import { lattice, type TestMesh } from '../../../../support/mesh.ts';
+import { startSite, TestCommand, TestNode } from '../../../../support/in-process/index.ts';
+import { ENTRY, lattice, type TestMesh } from '../../../../support/mesh.ts';
 
 const rowsOf = async ({ endpoints }: TestMesh, query = 'SELECT * FROM reading') =>
   (await queryStore(endpoints, query))[0]?.values ?? [];
@@ -102,4 +105,66 @@ it('undoes only the selected deletion, for good, on each node and at the hub', a
   await holds(READINGS - 600);
   expect(await rowsOf(node, `SELECT *::field FROM reading WHERE device = 'cistern'`)).toEqual(before);
   expect((await fullStatus(node.dataDir)).storeDeleted).toEqual(storeDeleted);
+});
+
+it('brings readings back once, at their corrected time, from a snapshot taken under a wrong clock', async () => {
+  const [{ node }, folder] = [await startSite(), newFolder()];
+  await timeMaster(node);
+  const client = await connectToBroker(node.endpoints, node.broker(0));
+  for (const reading of [{ level: 0, ts: Date.now() - 1_001 }, { level: 1 }, { level: 2 }, { level: 3 }])
+    await client.publishAsync('mesh/v1/home/tank/state', JSON.stringify(reading), { qos: 1 });
+  await client.endAsync();
+  const rows = () => rowsOf(node, 'SELECT level FROM reading');
+  await eventually(async () => expect(await rows()).toHaveLength(4));
+  await node.cli('backup --snapshot', folder);
+  const betweenMs = Date.now() + 3_600_000;
+  await node.cli('time set --yes --to', new Date(betweenMs + 3_600_000).toISOString());
+  await eventually(async () =>
+    expect((await rows()).map(([atMs]) => Number(atMs) > betweenMs)).toEqual([false, true, true, true]),
+  );
+  await expectBalanced(node);
+  const before = await rows();
+  const back = async (...args: string[]) =>
+    (await node.json('restore --readings --device *', folder, ...args)).readings;
+  expect(await back()).toBe(0);
+  await node.cli('backup --snapshot', folder);
+  await node.cli('data delete --device tank --yes');
+  await node.interrupt();
+  await node.up();
+  expect(await back('--dry-run')).toBe(4);
+  expect(await back('--snapshot', '1', '--from', new Date(betweenMs).toISOString())).toBe(3);
+  expect(await back()).toBe(1);
+  expect(await rows()).toEqual(before);
+  await expectBalanced(node);
+});
+
+it("fills the damage of both nodes from the console's download, and lets only an operator search", async () => {
+  const { argv } = process;
+  // The node starts its child processes from this script.
+  process.argv = argv.with(1, ENTRY);
+  onTestFinished(() => void Object.assign(process, { argv }));
+  const [{ node, nodes }, file] = [await startSite({ nodes: 2 }), join(newFolder(), 'download')];
+  const whileStopped = async (change: (store: string) => unknown): Promise<void> => {
+    await Promise.all(nodes.map((each) => each.interrupt()));
+    for (const each of nodes) await change(storeFolder(each));
+    await Promise.all(nodes.map((each) => each.up()));
+  };
+  await expectBalanced(node);
+  await whileStopped((store) => writeSealedMonths(store, { site: 'home' }));
+  await expectBalanced(node);
+  const [session, staff] = [await logIn(node), await logIn(node, await node.json('user add grower --role staff'))];
+  const api = '/api/gateway';
+  expect((await staff.send('POST', `${api}/restore/readings`, { source: file })).status).toBe(403);
+  for (const source of ['../backups', 'sftp://ada@127.0.0.1:1/', '--help'])
+    expect((await session.send('POST', `${api}/restore/readings`, { source })).status).toBe(400);
+  const { body } = await session.send('POST', `${api}/backups/download`, { password: node.endpoints.password });
+  const url = `${consoleUrlOf(node)}${api}/backups/download?ticket=${body.ticket}&format=snapshot`;
+  writeFileSync(file, await (await fetch(url, { headers: { cookie: session.cookie } })).bytes());
+  await whileStopped((store) => zeroSector(store, 'autogen', 0.4));
+  await eventually(async () => expect((await rowsOf(node)).length).toBeLessThan(SEALED));
+  const args = ['restore', file, '--readings', '--recovery-key', '--json', '--data', node.dataDir];
+  const { stdout, stderr } = await new TestCommand(args, body.recoveryKey).ended;
+  expect(JSON.parse(stdout || '{}'), stderr).toMatchObject({ damage: { found: 2, left: 0 }, warnings: [] });
+  for (const each of nodes) expect(await rowsOf(each)).toHaveLength(SEALED);
+  await expectBalanced(node);
 });
