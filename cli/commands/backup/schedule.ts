@@ -1,4 +1,4 @@
-import { statSync } from 'node:fs';
+import { realpathSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { bytes, duration, oneLine, printResult } from '../../../core/command/output.ts';
 import { readPassword } from '../../../core/command/prompter.ts';
@@ -10,7 +10,8 @@ import { isRemoteAddress, parseAddress } from '../../../core/operations/backup-r
 import { BACKUPS, type BackupsChange, type BackupsView, type RecoverySheet } from '../../../core/operations/backups.ts';
 import { DRIVE_FOLDER, lacksDrive } from '../../../gateway/jobs/backups/index.ts';
 import { isContext } from '../../clients/contexts.ts';
-import { handOver } from './snapshots/owner.ts';
+import { keyToWrite } from './site-records.ts';
+import { handOver, siteFiles, siteUser } from './snapshots/owner.ts';
 
 /** Shows the backup schedule, after any change. Without a change, exits with 1 if backups are failing or overdue. */
 export async function backups(
@@ -42,7 +43,12 @@ export async function backups(
     // A failure to create the folder is ignored here, since the gateway reports what is wrong with it.
     if (!(await lacksDrive(folder))) await makePrivateDirectory(folder, serviceOwnerOf(options.data)).catch(() => {});
     for (const each of [folder, join(folder, DRIVE_FOLDER)])
-      await handOver(each, statSync(options.data)).catch(() => {});
+      await siteUser(options.data)
+        .then(
+          async (user) =>
+            user && handOver(realpathSync(each), user, await siteFiles(options.data, each, keyToWrite(options))),
+        )
+        .catch(() => {});
   }
   const remote =
     options.remote === undefined ? undefined : { ...parseAddress(options.remote), password: await readPassword() };

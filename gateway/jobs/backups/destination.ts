@@ -46,6 +46,7 @@ export async function changeDestination(
     snapshots.secret = encryptSecret('backups', { ...(isRemote && saved), ...tested, recoveryKey }, keys);
     snapshots.needsSheet ||= sheetText(saved) !== sheetText({ ...saved, ...tested, recoveryKey }) || undefined;
     if (!saved?.login) snapshots.sheetDueMs = clock.wallMs() + DAY_MS;
+    else if (snapshots.needsSheet && !old?.snapshots.needsSheet) snapshots.sheetDueMs = 0;
   } else if (predatesRotation && !isRemote) snapshots.secret = undefined;
   else if (saved?.login && !isRemote)
     snapshots.secret = encryptSecret('backups', { recoveryKey: saved.recoveryKey }, keys);

@@ -39,8 +39,9 @@ export function withReport(inventory: Inventory, { present, end, ...run }: Snaps
   const [found] = [run.taking, ...present].flatMap((id) =>
     here.filter(({ kept, taking }) => id === taking || kept.includes(id)),
   );
-  // Only a scheduled folder is expected to stay: a script may empty its own before each run.
-  const fresh = folderSchema.parse({ ...run, kept: run.isScheduled ? here[0]?.kept : [] });
+  // Only a scheduled folder is expected to stay: a script may empty its own before each run. A drive with other
+  // snapshots of this site has not been emptied, but has taken its turn.
+  const fresh = folderSchema.parse({ ...run, kept: run.isScheduled && !present[0] ? here[0]?.kept : [] });
   const folder = found ?? here.find(({ hasEnded }) => !hasEnded) ?? fresh;
   if (end) {
     // An unreadable manifest has a file pattern in place of an id, so it is a fault only while runs report it.
@@ -59,6 +60,9 @@ export function withReport(inventory: Inventory, { present, end, ...run }: Snaps
   const others = all.filter((one) => one !== folder).sort((a, b) => rank(b) - rank(a));
   return [{ ...folder, ...run }, ...others].slice(0, FOLDERS_MAX);
 }
+
+/** The ids that the site remembers, at any place, since a drive may be mounted at another path. */
+export const knownIn = (inventory: Inventory): string[] => inventory.flatMap(({ kept }) => kept);
 
 export const acknowledged = (folder: Inventory[number]): Inventory[number] => ({
   ...folder,

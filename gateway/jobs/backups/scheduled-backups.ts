@@ -19,7 +19,15 @@ import type { Run, WriteBackup } from './command.ts';
 import { changeDestination } from './destination.ts';
 import { listDrives } from './drives.ts';
 import { writeToFolder } from './files.ts';
-import { acknowledged, damageIn, INVENTORY_KEY, type Inventory, inventoryIn, withReport } from './inventory.ts';
+import {
+  acknowledged,
+  damageIn,
+  INVENTORY_KEY,
+  type Inventory,
+  inventoryIn,
+  knownIn,
+  withReport,
+} from './inventory.ts';
 import { firstRecoveryKey, sheetOf } from './recovery.ts';
 import { KEY, keepOption, kindOf, type Setting, SNAPSHOTS_KEY, secretsOf, settingIn } from './setting.ts';
 
@@ -117,7 +125,7 @@ export class ScheduledBackups {
     const [{ snapshots, ...backups }, kind] = [setting, kindOf(setting)];
     return {
       backups,
-      problem: this.#problemOf(setting, true) ?? damage ?? this.#sheetProblem(setting),
+      problem: this.#problemOf(setting, true) ?? damage,
       hasDamage,
       kind,
       ...(isRemoteAddress(backups.folder) && {
@@ -131,9 +139,9 @@ export class ScheduledBackups {
     };
   }
 
-  /** Resolves with the snapshots that the site remembers in the reporting folder. */
+  /** Resolves with the snapshots that the site remembers. */
   async report(report: SnapshotReport): Promise<string[]> {
-    return (await this.#updateInventory((old) => withReport(old, report)))[0]?.kept ?? [];
+    return knownIn(await this.#updateInventory((old) => withReport(old, report)));
   }
 
   /** Where the backups are, and for a remote the input that `lattice restore` needs to open it. */
@@ -233,7 +241,7 @@ export class ScheduledBackups {
   #sheetProblem(setting: Setting | undefined): string | undefined {
     if (!setting?.snapshots.needsSheet || setting.schedule === 'off' || !isRemoteAddress(setting.folder))
       return undefined;
-    if (this.#options.clock.wallMs() < (setting.snapshots.sheetDueMs ?? 0)) return undefined;
+    if (this.#options.clock.wallMs() < (setting.snapshots.sheetDueMs ?? Infinity)) return undefined;
     return 'The recovery sheet is out of date or was never printed, and no new backup can be restored without it. Print it under Backups in the console.';
   }
 
@@ -296,6 +304,7 @@ export class ScheduledBackups {
       if (!isSameTarget(now, backups)) return now;
       if (outcome.error !== undefined) return { ...now, ...outcome, failures: now.failures + 1 };
       const snapshots = { ...now.snapshots, isRestored: undefined, adoptsKeep: undefined };
+      if (snapshots.needsSheet) snapshots.sheetDueMs ??= clock.wallMs() + DAY_MS;
       const keep = Math.min(1_000, (now.snapshots.adoptsKeep && outcome.keep) || now.keep);
       return {
         ...now,

@@ -17,7 +17,7 @@ const snapshotsSchema = z.looseObject({
   /** `Secrets`, encrypted. */
   secret: z.string().optional(),
   needsSheet: z.boolean().optional(),
-  /** Until then, a site's first sheet may wait without being a problem. */
+  /** When `needsSheet` becomes a problem. Release 0.5.0 sets none, so the next backup does. */
   sheetDueMs: z.number().optional(),
   /** The destination was chosen without `keep`, so its first run takes the folder's own if that is higher. */
   adoptsKeep: z.boolean().optional(),

@@ -250,10 +250,30 @@ it.for([
   expect(clock.nextDueMs()).toBeUndefined();
   await own.change({ [choice]: true });
   await run(own, 0);
-  expect((await own.view()).problem).toEqual(choice === 'newKey' ? expect.stringContaining('out of date') : undefined);
-  const { password, recoveryKey } = await own.sheet();
   expect((await own.view()).problem).toBeUndefined();
+  expect(own.problems).toHaveLength(choice === 'newKey' ? 1 : 0);
+  const { password, recoveryKey } = await own.sheet();
+  await until(() => expect(own.problems).toEqual([]));
   expect([password, recoveryKey === 'old']).toEqual(['secret', choice === 'resume']);
+});
+
+it('gives a sheet that 0.5.0 asked for a day after the upgrade', async () => {
+  const { group, start, run } = await bench();
+  const place = { folder: 'sftp://ada@nas.example/', gateway: 'g1', host: 'pi', timeZone: 'UTC', isMounted: false };
+  const login = { type: 'sftp', host: 'nas.example', port: 22, path: '', user: 'ada', password: 'secret' };
+  const secret = encryptSecret('backups', { login, recoveryKey: 'old' }, KEYS);
+  await group.put(
+    'lattice/backups',
+    JSON.stringify({ ...place, id: 'a', schedule: 'hourly', keep: 7, dueMs: 0, failures: 0 }),
+  );
+  await group.put('lattice/backups/snapshots', JSON.stringify({ secret, needsSheet: true }));
+  const own = start('g1');
+  await run(own, 10_000);
+  for (let hour = 0; hour < 24; hour++) {
+    await until(() => expect(own.problems).toEqual([]));
+    await run(own, HOUR_MS);
+  }
+  expect(own.problems).toMatchObject([{ reason: expect.stringContaining('out of date') }]);
 });
 
 it.for([false, true])('drops a recovery key from before a rotation, also for a folder (resume: %s)', async (resume) => {

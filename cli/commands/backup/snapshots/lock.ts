@@ -11,7 +11,7 @@ import type { Target } from './target.ts';
  * A lock from this machine expires when its process ends; a lock from another machine expires when it is not renewed. A wrong clock can
  * make another run remove a live lock, so the holder checks its lock before it removes a file or writes a manifest.
  */
-export const NAME = /^lock-([0-9a-f]{8})-([0-9a-f]+)-(\d+)-(\d+)-(\d+)-[0-9a-f]{8}(\..*(?:tmp|partial))?$/;
+const NAME = /^lock-([0-9a-f]{8})-([0-9a-f]+)-(\d+)-(\d+)-(\d+)-[0-9a-f]{8}(\..*(?:tmp|partial))?$/;
 const RENEW_MS = 5 * 60_000;
 const STALE_MS = 30 * 60_000;
 const held = new Set<string>();

@@ -1,29 +1,40 @@
-import { constants, open, readdir, readlink } from 'node:fs/promises';
-import type { Owner } from '../../../../core/files/index.ts';
-import { NAME as LOCK } from './lock.ts';
-import { NAME } from './repository.ts';
+import { constants, open, readdir, readlink, stat } from 'node:fs/promises';
+import { join } from 'node:path';
+import type { EncryptionKey, Owner } from '../../../../core/files/index.ts';
+import { READINGS_BACK } from '../../../../core/operations/readings-back.ts';
+import { isContext } from '../../../clients/contexts.ts';
+import { callSite } from '../../../clients/gateway-api.ts';
+import { Repository } from './repository.ts';
+import { folderTarget } from './target.ts';
+
+/** As root, the user who runs the site, and so can read its keys already. Nobody else may get a snapshot's files. */
+export async function siteUser(data: string): Promise<Owner | undefined> {
+  const user = process.geteuid?.() === 0 && !isContext(data) ? await stat(join(data, 'mesh.json')) : undefined;
+  return user?.uid ? user : undefined;
+}
+
+/** The files of this site's snapshots, in a folder that other sites may share. */
+export async function siteFiles(data: string, folder: string, key: EncryptionKey | undefined): Promise<string[]> {
+  const state = await callSite({ data }, READINGS_BACK.state).catch(() => undefined);
+  const repository = await new Repository(folderTarget(folder), key).load();
+  return repository.snapshots.flatMap((one) => (state?.siteIds.includes(one.siteId) ? repository.filesOf(one) : []));
+}
 
 /**
- * As root, gives root's snapshot files in a folder to the folder's owner, and returns the owner for new files. `user` takes that owner's
- * place if given, and also gets a folder of root's that holds nothing but snapshots.
- *
+ * Gives those of `files` that are root's to `owner`, and also a folder of root's that holds nothing else. `folder` is a real path.
  * That user may replace any name with a link meanwhile, so every change goes through a descriptor that was checked.
  */
-export async function handOver(folder: string, user?: Owner): Promise<Owner | undefined> {
-  if (process.geteuid?.() !== 0) return undefined;
+export async function handOver(folder: string, owner: Owner, files: string[]): Promise<void> {
   const directory = await open(folder, constants.O_DIRECTORY);
   try {
     const [pinned, found] = [`/proc/self/fd/${directory.fd}`, await directory.stat()];
-    const hasNoLink = (await readlink(pinned).catch(() => '')) === folder;
-    const owner = user?.uid && hasNoLink ? user : found;
-    if (owner.uid === 0) return undefined;
-    const names = await readdir(pinned).catch(() => []);
-    const own = names.filter((name) => NAME.test(name) || LOCK.test(name));
+    if ((await readlink(pinned).catch(() => '')) !== folder) return;
+    const [names, allowed] = [await readdir(pinned), new Set(files)];
+    const own = names.filter((name) => allowed.has(name));
     // Failures are ignored: FAT and some network drives have no owners.
     if (found.uid === 0 && own.length > 0 && own.length === names.length)
       await directory.chown(owner.uid, owner.gid).catch(() => {});
     for (const name of own) await giveFile(`${pinned}/${name}`, owner).catch(() => {});
-    return owner;
   } finally {
     await directory.close();
   }

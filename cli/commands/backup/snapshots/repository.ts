@@ -13,7 +13,7 @@ import type { Target } from './target.ts';
  * the opposite order. So a truncated `snapshot` without a `mirror` is an interrupted write. Other damage is repaired from the intact copy,
  * or reported if there is none.
  */
-export const NAME = /^(plain|[0-9a-f]{8})-([0-9a-f]{32})\.(data|snapshot|mirror)(\..*(?:tmp|partial))?$/;
+const NAME = /^(plain|[0-9a-f]{8})-([0-9a-f]{32})\.(data|snapshot|mirror)(\..*(?:tmp|partial))?$/;
 const COPIES = ['snapshot', 'mirror'];
 const CONTEXT = Buffer.from('lattice-snapshot');
 
@@ -114,6 +114,11 @@ export class Repository {
       throw new LatticeError('BACKUP_FAILED', `${this.target.title} did not keep the snapshot's manifest.`);
     this.#hashes.set(manifest, hash);
     this.snapshots.unshift(manifest);
+  }
+
+  filesOf(manifest: Manifest): string[] {
+    const copies = COPIES.map((kind) => this.#name(this.#hashes.get(manifest) as string, kind));
+    return [...copies, ...refsOf(manifest).map(({ hash }) => this.#name(hash, 'data'))];
   }
 
   /** Removes these snapshots, then all files that no other needs. It removes nothing while a manifest is unreadable. */

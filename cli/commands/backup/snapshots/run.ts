@@ -44,6 +44,7 @@ export interface RunOptions extends Retention {
   progress?: boolean;
 }
 
+const HELD_QUIETLY_MAX = 3;
 const REREAD = { share: 1 / 30, bytesMin: 256 * 1024 * 1024 };
 
 /** Rereads old objects, copies the new and the damaged ones, writes the manifest, and only then removes anything. */
@@ -59,7 +60,7 @@ export function runSnapshot(target: Target, key: EncryptionKey | undefined, sour
     const { release, report } = options;
     if (release && !local.find(({ held }) => held)?.held?.includes(release))
       throw new LatticeError('USAGE', `Snapshot ${release} in ${target.title} is not held.`);
-    const retention = retentionOf(local, options);
+    const retention = retentionOf(repository, local, options);
     // An unreadable manifest may have the next number, and become readable again.
     const number = (repository.snapshots[0]?.number ?? 0) + 1 + repository.unreadable.length;
     const createdMs = source.clock.wallMs();
@@ -73,7 +74,7 @@ export function runSnapshot(target: Target, key: EncryptionKey | undefined, sour
         { known, restoredMs: source.restoredMs },
       ).filter((one) => one !== release);
     const thin = async (last: Manifest, failedMs?: number): Promise<number> => {
-      const surplus = surplusOf(repository, { ...last, held: heldFor(last) }, retention, failedMs);
+      const surplus = retention ? surplusOf(repository, { ...last, held: heldFor(last) }, retention, failedMs) : [];
       const end = endOf(repository, origin, surplus);
       // A failed run has saved no holds, so the next must still find which snapshots the site did not know.
       if (failedMs !== undefined) end.kept = end.kept.filter((id) => known?.includes(id));
@@ -124,17 +125,28 @@ export function runSnapshot(target: Target, key: EncryptionKey | undefined, sour
       .map(({ number }) => number);
     if (damaged.length > 0)
       warnings.push(`these earlier snapshots have damaged files that the site no longer has: ${damaged.join(', ')}`);
+    if (!retention)
+      warnings.push('this folder keeps more than 7 snapshots, so none is removed until a run gives --keep');
+    if (manifest.held && manifest.held.length > HELD_QUIETLY_MAX)
+      warnings.push(
+        `snapshots ${manifest.held.join(', ')} are held since a restore or a loss, and take space until you release them`,
+      );
     replaced -= manifest.damaged.length;
     return { manifest, addedBytes: repository.addedBytes, rereadBytes, replaced, removed, warnings };
   });
 }
 
-/** Without `keep`, a run follows the folder's last run or the schedule, whichever keeps more. */
-function retentionOf(local: readonly Manifest[], { keep, history = true, scheduledKeep }: RunOptions) {
+/** Without `keep`, a run follows the folder's last run or the schedule, whichever keeps more. Undefined if that is unknown. */
+function retentionOf(
+  repository: Repository,
+  local: readonly Manifest[],
+  { keep, history = true, scheduledKeep }: RunOptions,
+) {
   if (keep !== undefined) return { keep, history };
-  // Release 0.5.0 recorded none, but its `keep` shows in the number of consecutive snapshots.
-  const consecutive = local.filter(({ number }, at) => number + at === local[0]?.number).length;
-  const last = local[0]?.retention ?? { keep: Math.max(scheduledKeep ?? 7, consecutive), history: true };
+  const last = local[0]?.retention ?? { keep: scheduledKeep ?? 7, history: true };
+  // Release 0.5.0 recorded none, but a snapshot that this retention would have removed shows that its `keep` was higher.
+  const oldest = local[0] && !local[0].retention && surplusOf(repository, local[0], last).at(-1);
+  if (oldest) return scheduledKeep ? { keep: local.indexOf(oldest) + 2, history } : undefined;
   return { keep: Math.max(last.keep, scheduledKeep ?? 0), history: history && (last.history || !!scheduledKeep) };
 }
 

@@ -32,7 +32,7 @@ import { Summary } from '../summary.ts';
 import type { SourceStore } from './copy.ts';
 import { machineId } from './lock.ts';
 import { bytesOf, refsOf } from './manifest.ts';
-import { handOver } from './owner.ts';
+import { handOver, siteFiles, siteUser } from './owner.ts';
 import { withRemote } from './remote.ts';
 import { prefixOf } from './repository.ts';
 import { type RunOptions, runSnapshot } from './run.ts';
@@ -75,11 +75,13 @@ async function snapshotToFolder(path: string, options: SnapshotOptions & KeyOpti
     refuse('its drive is not mounted; to use the disk below, add --force');
   loadEndpoints(resolve(options.data));
   const key = keyToWrite(options);
-  const user = statSync(options.data);
-  const isUsers = process.geteuid?.() === 0 && statSync(dirname(folder)).uid === user.uid;
-  await makePrivateDirectory(folder, isUsers ? user : undefined).catch(failed(folder));
-  const link = await linkToSite(options, await realpath(folder), key);
-  const owner = await handOver(folder, link.scheduledKeep ? user : undefined).catch(failed(folder));
+  const user = await siteUser(options.data);
+  const userOf = (path: string) => (statSync(path).uid === user?.uid ? user : undefined);
+  await makePrivateDirectory(folder, userOf(dirname(folder))).catch(failed(folder));
+  const real = await realpath(folder);
+  const link = await linkToSite(options, real, key);
+  const owner = link.scheduledKeep ? user : userOf(folder);
+  if (owner) await handOver(real, owner, await siteFiles(options.data, real, key).catch(failed(folder)));
   const assertDrive = await guardDrive(folder);
   // Check the drive and its free space before each write instead of up front, so that a backup to a full disk can still prune snapshots.
   const guard = async (size: number) => {

@@ -12,12 +12,14 @@ import {
 } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
+import { Repository } from '../../../../../cli/commands/backup/snapshots/repository.ts';
+import { folderTarget } from '../../../../../cli/commands/backup/snapshots/target.ts';
 import { addressOf } from '../../../../../core/operations/backup-remote.ts';
 import { scratchFolder } from '../../../../core/wal/support.ts';
 import { writeSealedMonths, zeroSector } from '../../../../store/sealed-months.ts';
 import { eventually } from '../../../../support/eventually.ts';
-import { startSite, TestCommand } from '../../../../support/in-process/index.ts';
-import { TestMesh } from '../../../../support/mesh.ts';
+import { startSite, TestCommand, TestNode } from '../../../../support/in-process/index.ts';
+import { ENTRY, TestMesh } from '../../../../support/mesh.ts';
 import { describeWithNtfy, startNtfy } from '../../../../support/ntfy.ts';
 import { patiently } from '../../../../support/patiently.ts';
 import { describeWithPeers } from '../../../../support/peers.ts';
@@ -40,9 +42,29 @@ it("follows the schedule's retention and the service's user under sudo", async (
   const { node, folder, backUp } = await siteAndFolder();
   await node.cli('backups --schedule off --keep 14 --folder', folder);
   await backUp('--keep=1');
-  chownSync(node.dataDir, NOBODY, NOBODY);
+  chownSync(join(node.dataDir, 'mesh.json'), NOBODY, NOBODY);
   expect(await backUp()).toMatchObject({ keep: 14, removed: 0 });
   for (const name of ['.', ...readdirSync(folder)]) expect(statSync(join(folder, name)).uid).toBe(NOBODY);
+});
+
+it("gives nothing to a folder's other owner, and no other site's files to the site's user", async ({ skip }) => {
+  skip(process.getuid?.() !== 0, 'needs root');
+  const [{ node, folder, backUp }, other] = [await siteAndFolder(), await TestNode.start()];
+  onTestFinished(() => other.destroy());
+  const ownedBy = (uid: number) => readdirSync(folder).filter((name) => statSync(join(folder, name)).uid === uid);
+  chownSync(folder, 1_234, 1_234);
+  await other.cli('backup --snapshot', folder);
+  const foreign = readdirSync(folder);
+  chownSync(join(node.dataDir, 'mesh.json'), NOBODY, NOBODY);
+  await backUp();
+  expect(ownedBy(0)).toEqual(readdirSync(folder));
+  await node.cli('backups --schedule off --folder', folder);
+  expect(foreign).toEqual(expect.arrayContaining(ownedBy(0)));
+  expect(await backUp('--keep=1', '--no-history')).toMatchObject({ removed: 1 });
+  const [theirs] = (await new Repository(folderTarget(folder), undefined).load()).snapshots.slice(-1);
+  for (const { hash } of theirs!.state) expect(ownedBy(0).join()).toContain(hash);
+  await other.cli('backup --snapshot', folder);
+  for (const each of [node, other]) expect((await each.json('backups')).problem).toBeUndefined();
 });
 
 it('finds blocks that went bad below a mounted drive', async ({ skip }) => {
@@ -130,6 +152,28 @@ it('holds the last snapshot before a loss that was accepted between two runs', a
   await backUp();
   await backUp();
   expect(await numbers()).toEqual([3, 1]);
+});
+
+describeWithPeers('an outdated sheet', ['rclone'], () => {
+  describeWithNtfy('after a new key', () => {
+    it("reaches the site's contact, and fails no backup command", async () => {
+      const [ntfy, { login }, { argv }] = [await startNtfy(), await startR2Mock(), process];
+      // The node starts its backups from this script.
+      process.argv = argv.with(1, ENTRY);
+      onTestFinished(() => void Object.assign(process, { argv }));
+      const { node, clock } = await startSite();
+      await node.cli(`alert contact add owner --format ntfy --webhook ${ntfy.url()}`);
+      await node.cli('site set --notify owner');
+      const args = ['backups', '--schedule', 'off', '--remote', addressOf(login), '--data', node.dataDir];
+      expect(await new TestCommand(args, login.password).ended).toMatchObject({ code: 0 });
+      await node.cli('backups --sheet');
+      await node.cli('backups --schedule weekly --new-key');
+      await patiently(async () => expect((await node.json('backups')).backups.last).toBeDefined());
+      for (let step = 0; step < 100 && (await ntfy.messages()).length === 0; step++)
+        await clock.advance(9_000, { stepMs: 9_000 });
+      expect(await ntfy.messages()).toMatchObject([{ message: expect.stringContaining('sheet is out of date') }]);
+    });
+  });
 });
 
 describeWithPeers('a bucket that refuses version ids', ['rclone'], () => {

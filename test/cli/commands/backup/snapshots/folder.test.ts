@@ -11,13 +11,19 @@ import {
   utimesSync,
   writeFileSync,
 } from 'node:fs';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { bytesOnMedium } from '../../../../../cli/commands/backup/medium.ts';
 import { heldOf } from '../../../../../cli/commands/backup/snapshots/holds.ts';
 import { handOver } from '../../../../../cli/commands/backup/snapshots/owner.ts';
 import type { RunOptions } from '../../../../../cli/commands/backup/snapshots/run.ts';
-import { acknowledged, damageIn, type Inventory, withReport } from '../../../../../gateway/jobs/backups/inventory.ts';
+import {
+  acknowledged,
+  damageIn,
+  type Inventory,
+  knownIn,
+  withReport,
+} from '../../../../../gateway/jobs/backups/inventory.ts';
 import { scratchFolder } from '../../../../core/wal/support.ts';
 import { DAY_MS, MemoryTarget, openSite } from './support.ts';
 
@@ -25,10 +31,10 @@ const ONLY_ONE = { keep: 1, history: false };
 const numbersIn = async (target: MemoryTarget) => (await target.load()).snapshots.map(({ number }) => number);
 
 async function reportingSite(isScheduled = true) {
-  const [site, memory] = [await openSite(), { inventory: [] as Inventory }];
+  const [site, memory] = [await openSite(), { inventory: [] as Inventory, place: 'usb' }];
   const report: RunOptions['report'] = async (run) => {
-    memory.inventory = withReport(memory.inventory, { ...run, place: 'usb', key: 'plain', isScheduled });
-    return memory.inventory[0]!.kept;
+    memory.inventory = withReport(memory.inventory, { ...run, place: memory.place, key: 'plain', isScheduled });
+    return knownIn(memory.inventory);
   };
   const backUp = (target: MemoryTarget, options: RunOptions = {}) => {
     site.clock.advance(1_000);
@@ -40,13 +46,15 @@ async function reportingSite(isScheduled = true) {
 it.for([
   ['its last run', { keep: 14, history: false }, undefined, 11],
   ['the schedule, for a folder of 0.5.0', undefined, 14, 11],
-  ['the consecutive snapshots of 0.5.0', undefined, undefined, 10],
+  ['the snapshots of 0.5.0, if they exceed the schedule', undefined, 7, 11],
+  ['nowhere, if 0.5.0 kept more than the default', undefined, undefined, 11],
 ] as const)('takes the retention from %s', async ([, retention, scheduledKeep, count]) => {
   const { backUp, target } = await reportingSite();
   const [{ manifest }, repository] = [await backUp(target), await target.load()];
-  for (let number = 2; number <= 10; number++)
+  // The numbers in between are those of another site.
+  for (let number = 3; number < 20; number += 2)
     await repository.commit({ ...manifest, number, retention, held: undefined, isReported: undefined });
-  await backUp(target, { scheduledKeep, history: false });
+  await backUp(target, { scheduledKeep });
   expect(await numbersIn(target)).toHaveLength(count);
 });
 
@@ -61,6 +69,26 @@ it.for([true, false])(
     expect(damageIn(memory.inventory)).toBeUndefined();
   },
 );
+
+it('neither alarms nor holds for drives that took turns before the upgrade, or change their path', async () => {
+  const [{ site, memory, backUp, target }, other] = [await reportingSite(), new MemoryTarget()];
+  for (const drive of [target, other]) await site.backUp(drive);
+  for (const place of ['usb', 'usb1', 'usb'])
+    for (const drive of [target, other]) {
+      memory.place = place;
+      expect(await backUp(drive, ONLY_ONE)).toMatchObject({ removed: 1, manifest: { held: [] } });
+      expect(damageIn(memory.inventory), place).toBeUndefined();
+    }
+});
+
+it('warns once many snapshots are held', async () => {
+  const { memory, backUp, target } = await reportingSite();
+  for (let run = 0; run < 4; run++) {
+    expect((await backUp(target)).warnings).toEqual([]);
+    memory.inventory = [];
+  }
+  expect((await backUp(target)).warnings).toEqual([expect.stringContaining('4, 3, 2, 1 are held')]);
+});
 
 it('reports a newest snapshot that has vanished', async () => {
   const { memory, backUp, target } = await reportingSite();
@@ -154,9 +182,8 @@ it('hands over only snapshot files, and follows no link', async ({ skip }) => {
   symlinkSync(at('soft'), at('own/2'));
   linkSync(at('hard'), at('own/3'));
   symlinkSync(at('roots'), at('link'));
-  expect(await handOver(at('own'))).toMatchObject(user);
-  expect(await handOver(at('link'), user)).toBeUndefined();
-  await handOver(at('mixed'), user);
+  const files = ['1', '2', '3'].map((digit) => basename(at(digit)));
+  for (const folder of ['own', 'link', 'mixed']) await handOver(at(folder), user, files);
   const changed = ['own/1', 'roots', 'mixed', ...others].filter((path) => statSync(at(path)).uid !== 0);
   expect(changed).toEqual(['own/1']);
 });
