@@ -1,5 +1,8 @@
 import { existsSync } from 'node:fs';
+import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { z } from 'zod';
+import { tryParseJson } from '../../core/bytes/index.ts';
 import { writeFileAtomic } from '../../core/files/index.ts';
 import type { Placement } from '../../core/store-client/index.ts';
 import type { Clock } from '../../core/time/index.ts';
@@ -44,9 +47,17 @@ export class Completeness {
     return this.#rank;
   }
 
-  /** Records that repair found this store to have all of the others' data. */
-  async note(): Promise<void> {
-    await writeFileAtomic(this.#path, '');
+  /**
+   * The group's members when this store was last compared without a loss; undefined if that is not recorded. One that joined later may
+   * have copied its history from the damaged files.
+   */
+  async witnesses(): Promise<string[] | undefined> {
+    return tryParseJson(await readFile(this.#path, 'utf8').catch(() => ''), z.array(z.string()));
+  }
+
+  /** Records that repair found this store to have all of the others' data. By default, the witnesses stay the same. */
+  async note(witnesses?: readonly string[]): Promise<void> {
+    await writeFileAtomic(this.#path, JSON.stringify(witnesses ?? (await this.witnesses())) ?? '');
     this.#rank = COMPLETENESS.compared;
   }
 

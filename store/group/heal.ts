@@ -18,6 +18,8 @@ export interface Healing {
   members: readonly Member[];
   /** This store's index in `members`. */
   own: number;
+  /** The names of the members whose copies predate the loss; by default, all. */
+  witnesses: readonly string[] | undefined;
   schemas: ReadonlyMap<number, Schema>;
   placement: Placement;
   placedBy: string;
@@ -32,7 +34,7 @@ const ALL_TIME = { fromNs: -(2n ** 63n), toNs: 2n ** 63n - 1n };
 
 /**
  * Copies lost points from the other stores; if the lost range is unknown, compares everything. Resolves true if all are restored:
- * every shard has another owner that is complete and undamaged.
+ * every shard has another owner that is complete, undamaged and a witness.
  */
 export async function heal(loss: Loss, healing: Healing): Promise<boolean> {
   const { members, own, schemas, placement, engine } = healing;
@@ -40,7 +42,7 @@ export async function heal(loss: Loss, healing: Healing): Promise<boolean> {
   const trusted = new Set<number>();
   for (const [at, { databases, completeness }] of schemas) {
     if (at === own) continue;
-    let isIntact = true;
+    let isIntact = healing.witnesses?.includes((members[at] as Member).name) ?? true;
     const warn = (): void => {
       isIntact = false;
     };

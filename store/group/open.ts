@@ -6,7 +6,7 @@ import type { StoreProcessConfig } from '../config.ts';
 import type { Engine } from '../engine/index.ts';
 import type { RunningQueries } from '../influxql/index.ts';
 import { budgeted } from './budgeted.ts';
-import { COMPLETENESS, Completeness } from './completeness.ts';
+import { Completeness } from './completeness.ts';
 import type { Member } from './member.ts';
 import { OwnMember } from './own-member.ts';
 import { RemoteMember } from './remote-member.ts';
@@ -16,6 +16,7 @@ export interface SharedStore {
   group: StoreGroup;
   own: Member;
   completeness: Completeness;
+  noteComplete(): Promise<void>;
 }
 
 /**
@@ -34,7 +35,7 @@ export async function openGroup(
   const completeness = new Completeness(dataDir, clock);
   if (group === undefined) {
     // Ignores a write error, so that a full disk does not block startup; a missing marker file only slows down a later join.
-    if (completeness.rank === COMPLETENESS.new) await completeness.note().catch(() => {});
+    if ((await completeness.witnesses())?.length !== 0) await completeness.note([]).catch(() => {});
     return undefined;
   }
   const pause = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
@@ -48,5 +49,14 @@ export async function openGroup(
   });
   const { gatherBytesMax } = limits;
   const options = { members, placement: new Placement(group), placedBy: group.placedBy, gatherBytesMax };
-  return { own, completeness, group: new StoreGroup({ ...options, engine, clock, log }) };
+  const names = members.map(({ name }) => name);
+  let checking: Promise<unknown> | undefined;
+  async function noteComplete(): Promise<void> {
+    const known = (await completeness.witnesses()) ?? names;
+    // Finds the damage that no read has met yet, since a member that has just joined cannot make up for it.
+    if (names.some((name) => !known.includes(name))) checking ??= engine.check().catch(() => {});
+    await checking;
+    await completeness.note(engine.damage.losses()[0] ? undefined : names);
+  }
+  return { own, completeness, noteComplete, group: new StoreGroup({ ...options, completeness, engine, clock, log }) };
 }

@@ -16,7 +16,7 @@ export type Admit = (request: FastifyRequest, reply: FastifyReply) => Promise<bo
 /** POST /store/group/…: serves this store's data to the rest of its group. The client is remote-member.ts. */
 export function groupRoutes(
   app: FastifyInstance,
-  { own, completeness }: SharedStore,
+  { own, completeness, noteComplete }: SharedStore,
   admit: Admit,
   flush: () => Promise<void> | undefined,
 ): void {
@@ -46,7 +46,7 @@ export function groupRoutes(
     return '{}';
   });
   serve('complete', async () => {
-    await completeness.note();
+    await noteComplete();
     return '{}';
   });
   serve('behind', async (request) => {

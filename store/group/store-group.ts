@@ -6,7 +6,7 @@ import { type Clock, delay } from '../../core/time/index.ts';
 import type { Engine, Loss, WriteOutcome, WriteRequest } from '../engine/index.ts';
 import { executeStatement, type QueryContext, type Statement, type StatementResult } from '../influxql/index.ts';
 import { scan, scanTargetOf } from '../scan/index.ts';
-import { COMPLETENESS, sourcesByPart } from './completeness.ts';
+import { COMPLETENESS, type Completeness, sourcesByPart } from './completeness.ts';
 import { GroupEngine } from './group-engine.ts';
 import { heal } from './heal.ts';
 import { HintedHandoff } from './hinted-handoff.ts';
@@ -26,6 +26,7 @@ export interface StoreGroupOptions {
   /** The tag whose value decides a series' partition. */
   placedBy: string;
   engine: Engine;
+  completeness?: Pick<Completeness, 'witnesses'>;
   clock: Clock;
   log: Pick<Logger, 'info' | 'warn'>;
   /** Limit on the points that one statement may fetch from members. */
@@ -185,7 +186,8 @@ export class StoreGroup {
     const schemas = new Map(
       answers.flatMap((one, at) => (one.status === 'fulfilled' ? [[at, one.value] as const] : [])),
     );
-    return heal(loss, { members, own, schemas, placement, placedBy, engine, pause });
+    const witnesses = await this.#options.completeness?.witnesses();
+    return heal(loss, { members, witnesses, own, schemas, placement, placedBy, engine, pause });
   }
 
   close(): void {

@@ -1,14 +1,15 @@
 import { readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { pino } from 'pino';
-import { afterEach, beforeEach, expect, test } from 'vitest';
-import { basicAuthHeader } from '../../../core/auth/index.ts';
+import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
+import { basicAuthHeader, ownLogin } from '../../../core/auth/index.ts';
 import { systemClock } from '../../../core/time/index.ts';
+import { StoreGroup } from '../../../store/group/store-group.ts';
 import { type StoreService, startStore } from '../../../store/index.ts';
 import { eventually } from '../../support/eventually.ts';
 import { freePort } from '../../support/free-port.ts';
 import { chunkFiles, editFile, spoilFirstChunk } from '../damage-support.ts';
-import { ask, PASSWORD, sendLines, storeConfig, tempFolder, USERNAME } from '../servers.ts';
+import { ask, PASSWORD, SITE_KEY, sendLines, storeConfig, tempFolder, USERNAME } from '../servers.ts';
 
 const ALL = [0, 1, 2];
 const LINES = Array.from({ length: 900 }, (_, at) => `m,device=d${at % 3} v=${at / 10},n=${at}i,s="x${at % 4}" ${at}`);
@@ -22,7 +23,10 @@ const dataDir = (at: number): string => join(folder.path, `s${at}`);
 const url = (at: number): string => members[at]?.url as string;
 
 async function start(at: number): Promise<void> {
-  const group = { name: `s${at}`, members, copies: 3 };
+  await startWith(at, { name: `s${at}`, members, copies: 3 });
+}
+
+async function startWith(at: number, group?: { name: string; members: typeof members; copies: number }): Promise<void> {
   const config = await storeConfig(dataDir(at), { listen: { port: Number(new URL(url(at)).port) }, group });
   running.set(at, await startStore(config, { clock: systemClock, log: pino({ level: 'silent' }) }));
 }
@@ -32,8 +36,13 @@ async function stop(at: number): Promise<void> {
   running.delete(at);
 }
 
-async function call(at: number, method: string, path: string): Promise<Record<string, unknown>> {
-  const headers = { authorization: basicAuthHeader(USERNAME, PASSWORD) };
+async function call(
+  at: number,
+  method: string,
+  path: string,
+  { username = USERNAME, password = PASSWORD } = {},
+): Promise<Record<string, unknown>> {
+  const headers = { authorization: basicAuthHeader(username, password) };
   return (await fetch(`${url(at)}${path}`, { method, headers })).json();
 }
 
@@ -107,4 +116,35 @@ test('a damaged store does not hand out the older values that its lost chunk had
   await start(0);
   await call(0, 'POST', '/store/damage/accept');
   await expectHealed(0);
+});
+
+test.each([
+  ['before a file vanished', true, rmSync],
+  ['after a file vanished', false, rmSync],
+  ['after unnoticed damage', false, spoilFirstChunk],
+])('stores that joined %s end the loss: %s', async (_when, isJoinedFirst, damage) => {
+  const noteComplete = async () => {
+    const login = ownLogin({ siteKey: SITE_KEY }, 'gateway', 'gateway-1');
+    for (const at of ALL) expect(await call(at, 'POST', '/store/group/complete', login)).toEqual({});
+  };
+  await stop(0);
+  await startWith(0);
+  await call(0, 'POST', '/store/check');
+  await stop(0);
+  if (isJoinedFirst)
+    await start(0)
+      .then(noteComplete)
+      .then(() => stop(0));
+  damage(chunkFiles(dataDir(0))[0] as string);
+  const heal = vi.spyOn(StoreGroup.prototype, 'heal');
+  onTestFinished(() => heal.mockRestore());
+  if (!isJoinedFirst)
+    await start(0)
+      .then(noteComplete)
+      .then(() => stop(0));
+  heal.mockClear();
+  await start(0);
+  await call(0, 'POST', '/store/check');
+  await eventually(async () => expect(heal).toHaveResolvedWith(isJoinedFirst));
+  expect(await select(0, 'SELECT * FROM m', true)).toContain('89.9');
 });
