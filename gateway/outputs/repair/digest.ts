@@ -100,8 +100,11 @@ export function hasMore(other: Digest, own: Digest, { policy, fields }: RepairPl
 }
 
 /** The values of `points` that `held` has no value for. */
-export function absentFrom(held: readonly Point[], points: readonly Point[]): Point[] {
-  const keyOf = ({ tags, timeNs }: Point): string => `${timeNs} ${JSON.stringify(tags)}`;
+export function absentFrom(
+  held: readonly Point[],
+  points: readonly Point[],
+  keyOf = ({ tags, timeNs }: Point): string => `${timeNs} ${JSON.stringify(tags)}`,
+): Point[] {
   const known = new Map(held.map((point) => [keyOf(point), point.fields]));
   return points.flatMap((point) => {
     const there = known.size > 0 && known.get(keyOf(point));

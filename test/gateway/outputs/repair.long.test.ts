@@ -132,6 +132,21 @@ function suite(name: string, start: () => Promise<TestServer>): void {
       expect(await everything(to)).toBe(await everything(from));
     });
 
+    it('only fills an hour in which the target has more, and converges once both directions have run', async () => {
+      const write = ({ url }: TestServer, values: Record<number, number>) => {
+        const rows = Object.entries(values).map(([ns, v]) => `m,site=home,device=x v=${v} ${START_S}00000000${ns}`);
+        return sendLines(url, 'lattice', rows.join('\n'));
+      };
+      await ask(to.url, { q: 'CREATE DATABASE lattice' });
+      await Promise.all([write(from, { 1: 1, 4: 4 }), write(to, { 2: 20, 3: 30, 4: 40 })]);
+      for (const copied of [1, 4, 0, 0]) {
+        expect(await run({ isWanted: (device: string) => device === 'x' })).toMatchObject({ copied });
+        sides.reverse();
+      }
+      for (const side of sides)
+        expect((await side.query('SELECT v FROM m'))[0]?.values.map(([, v]) => v)).toEqual([1, 20, 30, 40]);
+    });
+
     it('copies large and non-integer numbers by their type', async () => {
       const line = `reading,device=large,site=home ns=1763800000000000017,t=-1e17 ${START_S}000000000`;
       expect((await sendLines(from.url, 'lattice', line)).status).toBe(204);

@@ -5,6 +5,7 @@ import {
   digestOf,
   fingerprintOf,
   type HistoryRequest,
+  keyOf,
   type Task,
   TOKENS,
   tokenOf,
@@ -16,7 +17,7 @@ import { isMeshName, type Point, READING_LIMITS } from '../../../../core/protoco
 import { outputOf, type StoreConfig } from '../../../../core/store-client/index.ts';
 import { type Clock, DAY_MS, delay, minus, type Span } from '../../../../core/time/index.ts';
 import { Archive, PAGE_VALUES } from '../../../archive/archive.ts';
-import type { TimeSeriesStore } from '../../../outputs/index.ts';
+import { absentFrom, type TimeSeriesStore } from '../../../outputs/index.ts';
 import type { Ownership } from '../lineage/lineage.ts';
 import { type Marks, marksOf, ownSpansOf, readMarks } from '../lineage/merge-marks.ts';
 import { mixedSpanOf } from '../lineage/moves.ts';
@@ -100,7 +101,12 @@ export class HistoryTasks {
         [...new Set(keys)].flatMap((key) => held.get(key) ?? []),
       );
     } else if (task.type === 'write') {
-      const { rejected } = await caller.write(isNumeric ? await this.#missing(caller, task.span, points) : points);
+      let due = points;
+      if (task.isFillOnly) {
+        const held = await this.#read(caller, task.span);
+        due = held ? absentFrom(held, points, (point) => keyOf(point, isNumeric)) : [];
+      } else if (isNumeric) due = await this.#missing(caller, task.span, points);
+      const { rejected } = await caller.write(due);
       const moves = task.isOrdered && this.#canDelete && !rejected ? caller.ownership?.moves : undefined;
       const marks = await this.#marks(caller, task.span, isNumeric);
       const duplicates = await moves?.duplicatesOf(points, () => this.#read(caller, task.span), isNumeric, marks);

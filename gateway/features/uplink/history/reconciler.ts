@@ -50,6 +50,11 @@ export interface Plan {
   accepted: Span[];
   /** The ranges in which the hub has all of the site's readings and may keep others too, as from before a reinstallation. */
   shared?: Span[];
+  /**
+   * The ranges that have not matched the hub's since the store reported damage in them, and the last edit sent by then. The hub may have
+   * the only good copy, even once the loss is accepted, so its values there are not replaced, and are pruned only for later edits.
+   */
+  damage?: { spans: Span[]; lastEdit: string };
   /** A checksum of each day's readings before `comparedMs`. A change reveals writes that bypassed the gateways, such as imports. */
   days: [day: number, checksum: number][];
   /** The hashes that the store itself reports for `days`, summed per BLOCK_DAYS days so that the plan fits in 64 KiB. */
@@ -352,7 +357,10 @@ export class Reconciler {
       const evidence = this.#evidence;
       const read: { span: Span; points: Point[] }[] = [];
       for (const span of spans) {
-        const points = await readingsIn(evidence, span);
+        const points = await readingsIn(evidence, span, () => {
+          const { damage, edits } = this.plan;
+          this.plan.damage = { spans: union(damage?.spans ?? [], [span]), lastEdit: edits.everSent };
+        });
         if (points.length > 0 || (await suspectsIn(evidence, span)).length > 0) read.push({ span, points });
       }
       if (read.length === 0) return [];
@@ -362,6 +370,8 @@ export class Reconciler {
       ]);
       const ack = await this.#ask(() => [{ type: 'compare', windows }]);
       const differing = read.filter((_, at) => ack[at + 1] !== WINDOW.equal);
+      const [{ damage }, equal] = [this.plan, read.flatMap((one) => (differing.includes(one) ? [] : [one.span]))];
+      if (damage) damage.spans = union(minus(damage.spans, equal), []);
       // In a `shared` window the hub may rightly hold extra readings, as from before a reinstallation, so the digests may never match. Such
       // a window counts as repaired once its readings have been sent and the hub's outdated copies deleted.
       const shared = read.filter((_, at) => ack[at + 1] === WINDOW.shared).map(({ span }) => span);
@@ -371,14 +381,16 @@ export class Reconciler {
         // Pruning deletes the hub's outdated copies, such as readings under a device's old name. A shared window is not pruned after the
         // hub rejected a write to it, since the copy under the old name may then be the hub's only one.
         const mayPrune = !isWanted(span) || (attempt > 0 && !(shared.includes(span) && rejected.has(span)));
-        const suspects = mayPrune ? await suspectsIn(evidence, span) : [];
+        const lost = damage?.spans.some(([fromMs, toMs]) => fromMs < span[1] && toMs > span[0]) ? damage : undefined;
+        const edits = evidence.edits.filter(({ id }) => id > (lost?.lastEdit ?? ''));
+        const suspects = mayPrune ? await suspectsIn({ ...evidence, edits }, span) : [];
         await this.#inParts(
           suspects,
           () => BYTES.suspect,
           (part) => [{ type: 'prune', span, suspects: part }],
         );
         if (!isWanted(span) || (isLast(span) && suspects.length === 0)) continue;
-        const isStored = await this.#write(span, points, evidence);
+        const isStored = await this.#write(span, points, evidence, lost && true);
         if (!isStored) rejected.add(span);
         this.plan.resent += points.length;
         this.#options.onProgress();
@@ -393,13 +405,13 @@ export class Reconciler {
    * Sends readings to the hub, keeping those of one millisecond in one request if they fit. The hub needs all readings of a millisecond
    * together to find duplicates that it has stored under another device name.
    */
-  #write(span: Span, points: Point[], { isNumeric }: Evidence): Promise<boolean> {
+  #write(span: Span, points: Point[], { isNumeric }: Evidence, isFillOnly?: true): Promise<boolean> {
     const byTime = [...Map.groupBy(points, msOf).values()];
     const isOrdered = byTime.every((same) => same.length <= SUSPECTS_MAX && bytesOf(same) <= BATCH_BYTES.first);
     // `BYTES.reading` is a minimum size per reading, so that no request has more readings than the hub accepts.
     const sizeOf = (same: Point[]): number => Math.max(bytesOf(same), (same.length - 1) * BYTES.reading);
     return this.#inParts(isOrdered ? byTime : [...byKey(points, isNumeric).values()], sizeOf, (part) => [
-      { type: 'write', span, isOrdered },
+      { type: 'write', span, isOrdered: isOrdered && !isFillOnly, isFillOnly },
       part.flat(),
     ]);
   }

@@ -58,7 +58,8 @@ export async function suspectsIn(evidence: Evidence, span: Span): Promise<Suspec
     present ??= readings;
     const marks = await archive.read({ tags: { site: [site] }, measurement: MEASUREMENTS.deletion }, source);
     const deleted = marks
-      .filter(({ fields }) => 'readings' in fields)
+      // `lattice restore --readings` zeroes the mark of a reading that it brings back.
+      .filter(({ fields }) => 'readings' in fields && (fields['readings'] || fields['digest'] !== 0n))
       .map((mark) => [pointForHub(site, { ...mark, fields: {} })]);
     for (const same of [...readings.values(), ...deleted]) {
       const point = same[0] as Point;

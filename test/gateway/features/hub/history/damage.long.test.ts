@@ -1,4 +1,5 @@
 import { expect, it, onTestFinished } from 'vitest';
+import { markOf } from '../../../../../core/history/index.ts';
 import { storeTargetSchema } from '../../../../../core/store-client/index.ts';
 import { HOUR_MS, systemClock } from '../../../../../core/time/index.ts';
 import { Archive } from '../../../../../gateway/archive/archive.ts';
@@ -26,21 +27,72 @@ it('finds every day to compare, despite unnoticed damage to the rollups', async 
   expect(await archive.count({ tags: { site: ['test'] } }, [0, Date.now()])).toBe(READINGS);
 });
 
-it('keeps readings at the hub that the site deleted, stored again, and then lost to damage', async () => {
+const readings = (salt = 0) =>
+  Array.from({ length: 300 }, (_, n) => reading('a', START_MS + n * 1_000, { t: salt + ((n * n) % 101) }));
+
+/** A site with `readings()`, and its hub. */
+async function startPair() {
   const site = await start();
   const pair = await pairOf(site, await start());
-  const check = () => new StoreRemote(site.url, '', LOGIN).ask('POST', '/store/check');
-  const points = Array.from({ length: 300 }, (_, n) => reading('a', START_MS + n * 1_000, { t: (n * n) % 101 }));
-  await pair.site.write(points);
+  const post = (path: string) => new StoreRemote(site.url, '', LOGIN).ask('POST', `/store/${path}`);
+  await pair.site.write(readings());
   pair.nowMs += HOUR_MS;
+  return Object.assign(pair, {
+    accept: () => post('damage/accept'),
+    /** Writes readings to a file of their own, sends them to the hub, and damages that file. */
+    async storeAndLose(salt = 0) {
+      await post('check');
+      await pair.site.write(readings(salt));
+      await pair.round();
+      await pair.expectAtHub(readings(salt));
+      await post('check');
+      spoilFirstChunk(filesOf(site.dataDir, 'autogen').at(-1) as string);
+      expect(await post('check')).toMatchObject({ damaged: 1 });
+    },
+    async compareAll() {
+      pair.reconciler().startOver();
+      await pair.round();
+    },
+  });
+}
+
+it('keeps readings at the hub that the site deleted, stored again, and then lost to damage', async () => {
+  const pair = await startPair();
   await pair.edit({ kind: 'delete', devices: ['a'] });
-  await check();
-  await pair.site.write(points);
+  await pair.storeAndLose();
   await pair.round();
-  await pair.expectAtHub(points);
-  await check();
-  spoilFirstChunk(filesOf(site.dataDir, 'autogen').at(-1) as string);
-  expect(await check()).toMatchObject({ damaged: 1 });
+  await pair.accept();
+  await pair.compareAll();
+  await pair.expectAtHub(readings());
+  await pair.edit({ kind: 'delete', devices: ['a'] });
   await pair.round();
-  await pair.expectAtHub(points);
+  await pair.expectAtHub([]);
+});
+
+it('keeps readings that a restore brought back, even if their loss is accepted before any comparison', async () => {
+  const pair = await startPair();
+  const edit = await pair.edit({ kind: 'delete', devices: ['a'] });
+  await pair.site.write(readings().map((one) => markOf(one, edit, { readings: 0n, numbered: 0n, digest: 0n })));
+  await pair.storeAndLose();
+  await pair.accept();
+  await pair.compareAll();
+  await pair.expectAtHub(readings());
+});
+
+it('fills the hub but sends no older values over newer ones, until the site has those again', async () => {
+  const pair = await startPair();
+  await pair.storeAndLose(0.5);
+  const late = reading('b', START_MS, { t: 1 });
+  await pair.site.write([late]);
+  await pair.round();
+  await pair.accept();
+  await pair.compareAll();
+  await pair.expectAtHub([...readings(0.5), late]);
+  expect(pair.plan.differing).not.toEqual([]);
+  for (const salt of [0.5, 0.25]) {
+    await pair.site.write(readings(salt));
+    await pair.round();
+  }
+  await pair.expectAtHub([...readings(0.25), late]);
+  expect(pair.plan.differing).toEqual([]);
 });
