@@ -1,10 +1,9 @@
-import { cpSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { DAY_MS } from '../../core/time/index.ts';
 import { StoreRemote } from '../../gateway/features/imports/store-remote.ts';
 import { linesOf, READINGS, writeSealedMonths, zeroSector } from '../store/sealed-months.ts';
-import { PASSWORD, startEmbedded, tempFolder, USERNAME } from '../store/servers.ts';
+import { tempFolder } from '../store/servers.ts';
 import { eventually } from '../support/eventually.ts';
 import { TestNode } from '../support/in-process/index.ts';
 import { lattice } from '../support/mesh.ts';
@@ -67,16 +66,19 @@ it('retires a node with damaged hour rollups, and loses no reading', async () =>
   expect(await readingsAt(fresh)).toBe(READINGS + 1);
 });
 
-it('repairs a sealed month from a copy, although nothing has noticed the damage', async () => {
-  const { path: dataDir, remove } = tempFolder();
-  const node = await startWithHistory((storeDir) => cpSync(storeDir, dataDir, { recursive: true }));
-  const copy = await startEmbedded({ dataDir });
-  onTestFinished(() => copy.stop().then(remove));
+it('repairs a sealed month from a restored snapshot, although nothing has noticed the damage', async () => {
+  const [node, spare, drive] = [await startWithHistory(() => {}), await TestNode.prepare(), tempFolder()];
+  onTestFinished(() => spare.destroy().then(drive.remove));
+  await node.cli('backup --snapshot', drive.path);
+  await spare.cli('restore', drive.path);
+  await spare.up();
+  const { store, username, password } = spare.endpoints;
   const repair = () =>
-    node.json('store repair', copy.url.replace('//', `//${USERNAME}:${encodeURIComponent(PASSWORD)}@`));
+    node.json('store repair', store.url.replace('//', `//${username}:${encodeURIComponent(password)}@`));
   // This run leaves the days' hashes in the cache.
-  expect(await repair()).toMatchObject({ copied: 0 });
+  await repair();
   zeroSector(join(node.dataDir, 'store'), 'autogen', 0.4);
-  expect((await repair()).copied).toBeGreaterThan(0);
+  // A few of the points are the spare node's own health records.
+  expect((await repair()).copied).toBeGreaterThan(20);
   expect(await readingsAt(node)).toBe(READINGS);
 });

@@ -6,6 +6,7 @@ import { callGateways } from '../../../core/gateway-client/index.ts';
 import { loadEndpoints } from '../../../core/local-mesh/index.ts';
 import { DELIVERY } from '../../../core/operations/delivery.ts';
 import { gapText } from '../../../core/protocol/index.ts';
+import { outputOf } from '../../../core/store-client/index.ts';
 import { systemClock as clock, delay } from '../../../core/time/index.ts';
 import type { OfflineNode } from '../../../server/messages.ts';
 import { auditedOrDeferred } from '../../clients/audit-log.ts';
@@ -59,7 +60,14 @@ export async function settleReplacement(dataDir: string, name: string, signal: A
         const online = endpoints.gateways.filter(({ id }) => gaps.length > 0 && gateways.some((up) => up.id === id));
         for (const at of online) await callGateways(endpoints, DELIVERY.acknowledgeGaps, { at, body });
       });
-      return tell([`Replaced ${name}.`, ...gaps.map((gap) => `Acknowledged: ${gapText(gap)}`)].join('\n'));
+      const advice = `If the other stores are damaged, ${name} may hold the only copy of some readings. Keep its disk until \`lattice store check\` succeeds.`;
+      return tell(
+        [
+          `Replaced ${name}.`,
+          ...gaps.map((gap) => `Acknowledged: ${gapText(gap)}`),
+          ...(outputOf(endpoints.store).isEmbedded ? [advice] : []),
+        ].join('\n'),
+      );
     } catch (error) {
       failure = `could not check its losses: ${messageOf(error)}`;
     }
