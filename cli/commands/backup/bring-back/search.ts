@@ -154,7 +154,7 @@ async function revive(search: Search, { database, devices, ...times }: Selected)
         await search.collect(place, lacking);
         for (const [at, edit] of series.edits.entries()) {
           const tags = series.names[at] ?? {};
-          const counted = lacking.filter((point) => 'tq' in point.fields && covers(edit, tags['device'], msOf(point)));
+          const counted = lacking.filter((point) => !bucketMsOf(place) && covers(edit, tags['device'], msOf(point)));
           const marks = counted.map(({ timeNs }) => markOf({ tags, timeNs }, edit, REVIVED));
           await search.collect({ ...place, measurement: MEASUREMENTS.deletion, isReset: true }, marks);
         }
