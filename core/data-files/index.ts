@@ -3,6 +3,7 @@ export { parseNumber } from './csv/numbers.ts';
 export { readTable, type Table, type TableOptions, type TableRow } from './csv/table.ts';
 export { epochUnit } from './csv/time-column.ts';
 export { mapSeries } from './influx-series.ts';
+export { unmarked } from './lines.ts';
 export { type FileOptions, NS_PER_UNIT, type Precision } from './options.ts';
 export { quantityOf, standardUnit } from './quantities.ts';
 export { FileReport, printWarning } from './report.ts';

@@ -33,7 +33,10 @@ export async function peek<T>(
   return { head, all: all() };
 }
 
-/** Decompresses and decodes bytes into batches of lines. Each line keeps its LF, CRLF or CR. Throws FILE_INVALID. */
+/** Concatenated files have a byte order mark in the middle, so a reader strips it from every line that does not continue a text. */
+export const unmarked = (line: string): string => line.replace(/^\uFEFF+/, '');
+
+/** Decompresses and decodes bytes into batches of lines. Each keeps its byte order mark, and its LF, CRLF or CR. Throws FILE_INVALID. */
 export async function* decodeLines(
   source: AsyncIterable<Buffer>,
   report: FileReport,
@@ -50,8 +53,7 @@ export async function* decodeLines(
   let number = 0;
   const finish = (line: string): string => {
     number++;
-    // Strip a byte order mark from every line, because concatenated files have one in the middle.
-    return (known === undefined ? detectEncoding(line, number, report) : line).replace(/^\uFEFF+/, '');
+    return known === undefined ? detectEncoding(line, number, report) : line;
   };
   let rest = '';
   for await (const chunk of all) {

@@ -2,7 +2,7 @@ import { createReadStream, statSync } from 'node:fs';
 import { Readable } from 'node:stream';
 import { io } from '../command/io.ts';
 import { type ErrorCode, LatticeError, messageOf } from '../errors/index.ts';
-import { decodeLines, peek } from './lines.ts';
+import { decodeLines, peek, unmarked } from './lines.ts';
 import { FileReport } from './report.ts';
 
 const PIPE_CHARACTERS_MAX = 64 * 1024 ** 2;
@@ -62,7 +62,7 @@ export async function headOf(file: TextFile, count: number, isLast = (_line: str
     (batches) => batches.flat().length >= count || !!batches.at(-1)?.some(isLast),
   );
   file.lines = all;
-  return head.flat().slice(0, count);
+  return head.flat().slice(0, count).map(unmarked);
 }
 
 /** Returns a function that reads the lines from the start; passes must not overlap. Piped input is kept in memory to be read again. */

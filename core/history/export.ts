@@ -283,9 +283,7 @@ function columnsOf(request: ExportRequest, site: Describer, device: string, fiel
       const [unit, kind, isGuess] = [isNumeric ? own.unit : '', asked ?? own.kind, asked === undefined && own.isGuess];
       if ((request.every !== undefined && !isNumeric) || (request.onlyCounters && kind === 'measurement')) return [];
       // If a metric has both numbers and text, the text column keeps its `_text` suffix, so that the two columns have different names.
-      // So does a name that an import would take for another field.
-      const keepsSuffix = fields.has(name) || BOOKKEEPING.has(name) || name.endsWith('_text');
-      return [{ field, metric: keepsSuffix ? field : name, unit, kind, isGuess, era }];
+      return [{ field, metric: fields.has(name) ? field : name, unit, kind, isGuess, era }];
     });
   });
 }

@@ -1,6 +1,7 @@
 import { pipeline } from 'node:stream';
 import { CsvError, type Options, parse } from 'csv-parse';
 import { parse as parseSync } from 'csv-parse/sync';
+import { unmarked } from '../lines.ts';
 import type { FileReport } from '../report.ts';
 import type { LineBatches } from '../text-file.ts';
 
@@ -105,8 +106,9 @@ function textOf(lines: readonly string[], separator: string): string {
   return lines.map((line) => `${prepared(line, separator)}\n`).join('');
 }
 
-/** Strips the line ending and NUL bytes, and collapses white space if the separator is a space. */
-function prepared(line: string, separator: string): string {
+/** Strips a byte order mark, the line ending and NUL bytes, and collapses white space if the separator is a space. */
+function prepared(raw: string, separator: string): string {
+  const line = unmarked(raw);
   let end = line.length;
   while (end > 0 && (line[end - 1] === '\n' || line[end - 1] === '\r')) end--;
   // Loggers leave NUL bytes after a power cut.

@@ -57,7 +57,7 @@ export async function* bodiesOf(
     for (const raw of typeof batch === 'string' ? [`${batch}\n`] : batch) {
       number++;
       if (!isInText) pointStart = number;
-      const line: string = isInText ? raw.trimEnd() : raw.trimEnd().replace(/^[ \t]+/, '');
+      const line: string = isInText ? raw.trimEnd() : raw.trimEnd().replace(/^[\uFEFF \t]+/, '');
       if (!isInText && line.startsWith('#')) {
         const section = SECTION.exec(line)?.[1];
         const context = CONTEXT.exec(line);
@@ -80,7 +80,8 @@ export async function* bodiesOf(
       characters += raw.length;
       // A string value may contain line breaks; a body must not end inside one.
       isInText = leavesTextOpen(line, isInText);
-      lines.push(isInText ? raw : `${scaler?.scale(line, number, isExport) ?? line}\n`);
+      const open = number === pointStart ? raw.trimStart() : raw;
+      lines.push(isInText ? open : `${scaler?.scale(line, number, isExport) ?? line}\n`);
       if (characters >= BODY_CHARACTERS && !isInText) yield* take();
       if (characters > OPEN_BODY_CHARACTERS_MAX)
         throw new LatticeError('FILE_INVALID', `The quote in line ${pointStart} is not closed within 16 MiB.`);

@@ -24,13 +24,14 @@ import {
 import { escapeName, quoteString } from '../../../core/store-client/index.ts';
 import { encodeLine } from '../../outputs/line-protocol/index.ts';
 import type { ImportPiece } from './bodies.ts';
+import { withLiveTypes } from './sources.ts';
 
 /** Limit on converted series. Beyond it, a tag probably has a unique value per point, which would exhaust the series cardinality. */
 export const SERIES_MAX = 50_000;
 const OWN_KEY = `(?:${Object.values(MEASUREMENTS).join('|')}|rollup_1[mh])(?=[^ \\n]*,site=)(?=[^ \\n]*,(?:device|node)=),`;
 const FOREIGN_LINE = new RegExp(`^(?!${OWN_KEY}|(?:${MEASUREMENTS.sensors}|${MEASUREMENTS.alertLog}),site=)`, 'm');
 /** Names that a converted metric may not use: the gateways' own fields and tags, and the `_text` suffix of text fields. */
-const RESERVED = /^(?:time|seq|boot|tq|site|device)$|_text$/;
+export const RESERVED = /^(?:time|seq|boot|tq|site|device)$|_text$/;
 
 /** `takesOwn`: also copies this site's readings, as in a file of `lattice store export`. */
 export type MappingOptions = FileOptions & { device?: string | undefined; takesOwn?: boolean };
@@ -124,11 +125,14 @@ export class InfluxMapping {
     let isAll = true;
     const line = ({ key, names, values, stamp: timeNs }: ParsedLine): undefined => {
       const isLocal = key === `reading,device=${deviceId(key.split(/[,=]/)[2] ?? '')},site=${this.#site}`;
-      const fields = Object.fromEntries(
-        names.flatMap((name, at) => (BOOKKEEPING.has(name) ? [] : [[name, values[at]!]])),
-      );
+      const fields: Record<string, (typeof values)[number]> = {};
+      // A field's type is permanent, so an upload may write only the names and types that a gateway does.
+      for (const [at, name] of isLocal ? names.entries() : [])
+        if (!RESERVED.test(name) || (name.endsWith('_text') && typeof values[at] === 'string'))
+          fields[name] = values[at]!;
+        else if (!BOOKKEEPING.has(name)) this.#skip(`"${name}": the name is reserved`);
       const copy = isLocal && timeNs !== undefined && encodeLine(key, { fields, timeNs });
-      if (typeof copy === 'string') lines.push(copy);
+      if (typeof copy === 'string') lines.push(withLiveTypes(copy));
       else isAll &&= hasForeignLines(key);
     };
     parseLines(Buffer.from(text), { line, malformed: (message) => this.#skip(message) });

@@ -2,12 +2,12 @@
 import { getOrCreate } from '../../../core/collections/index.ts';
 import { ColumnChoices, type FileReport, parseNumber, standardUnit } from '../../../core/data-files/index.ts';
 import type { MetricUnit } from '../../../core/data-files/units.ts';
-import { BOOKKEEPING } from '../../../core/history/export.ts';
 import { converterOf, deviceId, fieldName, metricOf, textField } from '../../../core/protocol/index.ts';
+import { pathOf } from '../../../core/protocol/payload/fields.ts';
 import { escapeName, quoteString } from '../../../core/store-client/index.ts';
 import { MINUTE_MS } from '../../../core/time/index.ts';
 import type { ImportPiece } from './bodies.ts';
-import type { MappingOptions } from './influx-mapping.ts';
+import { type MappingOptions, RESERVED } from './influx-mapping.ts';
 import type { OwnExport } from './own-records.ts';
 
 const PIECE_CHARACTERS = 512 * 1024;
@@ -21,14 +21,15 @@ type Target = { site: string; report: FileReport; devices: Set<string>; units: M
 export async function* ownPieces(own: OwnExport, options: MappingOptions, target: Target): AsyncGenerator<ImportPiece> {
   const { site, report, devices, units } = target;
   const choices = new ColumnChoices(options, report);
-  const isSteered = [options.device, options.rename, options.unit, options.drop].flat().some(Boolean);
-  const texts = own.format === 'csv' || isSteered ? await survey(own, options, choices, report) : undefined;
+  const { texts, fields } = await survey(own, options, choices, report);
   const routeOf = (owner: string, from: string, stated: string, isText: boolean) => {
     const choice = choices.of(from);
     const [device, name] = [deviceId(options.device ?? owner), choice.name ?? from];
     if (choice.isDropped) return null;
-    if (BOOKKEEPING.has(name)) return void report.warn(`skipped "${name}": the name is reserved`);
-    const base = name.replace(/_text$/, '');
+    const field = choice.name === undefined && isText ? fields.get(`${owner}\n${from}`) : undefined;
+    const base = (field ?? name).replace(/_text$/, '');
+    if (!isText && base === name && RESERVED.test(name))
+      return void report.warn(`skipped "${name}": the name is reserved`);
     const metric = isText || base !== name ? textField(fieldName(base)) : fieldName(name);
     const unit = choice.unit ?? stated;
     const convert = (choice.name ?? choice.unit) && unit ? converterOf(metric, standardUnit(unit)) : undefined;
@@ -44,7 +45,7 @@ export async function* ownPieces(own: OwnExport, options: MappingOptions, target
   const rest = { type: 'lines', database: undefined, policy: undefined, isRounded: true } as const;
   let [text, lines, lastMs, repeats] = ['', 0, 0, new Map<string, number>()];
   for await (const { line, ts, device, metric, value, unit } of valuesOf(own, report)) {
-    const isText = own.format === 'csv' ? !!texts?.has(`${device}\n${metric}`) : typeof value === 'string';
+    const isText = own.format === 'csv' ? texts.has(`${device}\n${metric}`) : typeof value === 'string';
     const route = getOrCreate(routes, `${device}\n${metric}\n${unit}\n${isText}`, () =>
       routeOf(device, metric, unit, isText),
     );
@@ -104,16 +105,18 @@ async function* valuesOf(own: OwnExport, report?: FileReport) {
 }
 
 /**
- * Checks the options before anything is stored, and returns the series of a CSV file that are text. An exported series has one type, and
- * text has no unit, so one cell that Lattice would not write for a number decides.
+ * Checks the options before anything is stored, and returns the series that are text, with their stored fields. An exported series has one
+ * type, and text has no unit, so in CSV one cell that Lattice would not write for a number decides.
  */
 async function survey(own: OwnExport, options: MappingOptions, choices: ColumnChoices, report: FileReport) {
   const [texts, devices, metrics] = [new Set<string>(), new Set<string>(), new Set<string>()];
-  const bare = new Map<string, string>();
+  const [bare, all] = [new Map<string, string>(), new Map<string, string>()];
   for await (const each of valuesOf(own)) {
     const [key, cell] = [`${each.device}\n${each.metric}`, String(each.value)];
     devices.add(each.device);
     metrics.add(each.metric);
+    all.set(key, each.metric);
+    if (own.format === 'csv' ? each.metric.endsWith('_text') : typeof each.value === 'string') texts.add(key);
     if (own.format !== 'csv' || each.unit || 'isSummary' in each || options.missing?.includes(cell)) continue;
     const number = numberOf(cell, options);
     const isNumber = Number.isFinite(number) && (options.decimal || String(number) === cell.replace(',', '.'));
@@ -122,26 +125,25 @@ async function survey(own: OwnExport, options: MappingOptions, choices: ColumnCh
     if ((options.decimal ? isQuoted : each.isQuoted) || !isNumber) texts.add(key);
     if (!isQuoted && Number.isFinite(number) && !each.metric.endsWith('_text')) bare.set(key, each.metric);
   }
-  const guessed = (isText: boolean): string =>
-    [
-      ...new Set(
-        [...bare].flatMap(([key, name]) => (texts.has(key) === isText && (isText || !metricOf(name)) ? name : [])),
-      ),
-    ].join(', ');
-  if (guessed(true))
-    report.warn(
-      `read as text, though some values look like numbers; --decimal and --missing override this: ${guessed(true)}`,
-    );
-  if (guessed(false))
-    report.warn(
-      `read as numbers; up to 0.5.0, text such as "42" looks the same, and needs --rename with NAME=NAME_text: ${guessed(false)}`,
-    );
+  for (const [key, name] of bare)
+    if (texts.has(key))
+      report.warn(`"${name}" has numbers, but is read as text; --decimal and --missing override this`);
+    // Decoders keep a numeral as text under such a name, and releases up to 0.5.0 exported it without quotes.
+    else if (pathOf(name).isIdentifier)
+      report.warn(`"${name}" is read as numbers; for text, use --rename ${name}=${name}_text`);
   if (options.device !== undefined && devices.size > 1)
     throw report.error(`--device would merge the rows of ${devices.size} devices; omit it`);
   const names = [...metrics].flatMap((name) => (choices.of(name).isDropped ? [] : (choices.of(name).name ?? name)));
   if (new Set(names).size < names.length) throw report.error('--rename would merge two metrics');
   choices.checkUsed([...metrics]);
-  return texts;
+  // An export drops a text field's suffix, unless the device has a field of the shorter name.
+  const [fields, stored] = [new Map<string, string>(), new Set<string>()];
+  for (const [key, name] of [...all].sort(([one], [other]) => one.length - other.length)) {
+    const suffix = !texts.has(key) || (name.endsWith('_text') && stored.has(key.slice(0, -5))) ? '' : '_text';
+    stored.add(key + suffix);
+    fields.set(key, name + suffix);
+  }
+  return { texts, fields };
 }
 
 /** NaN unless the cell is a number. An export never groups thousands, so a lone mark is the decimal one. */

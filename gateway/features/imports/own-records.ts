@@ -1,5 +1,12 @@
 /* Parses the text formats of Lattice's own exports: CSV, NDJSON, and the events of the HTTP API. */
-import { type FileOptions, type FileReport, headOf, passesOf, type TextFile } from '../../../core/data-files/index.ts';
+import {
+  type FileOptions,
+  type FileReport,
+  headOf,
+  passesOf,
+  type TextFile,
+  unmarked,
+} from '../../../core/data-files/index.ts';
 import { parseEvent } from '../../../core/history/events.ts';
 import { columnsOf, unguarded } from '../../../core/history/text-formats.ts';
 
@@ -34,7 +41,7 @@ export async function openOwnExport(
     separator &&
     !isRemapped &&
     !first.includes(`${separator} `) &&
-    (!second || head.some((line) => ZONED_TIME.test(line)))
+    (await hasExactTimes(csvRecords([head], separator, file.report)))
   )
     return { format: 'csv', records: () => csvRecords(pass(), separator, file.report) };
   if (separator || HEADINGS.every((name) => first.toLowerCase().includes(name)))
@@ -44,11 +51,26 @@ export async function openOwnExport(
   return undefined;
 }
 
+/** Another program may use the same headings with other times, or among further columns. The first lines may hold no whole row. */
+async function hasExactTimes(head: AsyncIterable<OwnRecord>): Promise<boolean> {
+  let isEmpty = true;
+  try {
+    for await (const { row } of head) {
+      const isBare = Object.keys(row).every((name) => [...HEADINGS, 'value', 'ts'].includes(name));
+      if (Number.isFinite(row['ts']) && (isBare || /\.\d{3}Z/.test(String(row['time_utc'])))) return true;
+      isEmpty = false;
+    }
+  } catch {
+    // The full read reports a quote that stays open.
+  }
+  return isEmpty;
+}
+
 async function* jsonRecords(lines: Lines, report?: FileReport): AsyncGenerator<OwnRecord> {
   let [line, columns] = [0, [] as string[]];
   const rowsOf = (text: string): OwnRecord['row'][] => {
     try {
-      const event = parseEvent(text);
+      const event = parseEvent(unmarked(text));
       if (event.type === 'rows') return event.rows.map((cells) => named(columns, cells));
       if (event.type !== 'start' && event.type !== 'end') return [event];
       columns = event.type === 'start' ? ['ts', ...columnsOf(event)] : [];
@@ -72,7 +94,7 @@ async function* csvRecords(lines: Lines, separator: string, report: FileReport) 
   let [line, text, quotes, columns] = [0, '', 0, [] as string[]];
   for await (const batch of lines) {
     for (const part of batch) {
-      [line, text, quotes] = [line + 1, text + part, quotes + part.split('"').length - 1];
+      [line, text, quotes] = [line + 1, text ? text + part : unmarked(part), quotes + part.split('"').length - 1];
       if (text.length > ROW_CHARACTERS_MAX) throw report.error('a row or an open quote exceeds 1 MiB', line);
       if (quotes % 2 === 1) continue;
       const raw = text.trimEnd().match(cell) ?? [''];
@@ -84,8 +106,6 @@ async function* csvRecords(lines: Lines, separator: string, report: FileReport) 
       if (headings || columns.length === 0 || !cells.some(Boolean)) continue;
       const isGuarded = plain[columns.indexOf('value')] !== cells[columns.indexOf('value')];
       const hasQuotes = (name: string): boolean => raw[columns.indexOf(name)]?.[0] === '"';
-      if (isGuarded)
-        report.warn("removed the ' that disarms a formula; up to 0.5.0, a text's own ' there looks the same");
       const row = named(columns, plain);
       row['ts'] = Date.parse(ZONED_TIME.exec(String(row['time_utc']))?.[0] ?? '');
       // Quotes mean nothing if a spreadsheet has added its own, as around the time.

@@ -27,8 +27,17 @@ export async function atStoredTimes(lines: string, select: Select, keepsEqual: b
   };
   parseLines(Buffer.from(lines), { line, malformed() {} });
   const placed: unknown[] = [];
-  for (const { key, field, byMs } of series.values()) {
-    const all = await storedValues(key, field, byMs, select);
+  for (const { key, field: guessed, byMs } of series.values()) {
+    let [field, all] = [guessed, await storedValues(key, guessed, byMs, select)];
+    // `x_text` in an export may be the field `x_text` or `x_text_text`, so the one that already holds these texts wins.
+    const other = guessed.endsWith('_text_text') ? guessed.slice(0, -5) : `${guessed}_text`;
+    if (all.size === 0 && guessed.endsWith('_text') && !series.has(`${key} ${other}`)) {
+      const found = await storedValues(key, other, byMs, select);
+      const isSame = [...found].every(([ms, values]) =>
+        [...values.values()].every((text) => [...byMs.get(ms)!.values()].includes(text)),
+      );
+      if (found.size > 0 && isSame) [field, all] = [other, found];
+    }
     const add = (value: FieldValue, timeNs: bigint) =>
       placed.push(encodeLine(key, { fields: { [field]: value }, timeNs }));
     for (const [ms, values] of byMs) {

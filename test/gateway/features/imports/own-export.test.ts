@@ -5,7 +5,7 @@ import { openTextFile } from '../../../../core/data-files/index.ts';
 import * as history from '../../../../core/history/index.ts';
 import { csvDialect } from '../../../../core/history/text-formats.ts';
 import { parseLines } from '../../../../core/line-protocol/index.ts';
-import { guessedKindOf } from '../../../../core/protocol/index.ts';
+import { guessedKindOf, MEASUREMENTS } from '../../../../core/protocol/index.ts';
 import { type ReadOptions, readImport } from '../../../../gateway/features/imports/read.ts';
 import { linesOf } from '../../../../store/engine/export.ts';
 import { collect } from '../../../core/history/collect.ts';
@@ -36,22 +36,25 @@ async function imported(content: string, options: ReadOptions = {}) {
   return { values: [...stored.values()].sort(), text, units, skipped, warnings: warnings.join('\n') };
 }
 
-const NAMES = [
-  'temperature',
-  'Temperature',
-  'tempF',
-  'energy_wh',
-  'device',
-  'value',
-  'a, b;=c',
-  '-x',
-  "'@",
-  ' é (°F)',
-  '7',
-];
+const NAMES = ['temperature', 'Temperature', 'tempF', 'energy_wh', 'value', 'a, b;=c', '-x', "'@", ' é (°F)', '7'];
 const text = fc.oneof(
-  fc.constantFrom('', '42', '-1.5', '1,5', '007', '1e+21', '1e-7', 'true', 'NaN', "'-x", '\n# DDL\n', 'e\u0301'),
-  fc.string({ unit: fc.constantFrom(...'=+-@＝;,\'"\\\t\r\n\0\u2028\u200B #a1.😀') }),
+  fc.constantFrom(
+    '',
+    '42',
+    '-1.5',
+    '1,5',
+    '007',
+    '1e+21',
+    '1e-7',
+    'true',
+    'NaN',
+    "'-x",
+    '\n# DDL\n',
+    'e\u0301',
+    'a\n\uFEFFb\r\uFEFF\n',
+    'a\n'.repeat(30),
+  ),
+  fc.string({ unit: fc.constantFrom(...'=+-@＝;,\'"\\\t\r\n\0\u2028\u200B\uFEFF #a1.😀') }),
 );
 const number = fc.oneof(
   fc.constantFrom(-127, -999, 12.125),
@@ -62,7 +65,7 @@ const reading = fc.record({
   ms: fc.oneof(fc.constantFrom(1_792_888_200_250, 1_792_891_800_250), fc.integer({ min: 0, max: 4e12 })),
   entry: fc.oneof(
     fc.tuple(fc.constantFrom(...NAMES), number),
-    fc.tuple(fc.constantFrom(...[...NAMES, 'time', 'boot', 'x_text'].map((name) => `${name}_text`)), text),
+    fc.tuple(fc.constantFrom(...[...NAMES, 'time', 'device', 'boot', 'x_text'].map((name) => `${name}_text`)), text),
   ),
 });
 
@@ -83,6 +86,8 @@ it('imports any readings unchanged from each text format', async () => {
     const events = await collect(history.exportEvents({}, { source, timeZone, nowMs: 0, describe: () => ({}) }));
     const start = events[0] as history.ExportStart;
     const rows = events.flatMap((event) => (event.type === 'rows' ? event.rows : []));
+    // Released programs know the field `x_text_text` as `x_text`.
+    expect(rows.join()).not.toMatch(/x_text_text|boot_text/);
     const lines = readings.map(({ device, ms, entry: [name, value] }, at) =>
       linesOf(
         `reading,device=${device},site=home`,
@@ -112,10 +117,42 @@ it.each(['0.5.0.csv', '0.5.0-de.csv', '0.5.0.ndjson', '0.4.0.lp', '0.5.0.lp'])('
 });
 
 it('names what is ambiguous in an old file, and takes the option that settles it', async () => {
-  const file = csv('a,pin,42,', 'a,version,1.2,', 'a,version,1.2.1,', "a,trend,'-x,");
-  const { warnings } = await imported(file);
-  for (const note of [/as numbers.*: pin$/m, /as text.*: version$/m, /removed the '/]) expect(warnings).toMatch(note);
-  expect((await imported(file, { rename: ['pin=pin_text'] })).text).toContain('pin_text="42"');
+  const file = csv('a,id,42,', 'a,version,1.2,', 'a,version,1.2.1,');
+  expect((await imported(file)).warnings).toMatch(/"id" is read as numbers.*"version" .* as text/s);
+  expect((await imported(file, { rename: ['id=id_text'] })).text).toContain(' id_text="42"');
+});
+
+it('has no warning for an ordinary export', async () => {
+  expect((await imported(csv('a,relay,1,', 'a,tempF,75,', 'a,id,"42",', "a,trend,'-falling,"))).warnings).toBe('');
+});
+
+it.each(['0.5.0.csv', '0.5.0.ndjson', 'readings.lp'])('joins copies of %s with byte order marks', async (name) => {
+  const [plain, marked] = [fixture(name), `\uFEFF${fixture(name).replace(/^\uFEFF/, '')}`];
+  expect(await imported(marked + marked)).toEqual({ ...(await imported(plain + plain)), skipped: 0 });
+});
+
+it("reads another program's file with the same headings", async () => {
+  const file =
+    'time,device,metric,value,unit,time_utc\n2026-01-01T01:00:00+01:00,a,Temperature,212,°F,2026-01-01 00:00:00\n';
+  expect((await imported(file)).values).toContain('["a","temperature",100,1767225600000]');
+  const rows = ['x', 'y'].map((channel, at) => `2026-01-01T00:00:00Z,a,level,${at},,2026-01-01T00:00:00Z,${channel}\n`);
+  const { text } = await imported(`Time,Device,Metric,Value,Unit,Time UTC,Channel\n${rows.join('')}`);
+  expect(text).toMatch(/device=a\.x,.*device=a\.y,/s);
+});
+
+it("lets an upload write only this site's readings, with a gateway's names and types", async () => {
+  const keys = [
+    'reading,device=a,site=home',
+    'reading,device=a,site=barn',
+    'reading,device=a,site=home,x=1',
+    `${MEASUREMENTS.sensors},device=a,site=home`,
+  ];
+  const file = keys.map(
+    (key) => `${key} level="low",count=1i,mode_text=1,site="barn",device=1,seq=1i 1700000000000000000\n`,
+  );
+  const { text } = await imported(file.join(''), { layout: 'devices', takesOwn: true });
+  expect(text).toBe('reading,device=a,site=home level_text="low",count=1 1700000000000000000');
+  expect((await imported(csv('a,site,1,', 'a,device,1,', 'a,seq,1,'))).values).toEqual([]);
 });
 
 it('reads an export that a spreadsheet has rearranged', async () => {

@@ -19,6 +19,11 @@ function tests(start: () => Promise<servers.TestServer>): void {
     expect(await atStoredTimes(file, store.select, false)).toBe(changed);
     expect(await atStoredTimes(file, store.select, true)).toBe(`${line(1, 0)}\n${changed}`);
     expect(await store.write(await atStoredTimes(line(1, 7), store.select, false), { db: 'lattice' })).toBeUndefined();
+    const text = (field: string): string => `reading,device=a,site=home ${field} 1700000000000000000`;
+    await store.write(text('level_text="low",sky_text_text="rain"'), { db: 'lattice' });
+    const place = (field: string) => atStoredTimes(text(field), store.select, false);
+    expect([await place('level_text_text="low"'), await place('sky_text="rain"')]).toEqual(['', '']);
+    expect(await place('sky_text="grey"')).toBe(text('sky_text="grey"'));
   });
 }
 
