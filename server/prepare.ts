@@ -22,6 +22,7 @@ import {
 } from '../core/local-mesh/index.ts';
 import { ipv4Addresses, isLoopback } from '../core/net/index.ts';
 import { systemClock } from '../core/time/index.ts';
+import { isTrialFolder } from '../core/trial/index.ts';
 import { withAck } from './ack-setting.ts';
 import { checkSettings } from './config-check.ts';
 import type { EngineOptions } from './engines/options.ts';
@@ -68,7 +69,9 @@ export async function prepareNode(
   let state = saved === undefined ? firstState(choice, network) : withChoice(saved, choice, network);
   if (saved === undefined && token === undefined) state = asFirstNode(dataDir, state);
   state = withFloating(state, choice, network);
-  const settings = await withEngineOptions(dataDir, loadSettings(dataDir), choice, { siteId: state.siteId });
+  // A service's or container's options may name the real site's engines.
+  const engines = isTrialFolder(dataDir) ? {} : choice;
+  const settings = await withEngineOptions(dataDir, loadSettings(dataDir), engines, { siteId: state.siteId });
   await checkSettings({ dataDir, network, settings, state: token ? firstState({}, network) : state });
   const own = ownRecord(state);
   await checkPorts(

@@ -46,12 +46,16 @@ export async function lockDirectory(directory: string): Promise<() => Promise<vo
 }
 
 /**
- * Whether the folder has a lock file, even one whose process has died. Lock files copied from another folder do not count. False if the
- * folder is unreadable.
+ * Whether the folder has a lock file, even one whose process has died, unless `isLive` is set (Linux only). Lock files copied from another
+ * folder do not count. False if the folder is unreadable.
  */
-export function hasLock(directory: string): boolean {
+export function hasLock(directory: string, { isLive = false } = {}): boolean {
   try {
-    return readdirSync(directory).some((name) => LOCK_NAME.test(name) && !isCopied(directory, name));
+    return readdirSync(directory).some((name) => {
+      const [, pid, start] = LOCK_NAME.exec(name) ?? [];
+      if (pid === undefined || isCopied(directory, name)) return false;
+      return !isLive || start === '0' || startIn(readFileSync(`/proc/${pid}/stat`, 'latin1')) === Number(start);
+    });
   } catch {
     return false;
   }
@@ -91,13 +95,11 @@ async function isAlive(pid: number, start: number): Promise<boolean> {
  * A process's start time in clock ticks since boot; undefined if it is gone or a zombie. See field 22 of stat in proc(5); field 2
  * may contain spaces and brackets, so count from the last bracket.
  */
-export async function startOf(pid: number): Promise<number | undefined> {
-  let stat: string;
-  try {
-    stat = await readFile(`/proc/${pid}/stat`, 'latin1');
-  } catch {
-    return undefined;
-  }
+export function startOf(pid: number): Promise<number | undefined> {
+  return readFile(`/proc/${pid}/stat`, 'latin1').then(startIn, () => undefined);
+}
+
+function startIn(stat: string): number | undefined {
   const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
   return fields[0] === 'Z' || fields[0] === 'X' ? undefined : Number(fields[19]);
 }

@@ -108,7 +108,10 @@ export async function saveEndpoints(dataDir: string, endpoints: Endpoints): Prom
  * Throws for an unstarted copy of a running site's data folder, whose mesh.json would send commands to the original. A folder without
  * secrets.json is allowed, since a copy of mesh.json alone is meant for logging in to the original.
  */
-function refuseCopy(dataDir: string, original: string): void {
+function refuseCopy(dataDir: string, { dataDir: original, isTrial }: Endpoints): void {
+  // The real site may have taken over a stopped trial copy's ports, and accepts the same passwords.
+  if (isTrial && !hasLock(original, { isLive: true }))
+    throw new LatticeError('UNREACHABLE', `The trial copy in ${original} is not running.`);
   if (original === dataDir || !existsSync(join(dataDir, 'secrets.json')) || hasLock(dataDir) || !hasLock(original))
     return;
   throw new LatticeError('UNREACHABLE', `${dataDir} is a copy of ${original}, and has not been started.`, {
@@ -123,7 +126,7 @@ function refuseCopy(dataDir: string, original: string): void {
 export function loadEndpoints(dataDir: string, { allowsCopy = false } = {}): Endpoints {
   try {
     const endpoints = endpointsSchema.parse(JSON.parse(readProtectedFileSync(endpointsPath(dataDir)).toString()));
-    if (!allowsCopy) refuseCopy(dataDir, endpoints.dataDir);
+    if (!allowsCopy) refuseCopy(dataDir, endpoints);
     trustEndpoints(endpoints);
     return endpoints;
   } catch (cause) {

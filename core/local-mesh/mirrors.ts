@@ -11,7 +11,8 @@ export const SECRETS_MIRROR: MirrorOptions = {
   isEdit: ({ before, to, isOneBit }) => /"(password|consoleToken)": *"[^"]*$/.test(before) && to !== '' && !isOneBit,
 };
 
-export const versionsOf = (file: string): number[] => (file === 'secrets.json' ? [1, 2] : [1]);
+export const versionsOf = (file: string): unknown[] =>
+  ({ 'secrets.json': [1, 2], 'layout.json': [1, 'trial'] })[file] ?? [1];
 
 export const SETTINGS_MIRROR: MirrorOptions = {
   isPlain: true,

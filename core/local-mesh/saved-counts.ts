@@ -2,6 +2,7 @@ import { join } from 'node:path';
 import { z } from 'zod';
 import { errnoOf, LatticeError, messageOf } from '../errors/index.ts';
 import { readMirrored, writeMirrored } from '../files/index.ts';
+import { isTrialFolder } from '../trial/index.ts';
 
 /*
  * The process counts that a data folder was created with. Acknowledged messages wait in individual processes' folders: gateway
@@ -22,7 +23,9 @@ export const DEFAULT_COUNTS: MeshCounts = { brokers: 2, gateways: 3, stores: 1 }
 export function readCounts(dataDir: string): MeshCounts | undefined {
   const path = countsPath(dataDir);
   try {
-    return countsSchema.parse(JSON.parse(readMirrored(path).toString()));
+    const saved = JSON.parse(readMirrored(path).toString());
+    if (saved.version === 'trial') delete saved.version;
+    return countsSchema.parse(saved);
   } catch (cause) {
     if (errnoOf(cause) === 'ENOENT') return undefined;
     throw new LatticeError('CONFIG_UNREADABLE', `${path}: ${messageOf(cause)}`, { cause });
@@ -33,7 +36,9 @@ export async function saveCounts(
   dataDir: string,
   { brokers, gateways, stores = 1 }: Omit<MeshCounts, 'stores'> & { stores?: number | undefined },
 ): Promise<void> {
-  await writeMirrored(countsPath(dataDir), `${JSON.stringify({ brokers, gateways, stores }, null, 2)}\n`, {
+  // Releases up to 0.5.0 refuse this version. They would run a trial copy as the real site.
+  const version = isTrialFolder(dataDir) ? 'trial' : undefined;
+  await writeMirrored(countsPath(dataDir), `${JSON.stringify({ version, brokers, gateways, stores }, null, 2)}\n`, {
     isPlain: true,
   });
 }

@@ -16,6 +16,7 @@ import {
   siteEngines,
 } from '../../../core/local-mesh/index.ts';
 import { systemClock } from '../../../core/time/index.ts';
+import { isTrialFolder, trialRefusal } from '../../../core/trial/index.ts';
 import { type OfflineKv, openOfflineKv } from '../../../gateway/cluster/bootstrap/index.ts';
 import { RESTORE_POLICIES } from '../../../gateway/features/restore.ts';
 import { SETTING_KEYS } from '../../../gateway/settings/index.ts';
@@ -35,6 +36,7 @@ const list = (title: string, lines: string[]): string => [title, ...lines].join(
 export async function separate(options: Options): Promise<number> {
   const dataDir = resolve(options.data);
   if (!existsSync(join(dataDir, 'secrets.json'))) throw new LatticeError('USAGE', `${dataDir} holds no site.`);
+  if (isTrialFolder(dataDir)) throw trialRefusal('become a site of its own');
   const { uid } = statSync(dataDir);
   // Root would leave files that the folder's owner cannot use. The Debian service's folder is exempt, since it is chowned at each start.
   if (process.getuid?.() === 0 && uid !== 0 && dataDir !== serviceFolder())

@@ -16,7 +16,7 @@ it.each([
   mkdirSync(dataDir);
   writeFileSync(`${dataDir}-beside`, 'kept');
   if (outcome !== 'done') writeFileSync(join(dataDir, TRIAL_FILE), '');
-  else mkdirSync(join(dataDir, TRIAL_FILE));
+  else writeFileSync(join(dataDir, 'trial'), '');
   const { stdout, stderr } = await run(process.execPath, [
     join(import.meta.dirname, 'new-feature.ts'),
     dataDir,

@@ -7,6 +7,7 @@ import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
 import { queryStore } from '../../../../cli/clients/store-query.ts';
 import { markTrial } from '../../../../cli/commands/backup/trial.ts';
 import { banner } from '../../../../cli/commands/up/banner.ts';
+import { checkJsonVersion } from '../../../../core/files/index.ts';
 import { gatewayRequest } from '../../../../core/gateway-client/index.ts';
 import { loadSettings, saveEngines } from '../../../../core/local-mesh/index.ts';
 import { isTrialFolder, TRIAL_NOTICE } from '../../../../core/trial/index.ts';
@@ -140,6 +141,24 @@ describeWithPeers('a copy of a site with a heater', [...MODBUS_PEERS, 'chromium'
     for (const stream of [command.stdin, command.stdout, command.stderr]) Object.assign(stream, { isTTY: true });
     await command.ended;
     expect(existsSync(data) ? isTrialFolder(data) : undefined).toBe(isTrial);
+  });
+
+  it('sends no command to the real site, once that has taken over its ports', LONG, async () => {
+    await node.interrupt();
+    const trial = Object.assign(await TestMesh.prepare(), { command: 'serve' as const });
+    onTestFinished(() => trial.destroy());
+    await trial.cli('restore --trial', drive);
+    await trial.up('--port-base', String(node.portBase), '--store', output.url);
+    expect(loadSettings(trial.dataDir).engines?.store).toBeUndefined();
+    await trial.interrupt();
+    // The check that 0.5.0 makes before it starts.
+    await expect(checkJsonVersion(join(trial.dataDir, 'layout.json'), [1])).rejects.toThrow('trial');
+    await expect(trial.cli('site separate --yes')).rejects.toThrow('trial copy');
+    // As after a power cut, when another process has the pid.
+    writeFileSync(join(trial.dataDir, `lock-${process.pid}-1-0`), '');
+    await node.up();
+    await expect(trial.cli('alert remove hot')).rejects.toThrow('is not running');
+    expect(await node.cli('alert list')).toContain('temperature');
   });
 
   it("drops the original's engines and folders", async () => {
