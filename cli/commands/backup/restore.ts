@@ -13,6 +13,7 @@ import {
   lockDirectory,
   makePrivateDirectory,
   readKeyFile,
+  serviceFolder,
   syncDirectory,
 } from '../../../core/files/index.ts';
 import { guardSpace, RESTORE_FOLDER, readCounts } from '../../../core/local-mesh/index.ts';
@@ -182,10 +183,12 @@ async function restoreSite(
     await fill(staging);
   }).catch(failed(options));
   const command = (readCounts(dataDir)?.stores ?? 1) > 1 ? 'up --no-demo' : 'serve';
+  // Leaves the default ports to the real site, which may run on this machine.
+  const ports = options.trial && dataDir !== serviceFolder() ? ' --port-base 20000' : '';
   const expiry = summary.retentionDays
     ? `Once started, it deletes readings older than ${summary.retentionDays} days. To keep them, first set a higher gateway.retention.readingsDays in its settings.yaml.\n`
     : '';
-  const text = `Restored ${contents}.\n${expiry}${advice.join('\n')}\nStart it with: lattice ${command} --data ${shellQuote(dataDir)}`;
+  const text = `Restored ${contents}.\n${expiry}${advice.join('\n')}\nStart it with: lattice ${command} --data ${shellQuote(dataDir)}${ports}`;
   return print({ ...summary, dataDir, ...(options.trial && { isTrial: true }) }, text);
 }
 

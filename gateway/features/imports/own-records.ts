@@ -56,8 +56,9 @@ async function hasExactTimes(head: AsyncIterable<OwnRecord>): Promise<boolean> {
   let isEmpty = true;
   try {
     for await (const { row } of head) {
-      const isBare = Object.keys(row).every((name) => [...HEADINGS, 'value', 'ts'].includes(name));
-      if (Number.isFinite(row['ts']) && (isBare || /\.\d{3}Z/.test(String(row['time_utc'])))) return true;
+      const isFamiliar =
+        'coverage' in row || Object.keys(row).every((name) => [...HEADINGS, 'value', 'ts'].includes(name));
+      if (Number.isFinite(row['ts']) && (isFamiliar || /\.\d{3}Z/.test(String(row['time_utc'])))) return true;
       isEmpty = false;
     }
   } catch {
