@@ -89,7 +89,7 @@ const PATTERN_CHARS_PER_TURN = 100_000;
 const WARNINGS_MAX = 20;
 const TEMPERATURE = /^(?:(?:[°º] ?|deg)?[CF]|Cel|K)$/;
 const EXPIRED =
-  'Older readings in this range have expired and are left out. An hourly export (--every 1h) still covers them.';
+  'Older readings in this range have expired or were lost, and are left out. An hourly export (--every 1h) still covers them.';
 
 /** The selected readings or their aggregates, device by device. Throws USAGE, or the store's error. */
 export async function* exportEvents(request: ExportRequest, site: ExportSite): AsyncGenerator<ExportEvent> {

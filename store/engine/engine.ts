@@ -10,7 +10,7 @@ import type { Clock } from '../../core/time/index.ts';
 import type { SegmentedLog } from '../../core/wal/index.ts';
 import type { DatabaseRecord } from './catalogue/index.ts';
 import type { Compactor } from './compactor.ts';
-import type { Damage } from './damage/index.ts';
+import { type Damage, seekOldLosses } from './damage/index.ts';
 import { DaySummaries, daysPath } from './days/index.ts';
 import { planErasure } from './erasure.ts';
 import { dropExpiredSeries } from './expired-series.ts';
@@ -162,7 +162,11 @@ export class ColumnarEngine implements Engine {
     await this.space.prepareDeletion();
     while (this.#sealer.isFull) await this.#sealer.room();
     const database = this.database(request.database);
-    const { change, nextMs } = database === undefined ? {} : planErasure(database, request);
+    const lost = () => {
+      this.damage.notice();
+      return this.#state.catalogue.databases.get(request.database)?.backlog.lost ?? [];
+    };
+    const { change, nextMs } = database === undefined ? {} : planErasure(database, request, lost);
     if (change !== undefined) await this.#change(change);
     return nextMs;
   }
@@ -239,6 +243,7 @@ export class ColumnarEngine implements Engine {
         clock: this.#clock,
         openedMs: this.#openedMs,
         ownMs: () => this.#expiry.nowMs(),
+        noticeDamage: () => this.damage.notice(),
         nowNs: this.#view.nowNs,
         space: this.space,
         pause: async () => {
@@ -283,6 +288,7 @@ export class ColumnarEngine implements Engine {
   async check(): Promise<Maintenance> {
     const found = summaryOf(await this.#compactor.check());
     await this.damage.repair();
+    this.#state.catalogue.databases.forEach(seekOldLosses);
     return { ...found, damaged: this.damage.losses().reduce((sum, { parts }) => sum + parts, 0) };
   }
 

@@ -19,7 +19,7 @@ import {
   textField,
 } from '../../core/protocol/index.ts';
 import { escapeName } from '../../core/store-client/index.ts';
-import { bucketStart, HOUR_MS } from '../../core/time/index.ts';
+import { bucketStart, HOUR_MS, type Span } from '../../core/time/index.ts';
 import { valueAt } from './columns.ts';
 import { linesOf } from './export.ts';
 import type { Change } from './journal/record.ts';
@@ -68,12 +68,17 @@ function rangeOf(fromMs: number, toMs: number, rowsMax = Number.POSITIVE_INFINIT
   return { fromNs: nsOf(fromMs), toNs: nsOf(toMs) - 1n, descending: false, rowsMax };
 }
 
-/** Plans the next step of a deletion. Apply the change before anything else changes the store. */
-export function planErasure(database: Database, request: EraseRequest): { change?: Change; nextMs?: number } {
+/** Plans the next step of a deletion. Apply the change before anything else changes the store. `lost` gives the hours that lack readings after damage. */
+export function planErasure(
+  database: Database,
+  request: EraseRequest,
+  lost: () => Span[],
+): { change?: Change; nextMs?: number } {
   const sources = sourcesOf(database, request);
   const lastMs = hourAfter(request.toMs - 1);
   const searchedMs = request.startMs ?? bucketStart(request.fromMs, HOUR_MS);
-  const startMs = sources.reduce((toMs, source) => search(source, request, searchedMs, toMs), lastMs);
+  const foundMs = sources.reduce((toMs, source) => search(source, request, searchedMs, toMs), lastMs);
+  const startMs = Math.min(foundMs, Math.max(searchedMs, lost().find(([, toMs]) => toMs > searchedMs)?.[0] ?? lastMs));
   if (startMs >= lastMs) return {};
   if (startMs > (request.startMs ?? startMs)) return { nextMs: startMs };
   const endOf = (toMs: number, rowsMax: number): number =>
@@ -110,7 +115,7 @@ export function planErasure(database: Database, request: EraseRequest): { change
   const finer = [readings];
   for (const level of ROLLUP_LEVELS) {
     const rollups = tables.filter(({ policy }) => policy === level);
-    for (const table of rollups) eraseRollups(table, ROLLUP_BUCKET_MS[level], finer, request);
+    for (const table of rollups) eraseRollups(table, ROLLUP_BUCKET_MS[level], finer, request, lost());
     finer.push(rollups);
   }
   const changedMs = tables.flatMap(({ before, after }) => after.filter((row, at) => row !== before[at]).map(msOf));
@@ -196,9 +201,15 @@ function eraseReadings(table: Table, request: EraseRequest, kept: Map<bigint, st
 
 /**
  * Recomputes each bucket from the finest source that still has all of its values. Without one, the summary cannot be corrected: it
- * is deleted if it is known to hold a selected value.
+ * is deleted if it is known to hold a selected value, or if its `lost` readings may, since it would outlast their return.
  */
-function eraseRollups(table: Table, bucketMs: number, finer: readonly Table[][], request: EraseRequest): void {
+function eraseRollups(
+  table: Table,
+  bucketMs: number,
+  finer: readonly Table[][],
+  request: EraseRequest,
+  lost: Span[],
+): void {
   const { before, after } = table;
   const metrics = rolledUpMetrics({ fields: new Map(table.fields.map((field) => [field.name, field])) });
   for (const { name } of metrics) {
@@ -214,7 +225,11 @@ function eraseRollups(table: Table, bucketMs: number, finer: readonly Table[][],
       const counts = sources.map(({ had, has }) => [had, has].map((all) => all.get(startMs)?.[1] ?? 0));
       const whole = counts.findIndex(([had = 0]) => had >= count);
       const isWithin = startMs >= request.fromMs && startMs + bucketMs <= request.toMs;
-      const isHit = isWithin && [row[min], row[max]].some((value) => selectsValue(request, value));
+      const isTouched = startMs < request.toMs && startMs + bucketMs > request.fromMs;
+      const isLost = isTouched && lost.some(([fromMs, toMs]) => fromMs <= startMs && startMs < toMs);
+      const isExtreme = [row[min], row[max]].some((value) => selectsValue(request, value));
+      const isBetween = Number(row[min]) < Number(request.value) && Number(request.value) < Number(row[max]);
+      const isHit = isLost ? isExtreme || isBetween : isWithin && isExtreme;
       const isChanged = counts.some(([had, has], source) => had !== has && (whole < 0 || source === whole));
       if (count === 0 || !(isChanged || (whole < 0 && isHit))) continue;
       const left: ScanRow = [...(after[at] as ScanRow)];

@@ -106,7 +106,10 @@ export async function openEngine(options: EngineOptions): Promise<Engine> {
     await replay({ state, compactor, log, expiry }, { position, logLoss });
     damage.notice();
     // Recompute all rollups after log damage: a lost record may have held rollups that a later record reports as written.
-    if (logLoss.records > 0) for (const { backlog } of state.catalogue.databases.values()) backlog.add([ALL_TIME]);
+    for (const { backlog } of logLoss.records > 0 ? state.catalogue.databases.values() : []) {
+      backlog.noteLost([ALL_TIME]);
+      backlog.add([ALL_TIME]);
+    }
     const { writeQueueBytesMax } = limits;
     const catalogueFile = places.catalogue;
     const engine = new ColumnarEngine({

@@ -1,5 +1,5 @@
 import { ROLLUP_BUCKET_MS, type RollupLevel } from '../../core/protocol/index.ts';
-import { bucketStart, inBuckets, MINUTE_MS, minus, type Span, union, without } from '../../core/time/index.ts';
+import { bucketStart, HOUR_MS, inBuckets, MINUTE_MS, minus, type Span, union, without } from '../../core/time/index.ts';
 import type { SiteTime } from './site-time.ts';
 
 /** Whole hours that enclose every 64-bit timestamp. */
@@ -14,7 +14,9 @@ export interface StoredBacklog {
   stale?: Span[];
   unwritten?: Span[];
   unmatched?: Record<RollupLevel, Span[]>;
-  damaged?: Span[] | undefined;
+  damaged?: Span[];
+  lost?: Span[];
+  knowsLosses?: boolean;
   time: SiteTime;
   /** Readings before this time may have expired, possibly under a previous retention setting. */
   expiredBeforeMs?: number | undefined;
@@ -43,8 +45,12 @@ export class RollupBacklog {
   unwritten: Span[] = [];
   /** The spans in which no rollup run has confirmed that the rollups equal the readings. The rollup checker verifies them. */
   unmatched: Record<RollupLevel, Span[]> = { '1m': [ALL_TIME], '1h': [ALL_TIME] };
-  /** The spans that have damaged chunks. Undefined for a backlog that a release up to 0.5.0 stored. */
-  damaged: Span[] | undefined = [];
+  /** The spans that have damaged chunks. */
+  damaged: Span[] = [];
+  /** The unexpired hours whose rollups equalled the readings until damage took some, and have not since. */
+  lost: Span[] = [];
+  /** False for a store of a release up to 0.5.0, which kept no record of an accepted loss, until its first check. */
+  knowsLosses = true;
   /** Counts device renames and retention policy changes, so that a rollup run can detect one that happened while it ran. */
   edits = 0;
   /** Set while the store writes rollups, so that those writes do not add to the backlog. */
@@ -92,6 +98,13 @@ export class RollupBacklog {
     if (spans.length > 0) this.unmatched[level] = union(this.unmatched[level], spans);
   }
 
+  /** Records that readings in these spans may be lost. The next run finds out in which hours. */
+  noteLost(spans: readonly Span[]): void {
+    const hours = minus(inBuckets(spans, HOUR_MS), inBuckets(this.unmatched['1h'], HOUR_MS));
+    this.lost = union(this.lost, hours, Number.POSITIVE_INFINITY);
+    this.add(hours);
+  }
+
   /** Records a written point. This is a hot path, so repeats within a minute return early. */
   note(atMs: number, rawSeries?: number): void {
     const startMs = bucketStart(atMs, MINUTE_MS);
@@ -114,6 +127,8 @@ export class RollupBacklog {
    */
   take(untilMs: number): TakenBacklog {
     this.#fold();
+    // A write may have brought lost readings back, which only a run over all series can confirm.
+    this.add(minus(this.lost, minus(this.lost, inBuckets(this.#spans, HOUR_MS))));
     this.#taken = without(this.#spans, [untilMs, Number.POSITIVE_INFINITY]);
     this.#spans = without(this.#spans, [Number.NEGATIVE_INFINITY, untilMs]);
     const shared = without(this.#shared ?? this.#taken, [untilMs, Number.POSITIVE_INFINITY]);
@@ -136,6 +151,7 @@ export class RollupBacklog {
   finish(undone: readonly Span[]): void {
     this.#taken = [];
     this.add(undone);
+    this.lost = minus(this.lost, [[ALL_TIME[0], bucketStart(this.expiredBeforeMs, HOUR_MS)], ...this.matched('1h')]);
   }
 
   snapshot(): StoredBacklog {
@@ -147,6 +163,8 @@ export class RollupBacklog {
       unwritten: this.unwritten,
       unmatched: { ...this.unmatched },
       damaged: this.damaged,
+      lost: this.lost,
+      knowsLosses: this.knowsLosses,
       time: this.time,
       hold: this.hold,
       expiredBeforeMs: this.expiredBeforeMs,
@@ -167,7 +185,9 @@ export class RollupBacklog {
     this.#fold();
     this.#shared &&= union(this.#shared, minus(spans, this.#spans));
     this.#spans = spans;
-    this.damaged = stored.damaged;
+    this.damaged = stored.damaged ?? [];
+    this.lost = stored.lost ?? [];
+    this.knowsLosses = stored.knowsLosses ?? false;
     this.time = time;
     this.hold = hold;
     this.expiredBeforeMs = expiredBeforeMs;

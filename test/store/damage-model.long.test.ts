@@ -1,16 +1,23 @@
 /*
  * A seeded owner of a failing card. Any file of a store with sealed months is damaged, between joins, repairs, deletions, snapshots,
- * restores, restarts and acknowledgements. Only damage may take readings, the store must report that, and every aggregate must equal
+ * restores of the store or of its lost readings, restarts and acknowledgements. Only damage may take readings, the store must report that, and every aggregate must equal
  * one computed from the surviving readings, or warn. `LATTICE_TEST_SEED` selects other runs.
  */
-import { cpSync, readdirSync, rmSync, statSync, truncateSync, utimesSync } from 'node:fs';
+import { cpSync, mkdtempSync, readdirSync, rmSync, statSync, truncateSync, utimesSync } from 'node:fs';
+import { Readable } from 'node:stream';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
+import { remoteStore } from '../../cli/commands/backup/bring-back/point-store.ts';
+import { type BringBackOptions, bringBack, type StoreHole } from '../../cli/commands/backup/bring-back/search.ts';
+import { runSnapshot } from '../../cli/commands/backup/snapshots/run.ts';
+import { copyEditor } from '../../cli/commands/store/edited.ts';
 import type { Point } from '../../core/protocol/index.ts';
 import { type Random, seededRandom } from '../../core/random/index.ts';
-import { bucketStart, type Clock, DAY_MS, HOUR_MS, systemClock, VirtualClock } from '../../core/time/index.ts';
+import { type Clock, DAY_MS, HOUR_MS, systemClock, VirtualClock } from '../../core/time/index.ts';
 import { repair } from '../../gateway/outputs/index.ts';
 import type { Listing } from '../../store/engine/index.ts';
 import { restoreFiles } from '../../store/engine/snapshot/restore.ts';
+import { MemoryTarget } from '../cli/commands/backup/snapshots/support.ts';
+import { siteWith } from '../cli/commands/store/edited-site.ts';
 import { crashCopy } from '../support/crash-copy.ts';
 import { SEED } from '../support/seed.ts';
 import { sweep } from '../support/tier.ts';
@@ -30,6 +37,8 @@ const clock: Clock = { ...systemClock, setTimer: (_, callback) => systemClock.se
 const keyed = (readings: Reading[]): Readings => new Map(readings.map((one) => [`${one[0]} ${one[1]}`, one]));
 const lacking = (all: Readings, some: Readings): string[] =>
   [...all.keys()].filter((key) => some.get(key)?.[2] !== all.get(key)?.[2]);
+const limits = { ...LIMITS, bodyBytesMax: 25e6, writeQueueBytesMax: 25e6 };
+const open = (dataDir: string) => openHere(dataDir, { clock: new VirtualClock(Date.now()), limits });
 let written: Reading[];
 
 beforeAll(async () => {
@@ -45,7 +54,16 @@ class Owner {
   store = this.#newStore(template.path);
   #alive = keyed(written);
   #deleted = new Set<string>();
-  #snapshots = [{ path: template.path, alive: keyed(written), deleted: new Set<string>() }];
+  #edits: BringBackOptions['edits'] = [];
+  /** The readings whose loss the store still reports. */
+  #reported = new Set<string>();
+  /** Set once hours may have come from another store without their readings. They are then like imported ones, which do not warn. */
+  #hasBareHours = false;
+  readonly #target = new MemoryTarget();
+  #name = 'store';
+  #snapshots = [
+    { path: template.path, alive: keyed(written), deleted: this.#deleted, edits: this.#edits, hasBareHours: false },
+  ];
   /** Set while the store may not have read a damaged sector of readings yet. Its rollups then still count them. */
   #isUnaware = false;
 
@@ -73,8 +91,8 @@ class Owner {
     if (/^(chunks|log)/.test(path)) this.#alive = await this.#onDisk();
     if (lacking(before, this.#alive).length > 0) expect(await this.store.problems()).not.toEqual([]);
     // A lost log record may have been a deletion.
-    if (path.startsWith('log')) this.#deleted = this.#deleted.difference(this.#alive);
-    else expect(lacking(this.#alive, before)).toEqual([]);
+    if (!path.startsWith('log')) expect(lacking(this.#alive, before)).toEqual([]);
+    if (path.startsWith('chunks')) for (const key of lacking(before, this.#alive)) this.#reported.add(key);
     this.#isUnaware = false;
   }
 
@@ -89,7 +107,9 @@ class Owner {
     this.steps.push(policy);
     this.#spoil(path, 'zero');
     this.#isUnaware = policy === 'autogen';
+    const before = this.#alive;
     if (this.#isUnaware) this.#alive = await this.#onDisk();
+    for (const key of lacking(before, this.#alive)) this.#reported.add(key);
   }
 
   async restart(): Promise<void> {
@@ -100,6 +120,7 @@ class Owner {
   async acknowledge(): Promise<void> {
     await this.#check();
     await this.store.post('damage/accept');
+    this.#reported.clear();
     expect(await this.store.problems()).toEqual([]);
   }
 
@@ -113,6 +134,9 @@ class Owner {
     const old = this.store;
     this.store = await this.#newStore().restart();
     await this.#copyFrom(old);
+    this.#name += '+';
+    this.#reported.clear();
+    this.#hasBareHours = this.#missing().length > 0;
     this.#isUnaware = false;
   }
 
@@ -120,8 +144,54 @@ class Owner {
   async repair(): Promise<void> {
     const { path, alive } = this.pick(this.#snapshots);
     await this.#check();
-    await this.#copyFrom(await this.#newStore(path).restart(), this.#deleted);
+    await this.#copyFrom(await this.#newStore(path).restart(), this.#edits);
     for (const [key, reading] of alive) if (!this.#deleted.has(key)) this.#alive.set(key, reading);
+  }
+
+  /** Runs `restore --readings`. Unless some readings were given up, all must return, since the first snapshot has them. */
+  async bringBack(): Promise<void> {
+    await this.#check();
+    const json = await (await this.store.send('GET', 'damage/holes')).text();
+    const losses: { id: string; holes?: StoreHole[] }[] = JSON.parse(json, (key, one) =>
+      key.endsWith('Ns') ? BigInt(one) : one,
+    );
+    const repository = await this.#target.load();
+    const { filled } = await bringBack({
+      repository,
+      snapshots: repository.snapshots,
+      site: 'test',
+      folder: mkdtempSync(`${this.folder.path}/work`),
+      open,
+      live: remoteStore(() => this.store.side),
+      wanted: losses.flatMap(({ holes = [] }) => holes.map((hole) => Object.assign(hole, { store: this.#name }))),
+      edits: this.#edits,
+      nowMs: Date.now(),
+    });
+    for (const { id, holes } of losses)
+      if (holes?.every((hole) => filled.has(hole))) await this.store.post(`damage/accept?id=${id}`);
+    const [missing, found, all] = [this.#missing(), await this.#onDisk(), keyed(written)];
+    const isAllDue = missing.every((key) => this.#reported.has(key));
+    for (const key of missing) if (isAllDue || found.has(key)) this.#alive.set(key, all.get(key)!);
+    this.#reported = this.#reported.intersection(new Set(this.#missing()));
+    if (this.#reported.size > 0) expect(await this.store.problems()).not.toEqual([]);
+  }
+
+  /** Adds a snapshot to the folder that `bringBack` searches. */
+  async save(): Promise<void> {
+    const read = async (id: number, version: string) => {
+      const response = await this.store.send('GET', `snapshot?file=${id}&version=${version}`);
+      return response.status === 204 ? undefined : Buffer.from(await response.arrayBuffer());
+    };
+    const stores = [{ name: this.#name, list: () => this.store.post('snapshot'), read }];
+    const source = {
+      site: 'test',
+      place: this.folder.path,
+      records: Readable.from([]),
+      missing: [],
+      stores,
+      clock: systemClock,
+    };
+    await runSnapshot(this.#target, undefined, source, { keep: 100 });
   }
 
   async delete(): Promise<void> {
@@ -133,6 +203,8 @@ class Owner {
     );
     const gone = [...selected.keys()].filter((key) => this.#alive.delete(key));
     this.#deleted = this.#deleted.union(selected);
+    const edit = { id: `${this.steps.length}`, devices: [device], value, fromMs, toMs, atMs: Date.now() };
+    this.#edits = [...this.#edits, { ...edit, kind: 'delete' }];
     expect(await this.store.delete([device], { value, fromMs, toMs })).toBe(gone.length);
   }
 
@@ -154,12 +226,20 @@ class Owner {
       return Buffer.from(await response.arrayBuffer());
     });
     if (isChanged) return this.backUp();
-    this.#snapshots.push({ path, alive: new Map(this.#alive), deleted: this.#deleted });
+    this.#snapshots.push({
+      path,
+      alive: new Map(this.#alive),
+      deleted: this.#deleted,
+      edits: this.#edits,
+      hasBareHours: this.#hasBareHours,
+    });
+    await this.save();
     this.#isUnaware = false;
   }
 
   async restore(): Promise<void> {
-    const { path, alive, deleted } = this.#snapshots.at(-1)!;
+    const { path, alive, deleted, edits, hasBareHours } = this.#snapshots.at(-1)!;
+    [this.#edits, this.#hasBareHours, this.#reported] = [edits, hasBareHours, new Set()];
     await this.store.stop();
     [this.store, this.#alive, this.#deleted] = [this.#newStore(path), new Map(alive), deleted];
     await this.restart();
@@ -177,6 +257,13 @@ class Owner {
     const { rows, warns } = await this.store.chart(windowMs);
     expect(rows.join('\n')).toBe(chartOf(this.#alive.values(), windowMs).join('\n'));
     if (warns) expect(await this.store.problems()).not.toEqual([]);
+    // Rollups themselves are current only after a run. Not every step gets one, since that would hide faults of a pending backlog.
+    if (this.#hasBareHours || this.pick([true, false])) return;
+    await this.store.rollUp();
+    for (const level of ['1h', '1m'] as const) {
+      const chart = await this.store.chart(DAY_MS, level);
+      if (!chart.warns) expect(chart.rows, level).toEqual(chartOf(this.#alive.values(), DAY_MS));
+    }
   }
 
   /** The hours themselves outlast lost readings, so they equal the readings once a complete snapshot has brought those back. */
@@ -200,16 +287,14 @@ class Owner {
     this.#isUnaware = false;
   }
 
-  /** Omits the `deleted` readings and the hours whose extremes they are, as `store repair` does. Stops the source. */
-  async #copyFrom(source: FailingStore, deleted = new Set<string>()): Promise<void> {
-    const gone = written.filter(([device, atMs]) => deleted.has(`${device} ${atMs}`));
-    const inHours = new Set(gone.map(([device, atMs, value]) => `${device} ${bucketStart(atMs, HOUR_MS)} ${value}`));
-    const edit = async (points: Point[], policy: string) =>
-      points.filter(({ tags, timeNs, fields }) => {
-        const key = `${tags['device']} ${timeNs / 1_000_000n}`;
-        if (policy !== '1h') return !deleted.has(key);
-        return !['min', 'max'].some((part) => inHours.has(`${key} ${fields[`temperature_${part}`]}`));
-      });
+  #missing(): string[] {
+    return lacking(keyed(written), this.#alive).filter((key) => !this.#deleted.has(key));
+  }
+
+  /** Stops the source. */
+  async #copyFrom(source: FailingStore, edits: readonly object[] = []): Promise<void> {
+    const editor = await copyEditor({ ...(await siteWith([...edits])), site: 'test' });
+    const edit = async (points: Point[], policy: string) => (await editor(points, policy)).flat();
     const { signal } = new AbortController();
     await repair(source.side, this.store.side, { clock, signal, span: [0, Date.now()], edit }).finally(() =>
       source.stop(),
@@ -245,8 +330,7 @@ class Owner {
   async #onDisk(): Promise<Readings> {
     const { dataDir } = this.#newStore();
     crashCopy(this.store.dataDir, dataDir);
-    const limits = { ...LIMITS, bodyBytesMax: 25e6, writeQueueBytesMax: 25e6 };
-    const engine = await openHere(dataDir, { clock: new VirtualClock(Date.now()), limits });
+    const engine = await open(dataDir);
     const raw = engine.database('lattice')?.defaultPolicy?.measurement('reading');
     const found = raw
       ?.series()
@@ -262,7 +346,17 @@ class Owner {
 }
 
 const FAULTS = ['damage', 'rot'] as const;
-const STEPS = ['join', 'repair', 'delete', 'backUp', 'restore', 'restart', 'acknowledge', 'maintain'] as const;
+const STEPS = [
+  'join',
+  'repair',
+  'delete',
+  'backUp',
+  'restore',
+  'bringBack',
+  'restart',
+  'acknowledge',
+  'maintain',
+] as const;
 
 it.each(Array.from({ length: sweep(2, 30) }, (_, at) => SEED * 100 + at))(
   'keeps every intact reading, and aggregates that agree with them (seed %d)',
@@ -270,6 +364,7 @@ it.each(Array.from({ length: sweep(2, 30) }, (_, at) => SEED * 100 + at))(
     const owner = new Owner(seed);
     onTestFinished(() => owner.store.stop().then(owner.folder.remove));
     await owner.restart();
+    await owner.save();
     try {
       for (let turn = 0; turn < 12; turn++) {
         const step = turn % 3 === 0 ? owner.pick(FAULTS) : owner.pick([...FAULTS, ...STEPS]);

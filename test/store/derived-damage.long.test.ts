@@ -6,7 +6,7 @@ import { RollupBacklog } from '../../store/engine/rollup-backlog.ts';
 import { eventually } from '../support/eventually.ts';
 import { chartOf, FailingStore } from './failing-store.ts';
 import { DEVICES, filesOf, linesOf, READINGS, type Reading, writeSealedMonths, zeroSector } from './sealed-months.ts';
-import { sendLines, tempFolder } from './servers.ts';
+import { PASSWORD, sendLines, tempFolder, USERNAME } from './servers.ts';
 
 const folder = tempFolder();
 const [template, dataDir] = [`${folder.path}/template`, `${folder.path}/data`];
@@ -75,21 +75,51 @@ it('counts only the surviving readings, also once the loss is accepted, and all 
   for (const step of [() => {}, () => store.post('damage/accept'), () => store.restart(), () => store.rollUp()]) {
     await step();
     expect(await count()).toBe(left);
+    expect((await store.chart(DAY_MS, '1h')).warns).toBe(true);
   }
   // The hours are the only record of the lost readings.
   expect((await store.select('SELECT count(temperature_count) FROM "1h".reading')).rows[0]?.[1]).toBe(READINGS / 4);
   await sendLines(store.url, 'lattice', linesOf(readings, 'test'));
   await store.rollUp();
   expect(await store.chart(DAY_MS)).toEqual(whole);
+  expect(await store.chart(DAY_MS, '1h')).toEqual(whole);
 });
 
-it('drops from the hours the values that were deleted while they were lost, once the rest is written back', async () => {
-  spoil('autogen');
-  await store.delete(DEVICES, { value: 5, fromMs: 0, toMs: Date.now() });
-  const left = readings.filter(([, , value]) => value !== 5);
-  await sendLines(store.url, 'lattice', linesOf(left, 'test'));
+it.each([false, true])(
+  'drops from the rollups the values that were deleted while lost (accepted: %s)',
+  async (isAccepted) => {
+    // Minutes of several readings are stored.
+    const more = readings
+      .slice(0, 900)
+      .flatMap(([device, atMs]) => [5, 1, 9].map((value): Reading => [device, atMs + value, value]));
+    await sendLines(store.url, 'lattice', linesOf(more, 'test'));
+    await store.rollUp();
+    await store.post('compact');
+    await store.restart(() => filesOf(dataDir, 'autogen').map((path) => truncateSync(path, 700)));
+    if (isAccepted) await store.post('check').then(() => store.post('damage/accept'));
+    await store.delete(DEVICES, { value: 5, fromMs: 0, toMs: Date.now() });
+    const left = [...readings, ...more].filter(([, , value]) => value !== 5);
+    await sendLines(store.url, 'lattice', linesOf(left, 'test'));
+    await store.rollUp();
+    for (const level of ['1m', '1h'] as const)
+      expect((await store.chart(DAY_MS, level)).rows).toEqual(chartOf(left, DAY_MS));
+  },
+);
+
+it('keeps an imported hour through a late reading, damage and the deletion of another value', async () => {
+  const atMs = readings[3_600]![1];
+  const fields = 'temperature_sum=300,temperature_count=60i,temperature_min=1,temperature_max=9,temperature_last=2';
+  const body = `reading,device=old,site=test ${fields} ${atMs}000000`;
+  await fetch(`${store.url}/write?db=lattice&rp=1h&u=${USERNAME}&p=${PASSWORD}`, { method: 'POST', body });
+  await sendLines(store.url, 'lattice', linesOf([['old', atMs + 1, 3]], 'test'));
   await store.rollUp();
-  expect((await store.chart(DAY_MS, '1h')).rows).toEqual(chartOf(left, DAY_MS));
+  await store.restart(() => filesOf(dataDir, 'autogen').map((path) => rmSync(path)));
+  await store.post('damage/accept');
+  await store.delete(['old'], { value: 5, fromMs: 0, toMs: Date.now() });
+  await store.rollUp();
+  expect((await store.select(`SELECT temperature_count FROM "1h".reading WHERE device = 'old'`)).rows).toEqual([
+    [atMs, 60],
+  ]);
 });
 
 it('corrects the hours that were rebuilt from a damaged file when an intact copy replaces it', async () => {
@@ -105,11 +135,12 @@ it('corrects the hours that were rebuilt from a damaged file when an intact copy
   expect(await store.chart(DAY_MS, '1h')).toEqual(whole);
 });
 
-it('stops trusting the hours of a loss that was accepted without a record, as 0.5.0 did', async () => {
+it('finds a loss that 0.5.0 accepted at the first check, and reads no history for the upgrade alone', async () => {
   const { snapshot } = RollupBacklog.prototype;
   vi.spyOn(Damage.prototype, 'notice').mockReturnValue('');
   vi.spyOn(RollupBacklog.prototype, 'snapshot').mockImplementation(function (this: RollupBacklog) {
-    return { ...snapshot.call(this), damaged: undefined };
+    const { damaged: _, lost: __, knowsLosses: ___, ...released } = snapshot.call(this);
+    return released;
   });
   spoil('autogen');
   await store.post('check');
@@ -117,8 +148,13 @@ it('stops trusting the hours of a loss that was accepted without a record, as 0.
   const wrong = await count();
   await store.restart(() => vi.restoreAllMocks());
   expect(wrong).toBe(READINGS);
+  const take = vi.spyOn(RollupBacklog.prototype, 'take');
+  await store.rollUp();
+  expect(take.mock.results[0]?.value.spans.filter(([fromMs]: number[]) => fromMs! < Date.now() - DAY_MS)).toEqual([]);
+  await store.post('check');
   await store.rollUp();
   expect(await count()).toBe(await survivors());
+  expect(await store.chart(DAY_MS, '1h')).toEqual({ ...whole, warns: true });
 });
 
 async function expire(...policies: string[]): Promise<void> {

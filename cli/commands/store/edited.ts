@@ -10,7 +10,7 @@ import {
   ROLLUP_LEVELS,
   rollupField,
 } from '../../../core/protocol/index.ts';
-import { systemClock as clock, delay } from '../../../core/time/index.ts';
+import { bucketStart, systemClock as clock, delay } from '../../../core/time/index.ts';
 import { lineEditor, parseEditLog } from '../../../gateway/features/imports/edited.ts';
 import { listedEdits } from '../../clients/device-names.ts';
 
@@ -39,6 +39,8 @@ async function editLog(endpoints: Endpoints) {
 export async function copyEditor(endpoints: Endpoints, isFormer = false, newestMs = 0) {
   let log = await editLog(endpoints);
   let readMs = clock.monotonicMs();
+  /** The rollups that count a value which was dropped from the readings. Readings are copied first. */
+  const stale = new Set<string>();
   if (log === undefined) printWarning('no gateway listed the deletions and renames, so they are not applied');
   return async (points: readonly Point[], policy: string): Promise<Point[][]> => {
     if (log !== undefined && clock.monotonicMs() - readMs >= REFRESH_MS) {
@@ -61,7 +63,17 @@ export async function copyEditor(endpoints: Endpoints, isFormer = false, newestM
     const later = due
       .slice(moved + 1)
       .flatMap(({ edit }) => (edit.kind === 'delete' || msOf(point) <= edit.atMs ? edit : []));
-    const left = applyEdits(point, level ? later.map((one) => ofRollup(one, point, ROLLUP_BUCKET_MS[level])) : later);
+    const keyOf = (bucketMs: number, metric: string): string =>
+      `${point.tags['device']} ${bucketMs} ${bucketStart(msOf(point), bucketMs)} ${metric}`;
+    const bucketMs = level && ROLLUP_BUCKET_MS[level];
+    const edits = bucketMs
+      ? later.map((one) => ofRollup(one, point, bucketMs, (name) => stale.has(keyOf(bucketMs, name))))
+      : later;
+    const left = applyEdits(point, edits);
+    // A rollup's extremes reveal every kind of deleted value but a single one that lies between them.
+    for (const [name, value] of level || left.fields === point.fields ? [] : Object.entries(point.fields))
+      if (!(name in left.fields) && later.some((one) => one.kind === 'delete' && one.value === Number(value)))
+        for (const ms of Object.values(ROLLUP_BUCKET_MS)) stale.add(keyOf(ms, name));
     // `applyEdits` turns a deleted reading into a tombstone in another measurement, so that `status` counts it as deleted, not lost. Only
     // raw readings of the site's former embedded store were counted as stored, so only they need the tombstone.
     return left.measurement === point.measurement || (isFormer && !level) ? [left] : [];
@@ -80,14 +92,19 @@ export async function awaitEdits(endpoints: Endpoints): Promise<void> {
 
 /**
  * Adapts a deletion of raw readings to a rollup point. If the point's bucket overlaps the deleted time range, the result deletes all rollup
- * fields of each metric whose minimum or maximum the deletion matches.
+ * fields of each metric whose minimum or maximum the deletion matches, or that `isStale`.
  */
-export function ofRollup(edit: PointEdit, { fields }: Point, bucketMs: number): PointEdit {
+export function ofRollup(
+  edit: PointEdit,
+  { fields }: Point,
+  bucketMs: number,
+  isStale?: (metric: string) => boolean,
+): PointEdit {
   if (edit.kind !== 'delete') return edit;
   const metrics = Object.keys(fields).filter((name) => {
     const metric = name.slice(0, name.lastIndexOf('_'));
     const extremes = [fields[rollupField(metric, 'min')], fields[rollupField(metric, 'max')]];
-    return selectsField(edit, metric) && extremes.some((value) => selectsValue(edit, value));
+    return selectsField(edit, metric) && (isStale?.(metric) || extremes.some((value) => selectsValue(edit, value)));
   });
   const { kind, devices, atMs, fromMs, toMs } = edit;
   return { kind, devices, atMs, metrics, fromMs: fromMs - bucketMs + 1, toMs };

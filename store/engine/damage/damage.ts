@@ -1,4 +1,5 @@
-import { union } from '../../../core/time/index.ts';
+import { MEASUREMENTS } from '../../../core/protocol/index.ts';
+import { minus, type Span, union } from '../../../core/time/index.ts';
 import type { MeasurementRecord, PolicyRecord } from '../catalogue/index.ts';
 import type { ChunkFile } from '../chunks/index.ts';
 import type { Compactor } from '../compactor.ts';
@@ -7,7 +8,7 @@ import type { StoredFile } from '../points.ts';
 import { ALL_TIME } from '../rollup-backlog.ts';
 import { findPolicy, type StoreState } from '../state.ts';
 import type { Loss, Series, StoreDamage } from '../types.ts';
-import { awaitsGateway, distrust, isRebuildable, isRefilled, isRollup } from './derived.ts';
+import { awaitsGateway, distrust, isRebuildable, isRefilled, isRollup, overlaps } from './derived.ts';
 import { extentsOf, extentsText, type LostChunk, lostChunksOf, spanOf } from './file-loss.ts';
 import { holesOf } from './holes.ts';
 import type { LogLoss } from './log-loss.ts';
@@ -32,6 +33,9 @@ interface Found {
 }
 
 const EARLIEST_NS = -(2n ** 63n);
+const STILL_COUNTED = 'Damage took some readings of this time. Figures by the minute or hour may still include them.';
+
+const spansOf = ({ stored, chunks }: Found): Span[] => (stored.file.isComplete ? chunks.map(spanOf) : [ALL_TIME]);
 
 /**
  * Tracks data loss. A damaged file stays untouched, as the record of its loss, until the points are restored or rebuilt, or an
@@ -63,9 +67,9 @@ export class Damage implements StoreDamage {
       for (const series of seriesByKey.values()) series.version++;
     for (const database of catalogue.databases.values()) {
       const own = found.filter(({ policy }) => policy.database === database && isRollupPolicy(policy));
-      const spans = own.flatMap(({ stored, chunks }) => (stored.file.isComplete ? chunks.map(spanOf) : [ALL_TIME]));
+      database.backlog.noteLost(own.filter(({ policy }) => policy.isDefault).flatMap(spansOf));
       distrust(database);
-      database.backlog.damaged = union(spans, []);
+      database.backlog.damaged = union(own.flatMap(spansOf), []);
       distrust(database);
     }
     return key;
@@ -75,14 +79,20 @@ export class Damage implements StoreDamage {
     const { logLoss } = this.#parts;
     const losses = this.#found().flatMap((found) => this.#lossOf(found) ?? []);
     if (logLoss.records === 0) return losses;
-    const settle = (): Promise<void> => logLoss.settle(() => this.#invalidateWatches());
+    const settle = (): Promise<void> => this.#compareLost().then(() => logLoss.settle(() => this.#invalidateWatches()));
     return [...losses, { text: logLoss.text, parts: logLoss.records, extents: undefined, settle }];
   }
 
-  /** Describes the known damage in a range. For rollups, that includes damage to their readings. */
+  /** Describes the known damage in a range. For rollups, that includes damage to their readings, even once it is accepted. */
   warnings(record: MeasurementRecord, range: { fromNs: bigint; toNs: bigint }, series?: readonly Series[]): string[] {
     const { state, logLoss } = this.#parts;
     const found = logLoss.records > 0 ? [logLoss.text] : [];
+    if (record.rollup && record.name === MEASUREMENTS.reading) {
+      this.notice();
+      const { lost, unmatched } = record.policy.database.backlog;
+      if (overlaps(lost, range) && overlaps(minus(lost, minus(lost, unmatched['1h'])), range))
+        found.push(STILL_COUNTED);
+    }
     if (!state.points.lacksFiles) return found;
     const read = [
       record,
@@ -167,6 +177,13 @@ export class Damage implements StoreDamage {
     };
   }
 
+  /** Finds out which rollups count lost readings, so that their warning takes over from that of the damage, or ends with it. */
+  async #compareLost(): Promise<void> {
+    this.notice();
+    for (const { name, backlog } of this.#parts.state.catalogue.databases.values())
+      if (backlog.lost.length > 0) await this.#parts.rollUp(name);
+  }
+
   /** Marks every meter's consumption for recomputation, since the lost points may include its readings or its stored consumption. */
   #invalidateWatches(): Promise<void> {
     for (const { watches } of this.#parts.state.catalogue.databases.values()) watches.invalidate();
@@ -180,7 +197,9 @@ export class Damage implements StoreDamage {
     return async () => {
       // The file is the record of its damage, so the distrust of derived data must be durable before the file goes.
       if (this.notice() !== '') await compactor.sealer.seal();
+      await this.#compareLost();
       await compactor.rewrite(id, { entries, isComplete });
+      await this.#compareLost();
     };
   }
 }

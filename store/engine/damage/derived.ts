@@ -14,13 +14,25 @@ import { ALL_TIME } from '../rollup-backlog.ts';
 import { type LostChunk, spanOf } from './file-loss.ts';
 
 /** Queues the derived data of `backlog.damaged` for recomputation. Until then, queries use the readings. */
-export function distrust({ backlog, policies, watches }: DatabaseRecord): void {
-  // Releases up to 0.5.0 went on trusting the rollups of an accepted loss and kept no record of it, so check all of theirs once.
-  const spans = backlog.damaged ?? [[backlog.expiredBeforeMs, ALL_TIME[1]]];
+export function distrust(database: DatabaseRecord): void {
+  const { backlog, watches } = database;
+  distrustRollups(database, backlog.damaged);
+  for (const span of backlog.damaged) watches.invalidate(watches.all, span);
+}
+
+/** Looks once for losses that an older release accepted. The next rollup run then reads all readings, so an upgrade alone does not do this. */
+export function seekOldLosses(database: DatabaseRecord): void {
+  const { backlog } = database;
+  if (backlog.knowsLosses) return;
+  backlog.knowsLosses = true;
+  backlog.noteLost([ALL_TIME]);
+  distrustRollups(database, [[backlog.expiredBeforeMs, ALL_TIME[1]]]);
+}
+
+function distrustRollups({ backlog, policies }: DatabaseRecord, spans: readonly Span[]): void {
   backlog.add(spans);
   for (const { measurements } of policies.values())
     for (const { rollup } of measurements.values()) for (const span of spans) rollup?.invalidate(span);
-  for (const span of backlog.damaged ?? []) watches.invalidate(watches.all, span);
 }
 
 export const isRollup = ({ measurement: { name, rollup, policy } }: LostChunk): boolean =>
@@ -72,7 +84,7 @@ function rowsIn(runs: Iterable<Run>): number {
   return rows;
 }
 
-function overlaps(spans: readonly Span[], chunk: LostChunk): boolean {
-  const [fromMs, toMs] = spanOf(chunk);
+export function overlaps(spans: readonly Span[], range: Pick<LostChunk, 'fromNs' | 'toNs'>): boolean {
+  const [fromMs, toMs] = spanOf(range);
   return spans.some(([from, to]) => from < toMs && to > fromMs);
 }

@@ -30,7 +30,7 @@ export function lostChunksOf({ entries, damaged }: ChunkFile, policy: PolicyReco
   });
 }
 
-export const spanOf = ({ fromNs, toNs }: LostChunk): Span => [
+export const spanOf = ({ fromNs, toNs }: Pick<LostChunk, 'fromNs' | 'toNs'>): Span => [
   Number(fromNs / 1_000_000n),
   Number(toNs / 1_000_000n) + 1,
 ];

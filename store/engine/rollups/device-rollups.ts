@@ -63,8 +63,7 @@ export interface RollupRules {
  *
  * Writes never remove values, and deletes remove the affected rollups. So if there are fewer values than a rollup counts, some
  * are expired, damaged or still on another store, and the rollup is kept. Where values may have expired, an equal count keeps it
- * too: a repeated import is indistinguishable from new readings. The exception is an unexpired hour that has readings, and no minutes
- * beyond them. It follows the readings, since it may count values that were deleted while they were lost, or since a copy was made.
+ * too: a repeated import is indistinguishable from new readings.
  */
 export class DeviceRollups {
   /** Maps a device's rollup series key to its raw series keys. */
@@ -200,9 +199,7 @@ export class DeviceRollups {
         const before = known?.get(name);
         if (!Number.isFinite(summary.sum)) unmatch(startMs);
         if (isSameSummary(summary, before)) continue;
-        const isPart =
-          before !== undefined && (mayBePartial ? summary.count <= before.count : summary.count < before.count);
-        if (isPart && !(level === '1h' && this.#hasOnly(device, startMs, name, summary))) {
+        if (before !== undefined && (mayBePartial ? summary.count <= before.count : summary.count < before.count)) {
           isKept = true;
           continue;
         }
@@ -215,17 +212,6 @@ export class DeviceRollups {
       if (isKept || isMerged || (known?.size ?? 0) > metrics.size) unmatch(startMs);
       if (fields.length > 0) update.lines[level].push(`${device} ${fields.join(',')} ${startMs}`);
     }
-  }
-
-  /** Whether an hour's readings add up to `summary`, and neither they nor its minutes can have expired. */
-  #hasOnly(device: string, startMs: number, metric: string, summary: Summary): boolean {
-    if (startMs < Math.max(...Object.values(this.#rules.partialBeforeMs))) return false;
-    return isSameSummary(
-      summary,
-      this.#read('raw', device, [startMs, startMs + HOUR_MS], HOUR_MS)
-        .get(startMs)
-        ?.get(metric),
-    );
   }
 
   #read(source: Source, device: string, span: Span, bucketMs: number, buckets: Buckets = new Map()): Buckets {

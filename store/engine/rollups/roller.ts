@@ -44,6 +44,8 @@ export interface RollerHost {
   clock: Pick<Clock, 'monotonicMs'>;
   openedMs: number;
   ownMs(): number;
+  /** Records the damage that reads have met. */
+  noticeDamage(): void;
   /** The time from which a policy's retention counts back. */
   nowNs(policy: PolicyRecord): bigint;
   space: { prepareMinutes(): Promise<boolean>; sweepIfLow(): Promise<void> };
@@ -214,7 +216,7 @@ export class Roller {
       const rules = { untilMs, partialBeforeMs, writtenBeforeMs: this.#expiringMs };
       backlog.unwritten = union(backlog.unwritten, without(taken, [ALL_TIME[0], rules.writtenBeforeMs]));
       // A mismatch in a damaged span stays on record: it shows that the unreadable rollups may have held more than the readings do.
-      const checked = minus(shared, inBuckets(backlog.damaged ?? [], HOUR_MS));
+      const checked = minus(shared, inBuckets(backlog.damaged, HOUR_MS));
       for (const level of ROLLUP_LEVELS) backlog.unmatched[level] = minus(backlog.unmatched[level], checked);
       const byStart = new Map<number, Span[]>();
       // The spans to recompute for one device: those that are stale for all devices, plus the backlog from its own oldest late reading on.
@@ -252,6 +254,7 @@ export class Roller {
 
   #note(updates: readonly Update[], outcome: RollupOutcome): void {
     const { backlog } = this.#host.record;
+    this.#host.noticeDamage();
     for (const { kept, oldestMs } of updates) {
       outcome.kept += kept;
       if (oldestMs < (this.#mayBeBehind ? ALL_TIME[1] : UNSET_CLOCK_BEFORE_MS)) this.#hold(oldestMs);

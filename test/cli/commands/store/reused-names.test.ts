@@ -1,21 +1,6 @@
-import { once } from 'node:events';
-import { createServer } from 'node:http';
-import type { AddressInfo } from 'node:net';
-import { expect, it, onTestFinished } from 'vitest';
+import { expect, it } from 'vitest';
 import { copyEditor, importEditor } from '../../../../cli/commands/store/edited.ts';
-import type { Endpoints } from '../../../../core/local-mesh/index.ts';
-
-/** A site whose gateway lists these finished edits. */
-async function siteWith(edits: object[], renamed: string[][] = []): Promise<Endpoints> {
-  const server = createServer(({ url }, response) => {
-    const body = url?.endsWith('/log') ? edits.map((edit) => ({ edit, isDone: true })) : { edits: [], renamed };
-    response.setHeader('content-type', 'application/json').end(JSON.stringify(body));
-  });
-  await once(server.listen(0, '127.0.0.1'), 'listening');
-  onTestFinished(() => void server.close());
-  const gateways = [{ name: 'g1', http: `http://127.0.0.1:${(server.address() as AddressInfo).port}` }];
-  return { site: 'home', username: 'admin', password: 'secret', gateways } as unknown as Endpoints;
-}
+import { siteWith } from './edited-site.ts';
 
 const move = (from: string, to: string, atMs: number, names = [[from, to]]) => ({
   kind: 'rename',
@@ -62,4 +47,14 @@ it("imports a replaced sensor's readings into the history that they belong to", 
   expect(await edit(note('t1'), true)).toBe(note('freezer'));
   expect(await edit(line('t1', 25), true)).toBe(line('freezer-replaced', 25));
   expect(await edit(line('t1', 5, 'barn'), true)).toBe(line('t1', 5, 'barn'));
+});
+
+it('omits the rollup that counts a deleted value between its extremes, and no other', async () => {
+  const edit = await copyEditor(
+    await siteWith([{ kind: 'delete', devices: ['a'], value: 5, fromMs: 0, toMs: 1e9, atMs: 1e9 }]),
+  );
+  const series = { measurement: 'reading', tags: { device: 'a', site: 'home' } };
+  await edit([{ ...series, fields: { t: 5 }, timeNs: 2_000_000n }], 'autogen');
+  const hours = [0n, 3_600_000_000_000n].map((timeNs) => ({ ...series, fields: { t_min: 1, t_max: 9 }, timeNs }));
+  expect(await edit(hours, '1h')).toEqual([[], [hours[1]]]);
 });

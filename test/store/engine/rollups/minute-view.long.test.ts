@@ -129,7 +129,7 @@ it('leaves the checker nothing, also after a late reading, a dropped device and 
 });
 
 it.each(['1m', '1h'] as const)(
-  'keeps a fuller minute or an unfounded rollup, but does not use it for readings (%s)',
+  'keeps a fuller or unfounded rollup in %s, but does not use it for readings',
   async (level) => {
     await rolledUp(old);
     const places = [
@@ -144,10 +144,7 @@ it.each(['1m', '1h'] as const)(
     const { verified } = readingIn('autogen')!
       .rollups()
       .find((one) => one.level === level)!;
-    // An unexpired hour that has readings follows them.
-    const hour = `${keyOf('pump')} ${places[0][1]}`;
-    if (level === '1h') expect(store.rollups(level).get(hour)).toEqual(expectedRollups(old, HOUR).get(hour));
-    for (const [name, ms] of places.slice(level === '1h' ? 1 : 0)) {
+    for (const [name, ms] of places) {
       expect(store.rollups(level).get(`${keyOf(name)} ${ms}`)).toEqual([99, 99, 1, 1, 1]);
       expect(verified().filter(([fromMs, toMs]) => fromMs <= ms && ms < toMs)).toEqual([]);
     }
