@@ -97,11 +97,10 @@ class Owner {
   }
 
   /** Zeroes a sector below the running store, so that the next step is the first to meet it. */
-  async rot(): Promise<void> {
+  async rot(policy = this.pick(['autogen', '1h'])): Promise<void> {
     await this.#check();
     await this.store.post('compact');
     await this.restart();
-    const policy = this.pick(['autogen', '1h']);
     const path = this.pick(filesOf(this.store.dataDir, policy));
     if (!statSync(path ?? '', { throwIfNoEntry: false })) return;
     this.steps.push(policy);
@@ -366,6 +365,13 @@ it.each(Array.from({ length: sweep(2, 30) }, (_, at) => SEED * 100 + at))(
     await owner.restart();
     await owner.save();
     try {
+      // Few random runs bring readings back after a deletion, so every other one starts that way.
+      if (seed % 2 === 1) {
+        await owner.rot('autogen');
+        await owner.delete();
+        await owner.bringBack();
+        await owner.expectSurvivors();
+      }
       for (let turn = 0; turn < 12; turn++) {
         const step = turn % 3 === 0 ? owner.pick(FAULTS) : owner.pick([...FAULTS, ...STEPS]);
         owner.steps.push(step);
