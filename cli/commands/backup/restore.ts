@@ -18,7 +18,7 @@ import {
 } from '../../../core/files/index.ts';
 import { guardSpace, RESTORE_FOLDER, readCounts } from '../../../core/local-mesh/index.ts';
 import { isRemoteAddress } from '../../../core/operations/backup-remote.ts';
-import { TRIAL_NOTICE } from '../../../core/trial/index.ts';
+import { isTrialFolder, TRIAL_NOTICE, trialRefusal } from '../../../core/trial/index.ts';
 import { RESTORE_POLICIES } from '../../../gateway/features/restore.ts';
 import { DRIVE_FOLDER, readRecoveryKey, remoteFolderOf } from '../../../gateway/jobs/backups/index.ts';
 import { keyToRead } from '../encryption/encryption.ts';
@@ -58,6 +58,7 @@ export interface RestoreOptions extends ReadOptions, ReadingsOptions {
 export async function restore(path: string, options: RestoreOptions): Promise<number> {
   if (!options.readings && (options.device ?? options.from ?? options.to) !== undefined)
     throw new LatticeError('USAGE', '--device, --from and --to need --readings.');
+  if (options.readings && isTrialFolder(options.data)) throw trialRefusal('accept readings');
   if (isRemoteAddress(path)) return withRemote(path, (target, key) => restoreSnapshot(target, key, options));
   const file = resolve(path);
   // The restored folder uses the given key, or else the key that decrypted the backup.

@@ -209,8 +209,13 @@ export function readOrResetCatalogue(path: string, isInLog: boolean): ReturnType
   } catch (cause) {
     if (isRefusedData(cause)) throw cause;
     if (!isInLog || !existsSync(path)) {
-      const remedy = 'Restore the node with `lattice restore`, or move the folder away to start with an empty store.';
-      throw new LatticeError('DISK_FAILED', `${path} cannot be read: ${messageOf(cause)} ${remedy}`, { cause });
+      const remedy =
+        "Restore the node with `lattice restore`, or move this file's folder away to start with an empty store.";
+      throw new LatticeError(
+        'DISK_FAILED',
+        `${path} cannot be read: ${messageOf(cause).replace(/\.?$/, '.')} ${remedy}`,
+        { cause },
+      );
     }
     renameSync(path, `${path}.damaged`);
     for (const suffix of ['.copy', '-wal', '-shm']) rmSync(`${path}${suffix}`, { force: true });

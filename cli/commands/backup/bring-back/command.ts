@@ -153,7 +153,7 @@ function textOf({ dryRun, readings, otherPoints, devices, snapshots, damage }: R
       : `The snapshots have no such readings that the site lacks.${damage ? '' : ' --device takes the present name.'}`,
     damage?.left === 0 && 'That leaves nothing missing from the damage.',
     damage?.left &&
-      'Some of the loss was not found. Try another folder, or select its time with --from and --to. Then accept the rest: lattice gap ack damage',
+      'Some of the loss was not found; `lattice status` names it. It may be newer than the snapshots. Otherwise try another folder, or select its time with --from and --to. Then accept the rest: lattice gap ack damage',
   ];
   return lines.filter(Boolean).join('\n');
 }

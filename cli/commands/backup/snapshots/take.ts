@@ -172,6 +172,8 @@ export async function takeSnapshot(
   // A store names this destination if it loses readings later.
   const path = `/store/snapshot/saved?target=${encodeURIComponent(target.title)}`;
   await eachStore(endpoints, 5_000, (http) => http.send({ method: 'POST', path }).catch(() => {}));
+  if ((await callGateways(endpoints, BACKUPS.get).catch(() => undefined))?.hasDamage)
+    io().stderr.write('Warning: earlier snapshots are damaged or gone; see `lattice backups`.\n');
   const size = bytesOf(refsOf(manifest));
   const { addedBytes, rereadBytes, replaced, removed } = outcome;
   const { retention, held = [] } = manifest;
