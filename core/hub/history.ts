@@ -40,8 +40,10 @@ const task = z.discriminatedUnion('type', [
   z.object({ type: z.literal('edit'), id: z.string(), edit, isRepeated: z.boolean() }),
   z.object({ type: z.literal('compare'), windows: z.array(z.tuple([span, z.number(), z.number()])).max(28) }),
   z.object({ type: z.literal('prune'), span, suspects: z.array(suspect).max(SUSPECTS_MAX) }),
-  /** `isOrdered` promises that the site's readings of one millisecond are never split between requests. */
-  /** With `isFillOnly`, the hub replaces none of its values. Hubs up to 0.5.0 ignore it. */
+  /**
+   * `isOrdered` promises that the site's readings of one millisecond are never split between requests. With `isFillOnly`, the hub replaces
+   * none of its values; hubs up to 0.5.0 ignore it.
+   */
   z.object({ type: z.literal('write'), span, isOrdered: z.boolean().optional(), isFillOnly: z.boolean().optional() }),
   /** `moves` identifies every rename and merge in the site's edit log, each by `tokenOf` its id. */
   z.object({ type: z.literal('align'), moves: z.array(z.number()).max(5_000) }),

@@ -10,3 +10,7 @@ export async function readStoreDamage(http: HttpClient, signal?: AbortSignal): P
   const answer = await http.send({ method: 'GET', path: '/store/damage' }, signal).catch(() => undefined);
   return (answer?.status === 200 && tryParseJson(answer.body, storeDamageSchema)?.problems) || [];
 }
+
+export const LOST_HOURS_PATH = '/store/damage/hours';
+/** That route's request and response: the time ranges, in ms, whose rollups may count lost readings. */
+export const lostHoursSchema = z.array(z.tuple([z.int(), z.int()]).refine(([from, to]) => from < to)).max(10_000);

@@ -1,9 +1,10 @@
 import { isAbsolute } from 'node:path';
 import { Readable } from 'node:stream';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
+import { tryParseJson } from '../../core/bytes/index.ts';
 import { keepBytesFor } from '../../core/files/index.ts';
 import { MEASUREMENTS } from '../../core/protocol/index.ts';
-import { DAYS_PATH } from '../../core/store-client/index.ts';
+import { DAYS_PATH, LOST_HOURS_PATH, lostHoursSchema } from '../../core/store-client/index.ts';
 import { exportDatabase, exportedLines, type Maintenance } from '../engine/index.ts';
 import { authenticate, mayDo } from './auth.ts';
 import type { StoreAppDeps } from './deps.ts';
@@ -15,7 +16,7 @@ import { listForSnapshot } from './snapshot.ts';
 /**
  * Operator-only routes for `lattice store`: POST /store/compact, /store/check, /store/damage/accept and /store/backup?dir= (a
  * path on the store's machine), and GET /store/export?db= and /store/size?db=. GET /store/damage and /store/days need only query access,
- * and /store/space write access.
+ * and /store/space and /store/damage/hours write access.
  */
 export function maintenanceRoutes(app: FastifyInstance, deps: StoreAppDeps): void {
   const { engine, authenticator, shared } = deps;
@@ -75,6 +76,16 @@ export function maintenanceRoutes(app: FastifyInstance, deps: StoreAppDeps): voi
   app.get('/store/damage', async (request, reply) => {
     if ((await authenticate(authenticator, request, reply, parametersOf(request))) === undefined) return reply;
     return { problems: await problemsOf(deps) };
+  });
+  app.post(LOST_HOURS_PATH, async (request, reply) => {
+    const parameters = parametersOf(request);
+    const identity = await authenticate(authenticator, request, reply, parameters);
+    if (identity === undefined) return reply;
+    if (!mayDo(identity, 'write')) return sendError(reply, 403, `"${identity.username}" may not write`);
+    const copied = tryParseJson(String(request.body), lostHoursSchema);
+    if (copied === undefined) return sendError(reply, 400, 'invalid time ranges');
+    await deps.deferral?.flush();
+    return engine.damage.lostHours(parameters.get('db') ?? '', copied);
   });
   app.get(
     '/store/damage/holes',

@@ -29,6 +29,7 @@ const RULES = {
       'GET /store/days',
       'GET /store/snapshot',
       'GET /store/damage/holes',
+      'POST /store/damage/hours',
       ...posts('', 'write api/v2/write'),
       ...posts('/store', 'backup check compact damage/accept erase move rollups snapshot snapshot/saved space watch'),
       ...posts('/store/group', 'schema series columns folds ends change write behind complete'),

@@ -57,13 +57,9 @@ class Owner {
   #edits: BringBackOptions['edits'] = [];
   /** The readings whose loss the store still reports. */
   #reported = new Set<string>();
-  /** Set once hours may have come from another store without their readings. They are then like imported ones, which do not warn. */
-  #hasBareHours = false;
   readonly #target = new MemoryTarget();
   #name = 'store';
-  #snapshots = [
-    { path: template.path, alive: keyed(written), deleted: this.#deleted, edits: this.#edits, hasBareHours: false },
-  ];
+  #snapshots = [{ path: template.path, alive: keyed(written), deleted: this.#deleted, edits: this.#edits }];
   /** Set while the store may not have read a damaged sector of readings yet. Its rollups then still count them. */
   #isUnaware = false;
 
@@ -135,7 +131,6 @@ class Owner {
     await this.#copyFrom(old);
     this.#name += '+';
     this.#reported.clear();
-    this.#hasBareHours = this.#missing().length > 0;
     this.#isUnaware = false;
   }
 
@@ -230,15 +225,14 @@ class Owner {
       alive: new Map(this.#alive),
       deleted: this.#deleted,
       edits: this.#edits,
-      hasBareHours: this.#hasBareHours,
     });
     await this.save();
     this.#isUnaware = false;
   }
 
   async restore(): Promise<void> {
-    const { path, alive, deleted, edits, hasBareHours } = this.#snapshots.at(-1)!;
-    [this.#edits, this.#hasBareHours, this.#reported] = [edits, hasBareHours, new Set()];
+    const { path, alive, deleted, edits } = this.#snapshots.at(-1)!;
+    [this.#edits, this.#reported] = [edits, new Set()];
     await this.store.stop();
     [this.store, this.#alive, this.#deleted] = [this.#newStore(path), new Map(alive), deleted];
     await this.restart();
@@ -257,7 +251,7 @@ class Owner {
     expect(rows.join('\n')).toBe(chartOf(this.#alive.values(), windowMs).join('\n'));
     if (warns) expect(await this.store.problems()).not.toEqual([]);
     // Rollups themselves are current only after a run. Not every step gets one, since that would hide faults of a pending backlog.
-    if (this.#hasBareHours || this.pick([true, false])) return;
+    if (this.pick([true, false])) return;
     await this.store.rollUp();
     for (const level of ['1h', '1m'] as const) {
       const chart = await this.store.chart(DAY_MS, level);
@@ -356,6 +350,16 @@ const STEPS = [
   'acknowledge',
   'maintain',
 ] as const;
+
+it('warns of the hours that a joining store has copied without their readings', async () => {
+  const owner = new Owner(1);
+  onTestFinished(() => owner.store.stop().then(owner.folder.remove));
+  await owner.restart();
+  await owner.rot('autogen');
+  for (const step of ['acknowledge', 'join', 'restart', 'maintain']) await owner[step]();
+  expect((await owner.store.chart(DAY_MS, '1h')).warns).toBe(true);
+  await owner.expectRecovery();
+});
 
 it.each(Array.from({ length: sweep(2, 30) }, (_, at) => SEED * 100 + at))(
   'keeps every intact reading, and aggregates that agree with them (seed %d)',

@@ -15,7 +15,9 @@ import {
   type Answer,
   authorizationOf,
   HttpClient,
+  LOST_HOURS_PATH,
   localStoreAt,
+  lostHoursSchema,
   outputOf,
   quoteIdentifier,
   ROLLUPS_PATH,
@@ -35,7 +37,7 @@ import {
   type WriteDeferral,
   watchResponseSchema,
 } from '../../../core/store-client/index.ts';
-import type { Clock } from '../../../core/time/index.ts';
+import type { Clock, Span } from '../../../core/time/index.ts';
 import type { ReadingBatch } from '../../series/index.ts';
 import { addressOf } from '../address.ts';
 import { exactSeries } from '../exact-series.ts';
@@ -151,6 +153,12 @@ export class EmbeddedStoreClient implements FencedStore, RepairSide {
 
   check(): Promise<unknown> {
     return this.#http.send({ method: 'POST', path: '/store/check' });
+  }
+
+  async lostHours(copied: Span[], signal: AbortSignal): Promise<Span[]> {
+    const path = `${LOST_HOURS_PATH}?${new URLSearchParams({ db: this.database })}`;
+    const { body } = await this.#http.send({ method: 'POST', path, body: JSON.stringify(copied) }, signal);
+    return tryParseJson(body, lostHoursSchema) ?? [];
   }
 
   async startedMs(signal?: AbortSignal): Promise<number | undefined> {

@@ -140,7 +140,16 @@ class Repair {
     this.#days.total = due.reduce((sum, [, bounds]) => sum + daysIn(bounds), 0);
     for (const [place, bounds] of due) await this.#repairPlace(place, bounds);
     for (const [day, hash] of this.#minuteHashes) this.#options.equalMinutes?.set(day, hash);
+    await this.#copyWarnings();
     return this.#counts;
+  }
+
+  /** The target may now have the rollups of readings that the source has lost, and must warn of them too. */
+  async #copyWarnings(): Promise<void> {
+    const [to, { signal, isDryRun }] = [this.#to, this.#options];
+    if (isDryRun || !this.#isEmbedded || !('lostHours' in to)) return;
+    const lost = await this.#from.lostHours?.([], signal);
+    if (lost?.length) await to.lostHours?.(lost, signal);
   }
 
   /**

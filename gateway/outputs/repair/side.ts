@@ -6,6 +6,7 @@ import type {
   WatchRequest,
   WatchResponse,
 } from '../../../core/store-client/index.ts';
+import type { Span } from '../../../core/time/index.ts';
 import type { FencedWriteOptions, TimeSeriesStore, WriteResult } from '../types.ts';
 
 /** A source or target of repair: an embedded store or InfluxDB. */
@@ -19,6 +20,8 @@ export interface RepairSide extends Pick<TimeSeriesStore, 'name' | 'query' | 'cl
   days?(policy: string, measurement: string, signal: AbortSignal): Promise<StoreDays | undefined>;
   /** Makes an embedded store read all its files, so that `days` reflects any damage. Ignored unless the login is an operator's. */
   check?(): Promise<unknown>;
+  /** Adds `copied` to the hours whose rollups may count lost readings, and resolves with them all. Empty if the store keeps none. */
+  lostHours?(copied: Span[], signal: AbortSignal): Promise<Span[]>;
   /** The store's start time by its own clock; undefined if it does not report one, like InfluxDB. */
   startedMs(signal?: AbortSignal): Promise<number | undefined>;
   /**

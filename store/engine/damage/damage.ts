@@ -112,6 +112,18 @@ export class Damage implements StoreDamage {
     return found;
   }
 
+  async lostHours(database: string, copied: Span[]): Promise<Span[]> {
+    const { state, compactor } = this.#parts;
+    const backlog = state.catalogue.databases.get(database)?.backlog;
+    if (backlog === undefined) return [];
+    this.notice();
+    const added = minus(copied, [...backlog.lost, ...backlog.matched('1h')]);
+    if (added.length === 0) return backlog.lost;
+    backlog.lost = union(backlog.lost, added, Number.POSITIVE_INFINITY);
+    await compactor.sealer.seal();
+    return backlog.lost;
+  }
+
   scrub(bytesMax: number): boolean {
     return this.#parts.scrub.next(bytesMax);
   }

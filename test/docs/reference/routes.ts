@@ -118,6 +118,7 @@ const STORE: Api = {
     'POST /store/scan': internal("Read a page of a device's numbers as binary columns.", scanRequestSchema),
     'POST /store/snapshot': internal('Flush, and list the files for a snapshot.'),
     'POST /store/snapshot/saved': internal('Note where the last snapshot is.'),
+    'POST /store/damage/hours': internal('The hours whose rollups may count lost readings, which a repair passes on.'),
     'GET /store/damage/holes': internal('The series and times of each lost chunk.'),
     'GET /store/snapshot': internal('Read a piece of a listed file.'),
     'GET /store/days': internal("Counts and hashes of this store's past days."),
