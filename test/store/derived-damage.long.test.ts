@@ -27,7 +27,6 @@ afterAll(folder.remove);
 
 const count = async () => (await store.select('SELECT count(temperature) FROM reading')).rows[0]?.[1];
 const survivors = async () => (await store.select('SELECT temperature FROM reading')).rows.length;
-/** Zeroes a sector in several places, since one alone may hit only an index, which has a copy. */
 const spoil = (policy: string) => [0.2, 0.45, 0.7].map((share) => zeroSector(dataDir, policy, share));
 
 it.each([

@@ -2,6 +2,9 @@ import { closeSync, openSync, statSync, utimesSync, writeSync } from 'node:fs';
 import { pino } from 'pino';
 import { bucketStart, DAY_MS, HOUR_MS, systemClock, VirtualClock } from '../../core/time/index.ts';
 import { readCatalogue } from '../../store/engine/catalogue/database-file.ts';
+import { HEADER_BYTES } from '../../store/engine/chunks/frame.ts';
+import { ChunkFile } from '../../store/engine/chunks/index.ts';
+import { describeFrame } from '../../store/engine/index.ts';
 import { chunkPath, placesOf } from '../../store/engine/maintenance/jobs.ts';
 import { RollupChecker } from '../../store/rollups/checker.ts';
 import { LIMITS, openHere } from './engine/engine-support.ts';
@@ -59,22 +62,43 @@ export function filesOf(dataDir: string, policy: string): string[] {
   return own.map(({ id }) => chunkPath(places, id)).sort();
 }
 
+/** Where a policy's readings or their rollups are, oldest first. It omits small chunks, which may hold only a node's own probes. */
+function payloadsOf(dataDir: string, policy: string) {
+  const { measurements } = readCatalogue(placesOf(dataDir).catalogue);
+  const ids = measurements.filter(({ name }) => name === 'reading').map(({ id }) => id);
+  const all = filesOf(dataDir, policy).flatMap((path) => {
+    const file = new ChunkFile(0, path);
+    const { entries } = file;
+    file.close();
+    return [...Array(entries.count).keys()]
+      .filter((at) => ids.includes(entries.measurement(at)) && entries.rows(at) >= 100)
+      .map((at) => ({
+        path,
+        offset: entries.offset(at) + HEADER_BYTES,
+        bytes: entries.payloadBytes(at),
+        ...describeFrame(entries.header(at)),
+      }));
+  });
+  return all.sort((one, other) => Number(one.fromNs - other.fromNs));
+}
+
 /**
- * Zeroes the sector at `share` (0 to below 1) of a policy's bytes, and returns its file. Like a failing card, it keeps the file's size
- * and modification time, so a running store notices nothing until it reads that chunk from the disk.
+ * Zeroes the sector at `share` (0 to below 1) of a policy's readings or rollups, and returns its file. Like a failing card, it keeps the
+ * file's size and modification time, so a running store notices nothing until it reads that chunk from the disk.
  */
 export function zeroSector(dataDir: string, policy: string, share: number): string {
-  const files = filesOf(dataDir, policy).map((path) => ({ path, ...statSync(path) }));
-  let at = Math.floor(share * files.reduce((sum, { size }) => sum + size, 0));
-  for (const { path, size, atimeMs, mtimeMs } of files) {
-    if (at < size) {
-      const [file, start] = [openSync(path, 'r+'), at - (at % SECTOR_BYTES)];
+  const payloads = payloadsOf(dataDir, policy);
+  let at = Math.floor(share * payloads.reduce((sum, { bytes }) => sum + bytes, 0));
+  for (const { path, offset, bytes } of payloads) {
+    if (at < bytes) {
+      const { size, atimeMs, mtimeMs } = statSync(path);
+      const [file, start] = [openSync(path, 'r+'), offset + at - ((offset + at) % SECTOR_BYTES)];
       writeSync(file, Buffer.alloc(SECTOR_BYTES), 0, Math.min(SECTOR_BYTES, size - start), start);
       closeSync(file);
       utimesSync(path, atimeMs / 1_000, mtimeMs / 1_000);
       return path;
     }
-    at -= size;
+    at -= bytes;
   }
   throw new Error(`${policy} has no chunk files`);
 }

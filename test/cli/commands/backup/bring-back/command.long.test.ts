@@ -150,7 +150,8 @@ it("fills the damage of both nodes from the console's download, and lets only an
     await Promise.all(nodes.map((each) => each.up()));
   };
   await expectBalanced(node);
-  await whileStopped((store) => writeSealedMonths(store, { site: 'home' }));
+  const nowMs = Date.now();
+  await whileStopped((store) => writeSealedMonths(store, { site: 'home', nowMs }));
   await expectBalanced(node);
   const [session, staff] = [await logIn(node), await logIn(node, await node.json('user add grower --role staff'))];
   const api = '/api/gateway';
