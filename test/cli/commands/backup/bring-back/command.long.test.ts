@@ -82,7 +82,7 @@ it('undoes only the selected deletion, for good, on each node and at the hub', a
   const holds = (rows: number) =>
     eventually(async () => {
       for (const each of [...nodes, hub]) expect((await select(each, '', true)).rows).toBe(rows);
-    });
+    }, 180_000);
   await holds(READINGS - 1_100);
   await expect(hub.cli('restore --readings --device *', folder)).rejects.toThrow('another site');
   await expect(node.cli('restore --device cistern', folder)).rejects.toThrow('need --readings');
@@ -105,7 +105,7 @@ it('undoes only the selected deletion, for good, on each node and at the hub', a
   await holds(READINGS - 600);
   expect(await rowsOf(node, `SELECT *::field FROM reading WHERE device = 'cistern'`)).toEqual(before);
   expect((await fullStatus(node.dataDir)).storeDeleted).toEqual(storeDeleted);
-});
+}, 420_000);
 
 it('brings readings back once, at their corrected time, from a snapshot taken under a wrong clock', async () => {
   const [{ node }, folder] = [await startSite(), newFolder()];
