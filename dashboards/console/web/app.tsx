@@ -107,7 +107,7 @@ function Navigation({ pages, current }: { pages: typeof PAGES; current: string |
   const links = listed.map(({ path, label, icon }) => (
     <a
       key={path}
-      href={CHOOSER_PAGES.includes(path) ? atSite(path, site) : path}
+      href={CHOOSER_PAGES.includes(path) ? atSite(path, site) : path === '/cluster' ? OVERVIEW_URL : path}
       aria-current={path === current ? 'page' : undefined}
     >
       <Icon of={icon} />

@@ -12,6 +12,7 @@ import { useHasSites } from '../chosen-site/chooser.tsx';
 import { ADD_DEVICE_URL } from '../devices/urls.ts';
 import { Accounting } from './accounting.tsx';
 import { MeshMap } from './map.tsx';
+import { Mechanisms } from './mechanisms.tsx';
 import { Tiles } from './tiles.tsx';
 
 export const OVERVIEW_URL = '/cluster/overview';
@@ -22,10 +23,13 @@ export function MeshOverview({ overview }: { overview: Overview }) {
   useEffect(() => void document.getElementById(location.hash.slice(1))?.scrollIntoView(), []);
   return (
     <>
+      <MeshMap overview={overview} />
+      <div class="mesh-panels">
+        <Mechanisms overview={overview} />
+      </div>
       <Attention overview={overview} />
       <Tiles overview={overview} />
       {overview.gateways.length > 0 && <Accounting overview={overview} />}
-      <MeshMap overview={overview} />
     </>
   );
 }
