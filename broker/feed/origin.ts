@@ -1,5 +1,6 @@
 import { getOrCreate } from '../../core/collections/index.ts';
 import { messageOf } from '../../core/errors/index.ts';
+import type { ClientList, ClientsQuery } from '../../core/protocol/clients.ts';
 import {
   type BrokerFindings,
   type FeedCursor,
@@ -48,6 +49,7 @@ export interface FeedOriginOptions {
   /** Called when one of this site's gateways marks shards as urgent during a fetch of this length. */
   onUrgent?: (shards: readonly number[], waitMs: number) => void;
   inspect: (inquiry: Inquiry, topics: readonly string[], passesLinks: (topic: string) => boolean) => BrokerFindings;
+  listClients: (query: ClientsQuery) => ClientList;
 }
 
 /** Limit on concurrent feed requests. Any beyond it get an error. */
@@ -96,10 +98,11 @@ export class FeedOrigin {
         const answer = await this.#options.standIn?.answer(request, request.copy, consumer);
         return answer ?? { type: 'error', reason: 'epoch', detail: 'This broker has no such copy.' };
       }
-      if (request.type === 'state' && request.inputs !== undefined) {
-        const isOwn = consumer.isGateway && consumer.site === this.#options.site;
+      const isOwn = consumer.isGateway && consumer.site === this.#options.site;
+      if (request.type === 'state' && request.inputs !== undefined)
         return isOwn ? await this.#options.inputs.answer(request.inputs) : { type: 'otherSite' };
-      }
+      if (request.type === 'state' && request.clients !== undefined)
+        return isOwn ? { type: 'clients', ...this.#options.listClients(request.clients) } : { type: 'otherSite' };
       if (request.type === 'state') return await this.#withEras(await this.#state(consumer));
       if (request.type === 'inspect') {
         if (consumer.site !== this.#options.site) return { type: 'otherSite' };

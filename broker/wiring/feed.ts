@@ -21,6 +21,7 @@ import {
   RefusedRecords,
   StandIn,
 } from '../feed/index.ts';
+import { listClients } from '../monitoring/client-list.ts';
 import { DeviceWatch } from '../monitoring/tracing/device-watch.ts';
 import { announcerTest, permissionsOf } from '../mqtt/auth/index.ts';
 import { type Connection, HeldConnections } from '../mqtt/server/index.ts';
@@ -117,6 +118,7 @@ export function createFeed(
     commitDelayMs: delaysMs.commit,
     onUrgent: (shards, waitMs) => recorder.hurry(shards, waitMs),
     inspect: (inquiry, topics, passesLinks) => observer.inspect(inquiry, topics, passesLinks),
+    listClients: (query) => listClients(policy, held.connections(), query),
   });
   const streamFilters = new Set([...port.localFilters()].filter(isStreamFilter));
   port.onLocalFilter((filter, isWanted) => {

@@ -4,6 +4,7 @@ import { ALERTS } from './alerts.ts';
 import { AUTOMATIONS } from './automations.ts';
 import { BACKUPS } from './backups.ts';
 import { BOARDS } from './boards.ts';
+import { CLIENTS } from './clients.ts';
 import { DELIVERY } from './delivery.ts';
 import { FLEET, SHADOWS } from './desired-state.ts';
 import { DEVICES } from './devices.ts';
@@ -47,6 +48,7 @@ const AREAS = [
   NOTES,
   USERS,
   USES,
+  CLIENTS,
   ARTIFACTS,
   ROLLOUTS,
   BACKUPS,

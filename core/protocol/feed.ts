@@ -2,6 +2,7 @@ import { isUtf8 } from 'node:buffer';
 import { z } from 'zod';
 import { asBuffer, ByteReader, ByteWriter, tryParseJson } from '../bytes/index.ts';
 import { LatticeError } from '../errors/index.ts';
+import { type ClientList, clientsQuerySchema } from './clients.ts';
 import type { ClockEra } from './clock-era.ts';
 import { FeedMessages } from './feed-messages.ts';
 import { type Lineage, lineageSchema } from './lineage.ts';
@@ -55,10 +56,18 @@ const lineage = lineageSchema.optional();
 export const feedRequestSchema = z.discriminatedUnion('type', [
   z.object({ type: z.literal('origins'), id: count }),
   /**
-   * With `inputs`, the result has type `inputs` unless the broker is too old. It is not a separate request type, because an old
+   * With `inputs` or `clients`, the result has that type unless the broker is too old. It is not a separate request type, because an old
    * broker would disconnect on that.
    */
-  z.object({ type: z.literal('state'), id: count, origin: name, inputs: inputsQuerySchema.optional(), copy, lineage }),
+  z.object({
+    type: z.literal('state'),
+    id: count,
+    origin: name,
+    inputs: inputsQuerySchema.optional(),
+    clients: clientsQuerySchema.optional(),
+    copy,
+    lineage,
+  }),
   z.object({
     type: z.literal('fetch'),
     id: count,
@@ -155,6 +164,7 @@ export type FeedResult = { isStreamed?: true } & (
       rules?: { version: string; spans: unknown[] };
     }
   | { type: 'inputs'; rules: unknown[]; topics: unknown[]; omitted: number }
+  | ({ type: 'clients' } & ClientList)
   | { type: 'committed' }
   | { type: 'findings'; findings: BrokerFindings }
   /** Refuses an `inspect` request, because only a broker's own site may inspect it. */

@@ -28,6 +28,7 @@ import { Tiles } from './feed/tiles.ts';
 import { TopicWatches } from './feed/topic-watches.ts';
 import { Trends } from './feed/trends.ts';
 import { boardRoutes } from './http/boards.ts';
+import { connectRoutes } from './http/connect.ts';
 import { addTrialNotice } from './http/html.ts';
 import { Login } from './http/login.ts';
 import { applyScopes, SCOPE } from './http/scopes.ts';
@@ -158,6 +159,7 @@ export async function startConsole(config: ConsoleConfig, ports: { clock: Clock;
   applyScopes(app, directory, model.devices, site);
   app.get('/api/gateways', SCOPE.open, async () => config.gateways.map(({ http }) => http));
   void app.register(tileRoutes(tiles, demand, sites));
+  void app.register(connectRoutes(config, gateways));
   void app.register(topicRoutes(topics));
   void app.register(
     boardRoutes({ site, sites, boards, devices: model.devices, tiles, demand, trends, settings, clock }),

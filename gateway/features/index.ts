@@ -4,6 +4,7 @@ import { automations } from './automations/feature.ts';
 import { boards } from './boards/feature.ts';
 import { bridgedNames } from './bridged-names/feature.ts';
 import { checklist } from './checklist/feature.ts';
+import { clients } from './clients/feature.ts';
 import { consumption } from './consumption/feature.ts';
 import { devices } from './devices/feature.ts';
 import { edits } from './edits/feature.ts';
@@ -52,6 +53,7 @@ export const FEATURES: readonly Feature[] = [
   users,
   checklist,
   uses,
+  clients,
   recovery,
   prometheus,
   scopeFacts,

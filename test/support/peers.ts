@@ -39,6 +39,7 @@ const PEERS = {
   sfdisk: 'fdisk',
   xz: 'xz-utils',
   python3: 'python3',
+  '/usr/lib/python3/dist-packages/paho': 'python3-paho-mqtt',
   mbpoll: 'mbpoll',
   rclone: 'rclone',
   'ssh-keyscan': 'openssh-client',

@@ -14,6 +14,7 @@ export const SITE_WIDE = {
     'GET /data/edits',
     'POST /decode',
     'GET /inputs',
+    'GET /clients',
     'GET /devices/:site/:device/rejections',
     'POST /devices/:site/:device/trace',
     'GET /devices/:site/:device/shadow',

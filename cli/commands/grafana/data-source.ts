@@ -1,19 +1,20 @@
 import { createHash } from 'node:crypto';
-import { readdirSync, readFileSync } from 'node:fs';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { certificatesIn, readPem } from '../../../core/files/index.ts';
 import type { Endpoints } from '../../../core/local-mesh/index.ts';
-import { hostOf, isLoopback, withHost } from '../../../core/net/index.ts';
+import { hostOf } from '../../../core/net/index.ts';
 import { outputOf } from '../../../core/store-client/index.ts';
 import {
   DATA_SOURCES,
   type DashboardSet,
-  FOLDERS,
   INTERVAL_MIN,
   type Language,
   METRICSQL_PARAMETERS,
 } from '../../../dashboards/grafana/data-source.ts';
+import { dashboardsOf, storeCaOf, storeUrlsOf } from '../../../dashboards/grafana/setup.ts';
 import { baseUrl } from './api.ts';
+
+export { dashboardsOf, storeUrlsOf };
 
 export interface StoreOptions {
   data: string;
@@ -41,24 +42,6 @@ export function languageOf({ store }: Endpoints): Language {
 export const setOf = (endpoints: Endpoints): DashboardSet =>
   outputOf(endpoints.store).isEmbedded ? 'embedded' : languageOf(endpoints);
 
-/** Reads the pre-generated dashboard JSON, since the Grafana SDK that builds it is not installed with Lattice. */
-export function dashboardsOf(set: DashboardSet): { uid: string; title: string }[] {
-  const folder = new URL(`../../../dashboards/grafana/${FOLDERS[set]}/`, import.meta.url);
-  const names = readdirSync(folder).filter((name) => name.endsWith('.json'));
-  return names.sort().map((name) => JSON.parse(readFileSync(new URL(name, folder), 'utf8')));
-}
-
-/** The store's query URLs. Non-loopback addresses come first, since they also work from containers and other machines. */
-export function storeUrlsOf({ store, stores = [], deviceHosts = [], floatingAddress }: Endpoints): string[] {
-  const own = (store.queryUrl ?? store.url).replace(/\/+$/, '');
-  if (!outputOf(store).isEmbedded) return [own];
-  const hosts = isLoopback(hostOf(own)) ? deviceHosts.filter((host) => !isLoopback(host)) : [];
-  if (floatingAddress !== undefined) hosts.unshift(floatingAddress);
-  return [...hosts.map((host) => withHost(own, host)), own, ...stores.map(({ url }) => url)].map((url) =>
-    url.replace(/\/+$/, ''),
-  );
-}
-
 export const givenStoreUrl = ({ storeUrl }: StoreOptions): string | undefined =>
   storeUrl === undefined ? undefined : baseUrl('--store-url', storeUrl, 'http://192.168.1.10:8086');
 
@@ -67,11 +50,7 @@ export function accessTo(endpoints: Endpoints, url: string, storeCa: string | un
   if (!url.startsWith('https:') || storeCa === 'system') return { url, ca: undefined, serverName: undefined };
   if (storeCa !== undefined) return { url, ca: certificatesIn(readPem(storeCa)).join(''), serverName: undefined };
   const { isEmbedded } = outputOf(endpoints.store);
-  // For an external store, skips the first certificate: it is the site's own CA, which signs only the embedded store.
-  const ca =
-    certificatesIn(endpoints.ca ?? '')
-      .slice(isEmbedded ? 0 : 1)
-      .join('') || undefined;
+  const ca = storeCaOf(endpoints);
   // For a host that is not in the site's certificates (host.docker.internal, say), Grafana verifies `localhost` instead.
   const isAlias = isEmbedded && !storeUrlsOf(endpoints).some((known) => hostOf(known) === hostOf(url));
   return { url, ca, serverName: isAlias && ca !== undefined ? 'localhost' : undefined };

@@ -73,6 +73,8 @@ export class Supervisor {
       // The processes compile the same modules; caching them halves the startup time.
       env: {
         ...this.#options.env,
+        // The console shows commands with the program that the user ran, which is not a child's own entry.
+        LATTICE_PROGRAM: process.argv[1] ?? '',
         NODE_COMPILE_CACHE: process.env['NODE_COMPILE_CACHE'] ?? join(this.#options.dataDir, 'cache'),
       },
     });

@@ -172,6 +172,7 @@ POST /settings admin console site.set
 POST /settings/preview operator console
 POST /settings/checklist admin console
 GET /settings/node reader console
+GET /clients reader console
 GET /uses operator console
 GET /locations operator console
 POST /locations/rename admin console location.rename

@@ -30,6 +30,7 @@ const PAGES = [
   ['/devices/freezer', 'canvas'],
   [EXPLORE, 'canvas'],
   ['/topics', 'main >> text=/\\bmesh\\b/'],
+  ['/connect', 'main:has(#grafana) #clients tbody tr'],
   ['/alerts', 'table[aria-label="Alert history"]'],
   ['/cluster', '.shard-map'],
   ['/cluster/jobs', 'tbody >> text=Summarizing readings'],

@@ -30,6 +30,22 @@ export function CodeBlock({ text, label }: { text: string; label: string }) {
   );
 }
 
+export function CopyFields({ fields }: { fields: Record<string, string> }) {
+  return (
+    <dl class="device-login">
+      {Object.entries(fields).map(([label, value]) => (
+        <div key={label}>
+          <dt>{label}</dt>
+          <dd>
+            <code>{value}</code>
+            <CopyButton text={value} label={label} />
+          </dd>
+        </div>
+      ))}
+    </dl>
+  );
+}
+
 async function copy(text: string): Promise<boolean> {
   try {
     await navigator.clipboard.writeText(text);

@@ -1,4 +1,4 @@
-export { CodeBlock, CopyButton } from './copy.tsx';
+export { CodeBlock, CopyButton, CopyFields } from './copy.tsx';
 export { Dialog, FormDialog } from './dialog.tsx';
 export { Field, Segmented, SelectField, TextField } from './field.tsx';
 export { Form, FormContext } from './form.tsx';

@@ -1,6 +1,6 @@
 import type { Convention, HttpKindName } from '../../../../../core/inputs/index.ts';
 import type { Credentials } from '../../../../../core/operations/devices.ts';
-import { CodeBlock, CopyButton, SelectField } from '../../components/index.ts';
+import { CodeBlock, CopyFields, SelectField } from '../../components/index.ts';
 
 export type Kind = Convention | HttpKindName | '';
 
@@ -27,17 +27,7 @@ export function CredentialsView({ credentials }: { credentials: Credentials }) {
   return (
     <>
       <p class="hint warning">Copy the {token ? 'URL' : 'password'} now. It is not shown again.</p>
-      <dl class="device-login">
-        {Object.entries(rows).map(([label, value]) => (
-          <div key={label}>
-            <dt>{label}</dt>
-            <dd>
-              <code>{value}</code>
-              <CopyButton text={value} label={label} />
-            </dd>
-          </div>
-        ))}
-      </dl>
+      <CopyFields fields={rows} />
       <p>{place}:</p>
       <CodeBlock text={settings} label="the settings" />
       {notes.map((note) => (

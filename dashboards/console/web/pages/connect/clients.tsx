@@ -1,0 +1,58 @@
+import { CLIENTS } from '../../../../../core/operations/clients.ts';
+import type { ListedClient } from '../../../../../core/protocol/clients.ts';
+import { Card, type Column, Empty, Loaded, Table } from '../../components/index.ts';
+import { count } from '../../format.ts';
+import { useGateway } from '../../hooks.ts';
+import { useIsOperator } from '../../session.ts';
+import { useDeviceSearch } from '../devices/search.tsx';
+
+const REFRESH_MS = 5_000;
+const COLUMNS: Column<ListedClient>[] = [
+  { label: 'Client ID', class: 'wide', cell: ({ id }) => id },
+  { label: 'Account', cell: ({ account, kind }) => (kind === 'internal' ? `${account} (Lattice)` : account) },
+  { label: 'Broker', cell: ({ broker }) => broker },
+  {
+    label: 'Subscriptions',
+    class: 'wide',
+    cell: ({ filters, subscriptions }) => [
+      filters.map((filter) => <code key={filter}>{filter}</code>),
+      subscriptions === 0 && 'None',
+      subscriptions > filters.length && `and ${count(subscriptions - filters.length)} more`,
+    ],
+  },
+  { label: 'Queued', class: 'num', cell: ({ queued }) => count(queued) },
+  { label: 'In flight', class: 'num', cell: ({ inflight }) => count(inflight) },
+  { label: 'Dropped', class: 'num', cell: ({ dropped }) => count(dropped) },
+];
+
+export function Clients() {
+  const { query, input } = useDeviceSearch('Search clients', 'Client, account, broker or topic');
+  const list = useGateway(CLIENTS.list, { query: { query } }, REFRESH_MS);
+  const { clients = [], total = 0, unreachable = [], outdated = [] } = list.data ?? {};
+  const hint = [
+    `${count(total)} ${query ? 'found' : 'connected'}.`,
+    total > clients.length ? `The first ${clients.length} are listed, longest queue first; search for the others.` : '',
+    useIsOperator() ? '' : "Only operators see users' connections.",
+  ];
+  const gaps = [
+    ...unreachable.map((broker) => `${broker} did not respond`),
+    ...outdated.map((broker) => `${broker}, or a broker on the way to it, runs Lattice 0.5.0 or older`),
+  ];
+  return (
+    <Card title="MQTT clients" id="clients" hint={list.data && hint.join(' ')} actions={input}>
+      {gaps.length > 0 && <p class="fault">This list is incomplete: {gaps.join('; ')}.</p>}
+      <Loaded resource={list}>
+        {() => (
+          <Table
+            label="MQTT clients"
+            columns={COLUMNS}
+            rows={clients}
+            rowKey={(row) => clients.indexOf(row)}
+            pageSize={10}
+            empty={<Empty title="No clients found." />}
+          />
+        )}
+      </Loaded>
+    </Card>
+  );
+}
