@@ -13,6 +13,8 @@ import type { Repository } from '../snapshots/repository.ts';
 export interface Copy {
   snapshot: number;
   engine: Engine;
+  /** Release 0.5.0 took the snapshot, and may have corrected its clock afterwards without recording that. */
+  isLegacy: boolean;
   /** The ids of the edits that its readings already reflect. */
   finished: ReadonlySet<string>;
   /** The `partName` of each chunk and file that was unpacked intact. */
@@ -76,7 +78,7 @@ export async function* copiesIn(
       });
       const engine = await options.open(dataDir);
       try {
-        yield { snapshot: manifest.number, engine, finished, intact };
+        yield { snapshot: manifest.number, engine, isLegacy: !manifest.retention, finished, intact };
       } finally {
         await engine.close();
         await rm(dataDir, { recursive: true });

@@ -26,6 +26,7 @@ import { DEFAULT_POLICY, type Hole } from '../../../../store/engine/index.ts';
 import type { Place as StorePlace } from '../../../../store/group/member.ts';
 import { ofRollup } from '../../store/edited.ts';
 import { type Copy, type CopyOptions, copiesIn, partName } from './copies.ts';
+import { inferRetimings } from './infer-retimings.ts';
 import { engineStore, heldAt, keyOf, lackingIn, type PointStore, pagesOf, type Stretch } from './point-store.ts';
 
 /*
@@ -182,7 +183,30 @@ async function* retimed(
   series: ReturnType<typeof seriesIn>[number],
   range: Range,
 ): AsyncGenerator<Point[]> {
-  const [{ live, staging, retimings = [] }, { names, edits }] = [search, series];
+  const [{ live, staging, copy }, { names, edits }] = [search, series];
+  const tags = names.at(-1) ?? {};
+  /** Returns a test for whether the site, a deletion's mark or a newer snapshot has a reading at the time of one of these. */
+  async function tracesOf(points: Point[]): Promise<(timeNs: bigint) => boolean> {
+    const named = points.map((one) => ({ ...one, tags }));
+    const traces = [await heldAt(live, place, named), await heldAt(staging, staged(place), named)];
+    for (const [at, edit] of edits.entries()) {
+      const deleted = points.filter((one) => covers(edit, names[at]?.['device'], msOf(one)));
+      const marks = deleted.map((one) => markOf({ ...one, tags: names[at] ?? {} }, edit, {}));
+      traces.push(await heldAt(live, place, marks));
+    }
+    return (timeNs) => traces.some((held) => held.get(timeNs));
+  }
+  async function* missing(): AsyncGenerator<Point[]> {
+    for await (const page of series.pages(range)) {
+      const hasTrace = await tracesOf(page);
+      yield page.filter(({ timeNs }) => !hasTrace(timeNs));
+    }
+  }
+  async function* present(): AsyncGenerator<Point[]> {
+    yield* pagesOf(live, { ...place, tags, ...rangeOf(ALL_TIME) });
+    yield* pagesOf(staging, { ...staged(place), tags, ...rangeOf(ALL_TIME) });
+  }
+  const retimings = [...(search.retimings ?? []), ...(copy.isLegacy ? await inferRetimings(missing(), present) : [])];
   const isIn =
     (within: Range) =>
     ({ timeNs }: Point) =>
@@ -202,19 +226,7 @@ async function* retimed(
           .filter(isMovable)
           .map((one) => ({ ...one, timeNs: one.timeNs + offsetNs }))
           .filter(isIn(span));
-        const named = moved.map((one) => ({ ...one, tags: names.at(-1) ?? {} }));
-        const traces = [await heldAt(live, place, named), await heldAt(staging, staged(place), named)];
-        for (const [at, edit] of edits.entries()) {
-          const deleted = moved.filter((one) => covers(edit, names[at]?.['device'], msOf(one)));
-          traces.push(
-            await heldAt(
-              live,
-              place,
-              deleted.map((one) => markOf({ ...one, tags: names[at] ?? {} }, edit, {})),
-            ),
-          );
-        }
-        const hasTrace = (timeNs: bigint): boolean => traces.some((held) => held.get(timeNs));
+        const hasTrace = await tracesOf(moved);
         yield moved.filter(({ timeNs }) => hasTrace(timeNs)).filter(isIn(range));
         page = page.filter(({ timeNs }) => !hasTrace(timeNs + offsetNs));
       }

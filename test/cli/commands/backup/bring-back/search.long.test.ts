@@ -155,3 +155,30 @@ it('brings back only the rollups of readings that have expired', async () => {
   expect((await site.run({ wanted: EVERYTHING })).readings).toBe(0);
   expect(await site.lines()).toEqual([line]);
 });
+
+it('recognizes readings that release 0.5.0 moved to their true time, and brings back only the lost ones', async () => {
+  const site = await backedUp();
+  const key = keyOf('door');
+  const write = (from: number, rows: number, shift = 0) =>
+    site.write(
+      Array.from({ length: rows }, (_, at) => from + at)
+        .map((row) => `${key} open=0,tq="none" ${site.nsOf(row + shift) + BigInt(row)}`)
+        .join('\n'),
+    );
+  const remove = (from: number, to: number) =>
+    site.engine.deleteRange('db', 'reading', [{ key }], site.nsOf(from), site.nsOf(to));
+  await write(0, 3_000);
+  await site.backUp(site.target);
+  await remove(100, 3_000);
+  await write(100, 2_500, 7_200);
+  await write(2_600, 400, -86_400);
+  await site.backUp(site.target);
+  const before = await site.lines();
+  const snapshots = (await site.target.load()).snapshots.map((one) => ({ ...one, retention: undefined }));
+  await remove(50, 100);
+  expect((await site.run({ wanted: EVERYTHING, snapshots: snapshots.slice(1) })).readings).toBe(50);
+  expect(await site.lines()).toEqual(before);
+  await remove(-86_400, 86_400);
+  expect((await site.run({ wanted: EVERYTHING, snapshots })).readings).toBe(3_000);
+  expect(await site.lines()).toEqual(before);
+});

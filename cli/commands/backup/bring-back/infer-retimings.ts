@@ -1,0 +1,49 @@
+import { getOrCreate } from '../../../../core/collections/index.ts';
+import { msOf } from '../../../../core/history/index.ts';
+import type { Retiming } from '../../../../core/operations/readings-back.ts';
+import type { Point } from '../../../../core/protocol/index.ts';
+
+const BATCH_READINGS = 100_000;
+const SAME_ID_MAX = 8;
+const MATCHES_MIN = 3;
+
+/** What identifies a reading besides its values: the nanoseconds of its timestamp, which a clock correction keeps, and its boot id. */
+const idOf = ({ timeNs, fields }: Point): string => `${timeNs % 1_000_000n} ${fields['boot']}`;
+
+/**
+ * Finds the clock corrections that release 0.5.0 made without recording them. `missing` are a device's readings that the site no longer has
+ * at their time, in order, and `present` scans those that it has. A correction is a run of missing readings that are present at one offset.
+ */
+export async function inferRetimings(
+  missing: AsyncIterable<Point[]>,
+  present: () => AsyncIterable<Point[]>,
+): Promise<Retiming[]> {
+  const [found, batch]: [Retiming[], Point[]] = [[], []];
+  for await (const page of missing) {
+    if (batch.length >= BATCH_READINGS) found.push(...(await offsetsOf(batch.splice(0), present())));
+    // Without a boot id, a device's own timestamps can be regular enough to match by chance.
+    batch.push(...page.filter(({ fields }) => 'boot' in fields || fields['tq'] === 'none'));
+  }
+  return batch.length > 0 ? [...found, ...(await offsetsOf(batch, present()))] : found;
+}
+
+async function offsetsOf(missing: Point[], present: AsyncIterable<Point[]>): Promise<Retiming[]> {
+  const byId = Map.groupBy(missing.entries(), ([, point]) => idOf(point));
+  const runs = new Map<number, { first: number; last: number; matches: number }>();
+  for await (const page of present)
+    for (const point of page) {
+      const candidates = byId.get(idOf(point)) ?? [];
+      for (const [at, old] of candidates.length <= SAME_ID_MAX ? candidates : []) {
+        if (Object.entries(point.fields).some(([name, value]) => `${value}` !== `${old.fields[name]}`)) continue;
+        const run = getOrCreate(runs, msOf(point) - msOf(old), () => ({ first: at, last: at, matches: 0 }));
+        [run.first, run.last] = [Math.min(run.first, at), Math.max(run.last, at)];
+        // Whole milliseconds identify nothing.
+        if (point.timeNs % 1_000_000n !== 0n || 'boot' in point.fields) run.matches++;
+      }
+    }
+  return [...runs].flatMap(([offsetMs, { first, last, matches }]) => {
+    const [fromMs, toMs] = [msOf(missing[first] as Point) + offsetMs, msOf(missing[last] as Point) + offsetMs + 1];
+    const isRun = matches >= Math.min(MATCHES_MIN, missing.length) && 2 * matches > last - first;
+    return isRun ? { offsetMs, fromMs, toMs } : [];
+  });
+}
