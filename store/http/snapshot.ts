@@ -1,10 +1,17 @@
+import { setImmediate } from 'node:timers/promises';
 import { MEASUREMENTS } from '../../core/protocol/index.ts';
-import type { Listing } from '../engine/index.ts';
+import type { StoreDays } from '../../core/store-client/index.ts';
+import { type Listing, type Measurement, toTimeNs } from '../engine/index.ts';
 import type { GroupSources } from '../group/store-group.ts';
 import type { StoreAppDeps } from './deps.ts';
 
+const TURN_ROWS = 65_536;
+/** Looking up a series costs about as much as reading this many rows. */
+const SERIES_ROWS = 64;
+const LATEST_NS = 2n ** 63n - 1n;
+
 export interface StoreListing extends Listing {
-  /** This store's estimated number of readings divided by the replica count, so that the sum over a group counts each reading once. */
+  /** This store's number of readings divided by the replica count, so that the sum over a group counts each reading once. */
   readings: number;
   retentionDays?: number | undefined;
   group?: GroupSources | undefined;
@@ -14,13 +21,36 @@ export interface StoreListing extends Listing {
 export async function listForSnapshot({
   engine,
   shared,
-}: Pick<StoreAppDeps, 'engine' | 'shared'>): Promise<StoreListing> {
-  const group = await shared?.group.sources();
-  const listing: StoreListing = { ...(await engine.snapshot.list()), readings: 0, group };
-  for (const { defaultPolicy } of engine.databases()) {
-    const rows = defaultPolicy?.measurement(MEASUREMENTS.reading)?.indexedRows?.() ?? 0;
-    listing.readings += rows / (group?.copies ?? 1);
-    if (rows > 0) listing.retentionDays ??= Number(defaultPolicy?.durationNs) / 86_400e9 || undefined;
+  days,
+}: Pick<StoreAppDeps, 'engine' | 'shared' | 'days'>): Promise<StoreListing> {
+  let readings = 0;
+  let retentionDays: number | undefined;
+  for (const { name, defaultPolicy } of engine.databases()) {
+    const measurement = defaultPolicy?.measurement(MEASUREMENTS.reading);
+    if (!measurement?.indexedRows?.()) continue;
+    readings += await countRows(measurement, await days?.({ database: name }));
+    retentionDays ??= Number(defaultPolicy?.durationNs) / 86_400e9 || undefined;
   }
-  return listing;
+  const group = await shared?.group.sources();
+  return { ...(await engine.snapshot.list()), readings: readings / (group?.copies ?? 1), retentionDays, group };
+}
+
+/** Adds up the summarized days, and scans the rest. The files' indexes would also count deleted, overwritten and expired rows. */
+async function countRows(measurement: Measurement, days: StoreDays | undefined): Promise<number> {
+  const nsOf = (ms: number): bigint => BigInt(ms) * 1_000_000n;
+  const ranges = [{ fromNs: days ? nsOf(days.toMs) : -LATEST_NS, toNs: LATEST_NS }];
+  if (days?.fromMs) ranges.push({ fromNs: -LATEST_NS, toNs: nsOf(Math.min(days.fromMs, days.toMs)) - 1n });
+  let [rows, work] = [days?.summaries.reduce((sum, day) => sum + day.rows, 0) ?? 0, 0];
+  // Each turn of the event loop starts a new read, since the files may have changed.
+  for (const series of measurement.series())
+    for (let { fromNs, toNs } of ranges)
+      for (work += SERIES_ROWS; fromNs <= toNs; work = await setImmediate(0)) {
+        for (const { era, timesNs, from, to } of measurement.runs(series, { fromNs, toNs, descending: false })) {
+          [rows, work] = [rows + to - from, work + to - from];
+          fromNs = toTimeNs(era, timesNs[to - 1] as number) + 1n;
+          if (work >= TURN_ROWS) break;
+        }
+        if (work < TURN_ROWS) break;
+      }
+  return rows;
 }
