@@ -2,8 +2,12 @@ import { z } from 'zod';
 import { tryParseJson } from '../bytes/index.ts';
 import type { HttpClient } from './http-client.ts';
 
+/** The time ranges of a database's losses that queries no longer warn of. `id` changes with each further one. */
+const settledLossesSchema = z.object({ id: z.number(), spans: z.array(z.tuple([z.number(), z.number()])) });
+export type SettledLosses = z.infer<typeof settledLossesSchema>;
+
 /** The response of GET /store/damage: a sentence for each loss, with the next step for the operator. */
-export const storeDamageSchema = z.object({ problems: z.array(z.string()) });
+export const storeDamageSchema = z.object({ problems: z.array(z.string()), settled: settledLossesSchema.optional() });
 
 /** An embedded store's losses to damaged files. Empty if it is offline (reported elsewhere) or an older version. */
 export async function readStoreDamage(http: HttpClient, signal?: AbortSignal): Promise<string[]> {

@@ -1,5 +1,5 @@
 export { type StoreCount, storeCountSchema, storeProbesSchema } from './answers.ts';
-export { LOST_HOURS_PATH, lostHoursSchema, readStoreDamage, storeDamageSchema } from './damage.ts';
+export { LOST_HOURS_PATH, lostHoursSchema, readStoreDamage, type SettledLosses, storeDamageSchema } from './damage.ts';
 export {
   agreedDays,
   DAYS_PATH,

@@ -6,6 +6,7 @@ import {
   createReader,
   type EngineReader,
   MetricsQlReader,
+  type SettledLosses,
   type StoreConfig,
   type StoreDeps,
 } from '../../core/store-client/index.ts';
@@ -114,6 +115,13 @@ export class Archive {
       const fields = (keys?.values ?? []).map(([name, type]) => ({ name: String(name), type: type as 'float' }));
       return found.flatMap((each) => pointsOf({ policy: '', measurement, fields }, each));
     });
+  }
+
+  /** The losses that `read` no longer reports, such as accepted ones, from each member that responds. */
+  async settledLosses(): Promise<SettledLosses[]> {
+    const all = await Promise.allSettled(this.#members.map(({ client }) => client.settledLosses()));
+    if (all.every((one) => one.status === 'rejected')) throw all[0]?.reason;
+    return all.flatMap((one) => (one.status === 'fulfilled' && one.value) || []);
   }
 
   /** A site's device names. The list includes deleted devices, which a replica or an extra output may still have. */

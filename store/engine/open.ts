@@ -98,6 +98,7 @@ export async function openEngine(options: EngineOptions): Promise<Engine> {
       compactor,
       logLoss,
       nowNs: (policy) => expiry.nowNs(policy),
+      wallMs: () => clock.wallMs(),
       rollUp: (database): Promise<void> => engine.catchUpRollups(database),
     });
     scrub.start();

@@ -1,4 +1,5 @@
 import { ROLLUP_BUCKET_MS, type RollupLevel } from '../../core/protocol/index.ts';
+import type { SettledLosses } from '../../core/store-client/index.ts';
 import { bucketStart, HOUR_MS, inBuckets, MINUTE_MS, minus, type Span, union, without } from '../../core/time/index.ts';
 import type { SiteTime } from './site-time.ts';
 
@@ -16,6 +17,7 @@ export interface StoredBacklog {
   unmatched?: Record<RollupLevel, Span[]>;
   damaged?: Span[];
   lost?: Span[];
+  settled?: SettledLosses | undefined;
   knowsLosses?: boolean;
   time: SiteTime;
   /** Readings before this time may have expired, possibly under a previous retention setting. */
@@ -49,6 +51,7 @@ export class RollupBacklog {
   damaged: Span[] = [];
   /** The unexpired hours whose rollups equalled the readings until damage took some, and have not since. */
   lost: Span[] = [];
+  settled: SettledLosses | undefined;
   /** False for a store of a release up to 0.5.0, which kept no record of an accepted loss, until its first check. */
   knowsLosses = true;
   /** Counts device renames and retention policy changes, so that a rollup run can detect one that happened while it ran. */
@@ -164,6 +167,7 @@ export class RollupBacklog {
       unmatched: { ...this.unmatched },
       damaged: this.damaged,
       lost: this.lost,
+      settled: this.settled,
       knowsLosses: this.knowsLosses,
       time: this.time,
       hold: this.hold,
@@ -187,6 +191,7 @@ export class RollupBacklog {
     this.#spans = spans;
     this.damaged = stored.damaged ?? [];
     this.lost = stored.lost ?? [];
+    this.settled = stored.settled;
     this.knowsLosses = stored.knowsLosses ?? false;
     this.time = time;
     this.hold = hold;

@@ -4,6 +4,7 @@ import type { FencingToken, RollupLevel } from '../../core/protocol/index.ts';
 import type {
   RollupOutcome,
   RollupRequest,
+  SettledLosses,
   StoreDays,
   WatchRequest,
   WatchResponse,
@@ -203,6 +204,7 @@ export interface StoreDamage {
   losses(): Loss[];
   /** The hours whose rollups may count lost readings, after adding `copied`, those of a store whose rollups this one has copied. */
   lostHours(database: string, copied: Span[]): Promise<Span[]>;
+  settled(database: string): SettledLosses | undefined;
   /** Verifies the next chunks, about `bytesMax` of them. Returns true at the end of a pass over all files. */
   scrub(bytesMax: number): boolean;
   /** Rebuilds damaged rollups, rewrites the damaged files of which nothing is lost, and resolves with their paths. */

@@ -75,7 +75,7 @@ export function maintenanceRoutes(app: FastifyInstance, deps: StoreAppDeps): voi
   });
   app.get('/store/damage', async (request, reply) => {
     if ((await authenticate(authenticator, request, reply, parametersOf(request))) === undefined) return reply;
-    return { problems: await problemsOf(deps) };
+    return { problems: await problemsOf(deps), settled: engine.damage.settled(parametersOf(request).get('db') ?? '') };
   });
   app.post(LOST_HOURS_PATH, async (request, reply) => {
     const parameters = parametersOf(request);

@@ -184,3 +184,29 @@ it.each([
   expect((await store.chart(DAY_MS, level)).warns).toBe(true);
   if (level === '1m') expect(await store.chart(DAY_MS, '1h')).toEqual(whole);
 });
+
+it('remembers the time of an accepted loss across a restart', async () => {
+  const settled = async () =>
+    (await (await fetch(`${store.url}/store/damage?db=lattice&u=${USERNAME}&p=${PASSWORD}`)).json()).settled;
+  spoil('autogen');
+  const left = (await store.select('SELECT temperature FROM reading')).rows.map(([atMs]) => atMs);
+  expect(await settled()).toBeUndefined();
+  await store.post('damage/accept');
+  await store.restart();
+  const { spans } = await settled();
+  const isOutside = (atMs) => !spans.some(([fromMs, toMs]) => atMs >= fromMs && atMs < toMs);
+  expect(left.length).toBeLessThan(READINGS);
+  expect(left.filter(isOutside)).toHaveLength(readings.filter(([, atMs]) => isOutside(atMs)).length);
+});
+
+it("counts no deleted, overwritten or lost reading as a snapshot's", async () => {
+  const recent = Array.from({ length: 70_000 }, (_, n): Reading => ['new', Date.now() - 200_000 + 2 * n, 1]);
+  for (const change of [
+    () => sendLines(store.url, 'lattice', linesOf([...readings.slice(0, 3_000), ...recent], 'test')),
+    () => store.delete(DEVICES, { value: 5, fromMs: 0, toMs: Date.now() }),
+    () => store.restart(() => spoil('autogen')).then(() => store.post('check')),
+  ]) {
+    await change();
+    expect(await store.post('snapshot')).toMatchObject({ readings: await survivors() });
+  }
+});

@@ -28,9 +28,11 @@ import {
   rollupResponseSchema,
   type ScanPage,
   type ScanRequest,
+  type SettledLosses,
   type StoreConfig,
   type StoreDays,
   type StoreDeps,
+  storeDamageSchema,
   WATCH_PATH,
   type WatchRequest,
   type WatchResponse,
@@ -153,6 +155,14 @@ export class EmbeddedStoreClient implements FencedStore, RepairSide {
 
   check(): Promise<unknown> {
     return this.#http.send({ method: 'POST', path: '/store/check' });
+  }
+
+  async settledLosses(): Promise<SettledLosses | undefined> {
+    if (!outputOf(this.#config).isEmbedded) return undefined;
+    const path = `/store/damage?${new URLSearchParams({ db: this.database })}`;
+    const { status, body } = await this.#http.send({ method: 'GET', path }, AbortSignal.timeout(5_000));
+    if (status >= 429) throw new LatticeError('STORE_UNREACHABLE', `The store returned HTTP ${status}.`);
+    return tryParseJson(body, storeDamageSchema)?.settled;
   }
 
   async lostHours(copied: Span[], signal: AbortSignal): Promise<Span[]> {

@@ -1,6 +1,7 @@
 import { MEASUREMENTS } from '../../../core/protocol/index.ts';
+import type { SettledLosses } from '../../../core/store-client/index.ts';
 import { minus, type Span, union } from '../../../core/time/index.ts';
-import type { MeasurementRecord, PolicyRecord } from '../catalogue/index.ts';
+import type { DatabaseRecord, MeasurementRecord, PolicyRecord } from '../catalogue/index.ts';
 import type { ChunkFile } from '../chunks/index.ts';
 import type { Compactor } from '../compactor.ts';
 import { isRollupPolicy } from '../horizon.ts';
@@ -20,6 +21,7 @@ export interface DamageParts {
   logLoss: LogLoss;
   scrub: Scrub;
   nowNs(policy: PolicyRecord): bigint;
+  wallMs(): number;
   /** Works off a database's rollup backlog. */
   rollUp(database: string): Promise<void>;
 }
@@ -79,7 +81,11 @@ export class Damage implements StoreDamage {
     const { logLoss } = this.#parts;
     const losses = this.#found().flatMap((found) => this.#lossOf(found) ?? []);
     if (logLoss.records === 0) return losses;
-    const settle = (): Promise<void> => this.#compareLost().then(() => logLoss.settle(() => this.#invalidateWatches()));
+    const settle = async (): Promise<void> => {
+      for (const database of this.#parts.state.catalogue.databases.values()) this.#noteSettled(database, [ALL_TIME]);
+      await this.#compareLost();
+      await logLoss.settle(() => this.#invalidateWatches());
+    };
     return [...losses, { text: logLoss.text, parts: logLoss.records, extents: undefined, settle }];
   }
 
@@ -112,16 +118,29 @@ export class Damage implements StoreDamage {
     return found;
   }
 
-  async lostHours(database: string, copied: Span[]): Promise<Span[]> {
+  async lostHours(name: string, copied: Span[]): Promise<Span[]> {
     const { state, compactor } = this.#parts;
-    const backlog = state.catalogue.databases.get(database)?.backlog;
-    if (backlog === undefined) return [];
+    const database = state.catalogue.databases.get(name);
+    if (database === undefined) return [];
+    const { backlog } = database;
     this.notice();
     const added = minus(copied, [...backlog.lost, ...backlog.matched('1h')]);
     if (added.length === 0) return backlog.lost;
     backlog.lost = union(backlog.lost, added, Number.POSITIVE_INFINITY);
+    this.#noteSettled(database, added);
     await compactor.sealer.seal();
     return backlog.lost;
+  }
+
+  settled(database: string): SettledLosses | undefined {
+    return this.#parts.state.catalogue.databases.get(database)?.backlog.settled;
+  }
+
+  #noteSettled({ backlog }: DatabaseRecord, spans: Span[]): void {
+    const { id = 0, spans: earlier = [] } = backlog.settled ?? {};
+    const nowMs = Math.floor(this.#parts.wallMs());
+    const known = spans.map((span): Span => (span === ALL_TIME ? [span[0], nowMs] : span));
+    backlog.settled = { id: Math.max(id + 1, nowMs), spans: union(earlier, known) };
   }
 
   scrub(bytesMax: number): boolean {
@@ -180,12 +199,16 @@ export class Damage implements StoreDamage {
     const hint = lost.some(isRollup)
       ? ' These are rollups: the store recomputes those whose readings it still has.'
       : '';
+    const rewrite = this.#rewriting(file);
     return {
       text: `${file.path} is ${file.isMissing ? 'missing or unreadable' : 'damaged'}: ${what} cannot be read.${hint}`,
       parts: lost.length + Number(!file.isComplete),
       holes: () => holesOf(stored, policy),
       extents: file.isComplete ? extents : undefined,
-      settle: this.#rewriting(file),
+      settle: () => {
+        if (policy.isDefault) this.#noteSettled(policy.database, spansOf({ stored, policy, oldestNs, chunks }));
+        return rewrite();
+      },
     };
   }
 

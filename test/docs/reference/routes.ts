@@ -102,7 +102,8 @@ const STORE: Api = {
     },
     'POST /store/check': { summary: 'Check the data files for corruption.', response: report },
     'GET /store/damage': {
-      summary: 'What this store has lost to damaged files, and has neither healed nor accepted.',
+      summary:
+        'What this store has lost to damaged files, and has neither healed nor accepted. With `?db=`, also the times of earlier losses.',
       response: storeDamageSchema,
     },
     'POST /store/damage/accept': {

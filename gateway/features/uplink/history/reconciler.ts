@@ -16,6 +16,7 @@ const ATTEMPTS = 3;
 const SWEEP_MS = 2 * HOUR_MS;
 const DAYS_WATCHED = 2_000;
 const BLOCK_DAYS = 28;
+const LOSSES_KEPT = 64;
 /** A round recomputes the daily checksums for the last `recentMs`, then goes back `stepMs` at a time until it has read `values` values. */
 const SUMMED = { recentMs: DAY_MS, stepMs: 7 * DAY_MS, values: 5_000_000 };
 const BYTES = { value: 4, reading: 56, suspect: 56 };
@@ -55,6 +56,8 @@ export interface Plan {
    * the only good copy, even once the loss is accepted, so its values there are not replaced, and are pruned only for later edits.
    */
   damage?: { spans: Span[]; lastEdit: string };
+  /** The ids of the stores' settled losses that were added to `damage`. */
+  losses?: number[];
   /** A checksum of each day's readings before `comparedMs`. A change reveals writes that bypassed the gateways, such as imports. */
   days: [day: number, checksum: number][];
   /** The hashes that the store itself reports for `days`, summed per BLOCK_DAYS days so that the plan fits in 64 KiB. */
@@ -357,13 +360,11 @@ export class Reconciler {
       const evidence = this.#evidence;
       const read: { span: Span; points: Point[] }[] = [];
       for (const span of spans) {
-        const points = await readingsIn(evidence, span, () => {
-          const { damage, edits } = this.plan;
-          this.plan.damage = { spans: union(damage?.spans ?? [], [span]), lastEdit: edits.everSent };
-        });
+        const points = await readingsIn(evidence, span, () => this.#noteDamage([span]));
         if (points.length > 0 || (await suspectsIn(evidence, span)).length > 0) read.push({ span, points });
       }
       if (read.length === 0) return [];
+      await this.#noteSettledLosses();
       const windows = read.map(({ span, points }): [Span, number, number] => [
         span,
         ...digestOf(points, evidence.isNumeric),
@@ -398,6 +399,26 @@ export class Reconciler {
       this.plan.shared = union(this.plan.shared ?? [], shared.filter(isLast));
       spans = differing.map(({ span }) => span).filter((span) => isWanted(span) && !isLast(span));
       if (spans.length > 0 && evidence.isNumeric) await this.#options.settle();
+    }
+  }
+
+  #noteDamage(spans: Span[]): void {
+    const { damage, edits } = this.plan;
+    this.plan.damage = { spans: union(damage?.spans ?? [], spans), lastEdit: edits.everSent };
+  }
+
+  /** Notes the losses that were accepted before a comparison met them. Call it after reading, since one can be accepted at any time. */
+  async #noteSettledLosses(): Promise<void> {
+    const { plan } = this;
+    for (const { id, spans } of await this.#options.archive.settledLosses()) {
+      if (plan.losses?.includes(id)) continue;
+      plan.losses = [...(plan.losses ?? []), id].slice(-LOSSES_KEPT);
+      this.#noteDamage(spans);
+      // The hours that still match need no protection.
+      plan.again = union(
+        plan.again,
+        spans.map((span) => overlap(span, [0, ALL_TIME.toMs])),
+      );
     }
   }
 

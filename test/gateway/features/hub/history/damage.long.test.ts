@@ -56,18 +56,21 @@ async function startPair() {
   });
 }
 
-it('keeps readings at the hub that the site deleted, stored again, and then lost to damage', async () => {
-  const pair = await startPair();
-  await pair.edit({ kind: 'delete', devices: ['a'] });
-  await pair.storeAndLose();
-  await pair.round();
-  await pair.accept();
-  await pair.compareAll();
-  await pair.expectAtHub(readings());
-  await pair.edit({ kind: 'delete', devices: ['a'] });
-  await pair.round();
-  await pair.expectAtHub([]);
-});
+it.each([true, false])(
+  'keeps readings at the hub that the site deleted, stored again, and lost (compared before accepting: %s)',
+  async (isCompared) => {
+    const pair = await startPair();
+    await pair.edit({ kind: 'delete', devices: ['a'] });
+    await pair.storeAndLose();
+    if (isCompared) await pair.round();
+    await pair.accept();
+    await pair.compareAll();
+    await pair.expectAtHub(readings());
+    await pair.edit({ kind: 'delete', devices: ['a'] });
+    await pair.round();
+    await pair.expectAtHub([]);
+  },
+);
 
 it('keeps readings that a restore brought back, even if their loss is accepted before any comparison', async () => {
   const pair = await startPair();
@@ -79,20 +82,23 @@ it('keeps readings that a restore brought back, even if their loss is accepted b
   await pair.expectAtHub(readings());
 });
 
-it('fills the hub but sends no older values over newer ones, until the site has those again', async () => {
-  const pair = await startPair();
-  await pair.storeAndLose(0.5);
-  const late = reading('b', START_MS, { t: 1 });
-  await pair.site.write([late]);
-  await pair.round();
-  await pair.accept();
-  await pair.compareAll();
-  await pair.expectAtHub([...readings(0.5), late]);
-  expect(pair.plan.differing).not.toEqual([]);
-  for (const salt of [0.5, 0.25]) {
-    await pair.site.write(readings(salt));
-    await pair.round();
-  }
-  await pair.expectAtHub([...readings(0.25), late]);
-  expect(pair.plan.differing).toEqual([]);
-});
+it.each([true, false])(
+  'fills the hub but keeps its newer values until the site has those again (compared before accepting: %s)',
+  async (isCompared) => {
+    const pair = await startPair();
+    await pair.storeAndLose(0.5);
+    const late = reading('b', START_MS, { t: 1 });
+    await pair.site.write([late]);
+    if (isCompared) await pair.round();
+    await pair.accept();
+    await pair.compareAll();
+    await pair.expectAtHub([...readings(0.5), late]);
+    expect(pair.plan.differing).not.toEqual([]);
+    for (const salt of [0.5, 0.25]) {
+      await pair.site.write(readings(salt));
+      await pair.round();
+    }
+    await pair.expectAtHub([...readings(0.25), late]);
+    expect(pair.plan.differing).toEqual([]);
+  },
+);
