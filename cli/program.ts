@@ -1,3 +1,4 @@
+import { pasteableText } from '../core/command/pasteable-command.ts';
 import { type CommandIo, io } from '../core/command/io.ts';
 import { gatewayWarnings } from '../core/gateway-client/warnings.ts';
 import { VERSION } from '../core/version.ts';
@@ -78,7 +79,10 @@ function warnOnce(warning: string): void {
 export function createProgram(entry: string): Command {
   const program = new Command('lattice')
     .description('An IoT sensor mesh: federated MQTT brokers, edge gateways and a time-series store for Grafana.')
-    .configureOutput({ writeOut: (text) => io().stdout.write(text), writeErr: (text) => io().stderr.write(text) })
+    .configureOutput({
+      writeOut: (text) => io().stdout.write(pasteableText(text)),
+      writeErr: (text) => io().stderr.write(pasteableText(text)),
+    })
     .version(VERSION)
     .showHelpAfterError('See --help.');
   gatewayWarnings.report = warnOnce;

@@ -1,3 +1,4 @@
+import { pasteableText } from '../core/command/pasteable-command.ts';
 import { CommanderError } from 'commander';
 import { type CommandIo, withIo } from '../core/command/io.ts';
 import { overrideExits } from '../core/command/options.ts';
@@ -17,7 +18,7 @@ export function runCli(argv: readonly string[], io: CommandIo): Promise<number> 
       return Number(io.exitCode ?? EXIT.ok);
     } catch (error) {
       if (error instanceof CommanderError) return error.exitCode === 0 ? EXIT.ok : EXIT.usage;
-      io.stderr.write(`${errorLine(error)}\n`);
+      io.stderr.write(`${pasteableText(errorLine(error))}\n`);
       return exitCodeOf(error);
     }
   });

@@ -1,3 +1,4 @@
+import { pasteableCommand } from '../../../core/command/pasteable-command.ts';
 import { type Convention, type HttpKindName, isHttpKind } from '../../../core/inputs/index.ts';
 import type { Endpoints } from '../../../core/local-mesh/index.ts';
 import { isLoopback } from '../../../core/net/index.ts';
@@ -34,7 +35,7 @@ export function describeCredentials(
   const rows = {
     Broker: urls.join('   '),
     'With TLS': ca === undefined || tlsRequired ? undefined : tlsUrls.join('   '),
-    CA: ca && (files?.caFile ?? 'lattice ca export > ca.crt'),
+    CA: ca && (files?.caFile ?? `${pasteableCommand(endpoints.dataDir)('ca export')} > ca.crt`),
     Certificate: certificate && `${files?.certFile}, valid until ${certificate.expiresAt.slice(0, 10)}`,
     Key: files?.keyFile,
     Username: device,

@@ -1,3 +1,4 @@
+import { pasteableText } from '../../../core/command/pasteable-command.ts';
 import { resolve } from 'node:path';
 import { io } from '../../../core/command/io.ts';
 import { table } from '../../../core/command/output.ts';
@@ -46,7 +47,7 @@ export async function doctor(options: DoctorOptions): Promise<number> {
   const ok = results.every((result) => result.ok) && faults.length === 0;
   const text = [doctorText(results, outputOf(endpoints.store).language !== undefined), ...faults].join('\n');
   const told = { ok, paths: results, agreement, time, shards, problems, panels };
-  io().stdout.write(options.json ? `${JSON.stringify(told)}\n` : `${text}\n`);
+  io().stdout.write(options.json ? `${JSON.stringify(told)}\n` : `${pasteableText(text)}\n`);
   return ok ? EXIT.ok : EXIT.failed;
 }
 

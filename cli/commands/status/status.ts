@@ -1,3 +1,4 @@
+import { pasteableText } from '../../../core/command/pasteable-command.ts';
 import { resolve } from 'node:path';
 import { tryParseJson } from '../../../core/bytes/index.ts';
 import { io } from '../../../core/command/io.ts';
@@ -116,7 +117,7 @@ const SEARCHABLE_AFTER_MS = 6_000;
 /** Exit code 1 unless every reading is accounted for. */
 export async function status(options: { data: string; json: boolean }): Promise<number> {
   const mesh = await fullStatus(resolve(options.data));
-  io().stdout.write(options.json ? `${JSON.stringify(mesh)}\n` : `${statusText(mesh)}\n`);
+  io().stdout.write(options.json ? `${JSON.stringify(mesh)}\n` : `${pasteableText(statusText(mesh))}\n`);
   const isNobodyThere = mesh.gateways.length === 0 && mesh.brokers.length === 0;
   const fault = isNobodyThere ? await diskFailureOf(resolve(options.data)) : undefined;
   if (fault !== undefined)

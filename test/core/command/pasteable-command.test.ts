@@ -2,7 +2,7 @@ import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
-import { pasteableCommand } from '../../../core/command/pasteable-command.ts';
+import { pasteableCommand, pasteableText } from '../../../core/command/pasteable-command.ts';
 
 const root = mkdtempSync(join(tmpdir(), 'lattice-hints-'));
 const program = join(root, 'cli.js');
@@ -31,4 +31,11 @@ test.each([
   ['given another data folder', {}, "it's mine", "./cli.js sub --data './it'\\''s mine'"],
 ])('a hint works when lattice is %s', (_name, env, data, expected) => {
   expect(pasteableCommand(join(root, data), { argv: ['node', program], env, cwd: () => root })('sub')).toBe(expected);
+});
+
+test("a checkout's messages name its executable, but only in commands", () => {
+  const invocation = { argv: ['node', join(root, 'bin/lattice.js')], env: {}, cwd: () => root };
+  const message = (name: string): string =>
+    `The database lattice is in .lattice or \`lattice\`; see \`${name} status\`. Or: ${name} up\n  $ sudo ${name} flash`;
+  expect(pasteableText(message('lattice'), invocation)).toBe(message('./bin/lattice.js'));
 });
