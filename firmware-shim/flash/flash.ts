@@ -1,3 +1,4 @@
+import { pasteableText } from '../../core/command/pasteable-command.ts';
 import { homedir } from 'node:os';
 import { join, parse, resolve } from 'node:path';
 import { io } from '../../core/command/io.ts';
@@ -99,7 +100,11 @@ export async function flash(
         const onProgress = progressLine(image.sizeBytes, io().stderr);
         await writeCard(image, { target, partition: boot.partition, identity, files, onProgress });
         if (options.reprovision) await lockOutBefore(identity, options);
-        note(`${target.path} is ready: a Raspberry Pi will boot from it as ${node} in site ${identity.site}.`);
+        note(
+          identity.isUnreachable
+            ? `${target.path} is written, but ${node} cannot join until it can reach ${identity.brokers[0]}: see the warning above.`
+            : `${target.path} is ready: a Raspberry Pi will boot from it as ${node} in site ${identity.site}.`,
+        );
       }
     }
     await report(plans, { ...options, target: targetPath });
@@ -197,5 +202,5 @@ async function lockOutBefore(
 }
 
 function note(text: string): void {
-  io().stderr.write(`${text}\n`);
+  io().stderr.write(`${pasteableText(text)}\n`);
 }

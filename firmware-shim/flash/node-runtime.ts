@@ -11,7 +11,7 @@ import { fetchFaultOf, LatticeError, messageOf } from '../../core/errors/index.t
 import { progressLine } from './progress.ts';
 
 const run = promisify(execFile);
-const RELEASE = 'node-v24.21.0-linux-arm64';
+export const RELEASE = 'node-v24.21.0-linux-arm64';
 
 export interface RuntimeSource {
   url: string;

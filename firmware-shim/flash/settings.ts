@@ -16,7 +16,7 @@ import {
   readSiteName,
   thisMachine,
 } from '../../core/local-mesh/index.ts';
-import { hostOf, isLoopback } from '../../core/net/index.ts';
+import { hostOf, isLoopback, reachableHosts } from '../../core/net/index.ts';
 import { brokerUrlSchema, isMeshName } from '../../core/protocol/index.ts';
 import { systemClock } from '../../core/time/index.ts';
 import { brokerWarning } from './broker-warning.ts';
@@ -70,14 +70,16 @@ export async function identitiesOf(
   const dataDir = resolve(options.data);
   const site = options.site ?? endpointsOf(dataDir)?.site ?? readSiteName(dataDir);
   if (!isMeshName(site)) throw new LatticeError('USAGE', `--site: "${site}" is not valid in a topic.`);
-  const given = (options.broker ?? ownBrokers(dataDir)).map(brokerOf);
+  const given = (options.broker ?? ownBrokers(dataDir, options.remoteKeys === undefined)).map(brokerOf);
   // Broker URLs are checked only for a local mesh, since the check compares them with this machine's interfaces.
   const mesh = options.remoteKeys === undefined ? meshToCheck(options, dataDir) : undefined;
   const direct = new Set<string>();
+  let isUnreachable = true;
   for (const broker of given) {
     const warning = await brokerWarning(broker, mesh, thisMachine);
     if (warning !== undefined) warn(`Warning: ${warning}`);
     else if (mesh !== undefined) direct.add(broker);
+    isUnreachable &&= warning !== undefined;
   }
   const ownKey = options.siteKeyFile && readSecrets(dataDir)?.siteKey;
   const isOwnSite = !options.siteKeyFile || ownKey === (await textOf('--site-key-file', options.siteKeyFile));
@@ -90,7 +92,7 @@ export async function identitiesOf(
       isWanted: options.tls !== false,
       ca: caIn(options.caFile),
       mesh: isForeign ? undefined : readableEndpoints(dataDir),
-      isDirect: (url) => direct.has(url) || isAdvertised(url, dataDir),
+      isDirect: (url) => options.broker === undefined || direct.has(url) || isAdvertised(url, dataDir),
     },
     warn,
   );
@@ -110,6 +112,7 @@ export async function identitiesOf(
     node,
     site,
     brokers,
+    isUnreachable,
     ca,
     wifi,
     user,
@@ -159,10 +162,13 @@ function readableEndpoints(dataDir: string): Endpoints | undefined {
   }
 }
 
-function ownBrokers(dataDir: string): string[] {
+function ownBrokers(dataDir: string, isLocal: boolean): string[] {
   const mesh = endpointsOf(dataDir);
   const reachable = (mesh === undefined ? [] : deviceBrokerUrls(mesh)).filter((url) => !isLoopback(hostOf(url)));
   if (reachable.length > 0) return reachable;
+  // The demo starts on loopback, so its cards get the address that `--listen 0.0.0.0` will open.
+  const deviceHosts = reachableHosts('0.0.0.0', thisMachine.interfaces());
+  if (isLocal && mesh && !mesh.nodes && deviceHosts.length > 0) return deviceBrokerUrls({ ...mesh, deviceHosts });
   const why = mesh === undefined ? `No mesh has run in ${dataDir}` : 'The mesh has no address that a device can reach';
   throw new LatticeError(
     'USAGE',

@@ -7,6 +7,8 @@ export interface NodeIdentity {
   /** The instance id. It is new for each flash, which makes the device run its first-boot setup. */
   instance: string;
   brokers: readonly string[];
+  /** A reason is known why the device may reach none of the brokers. */
+  isUnreachable?: boolean;
   password: string;
   /** Trusted release signing keys; without any, updates are off. */
   releaseKeys: readonly string[];
