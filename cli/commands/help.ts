@@ -1,3 +1,4 @@
+import { pasteableText } from '../../core/command/pasteable-command.ts';
 import type { Command as Commander } from 'commander';
 import { io } from '../../core/command/io.ts';
 import type { Command } from '../arguments/lattice-command.ts';
@@ -5,25 +6,27 @@ import type { Command } from '../arguments/lattice-command.ts';
 /** Must fit a terminal of 80 by 24, with the next prompt. */
 const OVERVIEW = `Usage: lattice [options] [command]
 
-Store your sensors' readings, get alerts, and switch devices.
+An IoT sensor mesh: MQTT brokers, gateways, a time-series store and a console.
 
-Common commands:
+Try the mesh:
+  up          start the demo, with simulated devices
+  sim         run a fleet of simulated devices
+  flash       write an SD card that makes a Raspberry Pi a sensor
+  grafana     set up Grafana with a data source and dashboards
+  sub         subscribe over MQTT, and print readings as they arrive
+  chaos       break a throwaway mesh, and watch it recover
+
+Run a site:
   serve       run Lattice on this machine, for real devices
-  up          try the demo, with simulated devices
   status      check health and delivery
   device      add, inspect and remove devices
-  sub         print readings as they arrive
   alert       notify people about thresholds and silent devices
   automation  switch devices on readings and schedules
-  data        export readings, and show consumption and monthly records
-  user        manage accounts
-  site        set the time zone, units and retention
   backup      back up a running site into one file
-  doctor      find where readings get stuck
 
 More help:
   lattice help COMMAND  the options and examples of a command
-  lattice help --all    every command, the global options and the exit codes
+  lattice help --all    every command, global option and exit code
 `;
 
 const DETAILS = `
@@ -55,7 +58,7 @@ export function addHelpCommand(program: Command): void {
     .action((words: string[], { all }: { all?: true }) => {
       const command = commandAt(program, words);
       if (command === program && /^[^-]/.test(words[0] ?? '')) program.error(`error: unknown command '${words[0]}'`);
-      if (command === program && all) io().stdout.write(`${fullHelp()}${DETAILS}\n`);
+      if (command === program && all) io().stdout.write(pasteableText(`${fullHelp()}${DETAILS}\n`));
       else command.outputHelp();
     });
 }

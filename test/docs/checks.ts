@@ -62,7 +62,7 @@ export function invalidCommands(text: string, root: CommandNode): string[] {
   const indented = captures(text.replace(FENCE, ''), /^ {4}(.*)/gm);
   const spans = captures(proseOf(text), SPAN).map((span) => span.replaceAll('\n', ' '));
   const code = [...blocks, ...indented, ...spans].join('\n').replaceAll('\\\n', ' ');
-  const start = /(?:^|[|;&(]|\$ |sudo |-- ) *(?:\w+=\S+ )*(?:lattice|node bin\/lattice\.js)(?= (.*))/gm;
+  const start = /(?:^|[|;&(]|\$ |sudo |-- ) *(?:\w+=\S+ )*(?:lattice|(?:node |\.\/)bin\/lattice\.js)(?= (.*))/gm;
   return captures(code, start).flatMap((line) => {
     const words: string[] = line.match(/(?:'[^']*'|"[^"]*"|\$\([^)]*\)|[^\s;)])+|[;)]/g) ?? [];
     const end = words.findIndex((word) => /^([#|;&)]|\d?>|(<|--|\\|\.\.\.|…)$)/.test(word));

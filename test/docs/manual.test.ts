@@ -33,3 +33,7 @@ it.each([
   expect(links).not.toEqual([]);
   expect(links.filter((link) => !repository.get(index)!.includes(link))).toEqual([]);
 });
+
+it('keeps the README under 900 words, as `wc -w` counts them', () => {
+  expect(repository.get('README.md')!.match(/\S+/g)!.length).toBeLessThan(900);
+});

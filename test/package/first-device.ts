@@ -22,7 +22,7 @@ export function describeFirstDevice(executable: () => string): void {
         '1',
         ...sweep(['--brokers', '1', '--gateways', '1'], []),
       );
-      expect(banner).toMatch(/lattice'? device add NAME/);
+      expect(banner).toMatch(/lattice'? sim --devices/);
       const printedUrl = (label: string): string => new URL(banner.match(`${label} +(http\\S+)`)?.[1] ?? '').origin;
       const add = async (name: string) => JSON.parse(await lan.lattice('device', 'add', name, '--json'));
 

@@ -4,7 +4,7 @@ import { hostOf, hostPort, isLoopback, withHost } from '../../../core/net/index.
 import { outputOf } from '../../../core/store-client/index.ts';
 import { TRIAL_NOTICE } from '../../../core/trial/index.ts';
 
-/** The text that `lattice up` prints when the mesh is ready, with the addresses that other machines use. */
+/** The text that `serve` and `up --no-demo` print when the mesh is ready, with the addresses that other machines use. */
 export function banner(all: Endpoints, command = pasteableCommand(all.dataDir)): string {
   const endpoints = atFloatingAddress(all);
   const { brokers, store, stores = [store], console, username, password, reader, site, dataDir, nodes } = endpoints;
@@ -30,7 +30,7 @@ export function banner(all: Endpoints, command = pasteableCommand(all.dataDir)):
   TLS          ${tlsLines(endpoints, host, command).join('\n               ')}
   Username     ${username}
   Password     ${password}
-  Read only    ${reader ? `${reader.username} / ${reader.password}` : 'lattice user add NAME'}   (for ${isEmbedded ? 'Grafana and other dashboards' : 'the console and MQTT'})
+  Read only    ${reader ? `${reader.username} / ${reader.password}` : command('user add NAME')}   (for ${isEmbedded ? 'Grafana and other dashboards' : 'the console and MQTT'})
   Data         ${dataDir}   (logs ${nodes ? 'go to standard error' : 'are in logs/'})
   Network      ${networkLines(all, command).join('\n               ')}
 

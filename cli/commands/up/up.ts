@@ -1,7 +1,8 @@
+import { pasteableCommand, pasteableText } from '../../../core/command/pasteable-command.ts';
 import { existsSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { io } from '../../../core/command/io.ts';
-import { count } from '../../../core/command/output.ts';
+import { count, printResult } from '../../../core/command/output.ts';
 import { replaceLine } from '../../../core/command/terminal.ts';
 import { EXIT, LatticeError } from '../../../core/errors/index.ts';
 import {
@@ -23,6 +24,7 @@ import { gatewayStatus } from '../../clients/gateway-api.ts';
 import { deliveryLine } from '../../views/delivery-lines.ts';
 import { findingsOf } from '../status/findings.ts';
 import { banner } from './banner.ts';
+import { demoBanner } from './demo-banner.ts';
 import { inDataFolder, waitForShutdown } from './lifecycle.ts';
 import { MeshRun } from './mesh-run.ts';
 
@@ -57,7 +59,7 @@ async function runMesh(options: UpOptions, dataDir: string): Promise<number> {
   const say = options.json ? () => {} : (line: string) => io().stdout.write(`${line}\n`);
   const tell = (line: string): void => {
     replaceLine(io().stdout);
-    io().stderr.write(`${line}\n`);
+    io().stderr.write(`${pasteableText(line)}\n`);
   };
   const counts = settleCounts(dataDir, readCounts(dataDir), options);
   const network = await settleNetwork(dataDir, options);
@@ -86,7 +88,7 @@ async function runMesh(options: UpOptions, dataDir: string): Promise<number> {
     );
     const endpoints = await Promise.race([run.start(), ended.then(() => undefined)]);
     if (endpoints !== undefined) {
-      io().stdout.write(options.json ? `${JSON.stringify(endpoints)}\n` : `${banner(endpoints)}\n`);
+      printResult(options.json, endpoints, (all) => (options.demo ? demoBanner(all, options.portBase) : banner(all)));
       if (options.demo) demo = (await import('./demo.ts')).startDemo(dataDir, endpoints.site, tell);
       const live = options.json ? undefined : liveLine(run);
       await ended.finally(() => live?.cancel());
@@ -113,7 +115,7 @@ function liveLine(run: MeshRun): { cancel(): void } {
     const delivery = meshDelivery(statuses);
     // The warning goes at the start of the line, since a narrow terminal truncates the end.
     const needsAttention = findingsOf({ brokers: [], gateways: statuses, delivery }).length > 0;
-    const line = `${needsAttention ? 'CHECK lattice status · ' : ''}${count(devices)} devices · ${deliveryLine(delivery)} · p99 ${count(p99Ms)} ms${silent > 0 ? ` · ${silent} gateways unreachable` : ''}`;
+    const line = `${needsAttention ? `CHECK ${pasteableCommand(endpoints.dataDir)('status')} · ` : ''}${count(devices)} devices · ${deliveryLine(delivery)} · p99 ${count(p99Ms)} ms${silent > 0 ? ` · ${silent} gateways unreachable` : ''}`;
     if (isTerminal) replaceLine(io().stdout, `  ${line.slice(0, (io().stdout.columns ?? 120) - 3)}`);
     else io().stdout.write(`${line}\n`);
   };

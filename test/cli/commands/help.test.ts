@@ -12,6 +12,7 @@ it('fits a dozen existing commands and the next prompt on one screen', async () 
   expect(lines.length).toBeLessThanOrEqual(24);
   expect(lines.filter((line) => line.length > 80)).toEqual([]);
   expect(listedIn(stdout)).toHaveLength(12);
+  expect(listedIn(stdout).slice(0, 6)).toEqual(['up', 'sim', 'flash', 'grafana', 'sub', 'chaos']);
   expect(names).toEqual(expect.arrayContaining(listedIn(stdout)));
 });
 
@@ -23,7 +24,7 @@ it('lists every command, the global options and the exit codes with --all', asyn
 });
 
 it.each([
-  [['help'], 'Common commands:'],
+  [['help'], 'Try the mesh:'],
   [['help', 'rollout'], 'Usage: lattice rollout '],
   [['help', 'device', 'add', 'kitchen', '--json'], 'Usage: lattice device add '],
 ])('%j prints "%s"', async (args, text) => {

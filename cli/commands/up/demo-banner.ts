@@ -1,0 +1,47 @@
+import { pasteableCommand, pasteableProgram } from '../../../core/command/pasteable-command.ts';
+import { deviceBrokerUrls, type Endpoints, LOOPBACK, storeTitle } from '../../../core/local-mesh/index.ts';
+import { isLoopback, withHost } from '../../../core/net/index.ts';
+import { outputOf } from '../../../core/store-client/index.ts';
+
+/** A terminal of 80 by 24, less one row for the live counts. */
+const SCREEN = { columns: 80, rows: 23 };
+
+/** The text that the demo prints when it is ready. If long paths make its commands wrap, optional lines go, the last one first. */
+export function demoBanner(endpoints: Endpoints, portBase?: number): string {
+  const { store, reader, dataDir, listen = LOOPBACK, deviceHosts: [host = LOOPBACK] = [] } = endpoints;
+  const command = pasteableCommand(dataDir);
+  const ports = portBase === undefined ? '' : ` --port-base ${portBase}`;
+  const encryption = endpoints.tlsRequired ? 'TLS is required' : 'mqtt:// and http:// are unencrypted';
+  const [network, change] = isLoopback(listen)
+    ? ['This machine only. For real devices, stop it and make it a site:', 'serve --listen 0.0.0.0']
+    : [`Open to other machines; ${encryption}. Undo:`, 'up --listen localhost'];
+  const lines: [text: string, isOptional?: true][] = [
+    ['Lattice is running. Ctrl-C stops it.'],
+    ['', true],
+    [`  Console     ${withHost(endpoints.console, host)}`],
+    [`  MQTT        ${deviceBrokerUrls(endpoints).slice(0, 2).join('   ')}`],
+    [
+      `  Store       ${outputOf(store).isEmbedded ? withHost(store.url, host) : storeTitle(store)}   (database ${store.db})`,
+    ],
+    [`  Username    ${endpoints.username}   Password ${endpoints.password}`],
+    [`  Read only   ${reader ? `${reader.username} / ${reader.password}` : command('user add NAME')}`, true],
+    [`  Data        ${dataDir}   (logs are in logs/)`, true],
+    [`  Network     ${network}`],
+    [`              ${command(change + ports)}`],
+    ['', true],
+    ['In another terminal:'],
+    [`  Simulate    ${command('sim --devices 50 --duration-s 10')}`],
+    [`  Flash a Pi  ${command('flash raspios.img.xz pi.img --name pi')}`],
+    [`  Grafana     ${command('grafana export grafana')}`],
+    [`  Subscribe   ${command('sub --count 10')}`],
+    [`  Failover    ${pasteableProgram()} chaos --show election`],
+    [`  Check       ${command('status')}`, true],
+    [`  Add device  ${command('device add NAME')}`, true],
+    ['', true],
+    ['In the console, System has fault buttons, and Connect has lines for clients.', true],
+    ['', true],
+  ];
+  const rows = (): number => lines.reduce((sum, [text]) => sum + (Math.ceil(text.length / SCREEN.columns) || 1), 0);
+  for (let at = lines.length - 1; at >= 0 && rows() > SCREEN.rows; at--) if (lines[at]?.[1]) lines.splice(at, 1);
+  return lines.map(([text]) => text).join('\n');
+}
