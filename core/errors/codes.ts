@@ -45,6 +45,10 @@ export const ERROR_CODES = {
     what: 'A safety check blocked the operation.',
     remedy: 'Fix the cause, or use the override option if the message names one.',
   },
+  DEMO_FAULT_REFUSED: {
+    what: 'The demo cannot cause this fault now.',
+    remedy: 'Faults run one at a time, on a healthy demo with at least the default parts.',
+  },
 
   // flashing
   IMAGE_UNUSABLE: {

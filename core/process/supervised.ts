@@ -4,6 +4,7 @@ import { LatticeError, messageOf } from '../errors/index.ts';
 import { isRefusedData } from '../files/index.ts';
 import type { ChildMessage } from './host.ts';
 import { LogFile } from './log-file.ts';
+import { type CallHandler, type ParentCall, replyTo } from './parent-calls.ts';
 
 export interface SupervisedOptions {
   name: string;
@@ -18,6 +19,10 @@ export interface SupervisedOptions {
   env?: Record<string, string>;
   /** The Node.js binary. Default: this process's. */
   execPath?: string;
+  /** A module to import before the entry. */
+  preload?: URL;
+  /** Handles the requests of the child's `parentCaller`. */
+  onCall?: CallHandler;
 }
 
 interface SupervisedEvents {
@@ -69,6 +74,7 @@ export class Supervised extends EventEmitter<SupervisedEvents> {
   #child: ChildProcess | undefined;
   #restartTimer: NodeJS.Timeout | undefined;
   #isStopping = false;
+  #isHeld = false;
   #wasReady = false;
   #backoffMs = BACKOFF_MS_MIN;
   restarts = 0;
@@ -108,12 +114,33 @@ export class Supervised extends EventEmitter<SupervisedEvents> {
     await this.#log.close();
   }
 
+  /** Ends the process, and keeps it down until release(). This is no crash, so it adds nothing to the restart backoff. */
+  hold(signal: NodeJS.Signals): void {
+    this.#isHeld = true;
+    clearTimeout(this.#restartTimer);
+    this.#child?.kill(signal);
+  }
+
+  /** Restarts a held process, unless it was stopped meanwhile, and resolves once it is ready. */
+  async release(): Promise<void> {
+    if (this.#child?.kill('SIGKILL')) await once(this.#child, 'exit');
+    this.#isHeld = false;
+    if (this.#isStopping) return;
+    this.#spawn();
+    await once(this, 'ready');
+  }
+
+  /** Sends an IPC message, which is dropped if the process is down. */
+  send(message: object): void {
+    this.#child?.send(message, () => {});
+  }
+
   #spawn(reject?: (error: Error) => void): void {
     const startedMs = performance.now();
     let failure: LatticeError | undefined;
     const ended = (reason: string): void => {
       this.#child = undefined;
-      if (this.#isStopping) return;
+      if (this.#isStopping || this.#isHeld) return;
       if (!this.#wasReady && reject !== undefined) {
         reject(failure ?? new LatticeError('INTERNAL', `${this.name} ${reason}. Its log: ${this.#log.path}`));
         return;
@@ -138,7 +165,8 @@ export class Supervised extends EventEmitter<SupervisedEvents> {
     this.#child = child;
     child.stdout?.on('data', (chunk: Uint8Array) => this.#log.write(chunk));
     child.stderr?.on('data', (chunk: Uint8Array) => this.#log.write(chunk));
-    child.on('message', (message: ChildMessage) => {
+    child.on('message', (message: ChildMessage | ParentCall) => {
+      if (message.type === 'call') return void replyTo(child, message, this.#options.onCall);
       if (message.type === 'failed') {
         failure = new LatticeError(message.code, `${this.name}: ${message.detail}`);
         return;
@@ -150,11 +178,11 @@ export class Supervised extends EventEmitter<SupervisedEvents> {
   }
 
   #spawnChild(): ChildProcess {
-    const { execPath = process.execPath, entry, args, env, semiSpaceMib } = this.#options;
+    const { execPath = process.execPath, entry, args, env, semiSpaceMib, preload } = this.#options;
     // Detached, so that Ctrl-C reaches only the parent, which stops the children in order. They still exit when the IPC channel
     // closes.
     const small = smallProcess(semiSpaceMib);
-    return spawn(execPath, [...small.execArgv, entry, ...args], {
+    return spawn(execPath, [...small.execArgv, ...(preload ? [`--import=${preload}`] : []), entry, ...args], {
       stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
       detached: true,
       env: { ...small.env, ...process.env, ...env },

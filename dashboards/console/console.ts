@@ -29,6 +29,7 @@ import { TopicWatches } from './feed/topic-watches.ts';
 import { Trends } from './feed/trends.ts';
 import { boardRoutes } from './http/boards.ts';
 import { connectRoutes } from './http/connect.ts';
+import { type FaultControl, faultRoutes } from './http/faults.ts';
 import { addTrialNotice } from './http/html.ts';
 import { Login } from './http/login.ts';
 import { applyScopes, SCOPE } from './http/scopes.ts';
@@ -44,7 +45,10 @@ const LOAD_MS_PER_DEVICE = 0.1;
 const IMPORTED_WAIT_MS = 1_000;
 
 /** Resolves once the console listens, even if the mesh is still down. Rejects with PORT_TAKEN. */
-export async function startConsole(config: ConsoleConfig, ports: { clock: Clock; log: Logger }): Promise<Service> {
+export async function startConsole(
+  config: ConsoleConfig,
+  ports: { clock: Clock; log: Logger; faults?: FaultControl },
+): Promise<Service> {
   const { site, listen, tls } = config;
   trustConfigured(tls);
   const { clock, log } = ports;
@@ -164,6 +168,7 @@ export async function startConsole(config: ConsoleConfig, ports: { clock: Clock;
   void app.register(
     boardRoutes({ site, sites, boards, devices: model.devices, tiles, demand, trends, settings, clock }),
   );
+  if (ports.faults) faultRoutes(app, ports.faults);
   secureApp(app, tls, log);
   try {
     await app.listen({ host: listen.host, port: listen.port });

@@ -1,9 +1,10 @@
 import { pino } from 'pino';
 import { loadConfig } from '../../core/config/index.ts';
-import { hostService } from '../../core/process/index.ts';
+import { hostService, parentCaller } from '../../core/process/index.ts';
 import { systemClock } from '../../core/time/index.ts';
 import { consoleConfigSchema } from './config.ts';
 import { startConsole } from './console.ts';
+import { FAULTS_VARIABLE } from './model/faults.ts';
 
 /** Runs the console until the process is stopped. Resolves with the exit code. */
 export function runConsole(configFile: string): Promise<number> {
@@ -14,6 +15,7 @@ export function runConsole(configFile: string): Promise<number> {
       level: process.env['LATTICE_LOG_LEVEL'] ?? 'info',
       redact: ['*.siteKey', '*.credentials', '*.accessToken', '*.password'],
     });
-    return startConsole(config, { clock: systemClock, log });
+    const isDemo = process.env[FAULTS_VARIABLE] === '1' && process.connected;
+    return startConsole(config, { clock: systemClock, log, ...(isDemo && { faults: parentCaller() }) });
   });
 }

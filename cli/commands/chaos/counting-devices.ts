@@ -1,5 +1,5 @@
 import { connectAsync, type MqttClient } from 'mqtt';
-import { meshTopic } from '../../../core/protocol/index.ts';
+import { isProbe, MEASUREMENTS, meshTopic } from '../../../core/protocol/index.ts';
 import { eventually } from '../../clients/eventually.ts';
 import { queryStore } from '../../clients/store-query.ts';
 import type { LocalMesh } from './operations.ts';
@@ -31,6 +31,8 @@ export interface DeviceOptions {
   isNumbered?: boolean;
   /** Backdates numbered readings by this much. */
   ageMs?: number;
+  /** The first `v`. Lower values in the store, from an earlier run, are ignored. */
+  firstValue?: number;
 }
 
 /** Third-party devices that remember every reading, so that the store can be checked without trusting Lattice's counters. */
@@ -44,7 +46,7 @@ export class CountingDevices {
   constructor(mesh: Pick<LocalMesh, 'endpoints'>, prefix: string, options: DeviceOptions = {}) {
     this.#mesh = mesh;
     this.prefix = prefix;
-    this.#options = { devices: 20, qos: 1, retain: false, isNumbered: false, ageMs: 0, ...options };
+    this.#options = { devices: 20, qos: 1, retain: false, isNumbered: false, ageMs: 0, firstValue: 0, ...options };
   }
 
   /** Publishes readings at once, from each device in turn. Rejects if the connection fails. */
@@ -72,7 +74,8 @@ export class CountingDevices {
   }
 
   async compare(): Promise<Discrepancies & { stored: number }> {
-    const query = `SELECT "v" FROM "reading" WHERE "device" =~ /^${this.prefix}-/`;
+    const from = isProbe(this.prefix) ? MEASUREMENTS.probe : MEASUREMENTS.reading;
+    const query = `SELECT "v" FROM "${from}" WHERE "device" =~ /^${this.prefix}-/ AND "v" >= ${this.#options.firstValue}`;
     const rows = (await queryStore(this.#mesh.endpoints, query)).flatMap(({ values }) => values);
     const points = Map.groupBy(rows, ([, v]) => Number(v));
     const isMistimed = ({ v, sentMs, acknowledgedMs = Number.POSITIVE_INFINITY }: Publication): boolean =>
@@ -87,9 +90,13 @@ export class CountingDevices {
     };
   }
 
+  async close(): Promise<void> {
+    await Promise.allSettled(this.#clients.values().map(async (client) => (await client).end(true)));
+  }
+
   async #publishOne(client: MqttClient, broker: number): Promise<void> {
     const { devices, qos, retain, isNumbered } = this.#options;
-    const v = this.sent.length;
+    const v = this.#options.firstValue + this.sent.length;
     const publication: Publication = { v, broker, sentMs: Date.now() - this.#options.ageMs };
     this.sent.push(publication);
     const topic = meshTopic(this.#mesh.endpoints.site, `${this.prefix}-${v % devices}`, 'state');

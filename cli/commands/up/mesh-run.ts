@@ -34,6 +34,7 @@ import {
   withSettings,
 } from '../../../core/local-mesh/index.ts';
 import { isLoopback } from '../../../core/net/index.ts';
+import type { Supervised } from '../../../core/process/index.ts';
 import { delay, systemClock } from '../../../core/time/index.ts';
 import { gatewayStatus } from '../../clients/gateway-api.ts';
 import { meshShards } from '../../clients/mesh-shards.ts';
@@ -52,7 +53,7 @@ const KEYS_INTERVAL_MS = 1_000;
 
 export interface MeshRunOptions
   extends MeshChoice,
-    Pick<SupervisorOptions, 'entry' | 'env' | 'onRestarting' | 'onFatal'> {
+    Pick<SupervisorOptions, 'entry' | 'env' | 'onRestarting' | 'onFatal' | 'onFault'> {
   dataDir: string;
   onWarning: (text: string) => void;
 }
@@ -122,6 +123,10 @@ export class MeshRun {
   stop(): Promise<void> {
     this.#stopped.abort();
     return this.#supervisor.stop();
+  }
+
+  processOf(name: string): Supervised {
+    return this.#supervisor.processOf(name);
   }
 
   endpoints(): Endpoints {

@@ -1,7 +1,13 @@
 import { join } from 'node:path';
 import { makePrivateDirectory } from '../../../core/files/index.ts';
 import { type ProcessConfig, writeConfig } from '../../../core/local-mesh/index.ts';
-import { BROKER_SEMI_SPACE_MIB, GATEWAY_SEMI_SPACE_MIB, Supervised } from '../../../core/process/index.ts';
+import {
+  BROKER_SEMI_SPACE_MIB,
+  type CallHandler,
+  GATEWAY_SEMI_SPACE_MIB,
+  Supervised,
+} from '../../../core/process/index.ts';
+import { FAULTS_VARIABLE } from '../../../dashboards/console/model/faults.ts';
 
 /**
  * Processes stop in reverse dependency order, so that devices and gateways can flush. A process that outlasts its stage's
@@ -22,6 +28,8 @@ export interface SupervisorOptions {
   env?: Record<string, string>;
   onRestarting: (name: string, reason: string) => void;
   onFatal?: (error: Error) => void;
+  /** Handles the console's fault requests. Without it, the console has no such routes and the gateways no hook. */
+  onFault?: CallHandler | undefined;
   /** Also called after each restart. */
   onReady: (name: string) => void;
 }
@@ -33,6 +41,10 @@ export class Supervisor {
 
   constructor(options: SupervisorOptions) {
     this.#options = options;
+  }
+
+  processOf(name: string): Supervised {
+    return this.#processes.get(name)!.supervised;
   }
 
   pidOf(name: string): number {
@@ -63,6 +75,7 @@ export class Supervisor {
     await makePrivateDirectory(logs);
     // Starts nothing after stop(), since the process would outlive the mesh.
     if (this.#isStopping) return new Promise(() => {});
+    const { onFault } = this.#options;
     const supervised = new Supervised({
       name,
       args: [kind, ...options],
@@ -70,11 +83,14 @@ export class Supervisor {
       logPath: join(logs, `${name}.log`),
       ...(kind === 'broker' ? { semiSpaceMib: BROKER_SEMI_SPACE_MIB } : {}),
       ...(kind === 'gateway' ? { semiSpaceMib: GATEWAY_SEMI_SPACE_MIB } : {}),
+      ...(onFault && kind === 'gateway' && { preload: new URL('faults/gateway-hook.ts', import.meta.url) }),
+      ...(onFault && kind === 'console' && { onCall: onFault }),
       // The processes compile the same modules; caching them halves the startup time.
       env: {
         ...this.#options.env,
         // The console shows commands with the program that the user ran, which is not a child's own entry.
         LATTICE_PROGRAM: process.argv[1] ?? '',
+        [FAULTS_VARIABLE]: onFault ? '1' : '',
         NODE_COMPILE_CACHE: process.env['NODE_COMPILE_CACHE'] ?? join(this.#options.dataDir, 'cache'),
       },
     });

@@ -18,6 +18,7 @@ import {
 import { meshDelivery } from '../../../core/protocol/index.ts';
 import { repeat, systemClock } from '../../../core/time/index.ts';
 import { isTrialFolder, trialRefusal } from '../../../core/trial/index.ts';
+import type { FaultName } from '../../../dashboards/console/model/faults.ts';
 import type { EngineOptions } from '../../../server/engines/options.ts';
 import { adoptEngines, withEngineOptions } from '../../../server/engines/settle.ts';
 import { gatewayStatus } from '../../clients/gateway-api.ts';
@@ -25,6 +26,7 @@ import { deliveryLine } from '../../views/delivery-lines.ts';
 import { findingsOf } from '../status/findings.ts';
 import { banner } from './banner.ts';
 import { demoBanner } from './demo-banner.ts';
+import type { FaultRunner } from './faults/runner.ts';
 import { inDataFolder, waitForShutdown } from './lifecycle.ts';
 import { MeshRun } from './mesh-run.ts';
 
@@ -70,6 +72,7 @@ async function runMesh(options: UpOptions, dataDir: string): Promise<number> {
   (await adoptEngines(dataDir, settings, options.keepDays)).forEach(tell);
   const fatal = Promise.withResolvers<never>();
   const ended = Promise.race([waitForShutdown(), fatal.promise]);
+  const started = Promise.withResolvers<FaultRunner>();
   const run = new MeshRun({
     ...options,
     ...counts,
@@ -79,7 +82,9 @@ async function runMesh(options: UpOptions, dataDir: string): Promise<number> {
     onRestarting: (name, reason) => tell(`${name} ${reason}; restarting.`),
     onWarning: tell,
     onFatal: fatal.reject,
+    onFault: options.demo ? async (name) => (await started.promise).control(name as FaultName | undefined) : undefined,
   });
+  let faults: FaultRunner | undefined;
   let demo: { stop(): Promise<void> } | undefined;
   try {
     const stores = counts.stores === 1 ? ', the store' : `, ${counts.stores} stores`;
@@ -89,12 +94,17 @@ async function runMesh(options: UpOptions, dataDir: string): Promise<number> {
     const endpoints = await Promise.race([run.start(), ended.then(() => undefined)]);
     if (endpoints !== undefined) {
       printResult(options.json, endpoints, (all) => (options.demo ? demoBanner(all, options.portBase) : banner(all)));
-      if (options.demo) demo = (await import('./demo.ts')).startDemo(dataDir, endpoints.site, tell);
+      if (options.demo) {
+        demo = (await import('./demo.ts')).startDemo(dataDir, endpoints.site, tell);
+        faults = new (await import('./faults/runner.ts')).FaultRunner(run);
+        started.resolve(faults);
+      }
       const live = options.json ? undefined : liveLine(run);
       await ended.finally(() => live?.cancel());
     }
     say('\nStopping …');
   } finally {
+    await faults?.stop();
     await demo?.stop();
     await run.stop();
   }

@@ -15,6 +15,7 @@ import type { SiteFeed } from '../feed/sites.ts';
 import type { StoreReader } from '../feed/store.ts';
 import type { Trends } from '../feed/trends.ts';
 import { LINK_HEADER, WALL_PATH } from '../model/boards.ts';
+import { FAULTS_PATH } from '../model/faults.ts';
 import type { MeshModel } from '../model/mesh-model.ts';
 import { type ApiFault, DEVICE_SORTS, type DeviceList, type DeviceView, type MeshSnapshot } from '../model/types.ts';
 import { accountRoutes } from './account.ts';
@@ -81,6 +82,8 @@ const STATUS_OF: Partial<Record<ErrorCode, number>> = {
   AUTH_THROTTLED: 429,
   REFUSED_FOR_SAFETY: 403,
   OUT_OF_SCOPE: 403,
+  OPERATOR_REQUIRED: 403,
+  DEMO_FAULT_REFUSED: 409,
   SETTINGS_NOT_LOADED: 503,
   CONNECTIONS_EXHAUSTED: 503,
   USAGE: 400,
@@ -219,7 +222,11 @@ export function consoleServer(options: ConsoleServerOptions): { app: FastifyInst
     if (!path.endsWith('.html')) app.get(path, SCOPE.open, async (request, reply) => sendAsset(request, reply, asset));
   }
 
-  app.get('/api/session', SCOPE.open, async (request) => ({ ...request.user, csrfToken: csrfTokenOf(request) }));
+  app.get('/api/session', SCOPE.open, async (request) => ({
+    ...request.user,
+    csrfToken: csrfTokenOf(request),
+    hasFaults: app.hasRoute({ method: 'POST', url: FAULTS_PATH }) || undefined,
+  }));
   void app.register(forwardRoutes(options.gateways));
   reportRoute(app, options.gateways);
   app.get('/api/mesh', SCOPE.filter, async (request): Promise<MeshSnapshot> => {

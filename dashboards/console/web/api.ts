@@ -13,6 +13,8 @@ export interface Session {
   role: string;
   scope?: Scope;
   csrfToken: string;
+  /** Only in the demo. */
+  hasFaults?: true;
 }
 
 /** A coded error from the console or a gateway. `status` is 0 when there was no response. */

@@ -49,6 +49,21 @@ describe('Supervised', () => {
     expect(await supervised.start()).toEqual({ answer: isLimited });
   });
 
+  it('counts no hold as a crash, and restarts nothing after stop()', async () => {
+    supervised = child(WELL);
+    await supervised.start();
+    for (const signal of ['SIGKILL', 'SIGTERM'] as const) {
+      const { pid } = supervised;
+      supervised.hold(signal);
+      await supervised.release();
+      expect([isRunning(pid!), isRunning(supervised.pid!), supervised.restarts]).toEqual([false, true, 0]);
+    }
+    supervised.hold('SIGKILL');
+    await supervised.stop(1_000);
+    await supervised.release();
+    expect(supervised.pid).toBeUndefined();
+  });
+
   it('restarts a process that was killed', async () => {
     supervised = child(WELL);
     await supervised.start();

@@ -129,7 +129,7 @@ describeWithPeers('staff who are limited to a location', ['chromium'], () => {
     'bench&metric=borrowed~raw',
     'freezer&metric=temperature',
   ])('finds no trace on any console route, asking for %s', async (series) => {
-    for (const name of Object.keys(APIS.console.routes).filter((each) => /^GET \/api\/[^*{]+$/.test(each))) {
+    for (const name of Object.keys(APIS.console.routes).filter((each) => /^GET \/api\/(?!demo\/)[^*{]+$/.test(each))) {
       const query = `?ids=bench,freezer&id=${board}&days=true&device=${series}`;
       const { status, text } = await ask('GET', consoleUrlOf(mesh) + name.slice(4) + query);
       const isRefused = SITE_WIDE.console.includes(name) || (name.includes('/history') && TRACES.test(series));

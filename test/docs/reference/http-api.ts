@@ -38,7 +38,8 @@ export function httpPage(served: readonly string[]): string {
   );
   requireNone(
     'Described routes that are not served',
-    described.filter((route) => !served.includes(route)),
+    // The mesh that lists its routes runs without the demo.
+    described.filter((route) => !served.includes(route) && !route.includes(' /api/demo/')),
   );
   const names = (schema: z.ZodType | undefined): string =>
     [...new Set(topFields(schema).map(({ path, isRequired }) => code(isRequired ? path : `${path}?`)))].join(', ');

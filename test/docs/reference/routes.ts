@@ -9,6 +9,7 @@ import { scanRequestSchema, storeDamageSchema, watchRequestSchema } from '../../
 import { rollupRequestSchema } from '../../../core/store-client/rollups.ts';
 import { codeForm, endBody, inviteForm, inviteQuery, ownBody } from '../../../dashboards/console/http/account.ts';
 import { boardsQuery, wallQuery } from '../../../dashboards/console/http/boards.ts';
+import { faultBody } from '../../../dashboards/console/http/faults.ts';
 import { consumptionQuery, historyQuery, metricQuery } from '../../../dashboards/console/http/history.ts';
 import { devicesQuery, loginForm, streamQuery } from '../../../dashboards/console/http/server.ts';
 import { tilesQuery } from '../../../dashboards/console/http/tiles.ts';
@@ -239,6 +240,11 @@ const CONSOLE: Api = {
         "The rows of up to 100 devices, each with its main metric's extremes today and over 24 hours, and its trend.",
       query: tilesQuery,
     },
+    'GET /api/demo/fault': {
+      summary: 'Only in the demo: the timeline and result of the current or last fault.',
+      access: 'operator',
+    },
+    'POST /api/demo/fault': { summary: 'Only in the demo: start a fault, which ends by itself.', body: faultBody },
     'GET /api/clock-offsets': {
       summary: "Each gateway's offset from mesh time over the last hour.",
       response: outline<ClockOffsets>({ atMs: 'number', gateways: 'array' }),

@@ -11,6 +11,7 @@ import { useBackupNotice } from '../backups/notice.ts';
 import { useHasSites } from '../chosen-site/chooser.tsx';
 import { ADD_DEVICE_URL } from '../devices/urls.ts';
 import { Accounting } from './accounting.tsx';
+import { Faults } from './faults.tsx';
 import { MeshMap } from './map.tsx';
 import { Mechanisms } from './mechanisms.tsx';
 import { Tiles } from './tiles.tsx';
@@ -25,6 +26,7 @@ export function MeshOverview({ overview }: { overview: Overview }) {
     <>
       <MeshMap overview={overview} />
       <div class="mesh-panels">
+        <Faults />
         <Mechanisms overview={overview} />
       </div>
       <Attention overview={overview} />
