@@ -19,6 +19,15 @@ export const clockMemberStatusSchema = z.object({
 });
 export type ClockMemberStatus = z.infer<typeof clockMemberStatusSchema>;
 
+/** The averaging of one Berkeley round. Offsets are from the master's time before the round. */
+const clockAverageSchema = z.object({
+  round: z.number(),
+  /** The mean of the clocks that are not outliers. Absent if no majority of them agreed. */
+  averageMs: z.number().optional(),
+  clocks: z.array(z.object({ name: z.string(), offsetMs: z.number(), isOutlier: z.boolean() })),
+});
+export type ClockAverage = z.infer<typeof clockAverageSchema>;
+
 export const clockStatusSchema = z.object({
   /**
    * `none`: not synchronised. `relative`: synchronised with the other gateways only. `absolute`: with UTC from an external
@@ -51,6 +60,8 @@ export const clockStatusSchema = z.object({
   refused: z.record(z.string(), z.number()),
   /** Empty except on the master. */
   members: z.array(clockMemberStatusSchema),
+  /** Only on the master, and only if its last round averaged the clocks instead of following a reference. */
+  lastAverage: clockAverageSchema.optional(),
   /** The status of this gateway's external time reference, if any. */
   reference: z.unknown().optional(),
 });

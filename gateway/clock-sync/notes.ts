@@ -41,6 +41,9 @@ export class ClockNotes {
       case 'synchronised':
         log.info(note, 'synchronized to mesh time');
         break;
+      case 'averaged':
+        log.info(note, 'compared the clocks to establish mesh time');
+        break;
       case 'set':
         log.warn(note, 'mesh time was set');
         break;

@@ -1,4 +1,5 @@
 import type { Exchange } from '../../../core/clock-sync/mesh-time/index.ts';
+import type { ClockAverage } from '../../../core/protocol/clock-status.ts';
 import type { ClockStep } from '../../../core/time/index.ts';
 import type { ProbePath } from './member-view.ts';
 import type { ClockMessage } from './messages.ts';
@@ -36,6 +37,7 @@ export type ClockEffect =
 /** Events to log for the operator. */
 export type ClockNote =
   | { kind: 'synchronised'; master: string; steppedByMs: number }
+  | { kind: 'averaged'; average: ClockAverage }
   | { kind: 'set'; byMs: number; master: string; cause: ClockStep['cause'] }
   | { kind: 'refused'; from: string; reason: RefusalReason }
   | { kind: 'disagreement'; clocks: string[] }

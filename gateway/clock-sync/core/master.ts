@@ -8,6 +8,7 @@ import {
   type SlewedClock,
   shownAt,
 } from '../../../core/clock-sync/mesh-time/index.ts';
+import type { ClockAverage } from '../../../core/protocol/clock-status.ts';
 import type { StepCause } from '../../../core/time/index.ts';
 import { type ClockReading, faultTolerantAverage, medianOf } from './average.ts';
 import { type MemberClock, MemberView } from './member-view.ts';
@@ -104,8 +105,8 @@ export class Master {
   epoch: string | undefined;
   round = 0;
   #setInRound = Number.NEGATIVE_INFINITY;
-  /** Names of the clocks that the last fault-tolerant average excluded as outliers. */
-  rejected: string[] = [];
+  /** Undefined if the last round took no average. */
+  lastAverage: ClockAverage | undefined;
   /** The number of rounds in which no majority of clocks agreed closely enough to be averaged. */
   disagreements = 0;
 
@@ -164,6 +165,7 @@ export class Master {
   /** Computes mesh time, applies it to our own clock and returns the members' corrections. */
   endRound(nowMs: number): Correction[] {
     const measured = this.#measure(nowMs);
+    this.lastAverage = undefined;
     const isFirst = this.#time === undefined;
     if (this.#time === undefined && !this.#begin(measured, nowMs)) return [];
     const { name, boot, roundMs, stableBackoff } = this.#options;
@@ -334,6 +336,9 @@ export class Master {
   #followReference(reference: Estimate, isFirst: boolean): void {
     const time = this.#time as Line;
     this.isPinned = false;
+    // No average applies now, and the offsets from the last one would stay in the status forever.
+    this.lastAverage = undefined;
+    for (const view of this.#views.values()) view.behindMs = undefined;
     const isOther = this.#basis?.quality.kind !== 'absolute';
     const aheadMs = reference.line.shownMs - time.shownMs;
     const shownMs = time.shownMs + (isFirst || isOther ? 1 : REFERENCE_GAIN) * aheadMs;
@@ -393,7 +398,8 @@ export class Master {
   #average(readings: ClockReading[]) {
     const averaged = faultTolerantAverage(this.#options.average, readings, this.#options);
     if (averaged === undefined) this.disagreements += 1;
-    this.rejected = averaged?.rejected ?? [];
+    const clocks = readings.map((clock) => ({ ...clock, isOutlier: averaged?.rejected.includes(clock.name) ?? false }));
+    this.lastAverage = { round: this.round, clocks, ...(averaged && { averageMs: averaged.offsetMs }) };
     return averaged;
   }
 

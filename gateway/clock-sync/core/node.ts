@@ -160,6 +160,7 @@ export class ClockNode {
       isPinned: this.#isPinned,
       refused: { ...this.#refused },
       members: (master?.views ?? []).map((view) => memberStatusOf(view, nowMs)),
+      ...(master?.lastAverage && { lastAverage: master.lastAverage }),
       disagreements: this.#disagreements + (master?.disagreements ?? 0),
     };
   }
@@ -251,6 +252,8 @@ export class ClockNode {
     const beforeMs = this.#shownMs(nowMs);
     const disagreed = master.disagreements;
     const corrections: Correction[] = master.endRound(nowMs);
+    if (wasNone && corrections.length > 0 && master.lastAverage)
+      this.#note({ kind: 'averaged', average: master.lastAverage });
     for (const { to, adjust } of corrections) this.#send(to, adjust);
     if (this.clock.kind === 'none') return;
     const { name } = this.#options;

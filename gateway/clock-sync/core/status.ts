@@ -1,4 +1,5 @@
 import { PPM, type TimeKind } from '../../../core/clock-sync/mesh-time/index.ts';
+import type { ClockAverage } from '../../../core/protocol/clock-status.ts';
 import type { RefusalReason } from './events.ts';
 import type { MemberVerdict, MemberView, ProbePath } from './member-view.ts';
 
@@ -22,6 +23,7 @@ export interface ClockNodeStatus {
   refused: Record<RefusalReason, number>;
   /** The status of each member's clock; empty unless this node is the master. */
   members: ClockMemberStatus[];
+  lastAverage?: ClockAverage;
   disagreements: number;
 }
 

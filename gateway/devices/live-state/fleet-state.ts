@@ -1,3 +1,4 @@
+import { hash } from 'node:crypto';
 import { join } from 'node:path';
 import type { Logger } from 'pino';
 import { codeOf, messageOf } from '../../../core/errors/index.ts';
@@ -338,6 +339,8 @@ export class FleetState {
     return {
       replica: shared.state.replica,
       isWhole: shared.isWhole,
+      version: Object.fromEntries(shared.state.vector()),
+      digest: hash('sha256', shared.state.digest.groups()).slice(0, 16),
       docs,
       entries,
       removals,
