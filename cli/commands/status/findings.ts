@@ -1,3 +1,4 @@
+import { isDeviceProblem } from '../../../core/protocol/index.ts';
 import { type Problem, reportedProblems, verdictOf } from '../../../core/protocol/verdict.ts';
 import type { MeshStatus } from './status.ts';
 
@@ -7,5 +8,9 @@ const linesOf = (problems: Problem[]): string[] => [...new Set(problems.flatMap(
 
 export const problemsOf = (mesh: Parts): string[] => linesOf([...reportedProblems(mesh)]);
 
-/** Faults that fail `status` although every process responds, each with the next step for the operator. */
-export const findingsOf = (mesh: Parts): string[] => linesOf(verdictOf(mesh));
+const isWarning = (problem: Problem): boolean =>
+  isDeviceProblem(problem) || ['READINGS_REJECTED', 'SINGLE_COPY', 'DISK_FILLING'].includes(problem.code);
+
+/** Faults that fail `status` although every process responds, each with the next step for the operator. Warnings come last. */
+export const findingsOf = (mesh: Parts): string[] =>
+  linesOf(verdictOf(mesh).sort((a, b) => Number(isWarning(a)) - Number(isWarning(b))));
