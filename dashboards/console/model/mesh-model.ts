@@ -26,6 +26,7 @@ import { DeviceTable, type Instant } from './devices.ts';
 import { Overdue } from './overdue.ts';
 import { accountOf, stateInWords } from './overview.ts';
 import { CounterRate } from './rates.ts';
+import { Replicas } from './replicas.ts';
 import { scopedOverview } from './scoped.ts';
 import { timeOf } from './time.ts';
 import type { BrokerRow, GatewayRow, Overview, StoreRow } from './types.ts';
@@ -77,6 +78,7 @@ export class MeshModel {
   #unreadable = 0;
   #resumedMs = Number.NEGATIVE_INFINITY;
   readonly #missing = new Overdue();
+  readonly #replicas = new Replicas();
 
   constructor(options: {
     site: string;
@@ -140,6 +142,7 @@ export class MeshModel {
       brokers,
       gateways,
       time: this.#time(),
+      replicas: this.#replicas.rows(gateways, now.monotonicMs),
       store: this.#store,
       account: accountOf(this.#account(), gateways, this.#missing.count(now.monotonicMs)),
       delivery: deliveryOf([...this.#gateways.values()].flatMap(({ lastStatus }) => lastStatus ?? [])),
@@ -267,6 +270,7 @@ export class MeshModel {
   #gatewayStatus(id: string, status: GatewayStatus | undefined, now: Instant): void {
     const gateway = this.#gateways.get(id);
     if (gateway === undefined) return;
+    this.#replicas.add(id, status?.state, now.monotonicMs);
     if (status === undefined) {
       gateway.row = { ...gateway.row, state: 'down' };
       gateway.time = undefined;

@@ -29,6 +29,7 @@ export function scopedOverview({ site, sites, listeningTo, gateways, devices, pr
     brokers: [],
     gateways: gateways.map(({ id }) => ({ id, address: '', state: 'unknown', status: null })),
     time: null,
+    replicas: [],
     store: { address: '', state: 'unknown', roundTripMs: null, problems },
     account: accountOf(meshAccount([]).account, [], 0),
     delivery: null,

@@ -15,7 +15,8 @@ export function timeOf(clocks: readonly NamedClock[]): TimeOverview | null {
   return {
     master: master === undefined ? null : { id: master.id, term: master.time.term, round: master.time.round },
     reference: timeReferenceSchema.safeParse(master?.time.reference).data ?? null,
-    rows,
+    lastAverage: master?.time.lastAverage,
+    rows: rows.map((row) => ({ ...row, systemOffsetMs: -clocks.find(({ id }) => id === row.id)!.time!.aheadOfWallMs })),
     faults: clockFaults(clocks),
   };
 }

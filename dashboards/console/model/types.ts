@@ -1,5 +1,6 @@
 import type { SilenceLimit } from '../../../core/liveness/index.ts';
 import type { SwitchView } from '../../../core/protocol/automations.ts';
+import type { ClockAverage } from '../../../core/protocol/clock-status.ts';
 import type {
   ClockFault,
   ClockRow,
@@ -79,8 +80,18 @@ export interface TimeOverview {
   master: { id: string; term: number; round: number } | null;
   /** The master's external UTC source, or null. */
   reference: TimeReferenceStatus | null;
-  rows: ClockRow[];
+  lastAverage?: ClockAverage | undefined;
+  /** `systemOffsetMs` is the machine's system clock minus mesh time. */
+  rows: (ClockRow & { systemOffsetMs: number })[];
   faults: ClockFault[];
+}
+
+/** A gateway's CRDT replica, compared with those that it is connected to. */
+export interface ReplicaRow {
+  id: string;
+  state: 'converged' | 'syncing' | 'diverged' | 'cut off' | 'only replica' | 'unknown' | 'no response';
+  /** The overdue writes of a replica that is syncing. */
+  behind?: number;
 }
 
 export interface StoreRow {
@@ -161,6 +172,7 @@ export interface Overview {
   gateways: GatewayRow[];
   /** Null if no gateway takes part in clock sync. */
   time: TimeOverview | null;
+  replicas: ReplicaRow[];
   store: StoreRow;
   account: AccountRow;
   delivery: DeliveryRow | null;

@@ -9,3 +9,9 @@ export function toneOf(
   const levels = alerts.flatMap(({ severity = 'critical', isSilenced }) => (isSilenced ? [] : severity));
   return levels.includes('critical') ? 'bad' : levels.includes('warning') ? 'warn' : 'idle';
 }
+
+const TONES = ['bad', 'warn', 'idle'];
+
+/** Sorts the most severe first. */
+export const byTone = (a: { tone: string }, b: { tone: string }): number =>
+  TONES.indexOf(a.tone) - TONES.indexOf(b.tone);

@@ -1,7 +1,7 @@
 import * as icons from 'lucide';
 import type { ComponentChildren, FunctionComponent } from 'preact';
 import { useErrorBoundary, useLayoutEffect, useRef, useState } from 'preact/hooks';
-import { toneOf } from './alert-tone.ts';
+import { byTone, toneOf } from './alert-tone.ts';
 import { AlertsProvider, firingOf, useAlerts } from './alerts.tsx';
 import { renewal, request } from './api.ts';
 import { withBase } from './base.ts';
@@ -140,7 +140,7 @@ function MeshState() {
   return (
     <p class="state" id="state" data-tone={tone} role="status" title={words.join('\n')}>
       <span class="dot" aria-hidden="true" />
-      <a class="words" href={useIsScoped() ? '/' : OVERVIEW_URL}>
+      <a class="words" href={useIsScoped() ? '/' : `${OVERVIEW_URL}?attention`}>
         <ProblemText text={words[0] ?? ''} />
       </a>
       {words.length > 1 && <span class="others"> +{words.length - 1} more</span>}
@@ -164,7 +164,8 @@ function useMeshState(): { tone: string; words: string[] } {
   }
   const alerts = `${count(firing.length)} ${firing.length === 1 ? 'alert' : 'alerts'} firing`;
   const tone = overview.tone === 'bad' || toneOf(firing) === 'idle' ? overview.tone : toneOf(firing);
-  return { tone, words: [alerts, ...overview.problems.map(({ text }) => text)] };
+  const all = [{ tone: toneOf(firing), text: alerts }, ...overview.problems];
+  return { tone, words: all.sort(byTone).map(({ text }) => text) };
 }
 
 function Logout() {

@@ -49,7 +49,7 @@ export function fine(ms: number): string {
 }
 
 export function signedFine(ms: number): string {
-  return `${ms < 0 ? '−' : '+'}${fine(Math.abs(ms))}`;
+  return `${ms <= -0.0005 ? '−' : '+'}${fine(Math.abs(ms))}`;
 }
 
 export function ago(ms: number | null): string {

@@ -180,7 +180,10 @@ describeWithPeers('the console in Chromium', ['chromium', 'influxd'], () => {
     expect(await leader.textContent()).toContain('gateway-2');
     expect(await leader.getAttribute('aria-label')).toContain('up, leader');
     await open('System');
-    await page.getByText('Leader gateway-2, term 7').waitFor();
+    await page.locator('#election').getByText('Leader gateway-2, term 7').waitFor();
+    expect(await page.locator('main h2').first().textContent()).toBe('Mesh');
+    await open('Components');
+    await page.locator('#nodes').getByText('Leader gateway-2, term 7').waitFor();
     await eventually(async () =>
       expect(await page.locator('#nodes td[data-label=Role]').allTextContents()).toEqual([
         ...['Broker', 'Broker', 'Gateway, follower', 'Gateway, leader', 'Gateway, follower', 'Store'],
@@ -206,6 +209,7 @@ describeWithPeers('the console in Chromium', ['chromium', 'influxd'], () => {
       for (const { id, time } of meshClocks()) gateways.find((each) => each.id === id)!.time = time;
     };
     await open('System');
+    await open('Components');
     await page.locator('#nodes').waitFor();
     expect(await page.locator('#time').count()).toBe(0);
     synchronize();
@@ -341,7 +345,7 @@ describeWithPeers('the console in Chromium', ['chromium', 'influxd'], () => {
     const links = brokerHealth('broker-2', ['broker-1']).links.map((link) => ({ ...link, ...waiting }));
     secondBroker = { links, isDraining: true, weight: 0 };
     await eventually(async () => {
-      expect(await page.locator('.edge-label').allTextContents()).toEqual(['link <1 ms', '1,234 queued, 42 s']);
+      expect(await page.locator('.edge-label').allTextContents()).toEqual(['link <1 ms', '1,234 records, 42 s']);
       expect(await page.textContent('.node[aria-label^="broker-2"] .tag')).toBe('draining');
     });
     expect(await page.getAttribute('.node[aria-label^="broker-2"]', 'data-state')).toBe('up');
@@ -382,6 +386,25 @@ describeWithPeers('the console in Chromium', ['chromium', 'influxd'], () => {
     });
     expect(await page.textContent('.verdict')).toContain('Using the last report from gateway-3');
     await saveScreenshot(page, 'trouble');
+  });
+
+  it('sorts alerts and faults together by severity', async () => {
+    const alert = { state: 'firing', device: 'door', sinceMs: Date.now(), isSilenced: false, isMissing: false };
+    const active = ['info', 'warning', 'critical'].map((severity) => ({
+      ...alert,
+      rule: severity,
+      severity,
+      text: `a ${severity} alert`,
+    }));
+    serve('GET /alerts', () => ({ rules: [], active, deliveries: {} }));
+    await eventually(async () =>
+      expect(await page.textContent('#attention')).toMatch(
+        /critical alert.*store is unreachable.*warning alert.*info alert/,
+      ),
+    );
+    active.pop();
+    await page.getByText('a critical alert').waitFor({ state: 'detached' });
+    expect(await page.textContent('#state a')).toBe('broker-1 is down');
   });
 
   it('sent requests only to the console, and logged no error', () => {

@@ -1,6 +1,6 @@
 import type { SiteDetail, SiteSummary } from '../../../../../core/operations/sites.ts';
-import { toneOf } from '../../alert-tone.ts';
-import { Ago, Badge, Card, type Tone } from '../../components/index.ts';
+import { AttentionList, alertItem } from '../../components/attention.tsx';
+import { Badge, Card, type Tone } from '../../components/index.ts';
 
 export const HEALTHS: Record<SiteSummary['health'], [Tone, string]> = {
   silent: ['bad', 'Silent'],
@@ -19,26 +19,11 @@ export function HealthBadge({ health }: Pick<SiteSummary, 'health'>) {
 /** A connected site's own alerts and problems. Only that site can acknowledge them. */
 export function SiteAttention({ site, alerts, problems }: SiteDetail) {
   if (alerts.length + problems.length === 0) return null;
+  // A site reports its faults without a severity. They rank below critical alerts and above the others, as in its headline.
+  const faults = problems.map((text) => ({ key: text, tone: 'warn', text }) as const);
   return (
     <Card title={site.isStale ? 'At the last contact' : 'Needs attention'}>
-      <ul class="attention">
-        {alerts.map((alert) => (
-          <li key={`${alert.rule} ${alert.device} ${alert.text}`}>
-            <Badge tone={toneOf([alert])}>
-              {alert.isSilenced ? 'Silenced' : alert.ack ? 'Acknowledged' : 'Firing'}
-            </Badge>
-            {alert.text}
-            <span class="hint">
-              {alert.ruleLabel ?? alert.rule} · <Ago atMs={alert.firedAtMs ?? alert.sinceMs} />
-            </span>
-          </li>
-        ))}
-        {problems.map((text) => (
-          <li key={text}>
-            <Badge tone="warn">Warning</Badge> {text}
-          </li>
-        ))}
-      </ul>
+      <AttentionList items={[...faults, ...alerts.map(alertItem)]} />
     </Card>
   );
 }

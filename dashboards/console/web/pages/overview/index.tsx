@@ -1,9 +1,11 @@
 import { useEffect } from 'preact/hooks';
 import type { Overview } from '../../../model/types.ts';
-import { missingText, toneOf } from '../../alert-tone.ts';
-import { alertText, firingOf, useAlerts } from '../../alerts.tsx';
-import { Ago, Badge, Card, Empty } from '../../components/index.ts';
+import { byTone } from '../../alert-tone.ts';
+import { firingOf, useAlerts } from '../../alerts.tsx';
+import { type AttentionItem, AttentionList, alertItem } from '../../components/attention.tsx';
+import { Card, Empty, type Tone } from '../../components/index.ts';
 import { count } from '../../format.ts';
+import { useUrl } from '../../router.ts';
 import { useIsOperator, useIsScoped } from '../../session.ts';
 import { useSite } from '../../site.ts';
 import { ProblemText } from '../automations/words.ts';
@@ -20,8 +22,9 @@ export const OVERVIEW_URL = '/cluster/overview';
 const ALERTS_SHOWN = 8;
 
 export function MeshOverview({ overview }: { overview: Overview }) {
-  // The browser looks for an anchor before the cards exist.
-  useEffect(() => void document.getElementById(location.hash.slice(1))?.scrollIntoView(), []);
+  const url = useUrl();
+  // The browser looks for an anchor before the cards exist. The header names its card in the query, to avoid a reload.
+  useEffect(() => void document.getElementById((url.hash || url.search).slice(1))?.scrollIntoView(), [url]);
   return (
     <>
       <MeshMap overview={overview} />
@@ -70,68 +73,28 @@ export function FirstDevice() {
 
 export function Attention({ overview }: { overview: Overview }) {
   const alerts = useAlerts();
-  const firing = firingOf(alerts.data);
-  const { problems } = overview;
+  const firing = firingOf(alerts.data)
+    .map((alert) => ({ ...alertItem(alert), href: `/alerts/${alert.rule}` }))
+    .sort(byTone);
   const [isScoped, isOperator] = [useIsScoped(), useIsOperator()];
   const backup = useBackupNotice();
-  if (firing.length === 0 && problems.length === 0 && !backup && alerts.error === undefined) return null;
+  const items: AttentionItem[] = firing.slice(0, ALERTS_SHOWN);
+  const add = (tone: Tone, href: string, text: string, badge?: string) =>
+    items.push({ key: text, tone, href, text, badge });
+  const more = firing.slice(ALERTS_SHOWN);
+  if (more[0]) add(more[0].tone, '/alerts', `${count(more.length)} more alerts`, 'Firing');
+  if (isOperator && overview.store.problems?.[0])
+    add('bad', '/cluster/backups?readings', 'A damaged file has lost readings. Look for them in your backups.');
+  for (const { tone, text, subject } of overview.problems) {
+    const href = isScoped && subject === 'cluster' ? undefined : LINKS[subject];
+    items.push({ key: text, tone, href, text: href ? <ProblemText text={text} /> : text });
+  }
+  if (backup) add('warn', '/cluster/backups', backup, 'Backup');
+  if (alerts.error) add('warn', '/alerts', `The state of the alerts is unknown: ${alerts.error.message}`);
+  if (items.length === 0) return null;
   return (
     <Card title="Needs attention" id="attention">
-      <ul class="attention">
-        {firing.slice(0, ALERTS_SHOWN).map(({ rule, device, metric, isMissing, sinceMs, firedAtMs, ...alert }) => (
-          <li key={`${rule} ${device} ${metric} ${isMissing}`}>
-            <Badge tone={toneOf([alert])}>
-              {alert.isSilenced
-                ? 'Silenced'
-                : alert.ack
-                  ? 'Acknowledged'
-                  : isMissing
-                    ? missingText(alert.isFlapping)
-                    : 'Firing'}
-            </Badge>
-            <a href={`/alerts/${rule}`}>{alertText({ ...alert, device, metric })}</a>
-            <span class="hint">
-              {alert.ruleLabel ?? rule} · <Ago atMs={firedAtMs ?? sinceMs} />
-            </span>
-          </li>
-        ))}
-        {firing.length > ALERTS_SHOWN && (
-          <li>
-            <Badge tone="bad">Firing</Badge>
-            <a href="/alerts">{count(firing.length - ALERTS_SHOWN)} more alerts</a>
-          </li>
-        )}
-        {isOperator && overview.store.problems?.[0] && (
-          <li>
-            <Badge tone="bad">Critical</Badge>
-            <a href="/cluster/backups?readings">A damaged file has lost readings. Look for them in your backups.</a>
-          </li>
-        )}
-        {problems.map(({ tone, text, subject }) => (
-          <li key={text}>
-            <Badge tone={tone}>{tone === 'bad' ? 'Critical' : 'Warning'}</Badge>
-            {isScoped && subject === 'cluster' ? (
-              text
-            ) : (
-              <a href={LINKS[subject]}>
-                <ProblemText text={text} />
-              </a>
-            )}
-          </li>
-        ))}
-        {backup && (
-          <li>
-            <Badge tone="warn">Backup</Badge>
-            <a href="/cluster/backups">{backup}</a>
-          </li>
-        )}
-        {alerts.error && (
-          <li>
-            <Badge tone="warn">Warning</Badge>
-            <a href="/alerts">The state of the alerts is unknown: {alerts.error.message}</a>
-          </li>
-        )}
-      </ul>
+      <AttentionList items={items} />
     </Card>
   );
 }

@@ -25,10 +25,10 @@ const NODE_WIDTH_MAX = 250;
 const COLUMN_GAP_MIN = 70;
 const ROW_GAP = 12;
 const LINK_GAP = 40;
-const PHONE_ROW_GAP = 34;
+const PHONE_ROW_GAP = 18;
 const PHONE_LINK_GAP = 60;
-const PHONE_NODE_MIN = 104;
-const PHONE_GAP = 10;
+const PHONE_NODE_MIN = 98;
+const PHONE_GAP = 5;
 
 export function layoutMap(width: number, brokers: number, gateways: number): MapLayout {
   return (width >= WIDE_FROM ? wide : narrow)(width, brokers, gateways);

@@ -16,7 +16,7 @@ interface Link {
   b: string;
   state: PartState;
   label: string;
-  /** The backlog; empty if there is none. */
+  /** The backlog in journal records, each of which can hold many messages; empty if there is none. */
   waiting: string;
   /** Shorter forms for phones. */
   narrowLabel: string;
@@ -55,7 +55,7 @@ export function brokerText({ id, state, address, health }: BrokerRow): NodeText 
   };
 }
 
-export function gatewayText({ id, state, address, status }: GatewayRow): NodeText {
+export function gatewayText({ id, state, address, status }: GatewayRow, isCutOff: boolean): NodeText {
   if (state !== 'up' || status === null) {
     const what = state === 'down' ? 'no response' : 'no metrics yet';
     return { name: id, state, lines: [what, address], narrowLines: [what, address] };
@@ -68,7 +68,11 @@ export function gatewayText({ id, state, address, status }: GatewayRow): NodeTex
     name: id,
     state,
     ...(status.agreement?.role === 'leader' && { tag: 'leader', narrowTag: '★' }),
-    lines: [`${rate(status.storedPerS)} stored/s · ${status.shards} shards`, status.brokerUp ? waiting : 'no broker'],
+    ...(isCutOff && { tag: 'cut off', narrowTag: '!' }),
+    lines: [
+      `${rate(status.storedPerS)} stored/s${isCutOff ? '' : ` · ${status.shards} shards`}`,
+      status.brokerUp ? waiting : 'no broker',
+    ],
     narrowLines: [
       `${rate(status.storedPerS)} /s`,
       status.brokerUp ? `${count(status.bufferReadings)} buffered` : 'no broker',
@@ -115,7 +119,7 @@ function linkOf(a: string, b: string, ends: readonly LinkRow[]): Link {
   const age = duration(Math.max(...ends.map(({ backlogAgeMs }) => backlogAgeMs)));
   const isUp = best.state === 'up';
   const state = isUp ? (best.roundTripMs === null ? 'up' : duration(best.roundTripMs)) : best.state;
-  const waiting = messages === 0 ? '' : `${count(messages)} queued, ${age}`;
+  const waiting = messages === 0 ? '' : `${count(messages)} ${messages === 1 ? 'record' : 'records'}, ${age}`;
   return {
     a,
     b,

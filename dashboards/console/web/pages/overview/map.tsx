@@ -1,6 +1,7 @@
 import type { Overview, PartState } from '../../../model/types.ts';
 import { Card } from '../../components/index.ts';
 import { useWidth } from '../../hooks.ts';
+import { useIsDisconnected } from '../../live.ts';
 import { type Box, curve, entryOf, exitOf, layoutMap, linkPath } from './map-layout.ts';
 import {
   brokerText,
@@ -19,10 +20,11 @@ const PADDING_PX = 14;
 
 export function MeshMap({ overview }: { overview: Overview }) {
   const [box, width] = useWidth();
+  const isStale = useIsDisconnected();
   return (
-    <Card title="Mesh" hint={hintOf(overview)}>
+    <Card title="Mesh" hint={isStale ? 'Last known state' : hintOf(overview)}>
       <div class="card-body">
-        <div class="map" id="map" ref={box}>
+        <div class="map" id="map" ref={box} data-stale={isStale}>
           {width > 0 && <Drawing overview={overview} width={width} />}
         </div>
       </div>
@@ -80,7 +82,11 @@ function Drawing({ overview, width }: { overview: Overview; width: number }) {
         <MapNode key={row.id} box={layout.brokers[index]!} text={brokerText(row)} />
       ))}
       {gateways.map((row, index) => (
-        <MapNode key={row.id} box={layout.gateways[index]!} text={gatewayText(row)} />
+        <MapNode
+          key={row.id}
+          box={layout.gateways[index]!}
+          text={gatewayText(row, overview.replicas[index]?.state === 'cut off')}
+        />
       ))}
       <MapNode box={layout.store} text={storeText(overview)} />
     </svg>
@@ -89,8 +95,9 @@ function Drawing({ overview, width }: { overview: Overview; width: number }) {
 
 function MapNode({ box: { x, y, width, height }, text }: { box: Box; text: NodeText }) {
   const isNarrow = width < NARROW_WIDTH;
-  const left = x + PADDING_PX;
-  const room = Math.floor((width - 2 * PADDING_PX) / TEXT_PX_PER_CHAR);
+  const padding = isNarrow ? 9 : PADDING_PX;
+  const left = x + padding;
+  const room = Math.floor((width - 2 * padding) / TEXT_PX_PER_CHAR);
   const tag = (isNarrow ? text.narrowTag : text.tag) ?? (text.state === 'down' && !isNarrow ? 'down' : '');
   const [first, second] = isNarrow ? text.narrowLines : text.lines;
   const label = `${[text.name, text.state, text.tag].filter(Boolean).join(', ')}: ${text.lines.join(', ')}`;

@@ -1,13 +1,21 @@
 import type { Overview } from '../../../model/types.ts';
-import { Card, Facts } from '../../components/index.ts';
-import { linksOf } from './map-text.ts';
+import { Badge, Card } from '../../components/index.ts';
+import { useIsDisconnected } from '../../live.ts';
+import { MECHANISMS } from './mechanism-text.ts';
 
 export function Mechanisms({ overview }: { overview: Overview }) {
-  return (
-    <div class="mechanisms">
-      <Card title="Broker federation">
-        <Facts items={linksOf(overview.brokers).map(({ a, b, label }) => [`${a} – ${b}`, label])} />
+  const isStale = useIsDisconnected();
+  const cards = Object.entries(MECHANISMS).map(([id, describe]) => {
+    const { title, summary, rows } = describe(overview);
+    return (
+      <Card key={id} id={id} title={title} hint={isStale ? 'Unknown: no connection to the console' : summary}>
+        {(isStale ? [] : rows).map(([name, text, tone = 'idle', detail]) => (
+          <p key={name}>
+            {name} <Badge tone={tone}>{text}</Badge> {detail && <span class="hint">{detail}</span>}
+          </p>
+        ))}
       </Card>
-    </div>
-  );
+    );
+  });
+  return <div class="mechanisms">{cards}</div>;
 }
