@@ -1,3 +1,4 @@
+import { ADMIN_USERNAME } from '../../core/auth/index.ts';
 import { type ClientList, type ClientsQuery, firstClients, type ListedClient } from '../../core/protocol/clients.ts';
 import { MESH_ROOT } from '../../core/protocol/index.ts';
 import { clip } from '../../core/trace/index.ts';
@@ -6,12 +7,7 @@ import type { Connection } from '../mqtt/server/index.ts';
 import { clientIdOf } from '../session-migration/index.ts';
 
 const FILTERS_LISTED_MAX = 3;
-const KINDS: Record<string, ListedClient['kind']> = {
-  device: 'device',
-  gateway: 'internal',
-  console: 'internal',
-  store: 'internal',
-};
+const INTERNAL_ROLES = ['gateway', 'console', 'store'];
 
 /** A user sees the accounts whose logins a trace would show, and only with access to the `$SYS` events that name subscriptions. */
 export function listClients(
@@ -30,13 +26,14 @@ export function listClients(
     if (user.role !== 'operator' && role !== 'device' && role !== 'client') return [];
     if (!permissions.mayRead(`${MESH_ROOT}/${site}/${account}/state`)) return [];
     const id = clip(clientIdOf(session.clientId));
-    if (![id, account, broker].some(matches) && !session.subscriptions.keys().some(matches)) return [];
-    return { id, account, broker, kind: KINDS[role] ?? 'user', queued: session.queue.waiting, session };
+    if (![id, account, broker, ...(wanted ? session.subscriptions.keys() : [])].some(matches)) return [];
+    const isInternal = INTERNAL_ROLES.includes(role) || account === ADMIN_USERNAME;
+    const kind: ListedClient['kind'] = isInternal ? 'internal' : role === 'device' ? 'device' : 'user';
+    return { id, account, broker, kind, queued: session.queue.waiting, session };
   });
   const clients = firstClients(found).map(({ session: { subscriptions, queue }, ...client }) => {
-    const matching = subscriptions.keys().filter(matches).take(FILTERS_LISTED_MAX);
-    const first = new Set([...matching, ...subscriptions.keys().take(FILTERS_LISTED_MAX)]);
-    const filters = [...first].slice(0, FILTERS_LISTED_MAX).map((filter) => clip(filter));
+    const sorted = [...subscriptions.keys()].sort((a, b) => Number(matches(b)) - Number(matches(a)));
+    const filters = sorted.slice(0, FILTERS_LISTED_MAX).map((filter) => clip(filter));
     return {
       ...client,
       subscriptions: subscriptions.size,

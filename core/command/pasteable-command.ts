@@ -26,7 +26,7 @@ export function pasteableProgram(invocation: Invocation = process): string {
   const program = argv[1] ?? '';
   const isOnPath = onPath !== undefined && existsSync(program) && realpathSync(onPath) === realpathSync(program);
   if (isOnPath || env['LATTICE_SERVICE_DATA']) return 'lattice';
-  return `${program.endsWith('.ts') ? 'node ' : ''}${shellPath(program, invocation)}`;
+  return `${/(\.ts|\/dist\/lattice\.js)$/.test(program) ? 'node ' : ''}${shellPath(program, invocation)}`;
 }
 
 /** In a checkout, replaces `lattice` with the executable's path in the commands that a message suggests. Not for data or JSON. */

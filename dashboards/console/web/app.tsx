@@ -1,3 +1,4 @@
+import { ConnectPage } from './pages/connect/index.tsx';
 import * as icons from 'lucide';
 import type { ComponentChildren, FunctionComponent } from 'preact';
 import { useErrorBoundary, useLayoutEffect, useRef, useState } from 'preact/hooks';
@@ -36,6 +37,7 @@ const PAGES: { path: string; label: string; icon: icons.IconNode; View: Function
   { path: '/explore', label: 'Explore', icon: icons.ChartLine, View: ExplorePage },
   { path: '/energy', label: 'Energy', icon: icons.Zap, View: EnergyPage },
   { path: '/automations', label: 'Automations', icon: icons.Workflow, View: AutomationsPage },
+  { path: '/connect', label: 'Connect', icon: icons.Plug, View: ConnectPage },
   { path: '/settings', label: 'Settings', icon: icons.Settings, View: SettingsPage },
   { path: '/cluster', label: 'System', icon: icons.Server, View: SystemPage },
   { path: '/account', label: 'Account', icon: icons.User, View: AccountPage },

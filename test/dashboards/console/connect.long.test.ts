@@ -152,7 +152,7 @@ describeWithPeers('the Connect page', PEERS, () => {
     const { username, password: current } = await node.json('user add cook --device freezer');
     const password = `it's "$HOME" \\n \`é\` !`;
     const session = await eventually(() => logIn(node, { username, password: current }));
-    await session.send('POST', '/api/gateway/account/password', { current, password });
+    await session.send('POST', '/api/account/password', { current, password });
     await eventually(() => Promise.all([node, other].map((each) => logIn(each, { username, password }))));
     await open(node, { username, password });
     await page.getByRole('textbox', { name: 'Password' }).fill(password);

@@ -184,7 +184,10 @@ const CONSOLE: Api = {
       response: z.object({}),
     },
     'GET /api/connect': { summary: 'Addresses for MQTT clients and Grafana, without secrets.', response: z.object({}) },
-    'GET /api/connect/dashboards/:uid': { summary: "A dashboard for Grafana's import dialog.", response: z.object({}) },
+    'GET /api/connect/dashboards/{uid}': {
+      summary: "A dashboard for Grafana's import dialog.",
+      response: z.object({}),
+    },
     'GET /api/gateways': { summary: 'Gateway URLs, for `lattice login`.', response: z.array(z.string()) },
     'GET /login/sso': { summary: 'Redirect to the sign-on provider.', access: 'public', status: 303 },
     'GET /login/sso/callback': { summary: 'Finish single sign-on.', access: 'public', status: 303 },

@@ -26,7 +26,7 @@ const COLUMNS: Column<ListedClient>[] = [
 ];
 
 export function Clients() {
-  const { query, input } = useDeviceSearch('Search clients', 'Client, account, broker or topic');
+  const { query, input } = useDeviceSearch('Search clients', 'Name or topic');
   const list = useGateway(CLIENTS.list, { query: { query } }, REFRESH_MS);
   const { clients = [], total = 0, unreachable = [], outdated = [] } = list.data ?? {};
   const hint = [

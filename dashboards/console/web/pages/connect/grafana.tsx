@@ -27,7 +27,7 @@ export function Grafana({ view: { grafana, commands }, login }: { view: ConnectV
             <CodeBlock text={ca} label="the CA certificate" />
           </details>
         )}
-        <p>2. Under Dashboards, choose New, then Import. Upload each file, and pick that data source.</p>
+        <p>2. Download these files. Under Dashboards, New, Import, upload each and pick that data source.</p>
         <div class="actions">
           {dashboards.map(({ uid, title }) => (
             <a key={uid} class="quiet" href={`/api/connect/dashboards/${uid}`} download={`${uid}.json`}>

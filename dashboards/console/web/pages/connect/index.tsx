@@ -117,7 +117,7 @@ function Subscribe({ view: { brokers, topic, ca, isLoopback }, login }: { view: 
   const [program, setProgram] = useState<Program>('mosquitto_sub');
   const programs = (Object.keys(NEEDS) as Program[]).map((each) => [each, each] as const);
   const hint = isLoopback
-    ? 'Only programs on the same machine as Lattice can connect. For others, start it with --listen 0.0.0.0.'
+    ? 'Without --listen 0.0.0.0, Lattice accepts only programs on its own machine.'
     : 'Each address has the whole site. Only mqtts:// is encrypted.';
   return (
     <Card title="Subscribe over MQTT" id="subscribe">
