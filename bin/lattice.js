@@ -1,4 +1,5 @@
 #!/usr/bin/env node
+import './launcher/refuse-windows.js';
 import module from 'node:module';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';

@@ -1,3 +1,4 @@
+import './launcher/refuse-windows.js';
 import { existsSync } from 'node:fs';
 import module from 'node:module';
 import { basename, join, resolve } from 'node:path';

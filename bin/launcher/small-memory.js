@@ -27,16 +27,16 @@ const MALLOC = { MALLOC_ARENA_MAX: '1', MALLOC_MMAP_THRESHOLD_: '32768', MALLOC_
 
 /**
  * Replaces this process with one whose V8 and malloc favour low memory; both read their options only at startup. The pid stays.
- * Returns if that has been done or is impossible: on Windows, on an old Node.js, or with an IPC channel, which it would close.
+ * Returns if that has been done or is impossible: on an old Node.js, or with an IPC channel, which it would close.
  * @returns {void}
  */
 export function execWithSmallMemory() {
-  const { execPath, execArgv, argv, env, platform } = process;
+  const { execPath, execArgv, argv, env } = process;
   // V8 accepts a factor of 1 only at run time. server/heap-growth.ts raises it under load.
   if (execArgv.includes(MARKER)) setFlagsFromString('--semi-space-growth-factor=1');
   // V8 reads this when it creates a heap, so it now applies only to worker threads.
   if (execArgv.includes(YOUNG_MAX)) setFlagsFromString('--max-semi-space-size=4');
-  if (execArgv.includes(MARKER) || platform === 'win32' || process.send !== undefined) return;
+  if (execArgv.includes(MARKER) || process.send !== undefined) return;
   const young = env['NODE_OPTIONS']?.includes('semi-space') ? [] : ['--min-semi-space-size=2', YOUNG_MAX];
   const flags = [
     MARKER,
