@@ -84,3 +84,4 @@ export { remoteEndpoints, type SiteDescription, siteDescriptionSchema } from './
 export { guardSpace, keepBytesOf, type SpaceGuard } from './space.ts';
 export { type StoreEndpoint, storeEndpointOf, storeTitle } from './store-endpoint.ts';
 export { acknowledgedStoreGap, acknowledgeStoreGap } from './store-gap.ts';
+export { DEMO_HISTORY_MARK, demoCreatedMs } from './demo-history.ts';

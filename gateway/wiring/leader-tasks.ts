@@ -113,7 +113,7 @@ export class LeaderTasks {
         part.startsWith('store') ? [on] : [],
       );
       const isReplicated = new Set(storeNodes).size > 1 && config.store.group?.copies !== 1;
-      const needsCopy = isEmbedded && !isReplicated ? monthOfReadings(options.store, meshClock) : undefined;
+      const needsCopy = isEmbedded && !isReplicated ? monthOfReadings(options.store, meshClock, meshDir) : undefined;
       this.backups = new ScheduledBackups({
         ...node,
         keys: config,

@@ -94,6 +94,7 @@ describe('lattice up', () => {
     const [, first, all, live] = cooler?.values[0] ?? [];
     expect(first).toBeGreaterThan(412);
     expect((all as number) - (live as number)).toBeGreaterThan(8 * 96);
+    expect(await mesh.json('backups')).not.toHaveProperty('lacksCopy');
   });
 
   it('has a board, a firing alert and prices, for demo devices alone', async () => {

@@ -1,3 +1,4 @@
+import { DEMO_HISTORY_MARK } from '../../../core/local-mesh/index.ts';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { codeOf } from '../../../core/errors/index.ts';
@@ -72,6 +73,7 @@ export function prepareDemo(
       model.resume((name, metric) => known(name)?.metrics[metric]);
       return { names: NAMES.filter((name) => known(name)?.simulated), isNew: false };
     }
+    await writeFileAtomic(join(data, DEMO_HISTORY_MARK), '');
     await Promise.all(NAMES.map((name) => markSimulated(admin, [name], dialectOf(name))));
     // Retries, since a gateway labels only a device whose `meta` it has seen.
     for (const device of NAMES)

@@ -1,3 +1,4 @@
+import { demoCreatedMs } from '../../../core/local-mesh/index.ts';
 import { messageOf } from '../../../core/errors/index.ts';
 import { MEASUREMENTS } from '../../../core/protocol/index.ts';
 import { type Clock, DAY_MS } from '../../../core/time/index.ts';
@@ -10,7 +11,11 @@ const CACHE_MS = DAY_MS;
  * Returns a function that checks whether the store has a reading or rollup that is a month old. Only `true` is cached: the query is cheap
  * without such data, but otherwise reads the start of each series. If the store fails or is slow, the result is true and is not cached.
  */
-export function monthOfReadings(store: Pick<TimeSeriesStore, 'query'>, clock: Clock): () => Promise<boolean> {
+export function monthOfReadings(
+  store: Pick<TimeSeriesStore, 'query'>,
+  clock: Clock,
+  meshDir: string,
+): () => Promise<boolean> {
   let knownUntilMs = Number.NEGATIVE_INFINITY;
   const hasOld = async (policy: string): Promise<boolean | undefined> => {
     const before = `time < ${Math.floor(clock.wallMs() - MONTH_MS)}ms`;
@@ -21,6 +26,8 @@ export function monthOfReadings(store: Pick<TimeSeriesStore, 'query'>, clock: Cl
     );
   };
   return async () => {
+    // A new demo's old readings are invented.
+    if (Math.abs(clock.wallMs() - (demoCreatedMs(meshDir) ?? -Infinity)) < MONTH_MS) return false;
     if (clock.monotonicMs() < knownUntilMs) return true;
     let isOld = await hasOld('"1h".');
     if (isOld === false) isOld = await hasOld('');

@@ -1,3 +1,5 @@
+import { DEMO_HISTORY_MARK } from '../../../core/local-mesh/index.ts';
+import { nodeFile } from '../../../server/folder.ts';
 import { spawnSync } from 'node:child_process';
 import { mkdirSync, readdirSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -289,10 +291,22 @@ it.for([false, true])('drops a recovery key from before a rotation, also for a f
 
 it('assumes a month of readings only while the store does not respond', async () => {
   const query = vi.fn().mockRejectedValue(new DOMException('timed out', 'TimeoutError'));
-  const needsCopy = monthOfReadings({ query }, new VirtualClock());
+  const needsCopy = monthOfReadings({ query }, new VirtualClock(), await scratchFolder());
   expect(await needsCopy()).toBe(true);
   query.mockResolvedValue([]).mockRejectedValueOnce(new Error('retention policy not found: 1h'));
   expect(await needsCopy()).toBe(false);
+});
+
+it("ignores a demo's invented history, until it is a month old or a node", async () => {
+  const [dataDir, query] = [await scratchFolder(), vi.fn().mockResolvedValue([{}])];
+  const needsCopyAfter = (days: number) =>
+    monthOfReadings({ query }, new VirtualClock(Date.now() + days * 24 * HOUR_MS), dataDir)();
+  expect(await needsCopyAfter(0)).toBe(true);
+  writeFileSync(join(dataDir, DEMO_HISTORY_MARK), '');
+  expect(await Promise.all([0, 29, 31].map(needsCopyAfter))).toEqual([false, false, true]);
+  mkdirSync(join(dataDir, 'node'));
+  writeFileSync(nodeFile(dataDir, 'node.json'), '{}');
+  expect(await needsCopyAfter(0)).toBe(true);
 });
 
 it('replaces the recovery key of downloads without a remote', async () => {
