@@ -1,3 +1,4 @@
+import { residentBytes } from '../core/process/index.ts';
 import { type GatewayHealth, type GatewayStatus, isMaster } from '../core/protocol/index.ts';
 
 export function gatewayHealth(status: GatewayStatus, atMs: number): GatewayHealth {
@@ -7,7 +8,7 @@ export function gatewayHealth(status: GatewayStatus, atMs: number): GatewayHealt
     node: status.id,
     atMs,
     uptimeS: status.uptimeS,
-    rssBytes: process.memoryUsage.rss(),
+    rssBytes: residentBytes(),
     brokerUp: status.brokerUp,
     storeUp: status.storeUp,
     devices: status.devices,

@@ -1,3 +1,4 @@
+import { residentBytes } from '../../core/process/index.ts';
 import { type BrokerHealth, HEALTH_INTERVAL_MS } from '../../core/protocol/index.ts';
 import type { Clock } from '../../core/time/index.ts';
 import type { BrokerConfig } from '../config/config.ts';
@@ -47,7 +48,7 @@ export function healthMeter(sources: HealthSources, reports: () => Partial<Broke
       node: config.id,
       atMs: Math.floor(clock.wallMs()),
       uptimeS: Math.floor((clock.monotonicMs() - startedMs) / MS_PER_S),
-      rssBytes: process.memoryUsage.rss(),
+      rssBytes: residentBytes(),
       sessions: store.state.sessions.size,
       sessionsEvictedTotal: counters.evicted.sessions,
       evictedMessagesTotal: counters.evicted.messages,

@@ -39,7 +39,7 @@ export {
   unknownMagicVersion,
   unknownVersion,
 } from './format.ts';
-export { hasLock, lockDirectory, machineBoot, startOf } from './lock.ts';
+export { hasLock, lockDirectory, machineBoot, mayBeAlive, mayBeSameBoot, startOf } from './lock.ts';
 export { MIRROR_SUFFIX, type SmallChange } from './mirror.ts';
 export {
   existsMirrored,

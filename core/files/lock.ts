@@ -2,7 +2,7 @@ import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { open, readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { errnoOf, LatticeError } from '../errors/index.ts';
-import { removeIfThere } from './atomic-write.ts';
+import { isRunning, removeIfThere } from './atomic-write.ts';
 
 /*
  * Node has no flock, so each holder creates a file named after its pid, start time and boot id, then looks for other such files.
@@ -19,7 +19,7 @@ const LOCK_NAME = /^lock-(\d+)-(\d+)-([0-9a-f]+)$/;
 /** Resolves with the unlock function. Rejects with DATA_LOCKED. */
 export async function lockDirectory(directory: string): Promise<() => Promise<void>> {
   const boot = (await machineBoot()) || '0';
-  const name = `lock-${process.pid}-${(await startOf(process.pid)) ?? 0}-${boot}`;
+  const name = `lock-${process.pid}-${readStart(process.pid) ?? 0}-${boot}`;
   const path = join(directory, name);
   try {
     await (await open(path, 'wx')).close();
@@ -34,7 +34,7 @@ export async function lockDirectory(directory: string): Promise<() => Promise<vo
       const match = LOCK_NAME.exec(other);
       if (match === null || other === name) continue;
       const pid = Number(match[1]);
-      if (match[3] === boot && !isCopied(directory, other) && (await isAlive(pid, Number(match[2]))))
+      if (mayBeSameBoot(match[3], boot) && !isCopied(directory, other) && mayBeAlive(pid, Number(match[2])))
         throw lockedError(directory, pid);
       await removeIfThere(join(directory, other));
     }
@@ -46,7 +46,7 @@ export async function lockDirectory(directory: string): Promise<() => Promise<vo
 }
 
 /**
- * Whether the folder has a lock file, even one whose process has died, unless `isLive` is set (Linux only). Lock files copied from another
+ * Whether the folder has a lock file, even one whose process has died, unless `isLive` is set. Lock files copied from another
  * folder do not count. False if the folder is unreadable.
  */
 export function hasLock(directory: string, { isLive = false } = {}): boolean {
@@ -54,7 +54,7 @@ export function hasLock(directory: string, { isLive = false } = {}): boolean {
     return readdirSync(directory).some((name) => {
       const [, pid, start] = LOCK_NAME.exec(name) ?? [];
       if (pid === undefined || isCopied(directory, name)) return false;
-      return !isLive || start === '0' || startIn(readFileSync(`/proc/${pid}/stat`, 'latin1')) === Number(start);
+      return !isLive || mayBeAlive(Number(pid), Number(start));
     });
   } catch {
     return false;
@@ -79,29 +79,33 @@ function lockedError(directory: string, pid: number): LatticeError {
   return new LatticeError('DATA_LOCKED', `Process ${pid} is using ${directory}.`);
 }
 
-async function isAlive(pid: number, start: number): Promise<boolean> {
-  const startNow = await startOf(pid);
-  if (startNow !== undefined) return startNow === start;
-  if (process.platform === 'linux') return false;
-  try {
-    process.kill(pid, 0);
-    return true;
-  } catch (error) {
-    return errnoOf(error) === 'EPERM';
-  }
+/** A lock's boot id is '0' if its holder could not read one. */
+export function mayBeSameBoot(one: string | undefined, other: string): boolean {
+  return one === other || one === '0' || other === '0';
+}
+
+/** Whether a lock's holder may still run. If it had no /proc (`start` is 0), or this process has none, any process with its pid counts. */
+export function mayBeAlive(pid: number, start: number): boolean {
+  if (readStart(process.pid) === undefined) return isRunning(pid);
+  return start === 0 ? readStart(pid) !== undefined : readStart(pid) === start;
 }
 
 /**
- * A process's start time in clock ticks since boot; undefined if it is gone or a zombie. See field 22 of stat in proc(5); field 2
- * may contain spaces and brackets, so count from the last bracket.
+ * A process's start time in clock ticks since boot; undefined if it is gone or a zombie, or without /proc. See field 22 of stat in
+ * proc(5); field 2 may contain spaces and brackets, so count from the last bracket.
  */
-export function startOf(pid: number): Promise<number | undefined> {
-  return readFile(`/proc/${pid}/stat`, 'latin1').then(startIn, () => undefined);
+export async function startOf(pid: number): Promise<number | undefined> {
+  return readStart(pid);
 }
 
-function startIn(stat: string): number | undefined {
-  const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
-  return fields[0] === 'Z' || fields[0] === 'X' ? undefined : Number(fields[19]);
+function readStart(pid: number): number | undefined {
+  try {
+    const stat = readFileSync(`/proc/${pid}/stat`, 'latin1');
+    const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
+    return fields[0] === 'Z' || fields[0] === 'X' ? undefined : Number(fields[19]);
+  } catch {
+    return undefined;
+  }
 }
 
 /** The boot id as 16 hex digits; empty except on Linux. */

@@ -10,3 +10,4 @@ export {
   type SupervisedOptions,
   smallProcess,
 } from './supervised.ts';
+export { residentBytes } from './resident-memory.ts';

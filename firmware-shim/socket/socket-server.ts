@@ -1,7 +1,9 @@
+import { existsSync } from 'node:fs';
+import { tmpdir } from 'node:os';
 import { once } from 'node:events';
-import { chmod, lstat, mkdir, open, unlink } from 'node:fs/promises';
+import { chmod, lstat, mkdir, mkdtemp, open, rm, symlink, unlink } from 'node:fs/promises';
 import { connect, createServer, type Server, type Socket } from 'node:net';
-import { basename, dirname } from 'node:path';
+import { basename, dirname, join, resolve } from 'node:path';
 import { codeOf, errnoOf, LatticeError, messageOf } from '../../core/errors/index.ts';
 import { READING_LIMITS } from '../../core/protocol/index.ts';
 import { LineSplitter, TOO_LONG } from './line-splitter.ts';
@@ -24,8 +26,8 @@ const SOCKET_MODE = 0o600;
 const GROUP_SOCKET_MODE = 0o660;
 /** Leaves only the owner's read and write bits. */
 const SOCKET_UMASK = 0o177;
-/** Linux's socket path limit (unix(7)). */
-const PATH_BYTES_MAX = 107;
+/** The socket path limit of macOS; Linux allows 107 (unix(7)). */
+const PATH_BYTES_MAX = 103;
 
 /** Throws REFUSED_FOR_SAFETY if the path is not a socket, or DATA_LOCKED if it is in use. */
 export async function listenOnSocket(options: SocketServerOptions): Promise<{ close(): Promise<void> }> {
@@ -59,9 +61,14 @@ export async function listenOnSocket(options: SocketServerOptions): Promise<{ cl
   };
 }
 
-/** Shortens an overlong socket path through an open descriptor of its folder. Clients can use a relative path. */
+/** Shortens an overlong socket path through an open descriptor of its folder, or else a link. Clients can use a relative path. */
 async function shortPath(path: string): Promise<{ path: string; release(): Promise<void> }> {
   if (Buffer.byteLength(path) <= PATH_BYTES_MAX) return { path, release: async () => {} };
+  if (!existsSync('/proc/self/fd')) {
+    const links = await mkdtemp(join(tmpdir(), 'lattice-'));
+    await symlink(resolve(dirname(path)), join(links, 'to'));
+    return { path: join(links, 'to', basename(path)), release: () => rm(links, { recursive: true, force: true }) };
+  }
   const folder = await open(dirname(path));
   return { path: `/proc/self/fd/${folder.fd}/${basename(path)}`, release: () => folder.close() };
 }

@@ -46,7 +46,7 @@ export class ReleaseProcess {
   }
 }
 
-/** Stops the child of a launcher that was killed. */
+/** Stops the child of a launcher that was killed. Does nothing without /proc, where the pid may be another program's by now. */
 export async function endOrphan(child: Launched['child'], clock: Clock): Promise<void> {
   if (child?.boot !== (await machineBoot())) return;
   const isAlive = async (): Promise<boolean> => (await startOf(child.pid)) === child.start;

@@ -2,7 +2,7 @@ import { hash, randomBytes } from 'node:crypto';
 import { existsSync, readFileSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { LatticeError } from '../../../../core/errors/index.ts';
-import { machineBoot, startOf } from '../../../../core/files/index.ts';
+import { machineBoot, mayBeAlive, mayBeSameBoot, startOf } from '../../../../core/files/index.ts';
 import type { Clock } from '../../../../core/time/index.ts';
 import type { Target } from './target.ts';
 
@@ -25,7 +25,8 @@ export function machineId(): string {
 /** Runs `work` as the target's only writer. Rejects with DATA_LOCKED. */
 export async function withLock<T>(target: Target, clock: Clock, work: (locked: Target) => Promise<T>): Promise<T> {
   const [machine, boot] = [hash('sha256', machineId() || hostname()).slice(0, 8), (await machineBoot()) || '0'];
-  const holder = `lock-${machine}-${boot}-${process.pid}-${(await startOf(process.pid)) ?? 0}`;
+  const ownStart = await startOf(process.pid);
+  const holder = `lock-${machine}-${boot}-${process.pid}-${ownStart ?? 0}`;
   const remedy = `Try again when it has ended. The lock of a dead machine ends after ${STALE_MS / 60_000} minutes.`;
   const busy = () => new LatticeError('DATA_LOCKED', `Another backup is writing to ${target.title}.`, { remedy });
   const names: string[] = [];
@@ -57,7 +58,11 @@ export async function withLock<T>(target: Target, clock: Clock, work: (locked: T
       const [, itsMachine, itsBoot, pid, start, atMs] = NAME.exec(name) ?? [];
       if (itsMachine === undefined || names.includes(name)) continue;
       let isLive = Math.abs(clock.wallMs() - Number(atMs)) < STALE_MS;
-      if (itsMachine === machine) isLive = itsBoot === boot && (await startOf(Number(pid))) === Number(start);
+      if (itsMachine === machine) {
+        // Without /proc, a reused pid looks like the holder, so such a lock also expires.
+        if (start !== '0' && ownStart !== undefined) isLive = true;
+        isLive &&= mayBeSameBoot(itsBoot, boot) && mayBeAlive(Number(pid), Number(start));
+      }
       if (name.startsWith(`${holder}-`) ? held.has(name.split('.')[0] as string) : isLive) throw busy();
       await target.remove(name);
     }
