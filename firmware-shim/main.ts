@@ -4,7 +4,7 @@ import { escapeControls } from '../core/command/terminal.ts';
 import { loadConfig } from '../core/config/index.ts';
 import { LatticeError } from '../core/errors/index.ts';
 import { allowSlowLinks } from '../core/net/index.ts';
-import { hostService } from '../core/process/index.ts';
+import { awaitStart, hostService } from '../core/process/index.ts';
 import { notifyServiceManager, statusReporter } from '../core/process/service-manager.ts';
 import { encodeReading } from '../core/protocol/index.ts';
 import { systemClock } from '../core/time/index.ts';
@@ -38,6 +38,7 @@ export async function runShim(options: RunShimOptions = {}): Promise<number> {
   const ring = new LogRing();
   const destinations = pino.multistream([{ stream: pino.destination(1) }, { stream: ring }]);
   const log = pino({ base: { part: 'shim', device, site }, hooks: { streamWrite: escapeControls } }, destinations);
+  await awaitStart();
   const launched = await launch(
     config,
     [

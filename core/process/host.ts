@@ -1,8 +1,9 @@
-import { once } from 'node:events';
+import { on, once } from 'node:events';
 import { codeOf, type ErrorCode, errnoOf, LatticeError, messageOf } from '../errors/index.ts';
 
 /** A child's messages to its parent over Node's IPC channel. */
 export type ChildMessage =
+  | { type: 'loaded' }
   | { type: 'ready'; detail: Record<string, unknown> }
   | { type: 'failed'; code: ErrorCode; detail: string };
 
@@ -20,11 +21,27 @@ export interface Service {
 /** A standalone process exits with code 1 if stopping takes longer. A supervising parent applies a shorter deadline. */
 const STOP_TIMEOUT_MS = 8_000;
 
+/** Set by a parent that answers 'loaded' with 'start'. */
+export const AWAIT_START_VARIABLE = 'LATTICE_AWAIT_START';
+
+/** Waits until the parent has started what this process depends on, if it asked for that. Exits if stopped first. Idempotent. */
+export async function awaitStart(): Promise<void> {
+  if (!process.env[AWAIT_START_VARIABLE]) return;
+  delete process.env[AWAIT_START_VARIABLE];
+  const aborter = new AbortController();
+  void endOfProcess(aborter).then(() => process.exit());
+  const messages = on(process, 'message');
+  await notifyParent({ type: 'loaded' });
+  for await (const [{ type }] of messages) if (type === 'start') break;
+  aborter.abort();
+}
+
 /**
  * Runs a service as this process and reports readiness to the parent. Stops on SIGINT, SIGTERM, the service's own end, or the
  * parent's death (which closes the IPC channel). Resolves with the exit code.
  */
 export async function hostService(start: () => Promise<Service>): Promise<number> {
+  await awaitStart();
   const aborter = new AbortController();
   const ending = endOfProcess(aborter);
   let service: Service;

@@ -2,7 +2,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { EventEmitter, once } from 'node:events';
 import { LatticeError, messageOf } from '../errors/index.ts';
 import { isRefusedData } from '../files/index.ts';
-import type { ChildMessage } from './host.ts';
+import { AWAIT_START_VARIABLE, type ChildMessage } from './host.ts';
 import { LogFile } from './log-file.ts';
 import { type CallHandler, type ParentCall, replyTo } from './parent-calls.ts';
 
@@ -13,6 +13,8 @@ export interface SupervisedOptions {
   /** The path of lattice.ts. */
   entry: string;
   logPath: string;
+  /** The process loads its code at once, but starts its service only when this resolves. It must not reject. */
+  after?: Promise<unknown> | undefined;
   /** V8's young-generation size. Default: 4. With 32, a broker with a busy link uses half the CPU and up to 60 MB more memory. */
   semiSpaceMib?: number;
   /** Added to the parent's environment. */
@@ -167,6 +169,8 @@ export class Supervised extends EventEmitter<SupervisedEvents> {
     child.stderr?.on('data', (chunk: Uint8Array) => this.#log.write(chunk));
     child.on('message', (message: ChildMessage | ParentCall) => {
       if (message.type === 'call') return void replyTo(child, message, this.#options.onCall);
+      if (message.type === 'loaded')
+        return void this.#options.after?.then(() => child.send({ type: 'start' }, () => {}));
       if (message.type === 'failed') {
         failure = new LatticeError(message.code, `${this.name}: ${message.detail}`);
         return;
@@ -185,7 +189,7 @@ export class Supervised extends EventEmitter<SupervisedEvents> {
     return spawn(execPath, [...small.execArgv, ...(preload ? [`--import=${preload}`] : []), entry, ...args], {
       stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
       detached: true,
-      env: { ...small.env, ...process.env, ...env },
+      env: { ...small.env, ...process.env, ...env, ...(this.#options.after && { [AWAIT_START_VARIABLE]: '1' }) },
     });
   }
 

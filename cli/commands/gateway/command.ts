@@ -18,7 +18,7 @@ Examples:
     .description('run one gateway')
     .addOption(configOption())
     .details('\nExample:\n  $ lattice gateway run --config .lattice/config/gateway-1.yaml')
-    .run(async ({ config }) => (await import('../../../gateway/index.ts')).runGateway(config));
+    .run(async ({ config }) => (await import('../../../gateway/main.ts')).runGateway(config));
   siteOptions(gateway.command('list'))
     .description('list cluster members and the leader')
     .details(

@@ -97,6 +97,8 @@ Examples:
       }
       const { fleetTarget } = await import('./fleet-target.ts');
       const { runSim } = await import('../../../device-sim/index.ts');
+      // The demo spawns its simulator before the mesh is ready.
+      await (await import('../../../core/process/index.ts')).awaitStart();
       const target = options.dryRun ? { isOwnSite: false } : await fleetTarget(options);
       const scenarioFile = options.demo ? DEMO_SCENARIO : scenario && findScenario(scenario);
       // The demo does not verify that messages were delivered (`check`), since it never shows the result.

@@ -100,19 +100,14 @@ export class MeshRun {
     // Saves the process counts first, before any broker can accept a message for the other processes.
     await saveCounts(dataDir, this.#options);
     await saveNetwork(dataDir, networkOf(this.#layout));
-    const [secrets] = await Promise.all([loadSecrets(dataDir), this.#prepareTls()]);
+    const [secrets] = await Promise.all([loadSecrets(dataDir), this.#checkTlsPorts()]);
     this.#secrets = secrets;
     const settings = loadSettings(dataDir);
     const configs = this.#configsOf(secrets, settings);
     this.#listenHosts = new Map(configs.map((config) => [config.name, listenHostOf(config)]));
     this.#warnOfNetwork();
-    await this.#supervisor.startParts(configs);
-    // Saved early: the simulator needs this file, and so does a user who debugs a hanging start.
-    await saveEndpoints(dataDir, this.endpoints());
-    trustEndpoints(this.endpoints());
-    await this.#warnOfPaths();
-    await this.#warnOfMembers();
-    if (demo) await this.#startDevices(configs.filter(({ kind }) => kind === 'shim'));
+    const probed = this.#startAndProbe(configs);
+    await Promise.all([probed, demo && this.#startDevices(configs, probed)]);
     this.#isReady = true;
     await this.#file.save();
     this.#followKeys(settings).catch((error: Error) => this.#options.onFatal?.(error));
@@ -171,19 +166,31 @@ export class MeshRun {
       const configs = this.#configsOf(secrets, settings);
       await this.#supervisor.stopProcesses();
       await this.#supervisor.startParts(configs);
-      if (demo) await this.#startDevices(configs.filter(({ kind }) => kind === 'shim'));
+      if (demo) await this.#startDevices(configs);
     }
   }
 
-  async #prepareTls(): Promise<void> {
-    const { dataDir, onWarning } = this.#options;
+  async #startAndProbe(configs: readonly ProcessConfig[]): Promise<void> {
+    await this.#supervisor.startParts(configs, this.#prepareCertificate());
+    // Saved early: the simulator needs this file, and so does a user who debugs a hanging start.
+    await saveEndpoints(this.#options.dataDir, this.endpoints());
+    trustEndpoints(this.endpoints());
+    await this.#warnOfPaths();
+    await this.#warnOfMembers();
+  }
+
+  async #checkTlsPorts(): Promise<void> {
+    const { onWarning } = this.#options;
     const network = networkOf(this.#layout);
     for (const broker of this.#layout.brokers) {
       if (broker.tlsPort === undefined || (await isPortFree(network.bindAddress, broker.tlsPort))) continue;
       onWarning(`Port ${broker.tlsPort} is in use; ${broker.id} accepts TLS on port ${broker.port} only.`);
       broker.tlsPort = undefined;
     }
-    const renew = certificateRenewer(dataDir);
+  }
+
+  async #prepareCertificate(): Promise<void> {
+    const [network, renew] = [networkOf(this.#layout), certificateRenewer(this.#options.dataDir)];
     await renew(network, systemClock.wallMs());
     void this.#keepRenewing(() => renew(network, systemClock.wallMs()));
   }
@@ -231,12 +238,12 @@ export class MeshRun {
     for (const warning of memberWarnings(running, statuses)) this.#options.onWarning(warning);
   }
 
-  async #startDevices(shims: readonly ProcessConfig[]): Promise<void> {
+  async #startDevices(configs: readonly ProcessConfig[], after?: Promise<void>): Promise<void> {
     const { dataDir, devices } = this.#options;
     const options = ['--data', dataDir, '--demo', '--devices', String(devices)];
     await Promise.all([
-      ...shims.map((shim) => this.#supervisor.startConfigured(shim)),
-      this.#supervisor.start('sim', 'sim', options),
+      ...configs.filter(({ kind }) => kind === 'shim').map((shim) => this.#supervisor.startConfigured(shim, after)),
+      this.#supervisor.start('sim', 'sim', options, after),
     ]);
   }
 }

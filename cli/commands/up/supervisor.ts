@@ -22,6 +22,8 @@ const STOP_STAGES = [
 ] as const;
 type Kind = (typeof STOP_STAGES)[number]['kinds'][number];
 
+const never = (): Promise<never> => new Promise(() => {});
+
 export interface SupervisorOptions {
   dataDir: string;
   entry: string;
@@ -51,33 +53,39 @@ export class Supervisor {
     return this.#processes.get(name)?.supervised.pid ?? 0;
   }
 
-  /** Starts all but the devices, in dependency order. */
-  async startParts(configs: readonly ProcessConfig[]): Promise<void> {
+  /** Starts all but the devices, in dependency order. They all load their code at once, which is most of a start. */
+  async startParts(configs: readonly ProcessConfig[], after?: Promise<unknown>): Promise<void> {
+    const start = (kinds: Kind[], needed?: Promise<unknown>) =>
+      Promise.all([
+        needed,
+        ...configs.filter(({ kind }) => kinds.includes(kind)).map((each) => this.startConfigured(each, needed)),
+      ]);
     // The console only reads from the other parts, so it can start with the gateways.
-    for (const kinds of [
-      ['store', 'broker'],
-      ['gateway', 'console'],
-    ]) {
-      const group = configs.filter(({ kind }) => kinds.includes(kind));
-      await Promise.all(group.map((config) => this.startConfigured(config)));
-    }
+    await start(['gateway', 'console'], start(['store', 'broker'], after));
   }
 
   /** Resolves with the process's ready message. */
-  async startConfigured(process: ProcessConfig): Promise<Record<string, unknown>> {
+  async startConfigured(process: ProcessConfig, after?: Promise<unknown>): Promise<Record<string, unknown>> {
     const file = await writeConfig(this.#options.dataDir, process);
-    return this.start(process.name, process.kind, ['--config', file]);
+    return this.start(process.name, process.kind, ['--config', file], after);
   }
 
   /** Runs `lattice KIND` and resolves with its ready message. Never resolves after stop(). */
-  async start(name: string, kind: Kind, options: readonly string[]): Promise<Record<string, unknown>> {
+  async start(
+    name: string,
+    kind: Kind,
+    options: readonly string[],
+    after?: Promise<unknown>,
+  ): Promise<Record<string, unknown>> {
     const logs = join(this.#options.dataDir, 'logs');
     await makePrivateDirectory(logs);
     // Starts nothing after stop(), since the process would outlive the mesh.
-    if (this.#isStopping) return new Promise(() => {});
     const { onFault } = this.#options;
+    if (this.#isStopping) return never();
     const supervised = new Supervised({
       name,
+      // The caller reports a failed dependency, and then stops everything.
+      after: after?.then(() => this.#isStopping && never(), never),
       args: [kind, ...options],
       entry: this.#options.entry,
       logPath: join(logs, `${name}.log`),
@@ -85,12 +93,12 @@ export class Supervisor {
       ...(kind === 'gateway' ? { semiSpaceMib: GATEWAY_SEMI_SPACE_MIB } : {}),
       ...(onFault && kind === 'gateway' && { preload: new URL('faults/gateway-hook.ts', import.meta.url) }),
       ...(onFault && kind === 'console' && { onCall: onFault }),
-      // The processes compile the same modules; caching them halves the startup time.
       env: {
         ...this.#options.env,
         // The console shows commands with the program that the user ran, which is not a child's own entry.
         LATTICE_PROGRAM: process.argv[1] ?? '',
         [FAULTS_VARIABLE]: onFault ? '1' : '',
+        // Node.js writes this cache on exit, so it shortens only later starts.
         NODE_COMPILE_CACHE: process.env['NODE_COMPILE_CACHE'] ?? join(this.#options.dataDir, 'cache'),
       },
     });

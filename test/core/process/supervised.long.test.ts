@@ -20,7 +20,7 @@ afterEach(async () => {
 });
 
 /** A real child process that runs `body` as its service. */
-function child(body: string, options: { execPath?: string } = {}): Supervised {
+function child(body: string, options: { execPath?: string; after?: Promise<void> } = {}): Supervised {
   const entry = join(directory, 'entry.ts');
   writeFileSync(entry, `import { hostService } from '${HOST}';\n${body}`);
   return new Supervised({ name: 'it', args: [], entry, logPath: join(directory, 'it.log'), ...options });
@@ -34,6 +34,19 @@ process.disconnect?.();
 `;
 
 describe('Supervised', () => {
+  it('exits without starting its service if stopped while it waits for a dependency', async () => {
+    const body = `process.on('exit', () => console.log('exit'));
+      setImmediate(() => console.log('waiting'));
+      await hostService(async () => console.log('started'));`;
+    supervised = child(body, { after: new Promise(() => {}) });
+    const log = () => readFileSync(join(directory, 'it.log'), 'utf8');
+    const ended = expect(supervised.start()).rejects.toThrow('exited with code 0');
+    await eventually(() => expect(log()).toBe('waiting\n'));
+    process.kill(supervised.pid as number, 'SIGTERM');
+    await ended;
+    await eventually(() => expect(log()).toBe('waiting\nexit\n'));
+  });
+
   it('returns the ready message of the process, and keeps its output', async () => {
     supervised = child(WELL);
     expect(await supervised.start()).toEqual({ answer: 42 });

@@ -46,7 +46,13 @@ describe('MeshRun', () => {
         /^A probe from broker-1 via gateway-1 failed at "broker" \(.*\); readings are buffered on disk until/,
       ),
     ]);
-    expect(notes()).toEqual(expect.arrayContaining(['start shim', 'start sim']));
+    const stages = [0, 2, 4].map((at) =>
+      notes()
+        .slice(at, at + 2)
+        .sort()
+        .join(', '),
+    );
+    expect(stages).toEqual(['start broker, start store', 'start console, start gateway', 'start shim, start sim']);
     expect(loadEndpoints(dataDir)).toEqual(endpoints);
     expect(readCounts(dataDir)).toEqual({ brokers: 1, gateways: 1, stores: 1 });
   });
