@@ -6,6 +6,8 @@ import type { Point } from '../../../../core/protocol/index.ts';
 const BATCH_READINGS = 100_000;
 const SAME_ID_MAX = 8;
 const MATCHES_MIN = 3;
+/** The nanoseconds repeat every million messages, so a steady sensor also matches its other readings, but at several similar offsets. */
+const SIMILAR = { ms: 1_000, offsetsMax: 2 };
 
 /** What identifies a reading besides its values: the nanoseconds of its timestamp, which a clock correction keeps, and its boot id. */
 const idOf = ({ timeNs, fields }: Point): string => `${timeNs % 1_000_000n} ${fields['boot']}`;
@@ -41,7 +43,10 @@ async function offsetsOf(missing: Point[], present: AsyncIterable<Point[]>): Pro
         if (point.timeNs % 1_000_000n !== 0n || 'boot' in point.fields) run.matches++;
       }
     }
-  return [...runs].flatMap(([offsetMs, { first, last, matches }]) => {
+  const sorted = [...runs].sort(([a], [b]) => a - b);
+  return sorted.flatMap(([offsetMs, { first, last, matches }], at) => {
+    const nearest = sorted.slice(Math.max(0, at - SIMILAR.offsetsMax), at + SIMILAR.offsetsMax + 1);
+    if (nearest.filter(([ms]) => Math.abs(ms - offsetMs) < SIMILAR.ms).length > SIMILAR.offsetsMax) return [];
     const [fromMs, toMs] = [msOf(missing[first] as Point) + offsetMs, msOf(missing[last] as Point) + offsetMs + 1];
     const isRun = matches >= Math.min(MATCHES_MIN, missing.length) && 2 * matches > last - first;
     return isRun ? { offsetMs, fromMs, toMs } : [];
