@@ -13,7 +13,7 @@ const SIMILAR = { ms: 1_000, offsetsMax: 2 };
 const idOf = ({ timeNs, fields }: Point): string => `${timeNs % 1_000_000n} ${fields['boot']}`;
 
 /**
- * Finds the clock corrections that release 0.5.0 made without recording them. `missing` are a device's readings that the site no longer has
+ * Finds the clock corrections of which the site has no record. `missing` are a device's readings that the site no longer has
  * at their time, in order, and `present` scans those that it has. A correction is a run of missing readings that are present at one offset.
  */
 export async function inferRetimings(

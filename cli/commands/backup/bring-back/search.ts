@@ -206,7 +206,8 @@ async function* retimed(
     yield* pagesOf(live, { ...place, tags, ...rangeOf(ALL_TIME) });
     yield* pagesOf(staging, { ...staged(place), tags, ...rangeOf(ALL_TIME) });
   }
-  const retimings = [...(search.retimings ?? []), ...(copy.isLegacy ? await inferRetimings(missing(), present) : [])];
+  const inferred = copy.mayBeShifted ? await inferRetimings(missing(), present) : [];
+  const retimings = [...(search.retimings ?? []), ...inferred];
   const isIn =
     (within: Range) =>
     ({ timeNs }: Point) =>

@@ -1,5 +1,5 @@
 import { existsSync, readdirSync, statSync } from 'node:fs';
-import { readFile, realpath } from 'node:fs/promises';
+import { realpath } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { promisify } from 'node:util';
@@ -31,6 +31,7 @@ import { adviceFor, atAnyGateway, externalStoreOf, type KeyOptions, keyToWrite, 
 import { Summary } from '../summary.ts';
 import type { SourceStore } from './copy.ts';
 import { machineId } from './lock.ts';
+import { restoredMsOf } from './holds.ts';
 import { bytesOf, refsOf } from './manifest.ts';
 import { handOver, siteFiles, siteUser } from './owner.ts';
 import { withRemote } from './remote.ts';
@@ -134,7 +135,7 @@ async function writeSnapshot(
     place: `${machineId()}:${dataDir}`,
     isEncrypted: findKeyNote(dataDir) !== undefined,
     clock: systemClock,
-    restoredMs: await readFile(join(dataDir, 'gateway-1', 'restored'), 'utf8').then(Number, () => 0),
+    restoredMs: await restoredMsOf(dataDir),
   };
   const run = (remotes: readonly StoreRemote[]) =>
     betweenEdits(

@@ -182,3 +182,20 @@ it('recognizes readings that release 0.5.0 moved to their true time, and brings 
   expect((await site.run({ wanted: EVERYTHING, snapshots })).readings).toBe(3_000);
   expect(await site.lines()).toEqual(before);
 });
+
+it('adds no second copy of readings whose clock correction a restore has undone', async () => {
+  const site = await backedUp();
+  const key = keyOf('door');
+  const write = (rows: number, shift: number) =>
+    site.write(
+      Array.from({ length: rows }, (_, row) => `${key} open=0,tq="none" ${site.nsOf(row + shift) + BigInt(row)}`).join(
+        '\n',
+      ),
+    );
+  await write(30, 7_200);
+  await site.backUp(site.target);
+  await site.engine.deleteRange('db', 'reading', [{ key }], site.nsOf(0), site.nsOf(86_400));
+  await write(20, 0);
+  const wanted = { ...EVERYTHING, devices: ['door'] };
+  expect((await site.run({ wanted, restoredMs: site.clock.wallMs() + 1 })).readings).toBe(10);
+});
