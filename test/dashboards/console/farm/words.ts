@@ -24,7 +24,7 @@ export default (farm: Farm): void => {
       }
       expect(await nav.locator('[aria-current]').innerText()).toBe('System');
       await nav.getByRole('link', { name: 'Account' }).click();
-      await expect.poll(() => nav.getByRole('link').count()).toBe(width < 1_000 ? 4 : 10);
+      await expect.poll(() => nav.getByRole('link').count()).toBe(width < 1_000 ? 4 : 11);
       const { errors, manifest } = await (await page.context().newCDPSession(page)).send('Page.getAppManifest');
       expect([errors, manifest.startUrl]).toEqual([[], new URL('/', page.url()).href]);
       expect(
