@@ -72,7 +72,7 @@ describe.skipIf(!canHide)('without /proc and /sys (needs a mount namespace)', ()
     };
     expect(await cli('sub mesh/v1/home/this-machine/state --count 1 --json')).toContain('disk');
     expect(await cli('sub mesh/v1/home/gateway-1/health --count 1 --json')).toMatch(/rssBytes\W+[1-9]/);
-    expect(JSON.parse(await cli('sim --devices 2 --duration-s 6 --json')).sent).toBeGreaterThan(0);
+    expect(JSON.parse(await cli('sim --devices 2 --duration-s 6 --json')).received.readings).toBeGreaterThan(0);
     const statement = `SELECT count("tq") FROM "reading" WHERE "device" = 'demo-cold'`;
     await eventually(async () => expect(await queryStore(mesh.endpoints, statement)).toHaveLength(1));
     await eventually(() => mesh.cli('status'));
