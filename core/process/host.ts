@@ -3,7 +3,6 @@ import { codeOf, type ErrorCode, errnoOf, LatticeError, messageOf } from '../err
 
 /** A child's messages to its parent over Node's IPC channel. */
 export type ChildMessage =
-  | { type: 'loaded' }
   | { type: 'ready'; detail: Record<string, unknown> }
   | { type: 'failed'; code: ErrorCode; detail: string };
 
@@ -69,7 +68,7 @@ async function endOfProcess(aborter: AbortController): Promise<void> {
   aborter.abort();
 }
 
-function notifyParent(message: ChildMessage): Promise<void> {
+function notifyParent(message: ChildMessage | { type: 'loaded' }): Promise<void> {
   return new Promise((resolve) => {
     if (process.send === undefined || !process.connected) resolve();
     else process.send(message, () => resolve());

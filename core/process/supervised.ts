@@ -167,7 +167,7 @@ export class Supervised extends EventEmitter<SupervisedEvents> {
     this.#child = child;
     child.stdout?.on('data', (chunk: Uint8Array) => this.#log.write(chunk));
     child.stderr?.on('data', (chunk: Uint8Array) => this.#log.write(chunk));
-    child.on('message', (message: ChildMessage | ParentCall) => {
+    child.on('message', (message: ChildMessage | ParentCall | { type: 'loaded' }) => {
       if (message.type === 'call') return void replyTo(child, message, this.#options.onCall);
       if (message.type === 'loaded')
         return void this.#options.after?.then(() => child.send({ type: 'start' }, () => {}));
