@@ -1,6 +1,7 @@
 import { callGateways } from '../../../../core/gateway-client/index.ts';
 import { LOOPBACK } from '../../../../core/local-mesh/index.ts';
 import { SHADOWS } from '../../../../core/operations/desired-state.ts';
+import type { ClockAverage } from '../../../../core/protocol/clock-status.ts';
 import { gatewayStatus, gatewayTime } from '../../../clients/gateway-api.ts';
 import { GATEWAYS } from '../plan.ts';
 import type { ShowSite } from './site.ts';
@@ -41,28 +42,41 @@ export async function election(site: ShowSite, timeline: Timeline): Promise<stri
 const signedMs = (ms: number): string =>
   `${ms.toLocaleString('en', { signDisplay: 'exceptZero', maximumFractionDigits: 1 })} ms`;
 
+function averageLines({ round, clocks, averageMs }: ClockAverage): string[] {
+  const offsets = clocks.map(({ name, offsetMs }) => `${name} ${signedMs(offsetMs)}`).sort();
+  const kept = clocks.flatMap(({ offsetMs, isOutlier }) => (isOutlier ? [] : signedMs(offsetMs)));
+  return [
+    `round ${round} measured against its own clock: ${offsets.join(', ')}`,
+    ...clocks.flatMap(({ name, isOutlier }) => (isOutlier ? `leaves out ${name} as an outlier` : [])),
+    averageMs === undefined
+      ? 'finds no majority to average'
+      : `averages ${kept.join(' and ')} to ${signedMs(averageMs)}`,
+  ];
+}
+
 export async function berkeley(site: ShowSite, timeline: Timeline): Promise<string> {
   const endpoints = await site.plan({ gateways: 3 });
   const offsetsMs = { 'gateway-1': 300, 'gateway-2': -100, 'gateway-3': 9_000 };
   site.clocks.setEach(offsetsMs);
+  timeline.skewsMs = offsetsMs;
   for (const [name, ms] of Object.entries(offsetsMs)) {
     site.settings[name] = { time: { gammaMs: 1_000 } };
     timeline.act(`start ${name} with its system clock off by ${signedMs(ms)}`);
   }
-  timeline.describeLog = ({ steppedByMs, master }) =>
+  timeline.describeLog = ({ steppedByMs, master, average }) =>
     typeof steppedByMs === 'number'
       ? `stepped by ${signedMs(steppedByMs)}, corrected by the master ${master}`
-      : undefined;
+      : average
+        ? averageLines(average as ClockAverage)
+        : undefined;
   await site.start(...GATEWAYS);
   return timeline.until('the clocks to agree', async () => {
     const all = await Promise.all(endpoints.gateways.map((at) => gatewayTime(endpoints, at)));
-    const { master, round, members } = all.find((time) => time?.members.length === 2)!;
-    const measured = members.map(({ name, behindMs, verdict }) =>
-      [name, behindMs === undefined ? '' : ` ${signedMs(-behindMs)}`, ` (${verdict})`].join(''),
-    );
-    timeline.observe(master!, `round ${round} measured ${measured.join(', ')}`);
-    const worstMs = Math.max(...members.map(({ behindMs = Infinity }) => Math.abs(behindMs)));
-    const isAgreed = round >= 4 && worstMs < 20 && all.every((time) => time!.steps > 0);
+    const { master, lastAverage } = all.find((time) => time?.lastAverage)!;
+    const { round, clocks } = lastAverage!;
+    const worstMs = Math.max(...clocks.map(({ offsetMs }) => Math.abs(offsetMs)));
+    timeline.observe(master!, `round ${round} measured ${clocks.length} clocks within ${worstMs.toFixed(1)} ms`);
+    const isAgreed = round >= 4 && clocks.length === 3 && worstMs < 20 && all.every((time) => time!.steps > 0);
     return isAgreed && `the master measures both other clocks within ${worstMs.toFixed(2)} ms of mesh time.`;
   });
 }

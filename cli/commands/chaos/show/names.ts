@@ -1,2 +1,2 @@
-export const SHOW_NAMES = ['election', 'berkeley', 'partition', 'buffering', 'repair', 'commit'] as const;
+export const SHOW_NAMES = ['federation', 'election', 'berkeley', 'partition', 'buffering', 'repair', 'commit'] as const;
 export type ShowName = (typeof SHOW_NAMES)[number];

@@ -3,6 +3,7 @@ import { EXIT, LatticeError, messageOf } from '../../../../core/errors/index.ts'
 import { gatewayWarnings } from '../../../../core/gateway-client/warnings.ts';
 import { EXIT_INTERRUPTED, interruption } from '../drill.ts';
 import { commit } from './commit.ts';
+import { federation } from './federation.ts';
 import { berkeley, election, partition } from './gateways.ts';
 import type { ShowName } from './names.ts';
 import { ShowSite, type SiteOptions } from './site.ts';
@@ -10,7 +11,7 @@ import { buffering, repair } from './stores.ts';
 import { type ShowEvent, Timeline } from './timeline.ts';
 
 /** Each drill waits for the nodes to report the expected outcome, and then resolves with a summary of it. */
-const DRILLS = { election, berkeley, partition, buffering, repair, commit };
+const DRILLS = { federation, election, berkeley, partition, buffering, repair, commit };
 
 /** Runs a drill and prints its timeline. Returns exit code 1 if the nodes miss the expected outcome. The caller must then exit. */
 export async function show(name: ShowName, options: SiteOptions & { json: boolean }): Promise<number> {

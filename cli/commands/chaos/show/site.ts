@@ -38,9 +38,9 @@ export class ShowSite {
     this.clocks = new SteppedClocks(this.dataDir);
   }
 
-  async plan(counts: { gateways: number; stores?: number }): Promise<mesh.Endpoints> {
+  async plan(counts: { gateways: number; brokers?: number; stores?: number }): Promise<mesh.Endpoints> {
     const { dataDir } = this;
-    this.layout = mesh.planMesh({ ...counts, brokers: 1, devices: 0, demo: false, portBase: this.#options.portBase });
+    this.layout = mesh.planMesh({ brokers: 1, ...counts, devices: 0, demo: false, portBase: this.#options.portBase });
     await mesh.checkPorts(this.layout);
     const secrets = await this.#write(() => mesh.loadSecrets(dataDir));
     this.#configs = mesh.meshConfigs(this.layout, secrets, dataDir);

@@ -17,7 +17,9 @@ export type LogLine = { time: number; msg: string } & Record<string, unknown>;
 /** The drill's actions, and the nodes' reports from their logs and APIs, in the order in which they were seen. */
 export class Timeline {
   /** Returns the timeline's text for a node's log line, or undefined to omit the line. */
-  describeLog: (line: LogLine) => string | undefined = () => undefined;
+  describeLog: (line: LogLine) => string | string[] | undefined = () => undefined;
+  /** The error of each node's system clock, which would put its log lines out of order. */
+  skewsMs: Record<string, number> = {};
   readonly #logs = new Map<string, { file: string; linesRead: number }>();
   readonly #states = new Map<string, string>();
   readonly #startMs = performance.now();
@@ -57,10 +59,9 @@ export class Timeline {
       log.linesRead += lines.length;
       return lines.map((text) => ({ node, line: (tryParseJson(text) ?? { time: 0, msg: text }) as LogLine }));
     });
-    for (const { node, line } of fresh.sort((one, other) => one.line.time - other.line.time)) {
-      const text = this.describeLog(line);
-      if (text !== undefined) this.#emit({ node, text });
-    }
+    const timeOf = ({ node, line }: (typeof fresh)[number]): number => line.time - (this.skewsMs[node] ?? 0);
+    for (const { node, line } of fresh.sort((one, other) => timeOf(one) - timeOf(other)))
+      for (const text of [this.describeLog(line) ?? []].flat()) this.#emit({ node, text });
   }
 
   #emit(event: Omit<ShowEvent, 'atMs'>): void {
