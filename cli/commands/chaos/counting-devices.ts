@@ -91,7 +91,7 @@ export class CountingDevices {
   }
 
   async close(): Promise<void> {
-    await Promise.allSettled(this.#clients.values().map(async (client) => (await client).end(true)));
+    await Promise.allSettled([...this.#clients.values()].map(async (client) => (await client).end(true)));
   }
 
   async #publishOne(client: MqttClient, broker: number): Promise<void> {

@@ -56,8 +56,8 @@ export class FaultRunner {
     for (const [node, subject, text] of statesOf(before)) timeline.observe(node, text, subject);
     // Only changes from these states are of interest.
     this.#run.events = [];
-    const known = new Set(troublesOf(before).map(({ code }) => code));
-    const troubleOf = (mesh: MeshStatus) => troublesOf(mesh).find(({ code }) => !known.has(code));
+    const known = new Set([...troublesOf(before)].map(({ code }) => code));
+    const troubleOf = (mesh: MeshStatus) => [...troublesOf(mesh)].find(({ code }) => !known.has(code));
     // Probe devices take the path of any reading, but no list, alert or total includes them.
     const devices = new CountingDevices({ endpoints }, `${PROBE_DEVICE_PREFIX}fault`, { firstValue: Date.now() });
     const stopFlow = devices.flow(READING_INTERVAL_MS);
