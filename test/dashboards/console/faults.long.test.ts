@@ -11,6 +11,14 @@ import { type ConsoleSession, consoleUrlOf, logIn, loginLinkOf } from '../suppor
 
 const TIMEOUT_MS = 240_000;
 const POLL = { timeout: 180_000, interval: 500 };
+/** How each fault shows outside the timeline. */
+const SIGNS: Record<string, string> = {
+  'Kill the leader': '#map .node[data-state=down]:has-text("gateway-")',
+  'Kill a broker': '#map .node[data-state=down]:has-text("broker-2")',
+  'Stop the store': '#map .node[data-state=down]:has-text("Store")',
+  'Cut a gateway off': '#map .node[data-tag="cut off"]',
+  'Skew a clock': '#attention li:has-text("system clock")',
+};
 
 describeWithPeers("the demo's fault buttons", ['chromium'], () => {
   let mesh: TestMesh;
@@ -88,9 +96,12 @@ describeWithPeers("the demo's fault buttons", ['chromium'], () => {
       await button.click();
       await expect.poll(() => page.locator('#faults [role=status]').innerText(), POLL).toMatch(/watching/);
       expect(await button.isDisabled()).toBe(true);
+      const signs = () => page.locator(SIGNS[name]!).count();
+      await expect.poll(signs, { ...POLL, timeout: 60_000 }).toBeGreaterThan(0);
       await expect.poll(card, { ...POLL, timeout: 60_000 }).toMatch(shown);
       await saveScreenshot(page, name, true);
       await expect.poll(() => button.isEnabled(), POLL).toBe(true);
+      await expect.poll(signs, POLL).toBe(0);
       expect(await card()).toMatch(healed);
       expect(await card()).toMatch(/\n0 lost\s+of [1-9][\d,]* acknowledged/);
       await untilStatusPasses();
@@ -109,9 +120,18 @@ describeWithPeers("the demo's fault buttons", ['chromium'], () => {
   );
 
   it(
-    'starts one fault for many presses, and leaves no process after Ctrl-C during it',
+    'ends a fault without a browser',
     async () => {
       await page.close();
+      expect((await press('clock')).body.isRunning).toBe(true);
+      await expect.poll(async () => (await link.send('GET', FAULTS_PATH)).body.result?.lost, POLL).toBe(0);
+    },
+    TIMEOUT_MS,
+  );
+
+  it(
+    'starts one fault for many presses, and leaves no process after Ctrl-C during it',
+    async () => {
       const presses = await Promise.all(Array.from({ length: 5 }, () => press('broker')));
       expect(presses.map(({ status }) => status).sort()).toEqual([200, 409, 409, 409, 409]);
       const { pid } = loadEndpoints(mesh.dataDir).brokers[1]!;
