@@ -1,4 +1,4 @@
-/* Retakes the README's picture from a new demo: node bin/run.js test/dashboards/screenshot.ts */
+/* Retakes the README's pictures from a new demo: node bin/run.js test/dashboards/screenshot.ts */
 import { join } from 'node:path';
 import { callGateways } from '../../core/gateway-client/index.ts';
 import { AUTOMATIONS } from '../../core/operations/automations.ts';
@@ -9,7 +9,7 @@ import { loginLinkOf } from './support/session.ts';
 
 await using cleanup = new AsyncDisposableStack();
 const mesh = cleanup.adopt(await TestMesh.prepare(), (started) => started.destroy());
-await mesh.up('--brokers', '1', '--gateways', '1');
+await mesh.up();
 await eventually(
   async () => {
     const { automations } = await callGateways(mesh.endpoints, AUTOMATIONS.view);
@@ -26,3 +26,12 @@ await page.goto(loginLinkOf(mesh));
 await page.locator('article', { hasText: 'Tomato bed' }).getByText('24 h').waitFor();
 await page.locator('article', { hasText: /Roof fan.*\d\s*kWh/s }).waitFor();
 await page.screenshot({ path: join(ROOT, 'dashboards/console/screenshot.png') });
+
+await page.getByRole('link', { name: 'System' }).click();
+await page.getByRole('button', { name: 'Kill the leader' }).click();
+await page.locator('#faults').getByText('Shards:').waitFor();
+await page.getByText('2 of 3 gateways').waitFor();
+// Lets the panels catch up with the election.
+await page.waitForTimeout(3_000);
+await page.locator('.card:has(#map)').evaluate((map) => scrollBy(0, map.getBoundingClientRect().top - 66));
+await page.screenshot({ path: join(ROOT, 'dashboards/console/mesh.png') });
