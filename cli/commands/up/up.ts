@@ -1,8 +1,8 @@
-import { pasteableCommand, pasteableText } from '../../../core/command/pasteable-command.ts';
 import { existsSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { io } from '../../../core/command/io.ts';
 import { count, printResult } from '../../../core/command/output.ts';
+import { pasteableCommand, pasteableText } from '../../../core/command/pasteable-command.ts';
 import { replaceLine } from '../../../core/command/terminal.ts';
 import { EXIT, LatticeError } from '../../../core/errors/index.ts';
 import {
