@@ -121,12 +121,12 @@ const LABEL_LINE_HEIGHT = 14;
 /** On a phone, the label's two lines straddle the link. */
 const PHONE_LABEL_LINE_HEIGHT = 23;
 
-/** The path between two brokers and its label's position. Non-adjacent brokers are joined by an arc. */
+/** The path between two brokers and its label's position. Non-adjacent brokers are joined by an arc, which has no room for a label. */
 export function linkPath(
   a: Box,
   b: Box,
   isWide: boolean,
-): { path: string; label: Spot & { anchor: string; lineHeight: number } } {
+): { path: string; label?: Spot & { anchor: string; lineHeight: number } } {
   const from = { x: a.x + a.width / 2, y: a.y + a.height / 2 };
   const to = { x: b.x + b.width / 2, y: b.y + b.height / 2 };
   const middle = { x: (from.x + to.x) / 2, y: (from.y + to.y) / 2 };
@@ -144,6 +144,5 @@ export function linkPath(
     path: isWide
       ? `M${a.x + 8},${from.y} Q${bow.x},${bow.y} ${b.x + 8},${to.y}`
       : `M${from.x},${from.y} Q${bow.x},${bow.y} ${to.x},${to.y}`,
-    label: { ...bow, anchor: 'middle', lineHeight: LABEL_LINE_HEIGHT },
   };
 }

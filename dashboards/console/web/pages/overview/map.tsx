@@ -55,12 +55,16 @@ function Drawing({ overview, width }: { overview: Overview; width: number }) {
           <g key={`${link.a} ${link.b}`}>
             <title>{link.title}</title>
             <path class="edge link" d={path} data-state={link.state} />
-            <text class="edge-label" x={label.x} y={label.y} text-anchor={label.anchor} data-state={link.state}>
-              {isWide ? link.label : link.narrowLabel}
-            </text>
-            <text class="edge-label" x={label.x} y={label.y + label.lineHeight} text-anchor={label.anchor}>
-              {isWide ? link.waiting : link.narrowWaiting}
-            </text>
+            {label && (
+              <>
+                <text class="edge-label" x={label.x} y={label.y} text-anchor={label.anchor} data-state={link.state}>
+                  {isWide ? link.label : link.narrowLabel}
+                </text>
+                <text class="edge-label" x={label.x} y={label.y + label.lineHeight} text-anchor={label.anchor}>
+                  {isWide ? link.waiting : link.narrowWaiting}
+                </text>
+              </>
+            )}
           </g>
         );
       })}
