@@ -9,9 +9,9 @@ export function Mechanisms({ overview }: { overview: Overview }) {
     const { title, summary, rows } = describe(overview);
     return (
       <Card key={id} id={id} title={title} hint={isStale ? 'Unknown: no connection to the console' : summary}>
-        {(isStale ? [] : rows).map(([name, text, tone = 'idle', detail]) => (
+        {(isStale ? [] : rows).map(([name, text, tone, detail]) => (
           <p key={name}>
-            {name} <Badge tone={tone}>{text}</Badge> {detail && <span class="hint">{detail}</span>}
+            {name} <Badge tone={tone ?? 'idle'}>{text}</Badge> {detail && <span class="hint">{detail}</span>}
           </p>
         ))}
       </Card>
