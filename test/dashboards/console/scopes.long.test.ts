@@ -188,6 +188,7 @@ describeWithPeers('staff who are limited to a location', ['chromium'], () => {
       'Alerts',
       'Explore',
       'Energy',
+      'Connect',
       'Account',
     ]);
     for (const link of (await links.all()).reverse()) {
