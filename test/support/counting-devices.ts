@@ -1,1 +1,1 @@
-export { CountingDevices } from '../../cli/commands/chaos/counting-devices.ts';
+export { CountingDevices } from '../../cli/clients/counting-devices.ts';

@@ -8,7 +8,7 @@ import { delay, systemClock } from '../../../core/time/index.ts';
 import { eventually } from '../../clients/eventually.ts';
 import type { MeshStatus } from '../status/status.ts';
 import { assertCopiesCurrent, assertDrained, type Check, fleetChecks, recoveryChecks, statusChecks } from './checks.ts';
-import { CountingDevices, type Publication } from './counting-devices.ts';
+import { CountingDevices, type Publication } from '../../clients/counting-devices.ts';
 import { watchFailovers } from './failovers.ts';
 import { assertShardsBalanced, RECOVERY_TIMEOUT_MS, readmitGateway } from './operations.ts';
 import { brokersOf, type Fault, processesOf } from './plan.ts';

@@ -6,7 +6,7 @@ import { askNodes } from '../../../../server/client.ts';
 import { nodeListSchema } from '../../../../server/messages.ts';
 import { queryStore } from '../../../clients/store-query.ts';
 import { fullStatus, statusText } from '../../status/status.ts';
-import { connectOnce } from '../counting-devices.ts';
+import { connectOnce } from '../../../clients/counting-devices.ts';
 import { differences, meeting } from './model.ts';
 import { type Scene, until } from './scene.ts';
 

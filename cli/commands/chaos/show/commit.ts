@@ -7,7 +7,7 @@ import { SITE } from '../../../../core/operations/site.ts';
 import type { KeyValue } from '../../../../gateway/cluster/coordination/index.ts';
 import { TRANSACTIONS_PREFIX } from '../../../../gateway/cluster/transactions/index.ts';
 import type { ShowSite } from './site.ts';
-import type { Timeline } from './timeline.ts';
+import type { Timeline } from '../../../views/timeline.ts';
 
 const SITES = ['north', 'south', 'west'];
 

@@ -3,7 +3,7 @@ import { systemClock } from '../../../../core/time/index.ts';
 import { connectToBroker, subscribe } from '../../../clients/mqtt.ts';
 import { brokerHealth } from '../../status/status.ts';
 import type { ShowSite } from './site.ts';
-import type { Timeline } from './timeline.ts';
+import type { Timeline } from '../../../views/timeline.ts';
 
 const TOPIC = 'drill/count';
 const BATCH = 100;

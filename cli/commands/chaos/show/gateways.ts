@@ -5,7 +5,7 @@ import type { ClockAverage } from '../../../../core/protocol/clock-status.ts';
 import { gatewayStatus, gatewayTime } from '../../../clients/gateway-api.ts';
 import { GATEWAYS } from '../plan.ts';
 import type { ShowSite } from './site.ts';
-import type { Timeline } from './timeline.ts';
+import type { Timeline } from '../../../views/timeline.ts';
 
 /** Waits until all gateways, except the one that is down, name the same leader. */
 function untilLeader({ endpoints }: ShowSite, timeline: Timeline, down?: string) {

@@ -8,7 +8,7 @@ import { berkeley, election, partition } from './gateways.ts';
 import type { ShowName } from './names.ts';
 import { ShowSite, type SiteOptions } from './site.ts';
 import { buffering, repair } from './stores.ts';
-import { type ShowEvent, Timeline } from './timeline.ts';
+import { type ShowEvent, Timeline } from '../../../views/timeline.ts';
 
 /** Each drill waits for the nodes to report the expected outcome, and then resolves with a summary of it. */
 const DRILLS = { federation, election, berkeley, partition, buffering, repair, commit };

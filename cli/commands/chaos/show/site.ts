@@ -7,7 +7,7 @@ import * as mesh from '../../../../core/local-mesh/index.ts';
 import { Supervised } from '../../../../core/process/index.ts';
 import { SteppedClocks } from '../stepped-clocks.ts';
 import { createFolder, removeFolder, type ThrowawayOptions } from '../throwaway-mesh.ts';
-import type { Timeline } from './timeline.ts';
+import type { Timeline } from '../../../views/timeline.ts';
 
 export type SiteOptions = Omit<ThrowawayOptions, 'onEvent'> & { portBase: number };
 /** The first relay's port, as an offset from `portBase`. It is above the ports that the largest drill's processes use. */

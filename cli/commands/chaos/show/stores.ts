@@ -5,9 +5,9 @@ import { GATEWAY } from '../../../../core/operations/gateway.ts';
 import type { GatewayStatus } from '../../../../core/protocol/index.ts';
 import { HOUR_MS } from '../../../../core/time/index.ts';
 import { gatewayStatus } from '../../../clients/gateway-api.ts';
-import { CountingDevices } from '../counting-devices.ts';
+import { CountingDevices } from '../../../clients/counting-devices.ts';
 import type { ShowSite } from './site.ts';
-import type { Timeline } from './timeline.ts';
+import type { Timeline } from '../../../views/timeline.ts';
 
 /** Starts a broker, a gateway and the stores. Returns helpers to publish readings, wait for a gateway status, and check what is stored. */
 async function startPipeline(site: ShowSite, timeline: Timeline, stores: string[]) {

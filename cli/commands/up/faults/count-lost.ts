@@ -1,7 +1,7 @@
 import { messageOf } from '../../../../core/errors/index.ts';
 import { type Clock, delay } from '../../../../core/time/index.ts';
 import type { FaultRun } from '../../../../dashboards/console/model/faults.ts';
-import type { CountingDevices } from '../../chaos/counting-devices.ts';
+import type { CountingDevices } from '../../../clients/counting-devices.ts';
 
 /** Missing readings count as lost once none has arrived for this long. */
 const QUIET_MS = 30_000;

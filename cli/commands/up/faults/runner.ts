@@ -3,9 +3,8 @@ import { PROBE_DEVICE_PREFIX } from '../../../../core/protocol/index.ts';
 import { outputOf } from '../../../../core/store-client/index.ts';
 import { delay, systemClock, waitAtMost } from '../../../../core/time/index.ts';
 import type { FaultName, FaultRun } from '../../../../dashboards/console/model/faults.ts';
-import { CountingDevices } from '../../chaos/counting-devices.ts';
-import { RECOVERY_TIMEOUT_MS } from '../../chaos/operations.ts';
-import { type ShowEvent, Timeline } from '../../chaos/show/timeline.ts';
+import { CountingDevices } from '../../../clients/counting-devices.ts';
+import { type ShowEvent, Timeline } from '../../../views/timeline.ts';
 import { type MeshStatus, meshStatus } from '../../status/status.ts';
 import type { MeshRun } from '../mesh-run.ts';
 import { countLost } from './count-lost.ts';
@@ -14,6 +13,7 @@ import { figuresOf, shardOwners, statesOf, troublesOf } from './observations.ts'
 
 /** A fault lasts long enough to be seen, and then until the mesh has reacted. */
 const FAULT_MS = { min: 10_000, max: 30_000 };
+const RECOVERY_TIMEOUT_MS = 90_000;
 const POLL_MS = 500;
 const READING_INTERVAL_MS = 100;
 const EVENTS_MAX = 100;

@@ -1,8 +1,8 @@
 import { connectAsync, type MqttClient } from 'mqtt';
-import { isProbe, MEASUREMENTS, meshTopic } from '../../../core/protocol/index.ts';
-import { eventually } from '../../clients/eventually.ts';
-import { queryStore } from '../../clients/store-query.ts';
-import type { LocalMesh } from './operations.ts';
+import { isProbe, MEASUREMENTS, meshTopic } from '../../core/protocol/index.ts';
+import { eventually } from './eventually.ts';
+import { queryStore } from './store-query.ts';
+import type { Endpoints } from '../../core/local-mesh/index.ts';
 
 const TIMESTAMP_ERROR_MS_MAX = 1_000;
 
@@ -39,11 +39,11 @@ export interface DeviceOptions {
 export class CountingDevices {
   readonly sent: Publication[] = [];
   readonly prefix: string;
-  readonly #mesh: Pick<LocalMesh, 'endpoints'>;
+  readonly #mesh: { readonly endpoints: Endpoints };
   readonly #options: Required<DeviceOptions>;
   readonly #clients = new Map<number, Promise<MqttClient>>();
 
-  constructor(mesh: Pick<LocalMesh, 'endpoints'>, prefix: string, options: DeviceOptions = {}) {
+  constructor(mesh: { readonly endpoints: Endpoints }, prefix: string, options: DeviceOptions = {}) {
     this.#mesh = mesh;
     this.prefix = prefix;
     this.#options = { devices: 20, qos: 1, retain: false, isNumbered: false, ageMs: 0, firstValue: 0, ...options };

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
-import { tryParseJson } from '../../../../core/bytes/index.ts';
-import { eventually } from '../../../clients/eventually.ts';
+import { tryParseJson } from '../../core/bytes/index.ts';
+import { eventually } from '../clients/eventually.ts';
 
 const STEP_TIMEOUT_MS = 60_000;
 
