@@ -145,7 +145,7 @@ function MeshState() {
       <a class="words" href={useIsScoped() ? '/' : `${OVERVIEW_URL}?attention`}>
         <ProblemText text={words[0] ?? ''} />
       </a>
-      {words.length > 1 && <span class="others"> +{words.length - 1} more</span>}
+      {words.length > 1 && <span class="others"> +{words.length - 1}</span>}
     </p>
   );
 }
