@@ -15,6 +15,7 @@ import { literal, sourceOf } from '../edits/index.ts';
 import { EmbeddedStoreClient, pointsOf } from '../outputs/index.ts';
 
 export const PAGE_VALUES = 50_000;
+const OFFLINE = { afterMs: 5_000, retryMs: 30_000 };
 const OVER_LIMIT = /max-select-|gatherBytesMax|maxSamplesPer/;
 
 export interface Series {
@@ -33,9 +34,11 @@ export function clauseOf({ tags, measurement, policy }: Series, [fromMs, toMs]: 
 export class Archive {
   readonly victoria: MetricsQlReader | undefined;
   /** A client for each member of a store group. Any member answers queries for the whole group. */
-  readonly #members: { client: EmbeddedStoreClient; reader: EngineReader }[];
+  readonly #members: { client: EmbeddedStoreClient; reader: EngineReader; retryMs?: number }[];
+  readonly #clock: StoreDeps['clock'];
 
   constructor(config: StoreConfig, deps: StoreDeps) {
+    this.#clock = deps.clock;
     const all = config.group?.members ?? [config];
     this.#members = all.map(({ url }) => {
       const target = { ...config, url, database: config.bucket ?? config.database, timeoutMs: 60_000 };
@@ -119,9 +122,16 @@ export class Archive {
 
   /** The losses that `read` no longer reports, such as accepted ones, from each member that responds. */
   async settledLosses(): Promise<SettledLosses[]> {
-    const all = await Promise.allSettled(this.#members.map(({ client }) => client.settledLosses()));
-    if (all.every((one) => one.status === 'rejected')) throw all[0]?.reason;
-    return all.flatMap((one) => (one.status === 'fulfilled' && one.value) || []);
+    const nowMs = this.#clock.monotonicMs();
+    const all = this.#members.map(async (member, at) => {
+      // The first member serves the reads, so it must respond. One that is switched off must not delay every call.
+      if (at === 0) return member.client.settledLosses();
+      if (nowMs < (member.retryMs ?? 0)) return undefined;
+      return member.client.settledLosses(AbortSignal.timeout(OFFLINE.afterMs)).catch((): undefined => {
+        member.retryMs = nowMs + OFFLINE.retryMs;
+      });
+    });
+    return (await Promise.all(all)).flatMap((one) => one ?? []);
   }
 
   /** A site's device names. The list includes deleted devices, which a replica or an extra output may still have. */

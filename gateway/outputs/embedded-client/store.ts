@@ -157,10 +157,10 @@ export class EmbeddedStoreClient implements FencedStore, RepairSide {
     return this.#http.send({ method: 'POST', path: '/store/check' });
   }
 
-  async settledLosses(): Promise<SettledLosses | undefined> {
+  async settledLosses(signal?: AbortSignal): Promise<SettledLosses | undefined> {
     if (!outputOf(this.#config).isEmbedded) return undefined;
     const path = `/store/damage?${new URLSearchParams({ db: this.database })}`;
-    const { status, body } = await this.#http.send({ method: 'GET', path }, AbortSignal.timeout(5_000));
+    const { status, body } = await this.#http.send({ method: 'GET', path }, signal);
     if (status >= 429) throw new LatticeError('STORE_UNREACHABLE', `The store returned HTTP ${status}.`);
     return tryParseJson(body, storeDamageSchema)?.settled;
   }
