@@ -18,7 +18,6 @@ import { awaitEdits } from '../../store/edited.ts';
 import { type StoreRemote, withStores } from '../../store/remote.ts';
 import { startRecomputing } from '../../store/rollups.ts';
 import { chooseSnapshot } from '../snapshots/choose.ts';
-import { restoredMsOf } from '../snapshots/holds.ts';
 import { openTemporary } from '../snapshots/reader.ts';
 import type { Repository } from '../snapshots/repository.ts';
 import { type PointStore, remoteStore } from './point-store.ts';
@@ -56,7 +55,7 @@ export async function restoreReadings(repository: Repository, options: ReadingsO
       ? undefined
       : { ...timeRangeOf(options, timeZone, nowMs), devices: device ?? ['*'], database: endpoints.store.db };
   await awaitEdits(endpoints);
-  const [edits, restoredMs] = [await settledEdits(options), await restoredMsOf(dataDir)];
+  const edits = await settledEdits(options);
   return withStores(dataDir, 'backup', async (stores) => {
     const warnings = new Set(stores.flatMap(({ id, isOffline }) => (isOffline ? `${id} is offline` : [])));
     if (repository.unreadable[0]) warnings.add('a snapshot is unreadable, and was skipped');
@@ -94,7 +93,7 @@ export async function restoreReadings(repository: Repository, options: ReadingsO
       const wanted = selected ?? losses.flatMap(({ holes = [] }) => holes);
       const [guard, warn] = [await guardSpace(dataDir, folder), (what: string) => void warnings.add(what)];
       const from = { repository, snapshots, site: endpoints.site, folder, open: openTemporary, guard, warn };
-      return bringBack({ ...from, live: { ...remote, write }, wanted, edits, retimings, restoredMs, nowMs, confirm });
+      return bringBack({ ...from, live: { ...remote, write }, wanted, edits, retimings, nowMs, confirm });
     }).finally(() => Promise.all([...clients.values()].map((client) => client.close())));
     for (const { store, id } of dryRun ? [] : endedBy(found)) await store.ask('POST', '/store/damage/accept', { id });
     if (!dryRun && found.snapshots.size > 0) await startRecomputing(dataDir);

@@ -13,8 +13,6 @@ import type { Repository } from '../snapshots/repository.ts';
 export interface Copy {
   snapshot: number;
   engine: Engine;
-  /** The site may not know a clock correction of its readings: release 0.5.0 recorded none, and a restore undoes the later ones. */
-  mayBeShifted: boolean;
   /** The ids of the edits that its readings already reflect. */
   finished: ReadonlySet<string>;
   /** The `partName` of each chunk and file that was unpacked intact. */
@@ -26,8 +24,6 @@ export interface CopyOptions {
   /** Newest first. */
   snapshots: readonly Manifest[];
   site: string;
-  /** When the site itself was last restored. */
-  restoredMs?: number;
   /** An empty folder for temporary files. */
   folder: string;
   open(dataDir: string): Promise<Engine>;
@@ -78,10 +74,9 @@ export async function* copiesIn(
         else if (intact.has(file)) unwanted.add(file + ref.hash);
         return Buffer.concat(kept);
       });
-      const mayBeShifted = !manifest.retention || manifest.createdMs < (options.restoredMs ?? 0);
       const engine = await options.open(dataDir);
       try {
-        yield { snapshot: manifest.number, engine, mayBeShifted, finished, intact };
+        yield { snapshot: manifest.number, engine, finished, intact };
       } finally {
         await engine.close();
         await rm(dataDir, { recursive: true });

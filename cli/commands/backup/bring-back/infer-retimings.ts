@@ -15,21 +15,23 @@ const idOf = ({ timeNs, fields }: Point): string => `${timeNs % 1_000_000n} ${fi
 /**
  * Finds the clock corrections of which the site has no record. `missing` are a device's readings that the site no longer has
  * at their time, in order, and `present` scans those that it has. A correction is a run of missing readings that are present at one offset.
+ * Calls `onDoubt` for matches that are too few to tell from chance.
  */
 export async function inferRetimings(
   missing: AsyncIterable<Point[]>,
   present: () => AsyncIterable<Point[]>,
+  onDoubt: () => void = () => {},
 ): Promise<Retiming[]> {
   const [found, batch]: [Retiming[], Point[]] = [[], []];
   for await (const page of missing) {
-    if (batch.length >= BATCH_READINGS) found.push(...(await offsetsOf(batch.splice(0), present())));
+    if (batch.length >= BATCH_READINGS) found.push(...(await offsetsOf(batch.splice(0), present(), onDoubt)));
     // Without a boot id, a device's own timestamps can be regular enough to match by chance.
     batch.push(...page.filter(({ fields }) => 'boot' in fields || fields['tq'] === 'none'));
   }
-  return batch.length > 0 ? [...found, ...(await offsetsOf(batch, present()))] : found;
+  return batch.length > 0 ? [...found, ...(await offsetsOf(batch, present(), onDoubt))] : found;
 }
 
-async function offsetsOf(missing: Point[], present: AsyncIterable<Point[]>): Promise<Retiming[]> {
+async function offsetsOf(missing: Point[], present: AsyncIterable<Point[]>, onDoubt: () => void): Promise<Retiming[]> {
   const byId = Map.groupBy(missing.entries(), ([, point]) => idOf(point));
   const runs = new Map<number, { first: number; last: number; matches: number }>();
   for await (const page of present)
@@ -49,6 +51,7 @@ async function offsetsOf(missing: Point[], present: AsyncIterable<Point[]>): Pro
     if (nearest.filter(([ms]) => Math.abs(ms - offsetMs) < SIMILAR.ms).length > SIMILAR.offsetsMax) return [];
     const [fromMs, toMs] = [msOf(missing[first] as Point) + offsetMs, msOf(missing[last] as Point) + offsetMs + 1];
     const isRun = matches >= Math.min(MATCHES_MIN, missing.length) && 2 * matches > last - first;
+    if (!isRun && matches > 0) onDoubt();
     return isRun ? { offsetMs, fromMs, toMs } : [];
   });
 }

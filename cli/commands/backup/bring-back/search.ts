@@ -164,6 +164,18 @@ async function revive(search: Search, { database, devices, ...times }: Selected)
   }
 }
 
+const isIn =
+  (range: Range) =>
+  ({ timeNs }: Point): boolean =>
+    timeNs >= range.fromNs && timeNs <= range.toNs;
+
+/** The points of a page that an offset moves into a range, at their new times. */
+function shiftedInto({ fromNs, toNs }: Range, page: Point[], offsetNs: bigint): Point[] {
+  const source = { fromNs: fromNs - offsetNs, toNs: toNs - offsetNs };
+  if (!overlaps(source, { fromNs: page[0]?.timeNs ?? 0n, toNs: page.at(-1)?.timeNs ?? 0n })) return [];
+  return page.filter(isIn(source)).map((one) => ({ ...one, timeNs: one.timeNs + offsetNs }));
+}
+
 /** A range, and those that its readings were in before a clock correction. */
 function sourcesOf(range: Range, retimings: readonly Retiming[] = []): Range[] {
   const earlier = retimings.map(({ offsetMs, ...times }) => {
@@ -183,7 +195,7 @@ async function* retimed(
   series: ReturnType<typeof seriesIn>[number],
   range: Range,
 ): AsyncGenerator<Point[]> {
-  const [{ live, staging, copy }, { names, edits }] = [search, series];
+  const [{ live, staging, warn, retimings: recorded = [] }, { names, edits }] = [search, series];
   const tags = names.at(-1) ?? {};
   /** Returns a test for whether the site, a deletion's mark or a newer snapshot has a reading at the time of one of these. */
   async function tracesOf(points: Point[]): Promise<(timeNs: bigint) => boolean> {
@@ -197,36 +209,33 @@ async function* retimed(
     return (timeNs) => traces.some((held) => held.get(timeNs));
   }
   async function* missing(): AsyncGenerator<Point[]> {
-    for await (const page of series.pages(range)) {
-      const hasTrace = await tracesOf(page);
-      yield page.filter(({ timeNs }) => !hasTrace(timeNs));
+    for await (let page of series.pages(range)) {
+      for (const { offsetMs, ...times } of [{ ...ALL_TIME, offsetMs: 0 }, ...recorded]) {
+        const offsetNs = nsOf(offsetMs);
+        const hasTrace = await tracesOf(shiftedInto(rangeOf(times), page, offsetNs));
+        page = page.filter(({ timeNs }) => !hasTrace(timeNs + offsetNs));
+      }
+      yield page;
     }
   }
   async function* present(): AsyncGenerator<Point[]> {
     yield* pagesOf(live, { ...place, tags, ...rangeOf(ALL_TIME) });
     yield* pagesOf(staging, { ...staged(place), tags, ...rangeOf(ALL_TIME) });
   }
-  const inferred = copy.mayBeShifted ? await inferRetimings(missing(), present) : [];
-  const retimings = [...(search.retimings ?? []), ...inferred];
-  const isIn =
-    (within: Range) =>
-    ({ timeNs }: Point) =>
-      timeNs >= within.fromNs && timeNs <= within.toNs;
+  const some = `some readings of ${tags['device']}`;
+  const onDoubt = () => warn?.(`${some} equal others at another time, and are duplicates if the clock was corrected`);
+  const inferred = await inferRetimings(missing(), present, onDoubt);
+  if (inferred[0]) warn?.(`${some} exist at another time, as after a clock correction, and are not added again`);
+  const retimings = [...recorded, ...inferred];
   // A device's own round timestamps are never moved, and could match by chance.
   const isMovable = ({ fields, timeNs }: Point) =>
     fields['tq'] === 'none' || 'seq' in fields || timeNs % nsOf(1) !== 0n;
   for (const source of sourcesOf(range, retimings))
     for await (let page of series.pages(source)) {
       for (const { offsetMs, ...times } of retimings) {
-        const [offsetNs, span] = [nsOf(offsetMs), rangeOf(times)];
-        if (
-          !overlaps(span, { fromNs: (page[0]?.timeNs ?? 0n) + offsetNs, toNs: (page.at(-1)?.timeNs ?? 0n) + offsetNs })
-        )
-          continue;
-        const moved = page
-          .filter(isMovable)
-          .map((one) => ({ ...one, timeNs: one.timeNs + offsetNs }))
-          .filter(isIn(span));
+        const offsetNs = nsOf(offsetMs);
+        const moved = shiftedInto(rangeOf(times), page, offsetNs).filter(isMovable);
+        if (moved.length === 0) continue;
         const hasTrace = await tracesOf(moved);
         yield moved.filter(({ timeNs }) => hasTrace(timeNs)).filter(isIn(range));
         page = page.filter(({ timeNs }) => !hasTrace(timeNs + offsetNs));

@@ -1,5 +1,3 @@
-import { readFile } from 'node:fs/promises';
-import { join } from 'node:path';
 import { DAY_MS } from '../../../../core/time/units.ts';
 import { isDamaged } from './copy.ts';
 import type { Manifest } from './manifest.ts';
@@ -8,10 +6,6 @@ import type { Manifest } from './manifest.ts';
 
 export const idOf = ({ number, createdMs }: Pick<Manifest, 'number' | 'createdMs'>): string =>
   `${number}-${Math.round(createdMs).toString(36)}`;
-
-/** When the data folder was restored, or 0. */
-export const restoredMsOf = (dataDir: string): Promise<number> =>
-  readFile(join(dataDir, 'gateway-1', 'restored'), 'utf8').then(Number, () => 0);
 
 export interface Lineage {
   /** The ids of the snapshots that the site remembers. Undefined if it could not be asked. */

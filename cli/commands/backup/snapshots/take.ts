@@ -1,5 +1,5 @@
 import { existsSync, readdirSync, statSync } from 'node:fs';
-import { realpath } from 'node:fs/promises';
+import { readFile, realpath } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { promisify } from 'node:util';
@@ -31,7 +31,6 @@ import { adviceFor, atAnyGateway, externalStoreOf, type KeyOptions, keyToWrite, 
 import { Summary } from '../summary.ts';
 import type { SourceStore } from './copy.ts';
 import { machineId } from './lock.ts';
-import { restoredMsOf } from './holds.ts';
 import { bytesOf, refsOf } from './manifest.ts';
 import { handOver, siteFiles, siteUser } from './owner.ts';
 import { withRemote } from './remote.ts';
@@ -135,7 +134,7 @@ async function writeSnapshot(
     place: `${machineId()}:${dataDir}`,
     isEncrypted: findKeyNote(dataDir) !== undefined,
     clock: systemClock,
-    restoredMs: await restoredMsOf(dataDir),
+    restoredMs: await readFile(join(dataDir, 'gateway-1', 'restored'), 'utf8').then(Number, () => 0),
   };
   const run = (remotes: readonly StoreRemote[]) =>
     betweenEdits(

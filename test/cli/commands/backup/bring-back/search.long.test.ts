@@ -174,7 +174,7 @@ it('recognizes readings that release 0.5.0 moved to their true time, and brings 
   await write(2_600, 400, -86_400);
   await site.backUp(site.target);
   const before = await site.lines();
-  const snapshots = (await site.target.load()).snapshots.map((one) => ({ ...one, retention: undefined }));
+  const snapshots = (await site.target.load()).snapshots;
   await remove(50, 100);
   expect((await site.run({ wanted: EVERYTHING, snapshots: snapshots.slice(1) })).readings).toBe(50);
   expect(await site.lines()).toEqual(before);
@@ -183,7 +183,10 @@ it('recognizes readings that release 0.5.0 moved to their true time, and brings 
   expect(await site.lines()).toEqual(before);
 });
 
-it('adds no second copy of readings whose clock correction a restore has undone', async () => {
+it.each([
+  [20, 10, 'are not added again'],
+  [2, 30, 'are duplicates if'],
+])('says what it does about %d readings whose clock correction a restore has undone', async (kept, added, warning) => {
   const site = await backedUp();
   const key = keyOf('door');
   const write = (rows: number, shift: number) =>
@@ -195,7 +198,9 @@ it('adds no second copy of readings whose clock correction a restore has undone'
   await write(30, 7_200);
   await site.backUp(site.target);
   await site.engine.deleteRange('db', 'reading', [{ key }], site.nsOf(0), site.nsOf(86_400));
-  await write(20, 0);
+  await write(kept, 0);
   const wanted = { ...EVERYTHING, devices: ['door'] };
-  expect((await site.run({ wanted, restoredMs: site.clock.wallMs() + 1 })).readings).toBe(10);
+  const warnings: string[] = [];
+  expect((await site.run({ wanted, warn: (text) => warnings.push(text) })).readings).toBe(added);
+  expect(warnings).toEqual([expect.stringContaining(warning)]);
 });
