@@ -21,7 +21,7 @@ import { isTrialFolder, trialRefusal } from '../../../core/trial/index.ts';
 import type { FaultName } from '../../../dashboards/console/model/faults.ts';
 import type { EngineOptions } from '../../../server/engines/options.ts';
 import { adoptEngines, withEngineOptions } from '../../../server/engines/settle.ts';
-import { gatewayStatus } from '../../clients/gateway-api.ts';
+import { gatewayDevices, gatewayStatus } from '../../clients/gateway-api.ts';
 import { deliveryLine } from '../../views/delivery-lines.ts';
 import { findingsOf } from '../status/findings.ts';
 import { banner } from './banner.ts';
@@ -43,6 +43,8 @@ export interface UpOptions
 }
 
 const LIVE_INTERVAL_MS = { terminal: 1_000, file: 10_000 };
+/** A larger fleet is too costly to list for each live line. */
+const LISTED_DEVICES_MAX = 300;
 
 /** Runs a mesh until Ctrl-C. Throws DATA_LOCKED, REFUSED_FOR_SAFETY, USAGE, and what MeshRun.start throws. */
 export async function up(options: UpOptions): Promise<number> {
@@ -119,7 +121,15 @@ function liveLine(run: MeshRun): { cancel(): void } {
     const endpoints = run.endpoints();
     const answers = await Promise.allSettled(endpoints.gateways.map((gateway) => gatewayStatus(endpoints, gateway)));
     const statuses = answers.filter((answer) => answer.status === 'fulfilled').map(({ value }) => value);
-    const devices = statuses.reduce((total, status) => total + status.devices, 0);
+    // The sum counts a device twice if its topics belong to two gateways, or if a cut-off gateway still claims it.
+    const sum = statuses.reduce((total, status) => total + status.devices, 0);
+    const asked = sum <= LISTED_DEVICES_MAX && endpoints.gateways.find(({ id }) => id === statuses[0]?.id);
+    const devices = asked
+      ? await gatewayDevices(endpoints, asked).then(
+          ({ length }) => length,
+          () => sum,
+        )
+      : sum;
     const p99Ms = Math.max(0, ...statuses.map(({ latencyMs }) => latencyMs.p99));
     const silent = endpoints.gateways.length - statuses.length;
     const delivery = meshDelivery(statuses);
