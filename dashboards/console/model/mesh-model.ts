@@ -285,6 +285,7 @@ export class MeshModel {
         uptimeS: status.uptimeS,
         brokerUp: status.brokerUp,
         storeUp: status.storeUp,
+        storesDown: status.stores?.filter(({ isUp }) => !isUp).length ?? 0,
         shards: status.shards.length,
         storedPerS:
           gateway.rate.update(status.written?.stored ?? status.account.stored, now.monotonicMs) ??

@@ -57,6 +57,9 @@ export function stateInWords(parts: Parts): Pick<Overview, 'tone' | 'words' | 'p
         : [
             ...(status.isFull ? [`${named('gateway', id)} is out of disk space`] : []),
             ...(status.brokerUp || status.isFull ? [] : [`${named('gateway', id)} has no broker connection`]),
+            ...(status.storeUp && status.storesDown > 0
+              ? [`${named('gateway', id)} cannot write to ${status.storesDown} of its stores`]
+              : []),
             ...(status.storeUp || parts.store.state === 'down'
               ? []
               : [`${named('gateway', id)} cannot write to the store`]),

@@ -59,6 +59,8 @@ export interface GatewayRow {
     uptimeS: number;
     brokerUp: boolean;
     storeUp: boolean;
+    /** Stores that it cannot write to. With replicas, `storeUp` may be true nonetheless. */
+    storesDown: number;
     shards: number;
     storedPerS: number | null;
     bufferReadings: number;

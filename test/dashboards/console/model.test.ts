@@ -288,6 +288,13 @@ describe('the overview', () => {
     ]);
   });
 
+  it('warns of a store that is down while its replicas take the writes', () => {
+    const { apply, overview } = modelWithClock();
+    const stores = [false, true, true].map((isUp, at) => ({ name: `s${at}`, isUp, behind: 0, rejected: 0, missed: 0 }));
+    apply({ type: 'gatewayStatus', id: 'g1', status: { ...status('g1'), stores } });
+    expect(overview().words).toEqual(['Gateway g1 cannot write to 1 of its stores']);
+  });
+
   it('keeps the newest hundred dead letters and keeps counting', () => {
     const { say, overview } = modelWithClock();
     for (let index = 0; index < 103; index++) {

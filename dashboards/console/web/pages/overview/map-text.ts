@@ -80,19 +80,26 @@ export function gatewayText({ id, state, address, status }: GatewayRow, isCutOff
   };
 }
 
-export function storeText({ store }: Overview): NodeText {
+export function storeText({ store, gateways }: Overview): NodeText {
   const answer =
     store.state === 'down'
       ? 'no response'
       : store.roundTripMs === null
         ? 'no metrics yet'
         : `latency ${duration(store.roundTripMs)}`;
-  return { name: 'Store', state: store.state, lines: [answer, store.address], narrowLines: [answer, store.address] };
+  const down = Math.max(
+    0,
+    ...gateways.map(({ state, status }) => (state === 'up' && status?.storeUp ? status.storesDown : 0)),
+  );
+  const lines: NodeText['lines'] = [answer, down > 0 ? `${down} of the stores unreachable` : store.address];
+  return { name: 'Store', state: store.state, ...(down > 0 && { tag: 'degraded' }), lines, narrowLines: lines };
 }
 
 export function gatewayEdge({ state, status }: GatewayRow, what: 'brokerUp' | 'storeUp'): PartState {
   if (state !== 'up' || status === null) return state;
-  return status[what] ? 'up' : 'down';
+  if (!status[what]) return 'down';
+  // `storeUp` is the result of the last write, and a gateway without a broker has nothing new to write.
+  return status.brokerUp ? 'up' : 'unknown';
 }
 
 /** One link per broker pair: up if either end reports so, with both backlogs summed. */
