@@ -16,8 +16,8 @@ const SIGNS: Record<string, string> = {
   'Kill the leader': '#map .node[data-state=down]:has-text("gateway-")',
   'Kill a broker': '#map .node[data-state=down]:has-text("broker-2")',
   'Stop the store': '#map .node[data-state=down]:has-text("Store")',
-  'Cut a gateway off': '#map .node[data-tag="cut off"]',
-  'Skew a clock': '#attention li:has-text("system clock")',
+  'Cut a gateway off': '#map:has(.node[data-tag="cut off"]) g:has(> .edge:not(.link)):not(:has([data-state=up]))',
+  'Skew a clock': '#berkeley:has-text("ms, outlier")',
 };
 
 describeWithPeers("the demo's fault buttons", ['chromium'], () => {
@@ -88,7 +88,7 @@ describeWithPeers("the demo's fault buttons", ['chromium'], () => {
       /Cut (gateway-\d).*SWIM: \1 is (suspect|dead)/s,
       /Reconnect.*on gateway-1, gateway-2, gateway-3/s,
     ],
-    ['Skew a clock', /system clock 10 s off mesh time/, /Berkeley.*clock back.*agrees with mesh time/s],
+    ['Skew a clock', /clock of (gateway-\d).*\1 is an outlier/s, /left out.*count in the average/s],
   ])(
     '%s: shows, heals, and loses no acknowledged reading',
     async (name, shown, healed) => {

@@ -4,9 +4,9 @@ import { DELIVERY } from '../../../../core/operations/delivery.ts';
 import { EDITS } from '../../../../core/operations/edits.ts';
 import { askNodes } from '../../../../server/client.ts';
 import { nodeListSchema } from '../../../../server/messages.ts';
+import { connectOnce } from '../../../clients/counting-devices.ts';
 import { queryStore } from '../../../clients/store-query.ts';
 import { fullStatus, statusText } from '../../status/status.ts';
-import { connectOnce } from '../../../clients/counting-devices.ts';
 import { differences, meeting } from './model.ts';
 import { type Scene, until } from './scene.ts';
 

@@ -1,8 +1,8 @@
 import type { MqttClient } from 'mqtt';
 import { SITE } from '../../../../core/local-mesh/index.ts';
 import { meshTopic } from '../../../../core/protocol/index.ts';
-import { eventually } from '../../../clients/eventually.ts';
 import { connectOnce } from '../../../clients/counting-devices.ts';
+import { eventually } from '../../../clients/eventually.ts';
 import { RECOVERY_TIMEOUT_MS } from '../operations.ts';
 import { type Login, levelOf, type Model, type Point, type Sensor } from './model.ts';
 import type { Nodes } from './nodes.ts';

@@ -6,8 +6,8 @@ import { FLEET } from '../../../../core/operations/desired-state.ts';
 import { SITE } from '../../../../core/operations/site.ts';
 import type { KeyValue } from '../../../../gateway/cluster/coordination/index.ts';
 import { TRANSACTIONS_PREFIX } from '../../../../gateway/cluster/transactions/index.ts';
-import type { ShowSite } from './site.ts';
 import type { Timeline } from '../../../views/timeline.ts';
+import type { ShowSite } from './site.ts';
 
 const SITES = ['north', 'south', 'west'];
 

@@ -1,9 +1,9 @@
 import { LOOPBACK } from '../../../../core/local-mesh/index.ts';
 import { systemClock } from '../../../../core/time/index.ts';
 import { connectToBroker, subscribe } from '../../../clients/mqtt.ts';
+import type { Timeline } from '../../../views/timeline.ts';
 import { brokerHealth } from '../../status/status.ts';
 import type { ShowSite } from './site.ts';
-import type { Timeline } from '../../../views/timeline.ts';
 
 const TOPIC = 'drill/count';
 const BATCH = 100;

@@ -3,9 +3,9 @@ import { LOOPBACK } from '../../../../core/local-mesh/index.ts';
 import { SHADOWS } from '../../../../core/operations/desired-state.ts';
 import type { ClockAverage } from '../../../../core/protocol/clock-status.ts';
 import { gatewayStatus, gatewayTime } from '../../../clients/gateway-api.ts';
+import type { Timeline } from '../../../views/timeline.ts';
 import { GATEWAYS } from '../plan.ts';
 import type { ShowSite } from './site.ts';
-import type { Timeline } from '../../../views/timeline.ts';
 
 /** Waits until all gateways, except the one that is down, name the same leader. */
 function untilLeader({ endpoints }: ShowSite, timeline: Timeline, down?: string) {

@@ -1,6 +1,7 @@
 import { io } from '../../../../core/command/io.ts';
 import { EXIT, LatticeError, messageOf } from '../../../../core/errors/index.ts';
 import { gatewayWarnings } from '../../../../core/gateway-client/warnings.ts';
+import { type ShowEvent, Timeline } from '../../../views/timeline.ts';
 import { EXIT_INTERRUPTED, interruption } from '../drill.ts';
 import { commit } from './commit.ts';
 import { federation } from './federation.ts';
@@ -8,7 +9,6 @@ import { berkeley, election, partition } from './gateways.ts';
 import type { ShowName } from './names.ts';
 import { ShowSite, type SiteOptions } from './site.ts';
 import { buffering, repair } from './stores.ts';
-import { type ShowEvent, Timeline } from '../../../views/timeline.ts';
 
 /** Each drill waits for the nodes to report the expected outcome, and then resolves with a summary of it. */
 const DRILLS = { federation, election, berkeley, partition, buffering, repair, commit };

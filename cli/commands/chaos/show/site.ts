@@ -5,9 +5,9 @@ import { join } from 'node:path';
 import { pipeline } from 'node:stream';
 import * as mesh from '../../../../core/local-mesh/index.ts';
 import { Supervised } from '../../../../core/process/index.ts';
+import type { Timeline } from '../../../views/timeline.ts';
 import { SteppedClocks } from '../stepped-clocks.ts';
 import { createFolder, removeFolder, type ThrowawayOptions } from '../throwaway-mesh.ts';
-import type { Timeline } from '../../../views/timeline.ts';
 
 export type SiteOptions = Omit<ThrowawayOptions, 'onEvent'> & { portBase: number };
 /** The first relay's port, as an offset from `portBase`. It is above the ports that the largest drill's processes use. */

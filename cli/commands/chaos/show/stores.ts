@@ -4,10 +4,10 @@ import { callGateways } from '../../../../core/gateway-client/index.ts';
 import { GATEWAY } from '../../../../core/operations/gateway.ts';
 import type { GatewayStatus } from '../../../../core/protocol/index.ts';
 import { HOUR_MS } from '../../../../core/time/index.ts';
-import { gatewayStatus } from '../../../clients/gateway-api.ts';
 import { CountingDevices } from '../../../clients/counting-devices.ts';
-import type { ShowSite } from './site.ts';
+import { gatewayStatus } from '../../../clients/gateway-api.ts';
 import type { Timeline } from '../../../views/timeline.ts';
+import type { ShowSite } from './site.ts';
 
 /** Starts a broker, a gateway and the stores. Returns helpers to publish readings, wait for a gateway status, and check what is stored. */
 async function startPipeline(site: ShowSite, timeline: Timeline, stores: string[]) {

@@ -4,17 +4,17 @@ import { outputOf } from '../../../../core/store-client/index.ts';
 import type { FaultName } from '../../../../dashboards/console/model/faults.ts';
 import type { MeshStatus } from '../../status/status.ts';
 import type { HookMessage } from './gateway-hook.ts';
-import { leaderOf, shardOwners, skewSOf } from './observations.ts';
+import { leaderOf, outliersOf, shardOwners } from './observations.ts';
 
-/** Over the 5 s at which `status` reports a wrong clock. */
-const SKEW_S = 10;
+/** Clocks more than 20 ms apart are outliers, and are slewed by 0.5 ms a second, so this one stays out for about 16 s. */
+const SKEW_MS = 28;
 
 export interface Fault {
   target: string;
   /** A signal that ends the process, or a message to its hook. */
   cause: NodeJS.Signals | HookMessage;
-  /** The timeline's texts for the start and the end. */
-  acts: [string, string];
+  /** The timeline's texts for the start and, unless the mesh undoes the fault itself, the end. */
+  acts: [string, string?];
   /** Whether the mesh has reacted, so that the fault may end. */
   hasShown(mesh: MeshStatus): boolean;
 }
@@ -60,8 +60,8 @@ export function planFault(name: FaultName, mesh: MeshStatus, { brokers, gateways
     };
   return {
     target: id,
-    cause: { clockAheadMs: SKEW_S * 1_000 },
-    acts: [`Set the system clock of ${id} ${SKEW_S} s ahead`, 'Set the clock back'],
-    hasShown: (now) => now.gateways.some((each) => each.id === id && skewSOf(each) !== 0),
+    cause: { clockAheadMs: SKEW_MS },
+    acts: [`Set the clock of ${id} ${SKEW_MS} ms ahead`],
+    hasShown: (now) => outliersOf(now).length > 0,
   };
 }

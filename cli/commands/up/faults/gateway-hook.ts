@@ -1,15 +1,17 @@
 /*
- * Preloaded into each thread of the demo's gateways, and nowhere else. It puts a faulty network and system clock under unchanged gateway
+ * Preloaded into each thread of the demo's gateways, and nowhere else. It puts a faulty network and clock under unchanged gateway
  * code. The state comes from the supervisor and lives only in memory, so no fault outlasts the process.
  */
 import dgram from 'node:dgram';
 import net from 'node:net';
 import { getEnvironmentData, isMainThread, setEnvironmentData } from 'node:worker_threads';
+import { SlewedClock } from '../../../../core/clock-sync/mesh-time/index.ts';
 
-/** An empty message ends the fault. */
+/** An empty message ends a cut. */
 export interface HookMessage {
   /** Drops all traffic but that to this TCP port: the gateway's API, through which the console watches it. */
   cutExceptPort?: number;
+  /** Moves the gateway's mesh clock once. Only clock sync brings it back. */
   clockAheadMs?: number;
 }
 
@@ -22,8 +24,12 @@ if (isMainThread)
     state.set([cutExceptPort, clockAheadMs]),
   );
 
-const { now } = Date;
-Date.now = () => now() + state[CLOCK_AHEAD_MS]!;
+// Berkeley compares mesh clocks, which run on the monotonic clock, so a wrong Date.now() would make no outlier.
+const { follow } = SlewedClock.prototype;
+SlewedClock.prototype.follow = function (...correction) {
+  follow.apply(this, correction);
+  this.shift(Atomics.exchange(state, CLOCK_AHEAD_MS, 0));
+};
 
 /** During a cut, skips the calls of a method for which `drops` returns true. */
 function intercept<T extends object>(

@@ -1,5 +1,6 @@
 /** Turns what the parts report about themselves into the lines of a fault's timeline. */
 import { count } from '../../../../core/command/output.ts';
+import type { ClockAverage } from '../../../../core/protocol/clock-status.ts';
 import { type GatewayStatus, SHARD_COUNT } from '../../../../core/protocol/index.ts';
 import { verdictOf } from '../../../../core/protocol/verdict.ts';
 import type { MeshStatus } from '../../status/status.ts';
@@ -19,8 +20,10 @@ export function shardOwners({ gateways }: MeshStatus): string[] | undefined {
   return owned === SHARD_COUNT ? owners.map(({ id }) => id) : undefined;
 }
 
-/** How far the system clock is ahead of mesh time, in whole seconds. */
-export const skewSOf = ({ time }: GatewayStatus): number => Math.round(-(time?.aheadOfWallMs ?? 0) / 1_000);
+/** The clocks that the last Berkeley round compared. */
+export const clocksOf = (mesh: MeshStatus): ClockAverage['clocks'] => leaderOf(mesh)?.time?.lastAverage?.clocks ?? [];
+export const outliersOf = (mesh: MeshStatus): ClockAverage['clocks'] =>
+  clocksOf(mesh).filter(({ isOutlier }) => isOutlier);
 
 const reachesStores = ({ stores = [] }: GatewayStatus): boolean => stores.every(({ isUp }) => isUp);
 
@@ -31,32 +34,34 @@ export function* statesOf(mesh: MeshStatus): Generator<Observation> {
   for (const { id, links } of mesh.brokers)
     for (const { peer, state } of links)
       yield [id, peer, `federation link to ${peer} ${state === 'up' ? 'up' : 'down'}`];
-  for (const gateway of mesh.gateways) {
+  const leader = leaderOf(mesh);
+  // The leader comes first, so that its election precedes its followers' lines.
+  for (const gateway of new Set([...(leader ? [leader] : []), ...mesh.gateways])) {
     const { id, agreement, membership, brokerUp } = gateway;
     const role = agreement?.leader === id ? 'elected leader' : `following ${agreement?.leader}`;
     yield [id, 'leader', agreement?.leader ? `${role} in term ${agreement.term}` : 'no leader'];
     yield [id, 'broker', brokerUp ? 'connected to a broker' : 'no broker'];
-    yield [id, 'store', reachesStores(gateway) ? 'writing to the store again' : 'store unreachable'];
-    const skewS = skewSOf(gateway);
-    yield [id, 'clock', `system clock ${skewS === 0 ? 'agrees with' : `${Math.abs(skewS)} s off`} mesh time`];
-    if (gateway !== leaderOf(mesh)) continue;
+    const outage = gateway.storeUp ? 'one store unreachable, writing to the others' : 'store unreachable';
+    yield [id, 'store', reachesStores(gateway) ? 'writing to the store again' : outage];
+    if (gateway !== leader) continue;
     for (const { name, state } of membership?.members ?? []) yield ['SWIM', name, `${name} is ${state}`];
   }
+  for (const { name, isOutlier } of clocksOf(mesh))
+    yield [
+      'Berkeley',
+      name,
+      `${name} is ${isOutlier ? 'an outlier, left out of' : 'close enough to count in'} the average`,
+    ];
   const owners = shardOwners(mesh);
   if (owners) yield ['Shards', '', `all ${SHARD_COUNT} on ${owners.join(', ')}`];
 }
 
 /** Figures that change all the time, and so are shown once, at the height of the fault. */
 export function* figuresOf(mesh: MeshStatus): Generator<Observation> {
-  const buffered = mesh.gateways.reduce((sum, each) => sum + (reachesStores(each) ? 0 : each.buffer.readings), 0);
+  const buffered = mesh.gateways.reduce((sum, each) => sum + (each.storeUp ? 0 : each.buffer.readings), 0);
   if (buffered > 0) yield ['Buffers', '', `${count(buffered)} readings waiting on disk`];
-  for (const { name, behindMs } of leaderOf(mesh)?.time?.members ?? [])
-    if (behindMs !== undefined && mesh.gateways.some((each) => each.id === name && skewSOf(each) !== 0))
-      yield [
-        'Berkeley',
-        name,
-        `mesh time on ${name}, which timestamps use, is ${Math.abs(behindMs).toFixed(2)} ms off`,
-      ];
+  for (const { name, offsetMs } of outliersOf(mesh))
+    yield [name, 'offset', `slewing towards the average, ${Math.abs(offsetMs).toFixed(1)} ms to go`];
 }
 
 /** Everything that is wrong: the verdict of `status`, and the outages that it tolerates. */
@@ -68,4 +73,6 @@ export function* troublesOf(mesh: MeshStatus): Generator<{ code: string; reason:
     ...mesh.brokers.filter(({ links }) => links.some(({ state }) => state !== 'up')),
   ];
   for (const { id } of outages) yield { code: id, reason: `${id} is not fully connected.` };
+  for (const { name } of outliersOf(mesh))
+    yield { code: `${name} clock`, reason: `The clock of ${name} is an outlier.` };
 }

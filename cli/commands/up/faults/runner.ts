@@ -9,7 +9,7 @@ import { type MeshStatus, meshStatus } from '../../status/status.ts';
 import type { MeshRun } from '../mesh-run.ts';
 import { countLost } from './count-lost.ts';
 import { type Fault, planFault, refuse } from './faults.ts';
-import { figuresOf, shardOwners, statesOf, troublesOf } from './observations.ts';
+import { clocksOf, figuresOf, shardOwners, statesOf, troublesOf } from './observations.ts';
 
 /** A fault lasts long enough to be seen, and then until the mesh has reacted. */
 const FAULT_MS = { min: 10_000, max: 30_000 };
@@ -64,7 +64,9 @@ export class FaultRunner {
     try {
       await this.#cause(fault, timeline);
       const isHealed = (mesh: MeshStatus): boolean =>
-        !troubleOf(mesh) && (shardOwners(mesh)?.length ?? 0) >= (shardOwners(before)?.length ?? 0);
+        !troubleOf(mesh) &&
+        clocksOf(mesh).length >= clocksOf(before).length &&
+        (shardOwners(mesh)?.length ?? 0) >= (shardOwners(before)?.length ?? 0);
       const trouble = troubleOf(await this.#watch(timeline, RECOVERY_TIMEOUT_MS, isHealed));
       if (trouble) return { uncounted: `The mesh has not recovered. ${trouble.reason}` };
     } finally {
@@ -87,7 +89,7 @@ export class FaultRunner {
       const mesh = await this.#watch(timeline, FAULT_MS.max - FAULT_MS.min, hasShown);
       for (const [node, subject, text] of figuresOf(mesh)) timeline.observe(node, text, subject);
     } finally {
-      timeline.act(acts[1]);
+      if (acts[1]) timeline.act(acts[1]);
       if (typeof cause === 'string') await waitAtMost(systemClock, STOP_TIMEOUT_MS, part.release());
       else part.send({});
     }

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
-import { queryStore } from '../../../../cli/clients/store-query.ts';
 import { CountingDevices } from '../../../../cli/clients/counting-devices.ts';
+import { queryStore } from '../../../../cli/clients/store-query.ts';
 import { countLost } from '../../../../cli/commands/up/faults/count-lost.ts';
 import { PROBE_DEVICE_PREFIX } from '../../../../core/protocol/index.ts';
 import { systemClock } from '../../../../core/time/index.ts';
