@@ -25,7 +25,7 @@ export async function lockDirectory(directory: string): Promise<() => Promise<vo
     await (await open(path, 'wx')).close();
   } catch (error) {
     if (errnoOf(error) !== 'EEXIST') throw error;
-    throw lockedError(directory, process.pid);
+    throw lockedError(directory, name);
   }
   try {
     // Ignore a failed write: the empty file already acts as the lock, and a full disk must not prevent locking.
@@ -35,7 +35,7 @@ export async function lockDirectory(directory: string): Promise<() => Promise<vo
       if (match === null || other === name) continue;
       const pid = Number(match[1]);
       if (mayBeSameBoot(match[3], boot) && !isCopied(directory, other) && mayBeAlive(pid, Number(match[2])))
-        throw lockedError(directory, pid);
+        throw lockedError(directory, other);
       await removeIfThere(join(directory, other));
     }
   } catch (error) {
@@ -75,8 +75,12 @@ function isCopied(directory: string, name: string): boolean {
   }
 }
 
-function lockedError(directory: string, pid: number): LatticeError {
-  return new LatticeError('DATA_LOCKED', `Process ${pid} is using ${directory}.`);
+function lockedError(directory: string, name: string): LatticeError {
+  const [, pid, start] = LOCK_NAME.exec(name) ?? [];
+  // Without a start time to compare, a reused pid looks like the holder.
+  const isCertain = start !== '0' && readStart(process.pid) !== undefined;
+  const advice = isCertain ? '' : ` If no Lattice process runs there, delete ${join(directory, name)}.`;
+  return new LatticeError('DATA_LOCKED', `Process ${pid} is using ${directory}.${advice}`);
 }
 
 /** A lock's boot id is '0' if its holder could not read one. */
