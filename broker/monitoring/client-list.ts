@@ -1,4 +1,4 @@
-import { ADMIN_USERNAME } from '../../core/auth/index.ts';
+import { ADMIN_USERNAME, LOGIN_LINK_USER } from '../../core/auth/index.ts';
 import { type ClientList, type ClientsQuery, firstClients, type ListedClient } from '../../core/protocol/clients.ts';
 import { MESH_ROOT } from '../../core/protocol/index.ts';
 import { clip } from '../../core/trace/index.ts';
@@ -9,7 +9,10 @@ import { clientIdOf } from '../session-migration/index.ts';
 const FILTERS_LISTED_MAX = 3;
 const INTERNAL_ROLES = ['gateway', 'console', 'store'];
 
-/** A user sees the accounts whose logins a trace would show, and only with access to the `$SYS` events that name subscriptions. */
+/**
+ * Lists what the user could learn from traces, and from the `$SYS` events that name client ids and subscriptions. Those events name no
+ * account, and the login link cannot trace, so only an operator with an account sees which user a client is.
+ */
 export function listClients(
   policy: AccessPolicy & { id: string },
   connections: readonly Connection[],
@@ -18,17 +21,19 @@ export function listClients(
   const { id: broker, site } = policy;
   const permissions = permissionsOf(policy, user);
   if (!permissions.mayRead(`$SYS/${broker}/new/subscribes`)) return { clients: [], total: 0 };
+  const seesUsers = user.role === 'operator' && user.username !== LOGIN_LINK_USER;
   const wanted = query.trim().toLowerCase();
   const matches = (text: string): boolean => text.toLowerCase().includes(wanted);
   const found = connections.flatMap(({ identity, sender }) => {
     if (identity === undefined || sender === undefined) return [];
-    const [{ username: account, role }, { session }] = [identity, sender];
+    const [{ username, role }, { session }] = [identity, sender];
     if (user.role !== 'operator' && role !== 'device' && role !== 'client') return [];
-    if (!permissions.mayRead(`${MESH_ROOT}/${site}/${account}/state`)) return [];
+    if (!permissions.mayRead(`${MESH_ROOT}/${site}/${username}/state`)) return [];
     const id = clip(clientIdOf(session.clientId));
-    if (![id, account, broker, ...(wanted ? session.subscriptions.keys() : [])].some(matches)) return [];
-    const isInternal = INTERNAL_ROLES.includes(role) || account === ADMIN_USERNAME;
+    const isInternal = INTERNAL_ROLES.includes(role) || username === ADMIN_USERNAME;
     const kind: ListedClient['kind'] = isInternal ? 'internal' : role === 'device' ? 'device' : 'user';
+    const account = kind !== 'user' || seesUsers ? username : '';
+    if (![id, account, broker, ...(wanted ? session.subscriptions.keys() : [])].some(matches)) return [];
     return { id, account, broker, kind, queued: session.queue.waiting, session };
   });
   const clients = firstClients(found).map(({ session: { subscriptions, queue }, ...client }) => {

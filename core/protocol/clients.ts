@@ -12,7 +12,7 @@ export type ClientsQuery = z.infer<typeof clientsQuerySchema>;
 
 export const listedClientSchema = z.object({
   id: z.string(),
-  account: z.string(),
+  account: z.string().describe("Empty for a user's client, unless an operator with an account asks."),
   kind: z.enum(['user', 'device', 'internal']),
   broker: z.string(),
   subscriptions: z.int(),

@@ -1,6 +1,7 @@
 import { existsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import type { FastifyPluginAsync } from 'fastify';
+import { LOGIN_LINK_USER } from '../../../core/auth/index.ts';
 import { pasteableCommand } from '../../../core/command/pasteable-command.ts';
 import { deviceBrokerUrls, type SiteDescription } from '../../../core/local-mesh/index.ts';
 import { hostOf, isLoopback } from '../../../core/net/index.ts';
@@ -31,7 +32,7 @@ export function connectRoutes(
         topic: streamTopic(site.site),
         ca: site.ca,
         isLoopback: brokers.every((url) => isLoopback(hostOf(url))),
-        commands: user?.role === 'operator' ? commandsOf(dataDir) : undefined,
+        commands: user?.role === 'operator' ? commandsOf(dataDir, user.username === LOGIN_LINK_USER) : undefined,
         grafana: language && { ...dataSourceOf(site), dashboards: usable.map(({ uid, title }) => ({ uid, title })) },
       };
     });
@@ -63,14 +64,19 @@ function dataSourceOf(site: SiteDescription): Omit<GrafanaView, 'dashboards'> {
   };
 }
 
-function commandsOf(consoleDir: string | undefined): ConnectView['commands'] {
+/** The login link gets placeholders for the server's absolute paths. The demo's commands have none. */
+function commandsOf(consoleDir: string | undefined, isLink: boolean): ConnectView['commands'] {
   const { env, argv, cwd } = process;
   const meshDir = consoleDir && dirname(consoleDir);
   const command = (args: string): string => {
     // A site with hand-written configurations has no data folder; its commands use a login context.
     if (!meshDir || !existsSync(join(meshDir, 'mesh.json'))) return `lattice ${args}`;
     if (meshDir === env['LATTICE_SERVICE_DATA']) return `sudo lattice ${args}`;
-    return pasteableCommand(meshDir, { env, cwd, argv: ['', env['LATTICE_PROGRAM'] ?? argv[1] ?? ''] })(args);
+    const line = pasteableCommand(meshDir, { env, cwd, argv: ['', env['LATTICE_PROGRAM'] ?? argv[1] ?? ''] })(args);
+    if (!isLink) return line;
+    const at = line.indexOf(` ${args}`);
+    const program = line.slice(0, at).replace(/^(node )?'?\/.*/s, 'lattice');
+    return program + line.slice(at).replace(/--data '?\/.*/s, '--data DIR');
   };
   return {
     sim: command('sim --devices 5 --readings 50'),

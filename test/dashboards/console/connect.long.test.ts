@@ -115,18 +115,20 @@ describeWithPeers('the Connect page', PEERS, () => {
       expect(await askStore('/query', 'q=SELECT last(temperature) FROM reading')).toContain('-18.5'),
     );
 
-  it('gives the login link of `up` working commands, but no password or account', async () => {
+  it('gives the login link of `up` working commands, but no password, path or account', async () => {
     const mesh = await start(await TestMesh.prepare(), '--no-demo', '--brokers', '1', '--gateways', '1');
     await open(mesh);
     const { body } = await (await logIn(mesh)).send('GET', '/api/connect');
     for (const { password } of [mesh.endpoints, mesh.endpoints.reader!])
       expect(JSON.stringify(body)).not.toContain(password);
+    for (const path of [mesh.dataDir, ROOT]) expect(JSON.stringify(body)).not.toContain(path);
+    const commandOf = async (card: string) => (await linesOf(card)).replace(/DIR$/, mesh.dataDir);
     expect(await button('New account').count()).toBe(0);
-    const added = await run('sh', ['-c', `${await linesOf('#login')} --json`]);
+    const added = await run('sh', ['-c', `${await commandOf('#login')} --json`]);
     await fill(JSON.parse(added.stdout));
     await expectReadings();
     await expectStored();
-    expect(await run('sh', ['-c', await linesOf('#simulate')])).toMatchObject({ code: 0 });
+    expect(await run('sh', ['-c', await commandOf('#simulate')])).toMatchObject({ code: 0 });
   });
 
   it('creates an account that reads but cannot write, on a site that requires TLS', async () => {

@@ -44,7 +44,6 @@ it("lists another broker's stalled client first, with its queue and the subscrip
   for (let sent = 0; sent < 7; sent++) await publisher.publishAsync('Jobs/1', 'x', { qos: 1 });
   const row = {
     id: 'stalled',
-    account: 'operator',
     broker: second.broker(0).id,
     subscriptions: 4,
     queued: 5,
@@ -71,6 +70,17 @@ it('shows a reader only the devices that it may read, and a user with a scope no
   expect(await list('', reader)).toMatchObject({ total: 1, clients: [{ account: 'porch' }] });
   expect(await list('', await add('user add blind --deny $SYS/#'))).toMatchObject({ total: 0, clients: [] });
   expect(await list('', await add('user add grower --device porch'))).toMatchObject({ code: 'OUT_OF_SCOPE' });
+});
+
+it('names the user of a client only to an operator with an account, also in a search', async () => {
+  await connect(first, { ...(await add('user add billing --role client')), clientId: 'meter-app' });
+  const { username, password } = first.endpoints;
+  expect((await list('billing', { username, password })).clients).toMatchObject([{ account: 'billing' }]);
+  const loginLink = undefined;
+  for (const user of [loginLink, await add('user add viewer'), await add('user add shift --role staff')]) {
+    expect((await list('meter-app', user)).clients).toMatchObject([{ id: 'meter-app', account: '' }]);
+    expect(await list('billing', user)).toMatchObject({ total: 0 });
+  }
 });
 
 it('names a broker that does not respond', async () => {

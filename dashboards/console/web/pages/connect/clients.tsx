@@ -9,7 +9,10 @@ import { useDeviceSearch } from '../devices/search.tsx';
 const REFRESH_MS = 5_000;
 const COLUMNS: Column<ListedClient>[] = [
   { label: 'Client ID', class: 'wide', cell: ({ id }) => id },
-  { label: 'Account', cell: ({ account, kind }) => (kind === 'internal' ? `${account} (Lattice)` : account) },
+  {
+    label: 'Account',
+    cell: ({ account, kind }) => (kind === 'internal' ? `${account} (Lattice)` : account || 'A user'),
+  },
   { label: 'Broker', cell: ({ broker }) => broker },
   {
     label: 'Subscriptions',

@@ -46,7 +46,11 @@ export function ConnectPage() {
                 <Card title="Simulate devices" id="simulate" hint={<a href={ADD_DEVICE_URL}>Add a real device</a>}>
                   <div class="card-body">
                     <CodeBlock text={view.commands.sim} label="the simulator's command" />
-                    <p class="hint">Run it where you started Lattice. The devices stay, marked as simulated.</p>
+                    <p class="hint">
+                      Run it where you started Lattice
+                      {view.commands.sim.endsWith(' DIR') && ', with its data folder as DIR'}. The devices stay, marked
+                      as simulated.
+                    </p>
                   </div>
                 </Card>
               )}
