@@ -9,6 +9,7 @@ import { siteArtifactKey } from '../../core/device/artifacts/index.ts';
 import { readDeviceTls } from '../../core/device/tls/index.ts';
 import { LatticeError, messageOf } from '../../core/errors/index.ts';
 import {
+  demoCreatedMs,
   deviceBrokerUrls,
   type Endpoints,
   loadEndpoints,
@@ -48,6 +49,9 @@ export interface IdentityOptions {
   checkNames?(names: readonly string[]): Promise<void>;
   user: string;
   sshKey?: string[];
+  json?: boolean;
+  yes?: boolean;
+  reprovision?: boolean;
 }
 
 /** Creates each card's identity, with its own instance id and password. Rejects with USAGE or CONFIG_UNREADABLE. */
@@ -70,7 +74,7 @@ export async function identitiesOf(
   const dataDir = resolve(options.data);
   const site = options.site ?? endpointsOf(dataDir)?.site ?? readSiteName(dataDir);
   if (!isMeshName(site)) throw new LatticeError('USAGE', `--site: "${site}" is not valid in a topic.`);
-  const given = (options.broker ?? ownBrokers(dataDir, options.remoteKeys === undefined)).map(brokerOf);
+  const given = (options.broker ?? ownBrokers(dataDir, options)).map(brokerOf);
   // Broker URLs are checked only for a local mesh, since the check compares them with this machine's interfaces.
   const mesh = options.remoteKeys === undefined ? meshToCheck(options, dataDir) : undefined;
   const direct = new Set<string>();
@@ -162,13 +166,15 @@ function readableEndpoints(dataDir: string): Endpoints | undefined {
   }
 }
 
-function ownBrokers(dataDir: string, isLocal: boolean): string[] {
+function ownBrokers(dataDir: string, { json, yes, reprovision }: IdentityOptions): string[] {
   const mesh = endpointsOf(dataDir);
   const reachable = (mesh === undefined ? [] : deviceBrokerUrls(mesh)).filter((url) => !isLoopback(hostOf(url)));
   if (reachable.length > 0) return reachable;
-  // The demo starts on loopback, so its cards get the address that `--listen 0.0.0.0` will open.
+  // The demo starts on loopback, so its cards get the address that `--listen 0.0.0.0` will open. A script would miss
+  // the warning, and --reprovision would revoke a password for a card that cannot join, so both are refused.
+  const mayJoinLater = demoCreatedMs(dataDir) !== undefined && !(json || yes || reprovision);
   const deviceHosts = reachableHosts('0.0.0.0', thisMachine.interfaces());
-  if (isLocal && mesh && !mesh.nodes && deviceHosts.length > 0) return deviceBrokerUrls({ ...mesh, deviceHosts });
+  if (mayJoinLater && mesh && deviceHosts.length > 0) return deviceBrokerUrls({ ...mesh, deviceHosts });
   const why = mesh === undefined ? `No mesh has run in ${dataDir}` : 'The mesh has no address that a device can reach';
   throw new LatticeError(
     'USAGE',

@@ -83,6 +83,8 @@ function steps(): void {
   });
 
   it('flash an image, and say that the Pi cannot join yet', async () => {
+    for (const flag of ['--json', '--yes', '--reprovision'])
+      expect(await type(`${flash} ${flag}`, 2)).toContain('no address that a device can reach');
     expect(await type(flash)).toMatch(/--listen 0\.0\.0\.0.*pi\.img is written, but pi cannot join/s);
     expect(await type('./bin/lattice.js flash --verify pi.img')).toContain('verified: device pi');
   });
