@@ -1,4 +1,4 @@
-import { pasteableText } from '../core/command/pasteable-command.ts';
+import { commandTree, pasteableText } from '../core/command/pasteable-command.ts';
 import { type CommandIo, io } from '../core/command/io.ts';
 import { gatewayWarnings } from '../core/gateway-client/warnings.ts';
 import { VERSION } from '../core/version.ts';
@@ -86,6 +86,7 @@ export function createProgram(entry: string): Command {
     .version(VERSION)
     .showHelpAfterError('See --help.');
   gatewayWarnings.report = warnOnce;
+  commandTree.root = program;
 
   program.commandsGroup('Everyday:');
   addUpCommand(program, entry);

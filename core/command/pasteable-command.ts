@@ -1,5 +1,7 @@
 import { existsSync, realpathSync } from 'node:fs';
 import { delimiter, join, relative, resolve } from 'node:path';
+import { parseArgs } from 'node:util';
+import type { Command } from 'commander';
 import { serviceFolder } from '../files/service-folder.ts';
 
 interface Invocation {
@@ -29,10 +31,29 @@ export function pasteableProgram(invocation: Invocation = process): string {
   return `${/(\.ts|\/dist\/lattice\.js)$/.test(program) ? 'node ' : ''}${shellPath(program, invocation)}`;
 }
 
-/** In a checkout, replaces `lattice` with the executable's path in the commands that a message suggests. Not for data or JSON. */
+/** Set by the CLI. Its commands distinguish a hint from text about a device or rule named "lattice". */
+export const commandTree: { root?: Command } = {};
+
+/** In a checkout, gives the commands that a message suggests the executable's path and this run's --data. Not for data or JSON. */
 export function pasteableText(text: string, invocation: Invocation = process): string {
-  if (!invocation.argv[1]?.endsWith('/bin/lattice.js')) return text;
-  return text.replace(/(?<=`|[:$|] |sudo |^ +)lattice(?= [a-z[-])/gm, () => pasteableProgram(invocation));
+  const [, program = '', ...args] = invocation.argv;
+  if (!program.endsWith('/bin/lattice.js') || program.includes('/node_modules/')) return text;
+  const lattice = pasteableProgram(invocation);
+  if (lattice === 'lattice') return text;
+  const { data } = parseArgs({ args, options: { data: { type: 'string' } }, strict: false }).values;
+  return text.replace(/(?<=`|[:$|] |sudo |^ +)lattice ([a-z-]+(?: [a-z-]+)*|\[options)/gm, (hint, rest: string) => {
+    const words = rest.split(' ');
+    let [command, depth] = [commandTree.root, 0];
+    for (const word of words) {
+      const next = command?.commands.find((each) => each.name() === word);
+      if (next === undefined) break;
+      [command, depth] = [next, depth + 1];
+    }
+    if (depth === 0 && !/^(--|\[)/.test(rest)) return hint;
+    if (typeof data === 'string' && command?.options.some(({ long }) => long === '--data'))
+      words.splice(depth, 0, '--data', shellPath(resolve(invocation.cwd(), data), invocation));
+    return [lattice, ...words].join(' ');
+  });
 }
 
 /** The user's working directory, which npm leaves for the package's folder. */

@@ -18,7 +18,7 @@ export const ERROR_CODES = {
   UNREACHABLE: {
     what: 'The connection failed or was closed.',
     remedy:
-      'Check the address, and run this in the folder where the site was started, or give --data. Start a local site with `lattice serve`; reach a remote one with `lattice login`.',
+      'Check the address, and run this in the folder where the site was started, or give --data. Start the demo with `lattice up`, or a site with `lattice serve`; reach a remote one with `lattice login`.',
   },
   PORT_TAKEN: {
     what: 'A required port is already in use.',

@@ -1,5 +1,6 @@
 import { io } from '../../../core/command/io.ts';
 import { ago, oneLine, table } from '../../../core/command/output.ts';
+import { pasteableText } from '../../../core/command/pasteable-command.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { silenceText } from '../../../core/liveness/words.ts';
 import { isRetired } from '../../../core/operations/devices.ts';
@@ -66,7 +67,7 @@ export function deviceList(options: ListOptions): Promise<number> {
     ]);
     const text =
       devices.length === 0
-        ? 'No devices yet. Add one: lattice device add NAME'
+        ? pasteableText('No devices yet. Add one: lattice device add NAME')
         : table([...HEADINGS, ...(hasLabels ? ['LABEL', 'LOCATION'] : []), ...(hasPolled ? POLL_HEADINGS : [])], rows);
     return { json: devices, text };
   });

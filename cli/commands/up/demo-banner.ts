@@ -13,7 +13,7 @@ export function demoBanner(endpoints: Endpoints, portBase?: number): string {
   const ports = portBase === undefined ? '' : ` --port-base ${portBase}`;
   const encryption = endpoints.tlsRequired ? 'TLS is required' : 'mqtt:// and http:// are unencrypted';
   const [network, change] = isLoopback(listen)
-    ? ['This machine only. For real devices, stop it and make it a site:', 'serve --listen 0.0.0.0']
+    ? ['This machine only. To make it a real site for good, stop it, then:', 'serve --listen 0.0.0.0']
     : [`Open to other machines; ${encryption}. Undo:`, 'up --listen localhost'];
   const lines: [text: string, isOptional?: true][] = [
     ['Lattice is running. Ctrl-C stops it.'],

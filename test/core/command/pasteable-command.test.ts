@@ -2,8 +2,10 @@ import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
+import { createProgram } from '../../../cli/program.ts';
 import { pasteableCommand, pasteableText } from '../../../core/command/pasteable-command.ts';
 
+createProgram('');
 const root = mkdtempSync(join(tmpdir(), 'lattice-hints-'));
 const program = join(root, 'cli.js');
 writeFileSync(program, '');
@@ -38,4 +40,14 @@ test("a checkout's messages name its executable, but only in commands", () => {
   const message = (name: string): string =>
     `The database lattice is in .lattice or \`lattice\`; see \`${name} status\`. Or: ${name} up\n  $ sudo ${name} flash`;
   expect(pasteableText(message('lattice'), invocation)).toBe(message('./bin/lattice.js'));
+});
+
+test.each([
+  ['bin', 'USAGE: lattice has no account. Firing: lattice tower is hot', undefined],
+  ['node_modules/lattice-mesh/bin', 'See `lattice status`.', undefined],
+  ['bin', 'Run: lattice gap ack store', "Run: ./bin/lattice.js gap ack --data '/my $& mesh' store"],
+  ['bin', '`lattice up` or `lattice login`', "`./bin/lattice.js up --data '/my $& mesh'` or `./bin/lattice.js login`"],
+])("run from %s, keeps users' text and passes --data on: %s", (folder, text, expected) => {
+  const argv = ['node', join(root, folder, 'lattice.js'), 'status', '--data', '/my $& mesh'];
+  expect(pasteableText(text, { argv, env: {}, cwd: () => root })).toBe(expected ?? text);
 });
