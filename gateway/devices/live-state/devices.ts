@@ -233,7 +233,7 @@ export class SharedDevices {
     // With third-party firmware (`input` is set), messages are sharded by topic, so another gateway may have newer data for the
     // device or have removed it.
     if (shared === undefined) return own.input === undefined ? own : undefined;
-    if (own.input !== undefined && (shared.lastSeenMs ?? 0) >= (own.lastSeenMs ?? 0)) return shared;
+    if ((own.input ?? shared.input) !== undefined && (shared.lastSeenMs ?? 0) >= (own.lastSeenMs ?? 0)) return shared;
     const { lastSeenMs = shared.lastSeenMs } = own;
     const { availability = shared.availability, meta = shared.meta } = own.input === undefined ? own : shared;
     const raw = own.raw && { raw: { ...shared.raw, ...own.raw } };
