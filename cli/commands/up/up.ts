@@ -15,7 +15,7 @@ import {
   siteEngines,
   type WantedCounts,
 } from '../../../core/local-mesh/index.ts';
-import { meshDelivery } from '../../../core/protocol/index.ts';
+import { isProbe, meshDelivery } from '../../../core/protocol/index.ts';
 import { repeat, systemClock } from '../../../core/time/index.ts';
 import { isTrialFolder, trialRefusal } from '../../../core/trial/index.ts';
 import type { FaultName } from '../../../dashboards/console/model/faults.ts';
@@ -126,7 +126,7 @@ function liveLine(run: MeshRun): { cancel(): void } {
     const asked = sum <= LISTED_DEVICES_MAX && endpoints.gateways.find(({ id }) => id === statuses[0]?.id);
     const devices = asked
       ? await gatewayDevices(endpoints, asked).then(
-          ({ length }) => length,
+          (all) => all.filter(({ device }) => !isProbe(device)).length,
           () => sum,
         )
       : sum;
