@@ -397,9 +397,10 @@ describeWithPeers('the console in Chromium', ['chromium', 'influxd'], () => {
       text: `a ${severity} alert`,
     }));
     serve('GET /alerts', () => ({ rules: [], active, deliveries: {} }));
+    secondBroker = { isDraining: true };
     await eventually(async () =>
       expect(await page.textContent('#attention')).toMatch(
-        /critical alert.*store is unreachable.*warning alert.*info alert/,
+        /critical alert.*store is unreachable.*is draining.*warning alert.*info alert/,
       ),
     );
     active.pop();

@@ -85,10 +85,14 @@ export function Attention({ overview }: { overview: Overview }) {
   if (more[0]) add(more[0].tone, '/alerts', `${count(more.length)} more alerts`, 'Firing');
   if (isOperator && overview.store.problems?.[0])
     add('bad', '/cluster/backups?readings', 'A damaged file has lost readings. Look for them in your backups.');
+  // A warning about the mesh concerns every sensor, so it precedes the sensors' own warnings.
+  const first: AttentionItem[] = [];
   for (const { tone, text, subject } of overview.problems) {
     const href = isScoped && subject === 'cluster' ? undefined : LINKS[subject];
-    items.push({ key: text, tone, href, text: href ? <ProblemText text={text} /> : text });
+    const list = tone === 'warn' && subject === 'cluster' ? first : items;
+    list.push({ key: text, tone, href, text: href ? <ProblemText text={text} /> : text });
   }
+  items.unshift(...first);
   if (backup) add('warn', '/cluster/backups', backup, 'Backup');
   if (alerts.error) add('warn', '/alerts', `The state of the alerts is unknown: ${alerts.error.message}`);
   if (items.length === 0) return null;

@@ -3,13 +3,15 @@ import { toneOf } from '../../alert-tone.ts';
 import { firingOf, useAlerts } from '../../alerts.tsx';
 import type { Tone } from '../../components/index.ts';
 import { count, rate } from '../../format.ts';
+import { storeText } from './map-text.ts';
 
-export function Tiles({ overview: { devices, readingsPerS, brokers, gateways, store } }: { overview: Overview }) {
+export function Tiles({ overview }: { overview: Overview }) {
+  const { devices, readingsPerS, brokers, gateways, store } = overview;
   const { data, error } = useAlerts();
   const alerts = error === undefined ? data : undefined;
   const firing = firingOf(alerts).length;
   const rules = alerts?.rules.length;
-  const components = [...brokers, ...gateways, store];
+  const components = [...brokers, ...gateways, { state: storeText(overview).tag ?? store.state }];
   const upCount = components.filter(({ state }) => state === 'up').length;
   return (
     <div class="tiles">
