@@ -126,16 +126,16 @@ function liveLine(run: MeshRun): { cancel(): void } {
     const asked = sum <= LISTED_DEVICES_MAX && endpoints.gateways.find(({ id }) => id === statuses[0]?.id);
     const devices = asked
       ? await gatewayDevices(endpoints, asked).then(
-          (all) => all.filter(({ device }) => !isProbe(device)).length,
-          () => sum,
+          (all) => count(all.filter(({ device }) => !isProbe(device)).length),
+          () => undefined,
         )
-      : sum;
+      : undefined;
     const p99Ms = Math.max(0, ...statuses.map(({ latencyMs }) => latencyMs.p99));
     const silent = endpoints.gateways.length - statuses.length;
     const delivery = meshDelivery(statuses);
     // The warning goes at the start of the line, since a narrow terminal truncates the end.
     const needsAttention = findingsOf({ brokers: [], gateways: statuses, delivery }).length > 0;
-    const line = `${needsAttention ? `CHECK ${pasteableCommand(endpoints.dataDir)('status')} · ` : ''}${count(devices)} devices · ${deliveryLine(delivery)} · p99 ${count(p99Ms)} ms${silent > 0 ? ` · ${silent} gateways unreachable` : ''}`;
+    const line = `${needsAttention ? `CHECK ${pasteableCommand(endpoints.dataDir)('status')} · ` : ''}${devices ?? `about ${count(sum)}`} devices · ${deliveryLine(delivery)} · p99 ${count(p99Ms)} ms${silent > 0 ? ` · ${silent} gateways unreachable` : ''}`;
     if (isTerminal) replaceLine(io().stdout, `  ${line.slice(0, (io().stdout.columns ?? 120) - 3)}`);
     else io().stdout.write(`${line}\n`);
   };
