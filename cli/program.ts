@@ -1,5 +1,5 @@
-import { commandTree, pasteableText } from '../core/command/pasteable-command.ts';
 import { type CommandIo, io } from '../core/command/io.ts';
+import { commandTree, pasteableText } from '../core/command/pasteable-command.ts';
 import { gatewayWarnings } from '../core/gateway-client/warnings.ts';
 import { VERSION } from '../core/version.ts';
 import { Command } from './arguments/lattice-command.ts';

@@ -1,7 +1,7 @@
-import { pasteableText } from '../core/command/pasteable-command.ts';
 import { CommanderError } from 'commander';
 import { type CommandIo, withIo } from '../core/command/io.ts';
 import { overrideExits } from '../core/command/options.ts';
+import { pasteableText } from '../core/command/pasteable-command.ts';
 import { EXIT, errorLine, exitCodeOf } from '../core/errors/index.ts';
 import { createProgram } from './program.ts';
 

@@ -12,6 +12,7 @@ export {
   writeConfig,
 } from './configs.ts';
 export { COORDINATOR_DRIVERS, COORDINATORS, type CoordinatorDriver, coordinatorIn } from './coordinators.ts';
+export { DEMO_HISTORY_MARK, demoCreatedMs } from './demo-history.ts';
 export {
   commandBrokerUrl,
   consoleOrigin,
@@ -84,4 +85,3 @@ export { remoteEndpoints, type SiteDescription, siteDescriptionSchema } from './
 export { guardSpace, keepBytesOf, type SpaceGuard } from './space.ts';
 export { type StoreEndpoint, storeEndpointOf, storeTitle } from './store-endpoint.ts';
 export { acknowledgedStoreGap, acknowledgeStoreGap } from './store-gap.ts';
-export { DEMO_HISTORY_MARK, demoCreatedMs } from './demo-history.ts';

@@ -3,6 +3,7 @@ export { DEVICES_MAX } from './capacity.ts';
 export { awaitStart, type ChildMessage, hostService, listenError, type Service } from './host.ts';
 export { lastNtpSyncMs } from './ntp-status.ts';
 export { type CallHandler, parentCaller } from './parent-calls.ts';
+export { residentBytes } from './resident-memory.ts';
 export {
   BROKER_SEMI_SPACE_MIB,
   GATEWAY_SEMI_SPACE_MIB,
@@ -10,4 +11,3 @@ export {
   type SupervisedOptions,
   smallProcess,
 } from './supervised.ts';
-export { residentBytes } from './resident-memory.ts';

@@ -1,8 +1,8 @@
-import { pasteableText } from '../../core/command/pasteable-command.ts';
 import { homedir } from 'node:os';
 import { join, parse, resolve } from 'node:path';
 import { io } from '../../core/command/io.ts';
 import { bytes } from '../../core/command/output.ts';
+import { pasteableText } from '../../core/command/pasteable-command.ts';
 import { type Prompter, TerminalPrompter } from '../../core/command/prompter.ts';
 import { codeOf, EXIT, LatticeError, messageOf } from '../../core/errors/index.ts';
 import { type BootFiles, bootFilesOf } from './boot-files.ts';

@@ -1,8 +1,8 @@
-import { existsSync } from 'node:fs';
-import { tmpdir } from 'node:os';
 import { once } from 'node:events';
+import { existsSync } from 'node:fs';
 import { chmod, lstat, mkdir, mkdtemp, open, rm, symlink, unlink } from 'node:fs/promises';
 import { connect, createServer, type Server, type Socket } from 'node:net';
+import { tmpdir } from 'node:os';
 import { basename, dirname, join, resolve } from 'node:path';
 import { codeOf, errnoOf, LatticeError, messageOf } from '../../core/errors/index.ts';
 import { READING_LIMITS } from '../../core/protocol/index.ts';

@@ -1,7 +1,7 @@
-import { pasteableText } from '../../../core/command/pasteable-command.ts';
 import { resolve } from 'node:path';
 import { io } from '../../../core/command/io.ts';
 import { table } from '../../../core/command/output.ts';
+import { pasteableText } from '../../../core/command/pasteable-command.ts';
 import { ERROR_CODES, type ErrorCode, EXIT } from '../../../core/errors/index.ts';
 import { loadEndpoints } from '../../../core/local-mesh/index.ts';
 import { clockFaults, type GatewayStatus, type ShardsView } from '../../../core/protocol/index.ts';

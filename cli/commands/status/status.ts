@@ -1,8 +1,8 @@
-import { pasteableText } from '../../../core/command/pasteable-command.ts';
 import { resolve } from 'node:path';
 import { tryParseJson } from '../../../core/bytes/index.ts';
 import { io } from '../../../core/command/io.ts';
 import { count, table } from '../../../core/command/output.ts';
+import { pasteableText } from '../../../core/command/pasteable-command.ts';
 import { codeOf, diskStateOf, EXIT, LatticeError, messageOf } from '../../../core/errors/index.ts';
 import { diskFailureOf } from '../../../core/files/index.ts';
 import { callGateways } from '../../../core/gateway-client/index.ts';

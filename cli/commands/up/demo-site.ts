@@ -1,8 +1,8 @@
-import { DEMO_HISTORY_MARK } from '../../../core/local-mesh/index.ts';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { codeOf } from '../../../core/errors/index.ts';
 import { removeIfThere, writeFileAtomic } from '../../../core/files/index.ts';
+import { DEMO_HISTORY_MARK } from '../../../core/local-mesh/index.ts';
 import { ALERTS } from '../../../core/operations/alerts.ts';
 import { AUTOMATIONS } from '../../../core/operations/automations.ts';
 import { DEVICES } from '../../../core/operations/devices.ts';

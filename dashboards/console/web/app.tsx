@@ -1,4 +1,3 @@
-import { ConnectPage } from './pages/connect/index.tsx';
 import * as icons from 'lucide';
 import type { ComponentChildren, FunctionComponent } from 'preact';
 import { useErrorBoundary, useLayoutEffect, useRef, useState } from 'preact/hooks';
@@ -16,6 +15,7 @@ import { ProblemText } from './pages/automations/words.ts';
 import { BoardsPage } from './pages/boards/index.tsx';
 import { useChosenSite, useHasSites, WithSite } from './pages/chosen-site/chooser.tsx';
 import { SystemPage } from './pages/cluster/index.tsx';
+import { ConnectPage } from './pages/connect/index.tsx';
 import { DevicesPage } from './pages/devices/index.tsx';
 import { EnergyPage } from './pages/energy/index.tsx';
 import { ExplorePage } from './pages/explore/index.tsx';

@@ -1,5 +1,5 @@
-import { demoCreatedMs } from '../../../core/local-mesh/index.ts';
 import { messageOf } from '../../../core/errors/index.ts';
+import { demoCreatedMs } from '../../../core/local-mesh/index.ts';
 import { MEASUREMENTS } from '../../../core/protocol/index.ts';
 import { type Clock, DAY_MS } from '../../../core/time/index.ts';
 import type { TimeSeriesStore } from '../../outputs/index.ts';

@@ -1,15 +1,15 @@
-import { DEMO_HISTORY_MARK } from '../../../core/local-mesh/index.ts';
-import { nodeFile } from '../../../server/folder.ts';
 import { spawnSync } from 'node:child_process';
 import { mkdirSync, readdirSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { pino } from 'pino';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { encryptSecret, type SiteKeyRing } from '../../../core/auth/index.ts';
+import { DEMO_HISTORY_MARK } from '../../../core/local-mesh/index.ts';
 import { seededRandom } from '../../../core/random/index.ts';
 import { repeat, type Timer, VirtualClock } from '../../../core/time/index.ts';
 import { monthOfReadings, ScheduledBackups } from '../../../gateway/jobs/backups/index.ts';
 import { cronSchedule } from '../../../gateway/jobs/scheduler/index.ts';
+import { nodeFile } from '../../../server/folder.ts';
 import { scratchFolder } from '../../core/wal/support.ts';
 import { TestDisk } from '../../support/in-process/disk.ts';
 import { MemoryCoordinator, MemoryStore } from '../../support/memory-coordinator.ts';
