@@ -17,6 +17,7 @@ export interface StoredBacklog {
   unmatched?: Record<RollupLevel, Span[]>;
   damaged?: Span[];
   lost?: Span[];
+  doubted?: Span[];
   settled?: SettledLosses | undefined;
   knowsLosses?: boolean;
   time: SiteTime;
@@ -51,6 +52,11 @@ export class RollupBacklog {
   damaged: Span[] = [];
   /** The unexpired hours whose rollups equalled the readings until damage took some, and have not since. */
   lost: Span[] = [];
+  /**
+   * `lost`, and the damaged hours whose rollups were not known to equal the readings, as just after a join. Queries warn of them all, but a
+   * deletion removes only the rollups of `lost`, since the others may be imported.
+   */
+  doubted: Span[] = [];
   settled: SettledLosses | undefined;
   /** False for a store of a release up to 0.5.0, which kept no record of an accepted loss, until its first check. */
   knowsLosses = true;
@@ -105,7 +111,12 @@ export class RollupBacklog {
   noteLost(spans: readonly Span[]): void {
     const hours = minus(inBuckets(spans, HOUR_MS), inBuckets(this.unmatched['1h'], HOUR_MS));
     this.lost = union(this.lost, hours, Number.POSITIVE_INFINITY);
+    this.noteDoubted(hours);
     this.add(hours);
+  }
+
+  noteDoubted(hours: readonly Span[]): void {
+    this.doubted = union(this.doubted, hours, Number.POSITIVE_INFINITY);
   }
 
   /** Records a written point. This is a hot path, so repeats within a minute return early. */
@@ -131,7 +142,7 @@ export class RollupBacklog {
   take(untilMs: number): TakenBacklog {
     this.#fold();
     // A write may have brought lost readings back, which only a run over all series can confirm.
-    this.add(minus(this.lost, minus(this.lost, inBuckets(this.#spans, HOUR_MS))));
+    this.add(minus(this.doubted, minus(this.doubted, inBuckets(this.#spans, HOUR_MS))));
     this.#taken = without(this.#spans, [untilMs, Number.POSITIVE_INFINITY]);
     this.#spans = without(this.#spans, [Number.NEGATIVE_INFINITY, untilMs]);
     const shared = without(this.#shared ?? this.#taken, [untilMs, Number.POSITIVE_INFINITY]);
@@ -154,7 +165,8 @@ export class RollupBacklog {
   finish(undone: readonly Span[]): void {
     this.#taken = [];
     this.add(undone);
-    this.lost = minus(this.lost, [[ALL_TIME[0], bucketStart(this.expiredBeforeMs, HOUR_MS)], ...this.matched('1h')]);
+    const ended: Span[] = [[ALL_TIME[0], bucketStart(this.expiredBeforeMs, HOUR_MS)], ...this.matched('1h')];
+    [this.lost, this.doubted] = [minus(this.lost, ended), minus(this.doubted, ended)];
   }
 
   snapshot(): StoredBacklog {
@@ -167,6 +179,7 @@ export class RollupBacklog {
       unmatched: { ...this.unmatched },
       damaged: this.damaged,
       lost: this.lost,
+      doubted: this.doubted,
       settled: this.settled,
       knowsLosses: this.knowsLosses,
       time: this.time,
@@ -191,6 +204,7 @@ export class RollupBacklog {
     this.#spans = spans;
     this.damaged = stored.damaged ?? [];
     this.lost = stored.lost ?? [];
+    this.doubted = stored.doubted ?? this.lost;
     this.settled = stored.settled;
     this.knowsLosses = stored.knowsLosses ?? false;
     this.time = time;

@@ -203,7 +203,7 @@ export interface StoreDamage {
   /** Known data losses that no replica has restored and no operator has accepted, without what can be rebuilt. They survive a restart. */
   losses(): Loss[];
   /** The hours whose rollups may count lost readings, after adding `copied`, those of a store whose rollups this one has copied. */
-  lostHours(database: string, copied: Span[]): Promise<Span[]>;
+  lostHours(database: string, copied: Span[], list: 'lost' | 'doubted'): Promise<Span[]>;
   settled(database: string): SettledLosses | undefined;
   /** Verifies the next chunks, about `bytesMax` of them. Returns true at the end of a pass over all files. */
   scrub(bytesMax: number): boolean;

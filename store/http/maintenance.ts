@@ -85,7 +85,11 @@ export function maintenanceRoutes(app: FastifyInstance, deps: StoreAppDeps): voi
     const copied = tryParseJson(String(request.body), lostHoursSchema);
     if (copied === undefined) return sendError(reply, 400, 'invalid time ranges');
     await deps.deferral?.flush();
-    return engine.damage.lostHours(parameters.get('db') ?? '', copied);
+    return engine.damage.lostHours(
+      parameters.get('db') ?? '',
+      copied,
+      parameters.get('list') === 'doubted' ? 'doubted' : 'lost',
+    );
   });
   app.get(
     '/store/damage/holes',

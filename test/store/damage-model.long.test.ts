@@ -351,15 +351,19 @@ const STEPS = [
   'maintain',
 ] as const;
 
-it('warns of the hours that a joining store has copied without their readings', async () => {
-  const owner = new Owner(1);
-  onTestFinished(() => owner.store.stop().then(owner.folder.remove));
-  await owner.restart();
-  await owner.rot('autogen');
-  for (const step of ['acknowledge', 'join', 'restart', 'maintain']) await owner[step]();
-  expect((await owner.store.chart(DAY_MS, '1h')).warns).toBe(true);
-  await owner.expectRecovery();
-});
+it.each(['restart', 'join'])(
+  'warns of the hours that a joining store has copied without their readings, lost after a %s',
+  async (first) => {
+    const owner = new Owner(1);
+    onTestFinished(() => owner.store.stop().then(owner.folder.remove));
+    await owner.restart();
+    await owner[first]();
+    await owner.rot('autogen');
+    for (const step of ['acknowledge', 'join', 'restart', 'maintain']) await owner[step]();
+    expect((await owner.store.chart(DAY_MS, '1h')).warns).toBe(true);
+    await owner.expectRecovery();
+  },
+);
 
 it.each(Array.from({ length: sweep(2, 30) }, (_, at) => SEED * 100 + at))(
   'keeps every intact reading, and aggregates that agree with them (seed %d)',

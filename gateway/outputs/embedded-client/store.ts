@@ -165,8 +165,8 @@ export class EmbeddedStoreClient implements FencedStore, RepairSide {
     return tryParseJson(body, storeDamageSchema)?.settled;
   }
 
-  async lostHours(copied: Span[], signal: AbortSignal): Promise<Span[]> {
-    const path = `${LOST_HOURS_PATH}?${new URLSearchParams({ db: this.database })}`;
+  async lostHours(copied: Span[], list: 'lost' | 'doubted', signal: AbortSignal): Promise<Span[]> {
+    const path = `${LOST_HOURS_PATH}?${new URLSearchParams({ db: this.database, list })}`;
     const { body } = await this.#http.send({ method: 'POST', path, body: JSON.stringify(copied) }, signal);
     return tryParseJson(body, lostHoursSchema) ?? [];
   }

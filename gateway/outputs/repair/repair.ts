@@ -148,8 +148,12 @@ class Repair {
   async #copyWarnings(): Promise<void> {
     const [to, { signal, isDryRun }] = [this.#to, this.#options];
     if (isDryRun || !this.#isEmbedded || !('lostHours' in to)) return;
-    const lost = await this.#from.lostHours?.([], signal);
-    if (lost?.length) await to.lostHours?.(lost, signal);
+    // `lost` is a part of `doubted`.
+    for (const list of ['doubted', 'lost'] as const) {
+      const hours = await this.#from.lostHours?.([], list, signal);
+      if (!hours?.length) return;
+      await to.lostHours?.(hours, list, signal);
+    }
   }
 
   /**

@@ -21,7 +21,7 @@ export interface RepairSide extends Pick<TimeSeriesStore, 'name' | 'query' | 'cl
   /** Makes an embedded store read all its files, so that `days` reflects any damage. Ignored unless the login is an operator's. */
   check?(): Promise<unknown>;
   /** Adds `copied` to the hours whose rollups may count lost readings, and resolves with them all. Empty if the store keeps none. */
-  lostHours?(copied: Span[], signal: AbortSignal): Promise<Span[]>;
+  lostHours?(copied: Span[], list: 'lost' | 'doubted', signal: AbortSignal): Promise<Span[]>;
   /** The store's start time by its own clock; undefined if it does not report one, like InfluxDB. */
   startedMs(signal?: AbortSignal): Promise<number | undefined>;
   /**

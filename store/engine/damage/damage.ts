@@ -1,6 +1,6 @@
 import { MEASUREMENTS } from '../../../core/protocol/index.ts';
 import type { SettledLosses } from '../../../core/store-client/index.ts';
-import { minus, type Span, union } from '../../../core/time/index.ts';
+import { bucketStart, HOUR_MS, inBuckets, minus, type Span, union } from '../../../core/time/index.ts';
 import type { DatabaseRecord, MeasurementRecord, PolicyRecord } from '../catalogue/index.ts';
 import type { ChunkFile } from '../chunks/index.ts';
 import type { Compactor } from '../compactor.ts';
@@ -69,7 +69,10 @@ export class Damage implements StoreDamage {
       for (const series of seriesByKey.values()) series.version++;
     for (const database of catalogue.databases.values()) {
       const own = found.filter(({ policy }) => policy.database === database && isRollupPolicy(policy));
-      database.backlog.noteLost(own.filter(({ policy }) => policy.isDefault).flatMap(spansOf));
+      const ofReadings = own.filter(({ policy }) => policy.isDefault).flatMap(spansOf);
+      const unfinished: Span = [bucketStart(this.#parts.wallMs(), HOUR_MS), ALL_TIME[1]];
+      database.backlog.noteLost(ofReadings);
+      database.backlog.noteDoubted(minus(union(inBuckets(ofReadings, HOUR_MS), []), [unfinished]));
       distrust(database);
       database.backlog.damaged = union(own.flatMap(spansOf), []);
       distrust(database);
@@ -95,8 +98,8 @@ export class Damage implements StoreDamage {
     const found = logLoss.records > 0 ? [logLoss.text] : [];
     if (record.rollup && record.name === MEASUREMENTS.reading) {
       this.notice();
-      const { lost, unmatched } = record.policy.database.backlog;
-      if (overlaps(lost, range) && overlaps(minus(lost, minus(lost, unmatched['1h'])), range))
+      const { doubted, unmatched } = record.policy.database.backlog;
+      if (overlaps(doubted, range) && overlaps(minus(doubted, minus(doubted, unmatched['1h'])), range))
         found.push(STILL_COUNTED);
     }
     if (!state.points.lacksFiles) return found;
@@ -118,18 +121,19 @@ export class Damage implements StoreDamage {
     return found;
   }
 
-  async lostHours(name: string, copied: Span[]): Promise<Span[]> {
+  async lostHours(name: string, copied: Span[], list: 'lost' | 'doubted'): Promise<Span[]> {
     const { state, compactor } = this.#parts;
     const database = state.catalogue.databases.get(name);
     if (database === undefined) return [];
     const { backlog } = database;
     this.notice();
-    const added = minus(copied, [...backlog.lost, ...backlog.matched('1h')]);
-    if (added.length === 0) return backlog.lost;
-    backlog.lost = union(backlog.lost, added, Number.POSITIVE_INFINITY);
+    const added = minus(copied, [...backlog[list], ...backlog.matched('1h')]);
+    if (added.length === 0) return backlog[list];
+    if (list === 'lost') backlog.lost = union(backlog.lost, added, Number.POSITIVE_INFINITY);
+    backlog.noteDoubted(added);
     this.#noteSettled(database, added);
     await compactor.sealer.seal();
-    return backlog.lost;
+    return backlog[list];
   }
 
   settled(database: string): SettledLosses | undefined {
@@ -216,7 +220,7 @@ export class Damage implements StoreDamage {
   async #compareLost(): Promise<void> {
     this.notice();
     for (const { name, backlog } of this.#parts.state.catalogue.databases.values())
-      if (backlog.lost.length > 0) await this.#parts.rollUp(name);
+      if (backlog.doubted.length > 0) await this.#parts.rollUp(name);
   }
 
   /** Marks every meter's consumption for recomputation, since the lost points may include its readings or its stored consumption. */
