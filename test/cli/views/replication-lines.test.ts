@@ -27,6 +27,6 @@ it('names each broker that has no second copy', () => {
     'b2 refuses devices until it has a second copy: b3 is unreachable.',
     'b4 acknowledges with one copy: it does not run with ack replicated.',
   ]);
-  expect(findings(...brokers)).toEqual(lines.slice(0, 2));
+  expect(findings(...brokers)).toEqual([lines[1], lines[0]]);
   expect(findings(broker('b1', 'single', []))).toEqual([]);
 });
