@@ -87,8 +87,10 @@ describe('Home Assistant discovery', () => {
     // Take the smallest of three measurements, since any one can include unrelated heap growth. Each uses a new decoder, so expanding the
     // topics would show in all three.
     const decoders = [await declaring(), await declaring(), await declaring()] as const;
+    // Built outside the measurement: once other tests have filled V8's table of object shapes, that alone allocates over 10 MB.
+    const message = sharedAvailability();
     const bytes = decoders.map(({ send }) =>
-      allocatedBytes(() => expect(() => send(sharedAvailability())).toThrow(/budget in its components/)),
+      allocatedBytes(() => expect(() => send(message)).toThrow(/budget in its components/)),
     );
     expect(Math.min(...bytes)).toBeLessThan(10 * MB);
     expect(decoders.map(({ documents }) => documents())).toEqual([0, 0, 0]);
