@@ -39,6 +39,7 @@ export function addFlashCommand(program: Command, audited: Audited): void {
     .option('--wifi-ssid <name>', 'Wi-Fi network; prompts for the passphrase')
     .option('--wifi-password-file <file>', 'read the Wi-Fi passphrase from a file')
     .option('--wifi-country <code>', 'Wi-Fi regulatory country: DE, GB, US …')
+    .option('--wifi-hidden', 'the network does not broadcast its name')
     .option('--wifi-wpa3', 'the network allows only WPA3; puts the passphrase itself on the card')
     .option('--ssh-key <file...>', 'authorized SSH public keys (default: none)')
     .option('--user <name>', 'login user', 'pi')

@@ -45,6 +45,7 @@ export interface IdentityOptions {
   wifiPasswordFile?: string;
   wifiCountry?: string;
   wifiWpa3?: boolean;
+  wifiHidden?: boolean;
   /** Rejects if the mesh in `data` has given one of these names to something else. */
   checkNames?(names: readonly string[]): Promise<void>;
   user: string;
@@ -223,10 +224,11 @@ function issueNow(): number {
 }
 
 async function wifiOf(options: IdentityOptions, prompter: Prompter): Promise<Wifi | undefined> {
-  const { wifiSsid: ssid, wifiPasswordFile: file, wifiCountry } = options;
+  const { wifiSsid: ssid, wifiPasswordFile: file, wifiCountry, wifiHidden: isHidden } = options;
   if (ssid === undefined) {
     if (file !== undefined) throw new LatticeError('USAGE', '--wifi-password-file needs --wifi-ssid.');
     if (options.wifiWpa3) throw new LatticeError('USAGE', '--wifi-wpa3 needs --wifi-ssid.');
+    if (isHidden) throw new LatticeError('USAGE', '--wifi-hidden needs --wifi-ssid.');
     return undefined;
   }
   const country = countryOf(wifiCountry);
@@ -237,8 +239,8 @@ async function wifiOf(options: IdentityOptions, prompter: Prompter): Promise<Wif
     file === undefined
       ? await prompter.secret(`Passphrase for "${ssid}": `, { verbatim: true })
       : await passwordIn('--wifi-password-file', file);
-  if (options.wifiWpa3) return { ssid, psk: saePasswordOf(passphrase), country, isWpa3: true };
-  return { ssid, psk: pskOf(ssid, passphrase), country };
+  if (options.wifiWpa3) return { ssid, psk: saePasswordOf(passphrase), country, isHidden, isWpa3: true };
+  return { ssid, psk: pskOf(ssid, passphrase), country, isHidden };
 }
 
 async function sshKeysOf(files: readonly string[], warn: (text: string) => void): Promise<string[]> {

@@ -42,9 +42,11 @@ function usersOf({ user, sshKeys }: NodeIdentity): object[] | undefined {
   return [{ ...account, sudo: 'ALL=(ALL) NOPASSWD:ALL', ssh_authorized_keys: sshKeys }];
 }
 
-function networkConfig({ ssid, psk, country, isWpa3 }: Wifi): string {
+function networkConfig({ ssid, psk, country, isWpa3, isHidden }: Wifi): string {
   const login = isWpa3 ? { auth: { 'key-management': 'sae', password: psk } } : { password: psk };
-  const accessPoints = new Map([[Object.assign(new Scalar(ssid), { type: Scalar.QUOTE_DOUBLE }), login]]);
+  const accessPoints = new Map([
+    [Object.assign(new Scalar(ssid), { type: Scalar.QUOTE_DOUBLE }), { ...login, hidden: isHidden }],
+  ]);
   return yaml11({
     network: {
       version: 2,

@@ -37,7 +37,9 @@ export function firstRunFiles({ node, wifi, user, sshKeys }: NodeIdentity, read:
   if (wifi === undefined) commands.push(...kept(`${custom} set_wlan`), ...earlier.filter((line) => line === USE_SAE));
   else {
     const ssid = isBeforeBookworm || isKeyfileSafe(wifi.ssid) ? wifi.ssid : `${Buffer.from(wifi.ssid).join(';')};`;
-    commands.push(`${custom} set_wlan ${[ssid, keyfileValue(wifi.psk), wifi.country].map(shellQuoted).join(' ')}`);
+    commands.push(
+      `${custom} set_wlan ${wifi.isHidden ? '-h ' : ''}${[ssid, keyfileValue(wifi.psk), wifi.country].map(shellQuoted).join(' ')}`,
+    );
     if (wifi.isWpa3 && isBeforeBookworm)
       throw new LatticeError('IMAGE_UNUSABLE', '--wifi-wpa3 needs Raspberry Pi OS 12 (Bookworm) or newer.');
     if (wifi.isWpa3) commands.push(USE_SAE);

@@ -28,6 +28,7 @@ export function preseedFiles({ node, wifi, user, sshKeys }: NodeIdentity): First
           [
             ...['[wlan]', `ssid = ${quoted(wifi.ssid)}`, `password = ${quoted(keyfileValue(wifi.psk))}`],
             ...(isKeyfileSafe(wifi.ssid) ? [] : [`ssid_hex = "${Buffer.from(wifi.ssid).toString('hex')}"`]),
+            ...(wifi.isHidden ? ['hidden = true'] : []),
             ...[wifi.isWpa3 ? 'key_mgmt = "sae"' : 'password_encrypted = true', `country = ${quoted(wifi.country)}`],
           ],
         ]),

@@ -6,6 +6,7 @@ export interface Wifi {
   /** The WPA2 pre-shared key, as 64 hexadecimal digits; with `isWpa3`, the passphrase. */
   psk: string;
   isWpa3?: boolean;
+  isHidden?: boolean | undefined;
   /** ISO 3166 alpha-2; selects the allowed channels. */
   country: string;
 }

@@ -70,6 +70,13 @@ describe.each(FIRST_BOOTS)('an image that is set up by %s', (form) => {
     expect(secrets).toHaveLength(2);
   });
 
+  it('probes for a network only if it is hidden', () => {
+    const mark = { 'cloud-init': 'hidden: true', firstrun: "set_wlan -h 'Home'", 'rpi-preseed': 'hidden = true' }[form];
+    const wifi = { ssid: 'Home', psk: PSK, country: 'DE' };
+    expect(JSON.stringify(plan(form, { wifi: { ...wifi, isHidden: true } }).texts)).toContain(mark);
+    expect(JSON.stringify(plan(form, { wifi }).texts)).not.toContain(mark);
+  });
+
   it('gets no user, no key and no network where none is given', () => {
     const { texts, secrets } = plan(form, { sshKeys: [], wifi: undefined });
     expect(JSON.stringify(texts)).not.toMatch(/authorized_keys|enable_ssh|userconf|wlan|wifi/);
