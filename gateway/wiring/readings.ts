@@ -183,6 +183,7 @@ export class Readings {
         hasRules: () => features?.hasRules() === true,
         declarations: options.declarations,
         lookupStore: () => (this.replicator.isStoreUp ? options.reader : undefined),
+        lookupClock: options.deps.clock,
         isRemoteSite: options.isRemoteSite,
         stages: this.stages,
         assertRoom: () => this.#maintenance.bounds.assertRoom(),

@@ -1,5 +1,6 @@
 import { setImmediate as turn } from 'node:timers/promises';
 import { type InputDecoder, parseShardTopic } from '../../../core/protocol/index.ts';
+import type { Clock } from '../../../core/time/index.ts';
 import type { SharedStore } from '../../devices/live-state/index.ts';
 import type { TimeSeriesStore } from '../../outputs/index.ts';
 import { FLAGS, NONE, type Shape } from '../../series/index.ts';
@@ -27,6 +28,8 @@ export interface IntakeOptions extends DecoderOptions, Omit<AppenderOptions, 'ob
   hasRules?: () => boolean;
   /** The store to query for whether a reading with an old timestamp is already stored; undefined while the store is down. */
   lookupStore?: () => Pick<TimeSeriesStore, 'query'> | undefined;
+  /** Times those queries. Default: `clock`. */
+  lookupClock?: Clock;
   /** No timestamp is rejected as being in the future while this is false. Default: always true. */
   knowsTime?: (() => boolean) | undefined;
   /** Saves an invalid message as a dead letter. The message is acknowledged once the result resolves. Never rejects. */
@@ -61,7 +64,7 @@ export class Intake extends Appender {
       ...options,
       onFuture: (arrival) => options.hasRules?.() && this.live.takeFuture(arrival),
     });
-    this.#overwrites = new OverwriteLookup(options.clock);
+    this.#overwrites = new OverwriteLookup(options.lookupClock ?? options.clock);
   }
 
   get counters(): { received: number; refused: number } {

@@ -2,7 +2,7 @@ import { expect, it, onTestFinished } from 'vitest';
 import { ALL_TIME, digestOf } from '../../../core/history/index.ts';
 import { seededRandom } from '../../../core/random/index.ts';
 import { COUNT_DELETED, storeTargetSchema } from '../../../core/store-client/index.ts';
-import { systemClock } from '../../../core/time/index.ts';
+import { delay, systemClock } from '../../../core/time/index.ts';
 import { type Deletion, editedStores } from '../../../gateway/edits/index.ts';
 import { unkeptRanges } from '../../../gateway/edits/queries.ts';
 import { eventually } from '../../support/eventually.ts';
@@ -16,9 +16,9 @@ const SEED = Number(process.env['LATTICE_TEST_SEED'] ?? 1);
 const PAST_MS = NOW_MS - 1_000 * HOUR_MS;
 
 /** A gateway's pipeline and a real store. The test acts as the leader, which applies the edits to the store. */
-async function setUp(wrongByMs: number, isCutOff = () => false, speedUp?: number) {
+async function setUp(wrongByMs: number, isCutOff = () => false) {
   const store = await embeddedStore();
-  const [site, edits] = [wrongSite(wrongByMs, [store], speedUp), memoryLog('home')];
+  const [site, edits] = [wrongSite(wrongByMs, [store]), memoryLog('home')];
   const [edited] = editedStores({ store: storeTargetSchema.parse(store.target), copies: [] }, { clock: systemClock });
   onTestFinished(() => edited!.close());
   const work = { site: 'home', signal: new AbortController().signal, onProgress() {}, limitMsOf: () => ALL_TIME.toMs };
@@ -216,9 +216,7 @@ it('applies the edits since a dead letter arrived when it is replayed', async ()
 });
 
 it('recognizes a resend under each later name of its device', async () => {
-  // Runs the clock at real speed (1). The gateway detects a resend by querying the store, and limits the time spent on such queries. With a
-  // faster clock, a busy machine would exceed that limit.
-  const test = await setUp(0, undefined, 1);
+  const test = await setUp(0);
   const readings = [0, 1].map((at) => ({ ts: test.site.now() + 1_000 + at, a: 1, b: 2 }));
   for (const reading of readings) test.send('d1', reading);
   await test.drained();
@@ -248,13 +246,15 @@ it('recognizes a resend by its values before calibration', () => {
   expect(digestOf({ a: 1, 'a~raw': 6, b: 2 })).not.toBe(digest);
 });
 
-it('counts the first backfill onto a deleted timestamp as a new point', async () => {
+it('counts the first backfill onto a deleted timestamp as a new point, also with a slow store', async () => {
   const test = await setUp(0);
   for (const ts of [PAST_MS, PAST_MS + 1]) test.send('d1', { ts, a: 1, b: 2 });
   await test.drained();
   await test.delete({ toMs: PAST_MS + 1 });
   await test.delete({ metrics: ['b'] });
   await test.apply();
+  const query = test.store.client.query.bind(test.store.client);
+  test.store.client.query = (...args) => delay(systemClock, 130).then(() => query(...args));
   for (const ts of [PAST_MS, PAST_MS, PAST_MS + 1]) test.send('d1', { ts, a: 3 }, 'backfill');
   await test.drained();
   await test.has(

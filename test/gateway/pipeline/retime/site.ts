@@ -41,14 +41,14 @@ export interface Output {
 }
 
 /** A broker's feed and gateway pipelines on a clock that is `wrongByMs` ahead. Only the test advances wall time. */
-export function wrongSite(wrongByMs: number, outputs: readonly Output[], speedUp = SPEED_UP) {
+export function wrongSite(wrongByMs: number, outputs: readonly Output[]) {
   const origin = new TestOrigin();
   const disk: { eras: readonly ClockEra[] } = { eras: [] };
   let wallMs = NOW_MS + wrongByMs;
   const clock: Clock = {
     wallMs: () => wallMs,
-    monotonicMs: () => systemClock.monotonicMs() * speedUp,
-    setTimer: (delayMs, callback) => systemClock.setTimer(delayMs / speedUp, callback),
+    monotonicMs: () => systemClock.monotonicMs() * SPEED_UP,
+    setTimer: (delayMs, callback) => systemClock.setTimer(delayMs / SPEED_UP, callback),
   };
   const trust = new StepLog(clock.monotonicMs, () => undefined);
   let runs = 0;
