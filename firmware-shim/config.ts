@@ -32,6 +32,7 @@ export const shimConfigSchema = z
     device: name.default(() => meshNameOf(hostname())).describe('Device name in topics. Default: the host name.'),
     site: name.default('home').describe('Site name, as used in topics.'),
     brokers: z.array(brokerUrlSchema).min(1).default(['mqtt://127.0.0.1:1883']).describe('Broker URLs.'),
+    discovery: z.boolean().default(true).describe('If no broker responds, search by mDNS for the site of `caFile`.'),
     username: z.string().optional().describe('MQTT username.'),
     password: z.string().optional().describe('MQTT password.'),
     siteKey: z.string().min(1).optional().describe('Site secret to derive the login from, instead of a password.'),

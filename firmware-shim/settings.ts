@@ -20,6 +20,8 @@ const settingSchemas = {
   deadBand: z.record(z.string(), z.number().min(0)),
   /** Order for publishing buffered readings; see core/device/uplink/publisher.ts. */
   backfill: z.enum(BACKFILL_ORDERS),
+  /** False stops the search for the site by mDNS. */
+  discovery: z.boolean(),
   /** Per metric: value * scale + offset. */
   calibration: z.record(
     z.string(),

@@ -64,6 +64,7 @@ export async function startShim(
     meta,
     osBootId,
     order: () => settings.current.backfill ?? config.buffer.backfill,
+    isDiscoveryOn: () => config.discovery && !areSettingsLost && settings.current.discovery !== false,
     events: {
       up: (broker) => {
         logger.info({ broker }, 'connected');
@@ -86,11 +87,14 @@ export async function startShim(
     },
   });
   const { recorder, timestamps, account, link } = uplink;
-  const settings = await openSettings(join(config.dataDir, 'settings.json'), (reason) =>
-    logger.warn({ reason }, 'could not read the saved shadow settings; requesting them again'),
-  );
+  let areSettingsLost = false;
+  const settings = await openSettings(join(config.dataDir, 'settings.json'), (reason) => {
+    areSettingsLost = true;
+    logger.warn({ reason }, 'could not read the saved shadow settings; requesting them again');
+  });
   const updater = await openShimUpdates(config, {
     account,
+    nodes: uplink.nodes,
     clock,
     log: logger,
     random: random.fork('updates'),
@@ -128,6 +132,7 @@ export async function startShim(
       const { release: _, ...others } = desired;
       const isForUpdater = updater !== undefined && release !== undefined;
       const refused = await settings.apply(updater === undefined ? desired : others);
+      areSettingsLost = false;
       if (sampling.intervalMs !== beforeMs) sampling.start();
       return isForUpdater ? [...refused, ...updater.desire(release)] : refused;
     },

@@ -48,6 +48,8 @@ export interface DeviceOptions<S extends object = Settings> extends Login {
   bufferBytesMax?: number | undefined;
   /** `mesh` synchronizes timestamps with the site, and `system` trusts this machine's clock. Default: `mesh`. */
   time?: 'mesh' | 'system' | undefined;
+  /** If no broker responds, search by mDNS for the site whose CA is `ca` or `caFile`. Default: true. */
+  discovery?: boolean | undefined;
   /** What operators can run with `lattice device call`. Each call runs at most once, and returns JSON or throws. */
   methods?: Record<string, (params: Record<string, unknown>) => unknown> | undefined;
   /** What operators can change with `lattice shadow set`, with the defaults. A new value must have its default's type. */

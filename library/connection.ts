@@ -6,9 +6,9 @@ import type { Connection, Events } from './api.d.ts';
 const FIRST_ATTEMPT_MS = 5_000;
 
 /** Whether retrying cannot help. A certificate's dates are no such reason: a machine without a clock starts in the past. */
-function isFatal({ code, cause }: LatticeError): boolean {
+function isFatal({ code, cause }: LatticeError, isCaProven: boolean): boolean {
   const isDate = ['CERT_NOT_YET_VALID', 'CERT_HAS_EXPIRED'].includes(errnoOf(cause) ?? '');
-  return code === 'AUTH_FAILED' || (code === 'CERTIFICATE_INVALID' && !isDate);
+  return code === 'AUTH_FAILED' || (code === 'CERTIFICATE_INVALID' && !isDate && !isCaProven);
 }
 
 /** Turns a client's connection attempts into the outcome of `connect` or `subscribe`, and afterwards into events. */
@@ -21,6 +21,8 @@ export class ConnectionState {
   /** The error codes reported since the client was last online. */
   readonly #reported = new Set<string>();
   isOnline = false;
+  /** Whether an earlier run connected with this CA. A wrong certificate then means that another server has the site's old address. */
+  isCaProven = false;
 
   online(broker: string): void {
     this.isOnline = true;
@@ -32,7 +34,7 @@ export class ConnectionState {
 
   offline(error: LatticeError): void {
     this.isOnline = false;
-    if (isFatal(error)) this.#fatal = error;
+    if (isFatal(error, this.isCaProven)) this.#fatal = error;
     if (!this.#reported.has(error.code)) this.emit('offline', error);
     this.#reported.add(error.code);
     if (--this.#attemptsLeft <= 0) this.#attempted.resolve();

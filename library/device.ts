@@ -42,6 +42,7 @@ export async function connect<S extends object = Record<never, never>>(options: 
     meta,
     osBootId: await machineBoot(),
     order: () => 'oldest-first',
+    isDiscoveryOn: () => options.discovery !== false,
     events: {
       up(broker) {
         shadow.linkUp();
@@ -123,8 +124,10 @@ export async function connect<S extends object = Record<never, never>>(options: 
       return closing;
     },
   };
+  const { last } = uplink.nodes;
+  state.isCaProven = last !== undefined && tls?.ca !== undefined;
   uplink.start();
-  return state.first(device, brokers.length * uplink.account.passwords.length);
+  return state.first(device, (brokers.length + (last?.list.length ?? 0)) * uplink.account.passwords.length);
 }
 
 function coded(error: unknown, otherwise: ErrorCode = 'INTERNAL'): LatticeError {

@@ -37,6 +37,7 @@ export const DEVICE_OPTIONS = {
   dataDir: text,
   bufferBytesMax: z.int().min(64 * 1024),
   time: z.enum(['mesh', 'system']),
+  discovery: z.boolean(),
   methods: z.record(text.max(64), callback),
   settings: z.record(
     text.refine((key) => key !== 'refused', 'is reserved'),

@@ -18,6 +18,7 @@ import { systemClock as clock, delay, repeat, type Timer, waitAtMost } from '../
 import { trustConfigured } from '../core/tls/index.ts';
 import { VERSION } from '../core/version.ts';
 import { siteAck } from './ack-setting.ts';
+import { responderOf } from './discovery.ts';
 import { FloatingAddress } from './floating-address.ts';
 import { type FloatingChoice, laterChoice } from './floating-setting.ts';
 import { type Credentials, type NodeState, ownRecord, readCredential, saveState } from './folder.ts';
@@ -133,6 +134,14 @@ export class SiteNode {
       () => this.floating.refresh(),
       () => this.setup.state.floating !== undefined,
     );
+    const responder = responderOf(this.setup, this.tls.ca, this.log);
+    this.#stopped.signal.addEventListener('abort', () => responder?.stop());
+    if (responder)
+      this.#loop(
+        'respond to mDNS',
+        () => responder.refresh(),
+        this.#unlessQuiet(() => true),
+      );
     this.#loop('read the site key', () => this.keys.refresh());
     this.#loop('apply the roster', () => this.apply().catch(this.#onFatal));
     this.#loop(

@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { connect } from 'node:net';
 import { join } from 'node:path';
 import type { Logger } from 'pino';
-import type { DeviceLogin } from '../../core/device/link/index.ts';
+import type { DeviceLogin, KnownNodes } from '../../core/device/link/index.ts';
 import type { DeviceTls } from '../../core/device/tls/index.ts';
 import { Updater } from '../../core/device/updates/index.ts';
 import { codeOf, messageOf } from '../../core/errors/index.ts';
@@ -27,6 +27,7 @@ const PROBE_TIMEOUT_MS = 3_000;
 
 export interface ShimUpdatesDeps {
   account: DeviceLogin;
+  nodes?: KnownNodes;
   tls?: DeviceTls | undefined;
   acknowledged: () => number;
   onChange: () => void;
@@ -48,7 +49,7 @@ export async function openShimUpdates(config: UpdatesConfig, deps: ShimUpdatesDe
     program: updates.program,
     trustedKeys: () => deps.account.releaseKeys,
     gate: updates,
-    hasBroker: () => Promise.any(config.brokers.map(probe)).catch(() => false),
+    hasBroker: () => Promise.any(config.brokers.concat(deps.nodes?.last?.url ?? []).map(probe)).catch(() => false),
     restart,
     device,
     store: {

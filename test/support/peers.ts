@@ -62,12 +62,22 @@ const PEERS = {
   'firefox-esr': 'firefox-esr',
   WebKitWebDriver: 'webkit2gtk-driver',
   Xvfb: 'xvfb',
+  dnsmasq: 'dnsmasq-base',
+  busybox: 'busybox',
+  'avahi-daemon': 'avahi-daemon',
 } as const;
 
 export type Peer = keyof typeof PEERS;
 
-/** Large packages, which only the `*.full.test.ts` files need. */
-export const FULL_PEERS: readonly Peer[] = ['firefox-esr', 'WebKitWebDriver', 'Xvfb'];
+/** Packages that only the `*.full.test.ts` files need. */
+export const FULL_PEERS: readonly Peer[] = [
+  'firefox-esr',
+  'WebKitWebDriver',
+  'Xvfb',
+  'dnsmasq',
+  'busybox',
+  'avahi-daemon',
+];
 const USUAL_PEERS = (Object.keys(PEERS) as Peer[]).filter((peer) => !FULL_PEERS.includes(peer));
 
 /** Makes tests fail instead of skipping when a peer is missing. */

@@ -44,8 +44,8 @@ export class BrokerChoice {
   readonly #random: Random;
   readonly #schemes: ReadonlySet<string>;
   #list: BrokerList = [];
-  /** Broker ids by configured URL; a broker may advertise a different URL. */
-  readonly #idAt = new Map<string, string>();
+  /** The broker last reached at each configured URL; it may advertise a different URL. */
+  readonly #reachedAt = new Map<string, BrokerEntry>();
   readonly #tried = new Set<string>();
   #last: string | undefined;
   #failedRounds = 0;
@@ -71,8 +71,11 @@ export class BrokerChoice {
       urls: [...new Set([...entry.urls.filter(isTlsUrl), ...entry.urls.map(tlsUrl)])],
     });
     this.#list = seenFrom(url, isTlsOnly ? list.map(secured) : list);
+    // A broker that advertises other URLs than before has moved, so the configured URL no longer stands for it.
+    for (const [configured, { id, urls }] of this.#reachedAt)
+      if (list.some((entry) => entry.id === id && `${entry.urls}` !== `${urls}`)) this.#reachedAt.delete(configured);
     const self = list.find(({ isSelf }) => isSelf);
-    if (self !== undefined && this.#configured.includes(url)) this.#idAt.set(url, self.id);
+    if (self !== undefined && this.#configured.includes(url)) this.#reachedAt.set(url, self);
   }
 
   /** Why a client connected to `url` should switch brokers; undefined if it should stay. */
@@ -154,7 +157,7 @@ export class BrokerChoice {
   }
 
   #entryAt(url: string): BrokerEntry | undefined {
-    const id = this.#idAt.get(url);
+    const id = this.#reachedAt.get(url)?.id;
     return this.#list.find((entry) => (id === undefined ? entry.urls.includes(url) : entry.id === id));
   }
 }

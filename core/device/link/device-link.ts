@@ -7,6 +7,7 @@ import { type BrokerTransport, brokerClient } from './broker-client.ts';
 import { connectError, isTurnedAway } from './connect-error.ts';
 import type { ConnectGate } from './connect-gate.ts';
 import type { DeviceLogin } from './device-login.ts';
+import type { KnownNodes } from './known-nodes.ts';
 import { type ConnectionEnd, Roaming } from './roaming.ts';
 
 /**
@@ -61,6 +62,8 @@ export interface DeviceLinkOptions extends BrokerTransport {
   brokers: readonly string[];
   /** The index of the preferred broker, if any; see BrokerChoice. */
   ownBroker?: number;
+  /** Default: the link saves no brokers, and searches for none. */
+  nodes?: KnownNodes | undefined;
   username?: string | undefined;
   password?: string | undefined;
   /** Replaces `username` and `password`, and follows a rotation of the site key. */
@@ -89,6 +92,8 @@ export class DeviceLink implements Link {
   readonly #roaming: Roaming;
   #client: MqttClient | undefined;
   #isLeaving = false;
+  /** The failed attempts since the last connection or search. */
+  #failures = 0;
   #lastBroker: string | undefined;
   #reassertTimer: Timer | undefined;
   #running: Promise<void> | undefined;
@@ -143,17 +148,29 @@ export class DeviceLink implements Link {
       } finally {
         leaveGate();
       }
+      if (this.#failures >= this.#roaming.size && !signal.aborted) await this.#search(signal);
     }
   }
 
+  /** Tries the brokers that claim to be the site's, until one proves it. */
+  async #search(signal: AbortSignal): Promise<void> {
+    const { nodes } = this.#options;
+    for (const broker of (await nodes?.search(signal).catch(() => [])) ?? []) {
+      if (signal.aborted || this.#failures === 0) break;
+      this.#roaming.ended(await this.#connection(broker, () => {}, nodes?.siteTls));
+    }
+    this.#failures = 0;
+  }
+
   /** Runs one connection, from the attempt until it closes. */
-  #connection(broker: string, leaveGate: () => void): Promise<ConnectionEnd> {
-    const { events, tls, clock } = this.#options;
+  #connection(broker: string, leaveGate: () => void, tls = this.#options.tls): Promise<ConnectionEnd> {
+    const { events, openStream, clock } = this.#options;
+    this.#failures += 1;
     const { signal } = this.#stopping;
     return new Promise((resolve) => {
       let client: MqttClient;
       try {
-        client = brokerClient(broker, this.#clientOptions(), this.#options);
+        client = brokerClient(broker, this.#clientOptions(), { tls, openStream });
       } catch (error) {
         // An invalid URL or certificate; the next broker may still work.
         events.refused(new LatticeError('UNREACHABLE', `${broker}: ${messageOf(error)}.`, { cause: error }));
@@ -170,6 +187,7 @@ export class DeviceLink implements Link {
         this.#isLeaving = false;
         client.end(true);
         if (error.code === 'AUTH_FAILED') this.#options.login?.refused();
+        if (wasUp) this.#failures = 0;
         if (!signal.aborted) {
           if (wasUp) events.down(error);
           else events.refused(error);

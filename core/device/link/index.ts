@@ -10,5 +10,6 @@ export {
   type Link,
 } from './device-link.ts';
 export { DeviceLogin, type SavedLogin, savedLoginSchema } from './device-login.ts';
+export { KnownNodes } from './known-nodes.ts';
 export { type ConnectionEnd, Roaming, type RoamingOptions } from './roaming.ts';
 export { type Refusal, SHADOW_HEARD, ShadowClient, type ShadowClientOptions } from './shadow-client.ts';

@@ -2,6 +2,7 @@ import { parseBrokerList } from '../../protocol/index.ts';
 import type { Random } from '../../random/index.ts';
 import { backoffMs, type Clock, delay, type Timer } from '../../time/index.ts';
 import { BrokerChoice, type LeaveReason } from './broker-choice.ts';
+import type { KnownNodes } from './known-nodes.ts';
 
 export interface RoamingOptions {
   brokers: readonly string[];
@@ -12,6 +13,7 @@ export interface RoamingOptions {
    * for its restart is quicker than moving the session.
    */
   failoverDelayMs?: number;
+  nodes?: KnownNodes | undefined;
   clock: Clock;
   random: Random;
   /** Called when the client should switch: its broker is draining, or its preferred one is back. */
@@ -43,6 +45,8 @@ export class Roaming {
   readonly #choice: BrokerChoice;
   /** The only broker tried during failoverDelayMs. */
   #home: string | undefined;
+  /** The last connection before a restart, until the first attempt has repeated it. */
+  #saved: KnownNodes['last'];
   #downSinceMs: number;
   #upSinceMs: number | undefined;
   #currentUrl: string | undefined;
@@ -57,6 +61,12 @@ export class Roaming {
     this.#choice = new BrokerChoice({ configured: brokers, own: ownBroker, random });
     this.#home = ownBroker === undefined ? undefined : brokers[ownBroker];
     this.#downSinceMs = clock.monotonicMs();
+    this.#saved = options.nodes?.last;
+  }
+
+  /** The attempts that it takes to try every broker. */
+  get size(): number {
+    return this.#choice.size;
   }
 
   /** Resolves when the next attempt is due, or when the signal aborts. */
@@ -67,7 +77,12 @@ export class Roaming {
   next(): string {
     const { clock, failoverDelayMs = 0 } = this.#options;
     if (this.#home !== undefined && clock.monotonicMs() - this.#downSinceMs < failoverDelayMs) return this.#home;
-    return this.#choice.next();
+    if (this.#saved === undefined) return this.#choice.next();
+    const { url, list } = this.#saved;
+    this.#saved = undefined;
+    this.#choice.learn(url, list);
+    this.#choice.connected(url);
+    return url;
   }
 
   connected(url: string): void {
@@ -81,7 +96,7 @@ export class Roaming {
   takeList(payload: Uint8Array): void {
     const list = parseBrokerList(payload);
     if (list === undefined || this.#currentUrl === undefined) return;
-    this.#choice.learn(this.#currentUrl, list);
+    this.#choice.learn(this.#currentUrl, this.#options.nodes?.learn(this.#currentUrl, list) ?? list);
     const reason = this.#choice.leaveReason(this.#currentUrl);
     if (reason === this.#leaveReason) return;
     this.stop();

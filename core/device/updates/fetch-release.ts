@@ -1,6 +1,6 @@
 import { LatticeError, messageOf } from '../../errors/index.ts';
 import { gatewayRequest } from '../../gateway-client/index.ts';
-import { tlsUrl } from '../../net/index.ts';
+import { hostOf, tlsUrl, withHost } from '../../net/index.ts';
 import { checkedManifest, chunkHash, type Manifest, type Release, releaseSchema } from '../artifacts/index.ts';
 import { type DeviceTls, siteCasIn } from '../tls/index.ts';
 import { type Get, httpsClient } from './https-client.ts';
@@ -15,6 +15,8 @@ export interface FetchReleaseOptions {
   authorization?: string | undefined;
   /** With a site's CA, the device downloads with HTTPS, also from the ports of http:// URLs. */
   tls?: DeviceTls | undefined;
+  /** Where the gateways may have moved since the rollout named them. Used only with a site's CA. */
+  otherHost?: string | undefined;
   begin: (chunks: readonly string[]) => Promise<SlotWriter>;
   signal: AbortSignal;
 }
@@ -29,12 +31,15 @@ const NEAREST_TIMEOUT_MS = 3_000;
  * CERTIFICATE_INVALID or ARTIFACT_UNKNOWN (possibly transient), ARTIFACT_INVALID if every copy is damaged, or ARTIFACT_UNTRUSTED.
  */
 export async function fetchRelease(options: FetchReleaseOptions): Promise<Manifest> {
-  const { wanted, tls } = options;
+  const { wanted, tls, otherHost } = options;
   // Use HTTPS only with a site CA. Otherwise TLS may come from an MQTT-only proxy, and the device could not verify a gateway.
   if (tls?.ca === undefined || siteCasIn(tls.ca).length === 0)
     return download({ ...options, request: gatewayRequest }, wanted.from);
   const client = httpsClient(tls);
-  return download({ ...options, request: client.get }, wanted.from.map(tlsUrl)).finally(client.close);
+  const from = wanted.from.map(tlsUrl);
+  if (otherHost && !from.map(hostOf).includes(otherHost))
+    from.push(...new Set(from.map((url) => withHost(url, otherHost))));
+  return download({ ...options, request: client.get }, from).finally(client.close);
 }
 
 async function download(options: Download, from: readonly string[]): Promise<Manifest> {

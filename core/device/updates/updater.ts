@@ -4,7 +4,7 @@ import { codeOf, messageOf } from '../../errors/index.ts';
 import type { Json, ShadowState } from '../../protocol/index.ts';
 import type { Random } from '../../random/index.ts';
 import { backoffMs, type Clock, delay, repeat, type Timer } from '../../time/index.ts';
-import type { Refusal } from '../link/index.ts';
+import type { KnownNodes, Refusal } from '../link/index.ts';
 import type { DeviceTls } from '../tls/index.ts';
 import { fetchRelease } from './fetch-release.ts';
 import { GATE_LIMITS, type GateLimits, HealthGate } from './health-gate.ts';
@@ -36,6 +36,7 @@ export interface UpdaterOptions {
   account: { username?: string | undefined; password?: string | undefined };
   /** Set to download only with HTTPS. */
   tls?: DeviceTls | undefined;
+  nodes?: KnownNodes | undefined;
   store: ReleaseStore;
   gate?: Partial<GateLimits>;
   /** The readings that brokers have acknowledged since startup. */
@@ -245,6 +246,7 @@ export class Updater {
           authorization: authorizationOf(this.#options),
           signal,
           tls,
+          otherHost: this.#options.nodes?.learnedHost,
           begin: (chunks) => store.begin(slot, chunks),
         });
         if (!signal.aborted) this.#settle({ type: 'fetched', wanted });

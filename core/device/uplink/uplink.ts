@@ -4,13 +4,21 @@ import type { DeviceMeta, DeviceReply, TopicKind } from '../../protocol/index.ts
 import type { Random } from '../../random/index.ts';
 import type { Clock } from '../../time/index.ts';
 import { type DurableLog, openLog } from '../../wal/index.ts';
-import { DeviceLink, type DeviceLinkEvents, type DeviceLogin, type Link, SHADOW_HEARD } from '../link/index.ts';
+import {
+  DeviceLink,
+  type DeviceLinkEvents,
+  type DeviceLogin,
+  type KnownNodes,
+  type Link,
+  SHADOW_HEARD,
+} from '../link/index.ts';
 import type { DeviceTls } from '../tls/index.ts';
 import { newBootId, openBoots } from './boots.ts';
 import type { UplinkConfig, UplinkLog } from './config.ts';
 import { checkShimFormats, unknownReadingFormat } from './formats.ts';
 import { LiveReadings } from './live-readings.ts';
 import { openShimLogin } from './login.ts';
+import { openKnownNodes } from './nodes.ts';
 import { Published } from './published.ts';
 import { Publisher } from './publisher.ts';
 import { Recorder } from './recorder.ts';
@@ -22,6 +30,7 @@ export interface Uplink {
   readonly recorder: Recorder;
   readonly timestamps: Timestamps;
   readonly account: DeviceLogin;
+  readonly nodes: KnownNodes;
   readonly link: Pick<Link, 'isUp' | 'publish'>;
   /** The readings that no broker has acknowledged, including those of earlier runs. */
   readonly buffered: number;
@@ -42,6 +51,8 @@ export interface UplinkDeps {
   /** The kernel's boot id, if it has one. */
   osBootId: string | undefined;
   order: () => BackfillOrder;
+  /** Whether the device may search for its site by mDNS. Default: no. */
+  isDiscoveryOn?: () => boolean;
   /** None is called before `start`. `heard` gets method calls and shadow messages. */
   events: Required<DeviceLinkEvents>;
 }
@@ -83,11 +94,13 @@ async function assemble(config: UplinkConfig, deps: UplinkDeps, log: DurableLog)
     return log.append(record);
   };
   const account = await openShimLogin(config, logger);
+  const nodes = await openKnownNodes(config, deps);
   const time = await openShimTime(config, {
     ...deps,
     readings: log,
     random: random.fork('time'),
     account,
+    otherHost: () => nodes.learnedHost,
     publish: (payload) => link.publish('time', payload, { qos: 0 }),
   });
   const link: DeviceLink = new DeviceLink({
@@ -95,6 +108,7 @@ async function assemble(config: UplinkConfig, deps: UplinkDeps, log: DurableLog)
     site,
     device,
     brokers: config.brokers,
+    nodes,
     login: account,
     hears: [...time.hears, ...SHADOW_HEARD, 'cmd'],
     random: random.fork('link'),
@@ -145,6 +159,7 @@ async function assemble(config: UplinkConfig, deps: UplinkDeps, log: DurableLog)
     recorder,
     timestamps,
     account,
+    nodes,
     link,
     get buffered() {
       const first = Math.max(log.firstPosition, cursor.position);
@@ -172,6 +187,7 @@ async function assemble(config: UplinkConfig, deps: UplinkDeps, log: DurableLog)
       } finally {
         await time.stop();
         await link.stop();
+        await nodes.stop();
         await log.close();
       }
     },

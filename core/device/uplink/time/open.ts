@@ -33,6 +33,8 @@ export interface ShimTimeDeps {
   random: Random;
   log: UplinkLog;
   account: { username?: string | undefined; password?: string | undefined };
+  /** Where the UDP time servers may have moved. */
+  otherHost?: () => string | undefined;
   /** Publishes to the device's `time` topic. */
   publish: (payload: string) => void;
 }
@@ -112,7 +114,7 @@ export async function openShimTime(
 
 function transportOf(
   { time, device }: Pick<UplinkConfig, 'time' | 'device'>,
-  { clock, random, account, publish }: ShimTimeDeps,
+  { clock, random, account, publish, otherHost }: ShimTimeDeps,
   onNote: (note: FollowerNote) => void,
 ): TimeTransport | undefined {
   switch (time.mode) {
@@ -135,7 +137,8 @@ function transportOf(
     case 'udp': {
       const { username = device } = account;
       const password = (): string => account.password ?? '';
-      const transport = new UdpTime({ clock, random, onNote, servers: time.servers, device: username, password });
+      const { servers } = time;
+      const transport = new UdpTime({ clock, random, onNote, servers, otherHost, device: username, password });
       return { clock: transport.clock, stop: () => transport.stop(), heard: () => {} };
     }
   }

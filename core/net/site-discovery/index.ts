@@ -1,0 +1,2 @@
+export { SiteResponder } from './responder.ts';
+export { searchSite } from './search.ts';

@@ -1,0 +1,65 @@
+import { createRequire } from 'node:module';
+import fc from 'fast-check';
+import { expect, it } from 'vitest';
+import {
+  encodeQuery,
+  encodeResponse,
+  parseQuery,
+  parseResponse,
+  siteName,
+} from '../../../../core/net/site-discovery/packets.ts';
+
+/** An independent codec, which bonjour-service installs. */
+const dns = createRequire(import.meta.url)('dns-packet');
+const site = siteName({ raw: Buffer.from('abc') });
+const NAME = 'ba7816bf8f01cfea414140de5dae2223._lattice._tcp.local';
+const broker = { host: '192.168.1.200', port: 1883 };
+const response = encodeResponse(site, 7, broker);
+
+it('writes standard DNS, under a name that flashed shims depend on', () => {
+  const questions = [{ name: NAME, type: 'SRV', class: 'IN' }];
+  const target = 'lattice-192-168-1-200.local';
+  expect(encodeQuery(site, 7)).toEqual(dns.encode({ id: 7, type: 'query', questions }));
+  expect(dns.decode(response)).toMatchObject({
+    id: 7,
+    type: 'response',
+    questions,
+    answers: [{ name: NAME, type: 'SRV', ttl: 10, data: { port: 1883, target } }],
+    additionals: [{ name: target, type: 'A', data: broker.host }],
+  });
+});
+
+it('reads a compressed name', () => {
+  const at = encodeQuery(site, 7).length;
+  const packet = Buffer.concat([response.subarray(0, at), Buffer.of(0xc0, 12), response.subarray(at + site.length)]);
+  expect(parseResponse(site, 7, packet)).toEqual(broker);
+});
+
+it('ignores another site, another query, and its own kind of message', () => {
+  const other = siteName({ raw: Buffer.from('other') });
+  expect(parseQuery(other, encodeQuery(site, 7))).toBeUndefined();
+  expect(parseQuery(site, response)).toBeUndefined();
+  expect(parseResponse(other, 7, response)).toBeUndefined();
+  expect(parseResponse(site, 8, response)).toBeUndefined();
+  expect(parseResponse(site, 7, encodeQuery(site, 7))).toBeUndefined();
+});
+
+it('reads what it wrote', () => {
+  fc.assert(
+    fc.property(fc.nat(65_535), fc.ipV4(), fc.integer({ min: 1, max: 65_535 }), (id, host, port) => {
+      expect(parseQuery(site, encodeQuery(site, id))).toBe(id);
+      expect(parseResponse(site, id, encodeResponse(site, id, { host, port }))).toEqual({ host, port });
+    }),
+  );
+});
+
+it('gives an IPv4 address or nothing for a damaged packet', () => {
+  fc.assert(
+    fc.property(fc.nat(response.length), fc.uint8Array({ maxLength: 80, size: 'max' }), (length, rest) => {
+      const packet = Buffer.concat([response.subarray(0, length), rest]);
+      expect(parseQuery(site, packet)).toBeUndefined();
+      expect((parseResponse(site, 7, packet) ?? broker).host).toMatch(/^\d+(\.\d+){3}$/);
+    }),
+    { numRuns: 2_000 },
+  );
+});
