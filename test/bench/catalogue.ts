@@ -22,6 +22,7 @@ export const BENCHMARKS: Record<string, string> = {
   replicated: 'throughput and failover with --ack replicated',
   scaling: 'cost of a site on the embedded and on external engines',
   shards: "time from a gateway's death until its devices are stored again",
+  'shim-memory': "the shim's memory beside the last release's",
   shim: 'memory and disk writes of the Raspberry Pi shim',
   startup: 'start times of the command line and the demo',
   state: 'size and merge time of the CRDTs, against other libraries',
