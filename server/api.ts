@@ -4,7 +4,7 @@ import { followAccounts } from '../core/accounts/index.ts';
 import { Authenticator } from '../core/auth/index.ts';
 import { codeOf, LatticeError, messageOf } from '../core/errors/index.ts';
 import { accountsOf, brokerUrlsOf, tlsOf } from '../core/local-mesh/index.ts';
-import { letReadersIn, limitBodyNesting } from '../core/net/http/index.ts';
+import { isLocalRequest, letReadersIn, limitBodyNesting } from '../core/net/http/index.ts';
 import { peerKeyPin } from '../core/net/links/index.ts';
 import { listenError } from '../core/process/index.ts';
 import { systemClock as clock } from '../core/time/index.ts';
@@ -19,8 +19,9 @@ import {
   syncSchema,
   tokenRequestSchema,
 } from './messages.ts';
-import { siteLayout } from './plan.ts';
-import { activeNodes, portsOf } from './roster.ts';
+import { partConfigs, siteLayout } from './plan.ts';
+import { refuse } from './refuse.ts';
+import { activeNodes, nodeName, portsOf } from './roster.ts';
 import type { SiteNode } from './site-node.ts';
 
 const CONNECTIONS_MAX = 256;
@@ -93,7 +94,12 @@ export async function startNodeApi(node: SiteNode): Promise<{ stop(): Promise<vo
         throw new LatticeError('AUTH_FAILED', 'Only an operator may add or remove nodes.');
     });
     users.get('/v1/nodes', async () => ({ nodes: await node.list(), floatingAddress: setup.state.floating?.address }));
-    users.post('/v1/tokens', ({ body }) => admission.createToken(tokenRequestSchema.parse(body).ttlMs));
+    users.post('/v1/tokens', ({ body, raw }) => {
+      // A token yields the site's keys, as a backup does.
+      if (Object(partConfigs(setup).gateway?.['admin']).localOnly && !isLocalRequest(raw))
+        refuse(`${nodeName(node.own)} has admin.localOnly set; run this command on its machine.`);
+      return admission.createToken(tokenRequestSchema.parse(body).ttlMs);
+    });
     users.post('/v1/nodes/remove', async ({ body }) => {
       const { names, force } = removeRequestSchema.parse(body);
       const risks = await admission.remove(names, force);

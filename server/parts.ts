@@ -8,13 +8,13 @@ import { LatticeError, messageOf } from '../core/errors/index.ts';
 import { merged } from '../core/local-mesh/index.ts';
 import { hostPort, isWildcard } from '../core/net/index.ts';
 import { type AcceptInProcess, openBrokerChannel, routeInProcess } from '../core/net/mqtt/index.ts';
-import type { Restorer } from '../core/operations/recovery.ts';
 import type { ChildMessage } from '../core/process/index.ts';
 import { systemRandom } from '../core/random/index.ts';
 import { LocalStore } from '../core/store-client/index.ts';
 import { systemClock as clock, type Timer } from '../core/time/index.ts';
 import type { Consensus } from '../gateway/cluster/bootstrap/index.ts';
 import type { GatewayService } from '../gateway/gateway.ts';
+import type { GatewayDeps } from '../gateway/wiring/index.ts';
 import { type Checker, HealthChecks, unmapped } from './health-checks.ts';
 import type { PartConfigs } from './plan.ts';
 import type { Role } from './roles.ts';
@@ -57,7 +57,8 @@ export class Parts {
   pingStore = (): boolean => true;
   /** Asks the other nodes whether one accepts devices. */
   isPeerHealthy = async (): Promise<boolean> => false;
-  restorer: Restorer | undefined;
+  /** Work that the gateway starts, but that outlasts it. */
+  services: Pick<GatewayDeps, 'restorer' | 'nodeAdmin'> = {};
 
   constructor(log: Logger, onFatal: (error: unknown) => void) {
     this.#log = log;
@@ -186,7 +187,7 @@ export class Parts {
         return store;
       }
       case 'gateway':
-        return startNodeGateway(config, roster, log, this.restorer);
+        return startNodeGateway(config, roster, log, this.services);
       case 'broker': {
         const { brokerConfigSchema, startBroker } = await import('../broker/index.ts');
         return startBroker(brokerConfigSchema.parse(config), log, allStarted, sitePeers);
@@ -211,7 +212,7 @@ async function allFinished(work: Promise<void>[]): Promise<void> {
   await Promise.all(work);
 }
 
-async function startNodeGateway(raw: unknown, roster: Roster, log: Logger, restorer?: Restorer): Promise<Part> {
+async function startNodeGateway(raw: unknown, roster: Roster, log: Logger, services: Parts['services']): Promise<Part> {
   // Import the modules directly, because gateway/index.ts would also load the store's code.
   const { gatewayConfigSchema } = await import('../gateway/config.ts');
   const { startGateway } = await import('../gateway/gateway.ts');
@@ -228,7 +229,7 @@ async function startNodeGateway(raw: unknown, roster: Roster, log: Logger, resto
       (error: unknown) => log.error({ reason: messageOf(error) }, 'failed to drop removed nodes from the Raft log'),
     );
   }
-  return startGateway(config, { clock, random: systemRandom(), log, restorer });
+  return startGateway(config, { clock, random: systemRandom(), log, ...services });
 }
 
 async function startStoreThread(

@@ -126,7 +126,13 @@ function overlaysOf(own: NodeRecord, setup: NodeSetup): PartConfigs {
   const layout = siteLayout(setup);
   const timeZone = nodes[0]?.timeZone ?? 'UTC';
   const timeServer = hostPort(layout.host, portsOf(own).gateway.port);
+  const machines = activeNodes(nodes).map((node) => ({
+    name: nodeName(node),
+    hostname: node.hostname,
+    parts: runningRoles(node, setup.settings).flatMap((role) => (role === 'console' ? [] : partId(node, role))),
+  }));
   return {
+    console: { nodes: machines },
     // The broker uses only this node's time server, so that a roster change alters only its links and needs no restart.
     broker: {
       links: brokerLinks(setup.dataDir, setup.state, listen.host),
@@ -145,13 +151,7 @@ function overlaysOf(own: NodeRecord, setup: NodeSetup): PartConfigs {
       },
       membership: { ...PROBING, listen: { port: portsOf(own).gossip }, takeoverAfterMs: TAKEOVER_AFTER_MS },
       time: CLOCK_PROBING,
-      machines: Object.fromEntries(
-        activeNodes(nodes).flatMap((node) =>
-          runningRoles(node, setup.settings)
-            .filter((role) => role !== 'console')
-            .map((role) => [partId(node, role), nodeName(node)]),
-        ),
-      ),
+      machines: Object.fromEntries(machines.flatMap(({ name, parts }) => parts.map((part) => [part, name]))),
       defaultTimeZone: isTimeZone(timeZone) ? timeZone : 'UTC',
       // Wait for all online replicas, or this node's disk could hold the only copy of a reading fetched from another node.
       replication: { awaitOnline: true, backoffMsMax: 2_000 },

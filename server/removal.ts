@@ -21,13 +21,15 @@ export function checkRemoval(
   const hasQuorum =
     hasExternalQuorum || 2 * voters.filter((node) => node.online && staying.includes(node)).length > voters.length;
   if (!hasQuorum && withRole(staying, 'gateway').length > 1) {
-    refuse('The other nodes have no Raft quorum. Start the offline ones, or remove all nodes but one with --force.');
+    refuse(
+      'The other nodes have no Raft quorum. Start the offline ones, or remove all nodes but one. That needs --force.',
+    );
   }
   const stores = withRole(nodes, 'store');
   const lacking = stores.filter((node) => leaving.includes(node) || node.history !== 'complete');
   const hasOnlyCopy = withRole(leaving, 'store').length > 0 && lacking.length >= Math.min(STORE_COPIES, stores.length);
   const onlyCopy = `${list(leaving)} may hold the only copy of some readings.`;
-  const lastCopy = "from the remaining node's copy, which may lack the last KV and shadow changes.";
+  const lastCopy = "from the remaining node's copy, which may lack the last changes to rules and settings.";
   if (force) return [...(hasQuorum ? [] : [`The site continues ${lastCopy}`]), ...(hasOnlyCopy ? [onlyCopy] : [])];
   const online = leaving.filter((node) => node.online);
   if (online.length > 0) {

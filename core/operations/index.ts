@@ -16,6 +16,7 @@ import { HUB } from './hub.ts';
 import { HUB_HISTORY } from './hub-history.ts';
 import { INPUTS } from './inputs.ts';
 import { METRIC_SETTINGS } from './metrics.ts';
+import { NODES } from './nodes.ts';
 import { NOTES } from './notes.ts';
 import { PRICES } from './prices.ts';
 import { READINGS_BACK } from './readings-back.ts';
@@ -53,6 +54,7 @@ const AREAS = [
   ROLLOUTS,
   BACKUPS,
   RECOVERY,
+  NODES,
   READINGS_BACK,
   EDITS,
   SETTINGS,

@@ -43,6 +43,16 @@ const fieldsSchema = z.strictObject({
     )
     .default([])
     .describe('Gateways to monitor.'),
+  nodes: z
+    .array(
+      z.strictObject({
+        name: meshName.describe('Node name.'),
+        hostname: z.string().describe("Its machine's name."),
+        parts: z.array(meshName).describe('Ids of its broker, gateway and store.'),
+      }),
+    )
+    .optional()
+    .describe("The site's machines. `lattice serve` sets it."),
   store: z
     .strictObject({
       driver: target.driver,

@@ -58,6 +58,7 @@ export async function startConsole(
     site,
     brokers: config.brokers.map(({ id, host, port }) => ({ id, address: hostPort(host, port) })),
     gateways: config.gateways.map(({ id, http }) => ({ id, address: new URL(http).host })),
+    nodes: config.nodes,
     storeAddress: new URL(config.store.url).host,
   });
   const now = (): Instant => ({ wallMs: clock.wallMs(), monotonicMs: clock.monotonicMs() });

@@ -24,7 +24,9 @@ export const adminConfigSchema = z
     localOnly: z
       .boolean()
       .default(false)
-      .describe('Accept account changes, release signing and backups only from this machine.'),
+      .describe(
+        'Accept account changes, release signing, requests for join tokens and backups only from this machine.',
+      ),
   })
   .refine(({ meshDir, brokers }) => meshDir !== undefined || brokers.length > 0, 'brokers must name a broker');
 export type AdminConfig = z.output<typeof adminConfigSchema>;

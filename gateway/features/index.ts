@@ -15,6 +15,7 @@ import { hub, hubGrafana } from './hub/feature.ts';
 import { dataImport } from './imports/feature.ts';
 import { inputs } from './inputs/feature.ts';
 import { metrics } from './metrics/feature.ts';
+import { nodes } from './nodes/feature.ts';
 import { notes } from './notes/feature.ts';
 import { polling } from './polling/feature.ts';
 import { prices } from './prices/feature.ts';
@@ -55,6 +56,7 @@ export const FEATURES: readonly Feature[] = [
   uses,
   clients,
   recovery,
+  nodes,
   prometheus,
   scopeFacts,
   prices,

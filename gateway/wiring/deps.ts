@@ -1,4 +1,5 @@
 import type { Logger } from 'pino';
+import type { NodeAdmin } from '../../core/operations/nodes.ts';
 import type { Restorer } from '../../core/operations/recovery.ts';
 import type { Random } from '../../core/random/index.ts';
 import type { Clock } from '../../core/time/index.ts';
@@ -8,4 +9,5 @@ export interface GatewayDeps {
   random: Random;
   log: Logger;
   restorer?: Restorer | undefined;
+  nodeAdmin?: NodeAdmin | undefined;
 }

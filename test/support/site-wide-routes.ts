@@ -11,6 +11,7 @@ export const SITE_WIDE = {
     'GET /time',
     'GET /shards',
     'GET /jobs',
+    'GET /nodes',
     'GET /data/edits',
     'POST /decode',
     'GET /inputs',

@@ -19,9 +19,7 @@ interface Options {
 
 /** Standard output has the token alone, for `$(lattice token create)`. */
 export async function createToken({ data, json, ttl: ttlMs }: Options & { ttl: number }): Promise<number> {
-  const created = await auditedOrDeferred(data, { act: 'token.create', details: { ttlMs } }, () =>
-    askNodes(gatewayNodes(data), '/v1/tokens', { body: { ttlMs }, schema: tokenResponseSchema }),
-  );
+  const created = await issueToken(data, ttlMs);
   if (json) printJson(created);
   else {
     io().stdout.write(`${created.token}\n`);
@@ -71,9 +69,7 @@ export async function removeNodes({
   const { warnOfOnlyCopies } = await import('./only-copies.ts');
   if ((await warnOfOnlyCopies(data, names)) && !force)
     refuse('Nothing was removed. Run the node until `lattice status` succeeds, or add --force.');
-  const { nodes, risks } = await auditedOrDeferred(data, { act: 'node.remove', details: { names, force } }, () =>
-    askNodes(gatewayNodes(data, names), '/v1/nodes/remove', { body: { names, force }, schema: removeResponseSchema }),
-  );
+  const { nodes, risks } = await requestRemoval(data, names, force);
   for (const risk of risks) printWarning(risk);
   if (json) printJson({ removed: names, nodes });
   else {
@@ -81,6 +77,18 @@ export async function removeNodes({
 Readings that only a removed broker may have had are a gap: see \`lattice gap list\`, then run \`lattice gap ack --all\`.\n`);
   }
   return EXIT.ok;
+}
+
+export function issueToken(data: string, ttlMs: number, details: Record<string, string> = {}) {
+  return auditedOrDeferred(data, { act: 'token.create', details: { ttlMs, ...details } }, () =>
+    askNodes(gatewayNodes(data), '/v1/tokens', { body: { ttlMs }, schema: tokenResponseSchema }),
+  );
+}
+
+export function requestRemoval(data: string, names: string[], force: boolean, details: Record<string, string> = {}) {
+  return auditedOrDeferred(data, { act: 'node.remove', details: { names, force, ...details } }, () =>
+    askNodes(gatewayNodes(data, names), '/v1/nodes/remove', { body: { names, force }, schema: removeResponseSchema }),
+  );
 }
 
 /** The endpoints with only the nodes that run a gateway (they know the Raft state), with those in `last` at the end. */

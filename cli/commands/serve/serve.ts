@@ -19,6 +19,7 @@ import { confineTrial } from '../../../server/trial.ts';
 import { startWatchdog, type Watchdog } from '../../../server/watchdog.ts';
 import { banner } from '../up/banner.ts';
 import { inDataFolder, waitForShutdown } from '../up/lifecycle.ts';
+import { ConsoleNodes } from './console-nodes.ts';
 import { ConsoleRestore } from './console-restore.ts';
 
 interface ServeOptions extends NodeChoice {
@@ -97,7 +98,7 @@ async function runNode(
   void awaitShutdown().then(ended.resolve);
   const node = new SiteNode(setup, createNodeLog({ level: LOG_LEVEL, base: null }), ended.resolve);
   if (runningTrial()) await confineTrial(dataDir, node.endpoints());
-  node.parts.restorer = restorer;
+  node.parts.services = { restorer, nodeAdmin: new ConsoleNodes(node) };
   restorer.onStaged = () => ended.resolve(undefined);
   const api = await startNodeApi(node);
   const stopped = new AbortController();

@@ -69,6 +69,7 @@ export class MeshModel {
   readonly devices = new DeviceTable();
   readonly clockOffsets = new ClockOffsetLog();
   readonly #site: string;
+  readonly #nodes: Overview['nodes'];
   readonly #brokers = new Map<string, Broker>();
   readonly #gateways = new Map<string, Gateway>();
   readonly #deadLetters = new DeadLetterList();
@@ -85,7 +86,9 @@ export class MeshModel {
     brokers: readonly { id: string; address: string }[];
     gateways: readonly { id: string; address: string }[];
     storeAddress: string;
+    nodes?: Overview['nodes'];
   }) {
+    this.#nodes = options.nodes;
     this.#site = options.site;
     for (const { id, address } of options.brokers) this.#brokers.set(id, newBroker(id, address));
     for (const { id, address } of options.gateways) {
@@ -136,6 +139,7 @@ export class MeshModel {
       site: this.#site,
       devices: this.devices.counts(now, sees),
       sites: this.#sites,
+      nodes: this.#nodes,
       readingsPerS: this.#readingsPerS(now),
       unreadable: this.#unreadable,
       listeningTo: this.#listeningTo,

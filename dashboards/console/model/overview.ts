@@ -17,14 +17,22 @@ const SITE_FAULTS = [
   ['warning', 'warn', 'with a warning'],
 ] as const;
 
+const NO_LEADER = 'The gateways have no leader';
+
 type Parts = Omit<Overview, 'tone' | 'words' | 'problems'>;
 
 /** Summarizes the mesh's problems, worst first. */
 export function stateInWords(parts: Parts): Pick<Overview, 'tone' | 'words' | 'problems'> {
+  const dead = deadNodes(parts);
+  const deadParts = dead.flatMap((node) => node.parts);
+  const deadStores = deadParts.filter((id) => id.startsWith('store')).length;
+  const consensus = consensusWords(parts.gateways);
+  const isStalled = consensus[0] === NO_LEADER && parts.gateways.some(({ id }) => deadParts.includes(id));
+  const remedy = `Check its power and network. If it is gone for good, replace or remove it.${isStalled ? ' Until then, backups and changes to settings wait.' : ''}`;
   const bad = [
-    ...downWords('broker', parts.brokers),
-    ...downWords('gateway', parts.gateways),
-    ...consensusWords(parts.gateways),
+    ...downWords('broker', parts.brokers, deadParts),
+    ...downWords('gateway', parts.gateways, deadParts),
+    ...(isStalled ? [] : consensus),
     ...parts.gateways.flatMap(({ id, state, status }) =>
       state === 'up' ? (status?.problems ?? []).map((reason) => `${named('gateway', id)} is unhealthy: ${reason}`) : [],
     ),
@@ -57,7 +65,7 @@ export function stateInWords(parts: Parts): Pick<Overview, 'tone' | 'words' | 'p
         : [
             ...(status.isFull ? [`${named('gateway', id)} is out of disk space`] : []),
             ...(status.brokerUp || status.isFull ? [] : [`${named('gateway', id)} has no broker connection`]),
-            ...(status.storeUp && status.storesDown > 0
+            ...(status.storeUp && status.storesDown > deadStores
               ? [`${named('gateway', id)} cannot write to ${status.storesDown} of its stores`]
               : []),
             ...(status.storeUp || parts.store.state === 'down'
@@ -67,6 +75,15 @@ export function stateInWords(parts: Parts): Pick<Overview, 'tone' | 'words' | 'p
     ),
   ];
   const problems: Problem[] = [
+    ...dead.map(
+      (node): Problem => ({
+        tone: 'bad',
+        subject: 'cluster',
+        text: `${machineName(node)} is down`,
+        node: node.name,
+        remedy,
+      }),
+    ),
     ...bad.map((text) => ({ tone: 'bad', subject: 'cluster', text }) as const),
     ...losses.map((text) => ({ tone: 'bad', subject: 'delivery', text }) as const),
     ...SITE_FAULTS.flatMap(([health, tone, words]): Problem[] => {
@@ -97,12 +114,22 @@ export function stateInWords(parts: Parts): Pick<Overview, 'tone' | 'words' | 'p
   return { tone: 'ok', words: ['Everything is running'], problems };
 }
 
+export const machineName = ({ name, hostname }: { name: string; hostname: string }): string => `${hostname} (${name})`;
+
+/** The machines on which neither a broker nor a gateway responds. */
+export function deadNodes({ nodes = [], brokers, gateways }: Parts): NonNullable<Parts['nodes']> {
+  return nodes.filter(({ parts }) => {
+    const rows = [...brokers, ...gateways].filter(({ id }) => parts.includes(id));
+    return rows.length > 0 && rows.every(({ state }) => state === 'down');
+  });
+}
+
 /** Reports no leader only if all reachable gateways agree: a single one may be partitioned. */
 function consensusWords(gateways: readonly GatewayRow[]): string[] {
   const views = gateways.flatMap(({ id, state, status }) =>
     state === 'up' && status?.agreement ? [{ id, ...status.agreement }] : [],
   );
-  if (views.length > 0 && views.every(({ leader }) => leader === undefined)) return ['The gateways have no leader'];
+  if (views.length > 0 && views.every(({ leader }) => leader === undefined)) return [NO_LEADER];
   return views
     .filter(({ role }) => role === 'failed')
     .map(({ id }) => `${named('gateway', id)} is not participating in consensus`);
@@ -112,8 +139,8 @@ function clockWords({ time }: Parts, which: ClockFault['fault']): string[] {
   return (time?.faults ?? []).flatMap(({ fault, text }) => (fault === which ? [text] : []));
 }
 
-function downWords(kind: string, rows: readonly { id: string; state: string }[]): string[] {
-  const down = rows.filter(({ state }) => state === 'down').map(({ id }) => id);
+function downWords(kind: string, rows: readonly { id: string; state: string }[], except: string[]): string[] {
+  const down = rows.filter(({ id, state }) => state === 'down' && !except.includes(id)).map(({ id }) => id);
   if (down.length === 0) return [];
   if (down.length === rows.length && rows.length > 1) return [`All ${kind}s are down`];
   return [`${down.map((id) => named(kind, id)).join(', ')} ${down.length === 1 ? 'is' : 'are'} down`];

@@ -152,6 +152,9 @@ export interface Problem {
   text: string;
   /** Where the user should look: the nodes, the delivery of readings, all devices, the offline or silent devices, or a hub's sites. */
   subject: 'cluster' | 'delivery' | 'devices' | 'offline' | 'silent' | 'sites';
+  /** Only for a machine that is down: its node's name, and what to do. */
+  node?: string;
+  remedy?: string;
 }
 
 export interface Overview {
@@ -170,6 +173,8 @@ export interface Overview {
   unreadable: number;
   /** The broker that the console subscribes on, or null. */
   listeningTo: string | null;
+  /** Only under `lattice serve`: each machine, with the ids of its broker, gateway and store. */
+  nodes?: { name: string; hostname: string; parts: string[] }[] | undefined;
   brokers: BrokerRow[];
   gateways: GatewayRow[];
   /** Null if no gateway takes part in clock sync. */

@@ -195,6 +195,10 @@ POST /restore/upload admin console restore.upload
 POST /restore/upload/part admin console
 POST /restore admin console restore.start
 GET /restore admin console
+GET /nodes reader console
+POST /nodes/invitation admin console token.create
+POST /nodes/removal admin console node.remove
+GET /nodes/removal admin console
 POST /restore/readings admin console restore.readings.start
 GET /restore/readings admin console
 POST /restore/readings/audit admin restore.readings

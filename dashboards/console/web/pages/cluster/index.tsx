@@ -4,6 +4,7 @@ import { Empty, Page } from '../../components/index.ts';
 import { useOverview } from '../../live.ts';
 import { useUrl } from '../../router.ts';
 import { Backups } from '../backups/index.tsx';
+import { Machines } from '../nodes/index.tsx';
 import { MeshOverview, OVERVIEW_URL } from '../overview/index.tsx';
 import { Topics } from '../topics/index.tsx';
 import { AuditLog } from './audit-log.tsx';
@@ -17,6 +18,7 @@ import { Shards } from './shards.tsx';
 
 const TABS: { path: string; label: string; parts: FunctionComponent<{ overview: Overview }>[] }[] = [
   { path: OVERVIEW_URL, label: 'Overview', parts: [MeshOverview] },
+  { path: '/cluster/nodes', label: 'Nodes', parts: [Machines] },
   { path: '/cluster', label: 'Components', parts: [Nodes, Clocks, Shards] },
   { path: '/topics', label: 'Topics', parts: [Topics] },
   { path: '/cluster/jobs', label: 'Jobs', parts: [Jobs] },
@@ -29,7 +31,7 @@ const TABS: { path: string; label: string; parts: FunctionComponent<{ overview: 
 export function SystemPage() {
   const { pathname } = useUrl();
   const overview = useOverview();
-  const tab = TABS.find(({ path }) => path === pathname.replace(/\/$/, '')) ?? TABS[1]!;
+  const tab = TABS.find(({ path }) => path === pathname.replace(/\/$/, '')) ?? TABS[2]!;
   return (
     <Page title="System">
       <nav class="tabs" aria-label="System">

@@ -1,3 +1,4 @@
+import { deadNodes, machineName } from '../../../model/overview.ts';
 import type { GatewayRow, Overview, PartState } from '../../../model/types.ts';
 import { Badge, Card, Table } from '../../components/index.ts';
 import { count, duration, rate } from '../../format.ts';
@@ -28,7 +29,7 @@ export function Nodes({ overview }: { overview: Overview }) {
     >
       <Table
         label="Components"
-        rows={rowsOf(overview, consensus)}
+        rows={byMachine(rowsOf(overview, consensus), overview)}
         rowKey={({ role, id }) => `${role.split(',')[0]} ${id}`}
         columns={[
           { label: 'Name', cell: ({ id }) => <b>{id}</b> },
@@ -55,6 +56,14 @@ export function Nodes({ overview }: { overview: Overview }) {
       />
     </Card>
   );
+}
+
+/** Replaces the broker and gateway of a dead machine with one row. */
+function byMachine(rows: NodeRow[], overview: Overview): NodeRow[] {
+  return deadNodes(overview).reduce((all, node) => {
+    const own = all.filter(({ id, role }) => role !== 'Store' && node.parts.includes(id));
+    return [{ ...own[0]!, id: machineName(node), role: 'Node' }, ...all.filter((row) => !own.includes(row))];
+  }, rows);
 }
 
 function State({ state, warnings }: NodeRow) {

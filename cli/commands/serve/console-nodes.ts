@@ -1,0 +1,87 @@
+import { messageOf } from '../../../core/errors/index.ts';
+import { coordinatorIn, siteEngines } from '../../../core/local-mesh/index.ts';
+import { isLoopback } from '../../../core/net/index.ts';
+import type { Invitation, NodeAdmin, NodeList, Removal } from '../../../core/operations/nodes.ts';
+import { HOUR_MS } from '../../../core/time/index.ts';
+import { refuse } from '../../../server/refuse.ts';
+import { checkRemoval } from '../../../server/removal.ts';
+import { nodeName } from '../../../server/roster.ts';
+import type { SiteNode } from '../../../server/site-node.ts';
+
+/** `lattice token create` and `lattice node remove` for the console. It forces only the risks that the user accepted. */
+export class ConsoleNodes implements NodeAdmin {
+  removal: Removal | undefined;
+  readonly #node: SiteNode;
+  #isFlushing = false;
+
+  constructor(node: SiteNode) {
+    this.#node = node;
+  }
+
+  async list(): Promise<NodeList> {
+    const { own, setup } = this.#node;
+    const nodes = await this.#node.list();
+    void this.#flushAudit();
+    const hasFloatingAddress = setup.state.floating?.address !== undefined;
+    return { nodes, own: nodeName(own), isLoopback: isLoopback(own.host), hasFloatingAddress };
+  }
+
+  async invite(replace: string | undefined, actor: Record<string, string>): Promise<Invitation> {
+    const risks = replace ? await this.#risksOf([replace]) : [];
+    const { issueToken } = await import('../node/nodes.ts');
+    const details = { ...actor, ...(replace && { replace }) };
+    const { token, expiresAt } = await issueToken(this.#node.setup.dataDir, HOUR_MS, details);
+    const sudo = process.env['LATTICE_SERVICE_DATA'] ? 'sudo ' : '';
+    return {
+      command: `${sudo}lattice serve --join ${token}${replace ? ` --replace ${replace}` : ''}`,
+      expiresAt,
+      risks,
+    };
+  }
+
+  startRemoval(names: string[], accepted: string[], actor: Record<string, string>): void {
+    if (this.removal?.state === 'running') refuse(`Wait until ${this.removal.names.join(', ')} has been removed.`);
+    this.removal = { names, state: 'running' };
+    void this.#remove(names, accepted, actor)
+      .catch((error: unknown): Removal => ({ names, state: 'failed', problem: messageOf(error) }))
+      .then((removal) => (this.removal = removal));
+  }
+
+  async #remove(names: string[], accepted: string[], actor: Record<string, string>): Promise<Removal> {
+    const { dataDir } = this.#node.setup;
+    let risks = await this.#risksOf(names);
+    const isAccepted = (): boolean => risks.every((risk) => accepted.includes(risk));
+    if (isAccepted()) {
+      const { warnOfOnlyCopies } = await import('../node/only-copies.ts');
+      const damage = `The other nodes have damaged files, so ${names.join(', ')} may hold the only copy of some readings.`;
+      // Reading the stores can take minutes, in which a node may come back or fail.
+      risks = [...((await warnOfOnlyCopies(dataDir, names)) ? [damage] : []), ...(await this.#risksOf(names))];
+    }
+    if (!isAccepted()) return { names, state: 'unconfirmed', risks };
+    await (await import('../node/nodes.ts')).requestRemoval(dataDir, names, risks.length > 0, actor);
+    void this.#flushAudit();
+    return { names, state: 'removed' };
+  }
+
+  /** Throws if no confirmation would make the removal safe. */
+  async #risksOf(names: string[]): Promise<string[]> {
+    const nodes = await this.#node.list();
+    const running = nodes.find(({ name, online }) => online && names.includes(name));
+    if (running) refuse(`${running.name} is online. Drain and stop it first.`);
+    return checkRemoval(nodes, names, true, coordinatorIn(siteEngines(this.#node.setup.settings)) !== undefined);
+  }
+
+  /** Deferred audit entries otherwise wait for the next command on this machine, which a browser's user never runs. */
+  async #flushAudit(): Promise<void> {
+    if (this.#isFlushing) return;
+    this.#isFlushing = true;
+    try {
+      const { flushDeferredAudit } = await import('../../clients/audit-log.ts');
+      const { openSite } = await import('../../clients/site.ts');
+      await flushDeferredAudit(openSite({ data: this.#node.setup.dataDir, json: false }));
+    } catch (error) {
+      this.#node.log.info({ reason: messageOf(error) }, 'audit entries are still deferred');
+    }
+    this.#isFlushing = false;
+  }
+}

@@ -1,0 +1,66 @@
+import { z } from 'zod';
+import { objectOf, operation } from '../gateway-client/index.ts';
+
+export interface NodeList {
+  nodes: { name: string; hostname: string; address: string; online: boolean; history?: string | undefined }[];
+  /** The node that responded. */
+  own: string;
+  /** Whether that node listens only on loopback, so that no other machine can join it. */
+  isLoopback: boolean;
+  hasFloatingAddress: boolean;
+}
+
+export interface Invitation {
+  /** The command to run on the new machine. */
+  command: string;
+  expiresAt: string;
+  /** What the site may lose with the replaced node. */
+  risks: string[];
+}
+
+export type Removal = { names: string[] } & (
+  | { state: 'running' | 'removed' }
+  | { state: 'unconfirmed'; risks: string[] }
+  | { state: 'failed'; problem: string }
+);
+
+/** Adds and removes nodes, and audits it. `lattice serve` implements this, since each change restarts the gateway. */
+export interface NodeAdmin {
+  /** The last removal that was started on this node. */
+  readonly removal: Removal | undefined;
+  list(): Promise<NodeList>;
+  invite(replace: string | undefined, actor: Record<string, string>): Promise<Invitation>;
+  startRemoval(names: string[], accepted: string[], actor: Record<string, string>): void;
+}
+
+const name = z.string().regex(/^node-\d{1,9}$/, 'must be a name such as node-3');
+const password = z.string().max(1_024).optional().describe("From the console: the operator's password.");
+const confirmed = { access: 'admin', console: true, isSelfAudited: true } as const;
+
+export const NODES = {
+  list: operation('GET /nodes', 'The machines of a `lattice serve` site.', {
+    console: true,
+    response: objectOf<NodeList>(),
+  }),
+  invite: operation('POST /nodes/invitation', 'A command that joins one machine within an hour.', {
+    ...confirmed,
+    audit: 'token.create',
+    body: z.strictObject({ password, replace: name.optional() }),
+    response: objectOf<Invitation>(),
+  }),
+  remove: operation('POST /nodes/removal', 'Start to remove offline nodes. This restarts the gateways.', {
+    ...confirmed,
+    audit: 'node.remove',
+    body: z.strictObject({
+      password,
+      names: z.array(name).min(1).max(16),
+      accepted: z.array(z.string()).default([]).describe('The `risks` of an `unconfirmed` removal.'),
+    }),
+    response: z.object({ gateway: z.string() }),
+  }),
+  removal: operation('GET /nodes/removal', 'The state of the last removal that this gateway started.', {
+    access: 'admin',
+    console: true,
+    response: objectOf<{ removal?: Removal }>(),
+  }),
+};
