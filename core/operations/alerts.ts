@@ -138,6 +138,7 @@ export const ALERTS = {
   test: operation('POST /alerts/rules/:name/test', 'Send a test notification.', {
     ...ofRule,
     audit: 'alert.test',
+    timeoutMs: 45_000,
     response: rules.alertTestResultSchema,
   }),
   heartbeat: operation('GET /alerts/heartbeat', 'The heartbeat and its calls.', {

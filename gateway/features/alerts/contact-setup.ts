@@ -4,7 +4,7 @@ import { ALERTS } from '../../../core/operations/alerts.ts';
 import type { AlertContact, AlertContactRequest, AlertTestResult } from '../../../core/protocol/alert-rules.ts';
 import type { ContactAddress, ContactServices, ServicesView } from '../../../core/protocol/contact-services.ts';
 import { type Collections, recordIn } from '../../collections/index.ts';
-import { describeDestinations, encryptDestinations, sendTo } from './channels/index.ts';
+import { describeDestinations, encryptDestinations } from './channels/index.ts';
 import { CONTACT_SERVICES, CONTACTS } from './collection.ts';
 import { changedServices, destinationAt, ntfyServerOf, servicesView } from './contact-services.ts';
 import { type Caller, type Contacts, conflict } from './contacts.ts';
@@ -116,7 +116,7 @@ export class ContactSetup {
     const atMs = Math.floor(clock.wallMs());
     const about = { site, rule: 'Lattice', when: 'test', device: site, devices: [], count: 0, atMs, sinceMs: atMs };
     const summary = `This is a test. Alarms from ${site} will arrive here.`;
-    const sent = sendTo(to, { ...about, id: `test-${atMs}`, state: 'test', summary }, engine.signal);
+    const sent = engine.relay.send(to, { ...about, id: `test-${atMs}`, state: 'test', summary }, engine.signal);
     const reason = await sent.then(() => undefined, messageOf);
     return { results: [{ destination, ok: reason === undefined, reason }] };
   }

@@ -2,6 +2,7 @@ import type { AlertDestination, AlertNotification } from '../../../core/protocol
 import { type Clock, OnDemandTimer } from '../../../core/time/index.ts';
 import { cancellationOf, DeliveryError } from './channels/index.ts';
 import type { Mirror } from './mirror.ts';
+import type { Sender } from './relay.ts';
 import { activeAlerts } from './views.ts';
 
 const CHECK_MS = 5_000;
@@ -17,17 +18,19 @@ export class Emergencies {
   readonly #ringing = new Set<{ sent: AlertNotification; untilMs: number; cancel: () => Promise<void> }>();
   readonly #timer: OnDemandTimer;
   readonly #clock: Clock;
+  readonly #sender: Sender;
   readonly #stopped: AbortSignal;
 
-  constructor({ mirror, clock }: { mirror: Mirror; clock: Clock }, stopped: AbortSignal) {
-    [this.#clock, this.#stopped] = [clock, stopped];
+  constructor({ mirror, clock, sender }: { mirror: Mirror; clock: Clock; sender: Sender }, stopped: AbortSignal) {
+    [this.#clock, this.#sender, this.#stopped] = [clock, sender, stopped];
     this.#timer = new OnDemandTimer(clock, CHECK_MS, () => void this.#check(mirror));
     stopped.addEventListener('abort', () => this.#timer.cancel());
   }
 
   note(destination: AlertDestination, sent: AlertNotification): void {
-    const cancel = destination.channel === 'webhook' && cancellationOf(destination, sent, this.#stopped);
-    if (!cancel || this.#ringing.size >= RINGING_MAX || this.#stopped.aborted) return;
+    const isRepeated = destination.channel === 'webhook' && cancellationOf(destination, sent, this.#stopped);
+    if (!isRepeated || this.#ringing.size >= RINGING_MAX || this.#stopped.aborted) return;
+    const cancel = (): Promise<void> => this.#sender.cancel(destination, sent, this.#stopped);
     this.#ringing.add({ sent, cancel, untilMs: this.#clock.monotonicMs() + KEPT_MS });
     this.#timer.arm();
   }

@@ -37,7 +37,7 @@ export interface EngineInputs
   archive?: EventArchive | undefined;
   keys: SiteKeyRing;
   agreement: Pick<Consensus, 'coordinator' | 'onLeadership' | 'onMembers'> & {
-    transport: Pick<Transport, 'send' | 'onFrame' | 'isUp'>;
+    transport: Pick<Transport, 'send' | 'onFrame' | 'onPeerUp' | 'isUp'>;
   };
   devices: Pick<FleetState['devices'], 'lastSeen'> & { entries(): Iterable<DeviceEntry | undefined> };
   entryOf: Directory['entryOf'];

@@ -22,6 +22,7 @@ import { NoData } from './no-data.ts';
 import { Overflow } from './overflow.ts';
 import { backlogOf, isArchiveDue } from './past/archive.ts';
 import type { Head } from './records.ts';
+import { Relay } from './relay.ts';
 import { Reports } from './reports.ts';
 import { Role } from './role.ts';
 import { Rounds } from './rounds.ts';
@@ -59,6 +60,7 @@ export class Engine {
   readonly excursions: Excursions;
   readonly heartbeat: Heartbeat;
   readonly reports: Reports;
+  readonly relay: Relay;
   readonly targets: Targets;
   readonly #options: EngineOptions;
   readonly #fallback: Fallback;
@@ -99,7 +101,13 @@ export class Engine {
     const { entryOf, labels } = options;
     const directory = { entryOf, bridgeOf: options.bridgeOf, labelOf: labels.labelOf, locationOf: labels.locationOf };
     const inputs = { ...options, mirror, directory };
-    const targets = new Targets({ ...inputs, visiblePart: (to, event) => visiblePart(to, event, inputs) }, this.signal);
+    this.relay = new Relay({ transport: agreement.transport, clock, random: random.fork('relay'), log }, () =>
+      this.peers().flatMap((peer) => (peer.hasRelay ? peer.gateway : [])),
+    );
+    const targets = new Targets(
+      { ...inputs, sender: this.relay, visiblePart: (to, event) => visiblePart(to, event, inputs) },
+      this.signal,
+    );
     this.#options = options;
     const reports = new Reports(agreement.transport, clock);
     const role = new Role({ ...options, fallback: group, reports });
@@ -268,6 +276,7 @@ export class Engine {
     this.#views.start();
     this.#stops = [
       this.reports.listen(),
+      () => this.relay.stop(),
       ...(trust === undefined ? [] : [trust.onStep((step) => this.#onStep(step))]),
       agreement.onMembers((names) => {
         if (names.length > 0) this.#role.gateways = names;
@@ -468,6 +477,7 @@ export class Engine {
       ...this.#stall.report(this.#writer),
       automations,
       findsMissingMetrics: true,
+      hasRelay: true,
       ...own,
       currentShards,
       role,

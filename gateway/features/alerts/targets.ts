@@ -5,7 +5,7 @@ import { ALERT_TOPIC_PREFIX, type AlertNotification, MEASUREMENTS, type Point } 
 import type { Clock } from '../../../core/time/index.ts';
 import type { UnitSystem } from '../../../core/units/index.ts';
 import { serviceOf } from '../../../core/webhooks/index.ts';
-import { DeliveryError, decryptDestinations, sendTo } from './channels/index.ts';
+import { DeliveryError, decryptDestinations } from './channels/index.ts';
 import { combined, isAboutSites, severityOf, subjectOf } from './core/index.ts';
 import { refreshed } from './current.ts';
 import { Emergencies } from './emergencies.ts';
@@ -13,6 +13,7 @@ import { type HistoryStore, HistoryWriter } from './history-writer.ts';
 import type { Mirror } from './mirror.ts';
 import { deviceLabel, type Naming, plainWords } from './plain-words.ts';
 import type { ContactRecord, EventRecord, Target } from './records.ts';
+import type { Sender } from './relay.ts';
 import { ReminderBudget } from './reminder-budget.ts';
 import { activeAlerts, activeText } from './views.ts';
 
@@ -31,6 +32,7 @@ export interface TargetsOptions {
   timeZone: () => string | undefined;
   directory: Naming;
   keys: SiteKeyRing;
+  sender: Sender;
   visiblePart: (contact: ContactRecord, event: Event) => Promise<AlertNotification | undefined>;
   /** QoS 1; rejects while the broker is unreachable. */
   publish: (topic: string, payload: string) => Promise<void>;
@@ -56,7 +58,7 @@ export class Targets {
    * `others` are further rules' notifications of the same outage, which the message also covers.
    */
   async send(target: Target, event: Event, signal: AbortSignal, others: AlertNotification[] = []): Promise<boolean> {
-    const { mirror, keys, publish, publicUrl, directory, clock } = this.#options;
+    const { mirror, keys, sender, publish, publicUrl, directory, clock } = this.#options;
     const { notification: stored, sequence, isReminder, queuedMs = clock.wallMs() } = event;
     const [rule, base] = [mirror.rules.get(stored.rule), publicUrl()];
     const waitedMs = Math.abs(clock.wallMs() - queuedMs);
@@ -110,12 +112,12 @@ export class Targets {
         severity,
         ...(base && { url: `${base}/alerts` }),
       };
-      await sendTo(destination, { ...all, ...this.#worded(all, waitedMs > DELAYED_MS, false, '') }, signal);
+      await sender.send(destination, { ...all, ...this.#worded(all, waitedMs > DELAYED_MS, false, '') }, signal);
       this.#emergencies.note(destination, all);
       return true;
     }
     const worded = this.#worded(queued, waitedMs > DELAYED_MS, !!contact?.staffSecret, rule?.label);
-    await sendTo(destination, { ...notification, ...worded }, signal);
+    await sender.send(destination, { ...notification, ...worded }, signal);
     this.#emergencies.note(destination, notification);
     return true;
   }

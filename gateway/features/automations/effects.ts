@@ -9,7 +9,8 @@ import { type ListedSwitch, SWITCHES_TOPIC } from '../../../core/protocol/switch
 import { type Clock, waitAtMost } from '../../../core/time/index.ts';
 import { adminAccount } from '../../admin/accounts.ts';
 import type { Shadows } from '../../devices/shadows/index.ts';
-import { decryptDestinations, sendTo } from '../alerts/channels/index.ts';
+import { decryptDestinations } from '../alerts/channels/index.ts';
+import type { Sender } from '../alerts/relay.ts';
 import { mayRunUnattended } from './core/actor.ts';
 import { isLeftOn } from './core/controller.ts';
 import { type Action, type Message, onOff, type Target } from './core/rule.ts';
@@ -28,6 +29,7 @@ const RELIST_MS = 10_000;
 export interface MeshEffectsOptions {
   site: string;
   keys: SiteKeyRing;
+  sender: Pick<Sender, 'send'>;
   connector: BrokerConnector;
   /** A clock whose wallMs() returns mesh time. */
   clock: Clock;
@@ -100,7 +102,7 @@ export class MeshEffects implements Effects {
   }
 
   async run(action: Action, { rule, isEntered, reason }: Pick<Output, 'rule' | 'isEntered' | 'reason'>): Promise<void> {
-    const { site, keys, clock, shadows, ownName } = this.#options;
+    const { site, keys, sender, clock, shadows, ownName } = this.#options;
     const { name = '', when = '' } = rule ?? {};
     if (action.kind === 'publish') await this.#publish(action);
     else if (action.kind === 'call') await this.#call(ownName(action.device), action.method, action.params);
@@ -114,7 +116,7 @@ export class MeshEffects implements Effects {
       const event = { id: randomUUID(), site, rule: name, when, state, summary, atMs, sinceMs: atMs } as const;
       const sent = { ...event, device: 'site', devices: [], count: 0, isRoutine: true };
       for (const destination of decryptDestinations(action.secret, keys))
-        await sendTo(destination, sent, new AbortController().signal);
+        await sender.send(destination, sent, new AbortController().signal);
     }
   }
 

@@ -11,7 +11,7 @@ import { type Handler, RpcServer } from './server.ts';
 import { decodeRpc } from './wire.ts';
 
 export interface RpcOptions {
-  transport: Transport;
+  transport: Pick<Transport, 'send' | 'onFrame' | 'onPeerUp'>;
   clock: Clock;
   /** Generates request ids, so it must not repeat across restarts of a gateway. */
   random: Random;

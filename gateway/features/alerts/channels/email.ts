@@ -4,7 +4,15 @@ import type { SendMailOptions } from 'nodemailer';
 import { certificatesIn } from '../../../../core/files/index.ts';
 import { hostOf, isLoopback } from '../../../../core/net/index.ts';
 import type { AlertDestination } from '../../../../core/protocol/index.ts';
-import { connectionFault, DeliveryError, loginOf, SITE_PROBLEM, TIMEOUT_MS, type Worded } from './message.ts';
+import {
+  connectionFault,
+  DeliveryError,
+  loginOf,
+  NoResponse,
+  SITE_PROBLEM,
+  TIMEOUT_MS,
+  type Worded,
+} from './message.ts';
 import { titleOf } from './title.ts';
 
 type Email = Extract<AlertDestination, { channel: 'email' }>;
@@ -92,7 +100,8 @@ export async function sendMail(email: Email, id: string, message: SendMailOption
       headers: { 'Auto-Submitted': 'auto-generated' },
     })
     .catch((error: SmtpError) => {
-      throw new DeliveryError(reasonOf(error), (error.responseCode ?? 0) >= 500);
+      if (error.responseCode === undefined) throw new NoResponse(reasonOf(error), error.originalCode ?? error.code);
+      throw new DeliveryError(reasonOf(error), error.responseCode >= 500);
     })
     .finally(() => transport.close());
   return rejected.length > 0 ? `the mail server refused ${rejected.join(', ')}` : undefined;

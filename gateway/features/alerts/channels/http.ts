@@ -2,7 +2,7 @@ import { basicAuthHeader } from '../../../../core/auth/index.ts';
 import { errnoOf } from '../../../../core/errors/index.ts';
 import { retryAfterMsOf } from '../../../../core/store-client/index.ts';
 import { systemClock } from '../../../../core/time/index.ts';
-import { connectionFault, DeliveryError, loginOf, TIMEOUT_MS } from './message.ts';
+import { connectionFault, DeliveryError, loginOf, NoResponse, TIMEOUT_MS } from './message.ts';
 
 export interface HttpCall {
   /** Default: POST. */
@@ -46,10 +46,10 @@ export async function callUrl(target: string | URL, call: HttpCall, signal: Abor
     status = (start && statusIn?.(Buffer.from(start).toString())) ?? response.status;
     await reader?.cancel().catch(() => {});
   } catch (error) {
-    if (timeout.aborted) throw new DeliveryError(`no response within ${timeoutMs / 1_000} s`);
+    if (timeout.aborted) throw new NoResponse(`no response within ${timeoutMs / 1_000} s`);
     const code = errnoOf((error as Error).cause) ?? 'no code';
     const fault = connectionFault(code, 'name its CA in NODE_EXTRA_CA_CERTS on each node') ?? 'connection failed';
-    throw new DeliveryError(`${fault} (${code})`);
+    throw new NoResponse(`${fault} (${code})`, code);
   }
   if (status < 300) return;
   const hint = status < 400 ? 'redirects are not followed' : hints?.[status];

@@ -18,6 +18,19 @@ export class DeliveryError extends Error {
   }
 }
 
+/** The error codes of a connection that was never established. */
+const NOT_CONNECTED = /UNREACH|ENETDOWN|ECONNREFUSED|ENOTFOUND|EAI_AGAIN|EDNS|CONNECT_TIMEOUT/;
+
+/** The destination did not respond to this machine. Another one may still reach it. */
+export class NoResponse extends DeliveryError {
+  readonly mayHaveArrived: boolean;
+
+  constructor(reason: string, code = '') {
+    super(reason);
+    this.mayHaveArrived = !NOT_CONNECTED.test(code);
+  }
+}
+
 /** A notification with optional human-readable versions of its fields in `words`. Webhooks omit `words` from their JSON payload. */
 export type Worded = AlertNotification & {
   words?: Record<'rule' | 'device' | 'when' | 'text' | 'since', string> & { isStillFiring?: boolean };

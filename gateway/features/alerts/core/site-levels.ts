@@ -47,6 +47,8 @@ export const reportSchema = z.object({
   isStuck: z.boolean().optional(),
   /** Up to 0.5.0, a leader leaves it to the other gateways to find metrics that have stopped. */
   findsMissingMetrics: z.boolean().optional(),
+  /** Up to 0.5.0, a gateway delivers no notification for another. */
+  hasRelay: z.boolean().optional(),
   upMs: z.number().optional(),
   /** The last time at which the gateway is known to have run before its start. */
   lastRanMs: z.number().optional(),

@@ -40,7 +40,7 @@ interface Gateway {
   table: SeriesTable;
   registry: DeviceRegistry;
   lead: (token: number | undefined) => void;
-  onFrame?: Parameters<Transport['onFrame']>[1];
+  onFrame?: Record<string, Parameters<Transport['onFrame']>[1]>;
 }
 
 /** Two gateways' alerting over an in-memory KV store, in virtual time. The first running gateway leads and owns every device. */
@@ -312,9 +312,11 @@ export class Site {
         onMembers: listen((listener) => listener(this.#names)),
         transport: {
           isUp: (peer) => this.#gateways.has(peer) && !this.isPartitioned,
-          onFrame: (_, listener) => listen(() => Object.assign(gateway, { onFrame: listener }))(undefined),
-          send: (peer, _, bytes) =>
-            this.#gateways.get(peer)?.onFrame?.(name, Buffer.from(bytes), undefined) === undefined,
+          onPeerUp: () => () => {},
+          onFrame: (channel, listener) =>
+            listen(() => Object.assign(gateway, { onFrame: { ...gateway.onFrame, [channel]: listener } }))(undefined),
+          send: (peer, channel, bytes) =>
+            this.#gateways.get(peer)?.onFrame?.[channel]?.(name, Buffer.from(bytes), undefined) === undefined,
         },
       },
       entryOf: (device) => this.devices.get(device),
