@@ -1,11 +1,10 @@
-import { statSync } from 'node:fs';
 import { serial } from '../core/collections/serial.ts';
 import {
   keyStateOf,
   type MeshKeys,
   mergedKeys,
   meshKeysOf,
-  secretsPath,
+  secretsVersion,
   updateKeys,
 } from '../core/local-mesh/index.ts';
 import { systemClock } from '../core/time/index.ts';
@@ -40,8 +39,7 @@ export class NodeKeys {
   refresh(peer?: MeshKeys): Promise<void> {
     const setup = this.#setup;
     return this.#inTurn(async () => {
-      const file = statSync(secretsPath(setup.dataDir), { throwIfNoEntry: false });
-      const version = `${file?.ino} ${file?.ctimeMs}`;
+      const version = secretsVersion(setup.dataDir);
       if (peer === undefined && version === this.#version) return;
       const saved = await updateKeys(setup.dataDir, (own) =>
         peer ? mergedKeys(own, peer, systemClock.wallMs()) : own,

@@ -1,12 +1,10 @@
 import { hostname } from 'node:os';
-import { join } from 'node:path';
 import { interfaceAddresses, isWildcard, parseHost } from '../net/index.ts';
 import { renewServerCertificate } from '../tls/index.ts';
 import { LOOPBACK, type MeshNetwork } from './network.ts';
+import { readSecrets, secretsVersion, siteDirOf } from './secrets.ts';
 
 const CHECK_INTERVAL_MS = 3_600_000;
-
-export const siteDirOf = (dataDir: string): string => join(dataDir, 'node');
 
 /** Every name and address at which clients may reach this machine's listeners. */
 function serverHosts({ listen, bindAddress, deviceHosts, floatingAddress }: MeshNetwork): string[] {
@@ -25,14 +23,14 @@ function serverHosts({ listen, bindAddress, deviceHosts, floatingAddress }: Mesh
   return [...new Set(hosts)].filter((host) => !isWildcard(host));
 }
 
-/** Returns a function that keeps the server certificate current. It is cheap to call while the hosts and the hour stay the same. */
+/** Returns a function that keeps the server certificate current. It is cheap to call while the hosts, the keys and the hour stay the same. */
 export function certificateRenewer(dataDir: string): (network: MeshNetwork, nowMs: number) => Promise<void> {
   let checked = '';
   return async (network, nowMs) => {
     const hosts = serverHosts(network);
-    const wanted = `${Math.floor(nowMs / CHECK_INTERVAL_MS)} ${hosts}`;
+    const wanted = `${Math.floor(nowMs / CHECK_INTERVAL_MS)} ${hosts} ${secretsVersion(dataDir)}`;
     if (wanted === checked) return;
-    await renewServerCertificate(siteDirOf(dataDir), hosts, nowMs);
+    await renewServerCertificate(siteDirOf(dataDir), hosts, nowMs, readSecrets(dataDir)?.serverKey?.pem);
     checked = wanted;
   };
 }

@@ -6,11 +6,11 @@ import { bracketed, hostPort, isLoopback, tlsUrl } from '../net/index.ts';
 import { BROKER_URLS_MAX } from '../protocol/index.ts';
 import { outputOf, type StoreConfig } from '../store-client/index.ts';
 import { siteCaFile, type TlsConfig } from '../tls/index.ts';
-import { siteDirOf } from './certificates.ts';
 import { coordinatorIn } from './coordinators.ts';
 import { addressOf, httpUrlOf, type MeshLayout, networkOf, usesTls } from './layout.ts';
 import { LOOPBACK } from './network.ts';
 import type { MeshSecrets } from './secrets.ts';
+import { siteDirOf } from './secrets.ts';
 
 export type ProcessKind = 'store' | 'broker' | 'gateway' | 'console' | 'shim';
 

@@ -1,5 +1,5 @@
 export { credentialsOf, updateBuiltInUser } from './built-in-users.ts';
-export { certificateRenewer, siteDirOf } from './certificates.ts';
+export { certificateRenewer } from './certificates.ts';
 export {
   accountsOf,
   brokerUrlsOf,
@@ -71,6 +71,8 @@ export {
   saveSecrets,
   secretsPath,
   secretsSchema,
+  secretsVersion,
+  siteDirOf,
 } from './secrets.ts';
 export {
   listenHostOf,

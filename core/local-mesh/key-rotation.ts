@@ -7,11 +7,16 @@ import { type MeshSecrets, newSiteKey, readSecrets, saveSecrets, secretsSchema }
 
 /* The keys in secrets.json. `up` and `serve` watch that file, so writing it rotates a running site's key. */
 
-export const meshKeysSchema = secretsSchema.pick({ siteKey: true, previousSiteKeys: true, keyGeneration: true });
+export const meshKeysSchema = secretsSchema.pick({
+  siteKey: true,
+  previousSiteKeys: true,
+  keyGeneration: true,
+  serverKey: true,
+});
 export type MeshKeys = z.infer<typeof meshKeysSchema>;
 
-export function meshKeysOf({ siteKey, previousSiteKeys = [], keyGeneration = 0 }: MeshKeys): Required<MeshKeys> {
-  return { siteKey, previousSiteKeys, keyGeneration };
+export function meshKeysOf({ siteKey, previousSiteKeys = [], keyGeneration = 0, serverKey }: MeshKeys): MeshKeys {
+  return { siteKey, previousSiteKeys, keyGeneration, ...(serverKey && { serverKey }) };
 }
 
 /** A fingerprint of the site keys and grace periods, to check that processes agree on them. It is not secret. */
@@ -36,7 +41,7 @@ export function withoutGrace(keys: MeshKeys): MeshKeys {
 }
 
 /**
- * Merges two nodes' keys; any merge order converges. The later generation and the shorter grace period win. The loser of two
+ * Merges a peer's keys `b` into `a`; site keys converge in any order. The later generation and the shorter grace period win. The loser of two
  * concurrent rotations becomes a previous key, so data encrypted with it stays readable.
  */
 export function mergedKeys(a: MeshKeys, b: MeshKeys, nowMs: number): MeshKeys {
@@ -57,7 +62,15 @@ export function mergedKeys(a: MeshKeys, b: MeshKeys, nowMs: number): MeshKeys {
   const previousSiteKeys = [...previous.values()].sort(
     (x, y) => y.replacedMs - x.replacedMs || (x.siteKey > y.siteKey ? 1 : -1),
   );
-  return meshKeysOf({ ...winner, previousSiteKeys });
+  return meshKeysOf({ ...winner, previousSiteKeys, serverKey: laterServerKey(a.serverKey, b.serverKey) });
+}
+
+/** A node changes its server key only for a rotated one, since devices may have pinned the present one. */
+function laterServerKey(own: MeshKeys['serverKey'], peer: MeshKeys['serverKey']): MeshKeys['serverKey'] {
+  if (!peer?.generation) return own;
+  return own && (own.generation === peer.generation ? own.pem > peer.pem : own.generation > peer.generation)
+    ? own
+    : peer;
 }
 
 /** Resolves once the change is on disk. A new key also replaces the console's login link. Throws CONFIG_UNREADABLE. */

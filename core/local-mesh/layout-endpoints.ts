@@ -1,12 +1,12 @@
 import { readCas } from '../tls/index.ts';
 import { isTrialFolder } from '../trial/index.ts';
 import { credentialsOf } from './built-in-users.ts';
-import { siteDirOf } from './certificates.ts';
 import { coordinatorIn } from './coordinators.ts';
 import type { Endpoints } from './endpoints.ts';
 import { embeddedStores, httpUrlOf, type MeshLayout, type MeshPart, networkOf, usesTls } from './layout.ts';
 import { LOOPBACK } from './network.ts';
 import type { MeshSecrets } from './secrets.ts';
+import { siteDirOf } from './secrets.ts';
 import { storeEndpointOf } from './store-endpoint.ts';
 
 interface RunningMesh {

@@ -1,4 +1,4 @@
-import { existsSync } from 'node:fs';
+import { existsSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { z } from 'zod';
 import { generatePassword, hashPassword, previousSiteKeysSchema, verifyPassword } from '../auth/index.ts';
@@ -6,6 +6,7 @@ import { errnoOf, LatticeError, messageOf } from '../errors/index.ts';
 import { readMirrored, writeMirrored } from '../files/index.ts';
 import { isMeshName } from '../protocol/index.ts';
 import { systemClock } from '../time/index.ts';
+import { presentServerKey } from '../tls/index.ts';
 import { SITE } from './layout.ts';
 import { SECRETS_MIRROR } from './mirrors.ts';
 
@@ -24,6 +25,11 @@ export const secretsSchema = z.object({
   siteKey: z.string().min(16),
   previousSiteKeys: previousSiteKeysSchema,
   keyGeneration: z.int().min(0).optional(),
+  /**
+   * The key of the nodes' TLS server certificates, which devices may pin. `generation` counts its rotations. Before the first one, a node
+   * that joined under 0.5.0 or earlier has a key of its own.
+   */
+  serverKey: z.object({ pem: z.string(), generation: z.int().min(0) }).optional(),
   operator: accountSchema,
   /** The read-only account for dashboards. An older data folder gets it at the next start. */
   reader: accountSchema.optional(),
@@ -89,8 +95,11 @@ export async function loadSecrets(dataDir: string, newSite = SITE): Promise<Mesh
     ...(known ?? (newSite !== SITE && { site: newSite })),
     operator,
     reader,
+    serverKey: known?.serverKey ?? { pem: presentServerKey(siteDirOf(dataDir)), generation: 0 },
   };
   if (operator !== known?.operator || reader !== known.reader) await saveSecrets(dataDir, secrets);
+  // An upgraded node must start on a full disk. Its certificate's file keeps the key until the next start.
+  else if (known.serverKey === undefined) await saveSecrets(dataDir, secrets).catch(() => {});
   return secrets;
 }
 
@@ -118,3 +127,11 @@ async function settled(username: string, known: MeshSecrets['reader']): Promise<
 export function secretsPath(dataDir: string): string {
   return join(dataDir, 'secrets.json');
 }
+
+/** Changes whenever secrets.json is written. */
+export function secretsVersion(dataDir: string): string {
+  const file = statSync(secretsPath(dataDir), { throwIfNoEntry: false });
+  return `${file?.ino} ${file?.ctimeMs}`;
+}
+
+export const siteDirOf = (dataDir: string): string => join(dataDir, 'node');

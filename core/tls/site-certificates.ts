@@ -1,4 +1,4 @@
-import { X509Certificate } from 'node:crypto';
+import { createPrivateKey, createPublicKey, X509Certificate } from 'node:crypto';
 import { isIP } from 'node:net';
 import { join } from 'node:path';
 import { LatticeError, messageOf } from '../errors/index.ts';
@@ -32,19 +32,29 @@ export function readSiteAuthority(siteDir: string): { ca: string; caKey: string 
   }
 }
 
+/** The private key of this machine's server certificate, as PEM. A new key if there is no readable certificate. */
+export function presentServerKey(siteDir: string): string {
+  try {
+    return String(createPrivateKey(readMirrored(serverFile(siteDir))).export({ type: 'pkcs8', format: 'pem' }));
+  } catch {
+    return generateKeys().privateKey;
+  }
+}
+
 /**
- * Issues this machine's server certificate unless the present one covers every host and is far from expiry. Creates the CA if the
- * folder has none. Resolves with whether it issued one.
+ * Issues this machine's server certificate unless the present one has that key, covers every host and is far from expiry. Creates the
+ * CA if the folder has none. Resolves with whether it issued one.
  */
 export async function renewServerCertificate(
   siteDir: string,
   hosts: readonly string[],
   nowMs: number,
+  privateKey: string = presentServerKey(siteDir),
 ): Promise<boolean> {
   const saved = existsMirrored(siteCaFile(siteDir)) ? readSiteAuthority(siteDir) : undefined;
-  if (saved !== undefined && isCurrent(serverFile(siteDir), saved.ca, hosts, nowMs)) return false;
+  if (saved !== undefined && isCurrent(serverFile(siteDir), saved.ca, privateKey, hosts, nowMs)) return false;
   const authority = saved ?? { caKey: generateKeys().privateKey };
-  const { publicKey, privateKey } = generateKeys();
+  const publicKey = String(createPublicKey(privateKey).export({ type: 'spki', format: 'pem' }));
   const { ca, cert } = await issueCertificate({
     ...authority,
     unit: 'servers',
@@ -72,11 +82,12 @@ export function coversHost(certificate: X509Certificate, host: string): boolean 
   }
 }
 
-function isCurrent(file: string, ca: string, hosts: readonly string[], nowMs: number): boolean {
+function isCurrent(file: string, ca: string, key: string, hosts: readonly string[], nowMs: number): boolean {
   try {
     const certificate = new X509Certificate(readProtectedFileSync(file));
     return (
       certificate.checkIssued(new X509Certificate(ca)) &&
+      certificate.checkPrivateKey(createPrivateKey(key)) &&
       certificate.validToDate.getTime() - nowMs > RENEW_BEFORE_MS &&
       hosts.every((host) => coversHost(certificate, host))
     );

@@ -34,6 +34,15 @@ Examples:
     .description('refuse old device passwords from now on; brokers and gateways restart')
     .details('\nExample:\n  $ lattice key end-grace')
     .run(async (options) => (await import('./rotate.ts')).endGrace(options));
+  meshOptions(key.command('rotate-server'))
+    .description("replace the key of the nodes' TLS certificates; clients that pin it are cut off")
+    .option('--yes', 'do not ask for confirmation', false)
+    .details(`
+Run it on a node. The CA stays, so Pis, browsers and other clients that trust the CA are unaffected.
+
+Example:
+  $ lattice key rotate-server`)
+    .run(async (options) => (await import('./rotate-server.ts')).rotateServerKey(options));
   key
     .command('derive <name>')
     .description('print the `credentials` of a hand-written console or store, as one line of JSON')

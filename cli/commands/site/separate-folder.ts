@@ -58,7 +58,7 @@ export async function separateFolder(setup: NodeSetup, kv: OfflineKv, keepStore:
   if (own.keyPin !== '') await createSite(dataDir, { siteId: randomUUID(), own: own.number, nodes, drainedBrokers });
 
   for (const user of [secrets.operator, secrets.reader]) if (user) user.password = generatePassword();
-  await saveSecrets(dataDir, { ...secrets, previousSiteKeys: undefined });
+  await saveSecrets(dataDir, { ...secrets, previousSiteKeys: undefined, serverKey: undefined });
   await loadSecrets(dataDir);
 }
 

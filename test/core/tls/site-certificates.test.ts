@@ -9,7 +9,7 @@ import { siteCertificates } from '../../support/certificates.ts';
 const DAY_MS = 86_400_000;
 const NOW_MS = Date.UTC(2026, 0);
 
-it('renews the server certificate for a new address, before expiry and after damage, under the same CA', async () => {
+it('renews the server certificate for a new address, before expiry and after damage, with the same CA and key', async () => {
   const { siteDir, ca } = await siteCertificates(NOW_MS);
   const file = join(siteDir, 'server.pem');
   const saved = () => new X509Certificate(readFileSync(file));
@@ -18,6 +18,7 @@ it('renews the server certificate for a new address, before expiry and after dam
   // The certificate is valid from 1970, because devices without a real-time clock boot with a date in the past.
   expect(saved().validFromDate.getTime()).toBe(0);
 
+  const { publicKey } = saved();
   expect(await renew(['localhost'], 240)).toBe(false);
   const hosts = ['hub.example', '192.0.2.7', 'fd00::7'];
   expect(await renew(hosts, 0)).toBe(true);
@@ -27,6 +28,7 @@ it('renews the server certificate for a new address, before expiry and after dam
   writeFileSync(file, '');
   expect(await renew(hosts, 250)).toBe(true);
 
+  expect(saved().publicKey.equals(publicKey)).toBe(true);
   expect(readSiteAuthority(siteDir).ca).toBe(ca);
   expect(saved().verify(new X509Certificate(ca).publicKey)).toBe(true);
 });

@@ -57,6 +57,7 @@ async function furnish(original: TestNode) {
     ))
       for (const secret of [...allSiteKeys(secrets), secrets.operator.password, secrets.consoleToken, ...files])
         expect(readFileSync(join(file.parentPath, file.name)).includes(secret), file.name).toBe(false);
+    expect(readSecrets(copy.dataDir)!.serverKey!.pem).not.toBe(secrets.serverKey!.pem);
     await copy.up();
     await logIn(copy, user);
     const renewed = await copy.json('device rotate meter');

@@ -1,0 +1,28 @@
+import { resolve } from 'node:path';
+import { io } from '../../../core/command/io.ts';
+import { printResult } from '../../../core/command/output.ts';
+import { updateKeys } from '../../../core/local-mesh/index.ts';
+import { keyPinOf } from '../../../core/net/links/index.ts';
+import { generateKeys } from '../../../core/tls/index.ts';
+import { auditedOrDeferred } from '../../clients/audit-log.ts';
+import { confirm } from '../../clients/edits.ts';
+
+const WARNING = `Warning: a device that pins the server's key, such as Tasmota with SetOption132 1, cannot reconnect until it has the new one.
+Unused lines for adding a Pi stop working.
+`;
+
+export async function rotateServerKey(options: { data: string; json: boolean; yes: boolean }): Promise<number> {
+  io().stderr.write(WARNING);
+  await confirm("Replace the server's key?", options.yes);
+  const pem = generateKeys().privateKey;
+  const keyPin = keyPinOf(pem);
+  await auditedOrDeferred(options.data, { act: 'key.rotate-server', details: { keyPin } }, () =>
+    updateKeys(resolve(options.data), (keys) => ({
+      ...keys,
+      serverKey: { pem, generation: (keys.serverKey?.generation ?? 0) + 1 },
+    })),
+  );
+  const text = `The server's key is now sha256//${keyPin}. Running nodes use it within seconds, and others once they are back.
+Make a new backup, because an older one brings the old key back.`;
+  return printResult(options.json, { keyPin }, text);
+}
