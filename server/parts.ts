@@ -229,7 +229,8 @@ async function startNodeGateway(raw: unknown, roster: Roster, log: Logger, servi
       (error: unknown) => log.error({ reason: messageOf(error) }, 'failed to drop removed nodes from the Raft log'),
     );
   }
-  return startGateway(config, { clock, random: systemRandom(), log, ...services });
+  const piInstaller = async () => (await import('../firmware-shim/flash/pi-installer.ts')).piInstaller;
+  return startGateway(config, { clock, random: systemRandom(), log, piInstaller, ...services });
 }
 
 async function startStoreThread(

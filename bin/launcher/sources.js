@@ -16,7 +16,7 @@ export const RELEASE = 'v24.21.0';
  * SHA-256 of each .tar.gz, from https://nodejs.org/dist/v24.21.0/SHASUMS256.txt
  * @type {Record<string, string>}
  */
-const SHA256 = {
+export const SHA256 = {
   'darwin-arm64': 'bed7eea5325e1108f32ce5228ddd6a5f0f08a499ee42aa7442aea583702f6057',
   'darwin-x64': '1462cb3b3046b815cf8ea436d3da450ec1a9f11dac7e5a46b0ada5305d7e8097',
   'linux-arm64': '724282c3b43aec998aa9527380465b45d229e021b58035f5f4f63095eabfe5d5',

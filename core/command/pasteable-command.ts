@@ -3,6 +3,9 @@ import { delimiter, join, relative, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import type { Command } from 'commander';
 import { serviceFolder } from '../files/service-folder.ts';
+import { shellQuote } from './shell-quote.ts';
+
+export { shellQuote };
 
 interface Invocation {
   argv: readonly string[];
@@ -62,8 +65,4 @@ const shellDir = ({ env, cwd }: Invocation): string => env['INIT_CWD'] ?? cwd();
 function shellPath(path: string, invocation: Invocation): string {
   const below = relative(shellDir(invocation), path);
   return shellQuote(below.startsWith('..') ? path : `./${below}`);
-}
-
-export function shellQuote(word: string): string {
-  return /^[\w@+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
 }

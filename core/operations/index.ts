@@ -18,6 +18,7 @@ import { INPUTS } from './inputs.ts';
 import { METRIC_SETTINGS } from './metrics.ts';
 import { NODES } from './nodes.ts';
 import { NOTES } from './notes.ts';
+import { PI } from './pi.ts';
 import { PRICES } from './prices.ts';
 import { READINGS_BACK } from './readings-back.ts';
 import { RECOVERY } from './recovery.ts';
@@ -34,6 +35,7 @@ import { USES } from './uses.ts';
 const AREAS = [
   GATEWAY,
   DEVICES,
+  PI,
   POLLING,
   IMPORT,
   INPUTS,

@@ -6,7 +6,7 @@ import { nodeRuntime } from './node-runtime.ts';
 import { type Payload, sha256 } from './plan/plan.ts';
 import { bundleShim } from './shim-bundle.ts';
 
-const SCRIPTS = [
+export const SCRIPTS = [
   'install.sh',
   'status.sh',
   'lattice-status.service',

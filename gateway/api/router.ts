@@ -44,6 +44,7 @@ export function router(app: FastifyInstance, options: RouterOptions = {}): Route
         operation: op,
         scope: op.scope,
         isForDevices: op.access === 'device',
+        hasOwnAuthentication: op.access === 'public',
         ...(nestingCode && { nestingCode }),
       },
       ...(op.bodyLimit && { bodyLimit: op.bodyLimit }),

@@ -7,6 +7,7 @@ import { BOARD_RECORDS } from './boards/boards.ts';
 import { METER_LIST } from './energy/collection.ts';
 import { MEMBERS } from './hub/collection.ts';
 import { NOTE_RECORDS } from './notes/notes.ts';
+import { INSTALL_TOKENS } from './pi/tokens.ts';
 import { PRICE_LIST } from './prices/prices.ts';
 import { MAIL_LIST } from './reports/mails.ts';
 import { SIGN_ON } from './sso/collection.ts';
@@ -32,6 +33,7 @@ export const COLLECTIONS: readonly Declaration[] = [
   SIGN_ON,
   SESSIONS,
   INVITATIONS,
+  INSTALL_TOKENS,
   RECOVERY_CODES,
   MEMBERS,
 ];

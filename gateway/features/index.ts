@@ -17,6 +17,7 @@ import { inputs } from './inputs/feature.ts';
 import { metrics } from './metrics/feature.ts';
 import { nodes } from './nodes/feature.ts';
 import { notes } from './notes/feature.ts';
+import { pi } from './pi/feature.ts';
 import { polling } from './polling/feature.ts';
 import { prices } from './prices/feature.ts';
 import { problems } from './problems/feature.ts';
@@ -41,6 +42,7 @@ export const FEATURES: readonly Feature[] = [
   siteSettings,
   metrics,
   devices,
+  pi,
   eviction,
   bridgedNames,
   sensorList,

@@ -24,6 +24,7 @@ export function addDeviceAccountCommands(device: Command, audited: Audited): voi
 Prints the broker URL, username, password and topic to enter in the firmware. Any client id works.
 Given a label such as 'Cold room', it derives a name that was never used, such as cold-room.
 A kind that sends HTTP requests (${HTTP_KIND_NAMES.join(', ')}) gets a URL instead.
+--kind pi prints a line to paste on a running Raspberry Pi; repeat it to reinstall or replace that Pi.
 With --modbus or --poll, the site polls the device instead, and the command prints the first poll.
 
 Examples:
@@ -31,6 +32,7 @@ Examples:
   $ lattice device add kitchen --json
   $ lattice device add meter --certificate --out certs
   $ lattice device add plug --kind tasmota
+  $ lattice device add cellar --kind pi --sensors ds18b20
   $ lattice device add logger --kind http
   $ lattice device add meter --modbus tcp://192.168.1.50:502/1 --map meter.yaml --every 10s
   $ lattice device add inverter --poll http://192.168.1.60/status --every 1m
@@ -39,9 +41,17 @@ Examples:
       new Option(
         '--kind <firmware>',
         "grant the firmware's topics and print its settings (default: Lattice's topics)",
-      ).choices([...CONVENTIONS, ...HTTP_KIND_NAMES]),
-    );
+      ).choices([...CONVENTIONS, ...HTTP_KIND_NAMES, 'pi']),
+    )
+    .option('--sensors <list>', 'with --kind pi: sensors to enable, such as bme280,dht22@17, or none');
   withPolling(add).run(async (options, name) => {
+    if (options.kind === 'pi') {
+      const others = ['certificate', 'validDays', 'out', 'publish', 'subscribe', 'deny'];
+      if (hasPollOptions(options) || others.some((key) => add.getOptionValueSource(key) === 'cli'))
+        throw new LatticeError('USAGE', '--kind pi takes no options for certificates, topics or polling.');
+      return (await import('./pi.ts')).addPi(name, options);
+    }
+    if (options.sensors !== undefined) throw new LatticeError('USAGE', '--sensors needs --kind pi.');
     if (hasPollOptions(options)) return (await import('./polled.ts')).savePolled('add', name, options, audited);
     return (await import('./accounts.ts')).deviceAdd(name, options, audited);
   });

@@ -3,6 +3,7 @@
 #
 #   install.sh register   at first boot: enables a service that runs the installation until it succeeds
 #   install.sh run        installs, starts the shim, and removes the secrets from the boot partition
+#   install.sh join BOOT_PARTITION restart|try-restart   installs on a running system, for join.sh
 #
 # LATTICE_ROOT replaces / in tests.
 set -eu
@@ -11,12 +12,16 @@ card=$(cd -- "$(dirname -- "$0")" && pwd)
 boot=$(dirname -- "$card")
 units=$root/etc/systemd/system
 
-register() {
+install_status() {
   mkdir -p "$units" "$root/opt/lattice"
-  # The status report comes first, so that it covers a failed installation.
   install -m 644 "$card/status.sh" "$root/opt/lattice/status.sh"
   install -m 644 "$card/lattice-status.timer" "$units/lattice-status.timer"
   sed "s|@BOOT@|$boot|g" "$card/lattice-status.service" >"$units/lattice-status.service"
+}
+
+register() {
+  # The status report comes first, so that it covers a failed installation.
+  install_status
   sed "s|@CARD@|$card|g" "$card/lattice-install.service" >"$units/lattice-install.service"
   systemctl daemon-reload
   systemctl enable lattice-install.service lattice-status.timer
@@ -64,6 +69,7 @@ install_shim() {
     useradd --system --gid lattice --home-dir /var/lib/lattice --shell /usr/sbin/nologin lattice
   # Another identity's buffered readings would be published as this device's.
   if [ -f "$root/etc/lattice/shim.yaml" ] && [ "$(identity_in "$root/etc/lattice/shim.yaml")" != "$(identity_in "$card/shim.yaml")" ]; then
+    [ ! -e "$root/var/lib/lattice/secrets.json" ] || { echo "/var/lib/lattice holds a site, so this Pi keeps its name." >&2; exit 1; }
     systemctl stop lattice-shim.service
     rm -rf "$root/var/lib/lattice"
   fi
@@ -97,7 +103,15 @@ install_shim() {
   systemctl daemon-reload
   systemctl enable lattice-shim.service
   systemctl enable --now lattice-reboot.path
-  systemctl restart --no-block lattice-shim.service
+}
+
+join() {
+  install_shim
+  if [ -f "$boot/config.txt" ]; then
+    install_status
+    systemctl enable --now lattice-status.timer
+  fi
+  systemctl "$1" lattice-shim.service
 }
 
 clean_up() {
@@ -118,6 +132,7 @@ run() {
   if [ -f "$card/shim.yaml" ]; then
     enable_wifi
     install_shim
+    systemctl restart --no-block lattice-shim.service
     mv "$card/shim.yaml" "$card/installed"
   fi
   clean_up
@@ -126,5 +141,6 @@ run() {
 case ${1-} in
   register) register ;;
   run) run; exit 0 ;;
-  *) echo "usage: install.sh register|run" >&2; exit 2 ;;
+  join) boot=$2; join "$3" ;;
+  *) echo "usage: install.sh register|run|join" >&2; exit 2 ;;
 esac

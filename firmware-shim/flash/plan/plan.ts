@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto';
 import { stringify } from 'yaml';
 import { z } from 'zod';
+import type { PiLogin } from '../../../core/operations/pi.ts';
 import { commandLineText, findFirstBoot, firstBootFiles } from './first-boot.ts';
 import type { FirstBoot } from './first-boots.ts';
 import type { NodeIdentity } from './identity.ts';
@@ -77,7 +78,7 @@ export function planFiles(input: PlanInput): { firstBoot: FirstBoot; files: Plan
 }
 
 /** Must satisfy shimConfigSchema. */
-function shimYaml({ node, site, brokers, password, ca, releaseKeys }: NodeIdentity): string {
+export function shimYaml({ node, site, brokers, password, ca, releaseKeys }: PiLogin): string {
   return stringify({
     device: node,
     site,

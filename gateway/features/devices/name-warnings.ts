@@ -12,7 +12,7 @@ const FIELDS: [field: RegExp, names: RegExp][] = [
 ];
 const NAMES_MAX = 200;
 const STORED = /\/(data|device-metrics|metrics|rename|merge)\b/;
-const OWN = /^POST \/(devices\/:site\/:device(\/polling.*)?|inputs\/add)$/;
+const OWN = /^POST \/(devices\/:site\/:device(\/polling.*|\/install-line)?|inputs\/add)$/;
 /**
  * Routes that get no warning header. Requests to the `/v1` ones name things other than registered devices, such as logins or the test
  * device of `lattice doctor`. `/name` and `/uses` return the warning in the body.

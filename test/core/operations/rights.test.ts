@@ -65,6 +65,11 @@ POST /devices/:site/:device admin console device.add
 DELETE /devices/:site/:device admin console device.remove
 POST /devices/:site/:device/polling/preview admin console device.preview
 POST /devices/:site/:device/polling admin console device.add
+POST /devices/:site/:device/install-line admin console device.install-line
+GET /pi-sensors reader console
+GET /pi/:login/:token public
+GET /pi/:login/:token/node public
+POST /pi/:login/:token public device.install
 POST /data/import operator console data.import
 POST /simulated-devices/remove admin console device.remove
 POST /devices/:site/:device/rotate admin console device.rotate

@@ -213,6 +213,7 @@ export const USES: Use[] = [
     `POST /data/import {"name":"a.csv","contentBase64":"${btoa('time,level\n2026-01-01,1')}","options":{"device":"$name"},"dryRun":true}`,
     '"device":"$name"',
   ),
+  anyName(`POST ${DEVICE}/install-line {}`, '$name is not a Pi|/pi/$own/', native),
   { run: 'device add $name', shows: 'ACCOUNT_EXISTS', unknown: false, ...native },
   { run: `POST ${DEVICE} {}`, shows: 'ACCOUNT_EXISTS', unknown: false, ...native },
   {

@@ -35,7 +35,8 @@ step_build() { npm run --silent package:deb; }
 
 step_lintian() { lintian --allow-root --display-level '>=error' --fail-on error "$deb"_{amd64,arm64}.deb; }
 
-step_systemd() {
+# Runs the step's scenario under systemd.
+boot() {
   new_root
   cp "${deb}_amd64.deb" "$root/check/lattice.deb"
   cat >"$root/etc/systemd/system/check.service" <<UNIT
@@ -45,12 +46,16 @@ After=multi-user.target
 SuccessAction=poweroff
 FailureAction=poweroff
 [Service]
-ExecStart=/bin/bash -c 'bash /check/systemd.sh >/check/log 2>&1 && touch /check/passed'
+ExecStart=/bin/bash -c 'bash /check/$step.sh >/check/log 2>&1 && touch /check/passed'
 UNIT
   container --private-network --boot -- --unit=check.service || true
   cat "$root/check/log"
   [ -e "$root/check/passed" ]
 }
+
+step_systemd() { boot; }
+
+step_pi() { boot; }
 
 step_chroot() {
   new_root
@@ -82,7 +87,7 @@ step_docker() {
   container "${image[@]}" --private-network --user node --chdir /data bash /check/docker.sh
 }
 
-for step in ${*:-build lintian systemd chroot arm64 docker}; do
+for step in ${*:-build lintian systemd pi chroot arm64 docker}; do
   echo "== $step"
   "step_$step"
   echo "== $step passed ($SECONDS s so far)"

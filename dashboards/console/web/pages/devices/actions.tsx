@@ -8,6 +8,7 @@ import { AwayButton } from '../alerts/away.tsx';
 import { DeleteDataDialog, MoveDialog } from '../explore/edit-history.tsx';
 import { CredentialsView, type Kind, KindField, kindOf } from './credentials.tsx';
 import { LabelDialog } from './label-dialog.tsx';
+import { InstallDialog } from './pi.tsx';
 
 interface ActionProps {
   params: DeviceParams;
@@ -16,9 +17,9 @@ interface ActionProps {
   kind: Kind;
 }
 
-export function DeviceActions(props: ActionProps & { hasLogin: boolean; isPolled: boolean }) {
+export function DeviceActions(props: ActionProps & { hasLogin: boolean; isPolled: boolean; mayBePi: boolean }) {
   const { params, name, hasLogin, isPolled } = props;
-  const [open, setOpen] = useState<'label' | 'move' | 'delete' | 'rotate' | 'remove'>();
+  const [open, setOpen] = useState<'label' | 'move' | 'delete' | 'rotate' | 'install' | 'remove'>();
   const [rotated, setRotated] = useState<Credentials>();
   const close = (): void => setOpen(undefined);
   const remove = async (): Promise<void> => {
@@ -37,6 +38,11 @@ export function DeviceActions(props: ActionProps & { hasLogin: boolean; isPolled
         Delete data
       </button>
       <AwayButton params={params} name={props.row?.name ?? name} />
+      {hasLogin && props.mayBePi && (
+        <button type="button" class="quiet" onClick={() => setOpen('install')}>
+          Install on a Pi
+        </button>
+      )}
       {hasLogin && (
         <button type="button" class="quiet" onClick={() => setOpen('rotate')}>
           Rotate password
@@ -49,6 +55,7 @@ export function DeviceActions(props: ActionProps & { hasLogin: boolean; isPolled
       {open === 'move' && <MoveDialog {...props} onClose={close} />}
       {open === 'delete' && <DeleteDataDialog {...props} onClose={close} />}
       {open === 'rotate' && <RotateDialog {...props} onRotated={setRotated} onClose={close} />}
+      {open === 'install' && <InstallDialog params={params} onClose={close} />}
       {open === 'remove' && (
         <FormDialog title={`Remove ${name}?`} submitLabel="Remove device" isDanger onSubmit={remove} onClose={close}>
           <p>

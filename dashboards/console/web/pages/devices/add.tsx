@@ -1,11 +1,12 @@
+import type { ComponentChildren } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
 import { type Credentials, DEVICES } from '../../../../../core/operations/devices.ts';
+import { type InstallLine, PI } from '../../../../../core/operations/pi.ts';
 import type { DeviceList } from '../../../model/types.ts';
 import { gateway } from '../../api.ts';
 import {
   Badge,
   Card,
-  CodeBlock,
   Dialog,
   Empty,
   ErrorMessage,
@@ -20,6 +21,7 @@ import { useIsOperator } from '../../session.ts';
 import { AddPolled } from './add-polled.tsx';
 import { CredentialsView, type Kind, SENDERS } from './credentials.tsx';
 import { ImportFile } from './import.tsx';
+import { FlashCard, PasteLine, SensorsField, sensorsIn } from './pi.tsx';
 import { Rejections } from './rejections.tsx';
 import { Values } from './row-parts.tsx';
 
@@ -75,14 +77,26 @@ export function AddDeviceDialog({ site, onClose }: { site: string; onClose: () =
 function Steps({ site, onAdded, onDone }: { site: string; onAdded: () => void; onDone?: () => void }) {
   const [{ sort, way }, choose] = useState<{ sort: string; way?: Way | undefined }>({ sort: '' });
   const [name, setName] = useState('');
-  const [added, setAdded] = useState<Credentials>();
+  const [added, setAdded] = useState<Credentials | InstallLine>();
+  const [sensorText, setSensorText] = useState('');
   const action = useAction();
   const label = name.trim();
-  if (added) return <Added site={site} credentials={added} label={label} isPi={sort === 'Raspberry Pi'} />;
+  const [isPi, sensors] = [sort === 'Raspberry Pi', sensorsIn(sensorText)];
+  if (added)
+    return (
+      <Added site={site} name={added.device} label={label}>
+        {'line' in added ? <PasteLine {...added} /> : <CredentialsView credentials={added} />}
+        {isPi && <FlashCard name={added.device} sensors={sensors} />}
+      </Added>
+    );
   const add = async (kind: Kind): Promise<void> => {
-    const isName = /^(?!\.+$)[\w.-]{1,64}$/.test(label);
+    // Checks the sensors before the name is taken. A card needs a name that is also a host name.
+    if (isPi && sensors) await gateway(PI.sensors, { query: { check: sensors.join() } });
+    const isName = (isPi ? /^(?!-)[a-z\d-]{0,62}[a-z\d]$/ : /^(?!\.+$)[\w.-]{1,64}$/).test(label);
     const { device } = isName ? { device: label } : await gateway(DEVICES.reserve, { body: { label } });
-    setAdded(await gateway(DEVICES.add, { params: { site, device }, body: { kind: kind || undefined } }));
+    const params = { site, device };
+    const credentials = await gateway(DEVICES.add, { params, body: { kind: kind || undefined } });
+    setAdded(isPi ? await gateway(PI.line, { params, body: { sensors } }) : credentials);
     onAdded();
   };
   const ways = SORTS[sort]?.map((each) => [each, WAYS.get(each)] as const) ?? [];
@@ -112,6 +126,7 @@ function Steps({ site, onAdded, onDone }: { site: string; onAdded: () => void; o
                 onInput={setName}
                 hint={hint}
               />
+              {isPi && <SensorsField value={sensorText} onInput={setSensorText} />}
               <ErrorMessage error={action.error} />
               <button type="submit" class="primary" aria-disabled={action.isBusy}>
                 Add device
@@ -125,9 +140,8 @@ function Steps({ site, onAdded, onDone }: { site: string; onAdded: () => void; o
   );
 }
 
-function Added(props: { site: string; credentials: Credentials; label: string; isPi: boolean }) {
-  const { site, credentials, label } = props;
-  const { device: name } = credentials;
+function Added(props: { site: string; name: string; label: string; children: ComponentChildren }) {
+  const { site, name, label } = props;
   // Polls, since only one component at a time may stream devices with `useDevices`, and the page behind this dialog does. The second
   // request finds the devices behind a bridge such as zigbee2mqtt, which are named NAME.CHILD.
   const own = useApi<DeviceList>(`/api/devices?ids=${name}`, REFRESH_MS).data?.rows ?? [];
@@ -141,14 +155,7 @@ function Added(props: { site: string; credentials: Credentials; label: string; i
       <div class="columns">
         <Card title={`Settings for ${label}`}>
           <div class="card-body device-settings" ref={settings} tabIndex={-1}>
-            {props.isPi && (
-              <>
-                <p>To write an SD card for it, run this where Lattice is installed:</p>
-                <CodeBlock text={`sudo lattice flash IMAGE CARD --name ${name}`} label="the command" />
-                <p>A program of your own on the Pi uses this login instead.</p>
-              </>
-            )}
-            <CredentialsView credentials={credentials} />
+            {props.children}
           </div>
         </Card>
         <Card title="First reading">

@@ -81,6 +81,7 @@ export function DevicePage({ site, name }: { site: string; name: string }) {
             name={name}
             row={row}
             kind={kindOf(entry?.input)}
+            mayBePi={entry === undefined || entry.meta?.manufacturer === 'lattice-shim'}
             {...{ hasLogin, isPolled }}
           />
         )

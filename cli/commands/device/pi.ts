@@ -1,0 +1,26 @@
+import { resolve } from 'node:path';
+import { assertName } from '../../../core/accounts/index.ts';
+import { printResult } from '../../../core/command/output.ts';
+import { callGateways } from '../../../core/gateway-client/index.ts';
+import { loadEndpoints } from '../../../core/local-mesh/index.ts';
+import { PI } from '../../../core/operations/pi.ts';
+import { overlaysOf } from '../../../firmware-shim/flash/plan/sensors.ts';
+import type { AccountOptions } from '../../clients/account-admin.ts';
+import { newName } from './labels.ts';
+
+export async function addPi(given: string, options: AccountOptions & { sensors?: string }): Promise<number> {
+  const sensors = options.sensors?.split(',').map((each) => each.trim());
+  overlaysOf(sensors ?? []);
+  const endpoints = loadEndpoints(resolve(options.data));
+  const device = await newName(endpoints, given, assertName);
+  assertName(device);
+  const added = await callGateways(endpoints, PI.line, { params: { site: endpoints.site, device }, body: { sensors } });
+  const lines = [
+    added.isNew ? `Added the device ${device}.` : `${device} exists. Its password works until this line is used.`,
+    `Paste this on the Pi. It works once, within an hour:\n\n${added.line}\n`,
+    added.isLoopback
+      ? 'Only this machine can reach the site. Restart it with --listen 0.0.0.0, and run this command again.'
+      : `Then see its readings with \`lattice device show ${device}\`.`,
+  ];
+  return printResult(options.json, added, lines.join('\n'));
+}

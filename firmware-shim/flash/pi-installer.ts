@@ -1,0 +1,62 @@
+import { createReadStream, existsSync } from 'node:fs';
+import { readFile } from 'node:fs/promises';
+import { homedir } from 'node:os';
+import { join } from 'node:path';
+import { pipeline } from 'node:stream';
+import { createGzip } from 'node:zlib';
+import { RELEASE, SHA256 } from '../../bin/launcher/sources.js';
+import { shellQuote } from '../../core/command/shell-quote.ts';
+import type { PiInstaller } from '../../core/operations/pi.ts';
+import { VERSION } from '../../core/version.ts';
+import { overlayOf, SENSOR_MODELS } from '../drivers/catalog.ts';
+import { SCRIPTS } from './payload.ts';
+import { shimYaml } from './plan/plan.ts';
+import { configLines, configText, overlaysOf } from './plan/sensors.ts';
+import { bundleShim } from './shim-bundle.ts';
+
+const cardFile = (name: string): Promise<Buffer> => readFile(new URL(`card/${name}`, import.meta.url));
+const writeCommand = (name: string, content: Buffer | string): string =>
+  `base64 -d >${name} <<'_END'\n${Buffer.from(content).toString('base64')}\n_END\n`;
+
+/** The server's half of card/join.sh. */
+export const piInstaller: PiInstaller = {
+  checkSensors(sensors) {
+    overlaysOf(sensors);
+    return Object.keys(SENSOR_MODELS).filter(overlayOf);
+  },
+  async script(target, sensors = []) {
+    const variables = Object.entries({
+      ...target,
+      version: VERSION,
+      overlays: overlaysOf(sensors).join(' '),
+      node_release: RELEASE,
+      sha256_arm64: SHA256['linux-arm64'],
+      sha256_x64: SHA256['linux-x64'],
+    }).map(([name, value = '']) => `${name}=${shellQuote(value)}\n`);
+    const files = await Promise.all(SCRIPTS.map(async (name) => writeCommand(name, await cardFile(name))));
+    const unpack = `unpack() {\n${files.join('')}${writeCommand('shim.mjs', await bundleShim())}}\n`;
+    // The shell runs nothing of a block until it has read its end, so a truncated download does nothing.
+    return `{\n${variables.join('')}${unpack}${await cardFile('join.sh')}}`;
+  },
+  runtime(arch) {
+    const cache = process.env['XDG_CACHE_HOME'] ?? join(homedir(), '.cache');
+    const ofFlash = join(cache, `lattice/node-${RELEASE}-linux-${arch}.gz`);
+    if (existsSync(ofFlash)) return createReadStream(ofFlash);
+    if (process.platform !== 'linux' || process.arch !== arch) return undefined;
+    // It may need libraries that the Pi lacks, so join.sh tries it first.
+    return pipeline(createReadStream(process.execPath), createGzip({ level: 1 }), () => {});
+  },
+  settings(login, bootConfig, sensors) {
+    // Latin-1 keeps every byte of the user's comments.
+    const before = bootConfig.toString('latin1');
+    const read = (path: string): string | undefined => (path === 'config.txt' ? before : undefined);
+    const [earlier, lines] = [configLines({}, read), configLines(sensors ? { sensors } : {}, read)];
+    return [
+      writeCommand('shim.yaml', shimYaml(login)),
+      login.ca && writeCommand('ca.pem', login.ca),
+      earlier.join() === lines.join()
+        ? ''
+        : writeCommand('config.txt', Buffer.from(configText(before, lines), 'latin1')),
+    ].join('');
+  },
+};

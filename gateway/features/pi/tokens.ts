@@ -1,0 +1,62 @@
+import { z } from 'zod';
+import { type AccountDirectory, derivedPassword, equalSecrets, generatePassword } from '../../../core/auth/index.ts';
+import { LatticeError } from '../../../core/errors/index.ts';
+import { type Clock, HOUR_MS } from '../../../core/time/index.ts';
+import type { Collection, Declaration } from '../../collections/index.ts';
+
+const VALID_MS = HOUR_MS;
+
+const schema = z.object({
+  /** Keyed with the site key, so a rotation of that key voids the token. */
+  hash: z.string(),
+  expiresMs: z.number(),
+  /** The login's revocations when the token was issued. Any further one voids it, whatever the clocks say. */
+  revocations: z.string(),
+  sensors: z.array(z.string()).optional(),
+  isUsed: z.boolean().optional(),
+});
+type Token = z.output<typeof schema>;
+
+/** At most one for each login, under the login's name, which a rename does not change. */
+export const INSTALL_TOKENS: Declaration<Token> = {
+  name: 'install token',
+  prefix: 'lattice/install-tokens/v1/',
+  schema,
+  grantsAccess: true,
+  // It may have been used after the backup.
+  restored: () => undefined,
+};
+
+/** `find` and `redeem` throw TOKEN_INVALID, TOKEN_USED and TOKEN_EXPIRED. */
+export function installTokens(records: Collection<Token>, clock: Clock, siteKey: string) {
+  const hashOf = (login: string, token: string): string =>
+    derivedPassword(siteKey, 'device', `install/${login}/${token}`);
+  const revocationsOf = (login: string, accounts: AccountDirectory): string =>
+    [accounts.records.get(login)?.issuedSince, accounts.lockOuts.get(login)].join();
+  // A clock that was set far back must not extend a token's life.
+  const isExpired = ({ expiresMs }: Token): boolean =>
+    clock.wallMs() >= expiresMs || clock.wallMs() < expiresMs - 2 * VALID_MS;
+  const checked = (known: Token | undefined, login: string, token: string, accounts: AccountDirectory): Token => {
+    if (known === undefined || !equalSecrets(known.hash, hashOf(login, token)))
+      throw new LatticeError('TOKEN_INVALID', 'This line is mistyped or out of date.');
+    if (known.isUsed) throw new LatticeError('TOKEN_USED', 'This line was already used.');
+    if (isExpired(known)) throw new LatticeError('TOKEN_EXPIRED', 'This line has expired.');
+    if (known.revocations === revocationsOf(login, accounts) && !accounts.users.has(login)) return known;
+    throw new LatticeError('TOKEN_INVALID', `${login} has since been removed, locked out or given a new password.`);
+  };
+  return {
+    async create(login: string, sensors: string[] | undefined, accounts: AccountDirectory) {
+      for (const [id, each] of (await records.read()).records)
+        if (isExpired(each)) await records.change(id, undefined, (now) => (now && !isExpired(now) ? now : undefined));
+      const [token, expiresMs] = [generatePassword(), Math.round(clock.wallMs()) + VALID_MS];
+      const record = { hash: hashOf(login, token), expiresMs, revocations: revocationsOf(login, accounts), sensors };
+      await records.change(login, undefined, () => record);
+      return { token, expiresMs };
+    },
+    find: async (login: string, token: string, accounts: AccountDirectory): Promise<Token> =>
+      checked(await records.get(login), login, token, accounts),
+    /** Succeeds once in the whole site, since it is a compare-and-swap. */
+    redeem: (login: string, token: string, accounts: AccountDirectory): Promise<Token> =>
+      records.change(login, undefined, (known) => ({ ...checked(known, login, token, accounts), isUsed: true })),
+  };
+}
