@@ -28,7 +28,7 @@ describe('checkRemoval', () => {
   it('returns the risks that --force accepts', () => {
     expect(checkRemoval(site([OFFLINE, {}, {}]), ['node-1'], true)).toEqual([]);
     expect(checkRemoval(site([OFFLINE, { raft: 'learner', history: 'copying' }]), ['node-1'], true)).toEqual([
-      expect.stringContaining('may lack the last KV and shadow changes'),
+      expect.stringContaining('may lack the last changes to rules and settings'),
       'node-1 may hold the only copy of some readings.',
     ]);
   });
