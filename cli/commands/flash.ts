@@ -23,7 +23,10 @@ export function addFlashCommand(program: Command, audited: Audited): void {
   program
     .command('flash')
     .description('write an SD card for a Raspberry Pi sensor node')
-    .argument('[image]', '64-bit Raspberry Pi OS image: .img, .img.xz or .zip')
+    .argument(
+      '[image]',
+      '64-bit Raspberry Pi OS image: .img, .img.xz or .zip; or, alone, the mounted boot partition of a card',
+    )
     .argument('[target]', 'the card (/dev/sdX, /dev/mmcblkN), or a file')
     .option('--name <node>', 'device name and hostname')
     .option('--count <n>', 'number of cards, named NAME-1, NAME-2 …', whole(1, 1_000), 1)
@@ -42,7 +45,7 @@ export function addFlashCommand(program: Command, audited: Audited): void {
     .option('--wifi-hidden', 'the network does not broadcast its name')
     .option('--wifi-wpa3', 'the network allows only WPA3; puts the passphrase itself on the card')
     .option('--ssh-key <file...>', 'authorized SSH public keys (default: none)')
-    .option('--user <name>', 'login user', 'pi')
+    .option('--user <name>', 'login user, unless the card has one', 'pi')
     .option('--broker <url...>', 'broker URLs reachable from the device (default: from the data folder)')
     .option('--site <name>', 'site of the device (default: from the data folder)')
     .option('--ca-file <file>', "CA that signed the brokers' certificates, as PEM (default: the site CA)")
@@ -72,9 +75,11 @@ The card holds the shim, Node.js and device credentials, so the first boot needs
 secrets from the boot partition. A partly written card does not boot; --verify detects it (exit code 5). Mounted,
 system, virtual, empty, internal and oversized disks are refused (exit code 4). If a Pi does not join, read
 lattice-status.txt on its boot partition. --reprovision keeps a card's sensors, inputs and Wi-Fi unless you pass new
-ones; --serial none removes all inputs.
+ones; --serial none removes all inputs. Raspberry Pi Imager's user, SSH keys and Wi-Fi are kept: --ssh-key adds keys to
+that user, and --wifi-ssid replaces that network.
 
 Examples:
+  $ lattice flash /Volumes/bootfs --name kitchen --sensors bme280
   $ lattice flash raspios-lite.img.xz /dev/sdb --name kitchen --sensors bme280 --broker mqtt://192.168.1.10:1883 --dry-run
   $ sudo lattice flash raspios-lite.img.xz /dev/sdb --name kitchen --sensors bme280 --broker mqtt://192.168.1.10:1883 \\
       --wifi-ssid Home --wifi-country DE --ssh-key ~/.ssh/id_ed25519.pub
@@ -91,10 +96,17 @@ Examples:
           throw new LatticeError('USAGE', '--verify takes only the target.');
         return flashing.verify(image, options);
       }
-      const isWithoutImage = options.reprovision && image !== undefined && target === undefined;
+      const { isFolder } = await import('../../firmware-shim/flash/boot-folder.ts');
+      const isMounted = image !== undefined && target === undefined && (await isFolder(image));
+      const isWithoutImage = (isMounted || options.reprovision) && image !== undefined && target === undefined;
       if (target === undefined && !isWithoutImage) {
-        const found = await flashing.candidatesFor(options);
-        throw new LatticeError('USAGE', `Specify an image and a target. Available targets: ${found}.`);
+        const found =
+          process.platform === 'linux' ? ` Available targets: ${await flashing.candidatesFor(options)}.` : '';
+        const given = image === undefined ? '' : `${image} is not a folder. `;
+        throw new LatticeError(
+          'USAGE',
+          `${given}Specify an image and a target, or a card's mounted boot partition.${found}`,
+        );
       }
       if (options.name === undefined) throw new LatticeError('USAGE', 'The device needs a --name.');
       const { lockOut } = await import('./device/lock-out.ts');
@@ -113,6 +125,7 @@ Examples:
           own !== options.name && { name: own, presentName: options.name, checkNames: async () => {} }),
         lockOut: (device, issuedSince) => lockOut(device, issuedSince, audited),
       };
+      if (isMounted) return flashing.flashFolder(image, all);
       return isWithoutImage ? flashing.reprovision(image, all) : flashing.flash(image, target, all);
     });
 }

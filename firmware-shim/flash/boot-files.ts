@@ -1,17 +1,16 @@
 import { mkdtemp, open, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { decodeText } from '../../core/bytes/index.ts';
 import { LatticeError } from '../../core/errors/index.ts';
 import type { Image } from './image.ts';
+import { SETTINGS_FILES } from './plan/card-settings.ts';
 import { I2C_OVERLAY_PATH } from './plan/sensors.ts';
 import { FatVolume } from './target/fat-volume.ts';
 import { bootPartition, type Partition, SECTOR_BYTES } from './target/partition-table.ts';
 import { writeAll } from './target/write.ts';
 
-const NAMES = [
-  ...['cmdline.txt', 'config.txt', 'issue.txt', 'lattice/shim.yaml', I2C_OVERLAY_PATH],
-  ...['user-data', 'meta-data', 'network-config', 'firstrun.sh', 'rpi-preseed.toml'],
-];
+const TEXTS = ['cmdline.txt', 'config.txt', 'issue.txt', 'lattice/shim.yaml', 'meta-data', ...SETTINGS_FILES];
 /** Kernel files that identify 32-bit Raspberry Pi OS. It also ships kernel8.img, so that file does not prove a 64-bit image. */
 const KERNEL_32_BIT = /^kernel(7l?)?\.img$/i;
 
@@ -50,12 +49,22 @@ export async function bootFilesOf(image: Image): Promise<BootFiles> {
 
 export async function readBootFiles(fd: number, partition: Partition): Promise<BootFiles> {
   const volume = await FatVolume.open(fd, partition);
-  const texts = new Map(NAMES.map((name) => [name, volume.read(name)?.toString('utf8')]));
+  const read = bootTexts(volume.files(), (path) => volume.read(path));
   const freeBytes = volume.freeBytes();
-  const kernel = volume.files().find((path) => KERNEL_32_BIT.test(path));
   volume.close();
+  return { partition, freeBytes, read };
+}
+
+/** Loads the files that a plan needs, also if a Windows editor has saved them. Throws IMAGE_UNUSABLE. */
+export function bootTexts(paths: readonly string[], load: (path: string) => Buffer | undefined): BootFiles['read'] {
+  const kernel = paths.find((path) => KERNEL_32_BIT.test(path));
   if (kernel !== undefined) throw not64Bit(`it has ${kernel}`);
-  return { partition, freeBytes, read: (path) => texts.get(path) };
+  const texts = new Map([[I2C_OVERLAY_PATH, load(I2C_OVERLAY_PATH)?.toString('utf8')]]);
+  for (const path of TEXTS) {
+    const content = load(path);
+    texts.set(path, content && decodeText(content).replace(/\r+\n?/g, '\n'));
+  }
+  return (path) => texts.get(path);
 }
 
 function not64Bit(evidence: string): LatticeError {

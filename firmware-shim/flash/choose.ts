@@ -50,6 +50,8 @@ export async function choose(path: string, limits: TargetLimits): Promise<Choice
     const confirmation = stats === undefined ? undefined : 'yes';
     return { path, isDevice: false, description: path, confirmation, sizeBytes: undefined };
   }
+  if (stats.isDirectory())
+    throw new LatticeError('REFUSED_FOR_SAFETY', `${path} is a folder. For a mounted boot partition, omit the image.`);
   if (!stats.isBlockDevice()) throw new LatticeError('REFUSED_FOR_SAFETY', `${path} is neither a disk nor a file.`);
   const device = chooseTarget(await listDevices(), await realpath(path), limits);
   return {

@@ -6,10 +6,12 @@ import { pasteableText } from '../../core/command/pasteable-command.ts';
 import { type Prompter, TerminalPrompter } from '../../core/command/prompter.ts';
 import { codeOf, EXIT, LatticeError, messageOf } from '../../core/errors/index.ts';
 import { type BootFiles, bootFilesOf } from './boot-files.ts';
+import { isFolder, readBootFolder, writeBootFolder } from './boot-folder.ts';
 import { bootFilesOnCard, verifyCard, writeCard, writeIdentity } from './card.ts';
 import { candidates, checkApart, checkRoom, choose, confirmed } from './choose.ts';
 import { checkDigest, openImage } from './image.ts';
 import { makePayload } from './payload.ts';
+import { cardSettings } from './plan/card-settings.ts';
 import { findFirstBoot } from './plan/first-boot.ts';
 import type { FirstBoot } from './plan/first-boots.ts';
 import type { NodeIdentity } from './plan/identity.ts';
@@ -17,7 +19,7 @@ import { type InputOptions, inputsYaml } from './plan/inputs.ts';
 import { planFiles } from './plan/plan.ts';
 import { configLines } from './plan/sensors.ts';
 import { progressLine } from './progress.ts';
-import { type CardPlan, report } from './report.ts';
+import { type CardPlan, report, settingsNotes } from './report.ts';
 import { type IdentityOptions, identitiesOf } from './settings.ts';
 import type { TargetLimits } from './target/block-devices.ts';
 
@@ -52,6 +54,7 @@ export function candidatesFor(options: FlashOptions): Promise<string> {
 
 /** Verifies a card that has not booted yet. Resolves with the exit code. Rejects with FLASH_UNFINISHED or FLASH_DIFFERS. */
 export async function verify(path: string, { json }: Pick<FlashOptions, 'json'>): Promise<number> {
+  if (await isFolder(path)) throw new LatticeError('USAGE', '--verify takes a card or an image file, not a folder.');
   const manifest = await verifyCard(path);
   if (manifest === undefined) {
     note(`${path} has no flash manifest: it was not written by \`lattice flash\`, or has booted since.`);
@@ -91,8 +94,10 @@ export async function flash(
     }
     const boot = await bootFilesOf(image);
     const plans = await plansOf(identities, boot, { ...options, inputs });
+    settingsNotes(plans[0] as CardPlan, false).forEach(note);
     if (!options.dryRun) {
-      for (const [index, { identity, files }] of plans.entries()) {
+      for (const [index, plan] of plans.entries()) {
+        const { identity, files } = plan;
         const { node } = identity;
         if (index > 0 && first.isDevice) await prompter.ask(`Insert the card for ${node}, then press Enter. `);
         const target = await confirmed(targets[index] as string, limits, options.yes, prompter);
@@ -100,11 +105,7 @@ export async function flash(
         const onProgress = progressLine(image.sizeBytes, io().stderr);
         await writeCard(image, { target, partition: boot.partition, identity, files, onProgress });
         if (options.reprovision) await lockOutBefore(identity, options);
-        note(
-          identity.isUnreachable
-            ? `${target.path} is written, but ${node} cannot join until it can reach ${identity.brokers[0]}: see the warning above.`
-            : `${target.path} is ready: a Raspberry Pi will boot from it as ${node} in site ${identity.site}.`,
-        );
+        note(writtenText(target.path, plan));
       }
     }
     await report(plans, { ...options, target: targetPath });
@@ -133,6 +134,7 @@ export async function reprovision(
     if (firstBoot === 'rpi-preseed') {
       throw new LatticeError('USAGE', 'An rpi-preseed system is configured only at first boot; flash the card again.');
     }
+    settingsNotes(plans[0] as CardPlan, true).forEach(note);
     if (!options.dryRun) {
       const target = await confirmed(targetPath, limits, options.yes, prompter);
       await writeIdentity({ target, partition: boot.partition, identity, files });
@@ -147,13 +149,55 @@ export async function reprovision(
   }
 }
 
+/** Adds the shim to a card's mounted boot partition, and erases nothing. Resolves and rejects as `flash` does. */
+export async function flashFolder(
+  folder: string,
+  options: FlashOptions,
+  prompter: Prompter = new TerminalPrompter(),
+): Promise<number> {
+  try {
+    if (options.count > 1) throw new LatticeError('USAGE', 'A boot partition is one card; omit --count.');
+    if (options.reprovision) checkReprovision(options);
+    const boot = await readBootFolder(folder);
+    const init = options.init ?? findFirstBoot(boot.read, 'firstrun');
+    // The first boot removes the parameter that resizes the root partition.
+    const mayHaveBooted = !/\b(init=|resize\b)/.test(boot.read('cmdline.txt') ?? '');
+    if (init === 'rpi-preseed' && mayHaveBooted && options.init === undefined) {
+      const advice = 'Write the card again, or pass --init rpi-preseed if it has never booted';
+      throw new LatticeError('USAGE', `An rpi-preseed system is configured only at first boot. ${advice}.`);
+    }
+    const inputs = inputsYaml(options, note);
+    const identities = await identitiesOf(options, prompter, note);
+    const [plan] = (await plansOf(identities, boot, { ...options, init, inputs })) as [CardPlan];
+    settingsNotes(plan, mayHaveBooted).forEach(note);
+    if (!options.dryRun) {
+      await writeBootFolder(folder, plan.files);
+      if (options.reprovision) await lockOutBefore(plan.identity, options);
+      note(`${writtenText(folder, plan, mayHaveBooted)} Eject the card before you remove it.`);
+    }
+    await report([plan], { ...options, target: folder });
+    return EXIT.ok;
+  } finally {
+    prompter.close();
+  }
+}
+
+function writtenText(path: string, { identity, after, hasSensors }: CardPlan, mayHaveBooted = false): string {
+  const { node, site, brokers, isUnreachable } = identity;
+  if (isUnreachable)
+    return `${path} is written, but ${node} cannot join until it can reach ${brokers[0]}: see the warning above.`;
+  const lacks = mayHaveBooted ? '' : [!after.wifi && 'Wi-Fi', !hasSensors && 'sensors'].filter(Boolean).join(' or ');
+  return `${path} is ready${lacks && `, but without ${lacks}`}: a Raspberry Pi will boot from it as ${node} in site ${site}.`;
+}
+
 async function plansOf(
   identities: readonly NodeIdentity[],
-  { read, freeBytes }: BootFiles,
+  { read, freeBytes }: Omit<BootFiles, 'partition'>,
   options: FlashOptions & { inputs: string | undefined },
 ): Promise<CardPlan[]> {
   const { init, nodeBinary, inputs } = options;
   const overlays = configLines(options, read);
+  const before = cardSettings(read);
   const cache = options.cache ?? join(process.env['XDG_CACHE_HOME'] ?? join(homedir(), '.cache'), 'lattice');
   const payload = await makePayload(resolve(cache), nodeBinary);
   return identities.map((identity) => {
@@ -163,7 +207,13 @@ async function plansOf(
       const room = `${bytes(freeBytes)} are free, and ${bytes(neededBytes)} are needed`;
       throw new LatticeError('IMAGE_UNUSABLE', `The boot partition is too small: ${room}.`);
     }
-    return { identity, ...plan };
+    const written = (name: string): string | undefined => {
+      const file = plan.files.find(({ path }) => path === name);
+      return file === undefined ? read(name) : Buffer.from(file.content).toString('utf8');
+    };
+    const hasInputs = /^(serial|commands|modbus):/m.test(written('lattice/shim.yaml') ?? '');
+    const hasSensors = hasInputs || overlays.some((line) => line.startsWith('dtoverlay='));
+    return { identity, ...plan, before, after: cardSettings(written), hasSensors };
   });
 }
 

@@ -1,7 +1,8 @@
 import { writeFile } from 'node:fs/promises';
 import { io } from '../../core/command/io.ts';
-import { bytes } from '../../core/command/output.ts';
+import { bytes, oneLine } from '../../core/command/output.ts';
 import { labelSheet } from './labels.ts';
+import type { CardSettings } from './plan/card-settings.ts';
 import type { FirstBoot } from './plan/first-boots.ts';
 import type { NodeIdentity } from './plan/identity.ts';
 import type { PlannedFile } from './plan/plan.ts';
@@ -10,6 +11,39 @@ export interface CardPlan {
   identity: NodeIdentity;
   firstBoot: FirstBoot;
   files: readonly PlannedFile[];
+  /** The boot partition's settings before and after these files are written. */
+  before: CardSettings;
+  after: CardSettings;
+  hasSensors: boolean;
+}
+
+function keptOf({ before, after, identity }: CardPlan): CardSettings {
+  return {
+    user: before.user === after.user ? before.user : undefined,
+    sshKeys: before.sshKeys.filter((key) => after.sshKeys.includes(key)),
+    wifi: identity.wifi === undefined ? before.wifi : undefined,
+  };
+}
+
+/** Says what a card keeps and lacks. One that `mayHaveBooted` can have settings that its boot partition no longer shows. */
+export function settingsNotes(plan: CardPlan, mayHaveBooted: boolean): string[] {
+  const { identity, before, after, hasSensors } = plan;
+  const { user, sshKeys, wifi } = keptOf(plan);
+  const keys = sshKeys.length > 0 && `${sshKeys.length} SSH ${sshKeys.length === 1 ? 'key' : 'keys'}`;
+  const kept = [user && `the user ${user}`, keys, wifi && `the Wi-Fi network "${wifi}"`].filter(Boolean);
+  const unless = mayHaveBooted ? ', unless an earlier boot set that up' : '';
+  return [
+    kept.length > 0 && `Kept from the card's settings: ${kept.join(', ')}.`,
+    identity.sshKeys.length > 0 &&
+      user &&
+      user !== identity.user &&
+      `--ssh-key logs in as ${user}, not ${identity.user}.`,
+    identity.wifi && before.wifi && `--wifi-ssid replaces the card's settings for "${before.wifi}".`,
+    !after.wifi &&
+      `No Wi-Fi${unless}: the Pi needs a network cable. To change that, add --wifi-ssid and --wifi-country.`,
+    !hasSensors &&
+      `No sensors${unless}: the Pi reports only its own health. To change that, add --sensors, --serial, --command or --modbus.`,
+  ].flatMap((line) => (line ? oneLine(line, 300) : []));
 }
 
 export async function report(
@@ -18,11 +52,14 @@ export async function report(
 ): Promise<void> {
   if (labels !== undefined && !dryRun) await writeFile(labels, labelSheet(plans.map(({ identity }) => identity)));
   if (json) {
-    const cards = plans.map(({ identity: { node, site, instance }, firstBoot, files }) => ({
+    const cards = plans.map(({ identity: { node, site, instance }, firstBoot, files, after, hasSensors }, at) => ({
       node,
       site,
       instance,
       firstBoot,
+      kept: keptOf(plans[at] as CardPlan),
+      hasWifi: after.wifi !== undefined,
+      hasSensors,
       files: files.map(({ path, content, isSecret }) => ({ path, bytes: content.byteLength, isSecret })),
     }));
     io().stdout.write(`${JSON.stringify({ target, dryRun, cards })}\n`);

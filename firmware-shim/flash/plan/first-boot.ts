@@ -15,6 +15,8 @@ export function findFirstBoot(read: ReadBootFile, fallback?: FirstBoot): FirstBo
     );
   }
   const has = (path: string): boolean => read(path) !== undefined;
+  // Imager may have chosen firstrun.sh for an image that also has cloud-init.
+  if (has('firstrun.sh') && commandLine.includes('systemd.run=')) return 'firstrun';
   if (has('rpi-preseed.toml') || commandLine.includes('rpi-preseed')) return 'rpi-preseed';
   if (has('user-data') || has('meta-data') || commandLine.includes('ds=nocloud')) return 'cloud-init';
   // Images with the root partition resize script also support firstrun.sh.
@@ -34,19 +36,18 @@ export function firstBootFiles(form: FirstBoot, identity: NodeIdentity, read: Re
     case 'firstrun':
       return firstRunFiles(identity, read);
     case 'rpi-preseed':
-      return preseedFiles(identity);
+      return preseedFiles(identity, read);
     default:
       return form satisfies never;
   }
 }
 
-/** Matches the kernel parameters left by an earlier flash or by Raspberry Pi Imager, which are removed. */
-const OURS = /^(ds=nocloud|systemd\.(run|run_success_action|unit)=)/;
 const REGDOM = 'cfg80211.ieee80211_regdom=';
 
-/** Adds parameters to cmdline.txt, which must stay one line. Without `country`, the regulatory domain is kept. */
+/** Sets parameters in cmdline.txt, which must stay one line. Without `country`, the regulatory domain is kept. */
 export function commandLineText(before: string, parameters: readonly string[], country?: string): string {
-  const existing = before.split(/\s+/).filter((parameter) => parameter !== '' && !OURS.test(parameter));
+  const names = ['', ...parameters.map((parameter) => parameter.split('=')[0])];
+  const existing = before.split(/\s+/).filter((parameter) => !names.includes(parameter.split('=')[0]));
   const kept =
     country === undefined ? existing : [...existing.filter((each) => !each.startsWith(REGDOM)), REGDOM + country];
   return `${[...kept, ...parameters].join(' ')}\n`;

@@ -10,6 +10,8 @@ export type ReadBootFile = (path: string) => string | undefined;
 
 export interface FirstBootFiles {
   files: Record<string, string>;
+  /** The file that includes the card's own settings, which may be secret. */
+  merged?: string | undefined;
   /** Appended to cmdline.txt. */
   parameters: readonly string[];
 }

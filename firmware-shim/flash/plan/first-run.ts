@@ -1,4 +1,5 @@
 import { LatticeError } from '../../../core/errors/index.ts';
+import { cardSettings } from './card-settings.ts';
 import type { FirstBootFiles, ReadBootFile } from './first-boots.ts';
 import type { NodeIdentity } from './identity.ts';
 import { isKeyfileSafe, keyfileValue } from './wifi.ts';
@@ -6,6 +7,23 @@ import { isKeyfileSafe, keyfileValue } from './wifi.ts';
 /** imager_custom always writes `wpa-psk`. */
 const USE_SAE =
   'sed -i s/^key-mgmt=wpa-psk/key-mgmt=sae/ /etc/NetworkManager/system-connections/preconfigured.nmconnection';
+
+const MAIN = 'main() {\n  card=$(dirname -- "$0")';
+const SHEBANG = '#!/bin/sh\n';
+
+/**
+ * Splits firstrun.sh into the card's own script, such as Imager's, and an earlier flash's commands. The former gets a subshell, so
+ * that its `exit` ends only itself. Its clean-up is left to ours: the initramfs cuts the file at the line that removes it.
+ */
+function partsOf(script = ''): { own: string; earlier: string[] } {
+  const [own = '', flashed] = script.split(MAIN);
+  if (flashed !== undefined) return { own, earlier: flashed.split('\n').map((line) => line.trim()) };
+  const shebang = /^#!.*\n/.exec(own.trimStart())?.[0] ?? SHEBANG;
+  if (!/sh\b/.test(shebang))
+    throw new LatticeError('IMAGE_UNUSABLE', 'firstrun.sh is not a shell script, so its settings cannot be kept.');
+  const body = own.replace(shebang, '').replace(/\brm .*firstrun\.sh *$|\bsed .* systemd\..*cmdline\.txt *$/gm, ':');
+  return { own: /^\s*[^#\s]/m.test(body) ? `${shebang}(\n${body}\n)\nset +e\n` : SHEBANG, earlier: [] };
+}
 
 function shellQuoted(text: string): string {
   return `'${text.replaceAll("'", `'\\''`)}'`;
@@ -24,15 +42,18 @@ export function firstRunFiles({ node, wifi, user, sshKeys }: NodeIdentity, read:
   // boot, and only a new image, which has `init=`, reboots before the script runs.
   const mountPoint = isBeforeBookworm || /\binit=/.test(read('cmdline.txt') ?? '') ? '/boot' : '/boot/firmware';
   // A card that is reprovisioned before its first boot keeps the settings that it has yet to apply.
-  const earlier = (read('firstrun.sh') ?? '').split('\n').map((line) => line.trim());
+  const { own, earlier } = partsOf(read('firstrun.sh'));
   const kept = (command: string): string[] => earlier.filter((line) => line.startsWith(`${command} `));
   const commands = [`${custom} set_hostname ${shellQuoted(node)}`];
   if (sshKeys.length === 0) commands.push(...kept(`${custom} enable_ssh`), ...kept(userconf));
   else {
     // Doubles backslashes, since imager_custom passes keys through dash's `echo`, which interprets them.
     const keys = sshKeys.map((key) => shellQuoted(key.replaceAll('\\', '\\\\')));
-    // userconf cancels the user-name dialog. The account gets no password.
-    commands.push(`${custom} enable_ssh -k ${keys.join(' ')}`, `${userconf} ${shellQuoted(user)} ''`);
+    const allowsPasswords = / enable_ssh *$|^password_authentication *= *true/m.test(own + (read('custom.toml') ?? ''));
+    commands.push(`${custom} enable_ssh ${allowsPasswords ? '' : '-k '}${keys.join(' ')}`);
+    // userconf cancels the user-name dialog, and would rename the card's own user. The account gets no password.
+    if (cardSettings((path) => (path === 'firstrun.sh' ? own : read(path))).user === undefined)
+      commands.push(`${userconf} ${shellQuoted(user)} ''`);
   }
   if (wifi === undefined) commands.push(...kept(`${custom} set_wlan`), ...earlier.filter((line) => line === USE_SAE));
   else {
@@ -46,9 +67,7 @@ export function firstRunFiles({ node, wifi, user, sshKeys }: NodeIdentity, read:
   }
   // Wrapped in a function so that the shell parses it all first: the installer removes this file.
   const script = [
-    '#!/bin/sh',
-    'main() {',
-    '  card=$(dirname -- "$0")',
+    own + MAIN,
     ...commands.map((command) => `  ${command}`),
     '  sh "$card/lattice/install.sh" register',
     `  sed -i 's| systemd\\.run[^ ]*||g; s| systemd\\.unit=[^ ]*||' "$card/cmdline.txt"`,
@@ -59,6 +78,7 @@ export function firstRunFiles({ node, wifi, user, sshKeys }: NodeIdentity, read:
   ];
   return {
     files: { 'firstrun.sh': script.join('\n') },
+    merged: own === SHEBANG ? undefined : 'firstrun.sh',
     parameters: [
       `systemd.run=${mountPoint}/firstrun.sh`,
       'systemd.run_success_action=reboot',

@@ -15,7 +15,7 @@ export interface PlannedFile {
   /** Relative to the boot partition. */
   path: string;
   content: Uint8Array;
-  /** Never printed, and removed from the card at first boot. */
+  /** Never printed. The first boot removes the device's password and the Wi-Fi key from the card. */
   isSecret: boolean;
 }
 
@@ -40,7 +40,7 @@ const WITH_WIFI = ['network-config', 'firstrun.sh', 'rpi-preseed.toml'];
 export function planFiles(input: PlanInput): { firstBoot: FirstBoot; files: PlannedFile[] } {
   const { identity, payload, overlays, read } = input;
   const firstBoot = input.firstBoot ?? findFirstBoot(read);
-  const { files, parameters } = firstBootFiles(firstBoot, identity, read);
+  const { files, parameters, merged } = firstBootFiles(firstBoot, identity, read);
   const inputs =
     input.inputs ?? new RegExp(`^${INPUTS_MARK}.*`, 'ms').exec(read(`${FOLDER}/shim.yaml`) ?? '')?.[0] ?? '';
   // The header's UART is off on most models, and otherwise carries a login console.
@@ -68,7 +68,8 @@ export function planFiles(input: PlanInput): { firstBoot: FirstBoot; files: Plan
         planned(
           path,
           content,
-          WITH_WIFI.includes(path) && (identity.wifi !== undefined || content.includes(' set_wlan ')),
+          path === merged ||
+            (WITH_WIFI.includes(path) && (identity.wifi !== undefined || content.includes(' set_wlan '))),
         ),
       ),
       // Written last, because it triggers the first-boot setup.

@@ -82,7 +82,7 @@ export function configLines(
   read: ReadBootFile,
 ): string[] {
   const block = BLOCK.exec((read('config.txt') ?? '').replaceAll('\r', ''))?.[0] ?? '';
-  const earlier = block.split('\n').filter((line) => !['', BEGIN, '[all]', END].includes(line));
+  const earlier = block.split('\n').filter((line) => !['', BEGIN, ...PI_5_UART, '[all]', END].includes(line));
   const sensorLines = sensors === undefined ? earlier.filter(isSensorLine) : overlaysOf(sensors);
   const otherLines = overlay?.map(overlayLine) ?? earlier.filter((line) => !isSensorLine(line));
   for (const line of sensorLines) {
@@ -117,6 +117,11 @@ function overlayLine(text: string): string {
   );
 }
 
+/**
+ * udev links /dev/serial0 to the device tree's `console` alias, which on a Pi 5 is the debug connector. This enables the header's
+ * UART and moves the alias there (bcm2712-rpi.dtsi). Only cmdline.txt would start a login console on it.
+ */
+const PI_5_UART = ['[pi5]', 'dtparam=uart0_console', '[all]'];
 const BEGIN = '# lattice: sensors';
 const END = '# lattice: end';
 const BLOCK = new RegExp(`\\n*${BEGIN}\\n[^]*?${END}\\n`);
@@ -124,5 +129,6 @@ const BLOCK = new RegExp(`\\n*${BEGIN}\\n[^]*?${END}\\n`);
 /** Replaces Lattice's block in config.txt with these lines, under `[all]`. */
 export function configText(before: string, lines: readonly string[]): string {
   const rest = before.replaceAll('\r', '').replace(BLOCK, '\n').trimEnd();
-  return lines.length === 0 ? `${rest}\n` : `${rest}\n\n${[BEGIN, '[all]', ...lines, END].join('\n')}\n`;
+  const uart = lines.includes('enable_uart=1') ? PI_5_UART : [];
+  return lines.length === 0 ? `${rest}\n` : `${rest}\n\n${[BEGIN, '[all]', ...lines, ...uart, END].join('\n')}\n`;
 }

@@ -3,6 +3,7 @@ import { parse } from 'yaml';
 import { loadMap } from '../../../core/modbus/index.ts';
 import { type InputOptions, inputsYaml } from '../../../firmware-shim/flash/plan/inputs.ts';
 import { planFiles } from '../../../firmware-shim/flash/plan/plan.ts';
+import { configLines, configText } from '../../../firmware-shim/flash/plan/sensors.ts';
 import { shimConfigSchema } from '../../../firmware-shim/index.ts';
 import { BOOT_FILES } from './pi-image.ts';
 
@@ -33,7 +34,13 @@ it('writes the inputs, which a card keeps until it gets others', () => {
 it("takes the header's UART from the login console", () => {
   const { texts } = card({ serial: ['/dev/serial0'], columns: ['t', 'h'] });
   expect(texts['cmdline.txt']).not.toContain('serial0');
-  expect(texts['config.txt']).toContain('\nenable_uart=1\n');
+  expect(texts['config.txt']).toContain('\nenable_uart=1\n[pi5]\ndtparam=uart0_console\n[all]\n');
+  expect(
+    configText(
+      texts['config.txt'] as string,
+      configLines({}, (path) => texts[path]),
+    ),
+  ).toBe(texts['config.txt']);
 });
 
 it.each<[InputOptions, string]>([
