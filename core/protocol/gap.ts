@@ -20,3 +20,14 @@ export const gapSchema = z
   );
 
 export type Gap = z.infer<typeof gapSchema>;
+
+/** The other message on the `gap` topic: an unknown number of readings were lost from memory, before they were numbered. */
+export const memoryLossSchema = z.object({
+  cause: z.literal('SHIM_MEMORY_LOST'),
+  /** The same when the report is repeated. */
+  id: z.string().regex(/^[A-Za-z0-9_-]{1,48}$/),
+  /** No lost reading is older, by the device's clock. */
+  fromMs: z.int().min(0).optional(),
+});
+
+export type MemoryLoss = z.infer<typeof memoryLossSchema>;

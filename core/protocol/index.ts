@@ -114,7 +114,7 @@ export { FENCE_HEADER, type FencingToken, formatFence, parseFence } from './fenc
 export { issuesWithRanges, physicalRange, rolesOf } from './field-kinds.ts';
 export { FIRST_RECEIVED, ReceiveTimeProperty } from './first-received.ts';
 export { fnv1a } from './fnv1a.ts';
-export { type Gap, gapSchema } from './gap.ts';
+export { type Gap, gapSchema, type MemoryLoss, memoryLossSchema } from './gap.ts';
 export {
   accountSchema,
   type GatewayStatus,

@@ -36,7 +36,10 @@ export class Delivery {
     const devices = status.devices.map((each) => ({ ...each, device: present(each.lastMs, each.site, each.device) }));
     const gaps = status.gaps.map((gap) => ({
       ...gap,
-      devices: gap.devices.map((key) => key.replace(/(?<=\/).*/, present(gap.fromMs, ...key.split('/')))),
+      // A device's own report has the name that it had when the report arrived.
+      devices: gap.devices.map((key) =>
+        key.replace(/(?<=\/).*/, present(gap.cause === 'SHIM_MEMORY_LOST' ? gap.toMs : gap.fromMs, ...key.split('/'))),
+      ),
     }));
     return { ...status, devices, gaps, distinct: dedupIndex.storedByShard() };
   }

@@ -164,6 +164,7 @@ export class Readings {
       {
         observer: this.watch,
         guard: options.boot ? new CrashGuard(join(config.dataDir, 'decoder-crashes'), options.boot) : undefined,
+        onMemoryLoss: (...report) => recovered.delivery.noteMemoryLoss(...report),
         onBrokerHealth: (site, health) => {
           if (site === config.site)
             this.brokerHealth.set(health.node, { ...health, heardMs: options.deps.clock.monotonicMs() });

@@ -1,9 +1,11 @@
+import { dirname, join } from 'node:path';
 import { z } from 'zod';
 import { serial } from '../../collections/index.ts';
 import { errnoOf, LatticeError } from '../../errors/index.ts';
 import { readProtectedFile, writeProtectedFile } from '../../files/index.ts';
 import { type Clock, delay, repeat, type Timer } from '../../time/index.ts';
 import type { Link } from '../link/index.ts';
+import { LossMarker } from './loss-marker.ts';
 import { messageFor } from './packs.ts';
 import { STALL } from './publisher.ts';
 import type { Timestamps } from './time/index.ts';
@@ -36,7 +38,7 @@ const savedSchema = z.array(z.string());
 
 /**
  * Publishes the machine's own readings from memory, to spare the SD card: even a tiny write costs kilobytes of wear. While the
- * broker is unreachable they are written in batches, so a power cut loses at most five minutes.
+ * broker is unreachable they are written in batches, so a power cut loses at most five minutes, which the next run reports.
  *
  * A reading is numbered when sent. An unacknowledged one keeps its number, even across a restart, so that gateways can
  * deduplicate it.
@@ -45,6 +47,9 @@ export class LiveReadings {
   readonly #options: LiveReadingsOptions;
   #waiting: string[] = [];
   #waitingBytes = 0;
+  /** Whether readings have left `#waiting`, but are not on disk yet. */
+  #isWriting = false;
+  readonly #marker: LossMarker;
   #sentMs = 0;
   #sent: Sent[];
   /** The sent payloads last written to disk. */
@@ -56,7 +61,8 @@ export class LiveReadings {
   #settled: () => void = () => {};
   acknowledged = 0;
 
-  private constructor(options: LiveReadingsOptions, sent: readonly string[]) {
+  private constructor(options: LiveReadingsOptions, marker: LossMarker, sent: readonly string[]) {
+    this.#marker = marker;
     this.#options = options;
     this.#sent = sent.map((payload) => ({ payload, isInFlight: false }));
     this.#saved = sent;
@@ -64,11 +70,17 @@ export class LiveReadings {
 
   static async open(options: LiveReadingsOptions): Promise<LiveReadings> {
     const { path, onFault } = options;
+    const marker = new LossMarker({ ...options, markerPath: join(dirname(path), 'unsaved') });
+    await marker.load();
     try {
-      return new LiveReadings(options, savedSchema.parse(JSON.parse((await readProtectedFile(path)).toString())));
+      return new LiveReadings(
+        options,
+        marker,
+        savedSchema.parse(JSON.parse((await readProtectedFile(path)).toString())),
+      );
     } catch (error) {
       if (errnoOf(error) !== 'ENOENT') onFault(error);
-      return new LiveReadings(options, []);
+      return new LiveReadings(options, marker, []);
     }
   }
 
@@ -91,15 +103,19 @@ export class LiveReadings {
     this.#waiting.push(record);
     this.#waitingBytes += record.length;
     this.#pump();
+    this.#mark();
     if (this.#waitingBytes > KEEP_BYTES) void this.#keep();
   }
 
   linkUp(): void {
+    this.#marker.publish();
     this.#pump();
+    this.#mark();
   }
 
   linkDown(): void {
     for (const each of this.#sent) each.isInFlight = false;
+    this.#mark();
     this.#settled();
   }
 
@@ -117,13 +133,33 @@ export class LiveReadings {
       if (await Promise.race([settled, late])) break;
     }
     over.abort();
-    await this.#keeping.idle();
+    await this.idle();
+    let isLost = false;
     try {
       if (this.#waiting.length > 0) await keep(this.#waiting);
       await writeProtectedFile(path, JSON.stringify(this.#sent.map(({ payload }) => payload)));
     } catch (error) {
+      isLost = this.#isAtRisk();
       onFault(error);
     }
+    this.#marker.update(isLost, false);
+    await this.idle();
+  }
+
+  /** Resolves once the writes in progress have ended. */
+  async idle(): Promise<void> {
+    await this.#keeping.idle();
+    await this.#marker.idle();
+  }
+
+  #isAtRisk(): boolean {
+    return (
+      this.#isWriting || this.#waiting.length > 0 || this.#sent.some(({ payload }) => !this.#saved.includes(payload))
+    );
+  }
+
+  #mark(): void {
+    if (!this.#stopping.signal.aborted) this.#marker.update(this.#isAtRisk());
   }
 
   #pump(): void {
@@ -150,6 +186,7 @@ export class LiveReadings {
     this.#sent.splice(this.#sent.indexOf(each), 1);
     this.acknowledged++;
     this.#pump();
+    this.#mark();
     this.#settled();
   }
 
@@ -183,7 +220,9 @@ export class LiveReadings {
   #keep(): Promise<void> {
     return this.#keeping(async () => {
       await this.#keepWaiting();
+      this.#isWriting = false;
       await this.#saveSent();
+      this.#mark();
     });
   }
 
@@ -191,6 +230,7 @@ export class LiveReadings {
     const { link, keep, onFault } = this.#options;
     if (link.isUp && this.#waitingBytes <= KEEP_BYTES) return;
     const taken = this.#waiting;
+    this.#isWriting = taken.length > 0;
     this.#waiting = [];
     this.#waitingBytes = 0;
     try {
@@ -204,10 +244,9 @@ export class LiveReadings {
         this.#waitingBytes += record.length;
         lost--;
       }
-      if (lost > 0)
-        onFault(
-          new LatticeError('SHIM_RING_FULL', `${lost} readings were dropped because the memory buffer was full.`),
-        );
+      if (lost === 0) return;
+      this.#marker.noteLost();
+      onFault(new LatticeError('SHIM_RING_FULL', `${lost} readings were dropped because the memory buffer was full.`));
     }
   }
 }

@@ -15,6 +15,7 @@ export function deliveryOf(statuses: readonly Pick<GatewayStatus, 'delivery' | '
       .filter(({ state, recovered = state !== 'unreachable' }) => !recovered)
       .map(({ broker }) => broker),
     openGaps: gaps.filter(({ acknowledged }) => !acknowledged).map(gapText),
+    lostBy: gaps.flatMap((gap) => (gap.cause === 'SHIM_MEMORY_LOST' && !gap.acknowledged ? gap.devices : [])),
     hasDeadLetters: counts.rejected > 0 && statuses.some(({ deadLetters = 0 }) => deadLetters > 0),
     devices: devices.filter(({ outcome }) => outcome !== 'duplicates').slice(0, DEVICES_MAX),
   };

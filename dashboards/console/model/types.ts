@@ -122,6 +122,8 @@ export interface DeliveryRow {
   unreachable: string[];
   /** One sentence for each data loss that no operator has acknowledged yet. */
   openGaps: string[];
+  /** The devices, as site/device, whose own report is among them. */
+  lostBy: string[];
   hasDeadLetters: boolean;
   /** The devices with the most rejected, dropped or overwritten readings. */
   devices: DeviceOutcome[];

@@ -26,8 +26,14 @@ const unquoted = (word: string | undefined): string | undefined =>
 export function cardSettings(read: ReadBootFile): CardSettings {
   // Only the firstboot script applies custom.toml, and Debian 12, which brought the initramfs, ignores wpa_supplicant.conf.
   const isApplied = (path: string): boolean | undefined =>
-    path === 'custom.toml' ? read('cmdline.txt')?.includes('/firstboot') : path !== 'wpa_supplicant.conf' || !read('config.txt')?.includes('auto_initramfs');
-  const text = (...paths: string[]): string => paths.filter(isApplied).map((path) => read(path)?.replace(/^\s*#.*/gm, '')).join('\n');
+    path === 'custom.toml'
+      ? read('cmdline.txt')?.includes('/firstboot')
+      : path !== 'wpa_supplicant.conf' || !read('config.txt')?.includes('auto_initramfs');
+  const text = (...paths: string[]): string =>
+    paths
+      .filter(isApplied)
+      .map((path) => read(path)?.replace(/^\s*#.*/gm, ''))
+      .join('\n');
   const after = (pattern: string, ...paths: string[]): string | undefined =>
     unquoted(new RegExp(pattern + WORD, 'm').exec(text(...paths))?.[1]);
   const toml = (table: string, key: string): string | undefined =>

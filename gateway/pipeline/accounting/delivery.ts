@@ -5,6 +5,7 @@ import {
   type DeviceOutcome,
   deliveryGapSchema,
   deviceOutcomeSchema,
+  type MemoryLoss,
   type OriginDelivery,
   type ReadingAccount,
   type StampedReading,
@@ -107,6 +108,17 @@ export class Delivery {
     if (this.#gaps.size <= GAPS_MAX) return;
     const { gaps } = this;
     this.#gaps.delete(((gaps.find(({ acknowledged }) => acknowledged) ?? gaps[0]) as DeliveryGap).id);
+  }
+
+  /** Records a device's report once. It absorbs the device's earlier one, so that one device cannot fill the list of gaps. */
+  noteMemoryLoss(site: string, device: string, { cause, ...loss }: MemoryLoss, atMs: number): void {
+    const key = `${site}/${device}`;
+    const id = `${key}/${loss.id}`;
+    if (this.#gaps.has(id)) return;
+    const earlier = this.gaps.find((gap) => gap.cause === cause && gap.devices[0] === key);
+    if (earlier !== undefined) this.#gaps.delete(earlier.id);
+    const fromMs = Math.min(loss.fromMs ?? 0, earlier?.acknowledged === false ? earlier.fromMs : atMs);
+    this.addLoss({ id, node: device, cause, count: null, devices: [key] }, atMs, fromMs);
   }
 
   /** Updates the delivery gap for messages that a broker's journal dropped, to match the `lost` counts in its cursors. */

@@ -6,6 +6,7 @@ import type {
   DecodeOptions,
   DeviceUpdate,
   InputMessage,
+  MemoryLoss,
   StampedReading,
 } from '../../../core/protocol/index.ts';
 import type { DeviceRegistry } from '../../devices/registry/index.ts';
@@ -103,6 +104,7 @@ export interface DecoderOptions {
   onFuture?: ((arrival: Arrival) => void) | undefined;
   observer?: IntakeObserver;
   guard?: CrashGuard | undefined;
+  onMemoryLoss?: (site: string, device: string, loss: MemoryLoss, atMs: number) => void;
   onBrokerHealth?: (site: string, health: BrokerHealth) => void;
   /** Whether a site is connected to this hub. Local messages under its name are rejected. */
   isRemoteSite?: ((site: string) => boolean) | undefined;

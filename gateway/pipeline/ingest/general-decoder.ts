@@ -1,3 +1,4 @@
+import { tryParseJson } from '../../../core/bytes/index.ts';
 import { LatticeError, messageOf } from '../../../core/errors/index.ts';
 import {
   assertPayloadSize,
@@ -12,6 +13,7 @@ import {
   identityOf,
   MESH_ROOT,
   type MeshTopic,
+  memoryLossSchema,
   meshTopic,
   type NormalReading,
   parseMeshTopic,
@@ -152,7 +154,9 @@ export class GeneralDecoder {
         this.#options.claims?.release(topic);
         return;
       default: {
-        const record = reportOf(topic, arrival);
+        const loss = topic.kind === 'gap' ? tryParseJson(payload, memoryLossSchema) : undefined;
+        if (loss !== undefined) this.#options.onMemoryLoss?.(site, device, loss, Math.round(receivedMs));
+        const record = loss === undefined ? reportOf(topic, arrival) : undefined;
         if (record?.type === 'health' && record.health.kind === 'broker')
           this.#options.onBrokerHealth?.(site, record.health);
         if (record?.type === 'gap' && name !== undefined)

@@ -93,7 +93,11 @@ const KINDS: Record<TopicKind, Topic> = {
   decoded: ['gateway', 'A flat copy of a message that needed decoding, for live views. QoS 0.', 'Decoded'],
   availability: ['device', 'The text `online`, or `offline` as the last will. QoS 1, retained.'],
   meta: ['device', 'Describes the device. QoS 1, retained.', 'Metadata'],
-  gap: ['device', 'Declares readings that were dropped at a limit. QoS 1.', 'Gap'],
+  gap: [
+    'device',
+    'Declares readings that were dropped at a limit. A shim reports an uncounted loss as `{"cause":"SHIM_MEMORY_LOST","id":…,"fromMs":…}`. QoS 1.',
+    'Gap',
+  ],
   cmd: ['operator', 'An RPC request. QoS 1.', 'Device command', 'Broker command'],
   reply: ['device, broker', 'An RPC response. QoS 1 from a device, 0 from a broker.', 'Device reply', 'Broker reply'],
   health: [

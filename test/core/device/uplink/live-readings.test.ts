@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { LiveReadings } from '../../../../core/device/uplink/live-readings.ts';
+import { MARKER_DELAY_MS } from '../../../../core/device/uplink/loss-marker.ts';
 import { VirtualClock } from '../../../../core/time/index.ts';
 import { eventually } from '../../../support/eventually.ts';
 
@@ -111,6 +112,9 @@ it('keeps unacknowledged readings on disk when the broker goes down, and no long
   first.clock.advance(300_000);
   // Simulate a power cut once the file is written.
   await eventually(async () => expect(await readFile(join(folder, 'under-way.json'), 'utf8')).toContain('x'));
+  await first.live.idle();
+  first.clock.advance(MARKER_DELAY_MS);
+  await first.live.idle();
   const second = await setUp('b2');
   second.link.isUp = true;
   second.live.linkUp();
@@ -135,7 +139,7 @@ it('does not present a reading that waited a minute as current', async () => {
 });
 
 it('keeps in memory what a full disk refuses, up to its limit', async () => {
-  const { clock, kept, faults, disk, live, turn } = await setUp('b1');
+  const { clock, kept, faults, disk, live, turn, link, kinds } = await setUp('b1');
   disk.isFull = true;
   const long = 'x'.repeat(10_000);
   for (let n = 0; n < 40; n++) {
@@ -150,4 +154,7 @@ it('keeps in memory what a full disk refuses, up to its limit', async () => {
   expect(numbers.at(-1)).toBe(39);
   expect(numbers.length).toBeGreaterThan(20);
   expect(numbers.length).toBeLessThan(30);
+  link.isUp = true;
+  live.linkUp();
+  expect(kinds).toEqual(['gap']);
 });

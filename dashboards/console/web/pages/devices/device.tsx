@@ -4,7 +4,7 @@ import { chartRolesOf } from '../../../model/metric-order.ts';
 import { Ago, Card, Empty, ErrorMessage, Facts, Page, UsedBy } from '../../components/index.ts';
 import { exactDuration } from '../../format.ts';
 import { useGateway } from '../../hooks.ts';
-import { useDevices } from '../../live.ts';
+import { useDevices, useOverview } from '../../live.ts';
 import { useIsOperator, useIsScoped } from '../../session.ts';
 import { SwitchCard } from '../automations/switch.tsx';
 import { UnfinishedEdits } from '../explore/edit-history.tsx';
@@ -18,6 +18,16 @@ import { Rejections } from './rejections.tsx';
 import { StateBadge, Values } from './row-parts.tsx';
 import { ShadowCard } from './shadow.tsx';
 import { SilenceSetting } from './silence.tsx';
+
+function LostReadings({ deviceKey }: { deviceKey: string }) {
+  if (!useOverview()?.delivery?.lostBy.includes(deviceKey)) return null;
+  return (
+    <p class="fault" role="alert">
+      This device lost readings that it had not yet delivered, as in a power cut.{' '}
+      <a href="/cluster/dead-letters">Review the loss</a>
+    </p>
+  );
+}
 
 export function DevicePage({ site, name }: { site: string; name: string }) {
   const params = { site, device: name };
@@ -89,6 +99,7 @@ export function DevicePage({ site, name }: { site: string; name: string }) {
     >
       {seesAll && <UnfinishedEdits />}
       {poll && poll.state !== 'ok' && <ErrorMessage error={new Error(poll.error)} />}
+      <LostReadings deviceKey={`${site}/${name}`} />
       <SwitchCard params={params} rows={row ? [row] : []} />
       {seesAll && <Inputs account={ownName} />}
       <HistoryCard
