@@ -34,7 +34,9 @@ export function stateInWords(parts: Parts): Pick<Overview, 'tone' | 'words' | 'p
     ...downWords('gateway', parts.gateways, deadParts),
     ...(isStalled ? [] : consensus),
     ...parts.gateways.flatMap(({ id, state, status }) =>
-      state === 'up' ? (status?.problems ?? []).map((reason) => `${named('gateway', id)} is unhealthy: ${reason}`) : [],
+      (status?.problems ?? [])
+        .filter((reason) => state === 'up' && !(deadStores > 0 && status?.symptoms?.includes(reason)))
+        .map((reason) => `${named('gateway', id)} is unhealthy: ${reason}`),
     ),
     ...parts.brokers.flatMap(({ id, health }) =>
       health?.journalFault ? [`${named('broker', id)} cannot write its journal (${health.journalFault})`] : [],

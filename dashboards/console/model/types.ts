@@ -68,6 +68,8 @@ export interface GatewayRow {
     /** The gateway's disk is full, so it has stopped ingesting. */
     isFull: boolean;
     problems: string[];
+    /** Those of `problems` that a dead machine would explain. */
+    symptoms?: string[] | undefined;
     /** Faults of the devices that it polls or switches. */
     deviceProblems: string[];
     latencyP50Ms: number;

@@ -17,7 +17,7 @@ import { brokerHealth, SITE } from '../support/mesh.ts';
 
 const ALL = { query: '', show: 'all', limit: 10 } as const;
 
-function modelWithClock() {
+function modelWithClock(nodes?: Overview['nodes']) {
   const clock = new VirtualClock();
   const model = new MeshModel({
     site: SITE,
@@ -30,6 +30,7 @@ function modelWithClock() {
       { id: 'g2', address: '127.0.0.1:2' },
     ],
     storeAddress: '127.0.0.1:8086',
+    nodes,
   });
   const now = () => ({ wallMs: clock.wallMs(), monotonicMs: clock.monotonicMs() });
   return {
@@ -293,6 +294,20 @@ describe('the overview', () => {
     const stores = [false, true, true].map((isUp, at) => ({ name: `s${at}`, isUp, behind: 0, rejected: 0, missed: 0 }));
     apply({ type: 'gatewayStatus', id: 'g1', status: { ...status('g1'), stores } });
     expect(overview().words).toEqual(['Gateway g1 cannot write to 1 of its stores']);
+  });
+
+  it('reports a dead machine in place of its parts and their effects, but keeps other faults', () => {
+    const { apply, overview } = modelWithClock([{ name: 'node-2', hostname: 'shed', parts: ['b2', 'g2', 'store-2'] }]);
+    const stores = [true, false].map((isUp, at) => ({ name: `s${at}`, isUp, behind: 0, rejected: 0, missed: 0 }));
+    const problems = [
+      { code: 'JOB_FAILING', reason: 'repair' },
+      { code: 'DISK_FAILED', reason: 'disk' },
+    ];
+    apply({ type: 'gatewayStatus', id: 'g1', status: { ...status('g1'), stores, problems } });
+    apply({ type: 'gatewayStatus', id: 'g2', status: undefined });
+    expect(overview().words.slice(0, 2)).toEqual(['Gateway g2 is down', 'Gateway g1 is unhealthy: repair']);
+    apply({ type: 'brokerConnection', id: 'b2', up: false });
+    expect(overview().words).toEqual(['shed (node-2) is down', 'Gateway g1 is unhealthy: disk']);
   });
 
   it('keeps the newest hundred dead letters and keeps counting', () => {

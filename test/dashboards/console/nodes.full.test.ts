@@ -14,6 +14,7 @@ describeWithPeers('nodes in the browser', ['chromium'], () => {
       return node;
     };
     const first = await start();
+    await first.cli('alert add machines --for 5s --when', 'node down');
     const browser = await launchBrowser();
     onTestFinished(() => browser.close());
     const page = await browser.context.newPage();
@@ -52,11 +53,16 @@ describeWithPeers('nodes in the browser', ['chromium'], () => {
     await first.interrupt();
     await page.goto(loginLinkOf(second));
     await page.locator('#attention').getByText('Until then').waitFor();
+    await page.locator('#state').getByText('alert firing').first().waitFor();
     await audit('home');
     expect(await page.locator('#attention').innerText()).not.toMatch(/broker-1|gateway-/);
     await page.locator('#attention').getByText(`${hostname()} (node-1) is down`).click();
     await row('node-1').getByText('Check its power').waitFor();
     await audit('list');
+    await page.getByRole('link', { name: 'Components' }).click();
+    await page.locator('#nodes').getByText('(node-1)').waitFor();
+    expect(await page.locator('#nodes tbody').innerText()).not.toContain('gateway-1');
+    await page.goBack();
     await press('Replace', row('node-1'));
     const third = await join('node-3');
     await row('node-1').waitFor({ state: 'detached' });

@@ -75,7 +75,8 @@ export function ErrorMessage({ error }: { error: Error | undefined }) {
   const { code, remedy = '' } = error instanceof ApiError && error.code !== 'USAGE' ? error : {};
   return (
     <p class="fault" role="alert" title={code && `${code}: ${remedy}`}>
-      <b class={text.includes('\n') ? 'lines' : undefined}>{text}</b> {plainText(remedy).replaceAll('`', '')}
+      <b class={text.includes('\n') ? 'lines' : undefined}>{text}</b>{' '}
+      {code !== 'REFUSED_FOR_SAFETY' && plainText(remedy).replaceAll('`', '')}
     </p>
   );
 }

@@ -1,4 +1,5 @@
 import { useEffect } from 'preact/hooks';
+import { deadNodes } from '../../../model/overview.ts';
 import type { Overview } from '../../../model/types.ts';
 import { byTone } from '../../alert-tone.ts';
 import { firingOf, useAlerts } from '../../alerts.tsx';
@@ -73,7 +74,11 @@ export function FirstDevice() {
 
 export function Attention({ overview }: { overview: Overview }) {
   const alerts = useAlerts();
+  // A dead machine has its own entry, which stands for its `node down` alerts too.
+  const deadParts = deadNodes(overview).flatMap(({ parts }) => parts);
+  const nodeRules = alerts.data?.rules.flatMap(({ name, when }) => (when === 'node down' ? name : []));
   const firing = firingOf(alerts.data)
+    .filter(({ rule, device }) => !(nodeRules?.includes(rule) && deadParts.includes(device)))
     .map((alert) => ({ ...alertItem(alert), href: `/alerts/${alert.rule}` }))
     .sort(byTone);
   const [isScoped, isOperator] = [useIsScoped(), useIsOperator()];
