@@ -1,12 +1,25 @@
 import { hostname } from 'node:os';
 import { expect, it, onTestFinished } from 'vitest';
 import { TestNode } from '../../support/in-process/index.ts';
+import { TestMesh } from '../../support/mesh.ts';
 import { describeWithPeers } from '../../support/peers.ts';
 import { launchBrowser } from '../support/browser.ts';
 import { auditPage } from '../support/page-audit.ts';
 import { consoleUrlOf, loginLinkOf } from '../support/session.ts';
 
 describeWithPeers('nodes in the browser', ['chromium'], () => {
+  it('explains that a mesh of `lattice up` has none', async () => {
+    const mesh = await TestMesh.start('--brokers', '1', '--gateways', '1', '--devices', '0');
+    onTestFinished(() => mesh.destroy());
+    const browser = await launchBrowser();
+    onTestFinished(() => browser.close());
+    const page = await browser.context.newPage();
+    await page.goto(loginLinkOf(mesh));
+    await page.goto(`${consoleUrlOf(mesh)}/cluster/nodes`);
+    await page.getByText('Machines cannot be added here').waitFor();
+    expect(await page.getByRole('button', { name: 'Add a node' }).count()).toBe(0);
+  });
+
   it('adds a node, replaces the dead leader, and removes two dead nodes of three', { timeout: 400_000 }, async () => {
     const start = async (...args: string[]): Promise<TestNode> => {
       const node = await TestNode.start(...args);
