@@ -79,9 +79,8 @@ export class Admission {
         return { number, name, ...(await issueCertificate({ ...authority, name, publicKey })) };
       });
       // If this machine has several addresses, advertise the one that the first joining node connected to.
-      if (activeNodes(setup.state.nodes).length === 1 && setup.network.deviceHosts.indexOf(reachedAt) > 0) {
-        await node.merge([{ ...node.own, host: reachedAt, revision: node.own.revision + 1 }]);
-      }
+      if (activeNodes(setup.state.nodes).length === 1 && setup.network.deviceHosts.indexOf(reachedAt) > 0)
+        await node.prefer(reachedAt);
       await node.merge([{ number, revision: 0, ...joining, keyPin: keyPinOf(publicKey) }]);
       const { siteId, nodes, floating } = setup.state;
       const secrets = readSecrets(setup.dataDir) ?? setup.secrets;

@@ -129,6 +129,7 @@ async function exchangeRoster(node: SiteNode, request: FastifyRequest): Promise<
   const { siteId, nodes, keys, store, floating } = sync;
   if (siteId !== state.siteId) throw new LatticeError('AUTH_FAILED', 'This node belongs to another site.');
   if (caller.isRemoved) return { ...node.status(), nodes: [caller] };
+  if (!sync.isReconfiguring) node.noteCall(caller);
   await node.merge(nodes, floating);
   // Check membership again after each await, because the caller may be removed meanwhile.
   const isMember = (): boolean => activeNodes(node.setup.state.nodes).some(({ number }) => number === caller?.number);

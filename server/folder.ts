@@ -9,6 +9,7 @@ import {
   readMirrored,
   writeMirrored,
 } from '../core/files/index.ts';
+import { preferredSchema } from './address-choice.ts';
 import { floatingSchema } from './floating-setting.ts';
 import { type NodeRecord, nodeSchema } from './roster.ts';
 
@@ -29,6 +30,7 @@ const stateSchema = z
      */
     drainedBrokers: z.array(z.string()).optional(),
     floating: floatingSchema.optional(),
+    preferred: preferredSchema.optional(),
   })
   .refine(({ own, nodes }) => nodes.some(({ number }) => number === own), 'this node is not among the nodes');
 export type NodeState = z.infer<typeof stateSchema>;

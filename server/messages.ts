@@ -59,6 +59,10 @@ export const syncSchema = z.object({
   /** The latest `--store` choice. It may contain credentials, so it too is sent only to active nodes. */
   store: storeChoiceSchema.optional(),
   floating: floatingSchema.optional(),
+  isFloatingOffSubnet: z.boolean().optional(),
+  servedHosts: z.array(z.string()).optional(),
+  /** The nodes that call this one, but that it cannot reach. */
+  cannotReach: z.array(z.string()).optional(),
   holdsFloating: z.boolean().optional(),
   /** The holder's TCP connections, one to a line. It responds with them if the request has another `connectionsHash`. */
   connections: z.string().optional(),
@@ -89,6 +93,8 @@ const nodeViewSchema = z.object({
   raft: z.enum(['leader', 'voter', 'learner']).optional(),
   history: z.enum(['complete', 'copying']).optional(),
   holdsFloatingAddress: z.boolean().optional(),
+  /** The nodes that cannot reach this one although it runs. */
+  unreachableFrom: z.array(z.string()).optional(),
 });
 export type NodeView = z.infer<typeof nodeViewSchema>;
 export const nodeListSchema = z.object({ nodes: z.array(nodeViewSchema), floatingAddress: z.string().optional() });

@@ -59,6 +59,7 @@ export class Parts {
   isPeerHealthy = async (): Promise<boolean> => false;
   /** Work that the gateway starts, but that outlasts it. */
   services: Pick<GatewayDeps, 'restorer' | 'nodeAdmin'> = {};
+  network: GatewayDeps['network'];
 
   constructor(log: Logger, onFatal: (error: unknown) => void) {
     this.#log = log;
@@ -187,7 +188,7 @@ export class Parts {
         return store;
       }
       case 'gateway':
-        return startNodeGateway(config, roster, log, this.services);
+        return startNodeGateway(config, roster, log, { ...this.services, network: this.network });
       case 'broker': {
         const { brokerConfigSchema, startBroker } = await import('../broker/index.ts');
         return startBroker(brokerConfigSchema.parse(config), log, allStarted, sitePeers);
@@ -212,7 +213,12 @@ async function allFinished(work: Promise<void>[]): Promise<void> {
   await Promise.all(work);
 }
 
-async function startNodeGateway(raw: unknown, roster: Roster, log: Logger, services: Parts['services']): Promise<Part> {
+async function startNodeGateway(
+  raw: unknown,
+  roster: Roster,
+  log: Logger,
+  services: Partial<GatewayDeps>,
+): Promise<Part> {
   // Import the modules directly, because gateway/index.ts would also load the store's code.
   const { gatewayConfigSchema } = await import('../gateway/config.ts');
   const { startGateway } = await import('../gateway/gateway.ts');

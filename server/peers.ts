@@ -10,6 +10,7 @@ import type { MdnsDiscovery } from '../gateway/cluster/membership/discovery/inde
 import { nodeRequest } from './client.ts';
 import { type Credentials, type NodeState, ownRecord } from './folder.ts';
 import { type Sync, syncSchema } from './messages.ts';
+import { OneWayPeers } from './one-way-peers.ts';
 import { activeNodes, apiAddress, type NodeRecord, nodeName } from './roster.ts';
 
 /** The interval between state exchanges with a peer that is known to be online, while the state does not change. */
@@ -40,6 +41,7 @@ export class Peers {
   /** The last message sent to each peer. */
   readonly #sent = new Map<string, { text: string; atMs: number }>();
   readonly #hints = new Map<string, string>();
+  readonly #oneWay = new OneWayPeers();
   #health: Promise<boolean> | undefined;
   #search: { address: string; mdns: MdnsDiscovery } | undefined;
 
@@ -56,6 +58,15 @@ export class Peers {
   /** A node's last response; undefined if it is unreachable. */
   statusOf(node: NodeRecord): Sync | undefined {
     return this.#last.get(nodeName(node));
+  }
+
+  noteCall(node: NodeRecord): void {
+    if (this.statusOf(node) === undefined) this.#oneWay.called(nodeName(node), clock.monotonicMs());
+  }
+
+  /** The nodes that call this one, but that it cannot reach. */
+  get oneWay(): string[] {
+    return this.others.map(nodeName).filter((name) => this.#oneWay.has(name, clock.monotonicMs()));
   }
 
   /** Exchanges state with the other nodes. Skips a node if `isSteady` holds for it and it was recently sent the same message. */
@@ -139,6 +150,7 @@ export class Peers {
     // The node may have been removed while the request was in flight.
     if (sync === undefined || !this.others.some(({ number }) => number === node.number)) return;
     this.#hints.delete(name);
+    this.#oneWay.reached(name);
     await receive(sync);
   }
 }

@@ -13,17 +13,19 @@ import {
   saveEngines,
   tlsOf,
 } from '../core/local-mesh/index.ts';
-import { interfaceAddresses, reachableHosts } from '../core/net/index.ts';
+import { interfaceAddresses, ipv4Addresses } from '../core/net/index.ts';
 import { systemClock as clock, delay, repeat, type Timer, waitAtMost } from '../core/time/index.ts';
 import { trustConfigured } from '../core/tls/index.ts';
 import { VERSION } from '../core/version.ts';
 import { siteAck } from './ack-setting.ts';
+import { dhcpLeaseOf } from './dhcp.ts';
 import { responderOf } from './discovery.ts';
 import { FloatingAddress } from './floating-address.ts';
 import { type FloatingChoice, laterChoice } from './floating-setting.ts';
 import { type Credentials, type NodeState, ownRecord, readCredential, saveState } from './folder.ts';
 import { NodeKeys } from './keys.ts';
 import type { NodeView, Sync } from './messages.ts';
+import { type OwnAddress, ownAddress } from './own-address.ts';
 import { Parts } from './parts.ts';
 import { Peers } from './peers.ts';
 import { type NodeSetup, partConfigs, runningRoles, siteLayout } from './plan.ts';
@@ -39,6 +41,7 @@ import {
   storeSetOf,
 } from './roster.ts';
 import { sharedSettings } from './shared-settings.ts';
+import { type Reported, siteNetwork, unreachableFrom, usableFloating } from './site-network.ts';
 import { hashOf } from './tokens.ts';
 
 const INTERVAL_MS = 1_000;
@@ -73,6 +76,10 @@ export class SiteNode {
   #applied: Roster | undefined;
   #appliedKeys: string | undefined;
   #appliedSettings: NodeSetup['settings'] | undefined;
+  #address: OwnAddress | undefined;
+  #dhcp: Endpoints['dhcp'];
+  /** The floating address in mesh.json. */
+  #savedFloating: string | undefined;
   #hasUnsavedEndpoints = false;
   readonly #tasks: (() => void)[] = [];
   /** Whether the gateways of the roster are exactly the Raft voters. */
@@ -88,6 +95,7 @@ export class SiteNode {
     this.#renewCertificate = certificateRenewer(setup.dataDir);
     this.parts = new Parts(log, onFatal);
     this.parts.isPeerHealthy = () => this.#peers.isAnyHealthy();
+    this.parts.network = () => ({ ...siteNetwork(setup.state.floating?.address, this.#reports()), dhcp: this.#dhcp });
     this.keys = new NodeKeys(setup);
     this.floating = new FloatingAddress(() => setup.state, this.parts, log);
     this.#peers = new Peers({
@@ -176,6 +184,18 @@ export class SiteNode {
     });
   }
 
+  /** Makes one of this machine's addresses the node's own. */
+  prefer(host: string): Promise<void> {
+    return this.#update((state) => {
+      const nodes = mergeRosters(state.nodes, [{ ...this.own, host, revision: this.own.revision + 1 }]);
+      return { ...state, nodes, preferred: { address: host } };
+    });
+  }
+
+  noteCall(peer: NodeRecord): void {
+    this.#peers.noteCall(peer);
+  }
+
   /** The site's keys and `--store` credentials. Send them only to active nodes of this site. */
   secrets(): Pick<Sync, 'keys' | 'store'> {
     return { keys: this.keys.current, store: this.setup.settings.engines?.store };
@@ -204,7 +224,8 @@ export class SiteNode {
       const { settings } = this.setup;
       const isApplied = nodes === this.#applied && keyState === this.#appliedKeys && settings === this.#appliedSettings;
       if (this.#stopped.signal.aborted) return;
-      if (isApplied) return this.#hasUnsavedEndpoints ? this.#saveEndpoints() : undefined;
+      const isStale = this.#hasUnsavedEndpoints || this.#savedFloating !== this.#usableFloating();
+      if (isApplied) return isStale ? this.#saveEndpoints() : undefined;
       if (this.own.isRemoved)
         throw new LatticeError('NODE_REMOVED', `${nodeName(this.own)} was removed from its site.`);
       trustConfigured(tlsOf(siteLayout(this.setup), this.setup.dataDir));
@@ -230,6 +251,7 @@ export class SiteNode {
       version: VERSION,
       keyState: this.#appliedKeys,
       ...this.floating.status(),
+      ...this.#ownReport(),
       runsWith: this.#applied && storeSetOf(this.#applied),
       isReconfiguring: nodes !== this.#applied,
     };
@@ -251,11 +273,12 @@ export class SiteNode {
     const layout = siteLayout(this.setup);
     // Reread secrets.json, because `lattice user` may have changed passwords in it.
     const secrets = readSecrets(dataDir) ?? this.setup.secrets;
-    const floatingAddress = this.setup.state.floating?.address;
+    const floatingAddress = this.#usableFloating();
     const nodes = [{ ...this.own, host: layout.host }, ...this.#peers.others];
     return {
       ...endpointsOf(layout, { dataDir, secrets, pidOf: () => process.pid }),
       ...(floatingAddress && { floatingAddress }),
+      dhcp: this.#dhcp,
       nodes: nodes.map((node) => ({ name: nodeName(node), url: `https://${apiAddress(node)}`, keyPin: node.keyPin })),
     };
   }
@@ -271,6 +294,7 @@ export class SiteNode {
       const status = node === this.own ? this.status() : this.#peers.statusOf(node);
       const roles = runningRoles(node, this.setup.settings);
       const gateway = partId(node, 'gateway');
+      const from = unreachableFrom(node, this.#reports());
       const history = status?.seededFor === storeSetOf(nodes) ? 'complete' : 'copying';
       return {
         name: nodeName(node),
@@ -284,6 +308,7 @@ export class SiteNode {
         raft: status && raft?.leader === gateway ? 'leader' : raft?.members.find(({ name }) => name === gateway)?.role,
         history: status && roles.includes('store') ? history : undefined,
         holdsFloatingAddress: status?.holdsFloating,
+        unreachableFrom: from.length > 0 ? from : undefined,
       };
     });
   }
@@ -298,7 +323,24 @@ export class SiteNode {
     return isLinked && floating?.address === undefined && this.#peers.statusOf(node)?.runsWith === storeSetOf(nodes);
   }
 
+  #ownReport(): Reported[1] {
+    const { servedHosts, isFloatingOffSubnet } = this.#address ?? {};
+    return { servedHosts, isFloatingOffSubnet, cannotReach: this.#peers.oneWay };
+  }
+
+  #reports(): Reported[] {
+    const { nodes } = this.setup.state;
+    return activeNodes(nodes).map((node) => [node, node === this.own ? this.#ownReport() : this.#peers.statusOf(node)]);
+  }
+
+  #usableFloating(): string | undefined {
+    const address = this.setup.state.floating?.address;
+    return address && usableFloating(address, this.#reports());
+  }
+
   async #saveEndpoints(): Promise<void> {
+    if (!this.#hasUnsavedEndpoints) this.#dhcp = this.#usableFloating() ? undefined : await dhcpLeaseOf(this.own.host);
+    this.#savedFloating = this.#usableFloating();
     try {
       await saveEndpoints(this.setup.dataDir, this.endpoints());
       this.#hasUnsavedEndpoints = false;
@@ -352,16 +394,16 @@ export class SiteNode {
     };
   }
 
-  /** Updates this node's address in the roster if the machine no longer has that address but has another one. */
+  /** Updates this node's address in the roster as the machine's addresses change. */
   async #followAddress(): Promise<void> {
     const { own, setup } = this;
-    const { advertise, bindAddress } = setup.network;
-    const floatingAddress = setup.state.floating?.address;
-    // A hand-written keepalived configuration may lack the label by which interfaceAddresses skips the floating address.
-    const interfaces = interfaceAddresses().filter(({ address }) => address !== floatingAddress);
-    const hosts = advertise === undefined ? reachableHosts(bindAddress, interfaces) : [advertise];
-    const host = hosts.includes(own.host) ? own.host : (hosts[0] ?? own.host);
-    setup.network = { ...setup.network, floatingAddress, deviceHosts: [...new Set([host, ...hosts])] };
+    const { state } = setup;
+    this.#address = ownAddress(state, setup.network, { interfaces: interfaceAddresses(), subnets: ipv4Addresses() });
+    const { host, deviceHosts, preferred } = this.#address;
+    setup.network = { ...setup.network, floatingAddress: state.floating?.address, deviceHosts };
+    // The next check repeats a save that fails, as on a full disk.
+    if (!isDeepStrictEqual(preferred, state.preferred))
+      await this.#update((now) => (now.preferred === state.preferred ? { ...now, preferred } : now)).catch(() => {});
     // Renew the certificate before peers learn of a new address. Only log a failure, so that a full disk does not stop the roster
     // exchange.
     await this.#renewCertificate(setup.network, clock.wallMs()).catch((error: unknown) =>

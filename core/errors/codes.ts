@@ -729,6 +729,11 @@ export const ERROR_CODES = {
     what: 'The API of a node did not respond.',
     remedy: 'Check that `lattice serve` runs there with --listen, and that the firewall allows the port.',
   },
+  SITE_MOVED: {
+    what: "The site's address has changed, and some devices have not reported since.",
+    remedy:
+      'Give the machine its old address, or enter the new one in those devices. Remove any that you no longer use.',
+  },
   NODE_REMOVED: {
     what: 'This node was removed from its site.',
     remedy: 'To add the machine again, run `lattice serve --join` with a new token and an empty data folder.',

@@ -46,6 +46,8 @@ export const endpointsSchema = z.object({
   deviceHosts: z.array(z.string()).optional(),
   /** The site's `--floating-address`, which devices and users should prefer to any node's. */
   floatingAddress: z.ipv4().optional(),
+  /** Set if the address that devices get is from DHCP. */
+  dhcp: z.object({ address: z.ipv4(), mac: z.string().regex(/^[\da-f:]+$/) }).optional(),
   username: z.string(),
   password: z.string(),
   /** The read-only account. */

@@ -11,6 +11,7 @@ export const siteDescriptionSchema = endpointsSchema
     site: true,
     deviceHosts: true,
     floatingAddress: true,
+    dhcp: true,
     advertise: true,
     nodes: true,
     ca: true,

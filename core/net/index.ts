@@ -5,6 +5,7 @@ export {
   type Ipv4Address,
   interfaceAddresses,
   ipv4Addresses,
+  isTunnel,
   reachableHosts,
   subnetOf,
 } from './interfaces.ts';

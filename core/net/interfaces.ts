@@ -18,6 +18,9 @@ const CONTAINER_BRIDGE = /^(docker\d|br-[\da-f]{12}$|virbr\d|lx[cd]br\d|podman\d
 /** IPv6 link-local addresses are skipped, because they need a zone index, which differs on every machine. */
 const IPV6_LINK_LOCAL = /^fe[89ab][\da-f]:/;
 
+/** Whether an interface has the name of a VPN's. */
+export const isTunnel = (name: string): boolean => /^(tailscale|wg|u?tun|tap|zt|nebula|wt\d|vpn)/.test(name);
+
 /** keepalived gives the site's floating address this label, which Linux reports in place of the interface's name. */
 export const FLOATING_LABEL = 'lattice:float';
 
@@ -34,15 +37,18 @@ export function interfaceAddresses(): InterfaceAddress[] {
 }
 
 /**
- * The hosts at which clients can reach a listener, the likeliest first: IPv4 before IPv6, and the interface with the default
+ * The hosts at which clients can reach a listener, the likeliest first: IPv4 before IPv6, a LAN before a VPN, and the interface with the default
  * route before the others. Empty for a wildcard on a machine without a network.
  */
 export function reachableHosts(listenHost: string, interfaces: readonly InterfaceAddress[]): string[] {
   if (!isWildcard(listenHost)) return [listenHost];
   const served = interfaces.filter(({ address }) => !isIPv4(listenHost) || isIPv4(address));
   const external = served.filter(({ name }) => !CONTAINER_BRIDGE.test(name));
-  const rank = ({ address, hasDefaultRoute }: InterfaceAddress): number =>
-    (address.startsWith('169.254.') ? 4 : 0) + (isIPv4(address) ? 0 : 2) + (hasDefaultRoute ? 0 : 1);
+  const rank = ({ name, address, hasDefaultRoute }: InterfaceAddress): number =>
+    (address.startsWith('169.254.') ? 8 : 0) +
+    (isIPv4(address) ? 0 : 4) +
+    (isTunnel(name) ? 2 : 0) +
+    (hasDefaultRoute ? 0 : 1);
   const ranked = (external.length > 0 ? external : served).toSorted((a, b) => rank(a) - rank(b));
   return [...new Set(ranked.map(({ address }) => address))];
 }

@@ -77,3 +77,7 @@ export function fullText(days: number): string {
   const [length, unit] = days < 60 ? [1, 'day'] : days < 730 ? [30.44, 'month'] : [365.25, 'year'];
   return `full in about ${counted(Math.round(days / length), unit)}`;
 }
+
+/** A machine cannot tell whether its lease is reserved already. */
+export const reservationAdvice = ({ address, mac }: { address: string; mac: string }): string =>
+  `The address ${address} is from DHCP, so your router may change it and cut off your devices. If you have not yet, reserve it in the router for the MAC address ${mac}.`;

@@ -113,6 +113,10 @@ const checklistSchema = z.object({
   done: z.record(step, z.boolean()),
   // Not a key of `done`, where clients of release 0.5.0 reject unknown ones.
   hasHeartbeat: z.boolean().optional().describe('Whether the heartbeat step is done.'),
+  dhcp: z
+    .object({ address: z.string(), mac: z.string() })
+    .optional()
+    .describe('Set if the address that devices get is from DHCP.'),
   fixedZone: z.string().optional().describe('The time zone of settings.yaml.'),
 });
 export type Checklist = z.output<typeof checklistSchema>;

@@ -220,5 +220,6 @@ export function isDeviceProblem({ code }: { code: string }): boolean {
     'ALERT_NO_DATA',
     'ALERT_UNDELIVERED',
     'DEVICE_CLOCK_WRONG',
+    'SITE_MOVED',
   ].includes(code);
 }

@@ -1,4 +1,5 @@
 import type { Feature } from '../wiring/index.ts';
+import { addresses } from './addresses/feature.ts';
 import { alerts } from './alerts/feature.ts';
 import { automations } from './automations/feature.ts';
 import { boards } from './boards/feature.ts';
@@ -73,6 +74,7 @@ export const FEATURES: readonly Feature[] = [
   hub,
   uplink,
   recordCheck,
+  addresses,
   problems,
   polling,
   // Listed last so that it stops first. Stopping puts switches into their safe state, which must not wait for other features, and needs

@@ -1,6 +1,7 @@
 import type { SiteKeyRing } from '../../core/auth/index.ts';
 import type { KeyValue } from '../cluster/coordination/index.ts';
 import { type RestorePolicy, restoredEntry } from '../collections/index.ts';
+import { addressesRestore } from './addresses/restore.ts';
 import { alertsRestore } from './alerts/restore.ts';
 import { automationsRestore } from './automations/collection.ts';
 import { COLLECTIONS } from './collections.ts';
@@ -17,6 +18,7 @@ export const RESTORE_POLICIES: readonly RestorePolicy[] = [
   backupsRestore,
   releasesRestore,
   automationsRestore,
+  addressesRestore,
 ];
 
 export const policyOf = (key: string) => RESTORE_POLICIES.find(({ prefix }) => key.startsWith(prefix));

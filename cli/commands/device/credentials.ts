@@ -2,6 +2,7 @@ import { pasteableCommand } from '../../../core/command/pasteable-command.ts';
 import { type Convention, type HttpKindName, isHttpKind } from '../../../core/inputs/index.ts';
 import type { Endpoints } from '../../../core/local-mesh/index.ts';
 import { isLoopback } from '../../../core/net/index.ts';
+import { reservationAdvice } from '../../../core/operations/settings.text.ts';
 import { deviceSettings } from '../../../gateway/admin/device-settings.ts';
 import { httpSettings } from '../../../gateway/admin/http-settings.ts';
 import type { DeviceCertificate } from './certificate.ts';
@@ -21,7 +22,7 @@ export function describeCredentials(
   headline: string,
   { device, password, certificate, kind }: DeviceCredentials,
 ): { json: unknown; text: string } {
-  if (isHttpKind(kind)) return describeUpload(headline, httpSettings(endpoints, { device, password, kind }));
+  if (isHttpKind(kind)) return describeUpload(endpoints, headline, httpSettings(endpoints, { device, password, kind }));
   const { ca, tlsRequired = false } = endpoints;
   const { connection, setup, publishCommand } = deviceSettings(endpoints, { device, password, kind });
   const { urls, tlsUrls = [], host, topic } = connection;
@@ -58,12 +59,16 @@ export function describeCredentials(
         ]
       : []),
     setup?.text ?? `Publish a reading:\n\n  ${publishCommand(login)}`,
-    ...(isLoopback(host) ? [LOOPBACK_NOTE] : []),
+    ...addressNotes(endpoints, host),
   ];
   return { json, text: paragraphs.join('\n\n') };
 }
 
-function describeUpload(headline: string, upload: ReturnType<typeof httpSettings>): { json: unknown; text: string } {
+function describeUpload(
+  endpoints: Endpoints,
+  headline: string,
+  upload: ReturnType<typeof httpSettings>,
+): { json: unknown; text: string } {
   const { place, notes, ...json } = upload;
   const paragraphs = [
     headline,
@@ -72,9 +77,14 @@ function describeUpload(headline: string, upload: ReturnType<typeof httpSettings
     upload.settings.replace(/^/gm, '  '),
     ...notes,
     `Anyone with the URL can send as this device. \`lattice device rotate ${upload.device}\` replaces it.`,
-    ...(isLoopback(upload.host) ? [LOOPBACK_NOTE] : []),
+    ...addressNotes(endpoints, upload.host),
   ];
   return { json, text: paragraphs.join('\n\n') };
+}
+
+function addressNotes({ dhcp }: Endpoints, host: string): string[] {
+  if (isLoopback(host)) return [LOOPBACK_NOTE];
+  return dhcp ? [reservationAdvice(dhcp)] : [];
 }
 
 function quoted(path: string): string {

@@ -4,6 +4,7 @@ import { printResult } from '../../../core/command/output.ts';
 import { callGateways } from '../../../core/gateway-client/index.ts';
 import { loadEndpoints } from '../../../core/local-mesh/index.ts';
 import { PI } from '../../../core/operations/pi.ts';
+import { reservationAdvice } from '../../../core/operations/settings.text.ts';
 import { overlaysOf } from '../../../firmware-shim/flash/plan/sensors.ts';
 import type { AccountOptions } from '../../clients/account-admin.ts';
 import { newName } from './labels.ts';
@@ -21,6 +22,7 @@ export async function addPi(given: string, options: AccountOptions & { sensors?:
     added.isLoopback
       ? 'Only this machine can reach the site. Restart it with --listen 0.0.0.0, and run this command again.'
       : `Then see its readings with \`lattice device show ${device}\`.`,
+    ...(endpoints.dhcp ? [reservationAdvice(endpoints.dhcp)] : []),
   ];
   return printResult(options.json, added, lines.join('\n'));
 }

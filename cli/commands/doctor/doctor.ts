@@ -45,7 +45,9 @@ export async function doctor(options: DoctorOptions): Promise<number> {
   const grafana = panels.fault === undefined ? [] : [`In Grafana, ${panels.fault}.`];
   const faults = [...agreement, ...time, ...shards, ...problems, ...grafana];
   const ok = results.every((result) => result.ok) && faults.length === 0;
-  const text = [doctorText(results, outputOf(endpoints.store).language !== undefined), ...faults].join('\n');
+  // The probes use the site's present address, so they say nothing about devices that know another.
+  const hasMoved = mesh.gateways.some((each) => each.problems?.some(({ code }) => code === 'SITE_MOVED'));
+  const text = [doctorText(results, outputOf(endpoints.store).language !== undefined, hasMoved), ...faults].join('\n');
   const told = { ok, paths: results, agreement, time, shards, problems, panels };
   io().stdout.write(options.json ? `${JSON.stringify(told)}\n` : `${pasteableText(text)}\n`);
   return ok ? EXIT.ok : EXIT.failed;
@@ -69,7 +71,7 @@ function shardFaults(map: ShardsView | undefined): string[] {
   return [`Shards without a standby: ${which}. SHARDS_WITHOUT_STAND_BY: ${what} ${remedy}`];
 }
 
-function doctorText(results: readonly ProbeResult[], isQueried: boolean): string {
+function doctorText(results: readonly ProbeResult[], isQueried: boolean, hasMoved: boolean): string {
   const rows = results.map(({ broker, gateway, ok, hop, reason, tookMs }) => [
     broker,
     gateway,
@@ -79,7 +81,7 @@ function doctorText(results: readonly ProbeResult[], isQueried: boolean): string
   const lines = [table(['BROKER', 'GATEWAY', 'RESULT', ''], rows)];
   const codes = new Set(results.flatMap(({ code }) => (code === undefined ? [] : [code as ErrorCode])));
   for (const code of codes) lines.push(`${code}: ${ERROR_CODES[code].what} ${ERROR_CODES[code].remedy}`);
-  if (results.every(({ ok }) => ok))
+  if (!hasMoved && results.every(({ ok }) => ok))
     lines.push(
       `Every path works: broker, rights (ACL), link, gateway, store${isQueried ? ', dashboard query' : ' (write-only)'}.`,
     );

@@ -64,5 +64,5 @@ async function stepsOf(site: Site): Promise<Omit<Checklist, 'isShown'>> {
     backup: last !== undefined && (last.isOffDisk ?? isMounted) && schedule !== 'off',
     recoveryCode: codes.size > 0,
   };
-  return { done, hasHeartbeat: heartbeat.records.size > 0, fixedZone };
+  return { done, hasHeartbeat: heartbeat.records.size > 0, fixedZone, dhcp: site.deps.network?.().dhcp };
 }

@@ -1,7 +1,7 @@
 import { Circle, CircleCheck } from 'lucide';
 import { useEffect, useState } from 'preact/hooks';
 import { BACKUPS } from '../../../../../core/operations/backups.ts';
-import { STEP_LABELS } from '../../../../../core/operations/settings.text.ts';
+import { reservationAdvice, STEP_LABELS } from '../../../../../core/operations/settings.text.ts';
 import { type ChecklistStep, SETTINGS } from '../../../../../core/operations/settings.ts';
 import { useAlerts } from '../../alerts.tsx';
 import { gateway } from '../../api.ts';
@@ -106,6 +106,11 @@ export function SetupChecklist({ site }: { site: string }) {
         )}
         <ErrorMessage error={action.error ?? backups.error} />
         <ol>{all.map(row)}</ol>
+        {data.dhcp && (
+          <div class="card-body">
+            <p class="hint">{reservationAdvice(data.dhcp)}</p>
+          </div>
+        )}
       </Card>
       {open && open !== 'region' && dialogs[open]()}
     </>

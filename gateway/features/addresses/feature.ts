@@ -1,0 +1,90 @@
+import { isDeepStrictEqual } from 'node:util';
+import { tryParseJson } from '../../../core/bytes/index.ts';
+import { messageOf } from '../../../core/errors/index.ts';
+import { LOOPBACK } from '../../../core/local-mesh/index.ts';
+import { repeat, type Timer } from '../../../core/time/index.ts';
+import { isTrialFolder } from '../../../core/trial/index.ts';
+import type { Feature, Finding, Running, Site } from '../../wiring/index.ts';
+import { deviceLabel } from '../alerts/index.ts';
+import {
+  ADDRESSES_KEY,
+  type Addresses,
+  addressesSchema,
+  type Loss,
+  type Move,
+  moveText,
+  stateAfter,
+  wasLastHeardAt,
+  withNetwork,
+} from './moves.ts';
+
+const CHECK_MS = 10_000;
+
+/** Reports the faults of the nodes' addresses and, on the leader, the devices that have not followed the site to a new one. */
+export const addresses: Feature = { name: 'addresses', start };
+
+function start(site: Site): Running | undefined {
+  const [{ clock, config, devices, log }, { network }, { agreement }] = [site, site.deps, site.cluster];
+  if (!network || !agreement || isTrialFolder(config.admin?.meshDir ?? config.dataDir)) return undefined;
+  // Taken before the first reading, since the devices that do come back would make all others look long gone after a downtime.
+  const lossAtStart = lossNow(site);
+  const servedSinceStart = new Set(network().given);
+  const lossOf = (host: string): Loss => (servedSinceStart.has(host) ? lossNow(site) : lossAtStart);
+  let term: { timer: Timer; stored?: { value: Addresses | undefined }; found?: Finding[] } | undefined;
+
+  const update = async (own: NonNullable<typeof term>): Promise<void> => {
+    const { coordinator } = agreement;
+    own.stored ??= { value: tryParseJson((await coordinator.get(ADDRESSES_KEY))?.value ?? '', addressesSchema) };
+    const [{ served, given: all }, saved] = [network(), own.stored.value];
+    const [given, nowMs] = [all.filter((host) => host !== LOOPBACK), Math.floor(clock.wallMs())];
+    if (saved === undefined && given.length === 0) return;
+    for (const host of given) servedSinceStart.add(host);
+    const next = withNetwork(saved, { given, served }, { nowMs, lossOf });
+    if (next.moves.length > 0) await devices.labels.load();
+    const { open, from, missing } = leftBehind(site, next.moves, nowMs);
+    const advice = all.includes(LOOPBACK) ? ' Open it to the network with `lattice serve --listen 0.0.0.0`.' : '';
+    own.found = missing.length > 0 ? [{ code: 'SITE_MOVED', reason: moveText(from, given, missing) + advice }] : [];
+    next.moves = open;
+    if (own !== term || isDeepStrictEqual(next, saved)) return;
+    await coordinator.put(ADDRESSES_KEY, JSON.stringify(next));
+    own.stored.value = next;
+  };
+  const check = (): Promise<void> | undefined =>
+    term &&
+    update(term).catch((error) => log.debug({ reason: messageOf(error) }, "failed to check the site's address"));
+  const unsubscribe = agreement.onLeadership((token) => {
+    term?.timer.cancel();
+    term = token === undefined ? undefined : { timer: repeat(clock, CHECK_MS, check) };
+    void check();
+  });
+  return {
+    findings: () => [...network().findings, ...(term?.found ?? [])],
+    stop: () => [unsubscribe(), term?.timer.cancel()],
+  };
+}
+
+function lossNow({ state, config, clock }: Site): Loss {
+  let heardMs = 0;
+  for (const [, seenMs] of state.devices.lastSeen(config.site)) heardMs = Math.max(heardMs, seenMs);
+  return { heardMs, atMs: clock.wallMs() };
+}
+
+/** The labels of the `missing` devices, the addresses that they know, and the moves after which any device is still expected. */
+function leftBehind(site: Site, moves: Move[], nowMs: number): { open: Move[]; from: string[]; missing: string[] } {
+  const [{ devices, state, config }, open, from] = [site, new Set<Move>(), new Set<string>()];
+  const missing = new Map<string, string>();
+  for (const [device, seenMs] of moves.length > 0 ? state.devices.lastSeen(config.site) : []) {
+    const since = moves.filter((move) => wasLastHeardAt(move, seenMs));
+    const entry = since[0] && devices.entry(device);
+    if (entry === undefined || entry.meta?.poll !== undefined) continue;
+    const { silence, liveness } = site.livenessOf(entry);
+    for (const move of since) {
+      const fate = stateAfter(move, { seenMs, limitMs: silence.limitMs }, nowMs);
+      if (fate !== 'gone') open.add(move);
+      if (fate !== 'missing' || liveness === 'away') continue;
+      from.add(move.from);
+      missing.set(device, deviceLabel(device, { labelOf: devices.labels.labelOf, entryOf: () => entry }));
+    }
+  }
+  return { open: moves.filter((move) => open.has(move)), from: [...from], missing: [...missing.values()] };
+}
