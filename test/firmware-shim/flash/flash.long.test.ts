@@ -22,12 +22,13 @@ import { issueOf } from '../../../core/auth/index.ts';
 import { exitCodeOf } from '../../../core/errors/index.ts';
 import { loadSecrets, saveEndpoints } from '../../../core/local-mesh/index.ts';
 import { verifyCard } from '../../../firmware-shim/flash/card.ts';
-import { candidatesFor, type FlashOptions, flash, reprovision } from '../../../firmware-shim/flash/flash.ts';
+import { candidatesFor, type FlashOptions, flash, flashFolder, reprovision } from '../../../firmware-shim/flash/flash.ts';
 import { checkDigest, openImage } from '../../../firmware-shim/flash/image.ts';
 import { sha256 } from '../../../firmware-shim/flash/plan/plan.ts';
 import { ENTRY } from '../../support/mesh.ts';
 import { describeWithPeers, PEER_PATH } from '../../support/peers.ts';
 import { PlainBroker } from '../../support/plain-broker.ts';
+import { HASH, IMAGER_CARDS } from './imager-cards.ts';
 import { BOOT_FILES, BOOT_OFFSET, checkFat, fatFile, fatFiles, makePiImage } from './pi-image.ts';
 
 /** A system file that flashing must leave unchanged. */
@@ -288,6 +289,22 @@ exec sleep 60
     );
     expect(fatFile(card, 'config.txt').toString()).toBe(config);
     expect(fatFile(card, 'cmdline.txt').toString()).toContain('regdom=NO systemd.run=/boot/firmware/firstrun.sh ');
+  });
+
+  it("keeps Imager's user when it is reprovisioned, mounted or not", async () => {
+    const files = IMAGER_CARDS['cloud-init with user'];
+    const card = await makePiImage(at('imager.img'), files);
+    mkdirSync(at('bootfs'));
+    for (const [name, text] of Object.entries(files)) writeFileSync(at(`bootfs/${name}`), text);
+    await loadSecrets(folder);
+    const locked: string[] = [];
+    const { siteKeyFile: _, ...rest } = options({ data: folder, site: 'home', yes: true, reprovision: true });
+    rest.lockOut = async ({ device }) => void locked.push(device);
+    expect(await outputOf(() => reprovision(card, rest))).toContain('the user ann, 1 SSH key');
+    await outputOf(() => flashFolder(at('bootfs'), rest));
+    for (const text of [fatFile(card, 'user-data'), readFileSync(at('bootfs/user-data'))])
+      expect(String(text)).toContain(HASH);
+    expect(locked).toEqual(['kitchen', 'kitchen']);
   });
 
   it('cannot be listed without lsblk, and the error names its package', async () => {
