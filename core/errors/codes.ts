@@ -793,6 +793,10 @@ export const ERROR_CODES = {
     what: "A simulated device's queue is full; its oldest readings were dropped and counted.",
     remedy: "Restore the broker connection, or raise the scenario's queueReadingsMax.",
   },
+  SHIM_MEMORY_LOST: {
+    what: 'A shim lost undelivered readings from memory, in a power cut or a crash, or because its disk failed.',
+    remedy: 'Run `lattice gap ack`. To write every reading to disk, set buffer.wear to normal in shim.yaml.',
+  },
   SHIM_RING_FULL: {
     what: "The shim's buffer is full; readings were dropped and counted.",
     remedy: 'Restore the broker connection, or raise buffer.bytesMax.',

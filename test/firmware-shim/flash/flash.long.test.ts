@@ -22,7 +22,13 @@ import { issueOf } from '../../../core/auth/index.ts';
 import { exitCodeOf } from '../../../core/errors/index.ts';
 import { loadSecrets, saveEndpoints } from '../../../core/local-mesh/index.ts';
 import { verifyCard } from '../../../firmware-shim/flash/card.ts';
-import { candidatesFor, type FlashOptions, flash, flashFolder, reprovision } from '../../../firmware-shim/flash/flash.ts';
+import {
+  candidatesFor,
+  type FlashOptions,
+  flash,
+  flashFolder,
+  reprovision,
+} from '../../../firmware-shim/flash/flash.ts';
 import { checkDigest, openImage } from '../../../firmware-shim/flash/image.ts';
 import { sha256 } from '../../../firmware-shim/flash/plan/plan.ts';
 import { ENTRY } from '../../support/mesh.ts';
