@@ -12,8 +12,16 @@ it.each(FIRST_BOOTS)('reads back what %s files set up, and a second flash change
   for (let round = 0; round < 50; round++) {
     const ssid = `a${Array.from({ length: 6 }, () => PIECES[random.below(PIECES.length)]).join('')}z`;
     const identity = {
-      ...{ node: 'n', site: 's', instance: 'i', brokers: [], password: '', releaseKeys: [], ca: undefined, user: 'y' },
-      ...{ sshKeys: [`ssh-rsa AAAAb= ${ssid}`], wifi: { ssid, psk: PSK, country: 'NO', isHidden: round % 2 === 0 } },
+      node: 'n',
+      site: 's',
+      instance: 'i',
+      brokers: [],
+      password: '',
+      releaseKeys: [],
+      ca: undefined,
+      user: 'y',
+      sshKeys: [`ssh-rsa AAAAb= ${ssid}`],
+      wifi: { ssid, psk: PSK, country: 'NO', isHidden: round % 2 === 0 },
     };
     const { files } = firstBootFiles(form, identity, () => undefined);
     const read = (path: string) => files[path];

@@ -32,7 +32,11 @@ function machine() {
         }) > 0,
     };
     const live = await LiveReadings.open({
-      ...{ clock, link, boot: `b${++serial}`, windowMax: 2, path: join(folder, 'under-way.json') },
+      clock,
+      link,
+      boot: `b${++serial}`,
+      windowMax: 2,
+      path: join(folder, 'under-way.json'),
       timestamps: { published: (record) => record, changed: () => new Promise(() => {}), nowMs: () => nowMs },
       source: { site: 'home', device: 'pi' },
       keep: async (records) => {
