@@ -95,8 +95,9 @@ export async function startNodeApi(node: SiteNode): Promise<{ stop(): Promise<vo
     });
     users.get('/v1/nodes', async () => ({ nodes: await node.list(), floatingAddress: setup.state.floating?.address }));
     users.post('/v1/tokens', ({ body, raw }) => {
-      // A token yields the site's keys, as a backup does.
-      if (Object(partConfigs(setup).gateway?.['admin']).localOnly && !isLocalRequest(raw))
+      // A token yields the site's keys, as a backup does. A node without a gateway has them too.
+      const gateway = partConfigs(setup).gateway ?? setup.settings.sections['gateway'];
+      if (Object(gateway?.['admin']).localOnly && !isLocalRequest(raw))
         refuse(`${nodeName(node.own)} has admin.localOnly set; run this command on its machine.`);
       return admission.createToken(tokenRequestSchema.parse(body).ttlMs);
     });

@@ -46,20 +46,23 @@ it("needs an operator's password again, and audits and limits the guesses", asyn
   await expect.poll(async () => (await invite({ password: `guess-${guesses++}` })).status).toBe(429);
 });
 
-it("obeys admin.localOnly, also on the node's own API", async () => {
-  const { node } = await startSite({ settings: { gateway: { admin: { localOnly: true } } } });
+it('obeys admin.localOnly, also on the API of each node, with or without a gateway', async () => {
+  const site = await startSite({ settings: { gateway: { admin: { localOnly: true } } } });
+  const { node } = site;
   // With a public URL, the console treats every browser as remote.
   await node.cli('site set --public-url', consoleUrlOf(node));
-  const [session, { username, password, ca, nodes }] = [await logIn(node), node.endpoints];
+  const [session, { username, password, ca }] = [await logIn(node), node.endpoints];
   for (const [path, body] of CHANGES)
     await eventually(async () =>
       expect(await post(session, path, { ...body, password })).toMatchObject(refused('localOnly')),
     );
-  const { url, keyPin } = nodes![0]!;
-  const headers = { authorization: basicAuthHeader(username, password), 'x-forwarded-for': '192.0.2.1' };
-  const request = { ca, ...pinnedTo(keyPin), headers, body: { ttlMs: 1_000 }, schema: tokenResponseSchema };
-  await expect(nodeRequest(`${url}/v1/tokens`, request)).rejects.toThrow('localOnly');
   expect(await node.cli('token create')).toContain('lattice1.');
+  const headers = { authorization: basicAuthHeader(username, password), 'x-forwarded-for': '192.0.2.1' };
+  for (const { endpoints } of [node, await site.addNode('--roles', 'broker')]) {
+    const { url, keyPin } = endpoints.nodes![0]!;
+    const request = { ca, ...pinnedTo(keyPin), headers, body: { ttlMs: 1_000 }, schema: tokenResponseSchema };
+    await expect(nodeRequest(`${url}/v1/tokens`, request)).rejects.toThrow('localOnly');
+  }
 });
 
 it('shows the dead leader of two nodes as one problem, and removes it once the risk is accepted', async () => {
