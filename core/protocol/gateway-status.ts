@@ -98,6 +98,7 @@ export const gatewayStatusSchema = z.object({
         code: z.string(),
         reason: z.string(),
         automation: z.string().optional(),
+        job: z.string().optional(),
         rule: z.string().optional(),
       }),
     )

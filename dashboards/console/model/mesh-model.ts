@@ -299,7 +299,7 @@ export class MeshModel {
         bufferBytes: status.buffer.bytes,
         isFull: status.buffer.refuses !== undefined && !status.problems?.some(({ code }) => code === 'DISK_FAILED'),
         problems: (status.problems ?? []).flatMap((problem) => (isDeviceProblem(problem) ? [] : problem.reason)),
-        symptoms: status.problems?.flatMap(({ code, reason }) => (code === 'JOB_FAILING' ? reason : [])),
+        symptoms: status.problems?.flatMap(({ job, reason }) => (job === 'repair' ? reason : [])),
         deviceProblems: (status.problems ?? []).filter(isDeviceProblem).map(({ reason }) => reason),
         latencyP50Ms: status.latencyMs.p50,
         latencyP99Ms: status.latencyMs.p99,

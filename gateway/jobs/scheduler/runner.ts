@@ -75,8 +75,8 @@ export class JobRunner {
   }
 
   /** The jobs that keep failing, while this gateway runs them. */
-  get problems(): { code: ErrorCode; reason: string }[] {
-    return this.#running.flatMap(({ fault }) => (fault === undefined ? [] : [{ code: 'JOB_FAILING', reason: fault }]));
+  get problems(): { code: ErrorCode; reason: string; job: string }[] {
+    return this.#running.flatMap(({ name: job, fault }) => (fault ? { code: 'JOB_FAILING', reason: fault, job } : []));
   }
 
   /** Must be called before `start`. */

@@ -300,14 +300,21 @@ describe('the overview', () => {
     const { apply, overview } = modelWithClock([{ name: 'node-2', hostname: 'shed', parts: ['b2', 'g2', 'store-2'] }]);
     const stores = [true, false].map((isUp, at) => ({ name: `s${at}`, isUp, behind: 0, rejected: 0, missed: 0 }));
     const problems = [
-      { code: 'JOB_FAILING', reason: 'repair' },
+      { code: 'JOB_FAILING', reason: 'repair', job: 'repair' },
+      { code: 'JOB_FAILING', reason: 'audit log', job: 'ledger-verify' },
       { code: 'DISK_FAILED', reason: 'disk' },
     ];
     apply({ type: 'gatewayStatus', id: 'g1', status: { ...status('g1'), stores, problems } });
     apply({ type: 'gatewayStatus', id: 'g2', status: undefined });
     expect(overview().words.slice(0, 2)).toEqual(['Gateway g2 is down', 'Gateway g1 is unhealthy: repair']);
     apply({ type: 'brokerConnection', id: 'b2', up: false });
-    expect(overview().words).toEqual(['shed (node-2) is down', 'Gateway g1 is unhealthy: disk']);
+    expect(overview().words).toEqual([
+      'shed (node-2) is down',
+      'Gateway g1 is unhealthy: audit log',
+      'Gateway g1 is unhealthy: disk',
+    ]);
+    apply({ type: 'gatewayStatus', id: 'g1', status: { ...status('g1'), stores: [...stores, stores[1]!] } });
+    expect(overview().words).toEqual(['shed (node-2) is down', 'Gateway g1 cannot write to 2 of its stores']);
   });
 
   it('keeps the newest hundred dead letters and keeps counting', () => {

@@ -64,7 +64,9 @@ describe('the jobs of a site', () => {
       bench.runs[run]!.fail(new Error('no room'));
       await settled();
     }
-    const problems = [{ code: 'JOB_FAILING', reason: 'The job tidy has failed 3 times in a row: no room' }];
+    const problems = [
+      { code: 'JOB_FAILING', job: 'tidy', reason: 'The job tidy has failed 3 times in a row: no room' },
+    ];
     expect(a.runner.problems).toEqual(problems);
     await a.lead(undefined);
     await b.lead(4);
