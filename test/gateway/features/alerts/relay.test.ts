@@ -1,4 +1,9 @@
+import { once } from 'node:events';
 import type { ServerResponse } from 'node:http';
+import { createRequire } from 'node:module';
+import type { Socket } from 'node:net';
+import type { Readable } from 'node:stream';
+import { text } from 'node:stream/consumers';
 import { pino } from 'pino';
 import { expect, it, onTestFinished } from 'vitest';
 import { seededRandom } from '../../../../core/random/index.ts';
@@ -65,4 +70,33 @@ it.for([
   const sent = relayOfThree(asked).send(destination, { ...NOTIFICATION, isRoutine: true }, signal);
   await expect(sent).rejects.toThrow('ECONNREFUSED');
   expect([...asked]).toEqual(['b', 'c']);
+});
+
+it('delivers an e-mail through another gateway', async () => {
+  const [mails, asked] = [[] as string[], new Set<string>()];
+  const { SMTPServer } = createRequire(import.meta.url)('smtp-server');
+  const smtp = new SMTPServer({
+    disabledCommands: ['STARTTLS', 'AUTH'],
+    disableReverseLookup: true,
+    async onData(stream: Readable, _: unknown, done: () => void) {
+      mails.push(await text(stream));
+      done();
+    },
+  });
+  smtp.on('error', () => {}).server.once('connection', (socket: Socket) => socket.resetAndDestroy());
+  await once(smtp.listen(0, '127.0.0.1'), 'listening');
+  onTestFinished(() => void smtp.server.close());
+  const email = { smtp: `smtp://127.0.0.1:${smtp.server.address().port}`, to: ['owner@example.com'] };
+  await relayOfThree(asked).send({ channel: 'email', ...email }, NOTIFICATION, signal);
+  expect([...asked]).toEqual(['b']);
+  expect(mails).toEqual([expect.stringContaining('Rule: warm (v > 1)')]);
+});
+
+it("cancels Pushover's repeats through another gateway", async () => {
+  const webhook = await WebhookReceiver.start();
+  onTestFinished(() => webhook.stop());
+  webhook.respond = (response) => void (webhook.requests.length === 1 ? response.destroy() : response.end());
+  const url = `${webhook.url}?token=T&user=U`;
+  await relayOfThree().cancel({ channel: 'webhook', format: 'pushover', url }, NOTIFICATION, signal);
+  expect(webhook.requests[1]).toMatchObject({ path: '/hook/receipts/cancel_by_tag/e1.json', body: '{"token":"T"}' });
 });
