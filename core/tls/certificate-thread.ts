@@ -34,7 +34,7 @@ const VALIDITY = { notBefore: new Date(0), notAfter: new Date('9999-12-31T23:59:
 const SERIAL_NUMBER = '2.5.4.5';
 const ISSUER = 'CN=Lattice site CA';
 
-const publicKeyOf = (pem: string) => createPublicKey(pem).toCryptoKey(ALGORITHM, true, ['verify']) as CryptoKey;
+const publicKeyOf = (pem: string) => new x509.PublicKey(createPublicKey(pem).export({ type: 'spki', format: 'der' }));
 
 async function sign(
   request: CertificateRequest,

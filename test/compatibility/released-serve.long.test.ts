@@ -1,5 +1,9 @@
 import { readFileSync, rmSync } from 'node:fs';
+import type { Socket } from 'node:net';
+import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { keyPinOf, peerKeyPin } from '../../core/net/links/index.ts';
+import { scratchFolder } from '../core/wal/support.ts';
 import { eventually } from '../support/eventually.ts';
 import { TestNode } from '../support/in-process/index.ts';
 import { lattice, type TestMesh } from '../support/mesh.ts';
@@ -85,6 +89,22 @@ describe.each(CASES)('%s of %s under lattice serve', (file, release) => {
     await publishAs(node, site, 'boiler', [['homie/boiler/tank/temperature', '32']]);
     const celsius = [100, 0].map((value) => [expect.any(Number), value]);
     await expectRows(`SELECT "tank.temperature" FROM reading WHERE device = 'boiler'`, celsius);
+  });
+
+  if (file === 'site.backup') return;
+  it("keeps the server's TLS key", async () => {
+    const released = await scratchFolder();
+    extractData(release, released, file);
+    const path = join(released, 'node', 'server.pem');
+    const pem =
+      file === 'serve.tar.gz'
+        ? readFileSync(path, 'utf8')
+        : (await lattice('encryption', 'decrypt', path, '--encryption-key-file', join(keyFolder, 'key'))).stdout;
+    const { username, password, ca } = node.endpoints;
+    const { client } = await connectTo(node, { protocol: 'mqtts', username, password, ca: ca! });
+    const pin = peerKeyPin(client.stream as Socket);
+    await client.endAsync();
+    expect(pin).toBe(keyPinOf(pem));
   });
 
   if (file !== 'serve.tar.gz') return;

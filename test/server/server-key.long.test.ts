@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { connect } from 'node:tls';
+import { type ConnectionOptions, connect } from 'node:tls';
 import { expect, it } from 'vitest';
 import { readSecrets, saveSecrets, siteDirOf } from '../../core/local-mesh/index.ts';
 import { keyPinOf, peerKeyPin } from '../../core/net/links/index.ts';
@@ -10,11 +10,23 @@ import { scratchFolder } from '../core/wal/support.ts';
 import { eventually } from '../support/eventually.ts';
 import { startSite, type TestNode } from '../support/in-process/index.ts';
 
+/** All that Tasmota offers while it pins a key. */
+const TASMOTA = {
+  maxVersion: 'TLSv1.2',
+  ciphers: 'ECDHE-RSA-AES128-GCM-SHA256',
+  sigalgs: 'RSA+SHA256',
+  ecdhCurve: 'P-256',
+} as const;
+
 /** The key that a device gets from the node's broker. */
-function pinOf({ endpoints: { brokers, ca } }: TestNode, at = 0): Promise<string | undefined> {
+function pinOf(
+  { endpoints: { brokers, ca } }: TestNode,
+  at = 0,
+  offer: ConnectionOptions = {},
+): Promise<string | undefined> {
   const { port } = brokers.find(({ id }) => id === `broker-${at + 1}`)!;
   return eventually(async () => {
-    const socket = connect({ host: '127.0.0.1', port, ca });
+    const socket = connect({ host: '127.0.0.1', port, ca, ...offer });
     return once(socket, 'secureConnect')
       .then(() => peerKeyPin(socket))
       .finally(() => socket.destroy());
@@ -44,7 +56,7 @@ it('keeps the key through an upgrade, a renewal, a restore and a join, until it 
   await node.cli('restore', backup);
   await node.up();
   const second = await site.addNode();
-  const pins = () => Promise.all([node, second].map(pinOf));
+  const pins = (offer = {}) => Promise.all([node, second].map((each, at) => pinOf(each, at, offer)));
   expect(await pins()).toEqual([pin, pin]);
 
   const own = await upgrade(second);
@@ -57,4 +69,8 @@ it('keeps the key through an upgrade, a renewal, a restore and a join, until it 
   expect([pin, own]).not.toContain(keyPin);
   await eventually(async () => expect(await pins()).toEqual([keyPin, keyPin]));
   await eventually(async () => expect(await second.cli('audit list')).toContain('key.rotate-server'));
+
+  await node.cli('key rotate-server --yes --type rsa');
+  const { keyPin: rsa } = await node.json('key rotate-server --yes');
+  await eventually(async () => expect(await pins(TASMOTA)).toEqual([rsa, rsa]));
 });

@@ -36,12 +36,16 @@ Examples:
     .run(async (options) => (await import('./rotate.ts')).endGrace(options));
   meshOptions(key.command('rotate-server'))
     .description("replace the key of the nodes' TLS certificates; clients that pin it are cut off")
+    .addOption(
+      new Option('--type <type>', "the key's type; Tasmota needs rsa (default: as before)").choices(['ec', 'rsa']),
+    )
     .option('--yes', 'do not ask for confirmation', false)
     .details(`
 Run it on a node. The CA stays, so Pis, browsers and other clients that trust the CA are unaffected.
 
-Example:
-  $ lattice key rotate-server`)
+Examples:
+  $ lattice key rotate-server
+  $ lattice key rotate-server --type rsa`)
     .run(async (options) => (await import('./rotate-server.ts')).rotateServerKey(options));
   key
     .command('derive <name>')
