@@ -2,12 +2,17 @@ import { createHash, type X509Certificate } from 'node:crypto';
 import { z } from 'zod';
 import { tryParseJson } from '../../bytes/index.ts';
 import { serial } from '../../collections/index.ts';
-import { hostOf, isLoopback, isTlsUrl } from '../../net/index.ts';
-import { BROKERS_LISTED_MAX, type BrokerList, brokerListSchema, brokerUrlSchema } from '../../protocol/index.ts';
+import { hostOf, isLoopback, isTlsUrl, tlsUrl } from '../../net/index.ts';
+import { type BrokerList, brokerListSchema, brokerUrlSchema } from '../../protocol/index.ts';
 import { type DeviceTls, siteCasIn } from '../tls/index.ts';
 
 /** `list` came from the broker at `url`. `config` is a hash of the site, the brokers and the CA that were configured then. */
-const savedSchema = z.object({ config: z.string(), url: brokerUrlSchema, list: brokerListSchema });
+const savedSchema = z.object({
+  config: z.string(),
+  url: brokerUrlSchema,
+  list: brokerListSchema,
+  absent: brokerListSchema,
+});
 
 /** How many brokers are remembered after they have left the list. Each can delay a round of attempts by a connect timeout. */
 const ABSENT_MAX = 2;
@@ -36,6 +41,8 @@ export class KnownNodes {
   readonly #cas: X509Certificate[];
   readonly #saving = serial();
   #saved: string;
+  /** The brokers that have left the list. One may be down, or stolen, so only a search tries them. */
+  #absent: BrokerList = [];
 
   constructor(options: KnownNodesOptions) {
     const { site, brokers, tls, saved } = options;
@@ -45,7 +52,7 @@ export class KnownNodes {
     this.siteTls = { ...tls, ca: this.#cas.join('') };
     this.#saved = saved;
     const last = tryParseJson(saved, savedSchema);
-    if (last?.config === this.#config) this.last = last;
+    if (last?.config === this.#config) [this.last, this.#absent] = [last, last.absent];
   }
 
   /** The host of the last broker, unless it is a configured one. The site's other services may have moved there too. */
@@ -54,33 +61,28 @@ export class KnownNodes {
     return this.#options.brokers.some((url) => hostOf(url) === host) ? undefined : host;
   }
 
-  get #canSearch(): boolean {
-    return this.#cas.length > 0 && this.#options.isDiscoveryOn();
-  }
-
-  /**
-   * Saves the list of the broker at `url`, and returns it with the brokers that have left it, marked as draining so that they are tried last.
-   * One that has left may be down, or stolen, or its address reused, so only a device that would also search for it remembers it.
-   */
-  learn(url: string, listed: BrokerList): BrokerList {
-    const absent = (this.last?.list ?? [])
-      .filter(({ id }) => this.#canSearch && !listed.some((entry) => entry.id === id))
-      .map((entry) => ({ ...entry, weight: 0, isDraining: true, isSelf: false }));
-    const list = [...listed, ...absent.slice(0, ABSENT_MAX)].slice(0, BROKERS_LISTED_MAX);
-    this.last = { url, list };
+  /** Saves the list of the broker at `url`. */
+  learn(url: string, listed: BrokerList): void {
     // Omit whatever changes with the load, to spare an SD card.
-    const lasting = list.map((entry) => ({ ...entry, weight: 1, isDraining: false, atMs: 0 }));
-    const text = JSON.stringify({ config: this.#config, url, list: lasting.sort((a, b) => (a.id < b.id ? 1 : -1)) });
+    const list = listed.map((entry) => ({ ...entry, weight: 1, isDraining: false, atMs: 0 }));
+    list.sort((a, b) => (a.id < b.id ? 1 : -1));
+    const known = [...(this.last?.list ?? []), ...this.#absent];
+    this.#absent = known.filter(({ id }) => !list.some((entry) => entry.id === id)).slice(0, ABSENT_MAX);
+    this.last = { url, list };
+    // Without TLS, the next owner of a saved address would get the login, and could acknowledge the readings.
+    if (!this.#options.brokers.every(isTlsUrl)) return;
+    const text = JSON.stringify({ config: this.#config, url, list, absent: this.#absent });
     this.#saving(async () => {
       if (text === this.#saved || list !== this.last?.list) return;
       await this.#options.save(text);
       this.#saved = text;
     }).catch(() => {});
-    return list;
   }
 
   async search(signal: AbortSignal): Promise<string[]> {
-    return this.#canSearch ? this.#options.search(this.#cas, signal) : [];
+    if (this.#cas.length === 0 || !this.#options.isDiscoveryOn()) return [];
+    const absent = this.#absent.flatMap(({ urls }) => urls.find((url) => url.startsWith('mqtt')) ?? []);
+    return [...(await this.#options.search(this.#cas, signal)), ...absent.map(tlsUrl)];
   }
 
   async stop(): Promise<void> {

@@ -96,7 +96,8 @@ export class Roaming {
   takeList(payload: Uint8Array): void {
     const list = parseBrokerList(payload);
     if (list === undefined || this.#currentUrl === undefined) return;
-    this.#choice.learn(this.#currentUrl, this.#options.nodes?.learn(this.#currentUrl, list) ?? list);
+    this.#choice.learn(this.#currentUrl, list);
+    this.#options.nodes?.learn(this.#currentUrl, list);
     const reason = this.#choice.leaveReason(this.#currentUrl);
     if (reason === this.#leaveReason) return;
     this.stop();

@@ -1,6 +1,7 @@
 import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { createSecureContext } from 'node:tls';
 import { beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { DeviceLink } from '../../../../core/device/link/index.ts';
 import { KnownNodes, type KnownNodesOptions } from '../../../../core/device/link/known-nodes.ts';
@@ -43,10 +44,9 @@ function nodesOf(options: Partial<KnownNodesOptions> = {}) {
     save: async (text) => void writes.push(text),
     ...options,
   });
-  const learn = async (...list: BrokerEntry[]): Promise<string[]> => {
-    const known = nodes.learn(A, list);
-    await nodes.stop();
-    return known.map(({ id }) => id);
+  const learn = (...list: BrokerEntry[]): Promise<void> => {
+    nodes.learn(A, list);
+    return nodes.stop();
   };
   return { nodes, writes, learn };
 }
@@ -57,15 +57,21 @@ async function startBroker(): Promise<PlainBroker> {
   return broker;
 }
 
+async function startTlsBroker(): Promise<PlainBroker> {
+  const broker = await startBroker();
+  const front = await tlsFront(site, broker.port);
+  onTestFinished(front.close);
+  return Object.defineProperty(broker, 'url', { value: `mqtts://127.0.0.1:${front.port}` });
+}
+
 describe('the saved nodes', () => {
   it('are written only when an address changes', async () => {
     const { learn, writes } = nodesOf();
     await learn(entry('a'), entry('b'));
     await learn({ ...entry('b'), weight: 0.3, atMs: 5, isDraining: true }, entry('a'));
-    await learn(entry('a'));
     expect(writes).toHaveLength(1);
     const restarted = nodesOf({ saved: writes[0]! });
-    await restarted.learn(entry('a'));
+    await restarted.learn(entry('a'), entry('b'));
     expect(restarted.writes).toEqual([]);
     await restarted.learn(entry('a'), entry('b', 'mqtt://moved:1883'));
     expect(restarted.writes).toEqual([expect.stringContaining('moved')]);
@@ -78,13 +84,22 @@ describe('the saved nodes', () => {
     expect(attempts).toBe(2);
   });
 
-  it('keep two that have left the list, and none once discovery is off', async () => {
+  it('keep two that have left the list, but only for a search', async () => {
+    const { learn, writes } = nodesOf();
+    for (const id of 'abcde') await learn(entry(id));
     let isOn = true;
-    const { learn } = nodesOf({ isDiscoveryOn: () => isOn });
-    for (const id of 'abcd') await learn(entry(id));
-    expect(await learn(entry('e'))).toEqual(['e', 'd', 'c']);
+    const { nodes } = nodesOf({ saved: writes.at(-1)!, isDiscoveryOn: () => isOn });
+    const { signal } = new AbortController();
+    expect(nodes.last?.list).toEqual([entry('e')]);
+    expect(await nodes.search(signal)).toEqual(['found', 'mqtts://d:1883', 'mqtts://c:1883']);
     isOn = false;
-    expect(await learn(entry('e'))).toEqual(['e']);
+    expect(await nodes.search(signal)).toEqual([]);
+  });
+
+  it('are not kept without TLS, since another machine may get their address', async () => {
+    const { learn, writes } = nodesOf({ brokers: [A, 'mqtt://a:1883'] });
+    await learn(entry('a'), entry('b'));
+    expect(writes).toEqual([]);
   });
 
   it('are forgotten with another site, CA or broker, or if damaged', async () => {
@@ -104,10 +119,10 @@ describe('a library device', () => {
   };
   const saves = (dataDir: string, { url }: PlainBroker) =>
     eventually(() => expect(readFileSync(join(dataDir, 'nodes.json'), 'utf8')).toContain(url));
-  async function start(dataDir: string, url: string, ca?: string) {
+  async function start(dataDir: string, url: string) {
     const device = await connect({
       url,
-      ca,
+      ca: site.ca,
       dataDir,
       site: 'home',
       username: 'pi',
@@ -119,7 +134,7 @@ describe('a library device', () => {
   }
 
   it('reaches a node that joined later, after the first died and the device restarted', async () => {
-    const [one, two, folder] = [await startBroker(), await startBroker(), certificateFolder()];
+    const [one, two, folder] = [await startTlsBroker(), await startTlsBroker(), certificateFolder()];
     await list(one, { one, two });
     const device = await start(folder, one.url);
     await saves(folder, two);
@@ -131,9 +146,9 @@ describe('a library device', () => {
 
   it('follows its configured node to a new address while it runs', async () => {
     const [one, two, moved, folder] = [
-      await startBroker(),
-      await startBroker(),
-      await startBroker(),
+      await startTlsBroker(),
+      await startTlsBroker(),
+      await startTlsBroker(),
       certificateFolder(),
     ];
     await list(one, { one, two });
@@ -150,17 +165,16 @@ describe('a library device', () => {
   it("starts offline, instead of failing, if another site has taken its node's address", async () => {
     const [one, folder] = [await startBroker(), certificateFolder()];
     let present = site;
-    const { createSecureContext } = await import('node:tls');
     const front = await tlsFront({ SNICallback: (_, use) => use(null, createSecureContext(present)) }, one.port);
     onTestFinished(front.close);
     const url = `mqtts://127.0.0.1:${front.port}`;
     await list(one, { one });
-    const device = await start(folder, url, site.ca);
+    const device = await start(folder, url);
     await saves(folder, one);
     await device.close();
     present = other;
-    expect((await start(folder, url, site.ca)).isOnline).toBe(false);
-    await expect(start(certificateFolder(), url, site.ca)).rejects.toMatchObject({ code: 'CERTIFICATE_INVALID' });
+    expect((await start(folder, url)).isOnline).toBe(false);
+    await expect(start(certificateFolder(), url)).rejects.toMatchObject({ code: 'CERTIFICATE_INVALID' });
   });
 });
 
