@@ -9,10 +9,15 @@ export interface UdpTimeOptions extends Omit<FollowedClockOptions, 'ask' | 'serv
   servers: readonly TimeServer[];
   /** Where the servers may have moved. Unless it is one of them, it gets each request too, and the first response counts. */
   otherHost?: (() => string | undefined) | undefined;
+  /** Also gets each request while UDP gets no responses. Pass its responses to `clock`. */
+  fallback?: ((question: TimeQuestion) => void) | undefined;
   /** The client's device name and derived password. */
   device: string;
   password: string | (() => string);
 }
+
+/** Half of the first round, so that the fallback can complete it. */
+const UNANSWERED_MAX = 4;
 
 type Family = 'udp4' | 'udp6';
 
@@ -22,6 +27,7 @@ export class UdpTime {
   readonly #options: UdpTimeOptions;
   readonly #servers: ReadonlyMap<string, TimeServer>;
   readonly #sockets = new Map<Family, Socket>();
+  #unanswered = 0;
 
   constructor(options: UdpTimeOptions) {
     this.#options = options;
@@ -55,6 +61,7 @@ export class UdpTime {
     const other = this.#options.otherHost?.() ?? host;
     for (const to of this.#options.servers.some((server) => server.host === other) ? [host] : [host, other])
       this.#socket(isIPv6(to) ? 'udp6' : 'udp4').send(bytes, port, to, () => {});
+    if (++this.#unanswered > UNANSWERED_MAX) this.#options.fallback?.(question);
   }
 
   #socket(family: Family): Socket {
@@ -75,7 +82,9 @@ export class UdpTime {
   #heard(bytes: Buffer): void {
     const receivedMs = this.clock.monotonicMs();
     const decoded = decodeAnswerPacket(bytes, this.#options.device, this.#key());
-    if ('answer' in decoded) this.clock.answered(decoded.answer, receivedMs);
-    else this.clock.malformed();
+    if ('answer' in decoded) {
+      this.#unanswered = 0;
+      this.clock.answered(decoded.answer, receivedMs);
+    } else this.clock.malformed();
   }
 }

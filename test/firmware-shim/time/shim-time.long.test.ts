@@ -2,7 +2,7 @@ import { cp, mkdtemp, rename, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { pino } from 'pino';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { derivedPassword } from '../../../core/auth/index.ts';
 import { type Clock, systemClock } from '../../../core/time/index.ts';
 import { type Shim, shimConfigSchema, startShim } from '../../../firmware-shim/index.ts';
@@ -206,6 +206,20 @@ describe('a machine whose wall clock is right enough', () => {
     expect(answers.counts.forged).toBe(0);
     expect(questions()).toBe(0);
     await answers.stop();
+  });
+
+  it('asks over MQTT if UDP gets no response, as with a password from `device add`', async () => {
+    const listen = { host: '127.0.0.1', port: 0 };
+    const answers = new UdpResponder({ name: 'gateway-1', siteKey: SITE_KEY, listen, clock: systemClock, meshAt });
+    await answers.start();
+    onTestFinished(() => answers.stop());
+    server = await MqttTimeServer.start(broker.url, meshAt);
+    const time = { mode: 'udp', servers: [`127.0.0.1:${answers.port}`] };
+    await start(machine(WALL_MS), time, { username: DEVICE, password: 'not derived' });
+    await handIn('reading x=0');
+    await eventually(() => expect(published()).toHaveLength(1));
+    expect(published()[0]?.ts).toBeLessThan(meshNow() + 60_000);
+    expect(answers.counts.answered).toBe(0);
   });
 
   it('publishes records of an older shim, or of the mode `system`, unchanged', async () => {

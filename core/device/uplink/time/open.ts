@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import { type FollowedClock, logNote, MqttTime, UdpTime } from '../../../clock-sync/mesh-clock/index.ts';
-import type { FollowerNote } from '../../../clock-sync/mesh-time/index.ts';
+import { decodeTimeAnswer, encodeTimeQuestion, type FollowerNote } from '../../../clock-sync/mesh-time/index.ts';
 import { codeOf, messageOf } from '../../../errors/index.ts';
 import { READING_LIMITS, type TopicKind } from '../../../protocol/index.ts';
 import type { Random } from '../../../random/index.ts';
@@ -90,7 +90,7 @@ export async function openShimTime(
 
   return {
     timestamps,
-    hears: config.time.mode === 'mqtt' ? ['now'] : [],
+    hears: config.time.mode === 'system' ? [] : ['now'],
     linkUp() {
       if (transport === undefined || isStopped) return;
       upMs = clock.monotonicMs();
@@ -135,11 +135,22 @@ function transportOf(
       };
     }
     case 'udp': {
-      const { username = device } = account;
-      const password = (): string => account.password ?? '';
-      const { servers } = time;
-      const transport = new UdpTime({ clock, random, onNote, servers, otherHost, device: username, password });
-      return { clock: transport.clock, stop: () => transport.stop(), heard: () => {} };
+      const transport = new UdpTime({
+        clock,
+        random,
+        onNote,
+        otherHost,
+        servers: time.servers,
+        device: account.username ?? device,
+        password: () => account.password ?? '',
+        // A gateway can verify a datagram only if its password is derived from the site key.
+        fallback: (question) => publish(encodeTimeQuestion(question)),
+      });
+      const heard = (payload: Uint8Array): void => {
+        const answer = decodeTimeAnswer(payload);
+        if (answer) transport.clock.answered(answer, clock.monotonicMs());
+      };
+      return { clock: transport.clock, stop: () => transport.stop(), heard };
     }
   }
 }
