@@ -10,6 +10,7 @@ import {
   ADDRESSES_KEY,
   type Addresses,
   addressesSchema,
+  hasOnlyShrunk,
   type Loss,
   type Move,
   moveText,
@@ -43,8 +44,9 @@ function start(site: Site): Running | undefined {
     if (next.moves.length > 0) await devices.labels.load();
     const { open, from, missing } = leftBehind(site, next.moves, nowMs);
     const advice = all.includes(LOOPBACK) ? ' Open it to the network with `lattice serve --listen 0.0.0.0`.' : '';
-    own.found = missing.length > 0 ? [{ code: 'SITE_MOVED', reason: moveText(from, given, missing) + advice }] : [];
     next.moves = open;
+    const reason = moveText(from, given, missing, hasOnlyShrunk(next)) + advice;
+    own.found = missing.length > 0 ? [{ code: 'SITE_MOVED', reason }] : [];
     if (own !== term || isDeepStrictEqual(next, saved)) return;
     await coordinator.put(ADDRESSES_KEY, JSON.stringify(next));
     own.stored.value = next;
@@ -77,6 +79,7 @@ function leftBehind(site: Site, moves: Move[], nowMs: number): { open: Move[]; f
     const since = moves.filter((move) => wasLastHeardAt(move, seenMs));
     const entry = since[0] && devices.entry(device);
     if (entry === undefined || entry.meta?.poll !== undefined) continue;
+    if (entry.meta?.source === 'simulated' || entry.meta?.source === 'replay') continue;
     const { silence, liveness } = site.livenessOf(entry);
     for (const move of since) {
       const fate = stateAfter(move, { seenMs, limitMs: silence.limitMs }, nowMs);

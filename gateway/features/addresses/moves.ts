@@ -11,6 +11,7 @@ import type { SiteNetwork } from '../../wiring/index.ts';
 export const ADDRESSES_KEY = 'lattice/addresses';
 const MOVES_MAX = 20;
 const NAMED_MAX = 20;
+const SAME_CHECK_MS = 1_000;
 /** If all devices fell silent up to this long before a move, they count as left behind: a router fails before it is replaced. */
 const OUTAGE_MS_MAX = 2 * DAY_MS;
 
@@ -65,11 +66,22 @@ export function stateAfter(
   return nowMs - atMs > limitMs ? 'missing' : 'awaited';
 }
 
+/** Whether the site has only addresses that it had before these moves, as after the removal of a node. */
+export const hasOnlyShrunk = ({ hosts, moves }: Addresses): boolean =>
+  moves.every(({ atMs }) => Object.values(hosts).every((sinceMs) => sinceMs < atMs - SAME_CHECK_MS));
+
 /** The devices come last, since a notification cuts a long text. */
-export function moveText(from: readonly string[], to: readonly string[], devices: readonly string[]): string {
+export function moveText(
+  from: readonly string[],
+  to: readonly string[],
+  devices: readonly string[],
+  hasShrunk = false,
+): string {
   const [old, more] = [from.join(' and '), devices.length - NAMED_MAX];
   const left = `${devices.length} ${devices.length === 1 ? 'device has' : 'devices have'} not come back`;
   const names = `${devices.toSorted().slice(0, NAMED_MAX).join(', ')}${more > 0 ? ` and ${more} more` : ''}`;
+  if (hasShrunk && to[0])
+    return `The site no longer has the address ${old}, and ${left}. Enter ${to[0]} in any that used it: ${names}.`;
   return to.length === 0
     ? `The site has lost its address ${old}, and ${left}. Check its network connection, and give it that address in the router. Missing: ${names}.`
     : `The site's address changed from ${old} to ${to.join(' and ')}, and ${left}. Give the site its old address in the router, or enter ${to[0]} in: ${names}.`;

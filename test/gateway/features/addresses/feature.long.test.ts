@@ -39,6 +39,10 @@ it('reports the devices that have not followed a site that moved while it was of
   await report(node, 'meter', {
     poll: { source: '', everyMs: 10_000, node: 'gateway-1', revision: 1, outputs: [], state: 'ok' },
   });
+  await report(node, 'demo', { source: 'simulated' });
+  await node.cli('metric add shop cold --formula temperature@freezer');
+  await node.cli('device set shop --silent-after 2m');
+  await pass(0.3);
   await node.cli('status');
 
   await node.interrupt();

@@ -2,6 +2,7 @@ import { expect, it } from 'vitest';
 import { DAY_MS, HOUR_MS } from '../../../../core/time/units.ts';
 import {
   type Addresses,
+  hasOnlyShrunk,
   type Move,
   moveText,
   stateAfter,
@@ -42,4 +43,12 @@ it('limits the moves and the names', () => {
   const names = Array.from({ length: 50 }, (_, number) => `n${number}`);
   expect(names.reduce((saved, host) => at(saved, [host], 1), first).moves).toHaveLength(20);
   expect(moveText(['a'], [], names)).toMatch(/lost its address a, and 50 devices .* and 30 more\.$/);
+});
+
+it("does not ask for a removed node's address back", () => {
+  const removed = at({ ...first, hosts: { a: 0, b: 0 } }, ['a'], HOUR_MS);
+  expect([removed, at(first, ['b'], HOUR_MS)].map(hasOnlyShrunk)).toEqual([true, false]);
+  expect(moveText(['b'], ['a'], ['fan'], true)).toMatch(
+    /no longer has the address b.* Enter a in any that used it: fan/,
+  );
 });
