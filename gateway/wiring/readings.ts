@@ -107,6 +107,8 @@ export class Readings {
   readonly #options: ReadingsOptions;
   readonly #unstored: Unstored;
   readonly #maintenance: BufferMaintenance;
+  #hasNewGap = false;
+  #gapSaved: Promise<void> | undefined;
 
   constructor(options: ReadingsOptions) {
     const { config, deps, meshClock, publish, devices } = options;
@@ -164,7 +166,9 @@ export class Readings {
       {
         observer: this.watch,
         guard: options.boot ? new CrashGuard(join(config.dataDir, 'decoder-crashes'), options.boot) : undefined,
-        onMemoryLoss: (...report) => recovered.delivery.noteMemoryLoss(...report),
+        onMemoryLoss: (...report) => {
+          if (recovered.delivery.noteMemoryLoss(...report)) this.#hasNewGap = true;
+        },
         onBrokerHealth: (site, health) => {
           if (site === config.site)
             this.brokerHealth.set(health.node, { ...health, heardMs: options.deps.clock.monotonicMs() });
@@ -247,7 +251,12 @@ export class Readings {
       buffer,
       client: options.feedClient,
       owns: options.owns,
-      beforeCommit: options.beforeCommit,
+      beforeCommit: () => {
+        // A device's report of a loss has no buffer record, so only a checkpoint has it after the commit.
+        if (this.#hasNewGap) this.#gapSaved = this.checkpoints.save();
+        this.#hasNewGap = false;
+        return Promise.all([this.#gapSaved, options.beforeCommit()]);
+      },
       flushDeferred: () => this.outputs.flushDeferred(),
       intake: this.intake,
       intervalMs: this.fetchMs,

@@ -1,9 +1,13 @@
-import { cpSync, existsSync, mkdtempSync, rmSync } from 'node:fs';
+import { cpSync, existsSync, globSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { connectAsync } from 'mqtt';
 import { pino } from 'pino';
-import { expect, it, onTestFinished } from 'vitest';
+import { expect, it, onTestFinished, vi } from 'vitest';
+import { shardOf } from '../../core/protocol/index.ts';
 import { shimConfigSchema, startShim } from '../../firmware-shim/index.ts';
+import { PROGRESS_FILE } from '../../gateway/pipeline/checkpoint/index.ts';
+import { FeedClient } from '../../gateway/pipeline/feed/index.ts';
 import { eventually } from '../support/eventually.ts';
 import { TestNode } from '../support/in-process/index.ts';
 import { lattice } from '../support/mesh.ts';
@@ -62,4 +66,27 @@ it('the site shows a gap after a power cut in an outage, and none after a clean 
   });
   await node.cli('gap ack --all');
   expect(await gapsAfter('repeated')).toMatchObject([{ acknowledged: true }]);
+});
+
+it('the gateway saves the gap before the broker may delete the report', async () => {
+  const node = await TestNode.start();
+  onTestFinished(() => node.destroy());
+  const { password } = await node.json('device add pi');
+  const savedAtCommit = Promise.withResolvers<string>();
+  const { send } = FeedClient.prototype;
+  const spy = vi.spyOn(FeedClient.prototype, 'send').mockImplementation(function (this: FeedClient, request) {
+    if (request.type === 'commit' && request.cursors.some(({ shard }) => shard === shardOf('home', 'pi')))
+      savedAtCommit.resolve(
+        globSync(`${node.dataDir}/**/${PROGRESS_FILE}`)
+          .map((path) => readFileSync(path))
+          .join(),
+      );
+    send.call(this, request);
+  });
+  onTestFinished(() => spy.mockRestore());
+  const client = await connectAsync(`mqtt://127.0.0.1:${node.broker(0).port}`, { username: 'pi', password });
+  await client.publishAsync('mesh/v1/home/pi/gap', '{"cause":"SHIM_MEMORY_LOST","id":"a"}', { qos: 1 });
+  await client.endAsync();
+  await node.cli('gap list');
+  expect(await savedAtCommit.promise).toContain('SHIM_MEMORY_LOST');
 });

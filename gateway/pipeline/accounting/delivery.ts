@@ -110,15 +110,19 @@ export class Delivery {
     this.#gaps.delete(((gaps.find(({ acknowledged }) => acknowledged) ?? gaps[0]) as DeliveryGap).id);
   }
 
-  /** Records a device's report once. It absorbs the device's earlier one, so that one device cannot fill the list of gaps. */
-  noteMemoryLoss(site: string, device: string, { cause, ...loss }: MemoryLoss, atMs: number): void {
+  /**
+   * Records a device's report once. It absorbs the device's earlier one, so that one device cannot fill the list of gaps. Returns
+   * whether it opened a gap.
+   */
+  noteMemoryLoss(site: string, device: string, { cause, ...loss }: MemoryLoss, atMs: number): boolean {
     const key = `${site}/${device}`;
     const id = `${key}/${loss.id}`;
-    if (this.#gaps.has(id)) return;
+    if (this.#gaps.has(id)) return false;
     const earlier = this.gaps.find((gap) => gap.cause === cause && gap.devices[0] === key);
     if (earlier !== undefined) this.#gaps.delete(earlier.id);
     const fromMs = Math.min(loss.fromMs ?? 0, earlier?.acknowledged === false ? earlier.fromMs : atMs);
     this.addLoss({ id, node: device, cause, count: null, devices: [key] }, atMs, fromMs);
+    return earlier?.acknowledged !== false;
   }
 
   /** Updates the delivery gap for messages that a broker's journal dropped, to match the `lost` counts in its cursors. */
