@@ -11,7 +11,7 @@ import { bootFilesOnCard, verifyCard, writeCard, writeIdentity } from './card.ts
 import { candidates, checkApart, checkRoom, choose, confirmed } from './choose.ts';
 import { checkDigest, openImage } from './image.ts';
 import { makePayload } from './payload.ts';
-import { cardSettings } from './plan/card-settings.ts';
+import { awaitsFirstBoot, cardSettings } from './plan/card-settings.ts';
 import { findFirstBoot } from './plan/first-boot.ts';
 import type { FirstBoot } from './plan/first-boots.ts';
 import type { NodeIdentity } from './plan/identity.ts';
@@ -160,8 +160,7 @@ export async function flashFolder(
     if (options.reprovision) checkReprovision(options);
     const boot = await readBootFolder(folder);
     const init = options.init ?? findFirstBoot(boot.read, 'firstrun');
-    // The first boot removes the parameter that resizes the root partition.
-    const mayHaveBooted = !/\b(init=|resize\b)/.test(boot.read('cmdline.txt') ?? '');
+    const mayHaveBooted = !awaitsFirstBoot(boot.read);
     if (init === 'rpi-preseed' && mayHaveBooted && options.init === undefined) {
       const advice = 'Write the card again, or pass --init rpi-preseed if it has never booted';
       throw new LatticeError('USAGE', `An rpi-preseed system is configured only at first boot. ${advice}.`);

@@ -45,10 +45,18 @@ scrub() {
 
 # Prints the device identity in a configuration file.
 identity_in() {
-  grep -E '^(device|site):' "$1"
+  grep -sE '^(device|site):' "$1"
+}
+
+is_new_identity() {
+  [ "$(identity_in "$root/etc/lattice/shim.yaml")" != "$(identity_in "$card/shim.yaml")" ]
 }
 
 install_shim() {
+  if [ -e "$root/var/lib/lattice/secrets.json" ] && is_new_identity; then
+    echo '/var/lib/lattice holds a site, so a new device cannot use it. Nothing was installed.' >&2
+    exit 1
+  fi
   (cd "$card" && sha256sum --check --quiet SHA256SUMS)
   release=$(cat "$card/release")
   new=$root/opt/lattice/$release
@@ -68,8 +76,7 @@ install_shim() {
   getent passwd lattice >/dev/null ||
     useradd --system --gid lattice --home-dir /var/lib/lattice --shell /usr/sbin/nologin lattice
   # Another identity's buffered readings would be published as this device's.
-  if [ -f "$root/etc/lattice/shim.yaml" ] && [ "$(identity_in "$root/etc/lattice/shim.yaml")" != "$(identity_in "$card/shim.yaml")" ]; then
-    [ ! -e "$root/var/lib/lattice/secrets.json" ] || { echo "/var/lib/lattice holds a site, so this Pi keeps its name." >&2; exit 1; }
+  if [ -f "$root/etc/lattice/shim.yaml" ] && is_new_identity; then
     systemctl stop lattice-shim.service
     rm -rf "$root/var/lib/lattice"
   fi

@@ -22,6 +22,9 @@ const WORD = String.raw`((?:${QUOTED.source}|[^\s'"\\])+)`;
 const unquoted = (word: string | undefined): string | undefined =>
   word?.replace(QUOTED, (_all, single, double, escaped) => single ?? escaped ?? double.replace(/\\(.)/g, '$1'));
 
+/** Raspberry Pi OS removes the parameter that resizes the root partition at its first boot. */
+export const awaitsFirstBoot = (read: ReadBootFile): boolean => /\b(init=|resize\b)/.test(read('cmdline.txt') ?? '');
+
 /** Throws IMAGE_UNUSABLE. */
 export function cardSettings(read: ReadBootFile): CardSettings {
   // Only the firstboot script applies custom.toml, and Debian 12, which brought the initramfs, ignores wpa_supplicant.conf.

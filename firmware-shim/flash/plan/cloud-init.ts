@@ -1,5 +1,5 @@
 import { Document, isMap, isSeq, Scalar, type YAMLMap, type YAMLSeq } from 'yaml';
-import { cardSettings, yamlOf } from './card-settings.ts';
+import { awaitsFirstBoot, cardSettings, yamlOf } from './card-settings.ts';
 import type { FirstBootFiles, ReadBootFile } from './first-boots.ts';
 import type { NodeIdentity } from './identity.ts';
 import type { Wifi } from './wifi.ts';
@@ -15,6 +15,7 @@ const REGISTER = 'exec sh $d/lattice/install.sh register';
 export function cloudInitFiles(identity: NodeIdentity, read: ReadBootFile): FirstBootFiles {
   const { node, instance, wifi } = identity;
   const wasFlashed = read('cmdline.txt')?.includes('ds=nocloud;i=lattice-');
+  const hasBooted = read('issue.txt') !== undefined && !awaitsFirstBoot(read);
   const userData = yamlOf('user-data', read('user-data'));
   const merged =
     Object.keys(userData.toJS()).some((key) => !OUR_KEYS.includes(key)) || ownAccount(userData.contents)
@@ -36,7 +37,7 @@ export function cloudInitFiles(identity: NodeIdentity, read: ReadBootFile): Firs
     'meta-data': yaml11({ 'instance-id': instance, 'local-hostname': node }),
   };
   if (wifi !== undefined) files['network-config'] = networkConfig(wifi, read);
-  else if (wasFlashed && read('network-config') === undefined) {
+  else if ((wasFlashed || hasBooted) && read('network-config') === undefined) {
     // Disables network setup; for a new instance id, cloud-init would replace the installed configuration with its fallback.
     files['network-config'] = yaml11({ network: { config: 'disabled' } });
   }

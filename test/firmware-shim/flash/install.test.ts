@@ -21,7 +21,7 @@ beforeEach(() => {
 afterEach(() => rmSync(folder, { recursive: true }));
 
 /** Runs a card's first-boot installer on a private root. */
-function install(device: string, inputs = ''): void {
+function install(device: string, inputs = '', outcome = { status: 0, stderr: '' }): void {
   mkdirSync(at('boot/lattice'), { recursive: true });
   const files: Record<string, string | Uint8Array> = {
     ...Object.fromEntries(['install.sh', ...UNITS].map((name) => [name, readFileSync(new URL(name, CARD))])),
@@ -36,7 +36,7 @@ function install(device: string, inputs = ''): void {
   }
   const env = { ...process.env, PATH: `${at('bin')}:${process.env['PATH']}`, LATTICE_ROOT: at('root') };
   const { status, stderr } = spawnSync('sh', [at('boot/lattice/install.sh'), 'run'], { env, encoding: 'utf8' });
-  expect({ status, stderr }).toEqual({ status: 0, stderr: '' });
+  expect({ status, stderr }).toEqual(outcome);
 }
 
 it('buffered readings survive a new password, and are not published as those of another device', () => {
@@ -61,4 +61,21 @@ it('keeps the inputs until a card brings others, and joins dialout only for them
   expect(config().split(inputs)).toEqual([expect.stringMatching(/^device.*\nsite.*\npassword.*\n$/), '']);
   install('kitchen', INPUTS_MARK);
   expect(config()).not.toContain('serial');
+});
+
+it("neither moves into a site's folder nor deletes it", () => {
+  const refused = { status: 1, stderr: expect.stringContaining('holds a site') };
+  const secrets = at('root/var/lib/lattice/secrets.json');
+  mkdirSync(at('root/var/lib/lattice'), { recursive: true });
+  writeFileSync(secrets, '');
+  install('kitchen', '', refused);
+  expect(existsSync(at('root/opt'))).toBe(false);
+
+  // A site that was installed after the shim.
+  rmSync(secrets);
+  install('kitchen');
+  writeFileSync(secrets, '');
+  install('garden', '', refused);
+  install('kitchen');
+  expect(existsSync(secrets)).toBe(true);
 });

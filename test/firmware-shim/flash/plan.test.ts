@@ -123,6 +123,18 @@ describe('reprovisioning without Wi-Fi or SSH options', () => {
       network: { config: 'disabled' },
     });
   });
+
+  it("keeps the network of Imager's card, whose owner deleted network-config after the first boot", () => {
+    const networkOf = (commandLine: string) =>
+      plan('cloud-init', omitted, {
+        'user-data': '',
+        'meta-data': '',
+        'issue.txt': 'Raspberry Pi',
+        'cmdline.txt': commandLine,
+      }).texts['network-config'];
+    expect(networkOf('rootwait')).toMatch('disabled');
+    expect(networkOf('rootwait resize')).toBeUndefined();
+  });
 });
 
 it.each([
