@@ -38,20 +38,21 @@ done
 work=$(mktemp -d "$root/opt/lattice-install.XXXXXX")
 trap 'rm -rf "$work"' EXIT
 trap 'exit 1' HUP INT TERM
+pasted_in=$PWD
 cd "$work"
 unpack
 
 runs() { chmod 755 node && ./node -e 'process.exit(+(parseInt(process.versions.node) < 24))' && ./node --check shim.mjs; }
 from_site() { download -s --pinnedpubkey "$pins" -o archive "$url/node?arch=$arch" && gzip -dc <archive >node && runs 2>/dev/null; }
-from_nodejs_org() {
-  name=node-$node_release-linux-$arch
-  download -#L -o archive "${LATTICE_NODE_MIRROR:-https://nodejs.org/dist}/$node_release/$name.tar.gz" &&
-    echo "$sha256  archive" | sha256sum --check --quiet && tar -xzOf archive "$name/bin/node" >node && runs
-}
+name=node-$node_release-linux-$arch
+official=${LATTICE_NODE_MIRROR:-https://nodejs.org/dist}/$node_release/$name.tar.gz
+extract() { echo "$sha256  archive" | sha256sum --check --quiet && tar -xzOf archive "$name/bin/node" >node && runs; }
+from_copy() { cp "$pasted_in/$name.tar.gz" archive 2>/dev/null && extract; }
+from_nodejs_org() { download -#L -o archive "$official" && extract; }
 from_this_pi() { cp "$root/opt/lattice/current/node" node 2>/dev/null && runs; }
 echo 'Downloading Node.js. This can take a few minutes.'
-from_site || from_nodejs_org || from_this_pi ||
-  fail "Neither the site nor nodejs.org gave a Node.js that runs here. Check the Pi's Internet connection, and paste the line again."
+from_site || from_copy || from_nodejs_org || from_this_pi ||
+  fail "Neither the site nor nodejs.org gave a Node.js that runs here. Connect the Pi to the Internet, or copy $official into $pasted_in. Then paste the line again."
 rm -f archive
 echo "$version-$(sha256sum <shim.mjs | cut -c -8)-$(sha256sum <node | cut -c -8)" >release
 gzip -1 node shim.mjs

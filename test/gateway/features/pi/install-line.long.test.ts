@@ -78,7 +78,7 @@ describeWithPeers('an install line', ['curl'], () => {
       expect(await fakePi().paste(line)).toContain('Installed');
     });
 
-    it("takes the official Node.js if the site's does not run", async () => {
+    it("takes the official Node.js if the site's does not run, or a copy of it without the Internet", async () => {
       const pi = fakePi();
       pi.write(`${RELEASE}/bin/node`, '#!/bin/sh\n# official\n');
       pi.write(ARCHIVE, '');
@@ -88,8 +88,18 @@ describeWithPeers('an install line', ['curl'], () => {
       const sha256 = createHash('sha256')
         .update(readFileSync(`${pi.root}/${ARCHIVE}`))
         .digest('hex');
-      await pi.paste((await lineFor('loft')).replace('|', `| sed s/${SHA256['linux-arm64']}/${sha256}/ |`));
+      const newLine = async () => (await lineFor('loft')).replace('|', `| sed s/${SHA256['linux-arm64']}/${sha256}/ |`);
+      await pi.paste(await newLine());
       expect(pi.read('opt/lattice/current/node')).toContain('official');
+
+      const [offline, archive] = [fakePi(), pi.read(ARCHIVE)];
+      const line = `cd ${offline.root}; ${await newLine()}`;
+      offline.write(`cache/lattice/${RELEASE}.gz`, '');
+      offline.write(`${RELEASE}.tar.gz`, `${archive}\0`);
+      expect(await offline.paste(line)).toContain(`${ARCHIVE} into ${offline.root}`);
+      offline.write(`${RELEASE}.tar.gz`, archive);
+      expect(await offline.paste(line)).toContain('Installed');
+      expect(offline.read('opt/lattice/current/node')).toContain('official');
     });
 
     it.each([
