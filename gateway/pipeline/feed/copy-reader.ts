@@ -4,7 +4,7 @@ import { followLineage, type Journal } from '../accounting/index.ts';
 import { type FeedState, type Fetch, OriginReader, type OriginReaderOptions } from './origin-reader.ts';
 
 type Copy = FeedState & { holder: string };
-type CopyReaderOptions = OriginReaderOptions & { beforeCommit: () => void };
+type CopyReaderOptions = OriginReaderOptions & { beforeCommit: () => unknown };
 
 const TIMEOUT_MS = 5_000;
 /** How long a lost journal's holders have to respond before the loss is recorded. A later response can still withdraw it. */
@@ -41,7 +41,7 @@ export class CopyReader extends OriginReader {
     // Skips copies whose history has diverged from the journal's, as after a restore from a backup. The brokers that hold them detect the
     // divergence from our next request, and then list them under a new epoch.
     const copies = found.filter(({ lineage }) => followLineage(journal, lineage));
-    this.#commit(copies);
+    void this.#commit(copies);
     if (!this.isNeeded()) return undefined;
     const [longest] = copies;
     this.#longest = longest;
@@ -86,7 +86,7 @@ export class CopyReader extends OriginReader {
     return (await Promise.all(others.map(({ id }) => ask(id)))).flat().sort((a, b) => lengthOf(b) - lengthOf(a));
   }
 
-  #commit(copies: readonly Copy[]): void {
+  async #commit(copies: readonly Copy[]): Promise<void> {
     const { client, beforeCommit } = this.#options;
     const { broker, epoch, lineage, partitions } = this.#journal;
     for (const { holder, shards } of copies) {
@@ -95,7 +95,7 @@ export class CopyReader extends OriginReader {
         .map((partition) => partition.snapshot())
         .map(({ shard, offset, counts }) => ({ shard, offset, counts }));
       if (cursors.length === 0) continue;
-      beforeCommit();
+      await beforeCommit();
       client.send({ type: 'commit', origin: holder, epoch, lineage, cursors, copy: { broker, epoch } });
     }
   }
