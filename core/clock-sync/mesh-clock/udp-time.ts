@@ -7,8 +7,6 @@ import { formatTimeServer, type TimeServer } from './time-server.ts';
 
 export interface UdpTimeOptions extends Omit<FollowedClockOptions, 'ask' | 'servers'> {
   servers: readonly TimeServer[];
-  /** Where the servers may have moved. Unless it is one of them, it gets each request too, and the first response counts. */
-  otherHost?: (() => string | undefined) | undefined;
   /** Also gets each request while UDP gets no responses. Pass its responses to `clock`. */
   fallback?: ((question: TimeQuestion) => void) | undefined;
   /** The client's device name and derived password. */
@@ -58,9 +56,7 @@ export class UdpTime {
   #ask(name: string, question: TimeQuestion): void {
     const { host, port } = this.#servers.get(name) as TimeServer;
     const bytes = encodeQuestionPacket(this.#options.device, question, this.#key());
-    const other = this.#options.otherHost?.() ?? host;
-    for (const to of this.#options.servers.some((server) => server.host === other) ? [host] : [host, other])
-      this.#socket(isIPv6(to) ? 'udp6' : 'udp4').send(bytes, port, to, () => {});
+    this.#socket(isIPv6(host) ? 'udp6' : 'udp4').send(bytes, port, host, () => {});
     if (++this.#unanswered > UNANSWERED_MAX) this.#options.fallback?.(question);
   }
 

@@ -100,7 +100,6 @@ async function assemble(config: UplinkConfig, deps: UplinkDeps, log: DurableLog)
     readings: log,
     random: random.fork('time'),
     account,
-    otherHost: () => nodes.learnedHost,
     publish: (payload) => link.publish('time', payload, { qos: 0 }),
   });
   const link: DeviceLink = new DeviceLink({

@@ -33,8 +33,6 @@ export interface ShimTimeDeps {
   random: Random;
   log: UplinkLog;
   account: { username?: string | undefined; password?: string | undefined };
-  /** Where the UDP time servers may have moved. */
-  otherHost?: () => string | undefined;
   /** Publishes to the device's `time` topic. */
   publish: (payload: string) => void;
 }
@@ -114,7 +112,7 @@ export async function openShimTime(
 
 function transportOf(
   { time, device }: Pick<UplinkConfig, 'time' | 'device'>,
-  { clock, random, account, publish, otherHost }: ShimTimeDeps,
+  { clock, random, account, publish }: ShimTimeDeps,
   onNote: (note: FollowerNote) => void,
 ): TimeTransport | undefined {
   switch (time.mode) {
@@ -139,7 +137,6 @@ function transportOf(
         clock,
         random,
         onNote,
-        otherHost,
         servers: time.servers,
         device: account.username ?? device,
         password: () => account.password ?? '',
