@@ -79,6 +79,8 @@ it('prints the old address in a restore, and reports the devices until the site 
   const [file, restored] = [join(node.dataDir, 'site.backup'), await TestNode.prepare()];
   nodes.push(restored);
   await report(node, 'freezer');
+  await eventually(async () => expect(await node.cli('device list')).toContain('freezer'));
+  await clock.advance(20_000);
   await node.cli('backup', file);
   await node.interrupt();
   await clock.advance(100 * HOUR_MS, { stepMs: HOUR_MS });
