@@ -6,7 +6,7 @@ import { Argument, program } from 'commander';
  * `npm run test:full` runs every test with all of its seeds, sizes and variants, in the groups listed in PARTS. Split a group if it takes
  * over 20 minutes.
  */
-const OWN_PART = ['broker', 'gateway', 'store', 'dashboards', 'integration', 'simulation', 'docs'];
+const OWN_PART = ['broker', 'gateway', 'store', 'dashboards', 'integration', 'simulation', 'docs', 'programs'];
 const HALVED = ['gateway', 'integration'];
 const others = readdirSync(import.meta.dirname).filter((name) => !OWN_PART.includes(name) && !name.includes('.'));
 const vitest = (...folders: string[]): string[] => ['vitest', 'run', ...folders.map((folder) => `test/${folder}/`)];

@@ -65,6 +65,10 @@ const PEERS = {
   dnsmasq: 'dnsmasq-base',
   busybox: 'busybox',
   'avahi-daemon': 'avahi-daemon',
+  rtl_433: 'rtl-433',
+  collectd: 'collectd-core',
+  '/usr/include/mbedtls': 'libmbedtls-dev',
+  '/usr/include/bearssl': 'libbearssl-dev',
 } as const;
 
 export type Peer = keyof typeof PEERS;
@@ -77,6 +81,10 @@ export const FULL_PEERS: readonly Peer[] = [
   'dnsmasq',
   'busybox',
   'avahi-daemon',
+  'rtl_433',
+  'collectd',
+  '/usr/include/mbedtls',
+  '/usr/include/bearssl',
 ];
 const USUAL_PEERS = (Object.keys(PEERS) as Peer[]).filter((peer) => !FULL_PEERS.includes(peer));
 
@@ -90,8 +98,10 @@ export const PEER_PATH = `${process.env['PATH']}:/usr/sbin:/sbin`;
 export const CONDA_PEERS = { duckdb: 'duckdb-cli', ntfy: 'ntfy', weed: 'seaweedfs' } as const;
 export type CondaPeer = keyof typeof CONDA_PEERS;
 
+export const PEER_CACHE = join(process.env['XDG_CACHE_HOME'] || join(homedir(), '.cache'), 'lattice-tests');
+
 export function condaPrefix(peer: CondaPeer): string {
-  return join(process.env['XDG_CACHE_HOME'] || join(homedir(), '.cache'), 'lattice-tests', peer);
+  return join(PEER_CACHE, peer);
 }
 
 /** The test suite's own copy of the program, or else its name on the PATH. */
