@@ -15,7 +15,7 @@ export function addMeterCommands(program: Command): void {
   meshOptions(meter.command('set'))
     .description("set a meter's role and parent")
     .argument('<meter>', METER)
-    .argument('<role>', 'grid, export, solar, consumer, water or gas')
+    .argument('<role>', 'grid, export, solar, charge or discharge (of a battery), consumer, water or gas')
     .option('--parent <meter>', 'a meter of the same role that also counts what this one counts')
     .details('\nExamples:\n  $ lattice meter set freezer:energy consumer --parent barn:energy')
     .run(async (options, id, role) => (await load()).setMeter(options, id, role));

@@ -1,6 +1,6 @@
 /* The roles that an owner assigns to meters. The web console imports this file too, so it must run in a browser. */
 
-export const ROLES = ['grid', 'export', 'solar', 'consumer', 'water', 'gas'] as const;
+export const ROLES = ['grid', 'export', 'solar', 'charge', 'discharge', 'consumer', 'water', 'gas'] as const;
 export type Role = (typeof ROLES)[number];
 /** The roles that can have submeters. */
 export const NESTING_ROLES: readonly string[] = ['consumer', 'water', 'gas'];
@@ -9,6 +9,8 @@ export const ROLE_UNITS = {
   grid: ['kWh'],
   export: ['kWh'],
   solar: ['kWh'],
+  charge: ['kWh'],
+  discharge: ['kWh'],
   consumer: ['kWh'],
   water: ['L'],
   gas: ['m³', 'kWh'],

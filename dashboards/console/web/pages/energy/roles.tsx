@@ -23,6 +23,8 @@ const LABELS = {
   grid: 'From the grid',
   export: 'Export to the grid',
   solar: 'Solar',
+  charge: 'Into the battery',
+  discharge: 'From the battery',
   consumer: 'Consumer',
   water: 'Water',
   gas: 'Gas',
@@ -30,6 +32,8 @@ const LABELS = {
 /** Patterns for guessing a meter's role from its name. The first role that matches and suits the meter's unit is suggested. */
 const HINTS = {
   gas: /\bgas/i,
+  discharge: /discharg|batter.*\b(?:out|export)/i,
+  charge: /batter/i,
   export: /export|return|feed.?in/i,
   solar: /solar|\bpv|inverter|yield/i,
   grid: /grid|\bmain|import|utility/i,
