@@ -1,6 +1,6 @@
 import { hostname } from 'node:os';
 import { interfaceAddresses, isWildcard, parseHost } from '../net/index.ts';
-import { renewServerCertificate } from '../tls/index.ts';
+import { renewServerCertificate, rsaServerFile } from '../tls/index.ts';
 import { LOOPBACK, type MeshNetwork } from './network.ts';
 import { readSecrets, secretsVersion, siteDirOf } from './secrets.ts';
 
@@ -23,14 +23,16 @@ function serverHosts({ listen, bindAddress, deviceHosts, floatingAddress }: Mesh
   return [...new Set(hosts)].filter((host) => !isWildcard(host));
 }
 
-/** Returns a function that keeps the server certificate current. It is cheap to call while the hosts, the keys and the hour stay the same. */
+/** Returns a function that keeps the server certificates current. It is cheap to call while the hosts, the keys and the hour stay the same. */
 export function certificateRenewer(dataDir: string): (network: MeshNetwork, nowMs: number) => Promise<void> {
   let checked = '';
   return async (network, nowMs) => {
     const hosts = serverHosts(network);
     const wanted = `${Math.floor(nowMs / CHECK_INTERVAL_MS)} ${hosts} ${secretsVersion(dataDir)}`;
     if (wanted === checked) return;
-    await renewServerCertificate(siteDirOf(dataDir), hosts, nowMs, readSecrets(dataDir)?.serverKey?.pem);
+    const [siteDir, key] = [siteDirOf(dataDir), readSecrets(dataDir)?.serverKey];
+    await renewServerCertificate(siteDir, hosts, nowMs, key?.pem);
+    if (key?.rsaPem) await renewServerCertificate(siteDir, hosts, nowMs, key.rsaPem, rsaServerFile(siteDir));
     checked = wanted;
   };
 }

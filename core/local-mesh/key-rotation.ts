@@ -68,7 +68,7 @@ export function mergedKeys(a: MeshKeys, b: MeshKeys, nowMs: number): MeshKeys {
 /** A node changes its server key only for a rotated one, since devices may have pinned the present one. */
 function laterServerKey(own: MeshKeys['serverKey'], peer: MeshKeys['serverKey']): MeshKeys['serverKey'] {
   if (!peer?.generation) return own;
-  return own && (own.generation === peer.generation ? own.pem > peer.pem : own.generation > peer.generation)
+  return own && (own.generation === peer.generation ? own.pem >= peer.pem : own.generation > peer.generation)
     ? own
     : peer;
 }

@@ -34,6 +34,7 @@ const FILES: Record<string, MirrorOptions> = {
   'node/node.crt': { isPlain: true },
   'node/node.key': {},
   'node/server.pem': {},
+  'node/server-rsa.pem': {},
 };
 
 /** Restores damaged files, and adds missing mirrors. A file that is beyond repair is left for its reader to report. */

@@ -6,7 +6,7 @@ import { errnoOf, LatticeError, messageOf } from '../errors/index.ts';
 import { readMirrored, writeMirrored } from '../files/index.ts';
 import { isMeshName } from '../protocol/index.ts';
 import { systemClock } from '../time/index.ts';
-import { presentServerKey } from '../tls/index.ts';
+import { generateRsaKey, presentServerKey } from '../tls/index.ts';
 import { SITE } from './layout.ts';
 import { SECRETS_MIRROR } from './mirrors.ts';
 
@@ -26,10 +26,10 @@ export const secretsSchema = z.object({
   previousSiteKeys: previousSiteKeysSchema,
   keyGeneration: z.int().min(0).optional(),
   /**
-   * The key of the nodes' TLS server certificates, which devices may pin. `generation` counts its rotations. Before the first one, a node
-   * that joined under 0.5.0 or earlier has a key of its own.
+   * The ECDSA and RSA keys of the nodes' TLS server certificates, which devices may pin. `generation` counts their rotations. Before the
+   * first one, a node that joined under 0.5.0 or earlier has keys of its own.
    */
-  serverKey: z.object({ pem: z.string(), generation: z.int().min(0) }).optional(),
+  serverKey: z.object({ pem: z.string(), rsaPem: z.string().optional(), generation: z.int().min(0) }).optional(),
   operator: accountSchema,
   /** The read-only account for dashboards. An older data folder gets it at the next start. */
   reader: accountSchema.optional(),
@@ -95,11 +95,14 @@ export async function loadSecrets(dataDir: string, newSite = SITE): Promise<Mesh
     ...(known ?? (newSite !== SITE && { site: newSite })),
     operator,
     reader,
-    serverKey: known?.serverKey ?? { pem: presentServerKey(siteDirOf(dataDir)), generation: 0 },
+    serverKey: {
+      ...(known?.serverKey ?? { pem: presentServerKey(siteDirOf(dataDir)), generation: 0 }),
+      rsaPem: known?.serverKey?.rsaPem ?? generateRsaKey(),
+    },
   };
   if (operator !== known?.operator || reader !== known.reader) await saveSecrets(dataDir, secrets);
   // An upgraded node must start on a full disk. Its certificate's file keeps the key until the next start.
-  else if (known.serverKey === undefined) await saveSecrets(dataDir, secrets).catch(() => {});
+  else if (known.serverKey?.rsaPem === undefined) await saveSecrets(dataDir, secrets).catch(() => {});
   return secrets;
 }
 

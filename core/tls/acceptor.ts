@@ -1,18 +1,17 @@
 import { X509Certificate } from 'node:crypto';
-import { statSync } from 'node:fs';
+import { existsSync, statSync } from 'node:fs';
 import { Socket } from 'node:net';
 import tls, { type SecureContextOptions, type TLSSocket } from 'node:tls';
 import { type ErrorCode, LatticeError, messageOf } from '../errors/index.ts';
 import { readPem } from '../files/index.ts';
 import type { TlsConfig } from './config.ts';
-import { coversHost, serverFile } from './site-certificates.ts';
+import { type NextChunk, readHello, serverNameOf } from './hello.ts';
+import { coversHost, rsaServerFile, serverFile } from './site-certificates.ts';
 import { readCas } from './trust.ts';
 
-/** A TLS connection starts with a handshake record (RFC 8446, 5.1). Neither an MQTT CONNECT nor an HTTP method starts with this byte. */
-const HANDSHAKE_RECORD = 0x16;
 const HELLO_PIECE_BYTES = 512;
-
-export const isTlsHello = (chunk: Buffer): boolean => chunk[0] === HANDSHAKE_RECORD;
+/** RSA comes last, so that every client that supports ECDSA gets that certificate. RSA key exchange has no forward secrecy. */
+const SITE_CIPHERS = ':+aRSA:!kRSA';
 
 /** The TCP socket that carries a connection. */
 export const tcpSocketOf = (socket: Socket): Socket => (socket as { _parent?: Socket })._parent ?? socket;
@@ -26,8 +25,8 @@ export interface TlsAcceptorOptions {
   warn(fields: { code: ErrorCode; address: string; reason: string }, message: string): void;
 }
 
-/** Picks the TLS server for the address that a client connected to. The servers never listen themselves. */
-type ServerChoice = (localAddress: string) => tls.Server;
+/** Picks the TLS server for the name that a client asks for, or the address that it connected to. The servers never listen themselves. */
+type ServerChoice = (host: string) => tls.Server;
 
 /** Runs the server's side of TLS on accepted sockets. It reloads changed certificate files for the next connection. */
 export class TlsAcceptor {
@@ -49,8 +48,13 @@ export class TlsAcceptor {
     if (options.config.certFile !== undefined) this.#reload();
   }
 
-  /** `hello`: the bytes that were already read from the socket. */
-  accept(socket: Socket, hello: Buffer, onSecure: (socket: TLSSocket) => void): void {
+  /** `first`: the bytes that were already read from the socket. */
+  accept(
+    socket: Socket,
+    first: Buffer,
+    onSecure: (socket: TLSSocket) => void,
+    next: NextChunk = (take) => socket.once('data', take),
+  ): void {
     try {
       this.#reload();
     } catch (error) {
@@ -60,43 +64,61 @@ export class TlsAcceptor {
         `cannot load the certificate; ${outcome}`,
       );
     }
-    if (this.#choose === undefined) return void socket.destroy();
+    const choose = this.#choose;
+    if (choose === undefined) return void socket.destroy();
     this.#waiting.set(socket, onSecure);
     // Read the address now so that Node caches it; it cannot be looked up after a failed handshake has closed the socket.
     void socket.remoteAddress;
-    socket.pause().unshift(hello);
-    socket.read = readPiece;
-    this.#choose(socket.localAddress?.replace(/^::ffff:(?=.*\.)/, '') ?? '').emit('connection', socket);
+    const start = (hello: Buffer, host: string): void => {
+      socket.pause().unshift(hello);
+      socket.read = readPiece;
+      choose(host).emit('connection', socket);
+    };
+    const { config, handshakeTimeoutMs } = this.#options;
+    if (!config.certFile || !config.siteDir) return void start(first, '');
+    // Node's SNICallback cannot make this choice: it replaces only the certificate that has the same type of key.
+    readHello({ socket, first, next }, handshakeTimeoutMs, (hello) =>
+      start(hello, serverNameOf(hello) ?? socket.localAddress?.replace(/^::ffff:(?=.*\.)/, '') ?? ''),
+    );
   }
 
   #reload(): void {
     const { siteDir, certFile, keyFile, caFile } = this.#options.config;
-    const site = siteDir && serverFile(siteDir);
-    const versions = [site, certFile, keyFile, caFile].map((file) => file && versionOf(file)).join();
+    const siteFiles = siteDir ? [serverFile(siteDir), rsaServerFile(siteDir)] : [];
+    const versions = [...siteFiles, certFile, keyFile, caFile].map((file) => file && versionOf(file)).join();
     if (versions === this.#fileVersions && this.#choose !== undefined) return;
     this.#fileVersions = versions;
     const ca = this.#options.asksForCertificate ? readCas(this.#options.config) || undefined : undefined;
-    const identities = [
-      ...(certFile && keyFile ? [loadIdentity(certFile, keyFile, ca)] : []),
-      ...(site ? [loadIdentity(site, site, ca)] : []),
-    ];
+    const identity = certFile && keyFile ? loadIdentity(certFile, keyFile) : undefined;
+    const own = identity && this.#server({ ...identity, ca });
+    const site = siteDir ? this.#server({ ...this.#siteIdentities(siteDir), ca }) : own;
+    const certificate = identity && new X509Certificate(identity.cert);
     // The user's certificate serves the hosts that it names; the site's serves the rest, such as the nodes' addresses.
-    const indexFor = (host: string): number =>
-      identities[0] && coversHost(identities[0].certificate, host) ? 0 : identities.length - 1;
-    const servers = identities.map(({ material }) =>
-      this.#server(material, (name) => identities[indexFor(name)]?.context),
-    );
-    this.#choose = (address) => servers[indexFor(address)] as tls.Server;
+    this.#choose = (host) => (certificate && coversHost(certificate, host) ? own : site) as tls.Server;
   }
 
-  #server(material: SecureContextOptions, contextFor: (name: string) => tls.SecureContext | undefined): tls.Server {
+  /** The ECDSA certificate works without the RSA one. */
+  #siteIdentities(siteDir: string): SecureContextOptions {
+    const [ec, rsa] = [serverFile(siteDir), rsaServerFile(siteDir)];
+    const pems = [loadIdentity(ec, ec).cert];
+    try {
+      if (existsSync(rsa)) pems.unshift(loadIdentity(rsa, rsa).cert);
+    } catch (error) {
+      this.#options.warn(
+        { code: 'CERTIFICATE_INVALID', address: '', reason: messageOf(error) },
+        'cannot load the RSA certificate',
+      );
+    }
+    return { cert: pems, key: pems, ciphers: tls.DEFAULT_CIPHERS + SITE_CIPHERS };
+  }
+
+  #server(material: SecureContextOptions): tls.Server {
     const { handshakeTimeoutMs, warn } = this.#options;
     const server = tls.createServer({
       ...material,
       requestCert: material.ca !== undefined,
       rejectUnauthorized: false,
       handshakeTimeout: handshakeTimeoutMs,
-      SNICallback: (name, done) => done(null, contextFor(name)),
     });
     server.on('secureConnection', (socket) => this.#waiting.get(tcpSocketOf(socket))?.(socket));
     return server.on('tlsClientError', (error: Error & { reason?: string }, socket) => {
@@ -120,16 +142,11 @@ function versionOf(file: string): string {
   return `${stats?.ino}/${stats?.ctimeMs}/${stats?.size}`;
 }
 
-interface Identity {
-  material: SecureContextOptions;
-  context: tls.SecureContext;
-  certificate: X509Certificate;
-}
-
-function loadIdentity(certFile: string, keyFile: string, ca: string | undefined): Identity {
-  const material = { cert: readPem(certFile), key: readPem(keyFile), ca };
+function loadIdentity(certFile: string, keyFile: string): { cert: string; key: string } {
+  const identity = { cert: readPem(certFile), key: readPem(keyFile) };
   try {
-    return { material, context: tls.createSecureContext(material), certificate: new X509Certificate(material.cert) };
+    tls.createSecureContext(identity);
+    return identity;
   } catch (cause) {
     throw new LatticeError('CERTIFICATE_INVALID', `${certFile} with ${keyFile}: ${messageOf(cause)}.`, { cause });
   }

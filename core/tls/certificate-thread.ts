@@ -1,6 +1,6 @@
 import 'reflect-metadata';
 import { createPrivateKey, createPublicKey } from 'node:crypto';
-import { isIP } from 'node:net';
+import { isIP, isIPv4 } from 'node:net';
 import { type MessagePort, parentPort, workerData } from 'node:worker_threads';
 import * as x509 from '@peculiar/x509';
 
@@ -70,6 +70,8 @@ export async function runThread(parent: MessagePort, request: CertificateRequest
     ]));
   const { unit = 'nodes', name, hosts = unit === 'nodes' ? [name] : [] } = request;
   const altNames = hosts.map((value): x509.JsonGeneralName => ({ type: isIP(value) === 0 ? 'dns' : 'ip', value }));
+  // mbedTLS 2 and BearSSL compare an address only with DNS names. An IPv6 address would not be a well-formed one.
+  if (unit === 'servers') for (const value of hosts.filter(isIPv4)) altNames.push({ type: 'dns', value });
   const cert = await sign(
     request,
     [

@@ -12,6 +12,12 @@ export function generateKeys(): { publicKey: string; privateKey: string } {
   });
 }
 
+/** An RSA private key, as PEM. */
+export function generateRsaKey(): string {
+  const { privateKey } = generateKeyPairSync('rsa', { modulusLength: 2_048 });
+  return String(privateKey.export({ type: 'pkcs8', format: 'pem' }));
+}
+
 /** SHA-256 of a certificate, in base64url. */
 export function fingerprintOf(pem: string): string {
   return createHash('sha256').update(new X509Certificate(pem).raw).digest('base64url');

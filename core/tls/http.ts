@@ -1,8 +1,9 @@
 import type { Server } from 'node:http';
 import type { Socket } from 'node:net';
 import type { FastifyInstance, FastifyListenOptions } from 'fastify';
-import { isTlsHello, TlsAcceptor, type TlsAcceptorOptions } from './acceptor.ts';
+import { TlsAcceptor, type TlsAcceptorOptions } from './acceptor.ts';
 import type { TlsConfig } from './config.ts';
+import { isTlsHello } from './hello.ts';
 
 /** Matches Node's HTTP headers timeout. */
 const TIMEOUT_MS = 60_000;

@@ -1,5 +1,5 @@
 import { createPrivateKey, createPublicKey, X509Certificate } from 'node:crypto';
-import { isIP } from 'node:net';
+import { isIP, isIPv4 } from 'node:net';
 import { join } from 'node:path';
 import { LatticeError, messageOf } from '../errors/index.ts';
 import {
@@ -20,6 +20,8 @@ export const siteCaFile = (siteDir: string): string => join(siteDir, 'ca.crt');
 const siteCaKeyFile = (siteDir: string): string => join(siteDir, 'ca.key');
 /** The certificate, the CA and the private key in one file, so that a renewal replaces them atomically. */
 export const serverFile = (siteDir: string): string => join(siteDir, 'server.pem');
+/** The same with an RSA key, for clients that lack ECDSA. */
+export const rsaServerFile = (siteDir: string): string => join(siteDir, 'server-rsa.pem');
 
 /** The site's CA certificate and its key, as PEM. Throws CONFIG_UNREADABLE. */
 export function readSiteAuthority(siteDir: string): { ca: string; caKey: string } {
@@ -50,9 +52,10 @@ export async function renewServerCertificate(
   hosts: readonly string[],
   nowMs: number,
   privateKey: string = presentServerKey(siteDir),
+  file: string = serverFile(siteDir),
 ): Promise<boolean> {
   const saved = existsMirrored(siteCaFile(siteDir)) ? readSiteAuthority(siteDir) : undefined;
-  if (saved !== undefined && isCurrent(serverFile(siteDir), saved.ca, privateKey, hosts, nowMs)) return false;
+  if (saved !== undefined && isCurrent(file, saved.ca, privateKey, hosts, nowMs)) return false;
   const authority = saved ?? { caKey: generateKeys().privateKey };
   const publicKey = String(createPublicKey(privateKey).export({ type: 'spki', format: 'pem' }));
   const { ca, cert } = await issueCertificate({
@@ -69,7 +72,7 @@ export async function renewServerCertificate(
     await writeMirrored(siteCaKeyFile(siteDir), authority.caKey);
     await writeMirrored(siteCaFile(siteDir), ca, { isPlain: true });
   }
-  await writeMirrored(serverFile(siteDir), `${cert}${ca.trim()}\n${privateKey}`);
+  await writeMirrored(file, `${cert}${ca.trim()}\n${privateKey}`);
   return true;
 }
 
@@ -89,7 +92,8 @@ function isCurrent(file: string, ca: string, key: string, hosts: readonly string
       certificate.checkIssued(new X509Certificate(ca)) &&
       certificate.checkPrivateKey(createPrivateKey(key)) &&
       certificate.validToDate.getTime() - nowMs > RENEW_BEFORE_MS &&
-      hosts.every((host) => coversHost(certificate, host))
+      hosts.every((host) => coversHost(certificate, host)) &&
+      hosts.filter(isIPv4).every((address) => certificate.checkHost(address))
     );
   } catch {
     return false;

@@ -19,7 +19,7 @@ const OWN_FILES = [
   'operator.key',
   'broker-1/incarnation',
 ];
-const NODE_FILES = ['node.json', 'ca.crt', 'ca.key', 'node.crt', 'node.key', 'server.pem'].map(
+const NODE_FILES = ['node.json', 'ca.crt', 'ca.key', 'node.crt', 'node.key', 'server.pem', 'server-rsa.pem'].map(
   (name) => `node/${name}`,
 );
 

@@ -48,6 +48,7 @@ it('keeps the key through an upgrade, a renewal, a restore and a join, until it 
   const { node } = site;
   const pin = await upgrade(node);
   expect(await pinOf(node)).toBe(pin);
+  const rsa = await pinOf(node, 0, TASMOTA);
 
   const backup = join(await scratchFolder(), 'backup');
   await node.cli('backup', backup);
@@ -58,6 +59,7 @@ it('keeps the key through an upgrade, a renewal, a restore and a join, until it 
   const second = await site.addNode();
   const pins = (offer = {}) => Promise.all([node, second].map((each, at) => pinOf(each, at, offer)));
   expect(await pins()).toEqual([pin, pin]);
+  expect(await pins(TASMOTA)).toEqual([rsa, rsa]);
 
   const own = await upgrade(second);
   await expect(node.cli('key rotate-server')).rejects.toThrow(/exited with 4.*Tasmota/s);
@@ -70,7 +72,7 @@ it('keeps the key through an upgrade, a renewal, a restore and a join, until it 
   await eventually(async () => expect(await pins()).toEqual([keyPin, keyPin]));
   await eventually(async () => expect(await second.cli('audit list')).toContain('key.rotate-server'));
 
-  await node.cli('key rotate-server --yes --type rsa');
-  const { keyPin: rsa } = await node.json('key rotate-server --yes');
-  await eventually(async () => expect(await pins(TASMOTA)).toEqual([rsa, rsa]));
+  const rotated = keyPinOf(readSecrets(second.dataDir)!.serverKey!.rsaPem!);
+  expect(rotated).not.toBe(rsa);
+  await eventually(async () => expect(await pins(TASMOTA)).toEqual([rotated, rotated]));
 });

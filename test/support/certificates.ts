@@ -1,3 +1,4 @@
+import { createPublicKey } from 'node:crypto';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -18,8 +19,8 @@ export async function siteCertificates(nowMs = Date.now()) {
 }
 
 /** Writes a server certificate from a new CA, as a user's own. */
-export async function ownCertificate(folder: string, hosts: string[]) {
-  const { publicKey, privateKey } = generateKeys();
+export async function ownCertificate(folder: string, hosts: string[], privateKey = generateKeys().privateKey) {
+  const publicKey = String(createPublicKey(privateKey).export({ type: 'spki', format: 'pem' }));
   const caKey = generateKeys().privateKey;
   const { ca, cert } = await issueCertificate({ caKey, unit: 'servers', name: 'own', hosts, publicKey });
   const files = { certFile: join(folder, 'own.crt'), keyFile: join(folder, 'own.key') };

@@ -163,7 +163,7 @@ export async function openListeners<C extends Served>(options: ListenersOptions<
     onChunk((first) => {
       cancel();
       socket.off('close', cancel);
-      if (acceptor && isTlsHello(first)) return acceptor.accept(socket, Buffer.from(first), serveSecure);
+      if (acceptor && isTlsHello(first)) return acceptor.accept(socket, Buffer.from(first), serveSecure, onChunk);
       const address = socket.remoteAddress ?? 'unknown';
       const serveHttp = isHttpMethod(first) && options.httpServer?.();
       if (serveHttp) {

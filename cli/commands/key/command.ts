@@ -35,17 +35,13 @@ Examples:
     .details('\nExample:\n  $ lattice key end-grace')
     .run(async (options) => (await import('./rotate.ts')).endGrace(options));
   meshOptions(key.command('rotate-server'))
-    .description("replace the key of the nodes' TLS certificates; clients that pin it are cut off")
-    .addOption(
-      new Option('--type <type>', "the key's type; Tasmota needs rsa (default: as before)").choices(['ec', 'rsa']),
-    )
+    .description("replace the keys of the nodes' TLS certificates; clients that pin one are cut off")
     .option('--yes', 'do not ask for confirmation', false)
     .details(`
 Run it on a node. The CA stays, so Pis, browsers and other clients that trust the CA are unaffected.
 
-Examples:
-  $ lattice key rotate-server
-  $ lattice key rotate-server --type rsa`)
+Example:
+  $ lattice key rotate-server`)
     .run(async (options) => (await import('./rotate-server.ts')).rotateServerKey(options));
   key
     .command('derive <name>')

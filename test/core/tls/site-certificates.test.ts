@@ -2,7 +2,8 @@ import { X509Certificate } from 'node:crypto';
 import { readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { readSiteAuthority, renewServerCertificate } from '../../../core/tls/index.ts';
+import { writeMirrored } from '../../../core/files/index.ts';
+import { generateKeys, issueCertificate, readSiteAuthority, renewServerCertificate } from '../../../core/tls/index.ts';
 import { coversHost } from '../../../core/tls/site-certificates.ts';
 import { siteCertificates } from '../../support/certificates.ts';
 
@@ -37,4 +38,17 @@ it('covers no host that OpenSSL cannot parse, which a client may send as its ser
   const certificate = new X509Certificate(readFileSync(join((await siteCertificates()).siteDir, 'server.pem')));
   const hosts = ['localhost', '127.0.0.1', 'fe80::1%eth0', 'local\0host', ''];
   expect(hosts.filter((host) => coversHost(certificate, host))).toEqual(['localhost', '127.0.0.1']);
+});
+
+it('replaces a certificate that lacks its IPv4 address as a DNS name', async () => {
+  const { siteDir, ca, caKey } = await siteCertificates(NOW_MS);
+  const [file, hosts] = [join(siteDir, 'server.pem'), ['192.0.2.7', '::1', 'hub']];
+  const { publicKey, privateKey } = generateKeys();
+  const { cert } = await issueCertificate({ ca, caKey, name: 'old', hosts, publicKey });
+  await writeMirrored(file, cert + privateKey);
+  expect(await renewServerCertificate(siteDir, hosts, NOW_MS)).toBe(true);
+  expect(new X509Certificate(readFileSync(file)).subjectAltName?.match(/(?<=DNS:)[^,]+/g)).toEqual([
+    'hub',
+    '192.0.2.7',
+  ]);
 });

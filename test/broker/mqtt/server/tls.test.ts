@@ -1,8 +1,12 @@
 import { once } from 'node:events';
+import { writeFileSync } from 'node:fs';
 import { connect as connectTcp } from 'node:net';
+import { duplexPair } from 'node:stream';
+import { connect as connectTls } from 'node:tls';
 import { connectAsync, type IClientOptions } from 'mqtt';
 import { expect, it } from 'vitest';
-import { siteCertificates } from '../../../support/certificates.ts';
+import { generateRsaKey, renewServerCertificate, rsaServerFile } from '../../../../core/tls/index.ts';
+import { certificateFolder, ownCertificate, siteCertificates } from '../../../support/certificates.ts';
 import { cleanup, OPERATOR, startBroker } from '../../support/harness.ts';
 
 async function start(tls: object, limits: object = {}) {
@@ -68,4 +72,72 @@ it('closes connections that stall before or in the handshake', async () => {
   );
   await Promise.all(closed);
   expect(codes()).toContain('CONNECT_TIMEOUT');
+});
+
+const RSA_ONLY = { maxVersion: 'TLSv1.2', ciphers: 'ECDHE-RSA-AES128-GCM-SHA256', sigalgs: 'RSA+SHA256' };
+
+async function withBothKeys() {
+  const site = await siteCertificates();
+  await renewServerCertificate(
+    site.siteDir,
+    ['localhost', '127.0.0.1'],
+    Date.now(),
+    generateRsaKey(),
+    rsaServerFile(site.siteDir),
+  );
+  return site;
+}
+
+async function certificateAt(port: number, options: object) {
+  const socket = connectTls({ host: '127.0.0.1', port, ...options });
+  cleanup(() => void socket.destroy());
+  await once(socket, 'secureConnect');
+  return socket.getPeerX509Certificate()!;
+}
+
+it('offers RSA only to clients without ECDSA, and its address as a DNS name to all', async () => {
+  const { siteDir, ca } = await withBothKeys();
+  const { port } = await start({ siteDir });
+  for (const [offer, type] of [
+    [RSA_ONLY, 'rsa'],
+    [{ sigalgs: 'RSA-PSS+SHA256:ECDSA+SHA256' }, 'ec'],
+    [{ maxVersion: 'TLSv1.2' }, 'ec'],
+    [{ maxVersion: 'TLSv1.2', ciphers: `${RSA_ONLY.ciphers}:ECDHE-ECDSA-AES128-SHA` }, 'ec'],
+  ] as const) {
+    const certificate = await certificateAt(port, { ca, ...offer });
+    expect([certificate.publicKey.asymmetricKeyType, certificate.checkHost('127.0.0.1')]).toEqual([type, '127.0.0.1']);
+  }
+  await expect(certificateAt(port, { ca, ...RSA_ONLY, ciphers: 'AES128-GCM-SHA256' })).rejects.toThrow('handshake');
+});
+
+it('serves ECDSA although the RSA certificate is unreadable', async () => {
+  const { siteDir, ca } = await siteCertificates();
+  writeFileSync(rsaServerFile(siteDir), 'damaged');
+  expect((await open('mqtts', (await start({ siteDir })).port, { ca })).connected).toBe(true);
+});
+
+it.for(['hub.example', '127.0.0.1'])("chooses between the site's and a user's RSA certificate for %s", async (host) => {
+  const site = await withBothKeys();
+  const own = await ownCertificate(certificateFolder(), ['hub.example', host], generateRsaKey());
+  const { port } = await start({ siteDir: site.siteDir, ...own.files });
+  for (const offer of [{}, { maxVersion: 'TLSv1.2' }, RSA_ONLY]) {
+    expect((await certificateAt(port, { ...offer, ca: own.ca, servername: 'hub.example' })).subject).toContain('own');
+    expect((await certificateAt(port, { ...offer, ca: site.ca, servername: 'localhost' })).subject).toContain(
+      'Lattice',
+    );
+  }
+
+  // A hello with a post-quantum key share arrives in several packets.
+  const tcp = connectTcp({ port, host: '127.0.0.1', noDelay: true });
+  cleanup(() => void tcp.destroy());
+  const [socket, relay] = duplexPair();
+  tcp.on('error', () => {}).pipe(relay);
+  const certificate = certificateAt(port, { socket, ca: own.ca, servername: 'hub.example' });
+  const [hello] = await once(relay, 'data');
+  tcp.write(hello.subarray(0, 50));
+  // Another client's round trip lets the broker read that part.
+  await open('mqtt', port);
+  tcp.write(hello.subarray(50));
+  relay.pipe(tcp);
+  expect((await certificate).subject).toContain('own');
 });
