@@ -14,6 +14,7 @@ import {
 import { type Calibration, type ConsumptionQuery, consumptionOf } from './consumption/index.ts';
 import { type StoredMeter, storedSteps } from './consumption/stored.ts';
 import { type Billed, meterBillOf, type Price } from './costs/index.ts';
+import { KW_PER_UNIT } from './energy/meters.ts';
 import { type Era, hasReadings, sourceWithin } from './eras.ts';
 import type { ExportEvent, ExportRow } from './events.ts';
 import { exportMeans, limitTotals } from './means/index.ts';
@@ -57,6 +58,8 @@ export interface ExportSite {
   sees?: Sees | undefined;
   /** What the site knows about a metric besides its name. */
   describe(device: string, metric: string): MetricFacts;
+  /** Whether a metric has a role, such as `grid`. It then has a consumption, whatever its kind. */
+  hasRole?: ((device: string, metric: string) => boolean) | undefined;
   calibrations?(device: string, metric: string): Calibration[];
   /**
    * Splits all time into eras, oldest first: periods in which the metric's unit and kind stay the same. Each era's own settings replace
@@ -69,7 +72,7 @@ export interface ExportSite {
   prices?: readonly Price[] | undefined;
 }
 
-type Describer = Pick<ExportSite, 'describe' | 'erasOf'>;
+type Describer = Pick<ExportSite, 'describe' | 'erasOf' | 'hasRole'>;
 
 export interface Column {
   field: string;
@@ -78,6 +81,8 @@ export interface Column {
   kind: NumberKind;
   /** Whether the kind comes only from the name. */
   isGuess: boolean;
+  /** Set for a power that is integrated. `unit` and `kind` then describe the result. */
+  kwPerUnit?: number | undefined;
   era?: Era | undefined;
 }
 
@@ -88,6 +93,8 @@ const PATTERN_CHARS_PER_TURN = 100_000;
 /** Limits an export's warnings that a metric does not behave like a meter's total. Further such metrics still get a note in their rows. */
 const WARNINGS_MAX = 20;
 const TEMPERATURE = /^(?:(?:[°º] ?|deg)?[CF]|Cel|K)$/;
+const COUNTER_ADVICE =
+  ' To treat a metric as a counter, name it and add --counter, or --kind. To count a power, run `lattice meter set DEVICE:METRIC ROLE`.';
 const EXPIRED =
   'Older readings in this range have expired or were lost, and are left out. An hourly export (--every 1h) still covers them.';
 
@@ -243,7 +250,7 @@ async function select(kind: string, patterns: readonly string[] = [], candidates
 function unmatched(kind: string, missing: string[], found: string[], known: string[]): string[] {
   if (missing.length === 0) return [];
   const names = `${known.slice(0, 20).join(', ') || 'none'}${known.length > 20 ? ', …' : ''}`;
-  const advice = kind === 'counter' ? ' To treat a metric as a counter, name it and add --counter, or --kind.' : '';
+  const advice = kind === 'counter' ? COUNTER_ADVICE : '';
   const near = nearNames(missing[0] as string, known, false);
   const text = `No stored ${kind} matches ${missing.map((each) => JSON.stringify(each)).join(' or ')}. Stored: ${names}.${near}`;
   if (found.length === 0) throw new LatticeError('USAGE', text + advice);
@@ -268,6 +275,18 @@ export function meaningOf(
   return { unit: unit ?? metricOf(name)?.symbol ?? '', kind: kind ?? guessedKindOf(name), isGuess: isGuess || !kind };
 }
 
+/** Like `meaningOf`, for a metric that is read as a meter. A power becomes a net meter in kWh, and any other measurement a total. */
+export function meterMeaningOf(name: string, facts: MetricFacts): Omit<Column, 'field' | 'metric' | 'era'> {
+  const own = meaningOf(name, facts);
+  const kwPerUnit = KW_PER_UNIT.get(own.unit);
+  if (own.kind !== 'measurement') return own;
+  return {
+    ...own,
+    isGuess: false,
+    ...(kwPerUnit ? { unit: 'kWh', kind: 'net', kwPerUnit } : { kind: counterKindOf(name) }),
+  };
+}
+
 function columnsOf(request: ExportRequest, site: Describer, device: string, fields: Map<string, boolean>): Column[] {
   return [...fields.keys()].sort().flatMap((field): Column[] => {
     const isNumeric = fields.get(field) === true;
@@ -276,14 +295,15 @@ function columnsOf(request: ExportRequest, site: Describer, device: string, fiel
     const isByNameOnly = BOOKKEEPING.has(field) || (request.every !== undefined && isRawField(field));
     if (!isNamed && (isByNameOnly || !isSelected(request.metric, name))) return [];
     return (site.erasOf?.(device, name) ?? [undefined]).flatMap((era) => {
-      const own = meaningOf(name, era?.facts ?? site.describe(device, name));
-      const isOverridden = request.counter === (own.kind === 'measurement');
-      const asked =
-        request.kind ?? (isOverridden ? (request.counter ? counterKindOf(name) : 'measurement') : undefined);
+      const plain = meaningOf(name, era?.facts ?? site.describe(device, name));
+      const hasConsumption = site.hasRole?.(device, name) || (isNamed && KW_PER_UNIT.has(plain.unit));
+      const asked = request.kind ?? (request.counter === false ? 'measurement' : undefined);
+      const isMeter = request.every && !asked && (request.counter || (request.onlyCounters && hasConsumption));
+      const own = isMeter ? meterMeaningOf(name, plain) : plain;
       const [unit, kind, isGuess] = [isNumeric ? own.unit : '', asked ?? own.kind, asked === undefined && own.isGuess];
       if ((request.every !== undefined && !isNumeric) || (request.onlyCounters && kind === 'measurement')) return [];
       // If a metric has both numbers and text, the text column keeps its `_text` suffix, so that the two columns have different names.
-      return [{ field, metric: fields.has(name) ? field : name, unit, kind, isGuess, era }];
+      return [{ ...own, field, metric: fields.has(name) ? field : name, unit, kind, isGuess, era }];
     });
   });
 }

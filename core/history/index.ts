@@ -45,7 +45,16 @@ export {
   type PointEdit,
   pointEditSchema,
 } from './edits.ts';
-export { ancestorsOf, type Meter, type MeterKey, meterId, NESTING_ROLES, ROLE_UNITS, treeOf } from './energy/meters.ts';
+export {
+  ancestorsOf,
+  hasRoleIn,
+  type Meter,
+  type MeterKey,
+  meterId,
+  NESTING_ROLES,
+  ROLE_UNITS,
+  treeOf,
+} from './energy/meters.ts';
 export { type Era, hasReadings, sourceWithin } from './eras.ts';
 export {
   ERASE_PATH,
@@ -76,6 +85,7 @@ export {
   type ExportSite,
   exportEvents,
   meaningOf,
+  meterMeaningOf,
 } from './export.ts';
 export { influxQlSource } from './influxql-source.ts';
 export { chartMeans, eachStretch, exportMeans } from './means/index.ts';

@@ -41,7 +41,9 @@ export const METERS = {
   set: operation('POST /meters', "Set a meter's role and parent.", {
     ...change,
     audit: 'meter.set',
-    body: meterSchema.strict(),
+    body: meterSchema
+      .extend({ unit: z.string().min(1).max(32).optional().describe('Sets the unit of a metric that has none.') })
+      .strict(),
   }),
   remove: operation('POST /meters/remove', "Remove a meter's role.", {
     ...change,

@@ -6,7 +6,7 @@ import type { DeviceEntry } from '../devices/registry/index.ts';
 import type { Records } from './records.ts';
 
 /** A site's store, with the metadata needed to interpret its readings: time zone, devices, metric settings, calibrations and prices. */
-export interface SiteView extends Pick<ExportSite, 'sees' | 'erasOf'> {
+export interface SiteView extends Pick<ExportSite, 'sees' | 'erasOf' | 'hasRole'> {
   site: string;
   timeZone: string;
   store: StoreConfig;

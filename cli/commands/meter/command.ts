@@ -1,7 +1,7 @@
 import { meshOptions } from '../../../core/command/options.ts';
 import type { Command } from '../../arguments/lattice-command.ts';
 
-const METER = 'a counter, as DEVICE:METRIC';
+const METER = 'a counter or a power, as DEVICE:METRIC';
 
 export function addMeterCommands(program: Command): void {
   const meter = program
@@ -17,7 +17,15 @@ export function addMeterCommands(program: Command): void {
     .argument('<meter>', METER)
     .argument('<role>', 'grid, export, solar, charge or discharge (of a battery), consumer, water or gas')
     .option('--parent <meter>', 'a meter of the same role that also counts what this one counts')
-    .details('\nExamples:\n  $ lattice meter set freezer:energy consumer --parent barn:energy')
+    .option('--unit <unit>', 'the unit of its readings, if it has none: kWh, Wh, W, kW, m3, L, gal or ft3')
+    .details(`
+A power in W or kW is added up to kWh, for past readings too. Positive readings count for the role. Negative ones are
+the export of a grid meter, or the other direction of a battery.
+
+Examples:
+  $ lattice meter set freezer:energy consumer --parent barn:energy
+  $ lattice meter set clamp:power grid
+  $ lattice meter set house:water water --unit m3`)
     .run(async (options, id, role) => (await load()).setMeter(options, id, role));
   meshOptions(meter.command('remove'))
     .description("remove a meter's role; its readings stay, and its submeters move up")

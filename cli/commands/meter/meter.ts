@@ -3,7 +3,7 @@ import { type Meter, meterId, meterKeyOf, type Role } from '../../../core/histor
 import { METERS } from '../../../core/operations/energy.ts';
 import { callSite } from '../../clients/gateway-api.ts';
 
-type Options = { data: string; json: boolean; parent?: string };
+type Options = { data: string; json: boolean; parent?: string; unit?: string };
 
 export async function listMeters(options: Options): Promise<number> {
   return print(options, await callSite(options, METERS.list));
@@ -13,6 +13,7 @@ export async function setMeter(options: Options, id: string, role: string): Prom
   const body = {
     ...meterKeyOf(id),
     role: role as Role,
+    unit: options.unit,
     parent: options.parent ? meterKeyOf(options.parent) : undefined,
   };
   return print(options, await callSite(options, METERS.set, { body }));

@@ -2,11 +2,13 @@
 
 import { nextTurn as pause } from '../../collections/index.ts';
 import { isRescaled, type NumberKind, ROLLUP_LEVELS, rawFieldOf, rollupField } from '../../protocol/index.ts';
+import { MINUTE_MS } from '../../time/index.ts';
 import { type Periods, periodsOf } from '../periods.ts';
 import { ALL_TIME } from '../selection.ts';
 import type { FieldRow, Source } from '../source.ts';
-import { type FieldRange, summariesOf } from '../summaries.ts';
+import { type FieldRange, historyStartMs, summariesOf } from '../summaries.ts';
 import { type Amount, type AmountsTail, amountsOf, sumAmounts } from './amounts.ts';
+import { energiesOf, POWER_LOOK_BACK_MS, type PowerTail } from './power.ts';
 import type { Tail } from './tail.ts';
 import { type Consumption, countTotals, type TotalOptions, type TotalPages, usagesOf } from './totals.ts';
 import { WINDOW } from './window.ts';
@@ -18,6 +20,8 @@ const PAGE_READINGS = 400;
 
 export interface ConsumptionQuery extends FieldRange, Pick<TotalOptions, 'calibrations' | 'isGuess' | 'onShare'> {
   kind: Exclude<NumberKind, 'measurement'>;
+  /** Set if the readings are a power, which is integrated to kWh. `kind` is then `net`. */
+  kwPerUnit?: number | undefined;
   periods: Periods;
   timeZone: string;
   /** Lets the store return one aggregate per `periods.stepMs` instead of every reading, which is faster but less exact. */
@@ -29,14 +33,14 @@ export interface ConsumptionQuery extends FieldRange, Pick<TotalOptions, 'calibr
 }
 
 export interface MeterEnd {
-  tail?: Tail | AmountsTail | undefined;
+  tail?: Tail | AmountsTail | PowerTail | undefined;
 }
 
 export function consumptionOf(source: Source, query: ConsumptionQuery): AsyncGenerator<Consumption> {
   const { kind, periods, isGuess, onShare } = query;
   const steps = query.steps ? [query.steps] : stepsOf(source, query);
   if (kind === 'amount') return sumAmounts(steps, periods, query, onShare);
-  return countTotals(steps, periods, query, { isNet: kind === 'net', isGuess, onShare });
+  return countTotals(steps, periods, query, { isNet: kind === 'net', isGuess, onShare, omitsGaps: !!query.kwPerUnit });
 }
 
 /**
@@ -44,9 +48,10 @@ export function consumptionOf(source: Source, query: ConsumptionQuery): AsyncGen
  * starts one `WINDOW` before the range. See `usagesOf` for how `end` is updated.
  */
 export async function* stepsOf(source: Source, query: ConsumptionQuery, end?: MeterEnd): AsyncGenerator<Amount[]> {
-  const { device, field, kind, periods, calibrations, readFromMs = ALL_TIME.toMs } = query;
+  const { device, field, kind, kwPerUnit, periods, calibrations, readFromMs = ALL_TIME.toMs } = query;
   const lastMs = end?.tail?.lastMs;
-  const startMs = lastMs ?? (kind === 'amount' ? query.fromMs - WINDOW.spanMs : await windowStartMs(source, query));
+  const startMs = lastMs ?? (await windowStartMs(source, query));
+  const stepMs = kwPerUnit ? MINUTE_MS : periods.stepMs;
   const around = {
     device,
     field,
@@ -62,14 +67,18 @@ export async function* stepsOf(source: Source, query: ConsumptionQuery, end?: Me
       hasRollups: source.hasRollups && lastMs === undefined,
       rows: (scan) => source.rows({ ...scan, pageValues: PAGE_READINGS }),
     };
-    for await (const page of summariesOf(finest, around, query.approximate ? periods.stepMs : undefined)) {
+    for await (const page of summariesOf(finest, around, query.approximate ? stepMs : undefined)) {
       if (page.length === 0) continue;
       isJoined ||= page[0]?.timeMs === lastMs;
       endsSingly = page.at(-1)?.widthMs === 0;
       yield page[0]?.timeMs === lastMs ? page.filter(({ timeMs }) => timeMs !== lastMs) : page;
     }
   }
-  if (kind === 'amount') yield* amountsOf(read(), (end ?? {}) as { tail?: AmountsTail });
+  if (kwPerUnit) {
+    const firstMs = lastMs ?? (await historyStartMs(source, { ...around, ...ALL_TIME }));
+    const silentFromMs = Number(firstMs) < around.fromMs ? around.fromMs : undefined;
+    yield* energiesOf(read(), { kwPerUnit, calibrations, silentFromMs }, (end ?? {}) as { tail?: PowerTail });
+  } else if (kind === 'amount') yield* amountsOf(read(), (end ?? {}) as { tail?: AmountsTail });
   else {
     const days = kind === 'daily' ? periodsOf('1d', query.timeZone) : undefined;
     const raws = calibrations?.some(isRescaled) ? source.rows({ ...around, fields: [rawFieldOf(field)] }) : undefined;
@@ -83,7 +92,12 @@ export async function* stepsOf(source: Source, query: ConsumptionQuery, end?: Me
  * Where to start reading so that glitch detection has enough history (one `WINDOW`) before `fromMs`. Only readings above 0 count towards
  * that history, since a meter may report 0 throughout an outage.
  */
-async function windowStartMs(source: Source, { device, field, fromMs }: FieldRange): Promise<number> {
+async function windowStartMs(
+  source: Source,
+  { device, field, fromMs, kind, kwPerUnit }: ConsumptionQuery,
+): Promise<number> {
+  if (kwPerUnit) return fromMs - POWER_LOOK_BACK_MS;
+  if (kind === 'amount') return fromMs - WINDOW.spanMs;
   let [toMs, hops] = [fromMs, 0];
   for (const level of [undefined, ...(source.hasRollups ? ROLLUP_LEVELS : [])]) {
     const fields = [level ? rollupField(field, 'max') : field];

@@ -47,13 +47,13 @@ export interface StoredMeter extends WatchResponse {
   days: Map<number, string>;
 }
 
-function settingsOf({ kind, isGuess, timeZone, calibrations = [] }: MeterQuery): number {
-  return crc32(JSON.stringify([RULES_VERSION, kind, isGuess === true, timeZone, calibrations]));
+function settingsOf({ kind, kwPerUnit, isGuess, timeZone, calibrations = [] }: MeterQuery): number {
+  return crc32(JSON.stringify([RULES_VERSION, kwPerUnit ?? kind, isGuess === true, timeZone, calibrations]));
 }
 
-export function isMoving(days: readonly Summary[], at: number, kind: string | undefined): boolean {
+export function isMoving(days: readonly Summary[], at: number, { kind, kwPerUnit }: Partial<MeterQuery> = {}): boolean {
   const { min, max } = days[at] as Summary;
-  return min !== max || max !== (kind === 'amount' ? 0 : days[at - 1]?.last);
+  return kwPerUnit !== undefined || min !== max || max !== (kind === 'amount' ? 0 : days[at - 1]?.last);
 }
 
 /** How far back (-1) or forward (1) a changed reading at `atMs` can affect consumption, rounded outwards to midnight. */
@@ -63,9 +63,7 @@ export async function reachOf(source: SurveySource, query: MeterQuery, atMs: num
     const farMs = dayMs + side * spanMs;
     const range = clipped({ fromMs: Math.min(dayMs, farMs), toMs: Math.max(dayMs, farMs) }, ALL_TIME);
     const days = range.fromMs < range.toMs ? await daysOf(source, query.device, query.field, range) : [];
-    const moving = new Set(
-      days.filter((_, at) => at > 0 && isMoving(days, at, query.kind)).map(({ timeMs }) => timeMs),
-    );
+    const moving = new Set(days.filter((_, at) => at > 0 && isMoving(days, at, query)).map(({ timeMs }) => timeMs));
     const foundMs = [...moving].at(side * REACH_DAYS);
     if (foundMs !== undefined) return query.periods.at(foundMs)[side < 0 ? 'fromMs' : 'toMs'];
     const beyond = clipped({ ...query, ...ALL_TIME, [side < 0 ? 'toMs' : 'fromMs']: farMs }, ALL_TIME);

@@ -38,6 +38,8 @@ export interface TotalOptions extends Omit<CounterOptions, 'scale'> {
   calibrations?: readonly Calibration[] | undefined;
   /** Whether the metric was only guessed to be a total, from its name. */
   isGuess?: boolean | undefined;
+  /** Whether a step with the note `gap` has no figure, so that the periods within it are omitted. */
+  omitsGaps?: boolean | undefined;
   /** Called with each amount that is added to a period, after the previous period was yielded. */
   onShare?: OnShare | undefined;
   /** Awaited during long computations, to keep the event loop responsive. */
@@ -58,6 +60,7 @@ export async function* countTotals(
 ): AsyncGenerator<Consumption> {
   let open: Consumption | undefined;
   let untilMs = Number.NEGATIVE_INFINITY;
+  let lateStartNote = 'partial';
   const finished = (period: Consumption): Consumption =>
     period.amount === null ? { ...period, notes: new Set(['unknown-kind']) } : period;
   for await (const usages of pages) {
@@ -66,6 +69,11 @@ export async function* countTotals(
       // net meter's reading is late. Its import and export may nearly cancel out, so a small error matters more.
       const gapsPerDay = isLate ? 48 : 12;
       untilMs = Math.max(untilMs, toMs);
+      if (options.omitsGaps && note === 'gap') {
+        if (open !== undefined && fromMs < open.toMs) open.notes.add(note);
+        lateStartNote = note;
+        continue;
+      }
       if (toMs < range.fromMs || (toMs === fromMs && amount === 0 && note === undefined)) continue;
       const endMs = Math.min(Math.max(toMs, fromMs + 1), range.toMs);
       if (endMs - Math.max(fromMs, range.fromMs) > STEP_PERIODS_MAX * periods.widthMs)
@@ -74,7 +82,7 @@ export async function* countTotals(
         if (open === undefined || atMs >= open.toMs) {
           if (open !== undefined) yield finished(open);
           const period = periods.at(atMs);
-          open = { ...period, amount: 0, notes: new Set(atMs > period.fromMs ? ['partial'] : []) };
+          open = { ...period, amount: 0, notes: new Set(atMs > period.fromMs ? [lateStartNote] : []) };
         }
         const share = toMs === fromMs ? 1 : (Math.min(toMs, open.toMs) - atMs) / (toMs - fromMs);
         if (verdict !== undefined && verdict !== 'unproven' && options.isGuess) open.amount = null;
@@ -98,7 +106,7 @@ export async function* countTotals(
   if (open !== undefined) yield finished(open);
 }
 
-const calibrationAt = (all: readonly Calibration[], timeMs: number): Calibration | undefined =>
+export const calibrationAt = (all: readonly Calibration[], timeMs: number): Calibration | undefined =>
   all.length === 0 ? undefined : all.findLast(({ fromMs }) => fromMs <= timeMs);
 
 /** Finds the calibration that turned `raw` into `value`. The timestamp cannot tell, since a backfill is calibrated on arrival. */

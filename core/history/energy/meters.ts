@@ -25,6 +25,12 @@ export interface Meter extends MeterKey {
 
 export const meterId = ({ device, metric }: MeterKey): string => `${device}:${metric}`;
 
+export const hasRoleIn = (all: readonly Meter[], device: string, metric: string): boolean =>
+  all.some((meter) => meter.device === device && meter.metric === metric);
+
+/** The units of power that a meter may have. */
+export const KW_PER_UNIT: ReadonlyMap<string, number> = new Map(Object.entries({ W: 1e-3, kW: 1, MW: 1e3 }));
+
 export function meterKeyOf(id: string): MeterKey {
   const [, device = id, metric = ''] = /^(.+?):(.+)$/.exec(id) ?? [];
   return { device, metric };

@@ -7,7 +7,7 @@ import type { Summary } from '../aggregate.ts';
  */
 
 export const GAP_MS_MIN = 5 * 60_000;
-const GAP_PAUSES = 3.5;
+export const GAP_PAUSES = 3.5;
 /** The usual pause is taken from the pauses within NEAR_MS of a reading, plus NEAR_EXTRA further pauses on each side. */
 export const NEAR_MS = 30 * 60_000;
 export const NEAR_EXTRA = 2;

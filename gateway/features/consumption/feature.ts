@@ -1,3 +1,4 @@
+import { hasRoleIn, type Meter } from '../../../core/history/index.ts';
 import { bulkWork } from '../../../core/process/index.ts';
 import { deviceKey } from '../../../core/protocol/index.ts';
 import { OnDemandTimer } from '../../../core/time/index.ts';
@@ -21,6 +22,7 @@ function start({ config, deps: { clock }, cluster, decoding, devices, state }: S
   const { settings } = state;
   if (jobs.consumption === 'off') return undefined;
   const rollupKeepMs = jobs.rollups === 'off' ? undefined : keepMsOf(config.retention);
+  let meters: Meter[] = [];
   const job = new ConsumptionJob({
     site,
     clock,
@@ -31,7 +33,8 @@ function start({ config, deps: { clock }, cluster, decoding, devices, state }: S
       factsOf(metric, devices.entry(device), settings.latest(deviceKey(site, device))?.settings.get(metric)),
     calibrations: (device, metric) => settings.calibrations(deviceKey(site, device), metric),
     changedMs: (device, metric) => settings.latest(deviceKey(site, device))?.sinceMs.get(metric),
-    statedCounters: () => state.devices.statedCounters(),
+    statedCounters: () => new Set([...state.devices.statedCounters(), ...meters.map(({ metric }) => metric)]),
+    hasRole: (device, metric) => hasRoleIn(meters, device, metric),
     open: (signal) => ({
       stores: openTargets(config.store, { site, clock, signal, rollupKeepMs }),
       copies: config.copies.flatMap((copy) => openTargets(copy, { site, clock, signal })),
@@ -45,12 +48,17 @@ function start({ config, deps: { clock }, cluster, decoding, devices, state }: S
   cluster.settings.onChange(({ timeZone }) => {
     if (timeZone !== decoding.timeZone) changed.arm();
   });
+  cluster.settings.onRecord(() => {
+    if (JSON.stringify(cluster.settings.record.meters ?? meters) !== JSON.stringify(meters)) changed.arm();
+  });
   cluster.leaderTasks?.addJob({
     name: NAME,
     schedule: jobs.consumption,
-    run({ signal, isAskedFor, progress }) {
+    async run({ signal, isAskedFor, progress }) {
       const hasBudget = !isAskedFor || isAfterChange;
       isAfterChange = false;
+      // A cached list may not be loaded yet, and the job deletes the consumption of a power that has no role.
+      meters = (await cluster.settings.read({ signal })).meters ?? meters;
       bulkWork.running++;
       return job.run(signal, hasBudget, progress).finally(() => bulkWork.running--);
     },

@@ -21,7 +21,8 @@ const OVERDUE_MS = 55 * 60_000;
 /** Beyond its budget, a scheduled run pauses this many times as long as it has worked. */
 const PAUSE_FACTOR = 3;
 
-export interface ConsumptionJobOptions extends Pick<ExportSite, 'timeZone' | 'describe' | 'calibrations' | 'erasOf'> {
+export interface ConsumptionJobOptions
+  extends Pick<ExportSite, 'timeZone' | 'describe' | 'calibrations' | 'erasOf' | 'hasRole'> {
   site: string;
   /** The metrics that may be counters although their names do not suggest it. */
   statedCounters(): ReadonlySet<string>;
@@ -156,11 +157,15 @@ export class ConsumptionJob {
           ({ unit }) => tagsOf(site, device, field, unit).unit,
         );
         for (const [unit, columns] of byUnit) {
-          const { kind, isGuess } = columns.at(-1) as Pick<ConsumptionQuery, 'kind' | 'isGuess'>;
+          const { kind, kwPerUnit, isGuess } = columns.at(-1) as Pick<
+            ConsumptionQuery,
+            'kind' | 'kwPerUnit' | 'isGuess'
+          >;
           const query = {
             device,
             field,
             kind,
+            kwPerUnit,
             isGuess,
             periods,
             timeZone,

@@ -53,7 +53,7 @@ export async function updateMeter(target: Target, meter: Meter): Promise<number>
     if (day.timeMs < kept.fromMs) continue;
     // A day is recomputed when its checksum changes. If the meter has not advanced on its latest day, repeats of the same value should not
     // cause that, so the checksum omits their count and sum. It uses the first reading after local midnight instead, to notice a new day.
-    const isIdle = query && at === days.length - 1 && !isMoving(days, at, query.kind);
+    const isIdle = query && at === days.length - 1 && !isMoving(days, at, query);
     const size = isIdle ? [await firstAfterMidnight(target, query, day)] : [day.count, Number(day.sum).toPrecision(12)];
     const text = [day.widthMs, day.min, day.max, day.last, ...size].join();
     checksums.set(day.timeMs, { checksum: crc32(text, checksums.get(day.timeMs)?.['checksum'] ?? ofSettings) });
@@ -69,7 +69,7 @@ export async function updateMeter(target: Target, meter: Meter): Promise<number>
     for (const ms of changed) stored.set(ms, { checksum: UNVERIFIED });
     await target.replace(INPUTS, tags, kept, stored);
   }
-  const moving = [...new Set(days.filter((_, at) => isMoving(days, at, query?.kind)).map(({ timeMs }) => timeMs))];
+  const moving = [...new Set(days.filter((_, at) => isMoving(days, at, query)).map(({ timeMs }) => timeMs))];
   const spans = changed.map((dayMs): Span => {
     const before = moving.findLastIndex((ms) => ms < dayMs);
     const range = {

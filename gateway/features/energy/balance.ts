@@ -6,8 +6,8 @@
 import {
   type ExportSite,
   type Meter,
-  meaningOf,
   meterId,
+  meterMeaningOf,
   QUANTITIES,
   ROLE_UNITS,
   unitFactor,
@@ -31,7 +31,7 @@ export interface EnergySite extends ExportSite {
 /** Computes the balance of electricity, water and gas for a time window. `meters` must come from `treeOf`. */
 export async function balanceOf(site: EnergySite, meters: Meter[], window: Window): Promise<Balance> {
   const prices = pricesIn(site.prices ?? [], window, site.timeZone);
-  const ownUnit = ({ device, metric }: Meter): string => meaningOf(metric, site.describe(device, metric)).unit;
+  const ownUnit = ({ device, metric }: Meter): string => meterMeaningOf(metric, site.describe(device, metric)).unit;
   const unitOf = (meter: Meter): string => {
     const main = meters.find(({ role, parent }) => role === meter.role && !parent) ?? meter;
     return ROLE_UNITS[main.role].find((each) => unitFactor(ownUnit(main), each)) ?? ROLE_UNITS[main.role][0];

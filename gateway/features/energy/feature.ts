@@ -1,26 +1,18 @@
 import type { Sees } from '../../../core/auth/index.ts';
 import type { Quota } from '../../../core/collections/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
-import {
-  ancestorsOf,
-  type Meter,
-  meaningOf,
-  meterId,
-  NESTING_ROLES,
-  ROLE_UNITS,
-  timeMsOf,
-  treeOf,
-  unitFactor,
-} from '../../../core/history/index.ts';
+import { ancestorsOf, type Meter, meterId, NESTING_ROLES, timeMsOf, treeOf } from '../../../core/history/index.ts';
 import { quotasOf } from '../../../core/net/http/index.ts';
 import { METERS } from '../../../core/operations/energy.ts';
 import { storedName } from '../../../core/protocol/index.ts';
 import { actorOf, adminAccess, type Route, router } from '../../api/index.ts';
-import { factsOf, isStoredNumber, openSource, storedMetric } from '../../history/index.ts';
+import { factsOf, openSource, storedMetric } from '../../history/index.ts';
 import type { Feature, Site } from '../../wiring/index.ts';
 import { openStored, readOnce } from '../consumption/index.ts';
 import { siteViewOf } from '../export/site-view.ts';
+import { metrics } from '../metrics/feature.ts';
 import { balanceOf } from './balance.ts';
+import { checkMeter } from './check.ts';
 import { METER_LIST } from './collection.ts';
 import { windowsOf } from './windows.ts';
 
@@ -42,13 +34,22 @@ function serve(route: Route, site: Site, running: Quota): void {
     meters: await site.collections.of(METER_LIST).change('', { act, details }, (all = []) => edit(all)),
   });
   route(METERS.list, async ({ sees }) => ({ meters: await readMeters(site, sees) }));
-  route(METERS.set, async ({ body }, request) => {
+  route(METERS.set, async ({ body: { unit, ...body } }, request) => {
     const access = { ...site.config, clock: site.clock };
     for (const key of body.parent ? [body, body.parent] : [body])
       key.metric = await storedMetric(access, key.device, key.metric, site.devices.entry(key.device)?.metrics);
-    await checkCounter(site, body);
+    await checkMeter(site, body, unit);
     const details = { meter: meterId(body), as: body.role, ...(body.parent && { parent: meterId(body.parent) }) };
-    return change(METERS.set.audit, { ...details, ...actorOf(request) }, (all) => withMeter(all, body));
+    const save = () =>
+      change(METERS.set.audit, { ...details, ...(unit && { unit }), ...actorOf(request) }, (all) =>
+        withMeter(all, body),
+      );
+    if (unit === undefined) return save();
+    // The role is saved after the unit is checked and before it is set, so that a refusal of either changes nothing.
+    await site.features
+      .get(metrics)
+      ?.metrics.set(body.device, { metric: body.metric, unit }, (set) => save().then(set));
+    return { meters: await readMeters(site) };
   });
   route(METERS.remove, ({ body }, request) =>
     change(METERS.remove.audit, { meter: meterId(body), ...actorOf(request) }, (all) => {
@@ -105,19 +106,6 @@ async function readMeters({ settings }: Site, sees: Sees = () => true): Promise<
       meterId(a).localeCompare(meterId(b)),
     );
   throw new LatticeError('CONFIG_INVALID', "The meters' roles are damaged. Set them again; the audit log lists them.");
-}
-
-async function checkCounter(site: Site, { device, metric, role }: Meter): Promise<void> {
-  const view = await siteViewOf(site);
-  if (typeof view.device(device)?.metrics[metric] !== 'number' && !(await isStoredNumber(view, device, metric)))
-    throw new LatticeError('USAGE', `${device} has no counter ${metric}. ${site.devices.warning([device])}`.trim());
-  const { unit } = meaningOf(metric, factsOf(metric, view.device(device), view.setting(device, metric)));
-  if (ROLE_UNITS[role].some((each) => unitFactor(unit, each))) return;
-  const needed = `The role ${role} needs a unit such as ${ROLE_UNITS[role].join(' or ')}`;
-  throw new LatticeError(
-    'USAGE',
-    `${needed}, but ${device}:${metric} has ${unit || 'none'}. Set the metric's unit first.`,
-  );
 }
 
 /** Adds a meter to the list, or updates it. If its role changes, its submeters are attached to its former parent. */

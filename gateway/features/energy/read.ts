@@ -7,7 +7,7 @@ import {
   historyStartMs,
   lastCountedMs,
   type Meter,
-  meaningOf,
+  meterMeaningOf,
   unitFactor,
 } from '../../../core/history/index.ts';
 import { DAY_MS } from '../../../core/time/index.ts';
@@ -33,7 +33,7 @@ export interface Reading extends Meter {
  */
 export async function readMeter(site: ExportSite, meter: Meter, window: Window, unit: string): Promise<Reading> {
   const [{ device, metric, role }, { fromMs, untilMs, startsMs, bars }] = [meter, window];
-  const own = meaningOf(metric, site.describe(device, metric));
+  const own = meterMeaningOf(metric, site.describe(device, metric));
   const factor = unitFactor(own.unit, unit);
   let countedMs: number | undefined;
   const stored: ExportSite['stored'] = async (...asked) => {

@@ -57,7 +57,7 @@ export async function* eventsOf(request: ExportRequest, api: SiteView): AsyncGen
   try {
     const prices = request.cost ? await api.prices?.() : undefined;
     const site = { timeZone, describe, calibrations, erasOf, source, nowMs: clock.wallMs(), sees, prices, stored };
-    for await (const event of exportEvents(request, site)) {
+    for await (const event of exportEvents(request, { ...site, hasRole: api.hasRole })) {
       if (event.type === 'end') event.warnings.push(...[api, ...readers].flatMap(({ warnings = [] }) => [...warnings]));
       yield event;
     }

@@ -1,5 +1,6 @@
 import { type Scope, type Sees, seesSite } from '../../../core/auth/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
+import { hasRoleIn } from '../../../core/history/index.ts';
 import { deviceKey } from '../../../core/protocol/index.ts';
 import type { Records, SiteView } from '../../history/index.ts';
 import type { Site } from '../../wiring/index.ts';
@@ -14,7 +15,8 @@ const NO_RECORDS: Records = {
 
 /** Finds a site by name: this site, a site connected to this hub, or a bridged site. Throws SITE_NOT_FOUND if it is unknown or hidden. */
 export async function siteViewOf(site: Site, name = site.config.site, scope?: Scope, sees?: Sees): Promise<SiteView> {
-  if (name === site.config.site) return { ...localView(site, name), sees };
+  const hasRole = (device: string, metric: string) => hasRoleIn(site.settings.record.meters ?? [], device, metric);
+  if (name === site.config.site) return { ...localView(site, name), sees, hasRole };
   const view = seesSite(scope, name, site.config.site) && site.connected?.view(name);
   if (view) return view;
   // A site that reports over an MQTT bridge is visible only to unrestricted users. A restricted user's `scope` cannot grant it, since a

@@ -6,10 +6,12 @@ import { metricRoutes } from './routes.ts';
 import { SiteFormulas } from './site-formulas.ts';
 import { SiteMetrics } from './site-metrics.ts';
 
-/** The users' settings of metrics (calibration, valid range, unit) and the metrics that formulas compute. */
-export const metrics: Feature = { name: 'metrics', start };
+type RunningMetrics = Running & { metrics: SiteMetrics };
 
-function start({ config, clock, state, devices, readings, inspector, broker, owns, admin }: Site): Running {
+/** The users' settings of metrics (calibration, valid range, unit) and the metrics that formulas compute. */
+export const metrics: Feature<RunningMetrics> = { name: 'metrics', start };
+
+function start({ config, clock, state, devices, readings, inspector, broker, owns, admin }: Site): RunningMetrics {
   const { site, store } = config;
   const { settings } = state;
   const { registry, discovery } = readings.live;
@@ -57,6 +59,7 @@ function start({ config, clock, state, devices, readings, inspector, broker, own
   });
   readings.stages.push(new Calibration(() => settings), new FormulaStage(() => state));
   return {
+    metrics,
     routes: (app) => metricRoutes(app, devices.inPath, { metrics, formulas }, admin),
     observe: (batch, from, to) => forEachOutOfRange(batch, from, to, (...value) => state.noteOutOfRange(...value)),
     async onEdit(event) {

@@ -1,8 +1,10 @@
 import { LatticeError } from '../../../core/errors/index.ts';
 import type { Meter } from '../../../core/history/energy/meters.ts';
 import {
+  hasRoleIn,
   type MetricName,
   meaningOf,
+  meterMeaningOf,
   namesIn,
   type Price,
   targetId,
@@ -25,7 +27,7 @@ export async function checkedPrice(site: Site, typed: Given, meters: readonly Me
   if (quantity ? device || metric : !own) refuse('Name either a quantity, or a device and its metric.');
   if (own && meter) refuse("A counter's own price has no other main meter.");
   const [main, exporter] = await Promise.all(
-    [own ?? meter, credit?.meter].map((name) => name && find(site, name, 'counter')),
+    [own ?? meter, credit?.meter].map((name) => name && find(site, name, 'counter', meters)),
   );
   const units = quantity ? UNITS_OF[quantity] : unitsFor(main?.unit ?? '');
   const { per = units[0] as string } = given;
@@ -37,7 +39,7 @@ export async function checkedPrice(site: Site, typed: Given, meters: readonly Me
     refuse('Name the main meter, or give it its role, so that the standing charge is counted once.');
   if (credit && !exporter && main?.kind !== 'net')
     refuse('A credit needs an export meter, or a main meter of the kind net, which runs backwards.');
-  if (exporter && (exporter.kind === 'net' || exporter.id === main?.id))
+  if (exporter && ((exporter.kind === 'net' && !exporter.kwPerUnit) || exporter.id === main?.id))
     refuse('An export meter must count only export. Make a net meter the main meter, and name no export meter.');
   for (const spot of [given.spot, credit?.spot]) {
     if (spot) await find(site, spot, 'metric');
@@ -57,12 +59,23 @@ async function withStoredNames({ config, clock, devices }: Site, typed: Given): 
   return copy;
 }
 
-async function find({ config, clock, devices, state }: Site, { device, metric }: MetricName, noun: string) {
+async function find(
+  { config, clock, devices, state }: Site,
+  { device, metric }: MetricName,
+  noun: string,
+  meters: readonly Meter[] = [],
+) {
   const entry = devices.entry(device);
   if (typeof entry?.metrics[metric] !== 'number' && !(await isStoredNumber({ ...config, clock }, device, metric)))
     refuse(`${device} has no ${noun} ${metric}. ${devices.warning([device])}`.trim());
   const setting = state.settings.latest(deviceKey(config.site, device))?.settings.get(metric);
-  return { ...meaningOf(metric, factsOf(metric, entry, setting)), id: targetId({ device, metric }) };
+  const own = meaningOf(metric, factsOf(metric, entry, setting));
+  const counted = meterMeaningOf(metric, own);
+  return {
+    ...counted,
+    kind: counted.kwPerUnit || hasRoleIn(meters, device, metric) ? counted.kind : own.kind,
+    id: targetId({ device, metric }),
+  };
 }
 
 function refuse(reason: string): never {

@@ -21,6 +21,7 @@ export async function meterSections(
     from: month,
     to: addMonths(month, 1),
     every: '1d',
+    onlyCounters: true,
     cost: true,
     itemize: true,
   };

@@ -147,7 +147,7 @@ type Metric = Awaited<ReturnType<typeof metricsOf>>['measured'][number];
 
 /** The named metric, or else the device's measurements, temperatures first, and its counters. A hidden device is refused like an unknown one. */
 async function metricsOf(view: SiteView, source: Source, { device, metric: typed, min, max, units }: ReportRequest) {
-  const { sees, setting } = view;
+  const { sees, setting, hasRole } = view;
   const numeric = [...(await source.fields(device))].flatMap(([field, isNumeric]) =>
     isNumeric && !HEADER_FIELDS.has(field) && !isRawField(field) && sees?.(device, field) !== false ? field : [],
   );
@@ -161,7 +161,9 @@ async function metricsOf(view: SiteView, source: Source, { device, metric: typed
     !['state', 'diagnostic'].includes(roles[field] ?? '') && !counterOf({ describe }, device, field);
   const fields = numeric.filter((field) => (metric === undefined ? isMeasured(field) : field === metric)).sort();
   const choice = `Choose one metric of ${device} with --metric: ${numeric.join(', ')}.`;
-  const counters = numeric.filter((field) => (metric ?? field) === field && counterOf({ describe }, device, field));
+  const counters = numeric.filter(
+    (field) => (metric ?? field) === field && counterOf({ describe, hasRole }, device, field),
+  );
   if (fields.length + counters.length === 0 || fields.length > SECTIONS_MAX) refuse(choice);
   if (fields.length !== 1 && (min ?? max) !== undefined) refuse(`A limit belongs to one metric. ${choice}`);
   fields.sort((a, b) => Number(/temp/i.test(b)) - Number(/temp/i.test(a)));

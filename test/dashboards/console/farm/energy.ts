@@ -128,7 +128,7 @@ export default (farm: Farm): void => {
       for (const [line, text] of [
         ['yard:energy consumer --parent meter:energy', 'behind itself'],
         ['meter:energy grid --parent yard:energy', 'same role'],
-        ['meter:power consumer', 'has W'],
+        ['meter:power water', 'has W'],
       ] as const)
         expect(await run(`meter set ${line}`)).toMatchObject({ code: 2, stderr: expect.stringContaining(text) });
       await must('device rename yard court --yes');

@@ -7,7 +7,7 @@ import { useGateway } from '../../hooks.ts';
 import { nowMs } from '../../live.ts';
 import { setParams, useUrl } from '../../router.ts';
 import { useIsOperator } from '../../session.ts';
-import { countersOf, Roles } from './roles.tsx';
+import { isOnlyMeter, Roles } from './roles.tsx';
 import { SectionCard } from './section.tsx';
 
 const REFRESH_MS = 60_000;
@@ -27,7 +27,7 @@ export function EnergyPage() {
   const [rows = [], isOperator] = [useDeviceRows(), useIsOperator()];
   const nameOf = ({ device, metric }: MeterKey): string => {
     const row = rows.find(({ id }) => id === device);
-    return row && countersOf(row).length === 1 ? row.name : `${row?.name ?? device}: ${labelIn(row, metric)}`;
+    return row && isOnlyMeter(row, metric) ? row.name : `${row?.name ?? device}: ${labelIn(row, metric)}`;
   };
   const { timeZone = 'UTC', current, previous, toMs = 0 } = data ?? {};
   const format = (style: Intl.DateTimeFormatOptions) => new Intl.DateTimeFormat('en-GB', { ...style, timeZone }).format;

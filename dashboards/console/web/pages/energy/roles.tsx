@@ -1,13 +1,13 @@
 import { useState } from 'preact/hooks';
-import { unitFactor } from '../../../../../core/history/costs/prices.ts';
+import { suggestedRole, suitsRole, unitsOfRole } from '../../../../../core/history/energy/candidates.ts';
 import {
   ancestorsOf,
+  KW_PER_UNIT,
   type Meter,
   type MeterKey,
   meterId,
   meterKeyOf,
   NESTING_ROLES,
-  ROLE_UNITS,
   ROLES,
   type Role,
 } from '../../../../../core/history/energy/meters.ts';
@@ -29,19 +29,8 @@ const LABELS = {
   water: 'Water',
   gas: 'Gas',
 };
-/** Patterns for guessing a meter's role from its name. The first role that matches and suits the meter's unit is suggested. */
-const HINTS = {
-  gas: /\bgas/i,
-  discharge: /discharg|batter.*\b(?:out|export)/i,
-  charge: /batter/i,
-  export: /export|return|feed.?in/i,
-  solar: /solar|\bpv|inverter|yield/i,
-  grid: /grid|\bmain|import|utility/i,
-  consumer: /^/,
-  water: /^/,
-};
 
-type Choice = MeterKey & Partial<Meter> & { suggested?: Role };
+type Choice = MeterKey & Partial<Meter> & { suggested?: Role; unit?: string };
 
 interface Props {
   meters: Meter[];
@@ -50,22 +39,35 @@ interface Props {
   onChange(): void;
 }
 
-/** A device's counters of energy or volume. */
-export function countersOf(row: DeviceRow): Choice[] {
-  return orderMetrics(row).flatMap(({ metric, kind }) => {
-    if (kind !== 'counter') return [];
-    const { symbol } = displayUnit('metric', metric, unitIn(row, metric));
-    const names = `${row.id} ${row.name} ${labelIn(row, metric)}`.replaceAll('_', ' ');
-    const suggested = (Object.keys(HINTS) as Role[]).find(
-      (role) => HINTS[role].test(names) && ROLE_UNITS[role].some((unit) => unitFactor(symbol, unit)),
+const isPower = ({ unit = '' }: Choice): boolean => KW_PER_UNIT.has(unit);
+
+/** A device's metrics that look like meters. */
+function candidatesOf(row: DeviceRow): Choice[] {
+  return orderMetrics(row).flatMap(({ metric, kind, group }) => {
+    if (kind === 'text' || kind === 'state' || group === 'diagnostic') return [];
+    const { symbol: unit } = displayUnit('metric', metric, unitIn(row, metric));
+    const suggested = suggestedRole(
+      `${row.id} ${row.name}`,
+      `${metric} ${labelIn(row, metric)}`,
+      unit,
+      kind === 'counter',
     );
-    return suggested ? { device: row.id, metric, suggested } : [];
+    return suggested ? { device: row.id, metric, suggested, unit } : [];
   });
+}
+
+/** Whether the device's name is enough to identify a meter: it is the only counter, or without counters, the only power. */
+export function isOnlyMeter(row: DeviceRow, metric: string): boolean {
+  const all = candidatesOf(row);
+  const main = all.every(isPower) ? all : all.filter((each) => !isPower(each));
+  return main.length === 1 && main[0]?.metric === metric;
 }
 
 export function Roles({ meters, rows, nameOf, onChange }: Props) {
   const [edited, edit] = useState<Choice>();
-  const all = new Map<string, Choice>([...rows.flatMap(countersOf), ...meters].map((each) => [meterId(each), each]));
+  const candidates = rows.flatMap(candidatesOf).sort((a, b) => Number(isPower(a)) - Number(isPower(b)));
+  const all = new Map(candidates.map((each) => [meterId(each), each]));
+  for (const meter of meters) all.set(meterId(meter), { ...all.get(meterId(meter)), ...meter });
   const roleText = ({ role, parent }: Choice) =>
     role ? LABELS[role] + (parent ? `, behind ${nameOf(parent)}` : '') : 'Not counted';
   const action = (meter: Choice) => (
@@ -78,10 +80,11 @@ export function Roles({ meters, rows, nameOf, onChange }: Props) {
     { label: 'Role', cell: roleText },
     { label: 'Actions', cell: action, class: 'row-actions' },
   ];
-  const empty = <Empty title="No device has a counter with a unit such as kWh, L or m³." />;
+  const empty = <Empty title="No device reports energy, power, water or gas." />;
   return (
     <Card title="Meters">
       <Table label="Meters" columns={columns} rows={[...all.values()]} rowKey={meterId} pageSize={20} empty={empty} />
+      <p class="muted">If a meter is missing here, give the metric a unit on its device's page.</p>
       {edited && (
         <RoleDialog
           meter={edited}
@@ -106,14 +109,18 @@ function RoleDialog({
     role: String(meter.role ?? meter.suggested),
     parent: meter.parent ? meterId(meter.parent) : '',
   });
+  const [chosenUnit, setUnit] = useState('');
+  const needsUnit = role !== '' && meter.unit === '';
+  const unit = needsUnit && suitsRole(chosenUnit, role as Role) ? chosenUnit : undefined;
   const parents = meters
     .filter((each) => each.role === role && ![each, ...ancestorsOf(each, meters)].map(meterId).includes(meterId(meter)))
     .map((each) => [meterId(each), nameOf(each)] as const);
   const save = async (): Promise<void> => {
     const key = { device: meter.device, metric: meter.metric };
+    if (needsUnit && !unit) throw new Error('Choose the unit of its readings.');
     if (role)
       await gateway(METERS.set, {
-        body: { ...key, role: role as Role, parent: parent ? meterKeyOf(parent) : undefined },
+        body: { ...key, role: role as Role, unit, parent: parent ? meterKeyOf(parent) : undefined },
       });
     else if (meter.role) await gateway(METERS.remove, { body: key });
     onChange();
@@ -127,6 +134,21 @@ function RoleDialog({
         options={[...ROLES.map((each) => [each, LABELS[each]] as const), ['', 'Not counted']]}
         onChange={(role) => set({ role, parent: '' })}
       />
+      {needsUnit && (
+        <Picker
+          label="Unit"
+          hint="The device does not say. Compare a reading with the meter's display."
+          value={unit ?? ''}
+          options={unitsOfRole(role as Role).map((each) => [each, each])}
+          onChange={setUnit}
+        />
+      )}
+      {KW_PER_UNIT.has(unit ?? meter.unit ?? '') && (
+        <p class="muted">
+          This power is added up to kWh; choose the role of its positive readings. If the device also counts this
+          energy, assign only that counter.
+        </p>
+      )}
       {NESTING_ROLES.includes(role) && parents.length > 0 && (
         <Picker
           label="Behind"

@@ -1,0 +1,28 @@
+import { LatticeError } from '../../../core/errors/index.ts';
+import { suitsRole, unitsOfRole } from '../../../core/history/energy/candidates.ts';
+import { type Meter, meaningOf, meterMeaningOf } from '../../../core/history/index.ts';
+import { factsOf, isStoredNumber } from '../../history/index.ts';
+import type { Site } from '../../wiring/index.ts';
+import { siteViewOf } from '../export/site-view.ts';
+
+/** Throws USAGE unless the metric can have the role, in `givenUnit` or else in its own unit. */
+export async function checkMeter(site: Site, { device, metric, role }: Meter, givenUnit?: string): Promise<void> {
+  const view = await siteViewOf(site);
+  if (typeof view.device(device)?.metrics[metric] !== 'number' && !(await isStoredNumber(view, device, metric)))
+    throw new LatticeError('USAGE', `${device} has no counter ${metric}. ${site.devices.warning([device])}`.trim());
+  const own = meaningOf(metric, factsOf(metric, view.device(device), view.setting(device, metric)));
+  const unit = givenUnit ?? own.unit;
+  if (!suitsRole(unit, role)) {
+    const found = givenUnit ? `not ${unit}` : `but ${device}:${metric} has ${unit || 'none'}`;
+    const advice = unit ? '' : ' Add --unit with the unit of its readings.';
+    throw new LatticeError(
+      'USAGE',
+      `The role ${role} needs a unit such as ${unitsOfRole(role).join(', ')}, ${found}.${advice}`,
+    );
+  }
+  if (own.kind !== 'measurement' && meterMeaningOf(metric, { unit, kind: 'measurement' }).kwPerUnit)
+    throw new LatticeError(
+      'USAGE',
+      `${device}:${metric} is a counter, but ${unit} is a unit of power. If it is a power, first run \`lattice metric set DEVICE METRIC --kind measurement\`.`,
+    );
+}
