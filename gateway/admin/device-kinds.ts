@@ -38,7 +38,9 @@ export function kindSetup(
   const { place, settings, isHub } = descriptorOf(kind);
   const lines = settings({ ...login, address: hostPort(login.host, login.port) });
   const naming = isHub ? `\n\nIts devices appear as ${login.username}.NAME.` : '';
-  const tls = login.isTls ? '\n\nThis mesh accepts only TLS: also turn it on in the firmware, and give it the CA.' : '';
+  const tls = login.isTls
+    ? '\n\nThis mesh accepts only TLS: also turn it on in the firmware, and give it the CA if it takes one.'
+    : '';
   return {
     settings: lines.join('\n'),
     text: `${place}:\n\n  ${lines.join('\n  ')}${naming}${tls}`,

@@ -30,7 +30,7 @@ export const tasmota: Descriptor<'tasmota'> = {
   publish: ['tele/%u/#', 'stat/%u/#', 'cmnd/%u/#', 'tasmota/discovery/#'],
   subscribe: ['cmnd/%u/#', 'cmnd/tasmotas/#', 'cmnd/%c_fb/#'],
   place: "Run this in Tasmota's console",
-  settings: ({ host, port, username, password }) => [
-    `Backlog MqttHost ${host}; MqttPort ${port}; MqttUser ${username}; MqttPassword ${password}; Topic ${username}; SetOption52 1; TelePeriod 60`,
+  settings: ({ host, port, username, password, isTls }) => [
+    `Backlog MqttHost ${host}; MqttPort ${port}; MqttUser ${username}; MqttPassword ${password}; Topic ${username}; SetOption52 1; TelePeriod 60${isTls ? '; SetOption132 1; SetOption103 1' : ''}`,
   ],
 };
