@@ -9,6 +9,7 @@ import {
   metricOf,
   ReadingPoint,
   storedMetrics,
+  unitInName,
 } from '../protocol/index.ts';
 import type { RuledMessage } from './added-rules.ts';
 import type { InputsConfig } from './config.ts';
@@ -91,7 +92,7 @@ function deviceResult(
   const fields = Object.entries(point.fields).map(
     ([name, value]) => [name, typeof value === 'string' ? value : Number(value)] as const,
   );
-  const units = fields.map(([name]) => [name, metricOf(name)?.symbol]).filter(([, unit]) => unit);
+  const units = fields.map(([name]) => [name, metricOf(name)?.symbol ?? unitInName(name)]).filter(([, unit]) => unit);
   return {
     ...state,
     // biome-ignore lint/style/noRestrictedGlobals: formats a timestamp, and reads no clock

@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import type { DeviceMeta } from './device-meta.ts';
 import { rolesOf } from './field-kinds.ts';
 import type { MetricSetting } from './metric-settings.ts';
-import { metricOf } from './metrics.ts';
+import { metricIn } from './metrics.ts';
 import { isRising, type NumberKind, statedKindOf } from './number-kinds.ts';
 import type { FieldRole } from './payload/types.ts';
 import type { MetricValue } from './reading.ts';
@@ -133,7 +133,7 @@ function component(uniqueId: string, name: string, input: DiscoveredDevice): { p
     const keep = '{% elif this is defined %}{{ this.state }}';
     return { p: 'sensor', ...common, val_tpl: template(name, `(${value} | string)[:${STATE_LENGTH_MAX}]`, keep) };
   }
-  const metric = metricOf(name);
+  const metric = metricIn(name, own(input.units));
   const setting = input.settings?.[name];
   const label = setting?.label;
   const role = rolesOf({ [name]: sample }, input.roles)[name];

@@ -179,7 +179,7 @@ export {
   type MetricSetting,
   metricSettingSchema,
 } from './metric-settings.ts';
-export { isMetricName, isNumericMetric, METRICS, type Metric, type MetricName, metricOf } from './metrics.ts';
+export { isMetricName, isNumericMetric, METRICS, type Metric, type MetricName, metricIn, metricOf } from './metrics.ts';
 export { matchesPattern } from './name-pattern.ts';
 export {
   counterKindOf,
@@ -363,6 +363,7 @@ export {
   traceRequestSchema,
   traceViewSchema,
 } from './trace.ts';
+export { unitInName } from './unit-names.ts';
 export { UserProperty } from './user-property.ts';
 export { negotiateVersion, type VersionRange, versionMismatch, versionTranscript } from './versions.ts';
 export { metricLabel, statesOfClass, stateWord, valueWord } from './words.ts';

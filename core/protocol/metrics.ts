@@ -206,3 +206,9 @@ export function metricOf(name: string): Metric | undefined {
   const kind = Object.hasOwn(table, name) ? name : name.replace(/[_.]\d+$/, '').replace(/^.*[./]/, '');
   return Object.hasOwn(table, kind) ? table[kind] : undefined;
 }
+
+/** Like `metricOf`, but undefined for a `battery` that has turned out to be a voltage. */
+export function metricIn(name: string, unit: string | undefined): Metric | undefined {
+  const metric = metricOf(name);
+  return metric === METRICS.battery && (unit === 'V' || unit === 'mV') ? undefined : metric;
+}

@@ -1,5 +1,6 @@
 import { rolesOf } from './field-kinds.ts';
 import type { FieldRole } from './payload/types.ts';
+import { unitInName } from './unit-names.ts';
 
 /**
  * What a numeric metric's values mean. `total` only rises, apart from resets. `daily` is a total that restarts each day. `net` is a
@@ -31,7 +32,20 @@ export function statedKindOf(
   return isNumberKind(declared) ? declared : undefined;
 }
 
-/** The kind that a metric's name suggests. */
-export function guessedKindOf(name: string): NumberKind {
-  return rolesOf({ [name]: 0 })[name] === 'counter' ? counterKindOf(name) : 'measurement';
+const METER_UNIT = /^(?:[kMG]?W\.?h|k?varh|[MG]J|(?:m|ft)\^?[3³]|ccf)$/i;
+/** Units of a tank's content as often as of a meter's total. */
+const LIQUID_UNIT = /^(?:m?l|lit(?:er|re)s?|gal(?:lons?)?)$/i;
+const METERED = /total|meter|consum|used|usage|today|daily|cumul/i;
+/** Words for a content, a setting, a statistic or a past period. */
+const NOT_METERED =
+  /(?:^|[^a-z])(?:yesterday|tomorrow|last|prev(?:ious)?|history|date|period|interval|delta|hour(?:ly)?|\d+(?:h|min)|avg|average|min|max|target|limit|forecast|remaining|left|available|stored|capacity|level|tank|soc|battery(?=_k?_?wh|$))(?![a-z])/;
+
+function isMetered(name: string, unit: string): boolean {
+  if (!METER_UNIT.test(unit) && !(LIQUID_UNIT.test(unit) && METERED.test(name))) return false;
+  return !NOT_METERED.test(name.replace(/(?<=[a-z])(?=[A-Z])/g, '_').toLowerCase());
+}
+
+/** The kind that a metric's name and unit suggest. */
+export function guessedKindOf(name: string, unit: string = unitInName(name) ?? ''): NumberKind {
+  return rolesOf({ [name]: 0 })[name] === 'counter' || isMetered(name, unit) ? counterKindOf(name) : 'measurement';
 }

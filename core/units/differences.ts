@@ -1,5 +1,5 @@
 import { type ExpressionNode, parseExpression } from '../expression/index.ts';
-import { type MetricSetting, metricOf } from '../protocol/index.ts';
+import { type MetricSetting, metricIn, metricOf } from '../protocol/index.ts';
 import { CELSIUS, MARKS } from './display.ts';
 
 /*
@@ -38,7 +38,7 @@ export function markedUnits(device: Device, metrics?: string[]): { markedUnits?:
 
 function unitOf(metric: string, { units = {}, settings }: Device): string | undefined {
   const stated = Object.hasOwn(units, metric) ? units[metric] : undefined;
-  return metricOf(metric)?.symbol ?? settings?.[metric]?.unit ?? stated;
+  return metricIn(metric, stated)?.symbol ?? settings?.[metric]?.unit ?? stated;
 }
 
 function weightOf(metric: string, device: Device, known: Map<string, Weight>): Weight {

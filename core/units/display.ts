@@ -1,4 +1,4 @@
-import { metricOf } from '../protocol/metrics.ts';
+import { metricIn } from '../protocol/metrics.ts';
 
 /** `metric` shows every value as it is stored. */
 export const UNIT_SYSTEMS = ['metric', 'us'] as const;
@@ -55,7 +55,7 @@ export interface DisplayUnit extends Conversion {
  * and is otherwise `unit`. In both cases, a `unit` of `Δ°C` is converted as a temperature difference, and `?°C` is not converted.
  */
 export function displayUnit(system: UnitSystem, metric: string, unit = ''): DisplayUnit {
-  const row = metricOf(metric);
+  const row = metricIn(metric, unit);
   const mark = Object.values(MARKS).find((each) => unit.startsWith(each) && CELSIUS.test(unit.slice(1)));
   const stored = row?.symbol ?? unit.slice(mark?.length);
   const us = system === 'us' && mark !== MARKS.unclear ? usUnitOf(stored) : undefined;

@@ -112,7 +112,7 @@ export class Fields {
     if (isText) reportText(reading, path, text);
     if (!isText || !path.isNumeric) this.#addValue(path, quantity?.value ?? value, quantity?.unit);
     const isKept = isText ? path.isNumeric : keepsText && !path.isNumeric && isMetricName(path.name);
-    if (!isKept || this.#isFull) return;
+    if (!(isKept || quantity?.keepsText) || this.#isFull) return;
     reading.texts ??= {};
     reading.texts[path.name] = text;
   }

@@ -1,4 +1,5 @@
 import type { MetricValue } from '../reading.ts';
+import { isUnitSymbol } from '../unit-names.ts';
 import { isUnit } from './units.ts';
 
 export const DECIMAL = /^[+-]?(?:\d+(?:\.\d*)?|\.\d+)(?:e[+-]?\d+)?$/i;
@@ -45,16 +46,23 @@ export function mayHaveThousands(text: string): boolean {
   return GROUPED.test(text);
 }
 
-/** Reads `21.5 °C` and `40%`. Where only a number makes sense (`isNumeric`), also `007` and `12V`. */
+/**
+ * Reads `21.5 °C` and `40%`. Where only a number makes sense (`isNumeric`), also `007` and `12V`.
+ * `keepsText` marks the forms that 0.5.0 stored as text, such as `12 m3`, so that their text fields continue.
+ */
 export function parseQuantity(
   text: string,
   isNumeric: boolean,
-): { value: number; unit: string | undefined } | undefined {
+): { value: number; unit: string | undefined; keepsText?: true } | undefined {
   const [, digits, space, unit] = QUANTITY.exec(text.trim()) ?? [];
-  if (digits === undefined || isUnsafeInteger(digits) || (unit !== undefined && !isUnit(unit))) return undefined;
+  if (digits === undefined || isUnsafeInteger(digits)) return undefined;
   const isClear = unit !== undefined && (space !== '' || /[.,]/.test(digits) || /^[%°]/.test(unit));
   const value = Number(digits.replace(',', '.'));
-  return (isNumeric || isClear) && Number.isFinite(value) ? { value, unit } : undefined;
+  if (!Number.isFinite(value)) return undefined;
+  if ((isNumeric || isClear) && (unit === undefined || isUnit(unit))) return { value, unit };
+  // Without a space, `3B` and `12dB` may be a code or hexadecimal.
+  const isQuantity = unit !== undefined && isUnitSymbol(unit) && (isClear || !/^(?:[^L]|[\da-fA-F]+)$/.test(unit));
+  return isQuantity ? { value, unit, keepsText: true } : undefined;
 }
 
 export function isObject(value: unknown): value is Record<string, unknown> {

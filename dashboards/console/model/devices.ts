@@ -233,8 +233,18 @@ export class DeviceTable {
     return [...ids];
   }
 
-  limit({ device: id, silence, overdue = [] }: Pick<DeviceSnapshot, 'device' | 'silence' | 'overdue'>): void {
+  limit({
+    device: id,
+    silence,
+    overdue = [],
+    units,
+  }: Pick<DeviceSnapshot, 'device' | 'silence' | 'overdue' | 'units'>): void {
     const device = this.#devices.get(id);
+    // Messages lack the units that gateways infer, and a battery's inferred volts may be withdrawn.
+    const kept = Object.entries(device?.units ?? {}).filter(([metric]) => !/bat/i.test(metric));
+    const merged = { ...Object.fromEntries(kept), ...units };
+    if (device && JSON.stringify(device.units ?? {}) !== JSON.stringify(merged))
+      [device.units, device.revision] = [merged, ++this.#revision];
     // An overdue value is shown as unavailable, since it would look as recent as the device's last reading.
     for (const metric of overdue)
       if (device?.values[metric] != null && !Object.hasOwn(device.lastValues, metric))

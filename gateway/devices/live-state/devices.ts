@@ -2,6 +2,7 @@ import {
   type DeviceMeta,
   deviceMetaSchema,
   type FieldRole,
+  guessedKindOf,
   isProbe,
   isRising,
   metricOf as knownMetric,
@@ -14,7 +15,7 @@ import {
 import type { SharedState } from '../../cluster/crdt/index.ts';
 import type { MetricSettings } from '../../metrics/index.ts';
 import type { BatteryScale } from '../../series/index.ts';
-import type { Arrival, DeviceEntry, LiveDevice } from '../registry/index.ts';
+import { type Arrival, type DeviceEntry, type LiveDevice, withInferred } from '../registry/index.ts';
 import { issuesOf, outOfRangeOf } from './field-notes.ts';
 import { type Freshness, freshnessOf, type SavedDevice, savedArrivals } from './freshness.ts';
 import type { LastValues } from './last-values.ts';
@@ -110,12 +111,15 @@ export class SharedDevices {
     for (const doc of this.#state.docs(DEVICES)) {
       for (const { leaf, value } of doc.leaves()) {
         if (typeof value !== 'string') continue;
+        const measured = leaf.startsWith(UNIT_PREFIX) && leaf.slice(UNIT_PREFIX.length);
+        if (measured) note(measured, { kind: guessedKindOf(measured, value) });
         const prefix = leaf.startsWith(ROLE_PREFIX) ? ROLE_PREFIX : KIND_PREFIX;
         if (leaf.startsWith(prefix)) note(leaf.slice(prefix.length), undefined, value as FieldRole);
       }
     }
     for (const key of this.#settings.keys())
-      for (const [metric, setting] of this.#settings.latest(key)?.settings ?? []) note(metric, setting);
+      for (const [metric, setting] of this.#settings.latest(key)?.settings ?? [])
+        note(metric, setting, guessedKindOf(metric, setting.unit) === 'measurement' ? undefined : 'counter');
     return names;
   }
 
@@ -254,14 +258,14 @@ function entryOf(doc: Doc, settings: MetricSettings): DeviceEntry | undefined {
   }
   if (!isThere) return undefined;
   const availability = doc.leaf(AVAILABILITY_LEAF)?.value;
-  return {
+  return withInferred({
     ...nameOf(doc),
     availability: availability === 'online' || availability === 'offline' ? availability : undefined,
     meta: metaOf(doc.leaf(META_LEAF)?.value),
     lastSeenMs: seenMsOf(doc),
     metrics,
     ...notesOf(doc, metrics, settings.latest(doc.key)?.settings),
-  };
+  });
 }
 
 function notesOf(

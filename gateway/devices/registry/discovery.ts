@@ -9,6 +9,7 @@ import { OnDemandTimer } from '../../../core/time/index.ts';
 import { DeviceQueue } from './device-queue.ts';
 import type { DeviceRegistry } from './device-registry.ts';
 import { EntityStates, type EntityStatesOptions } from './entity-states.ts';
+import { asExported } from './inferred.ts';
 import { CHANGE, type DeviceEntry, type LiveDevice } from './live-device.ts';
 
 /** Debounces a device's metrics into one message. */
@@ -169,7 +170,8 @@ export class Discovery {
     await publish(entityStateTopic(device.row.site, device.row.device), '', true);
   }
 
-  #messages(device: LiveDevice, known?: DeviceEntry, removed?: string[]): ReturnType<typeof discoveryMessages> {
+  #messages(device: LiveDevice, entry?: DeviceEntry, removed?: string[]): ReturnType<typeof discoveryMessages> {
+    const known = entry && asExported(entry);
     const { softwareVersion, form, shared } = this.#options;
     const metrics = device.samples();
     // A metric that has been unavailable since before a restart or shard move has no sample here.

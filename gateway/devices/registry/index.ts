@@ -2,6 +2,7 @@ export { liveValue } from '../../series/index.ts';
 export { DecodedPublisher } from './decoded-publisher.ts';
 export { DeviceRegistry, type RegistryListener } from './device-registry.ts';
 export { Discovery } from './discovery.ts';
+export { asExported, withInferred } from './inferred.ts';
 export { inputProblems } from './input-problems.ts';
 export { STEP_SPREAD_MS, shiftLastSeenOnSteps } from './last-seen-shift.ts';
 export { type Arrival, CHANGE, type DeviceEntry, type LiveDevice } from './live-device.ts';

@@ -13,11 +13,12 @@ import {
   Shape,
   takenMsOf,
 } from '../../series/index.ts';
-import { sendsOnChange } from './quantity.ts';
+import { type STATED, sendsOnChange } from './quantity.ts';
 
 export interface DeviceEntry extends DeviceSnapshot {
   /** Whether each battery metric is a percentage or a voltage, where its latest value alone would be ambiguous. */
   batteries?: Record<string, BatteryScale>;
+  [STATED]?: Required<Pick<DeviceSnapshot, 'units' | 'roles'>>;
 }
 
 /** Metrics that arrive together, and when they last did. */

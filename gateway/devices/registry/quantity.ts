@@ -13,8 +13,12 @@ import { type BatteryScale, isBareBattery, nextScale } from '../../series/index.
 
 /* Decides which of a device's fields measure a quantity, such as temperature, from their names, units and roles. */
 
+/** The key of an entry's units and roles without the inferred ones. It is a symbol, so that JSON omits it. */
+export const STATED: unique symbol = Symbol('stated');
+
 type FieldNotes = Pick<DeviceSnapshot, 'units' | 'roles' | 'settings' | 'input'> & {
   batteries?: Record<string, BatteryScale>;
+  [STATED]?: Pick<DeviceSnapshot, 'units'>;
 };
 
 interface Quantity {
@@ -66,7 +70,7 @@ const NOT_PERCENT =
   /(?:low|on|replace)_battery|battery\d*_(?:.*_)?(?:low|ok|good|critical|empty|full|present|defect|(?:dis)?charging|m?v|volts?|voltage|current|power|energy|temp(?:erature)?|cycles|type|runtime)\d*(?:_|$)/;
 const VOLTAGE = /_(?:m_?v|volts?|voltage)(?:_?\d+)?$/;
 /** The decoders that pass on whatever a device calls `battery`, without a unit. */
-const UNITLESS_INPUT = /^(?:ttn|chirpstack|esphome)$/;
+const UNITLESS_INPUT = /^(?:ttn|chirpstack|esphome|lattice|rule)$/;
 /** Names of fields that report a momentary event, such as a button press. No message resets them, so their last value is not a state. */
 const EVENT = word(
   '(?:actions?|clicks?|events?|button|btn|pressed|(?:long)?push|gesture|scene|trigger|cmd|command|code|(?:rf|ir)_?received)\\d*',
@@ -91,7 +95,7 @@ export function isQuantity(name: string): name is MetricName {
 
 /** What a numeric field measures. */
 export function quantityOf(field: string, notes: FieldNotes = {}): Quantity | undefined {
-  const [unit, role] = [own(notes.units, field), own(notes.roles, field)];
+  const [unit, role] = [fixedUnit(field, notes), own(notes.roles, field)];
   const isComputed = own(notes.settings, field)?.formula !== undefined;
   const key = isComputed || role || unit !== undefined ? `\0${isComputed}${role}"${unit}"${field}` : field;
   if (cache.size >= CACHE_MAX) cache.clear();
@@ -103,11 +107,20 @@ export function quantityOf(field: string, notes: FieldNotes = {}): Quantity | un
   return { ...found, convert: (value) => (isPercent(value) ? found.convert(value) : undefined) };
 }
 
+/** A field's unit, except a battery's inferred volts, which its next value may disprove. */
+export function fixedUnit(field: string, notes: FieldNotes): string | undefined {
+  return own(notes[STATED] && isBareBattery(field) ? notes[STATED].units : notes.units, field);
+}
+
+/** Whether a field is a battery's, and neither its name, its unit nor its firmware says what its numbers mean. */
+export function isUnscaledBattery(field: string, notes: FieldNotes): boolean {
+  return isBareBattery(field) && !fixedUnit(field, notes) && UNITLESS_INPUT.test(notes.input ?? 'lattice');
+}
+
 /** Whether a battery's value, such as 3.6 without a unit, is a cell's voltage rather than a percentage. */
-export function isInVolts(field: string, value: unknown, { units, input, batteries }: FieldNotes = {}): boolean {
-  if (typeof value !== 'number' || !isBareBattery(field) || own(units, field)) return false;
-  if (input !== undefined && !UNITLESS_INPUT.test(input)) return false;
-  const scale = nextScale(own(batteries, field), field, value);
+export function isInVolts(field: string, value: unknown, notes: FieldNotes = {}): boolean {
+  if (typeof value !== 'number' || !isUnscaledBattery(field, notes)) return false;
+  const scale = nextScale(own(notes.batteries, field), field, value);
   return scale !== undefined && scale !== 'percent';
 }
 

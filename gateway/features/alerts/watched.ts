@@ -218,7 +218,9 @@ export class Watched {
     const hasQuantities = thresholds.some(({ input }) => input.isQuantity);
     const entry = thresholds.length > 0 ? this.#options.entryOf(this.device) : undefined;
     const batteries = { ...this.fields.find(({ scales }) => scales)?.scales, ...entry?.batteries };
-    const notes = { ...entry, batteries, units: { ...this.#shape?.units, ...entry?.units } };
+    // The entry does not have the fields of a device's first reading yet.
+    const metrics = { ...Object.fromEntries(names.map((name) => [name, null])), ...entry?.metrics };
+    const notes = { ...entry, metrics, batteries, units: { ...this.#shape?.units, ...entry?.units } };
     const known = new Map(this.fields.map((field) => [field.name, field]));
     this.#recheckMs = hasQuantities ? this.newestMs + RECHECK_MS : Infinity;
     const fields = [...new Set([...known.keys(), ...names])].flatMap((name) => {

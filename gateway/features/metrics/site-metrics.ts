@@ -8,6 +8,7 @@ import {
   isRescaled,
   type MetricChange,
   type MetricSetting,
+  metricIn,
   metricOf,
   storedName,
 } from '../../../core/protocol/index.ts';
@@ -147,7 +148,9 @@ export class SiteMetrics {
       metric,
       value,
       raw: value === null || isRescaled(settings) ? (raw ?? value) : value,
-      unit: (isNumeric && (metricOf(metric)?.symbol ?? (!isUncorrected && own(entry.units)))) || undefined,
+      unit:
+        (isNumeric && (metricIn(metric, own(entry.units))?.symbol ?? (!isUncorrected && own(entry.units)))) ||
+        undefined,
       markedUnit: own(markedUnits(entry, [metric]).markedUnits),
       settings,
       sinceMs,

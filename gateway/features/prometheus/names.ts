@@ -1,4 +1,4 @@
-import { convertUnit, METRICS, type MetricName, metricOf } from '../../../core/protocol/index.ts';
+import { convertUnit, METRICS, type MetricName, metricIn } from '../../../core/protocol/index.ts';
 
 /* Prometheus' naming conventions, as `promtool check metrics` applies them: https://prometheus.io/docs/practices/naming/ */
 
@@ -58,7 +58,7 @@ export interface Family {
  */
 export function familyOf(metric: string, kind: 'gauge' | 'counter' | 'boolean' | 'text', statedUnit = ''): Family {
   const isNumber = kind === 'gauge' || kind === 'counter';
-  const known = isNumber ? metricOf(metric) : undefined;
+  const known = isNumber ? metricIn(metric, statedUnit) : undefined;
   const unit = isNumber ? (known?.unit ?? statedUnit) : '';
   const base = baseUnitOf(unit);
   const suffix = kind === 'text' ? 'info' : base?.suffix;

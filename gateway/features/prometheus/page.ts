@@ -2,7 +2,7 @@ import type { Sees } from '../../../core/auth/index.ts';
 import { nextTurn } from '../../../core/collections/index.ts';
 import { type DeviceLabel, guessedKindOf, isRising, statedKindOf } from '../../../core/protocol/index.ts';
 import type { DeviceLimits } from '../../devices/live-state/index.ts';
-import type { DeviceEntry } from '../../devices/registry/index.ts';
+import { asExported, type DeviceEntry } from '../../devices/registry/index.ts';
 import { type Family, familyOf } from './names.ts';
 
 export interface PageSource {
@@ -39,7 +39,8 @@ export async function readingsPage({ devices, nowMs, maxAgeMs, sees }: PageSourc
     part.chunks.push(Buffer.from(part.text));
     part.text = '';
   };
-  for (const entry of devices) {
+  for (const each of devices) {
+    const entry = asExported(each);
     const { site, device, location, label, meta, metrics, lastSeenMs, availability } = entry;
     const own = labelsOf({ site, device, location });
     add(INFO, own + labelsOf({ name: label, manufacturer: meta?.manufacturer, model: meta?.model }), 1);
@@ -82,7 +83,7 @@ function kindsOf({ metrics, roles, kinds, settings }: DeviceEntry, metric: strin
   if (typeof metrics[metric] !== 'number') return [typeof metrics[metric] === 'string' ? 'text' : 'boolean'];
   if (ownValue(roles, metric) === 'counter') return ['counter'];
   const isDeclared = ownValue(kinds, metric) !== undefined && !statedKindOf(metric, ownValue(settings, metric));
-  return isDeclared && isRising(guessedKindOf(metric)) ? ['gauge', 'counter'] : ['gauge'];
+  return isDeclared && isRising(guessedKindOf(metric, '')) ? ['gauge', 'counter'] : ['gauge'];
 }
 
 function ownValue<T>(byMetric: Record<string, T> | undefined, metric: string): T | undefined {

@@ -1,6 +1,14 @@
 import { convertUnit, type MetricValue, metricOf } from '../../../../core/protocol/index.ts';
 import type { DeviceEntry } from '../../../devices/registry/index.ts';
-import { BATTERY_STEPS, isInVolts, own, quantityOf, wordsOf } from '../../../devices/registry/quantity.ts';
+import {
+  BATTERY_STEPS,
+  fixedUnit,
+  isInVolts,
+  isUnscaledBattery,
+  own,
+  quantityOf,
+  wordsOf,
+} from '../../../devices/registry/quantity.ts';
 import { comparable } from './comparison.ts';
 
 /* Puts a battery's percentage, flag, level, word or voltage on one scale, so that `battery low` is an ordinary comparison. */
@@ -40,6 +48,10 @@ export function isLithiumIon(field: string, { batteries, labels }: Notes): boole
   return own(batteries, field) === 'lithium-ion' || /\bli(?:thium)?.?(?:ion|po)/i.test(own(labels, field) ?? '');
 }
 
+/** The highest level of a battery that counts in bars. */
+const BARS_MAX = 6;
+
+const sensorOf = (name: string): string => name.replace(/[^.\d]*(\d*)$/, '$1');
 const voltsOf = (value: number): number => (value > 500 ? value / 1_000 : value);
 
 function gauge(kind: Gauge['kind'], ofNumber: (value: number, isBoolean: boolean) => number | undefined): Gauge {
@@ -57,7 +69,7 @@ function classify(field: string, notes: Notes): Gauge | undefined {
     const cell = isLithiumIon(field, notes) ? LITHIUM_ION : CELLS.find(({ from, to }) => volts >= from && volts < to);
     return cell && (volts <= cell.low ? 0 : volts < cell.good ? BATTERY_LOW.limit : 100);
   };
-  const [label = '', unit] = [own(notes.labels, field), own(notes.units, field)];
+  const [label = '', unit] = [own(notes.labels, field), fixedUnit(field, notes)];
   // A label ending in "battery low" marks a low-battery flag. It comes from Home Assistant discovery or from a user.
   if (/battery low$/i.test(label)) return lowFlag;
   const scale = convertUnit('voltage', 1, unit ?? metricOf(field)?.unit ?? '');
@@ -102,10 +114,21 @@ function classify(field: string, notes: Notes): Gauge | undefined {
  */
 export function gaugeOf(field: string, notes: Notes = {}): Gauge | undefined {
   const found = classify(field, notes);
+  if (
+    found?.kind === 'percent' &&
+    (isUnscaledBattery(field, notes) || (/level/i.test(field) && !own(notes.units, field)))
+  ) {
+    const isFlag = (name: string): boolean =>
+      sensorOf(name) === sensorOf(field) && classify(name, notes)?.kind === 'flag';
+    // A small whole number may count bars, so the battery's own flag decides, unless the field has been a percentage.
+    const mayBeBars = (value: MetricValue): boolean =>
+      Number.isInteger(value) && Number(value) <= BARS_MAX && own(notes.batteries, field) !== 'percent';
+    if (Object.keys(notes.metrics ?? {}).some(isFlag))
+      return { ...found, charge: (value) => (mayBeBars(value) ? undefined : found.charge(value)) };
+  }
   if (found?.kind !== 'voltage') return found;
   // On a device that reports power, such as a plug or a meter, `voltage` is the mains voltage rather than a battery's.
   if (field === 'voltage' && own(notes.metrics, 'power') !== undefined && !own(notes.labels, field)) return undefined;
-  const sensorOf = (name: string): string => name.replace(/[^.\d]*(\d*)$/, '$1');
   const isBetter = ([name, value]: [string, MetricValue | null]): boolean => {
     const other = sensorOf(name) === sensorOf(field) ? classify(name, notes) : undefined;
     return other?.kind !== 'voltage' && typeof value !== 'string' && other?.charge(value ?? '') !== undefined;

@@ -1,0 +1,36 @@
+import { expect, it } from 'vitest';
+import { guessedKindOf, unitInName } from '../../../core/protocol/index.ts';
+import { decoder } from '../inputs/support.ts';
+
+// biome-ignore format: a table
+it.each([
+  ['total_m3', 'm³', 'total'], ['target_m3', 'm³'], ['total_energy_consumption_kwh', 'kWh', 'total'], ['yieldTodayKWh', 'kWh', 'daily'],
+  ['kwh', 'kWh', 'total'], ['import_kWh_2', 'kWh', 'total'], ['heat_MWh', 'MWh', 'total'], ['battery_kwh', 'kWh'], ['yesterday_wh', 'Wh'],
+  ['total_l', 'L', 'total'], ['tank_litres', 'L'], ['max_flow_m3h', 'm³/h'], ['Flow (l/min)', 'l/min'], ['pm25_ug_m3', 'µg/m³'],
+  ['power_kw', 'kW'], ['pv_w', 'W'], ['Flow Temp (C)', '°C'], ['tempF', '°F'], ['wind_ms', 'm/s'], ['ping_ms', 'ms'],
+])('%s is in %s', (name, unit, kind = 'measurement') => {
+  expect([unitInName(name), guessedKindOf(name)]).toEqual([unit, kind]);
+});
+
+it.each(
+  'voltage_a current_c temp_in temp_min temp(min) temp_bar temp_m3 price_kwh km_per_kwh power_mw rain_24_hours m3 ms temperature'.split(
+    ' ',
+  ),
+)('%s names no unit', (name) => expect(unitInName(name)).toBeUndefined());
+
+const read = (x: string) => decoder()('mesh/v1/home/d/state', { a: { x } })[0]?.reading;
+
+it.each(['12 m3', '12 m³/h', '12 µS/cm', '12kWh', '12 kg', '12 litres', '12 W/m²', '12L'])(
+  'reads %s, and keeps its text',
+  (text) => {
+    expect(read(text)).toMatchObject({
+      metrics: { 'a.x': 12 },
+      units: { 'a.x': text.slice(2).trim() },
+      texts: { 'a.x': text },
+    });
+  },
+);
+
+it.each(['3 errors', '4G', '3B', '12dB', '1st', '5 m/'])('leaves %s as text', (text) => {
+  expect(read(text)?.metrics).toEqual({ 'a.x': text });
+});

@@ -1,0 +1,48 @@
+import { expect, it } from 'vitest';
+import { displayUnit, markedUnit } from '../../../../core/units/index.ts';
+import { asExported, type DeviceEntry, withInferred } from '../../../../gateway/devices/registry/index.ts';
+import { gaugeOf } from '../../../../gateway/features/alerts/core/index.ts';
+
+const entry = (metrics: DeviceEntry['metrics'], more: Partial<DeviceEntry> = {}): DeviceEntry =>
+  withInferred({
+    site: 'home',
+    device: 'd',
+    availability: undefined,
+    meta: undefined,
+    lastSeenMs: 0,
+    metrics,
+    ...more,
+  });
+
+it('infers units and counters, but not for series in other programs', () => {
+  const meter = entry({ total_m3: 1, gas: 2 }, { units: { gas: 'm3' } });
+  expect(meter).toMatchObject({ units: { total_m3: 'm³' }, roles: { total_m3: 'counter', gas: 'counter' } });
+  expect([asExported(meter).units, asExported(meter).roles]).toEqual([{ gas: 'm3' }, {}]);
+});
+
+it('yields to a stated unit, a stated kind and a scale', () => {
+  expect(entry({ total_m3: 1 }, { units: { total_m3: 'L' } }).units).toEqual({ total_m3: 'L' });
+  expect(entry({ total_m3: 1 }, { kinds: { total_m3: 'amount' } }).roles).toEqual({});
+  expect(entry({ total_m3: 1 }, { settings: { total_m3: { scale: 1_000 } } }).units).toBeUndefined();
+});
+
+it.each<[number, string, Partial<DeviceEntry>?]>([
+  [3.94, '3.94 V'],
+  [3_940, '3,940 mV'],
+  [3.94, '4 %', { batteries: { battery: 'percent' } }],
+  [3.94, '4 %', { input: 'zigbee2mqtt' }],
+])('shows a battery of %d as %s', (battery, text, more) => {
+  const unit = markedUnit('battery', asExported(entry({ battery }, more)));
+  expect(displayUnit('metric', 'battery', unit).text(battery)).toBe(text);
+});
+
+it('still reads a percentage from a battery that looked like volts', () => {
+  expect(gaugeOf('battery', entry({ battery: 3.94 }))?.charge(15)).toBe(15);
+});
+
+it('leaves a level that may count bars to the flag beside it', () => {
+  const charge = (...args: Parameters<typeof entry>) => gaugeOf('batteryLevel', entry(...args))?.charge(3);
+  expect(charge({ batteryLevel: 3, batteryLow: 0 })).toBeUndefined();
+  expect(charge({ batteryLevel: 3, batteryLow: 0 }, { batteries: { batteryLevel: 'percent' } })).toBe(3);
+  expect(charge({ batteryLevel: 3, 'other.batteryLow': 0 })).toBe(3);
+});
