@@ -6,6 +6,7 @@ import { serial } from '../../core/collections/index.ts';
 import { type ErrorCode, errnoOf, LatticeError } from '../../core/errors/index.ts';
 import type { Timer } from '../../core/time/index.ts';
 import { type HttpClient, ThrottledLog } from '../mqtt/server/index.ts';
+import { healthResponse, INFLUX_HEADERS, parseInfluxRequest, queryResponse } from './influx-api.ts';
 import { HEAD_BYTES_MAX, parseTarget, RequestStream } from './request-stream.ts';
 import { TokenLogins } from './token-logins.ts';
 import { Uploads, type UploadsOptions } from './uploads.ts';
@@ -76,11 +77,14 @@ export class HttpInput {
     const { config, observer, counters } = this.#options;
     const { address } = client;
     const { socket } = client.read;
-    const { token, query } = parseTarget(stream.target);
+    const target = parseTarget(stream.target);
+    const influx = target.token ? undefined : parseInfluxRequest(stream.target, request.headers.authorization);
+    const { token, query } = influx ?? target;
     const send = (status: number, type: string, body = ''): void => {
       const retry = status === 429 || status === 503 ? { 'Retry-After': 5 } : {};
       const content = body === '' ? {} : { 'Content-Type': type, 'Content-Length': Buffer.byteLength(body) };
-      response.writeHead(status, { Connection: 'close', 'Cache-Control': 'no-store', ...content, ...retry }).end(body);
+      const headers = { Connection: 'close', 'Cache-Control': 'no-store', ...(influx && INFLUX_HEADERS) };
+      response.writeHead(status, { ...headers, ...content, ...retry }).end(body);
       closeIn(LINGER_MS);
     };
     let account: string | undefined;
@@ -92,7 +96,9 @@ export class HttpInput {
     };
     try {
       if (client.lacksTls) throw new LatticeError('TLS_REQUIRED', 'This port requires TLS; use https://.');
-      const identity = await this.#logins.login(token, address);
+      const health = influx && healthResponse(influx);
+      if (health !== undefined) return send(health === '' ? 204 : 200, 'application/json', health);
+      const identity = await this.#logins.login(token, address, influx !== undefined);
       account = identity.username;
       if (!counters.quotas.of('connections', config.limits.connectionsMax).takeUntilClosed(socket, account))
         throw new LatticeError('CONNECTIONS_EXHAUSTED', 'The device has too many connections.');
@@ -103,6 +109,7 @@ export class HttpInput {
       // If the client disconnects in the middle of the body, release its reserved memory now instead of at the timeout.
       finished(socket, { writable: false }, () => setImmediate(() => request.complete || socket.destroySoon()));
       const body = await readBody(request, config.limits.packetBytesMax, reserve);
+      if (influx?.route === 'query') return send(200, 'application/json', queryResponse(`${query}&${body}`));
       // Some senders repeat their URL in a field.
       const masked = (text: string): string => text.replaceAll(token as string, '(token)');
       const clean = body.includes(token as string) ? Buffer.from(masked(body.toString('latin1')), 'latin1') : body;
@@ -116,7 +123,11 @@ export class HttpInput {
       this.#log.warn({ code, address, username }, `refused an HTTP request: ${message}`);
       if (account === undefined) observer.loginRefused({ address, username }, error);
       else observer.publishRefused({ address, account }, error);
-      send(STATUS[code] ?? 503, 'application/json', `${JSON.stringify({ code, error: message })}\n`);
+      send(
+        STATUS[code] ?? 503,
+        'application/json',
+        `${JSON.stringify({ code, error: message, ...(influx && { message }) })}\n`,
+      );
     } finally {
       client.unfinished.add(account ?? '', -reservedBytes);
     }

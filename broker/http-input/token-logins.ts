@@ -46,11 +46,12 @@ export class TokenLogins {
   }
 
   /** Throws AUTH_REQUIRED, AUTH_FAILED or AUTH_THROTTLED. */
-  async login(token: string | undefined, address: string): Promise<Identity> {
+  async login(token: string | undefined, address: string, isPassword = false): Promise<Identity> {
+    const advice = isPassword && 'Use the current password or token from `lattice device add NAME --kind influxdb`.';
     if (token === undefined)
       throw new LatticeError(
         'AUTH_REQUIRED',
-        'The URL has no token: use the whole one that `lattice device add` printed.',
+        advice || 'The URL has no token: use the whole one that `lattice device add` printed.',
       );
     const { device = '$http', password } = this.find(token);
     const result = await this.#authenticator.login({ address, username: device, password: password ?? token });
@@ -59,7 +60,7 @@ export class TokenLogins {
       throw new LatticeError('AUTH_THROTTLED', `Too many failed logins; retry in ${result.retryAfterS} s.`);
     throw new LatticeError(
       'AUTH_FAILED',
-      'The token in the URL is wrong or revoked; `lattice device rotate` prints a new URL.',
+      advice || 'The token in the URL is wrong or revoked; `lattice device rotate` prints a new URL.',
     );
   }
 }

@@ -68,7 +68,7 @@ export class Uploads {
     const saved = retained && tryParseJson(retained.payload, memorySchema);
     const memory = (saved?.removedIssue === removedIssue && saved?.memory) || {};
     const before = JSON.stringify(memory);
-    const { messages, reply } = read({ ...request, site, device, memory, receivedMs: clock.wallMs() });
+    const { messages, reply, refusal } = read({ ...request, site, device, memory, receivedMs: clock.wallMs() });
     const permissions = new Permissions({ site, acl: config.acl, directory }, identity, CLIENT_ID);
     const forbidden = messages.find(({ topic }) => !permissions.mayPublish(topic));
     if (forbidden) throw new LatticeError('TOPIC_FORBIDDEN', `"${device}" may not publish to "${forbidden.topic}".`);
@@ -82,6 +82,7 @@ export class Uploads {
       throw store.refusal ?? new LatticeError(codeOf(error), "The broker's journal cannot be written.");
     }
     this.#assertCanAcknowledge();
+    if (refusal !== undefined) throw refusal;
     return reply;
   }
 

@@ -20,8 +20,8 @@ export interface SeriesTarget {
 /** Tags that identify a device by themselves. `sensor` is not one: it is as often a model, such as `dht22`. */
 const DEVICE_TAG = /^(?:(?:device|sensor|node|station)[_-]?(?:id|name)|device|mac|dev_?eui)$/i;
 const METRIC_TAG = /^(?:metric|quantity|measurement|parameter|type)$/i;
-const UNIT_TAG = /^(?:units?|unit_of_measurement)$/i;
-const VALUE_FIELD = /^(?:value|val|payload)$/i;
+export const UNIT_TAG = /^(?:units?|unit_of_measurement)$/i;
+export const VALUE_FIELD = /^(?:value|val|payload)$/i;
 /** Topic levels that zigbee2mqtt, Tasmota, ESPHome and Shelly use for every device. */
 const COMMON_LEVEL = /^(?:zigbee2mqtt|tele|stat|shellies|(?:binary_)?sensors?|state|)$/i;
 /** Quantities that can be inferred from the unit alone. Those in `%` cannot, because several share it. */

@@ -12,6 +12,7 @@ import { Access, type DeclarationStore, Declarations, type Recents, recentOf, vo
 import type { Report, RoutedMessage } from './decoder.ts';
 import { endOffTimers } from './decoders/homeassistant/off-delay.ts';
 import { DECODERS, descriptorOf } from './decoders/index.ts';
+import { decodeInfluxPoints } from './decoders/influxdb/decode.ts';
 import { createDiscovery, isShared, type OnUnread } from './discovery.ts';
 import { storeFields, withStatedUnits } from './fields.ts';
 import { assignNames, hasNames } from './names.ts';
@@ -99,6 +100,7 @@ function createDecoder(
         ...scopeOf(input, key),
       };
       if (input === 'rule') return decodeByRule(found.rule, routed, access).map((report) => observe(report, input));
+      if (input === 'influxdb') return decodeInfluxPoints(routed).map((report) => observe(report, input));
       const { decode: read, switching } = descriptorOf(input);
       return read(routed).flatMap((report) => {
         if (report.isCopy && refinementOf(topic) === undefined) return [];

@@ -7,7 +7,7 @@ import { compilePattern, fillTemplate } from './pattern.ts';
 
 /** `key` selects the shard: the device's name as far as the topic has it, or a hub's base topic. */
 export type InputRoute = { key: string; captures: Captures } & (
-  | { input: Convention }
+  | { input: Convention | 'influxdb' }
   | { input: 'rule'; rule: InputRule }
 );
 export type InputRouter = (topic: string) => InputRoute | undefined;
@@ -37,6 +37,9 @@ export function createInputRouter(config: InputsConfig): InputRouter {
       const captures: Captures = match.groups ?? Object.create(null);
       return { input: 'rule', rule, captures, key: fillTemplate(rule.device, (name) => captures[name] ?? name) };
     }
+    // Brokers publish the writes of InfluxDB clients here.
+    const written = /^lattice\/influxdb\/[^/]+\/([^/]+)$/.exec(topic)?.[1];
+    if (written !== undefined) return { input: 'influxdb', captures: {}, key: written };
     const [custom, base] = aliases.find(([prefix]) => topic.startsWith(`${prefix}/`)) ?? ['', ''];
     const standard = base + topic.slice(custom.length);
     for (const { name: input, topics } of decoders) {

@@ -10,9 +10,9 @@ export function httpSettings(
   { device, password, kind }: { device: string; password: string; kind: HttpKindName },
 ) {
   const { site, ca, tlsRequired: isTls = false } = endpoints;
-  const { place, settings, publish, lacksTls }: HttpKind = HTTP_KINDS[kind];
+  const { place, settings, publish, lacksTls, hasLogin }: HttpKind = HTTP_KINDS[kind];
   const token = urlToken(device, password);
-  const path = `/in/${token}`;
+  const path = hasLogin ? '' : `/in/${token}`;
   const brokers = deviceBrokerUrls(endpoints);
   const urls = brokers.map((broker) => broker.replace(/^mqtt/, 'http') + path);
   const [broker, url] = [brokers[0] as string, urls[0] as string];

@@ -87,6 +87,7 @@ export async function authenticate(
     }
   }
   reply.header('www-authenticate', 'Basic realm="InfluxDB"');
-  sendError(reply, 401, 'authorization failed');
+  const hasToken = /(?:^| )[\da-f]{32}$/.test(password ?? authorization ?? '');
+  sendError(reply, 401, `authorization failed${hasToken ? "; a device's token works on the MQTT port" : ''}`);
   return undefined;
 }

@@ -76,7 +76,7 @@ function describeUpload(
     `${place}:`,
     upload.settings.replace(/^/gm, '  '),
     ...notes,
-    `Anyone with the URL can send as this device. \`lattice device rotate ${upload.device}\` replaces it.`,
+    `Anyone with the ${upload.path ? 'URL' : 'token'} can send as this device. \`lattice device rotate ${upload.device}\` replaces it.`,
     ...addressNotes(endpoints, upload.host),
   ];
   return { json, text: paragraphs.join('\n\n') };

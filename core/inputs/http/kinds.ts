@@ -1,3 +1,4 @@
+import type { LatticeError } from '../../errors/index.ts';
 import { chirpstack, ttn } from '../decoders/lorawan/index.ts';
 
 /** An authenticated request, without its token. */
@@ -17,6 +18,8 @@ export interface Translation {
   messages: { topic: string; payload: Buffer }[];
   /** The body of the response. Default: none, with status 204. */
   reply?: string;
+  /** Why a part of the request was refused. It is the response, once the messages are stored. */
+  refusal?: LatticeError;
 }
 
 /** Throws a LatticeError that names the cause, and quotes no secret. */
@@ -40,6 +43,8 @@ export interface HttpKind {
   /** The topic filters of its messages, besides the device's own. Set for a hub, which sends for other devices. */
   publish?: readonly string[];
   lacksTls?: true;
+  /** The token is sent as a password, and not in the URL. */
+  hasLogin?: true;
   /** Tells the user where to enter the settings; printed before them. */
   place: string;
   settings: (address: UploadAddress) => string[];
@@ -53,6 +58,18 @@ export const HTTP_KINDS = {
     load: async () => (await import('./body.ts')).readBody,
     place: 'Send a reading as JSON, a form, a query string or line protocol',
     settings: ({ url, isTls }) => [`curl ${isTls ? '--cacert ca.crt ' : ''}-d '{"temperature":21.5}' '${url}'`],
+  },
+  influxdb: {
+    title: 'InfluxDB client (Node-RED, Telegraf)',
+    load: async () => (await import('./influxdb.ts')).readInfluxWrite,
+    publish: ['lattice/influxdb/%u/+', 'rtl_433/%u/events'],
+    hasLogin: true,
+    place: "In the program's InfluxDB settings, enter one of",
+    settings: ({ url, host, port, device, token }) => [
+      `InfluxDB 1\n  Host: ${host}\n  Port: ${port}\n  Database: lattice\n  Username: ${device}\n  Password: ${token}`,
+      `InfluxDB 2\n  URL: ${url}\n  Organization: lattice\n  Bucket: lattice\n  Token: ${token}`,
+      `rtl_433 -M time:unix:usec -F '${url.replace('http', 'influx')}/write?db=rtl_433,token=${token}'`,
+    ],
   },
   ecowitt: {
     title: 'Ecowitt weather station',

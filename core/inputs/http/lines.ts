@@ -46,32 +46,18 @@ export function linePayloads(upload: Upload): Buffer[] {
 }
 
 /** Lines with one timestamp become one reading, until a field repeats or the reading is full. */
-function readingsOf({ body: sent, query, device, receivedMs }: Upload): JsonObject[] {
-  const body = sent.subarray(sent.subarray(0, BOM.length).equals(BOM) ? BOM.length : 0);
-  const precision = new URLSearchParams(query).get('precision') || undefined;
-  const unitNs = PRECISIONS.get(precision ?? '');
-  if (precision !== undefined && unitNs === undefined)
-    throw new LatticeError('READING_SCHEMA', 'The precision must be ns, us, ms, s, m or h.');
+function readingsOf(upload: Upload): JsonObject[] {
   const readings: JsonObject[] = [];
   const open = new Map<number | undefined, { reading: JsonObject; size: number }>();
-  let valueCount = 0;
-  const add = ({ key, names, values, stamp }: ParsedLine): string | undefined => {
-    const series = parseSeriesKey(key);
-    if (typeof series === 'string') return series;
-    valueCount += names.length;
-    if (valueCount > VALUES_MAX)
-      throw new LatticeError('READING_TOO_LARGE', `The body has more than ${VALUES_MAX} values.`);
-    const ts = stamp === undefined ? undefined : timeOf(stamp, unitNs);
-    if (ts !== undefined && !(ts >= READING_LIMITS.pastWallMs && ts <= receivedMs + READING_LIMITS.futureMsMax))
-      return `the timestamp is ${ts < READING_LIMITS.pastWallMs ? 'before 2000' : 'in the future'}; check the clock and ?precision=`;
+  const add = ({ measurement, tags, fields: sent, ts }: Point): undefined => {
     // As in an input rule, the measurement and tags prefix the field names, so that two series never merge.
-    const tags = [...series.tags].flatMap(([name, value]) => (isSecret(name) ? [] : value));
-    const levels = [series.measurement, ...tags].filter((each) => each !== device && each !== MEASUREMENTS.reading);
+    const levels = [measurement, ...tags.values()].filter(
+      (each) => each !== upload.device && each !== MEASUREMENTS.reading,
+    );
     const prefix = levels.length === 0 ? [] : [fieldName(levels.join('.'))];
-    const fields = names.flatMap((name, at) => {
+    const fields = sent.map(([name, value]) => {
       const path = name === 'value' && prefix.length > 0 ? prefix : [...prefix, name];
-      const value = typeof values[at] === 'bigint' ? parseValue(values[at]) : values[at];
-      return isSecret(name) ? [] : [[path.join('.'), value] as const];
+      return [path.join('.'), value] as const;
     });
     let entry = open.get(ts);
     const isTaken = ([name]: readonly [string, unknown]): boolean => entry?.reading[name] !== undefined;
@@ -82,22 +68,57 @@ function readingsOf({ body: sent, query, device, receivedMs }: Upload): JsonObje
     }
     for (const [name, value] of fields) entry.reading[name === 'ts' ? 'ts.value' : name] = value;
     entry.size += fields.length;
-    return undefined;
+  };
+  readPoints(upload, add, (fault) => {
+    throw new LatticeError('READING_SCHEMA', fault);
+  });
+  return readings;
+}
+
+/** One line, without secret tags and fields. `ts` is in Unix ms. */
+export interface Point {
+  measurement: string;
+  tags: ReadonlyMap<string, string>;
+  fields: [name: string, value: unknown][];
+  ts: number | undefined;
+}
+
+/** Passes each valid line to `use`, which may return a reason to refuse it. Throws if the whole request is invalid. */
+export function readPoints(
+  { body: sent, query, receivedMs }: Upload,
+  use: (point: Point) => string | undefined,
+  onFault: (fault: string) => void,
+): void {
+  const body = sent.subarray(sent.subarray(0, BOM.length).equals(BOM) ? BOM.length : 0);
+  const precision = new URLSearchParams(query).get('precision') || undefined;
+  const unitNs = PRECISIONS.get(precision ?? '');
+  if (precision !== undefined && unitNs === undefined)
+    throw new LatticeError('READING_SCHEMA', 'The precision must be ns, us, ms, s, m or h.');
+  let valueCount = 0;
+  const add = ({ key, names, values, stamp }: ParsedLine): string | undefined => {
+    const series = parseSeriesKey(key);
+    if (typeof series === 'string') return series;
+    valueCount += names.length;
+    if (valueCount > VALUES_MAX)
+      throw new LatticeError('READING_TOO_LARGE', `The body has more than ${VALUES_MAX} values.`);
+    const ts = stamp === undefined ? undefined : timeOf(stamp, unitNs);
+    if (ts !== undefined && !(ts >= READING_LIMITS.pastWallMs && ts <= receivedMs + READING_LIMITS.futureMsMax))
+      return `the timestamp is ${ts < READING_LIMITS.pastWallMs ? 'before 2000' : 'in the future'}; check the clock and ?precision=`;
+    const tags = new Map([...series.tags].filter(([name]) => !isSecret(name)));
+    const fields = names.flatMap((name, at): Point['fields'] =>
+      isSecret(name) ? [] : [[name, typeof values[at] === 'bigint' ? parseValue(values[at]) : values[at]]],
+    );
+    return use({ measurement: series.measurement, tags, fields, ts });
   };
   const line = newLine();
   for (let at = 0, number = 1; at < body.length; number++) {
     if (number > PAYLOAD_LIMITS.readingsMax)
       throw new LatticeError('READING_TOO_LARGE', `The body has more than ${PAYLOAD_LIMITS.readingsMax} lines.`);
-    const malformed = (message: string): never => {
-      // Omit the quoted line, which may hold a secret.
-      throw new LatticeError(
-        'READING_SCHEMA',
-        `Line ${number}: ${message.slice(message.lastIndexOf("': ") + 3).slice(0, 200)}.`,
-      );
-    };
+    // Omit the quoted line, which may hold a secret.
+    const malformed = (message: string): void =>
+      onFault(`Line ${number}: ${message.slice(message.lastIndexOf("': ") + 3).slice(0, 200)}.`);
     at = parseLineAt(body, at, line, { line: add, malformed, checksUtf8: true });
   }
-  return readings;
 }
 
 /** Unix ms. Without a precision, the size of the number gives its unit. */

@@ -29,6 +29,8 @@ export interface Sample {
   time?: unknown;
   /** `time` was computed from the receive time. */
   isTimeRelative?: boolean | undefined;
+  /** `time` identifies the sample, so that a retry is stored once. */
+  isKeyedByTime?: true;
   /**
    * Set if the sample does not show that the device is online. `history`: past values, identified by `time`. `unheard`: new
    * values from the device's hub, such as a setpoint.

@@ -21,12 +21,18 @@ export function KindField(props: { value: Kind; hint: string; onChange: (kind: K
 
 export function CredentialsView({ credentials }: { credentials: Credentials }) {
   const { username, password, urls, topic = '', token, ca, kind, place, settings, notes, isLoopback } = credentials;
-  const rows: Record<string, string> = token
+  const isInUrl = token !== undefined && urls[0]?.includes(token);
+  const rows: Record<string, string> = isInUrl
     ? Object.fromEntries(urls.map((url, at) => [at === 0 ? 'URL' : `URL ${at + 1}`, url]))
-    : { Broker: urls.join(' '), Username: username, Password: password, ...(kind === undefined && { Topic: topic }) };
+    : {
+        ...(token ? { URL: urls[0] ?? '' } : { Broker: urls.join(' ') }),
+        Username: username,
+        Password: password,
+        ...(kind === undefined && { Topic: topic }),
+      };
   return (
     <>
-      <p class="hint warning">Copy the {token ? 'URL' : 'password'} now. It is not shown again.</p>
+      <p class="hint warning">Copy the {isInUrl ? 'URL' : 'password'} now. It is not shown again.</p>
       <CopyFields fields={rows} />
       <p>{place}:</p>
       <CodeBlock text={settings} label="the settings" />

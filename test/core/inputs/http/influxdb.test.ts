@@ -1,0 +1,73 @@
+import fc from 'fast-check';
+import { expect, test } from 'vitest';
+import { readInfluxWrite } from '../../../../core/inputs/http/influxdb.ts';
+import { cases } from '../../../support/tier.ts';
+import { decoder, NOW_MS, summary } from '../support.ts';
+
+const read = (lines: string, query = '') =>
+  readInfluxWrite({ site: 'home', device: 'flows', query, body: Buffer.from(lines), receivedMs: NOW_MS, memory: {} });
+const stored = (lines: string, decode = decoder(), query = '') =>
+  summary(read(lines, query).messages.flatMap(({ topic, payload }) => decode(topic, payload)));
+
+test.each([
+  ['climate,room=hall,sensor=dht22 humidity=40i', 'hall.dht22', { humidity: 40 }],
+  ['mqtt_consumer,host=pi,topic=zigbee2mqtt/hall humidity=40', 'hall', { humidity: 40 }],
+  ['barn/north/temperature value="4.5"', 'barn.north', { temperature: 4.5 }],
+  ['reading temperature=4,password="x"', 'flows', { temperature: 4 }],
+  ['reading,device=hall,site=other temperature=4', 'hall', { temperature: 4 }],
+  ['air,device=hall temperature_F=41', 'hall', { temperature: 5 }],
+  ['°F,domain=sensor,entity_id=porch_temperature icon_str="x",temperature=9,value=41', 'porch', { temperature: 5 }],
+  [
+    'state,domain=sensor,entity_id=porch_temperature unit_of_measurement_str="°F",value=41',
+    'porch',
+    { temperature: 5 },
+  ],
+  ['Nexus-TH,id=90,channel=1 temperature_F=41.000000', 'Nexus-TH.1.90', { temperature: 5 }],
+  ['Wind,id=9,mic=CRC wind_avg_km_h=36\nrtl_433_pi enabled=1', 'Wind.9', { wind_speed: 10 }],
+  ['mem,host=pi used=1\nswap,host=pi used=2', 'pi', { 'mem.used': 1, 'swap.used': 2 }],
+])('maps %s', (lines, device, values) => {
+  expect(stored(lines)).toEqual([[device, values]]);
+});
+
+test('takes any model for a radio sensor in the database rtl_433', () => {
+  expect(stored('Probe,id=7 rain_in=1', decoder(), 'db=rtl_433')).toEqual([['Probe.7', { rain: 25.4 }]]);
+});
+
+test.each([
+  ['temperature,device=a,unit=°C value=5', 'temperature,device=a,unit=°F value=41'],
+  ['air,device=a temperature=5', 'air,device=a temperature_F=41'],
+  ['°C,domain=sensor,entity_id=a_temperature value=5', '°F,domain=sensor,entity_id=a_temperature value=41'],
+  ['air,device=a,SSID=old temperature=5', 'air,SSID=new,device=a temperature=5'],
+  ['mqtt,host=3f2a,topic=a temperature=5', 'mqtt,host=9c1b,topic=a temperature=5'],
+])('continues the field of %s with %s', (...lines) => {
+  const decode = decoder();
+  for (const line of lines) expect(stored(line, decode)).toEqual([['a', { temperature: 5 }]]);
+});
+
+test('keeps the valid lines of a batch, and names the first invalid one', () => {
+  const lines = 'a level=1\na level=nan\na level=2 5\na level=3';
+  expect(stored(lines, decoder(), 'precision=s')).toEqual([1, 3].map((level) => ['a', { level }]));
+  expect(read(lines, 'precision=s').refusal?.message).toMatch(/^partial write: Line 2: .* dropped=2$/);
+});
+
+test('stores every value, and gives each series one field of its own, however the lines are batched', () => {
+  const keys = [
+    'air,device=a',
+    'air,device=a,probe=1',
+    'air,device=a,probe=a',
+    'soil,device=a',
+    'air,room=a',
+    'a',
+    'b',
+  ];
+  const property = fc.property(fc.array(fc.array(fc.nat(keys.length - 1))), (batches) => {
+    const decode = decoder();
+    const values = batches
+      .flatMap((batch) => stored(batch.map((at) => `${keys[at]} level=${at}`).join('\n'), decode))
+      .flatMap(([device, fields]) => Object.entries(fields as object).map(([name, at]) => [`${device} ${name}`, at]));
+    expect(values.map(([, at]) => at).sort()).toEqual(batches.flat().sort());
+    const { size } = new Set(batches.flat());
+    expect([new Set(values.map(String)).size, new Set(values.map(([name]) => name)).size]).toEqual([size, size]);
+  });
+  fc.assert(property, { numRuns: cases(200) });
+});
