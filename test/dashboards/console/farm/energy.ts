@@ -121,6 +121,24 @@ export default (farm: Farm): void => {
       await farm.check(page, 'energy-water-gas');
     });
 
+    it('lists the meters of plain JSON, and asks for a unit with the role', async () => {
+      await addMeters({}, 'cellar');
+      await farm.report('cellar', { energy_import_t1: 900, water: 50, gas: 70, power: 400, tariff: 1 });
+      onTestFinished(() => must('device remove cellar --yes'));
+      const page = await farm.open('/energy', { width: 360 });
+      const [row, dialog] = [page.locator('[data-key="cellar:water"]'), page.getByRole('dialog')];
+      await row.getByRole('button', { name: 'Assign' }).click();
+      expect(await page.locator('[data-key^="cellar:"]').count()).toBe(4);
+      await dialog.getByRole('button', { name: 'Save' }).click();
+      await dialog.getByText('Choose the unit').waitFor();
+      await dialog.getByLabel(/^Unit/).selectOption('m³');
+      await farm.check(page, 'energy-unit');
+      await dialog.getByRole('button', { name: 'Save' }).click();
+      await dialog.waitFor({ state: 'hidden' });
+      expect((await run('meter list')).stdout).toMatch(/cellar:water +water/);
+      expect((await run('metric list cellar')).stdout).toMatch(/water.*m³/);
+    });
+
     it('refuses a cycle, follows a rename, and hides meters from a scoped user', async () => {
       await addMeters({ yard: 48 }, 'court');
       await must('meter set yard:energy consumer');

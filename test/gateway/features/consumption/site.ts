@@ -41,6 +41,7 @@ export async function siteOn(server: { url: string; stop(): unknown }, target: o
   const startMs = periods.at(Date.now() - (DAYS + 2) * DAY_MS).fromMs;
   const facts = new Map<string, { kind?: NumberKind | undefined; unit?: string; changedMs?: number }>();
   const describe = (device: string) => facts.get(device) ?? {};
+  const hasRole = (_device: string, metric: string) => metric === 'power';
   const flush = async () => victoria && (await fetch(`${server.url}/internal/force_flush`)).text();
   const rollupKeepMs = { '1m': Number.POSITIVE_INFINITY, '1h': Number.POSITIVE_INFINITY };
   const hooks = { wrap: (target: Target): Target => target, skippedMs: 0 };
@@ -50,9 +51,10 @@ export async function siteOn(server: { url: string; stop(): unknown }, target: o
       site: 'test',
       timeZone,
       describe,
+      hasRole,
       clock: { ...clock, monotonicMs: () => hooks.skippedMs, setTimer: (_, callback) => clock.setTimer(0, callback) },
       changedMs: (device) => facts.get(device)?.changedMs,
-      statedCounters: () => new Set(['litres']),
+      statedCounters: () => new Set(['litres', 'power']),
       open() {
         // Flushes VictoriaMetrics on close, instead of waiting until it makes the writes visible.
         const flushed = new AbortController();
@@ -79,7 +81,7 @@ export async function siteOn(server: { url: string; stop(): unknown }, target: o
     const { close, ...reader } = openStored({ site: 'test', store: config, clock });
     const stored = usesStored === 'days' ? reader.storedDays(timeZone) : reader.stored;
     const site = { source, timeZone, describe, prices, nowMs: Date.now(), stored: usesStored ? stored : undefined };
-    const events = await collect(exportEvents({ ...request, onlyCounters: true }, site)).finally(close);
+    const events = await collect(exportEvents({ ...request, onlyCounters: true }, { ...site, hasRole })).finally(close);
     return events.flatMap((event) => (event.type === 'rows' ? event.rows : []));
   }
 

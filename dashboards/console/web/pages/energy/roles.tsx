@@ -84,7 +84,7 @@ export function Roles({ meters, rows, nameOf, onChange }: Props) {
   return (
     <Card title="Meters">
       <Table label="Meters" columns={columns} rows={[...all.values()]} rowKey={meterId} pageSize={20} empty={empty} />
-      <p class="muted">If a meter is missing here, give the metric a unit on its device's page.</p>
+      <p class="card-body hint">If a meter is missing here, give the metric a unit on its device's page.</p>
       {edited && (
         <RoleDialog
           meter={edited}
@@ -144,7 +144,7 @@ function RoleDialog({
         />
       )}
       {KW_PER_UNIT.has(unit ?? meter.unit ?? '') && (
-        <p class="muted">
+        <p class="hint">
           This power is added up to kWh; choose the role of its positive readings. If the device also counts this
           energy, assign only that counter.
         </p>
