@@ -24,6 +24,7 @@ export function addDeviceAccountCommands(device: Command, audited: Audited): voi
 Prints the broker URL, username, password and topic to enter in the firmware. Any client id works.
 Given a label such as 'Cold room', it derives a name that was never used, such as cold-room.
 A kind that sends HTTP requests (${HTTP_KIND_NAMES.join(', ')}) gets a URL instead.
+--kind influxdb is for any program that writes to InfluxDB, such as Node-RED or Telegraf.
 --kind pi prints a line to paste on a running Raspberry Pi; repeat it to reinstall or replace that Pi.
 With --modbus or --poll, the site polls the device instead, and the command prints the first poll.
 

@@ -70,7 +70,7 @@ const NOT_PERCENT =
   /(?:low|on|replace)_battery|battery\d*_(?:.*_)?(?:low|ok|good|critical|empty|full|present|defect|(?:dis)?charging|m?v|volts?|voltage|current|power|energy|temp(?:erature)?|cycles|type|runtime)\d*(?:_|$)/;
 const VOLTAGE = /_(?:m_?v|volts?|voltage)(?:_?\d+)?$/;
 /** The decoders that pass on whatever a device calls `battery`, without a unit. */
-const UNITLESS_INPUT = /^(?:ttn|chirpstack|esphome|lattice|rule)$/;
+const UNITLESS_INPUT = /^(?:ttn|chirpstack|esphome|influxdb|lattice|rule)$/;
 /** Names of fields that report a momentary event, such as a button press. No message resets them, so their last value is not a state. */
 const EVENT = word(
   '(?:actions?|clicks?|events?|button|btn|pressed|(?:long)?push|gesture|scene|trigger|cmd|command|code|(?:rf|ir)_?received)\\d*',

@@ -71,3 +71,9 @@ test('stores every value, and gives each series one field of its own, however th
   });
   fc.assert(property, { numRuns: cases(200) });
 });
+
+test('lets a rule refine a device', () => {
+  const rule = { topic: 'lattice/influxdb/flows/hall', rename: { t: 'temperature' }, units: { t: '°F' } };
+  const decode = decoder({ rules: [{ ...rule, format: 'refine' }] });
+  expect(stored('air,room=hall t=41', decode)).toEqual([['hall', { temperature: 5 }]]);
+});

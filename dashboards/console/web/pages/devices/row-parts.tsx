@@ -8,7 +8,7 @@ const STATES = { online: ['ok', 'Online'], silent: ['warn', 'Silent'], offline: 
 export function StateBadge({ row }: { row: DeviceRow }) {
   const { state, lastSeenMs, importedUntilMs, isSimulated, isHub, isAway } = row;
   if (isAway) return <Badge>Put away</Badge>;
-  const idle = isHub ? 'Hub' : importedUntilMs === undefined ? 'No reading yet' : 'Imported';
+  const idle = isHub ? 'Hub' : importedUntilMs === undefined ? 'No reading yet' : 'Imported, not watched';
   const [tone, text] = state === 'silent' && lastSeenMs === null ? (['idle', idle] as const) : STATES[state];
   return (
     <>
