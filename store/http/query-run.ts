@@ -23,7 +23,7 @@ const NS_PER_MS = 1_000_000n;
 const PIECE_BYTES = 256 * 1024;
 
 export interface QueryRequest
-  extends Pick<QueryContext, 'database' | 'policy' | 'running' | 'query' | 'pause' | 'mayCopy'> {
+  extends Pick<QueryContext, 'database' | 'policy' | 'running' | 'query' | 'pause' | 'mayCopy' | 'isGrafanaPanel'> {
   encoder: Encoder;
   scope?: Scope | undefined;
   /** Query only the local store, not its group. */
@@ -98,6 +98,7 @@ export class QueryRun {
       query,
       accounts: [...authenticator.directory.users.values()],
       mayCopy,
+      isGrafanaPanel: this.#request.isGrafanaPanel,
       ...(scope && scopeFilter(statement, site, scopeViewOf(authenticator.directory, scope))),
       output: {
         begin() {

@@ -57,6 +57,7 @@ export function queryRoutes(app: FastifyInstance, deps: StoreAppDeps): void {
         // A client without a User-Agent may be the job that copies missed data between stores. In release 0.4.0 that job copies every
         // listed measurement, so this flag keeps views (computed measurements) out of a plain SHOW MEASUREMENTS.
         mayCopy: request.headers['user-agent'] === undefined,
+        isGrafanaPanel: request.headers['user-agent']?.startsWith('Grafana/') && !request.headers['fromalert'],
         encoder: encoderFor(request, parameters),
         running,
         query,

@@ -32,6 +32,8 @@ export interface QueryContext {
    * that list omits the views.
    */
   mayCopy?: boolean;
+  /** Whether Grafana asks for a panel, rather than for an alert rule. */
+  isGrafanaPanel?: boolean | undefined;
   /** The statement's views, by database. */
   views?: ReadonlyMap<string, Measurement[]>;
   /** Receives rows as they are produced. Without it, a SELECT returns all its rows at once. */

@@ -1,13 +1,17 @@
 import type { SelectStatement } from '../ast.ts';
+import { ExpiredError } from '../computed.ts';
 import type { QueryContext } from '../context.ts';
-import { planSelect } from '../plan/index.ts';
+import { planSelect, TIME_MIN_NS } from '../plan/index.ts';
 import { Reader } from '../reader.ts';
 import type { ResultSeries, StatementResult } from '../result.ts';
 import { BYTES, rowBytes } from '../sizes.ts';
+import type { FoldRange } from '../vector/index.ts';
 import { tableOf } from './batches.ts';
+import { completeSince } from './expiry.ts';
 import { checkBuckets } from './fill.ts';
-import { optionsOf, type Run, readingRange } from './options.ts';
+import { optionsOf, type Run, rangeWithin, readingRange } from './options.ts';
 import type { Row, Table } from './table.ts';
+import { splitUnits } from './units.ts';
 import { warningsOf } from './warnings.ts';
 
 /** Rows are buffered up to this size, so that a statement can still fail cleanly or be retried. */
@@ -21,9 +25,9 @@ const SEND_BYTES = 64 * 1024;
  */
 export function select(statement: SelectStatement, context: QueryContext): Promise<StatementResult> {
   const { output } = context;
-  output?.begin();
   return withSelection(statement, context, async (selection) => {
-    const { batches, reader, isGrouped } = selection;
+    output?.begin();
+    const { batches, reader, dimensions, expiry } = selection;
     const columns = [selection.timeName, ...selection.columns.map(({ name }) => name)];
     const zone = statement.timeZone === undefined ? {} : { timeZone: statement.timeZone };
     let series: ResultSeries[] = [];
@@ -35,7 +39,7 @@ export function select(statement: SelectStatement, context: QueryContext): Promi
       for (const row of rows) {
         const isContinued = last !== undefined && last.name === row.name && last.tags.id === row.tags.id;
         if (!isContinued || series.length === 0) {
-          const tags = isGrouped ? { tags: row.tags.values } : {};
+          const tags = dimensions.length > 0 ? { tags: row.tags.values } : {};
           series.push({
             name: row.name,
             ...tags,
@@ -55,11 +59,18 @@ export function select(statement: SelectStatement, context: QueryContext): Promi
       held = { bytes: held.bytes + bytes, rows: held.rows + rows.length };
       rows.length = 0;
       if (output === undefined || held.bytes < (hasSent ? SEND_BYTES : FIRST_SEND_BYTES)) continue;
+      if (!hasSent) await selection.commit();
       await output.send({ series, ...zone, ...(!hasSent && selection.messages()) });
       hasSent = true;
       series = [];
       reader.hold(-held.bytes, -held.rows);
       held = { bytes: 0, rows: 0 };
+    }
+    // Grafana discards `messages`, so the warning also becomes an empty series, named for a legend that shows any of its tags.
+    if (expiry && context.isGrafanaPanel) {
+      const tags = Object.fromEntries(dimensions.map((key) => [key, expiry.text]));
+      const values = [columns.map((_, at) => (at === 0 ? expiry.sinceNs : null))];
+      series.push({ name: expiry.text, tags, columns, values, isTimed: true });
     }
     return { series, ...zone, ...selection.messages() };
   });
@@ -67,38 +78,65 @@ export function select(statement: SelectStatement, context: QueryContext): Promi
 
 export interface Selection extends Table {
   timeName: string;
-  isGrouped: boolean;
+  dimensions: readonly string[];
+  /** Set if the range was shortened to the readings that have not expired. */
+  expiry: { sinceNs: bigint; text: string } | undefined;
+  /** Call before sending rows, after which the statement cannot start again. Throws ExpiredError if a later series would. */
+  commit(): Promise<void>;
   reader: Reader;
   /** Warnings about the data read so far. */
   messages(): Pick<StatementResult, 'messages'>;
 }
 
-/** Plans a SELECT, and releases its memory when `use` has ended. */
+/** Plans a SELECT, and releases its memory when `use` has ended. After an ExpiredError, calls `use` again for the range from `sinceNs`. */
 export async function withSelection<T>(
   statement: SelectStatement,
   context: QueryContext,
   use: (selection: Selection) => Promise<T>,
+  sinceNs = TIME_MIN_NS,
 ): Promise<T> {
   const reader = new Reader(context);
+  const since = sinceNs > TIME_MIN_NS && new Date(Number(sinceNs / 1_000_000n)).toISOString().replace('.000', '');
+  const expiry = since ? { sinceNs, text: `no result before ${since}: readings have expired` } : undefined;
   try {
     const plan = planSelect(statement, context, (columns) => reader.hold(columns * BYTES.column));
-    const options = optionsOf(plan.statement, context);
-    checkBuckets(options, context.limits);
+    const asked = optionsOf(plan.statement, context);
+    const remaining = (range: FoldRange): FoldRange =>
+      range.fromNs < sinceNs && expiry ? { ...range, fromNs: sinceNs } : range;
+    checkBuckets(asked, context.limits);
     reader.columns = columnsOf(plan.statement);
-    const run: Run = { context, reader, subquery: tableOf, ...readingRange(plan.statement, options) };
-    return await use({
-      ...tableOf(plan.statement, options, run, true),
-      timeName: plan.timeName,
-      isGrouped: options.dimensions.length > 0,
-      reader,
-      messages() {
-        const texts = [...new Set(warningsOf(plan.statement, options, run))];
-        return texts.length === 0 ? {} : { messages: texts.map((text) => ({ level: 'warning', text })) };
-      },
-    });
+    const run: Run = { context, reader, subquery: tableOf, ...remaining(readingRange(plan.statement, asked)) };
+    const range = rangeWithin(asked, run);
+    const { statement: split } = context.views
+      ? await reader.step(() => splitUnits(plan.statement, { ...asked, ...range }, run))
+      : plan;
+    const options = { ...(context.views ? optionsOf(split, context) : asked), ...range };
+    let mayRestart = context.views !== undefined && statement.target === undefined;
+    try {
+      return await use({
+        ...tableOf(split, options, run, true),
+        timeName: plan.timeName,
+        dimensions: options.dimensions,
+        expiry,
+        reader,
+        async commit() {
+          if (mayRestart && (await completeSince(split, options, run)) > sinceNs) throw new ExpiredError();
+          mayRestart = false;
+        },
+        messages() {
+          const texts = [...(expiry ? [expiry.text] : []), ...new Set(warningsOf(split, options, run))];
+          return texts.length === 0 ? {} : { messages: texts.map((text) => ({ level: 'warning', text })) };
+        },
+      });
+    } catch (error) {
+      const laterNs = mayRestart && error instanceof ExpiredError ? await completeSince(split, options, run) : sinceNs;
+      if (laterNs <= sinceNs) throw error;
+      sinceNs = laterNs;
+    }
   } finally {
     reader.close();
   }
+  return withSelection(statement, context, use, sinceNs);
 }
 
 function columnsOf({ fields, sources }: SelectStatement): number {

@@ -1,4 +1,5 @@
-import type { Expr, SelectStatement } from '../ast.ts';
+import type { Series } from '../../engine/index.ts';
+import type { Expr, MeasurementSource, SelectStatement } from '../ast.ts';
 import { computedOf, type Selected, type View } from '../computed.ts';
 import { measurementsOf } from '../sources.ts';
 import { bindCondition } from './condition.ts';
@@ -27,9 +28,19 @@ export function warningsOf(statement: SelectStatement, options: Options, run: Ru
   });
 }
 
-function viewWarnings(view: View, statement: SelectStatement, { condition, groupBy, fromNs, toNs }: Options): string[] {
+/** The view that a source names, if any, with the series that the condition selects. */
+export function viewsAt(source: MeasurementSource, options: Options, run: Run): { view: View; series: Series[] }[] {
+  const views = measurementsOf(run.context, source).filter(computedOf) as View[];
+  return views.map((view) => ({ view, series: selected(view, options.condition) }));
+}
+
+function selected(view: View, condition: Expr | undefined): Series[] {
   const fields = new FieldReader(view);
-  const series = candidatesOf(view, condition, fields).filter((one) => bindCondition(condition, one, fields) !== false);
+  return candidatesOf(view, condition, fields).filter((one) => bindCondition(condition, one, fields) !== false);
+}
+
+function viewWarnings(view: View, statement: SelectStatement, { condition, groupBy, fromNs, toNs }: Options): string[] {
+  const series = selected(view, condition);
   const groups = [...Map.groupBy(series, ({ tags }) => groupBy.map((key) => tags.get(key)).join('\n')).values()];
   const calls = statement.fields.flatMap(({ expr }) => callsIn(expr));
   return [...(view.warnings?.({ fromNs, toNs }) ?? []), ...view.caveats({ groups, calls, fromNs })];
@@ -38,5 +49,5 @@ function viewWarnings(view: View, statement: SelectStatement, { condition, group
 function callsIn(expr: Expr): Selected['calls'] {
   if (expr.type === 'binary') return [expr.left, expr.right].flatMap(callsIn);
   if (expr.type !== 'call') return [];
-  return expr.args.flatMap((arg) => (arg.type === 'ref' ? { name: expr.name, field: arg.name } : callsIn(arg)));
+  return expr.args.flatMap((arg) => (arg.type === 'ref' ? expr.name : callsIn(arg)));
 }

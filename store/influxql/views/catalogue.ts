@@ -11,8 +11,8 @@ export interface ViewContext extends QueryContext {
   home: Database;
   warnings: Set<string>;
   /**
-   * Whether the statement or a subquery calls a function, such as `median`. If so, a read of raw rows fails when some have expired, since
-   * omitting them would make the function's result wrong.
+   * Whether the statement or a subquery calls a function, such as `median`. If so, a read of raw rows throws ExpiredError when some have
+   * expired, since omitting them would make the function's result wrong.
    */
   hasCalls: boolean;
   /** Set when a figure comes from the rollups of expired readings. */

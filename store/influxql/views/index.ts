@@ -55,12 +55,20 @@ async function seriesIn(name: string, context: ViewContext, reader: Reader): Pro
 
 function viewOf(name: string, series: Series[], context: ViewContext): View {
   const isUsage = name === VIEWS.usage;
-  const computed: Computed = new (isUsage ? Usage : name === VIEWS.state ? States : Values)(context);
+  const Kind = isUsage ? Usage : name === VIEWS.state ? States : Values;
+  const computed: Computed = new Kind(context);
+  // Looking for data must not add warnings to the result.
+  const probe: Computed = new Kind({ ...context, warnings: new Set() });
   const source = isUsage ? MEASUREMENTS.consumption : MEASUREMENTS.reading;
   return {
     name,
     computed,
     caveats: (selected) => caveatsOf(selected, context),
+    async hasData(one, field, range) {
+      if (probe.last) return (await probe.last(one, range)) !== undefined;
+      if (field === 'cost' && one.tags.get('currency') === '-') return false;
+      return (await probe.page(one, [this.fields.get(field)!], { ...range, descending: false, rowsMax: 1 })).length > 0;
+    },
     fields: new Map((isUsage ? USAGE_FIELDS : ['value']).map((name, id) => [name, { id, name, type: 'float' }])),
     series: () => series,
     find: (key) => series.find((one) => one.key === key),

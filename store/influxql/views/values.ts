@@ -1,8 +1,7 @@
-import { LatticeError } from '../../../core/errors/index.ts';
 import { ROLLUP_BUCKET_MS, type RollupPart, rollupField } from '../../../core/protocol/index.ts';
 import { HOUR_MS } from '../../../core/time/units.ts';
 import type { Field, ScanRange, ScanRow } from '../../engine/index.ts';
-import type { Aggregation, Computed } from '../computed.ts';
+import { type Aggregation, type Computed, ExpiredError } from '../computed.ts';
 import { withReader } from '../reader.ts';
 import { rangeWithin } from '../select/index.ts';
 import { type FoldRange, type Grid, PARTS } from '../vector/index.ts';
@@ -29,6 +28,7 @@ const hourOf = (atNs: bigint, range: FoldRange): FoldRange =>
 /** `lattice_value`: each sensor's readings, and their rollups where they have expired. */
 export class Values implements Computed<Series> {
   readonly #context: ViewContext;
+  #needsReadings = false;
 
   constructor(context: ViewContext) {
     this.#context = context;
@@ -37,15 +37,27 @@ export class Values implements Computed<Series> {
   async page(series: Series, _: readonly Field[], asked: ScanRange): Promise<ScanRow[]> {
     const sensor = withLevels(this.#context, series.sensor);
     const [range, { raw }] = [{ ...asked, ...sinceStart(sensor, asked) }, sensor.levels];
+    this.#needsReadings = this.#context.hasCalls;
     const rows = raw?.numeric(sensor.metric) ? await raw.page([sensor.metric], range) : [];
     if (rows.length === range.rowsMax) range[range.descending ? 'fromNs' : 'toNs'] = (rows.at(-1) as ScanRow)[0];
     for (const tier of await tiersOf(this.#context, sensor, range, {})) {
       if (!(await hasRollups(sensor, tier))) continue;
-      const advice = `rollups give only ${[...PARTS.keys()].join(', ')}, with no condition on "value" and with tags only in GROUP BY`;
-      if (this.#context.hasCalls) throw new LatticeError('QUERY_UNSUPPORTED', `${EXPIRED}, and their ${advice}`);
+      if (this.#needsReadings) throw new ExpiredError();
       this.#context.warnings.add(`${EXPIRED} and are omitted; mean("value") with GROUP BY time covers them`);
     }
     return rows.map(([timeNs, value]) => [timeNs, inUnit(sensor, value)]);
+  }
+
+  async completeSince(series: Series, asked: FoldRange): Promise<bigint | undefined> {
+    if (!this.#needsReadings) return undefined;
+    const sensor = withLevels(this.#context, series.sensor);
+    const tiers = await tiersOf(this.#context, sensor, sinceStart(sensor, asked), { isFinest: true });
+    for (const { level, range } of tiers.reverse()) {
+      if (level === 'raw') continue;
+      const end = await sensor.levels[level]?.end(rollupField(sensor.metric, 'count'), range, true);
+      if (end) return end.timeNs + nsOf(ROLLUP_BUCKET_MS[level]);
+    }
+    return undefined;
   }
 
   async last(

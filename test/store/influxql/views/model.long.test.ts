@@ -131,9 +131,107 @@ describe.each([1, 3])('on %i stores', (count) => {
 
   it('aggregates as if nothing had expired, or warns', () => compare(Number(process.env['ROUNDS'] ?? 150 / count)));
 
-  it('refuses what rollups cannot give', async () => {
-    expect((await run('SELECT median(value) FROM lattice_value')).error).toContain('expired');
-    expect((await run('SELECT count(value) FROM lattice_value WHERE value > 5')).error).toContain('expired');
+  /** The start of the shortened range that a result's warning names. */
+  const sinceOf = ({ messages = [] }): number => Date.parse(/before (\S+Z)/.exec(JSON.stringify(messages))?.[1] ?? '');
+
+  it.each([
+    'integral(value, 1h) FROM $',
+    'percentile(value, 95) FROM $',
+    'median(value), max(value) FROM $',
+    'stddev(value) FROM $',
+    'first(value) FROM $',
+    'top(value, 2) FROM $',
+    'max(value), metric FROM $',
+    'count(distinct(value)) FROM $',
+    'count(value) FROM $ AND value > 500',
+    'count(value) FROM (SELECT value FROM $) WHERE value > 500',
+  ])('answers %s for the readings that remain', async (text) => {
+    for (const window of ['', pick(', time(1h)', ', time(6h) fill(0)', ", time(1d) tz('Europe/Berlin')")]) {
+      const by = pick('device', 'quantity') + window;
+      const q = (from: string, ms: number) =>
+        `SELECT ${text.replace('$', `${from} WHERE metric = 'temperature'`)} AND time >= ${ms}ms AND time < ${NOW_MS}ms GROUP BY ${by}`;
+      const seen = await run(q('lattice_value', NOW_MS - (4 + below(12)) * DAY_MS));
+      expect(seen.error).toBeUndefined();
+      expect(sinceOf(seen)).toBeLessThan(NOW_MS - 3 * DAY_MS + (window ? DAY_MS : HOUR_MS));
+      if (window) expect(sinceOf(seen) % HOUR_MS).toBe(0);
+      const { series } = await run(q('lattice_model', sinceOf(seen)), 'model');
+      const close = (_: string, cell: unknown) => (typeof cell === 'number' ? expect.closeTo(cell, 5) : cell);
+      expect(seen.series, by).toEqual(JSON.parse(JSON.stringify(series).replaceAll('_model', '_value'), close));
+    }
+  });
+
+  it('shortens any range that has expired, except to store the result', async () => {
+    const from = "FROM lattice_value WHERE device = 'hall' AND time > now() - 9d";
+    for (const order of ['ASC', 'DESC']) {
+      const seen = await run(`SELECT difference(median(value)) ${from} GROUP BY time(1d) ORDER BY time ${order}`);
+      expect([sinceOf(seen), seen.series[0].values.length]).toEqual([Date.UTC(2026, 9, 28), 2]);
+    }
+    expect(await rows(`SELECT median(value) ${from} GROUP BY time(365d)`)).toEqual([
+      [expect.any(Number), expect.any(Number)],
+    ]);
+    for (const by of ['', 'GROUP BY time(1h)'])
+      expect(await run(`SELECT median(value) ${from} AND time < now() - 5d ${by}`)).toEqual({
+        statement_id: 0,
+        messages: [{ level: 'warning', text: expect.stringContaining('expired') }],
+      });
+    expect((await run(`SELECT median(value) INTO copy ${from}`)).error).toContain('expired');
+  });
+
+  it('shortens a streamed result whose first series has lost nothing', async () => {
+    await write([`reading,device=a,site=home level=1 ${NOW_MS - 1}`]);
+    const seen = await run(
+      'SELECT mode(value) FROM lattice_value WHERE device =~ /^(a|hall)$/ AND time > now() - 14d GROUP BY device, time(30s)',
+    );
+    expect(seen.series.map(({ values }: { values: number[][] }) => values[0]?.[0])).toEqual([
+      sinceOf(seen),
+      sinceOf(seen),
+    ]);
+  });
+
+  it("puts the warning into a Grafana panel's legend, but not into an alert rule's series", async () => {
+    const q = "SELECT median(value) FROM lattice_value WHERE device = 'hall' GROUP BY device";
+    const seen = async (headers = {}) =>
+      JSON.parse(
+        (await ask(url, { q, db: 'lattice', epoch: 'ms' }, 'POST', { 'user-agent': 'Grafana/12.0.0', ...headers }))
+          .text,
+      ).results[0].series;
+    const plain = await run(q);
+    const [{ text }] = plain.messages;
+    expect(await seen()).toEqual([
+      ...plain.series,
+      { name: text, tags: { device: text }, columns: ['time', 'median'], values: [[sinceOf(plain), null]] },
+    ]);
+    expect(await seen({ FromAlert: 'true' })).toEqual(plain.series);
+  });
+
+  it("gives a state's share of time", async () => {
+    const share = (fromMs: number, toMs: number): number =>
+      doors.reduce(
+        (sum, [ms, value], at) =>
+          sum + value * Math.max(0, Math.min(doors[at + 1]?.[0] ?? toMs, toMs) - Math.max(ms, fromMs)),
+        0,
+      ) /
+      (toMs - fromMs);
+    for (let round = 0; round < 20; round++) {
+      const [fromMs, toMs] = [NOW_MS - DAY_MS - below(pick(1, 12) * DAY_MS), NOW_MS - below(DAY_MS)];
+      const by = pick(
+        '',
+        'GROUP BY time(17m)',
+        'GROUP BY time(1h) fill(none)',
+        "GROUP BY time(1d) tz('Europe/Berlin')",
+      );
+      const q = `SELECT mean(value)${pick('', ', max(value)')} FROM lattice_state WHERE time >= ${fromMs}ms AND time < ${toMs}ms ${by}`;
+      const seen = await run(q);
+      const values: [number, number][] = seen.series[0].values;
+      expect(
+        values.map(([, mean]) => mean),
+        q,
+      ).toEqual(values.map(([ms], at) => expect.closeTo(share(Math.max(ms, fromMs), values[at + 1]?.[0] ?? toMs), 9)));
+      expect(values[0]?.[0], q).toBeLessThanOrEqual(sinceOf(seen) || fromMs);
+    }
+  });
+
+  it('reads the readings that remain', async () => {
     expect(JSON.stringify((await run('SELECT value FROM lattice_value LIMIT 1')).messages)).toContain('expired');
     for (const fields of ['median(value)', 'value, device', 'last(value), device', 'first(value)']) {
       const q = `SELECT ${fields} FROM lattice_value WHERE metric = 'temperature' AND time > ${NOW_MS}ms - 60h`;
@@ -146,7 +244,7 @@ describe.each([1, 3])('on %i stores', (count) => {
       (await run(`SELECT ${call}(value) FROM lattice_value WHERE ${rest}`)).messages?.map(Object.values).join();
     expect(await warnings('mean', "device = 'hall'")).toBeUndefined();
     expect(await warnings('mean', "device = 'unlisted'")).toContain('not in the sensor list');
-    expect(await warnings('mean', "device = 'cold'")).toContain('GROUP BY "unit"');
+    expect(await warnings('mean', "device = 'cold'")).toBeUndefined();
     expect(await warnings('mean', "device = 'cold' GROUP BY unit")).toBeUndefined();
     expect(await warnings('count', "device = 'cold'")).toBeUndefined();
     expect(await warnings('last', "device = 'hall'")).toBeUndefined();
@@ -170,7 +268,7 @@ describe.each([1, 3])('on %i stores', (count) => {
       expect(seen).toEqual(seen.map(([ms]) => [ms, at(ms + stepMs), isOpened(ms) ? 1 : (at(ms) ?? at(ms + stepMs))]));
     }
     expect(await rows('SELECT last(value) FROM lattice_state WHERE time > now()')).toEqual([doors.at(-1)]);
-    expect((await run('SELECT mean(value) FROM lattice_state')).error).toContain('held state');
+    expect((await run('SELECT median(value) FROM lattice_state')).error).toContain('held state');
   });
 
   it('names each sensor after the newest complete list', async () => {

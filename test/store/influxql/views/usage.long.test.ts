@@ -60,9 +60,13 @@ it('gives the consumption and costs of an export, at a site and at its hub', asy
 
   await shop.cli('price set room:energy 0.50 --currency USD --from 2054-03-30');
   for (const node of [shop, hub]) expect(await costsAt(node, 'room: Energy')).toBe('- EUR EUR USD');
-  expect((await query(shop, total)).error).toContain('several currencies');
-  const { messages } = await query(shop, `${total} AND amount > 0`);
-  expect(JSON.stringify(messages)).toMatch(/has no price.*mixes.*EUR/);
+  for (const rest of ["AND time >= '2054-03-29'", 'AND amount > 0']) {
+    const { series } = await query(shop, `${total} ${rest}`);
+    expect(series).toMatchObject([{ tags: { currency: 'EUR' } }, { tags: { currency: 'USD' } }]);
+    expect(series).toEqual((await query(shop, `${total} ${rest} GROUP BY currency`)).series);
+  }
+  expect((await query(shop, `${total} AND time >= '2054-03-30'`)).series[0].tags).toBeUndefined();
+  expect(JSON.stringify((await query(shop, `${total} AND amount > 0`)).messages)).toContain('has no price');
 
   await shop.cli('device rename room dairy');
   await shop.cli('device set dairy --label Milk');
