@@ -10,6 +10,7 @@ import {
   isSameText,
   metricOf,
   type NumberKind,
+  unitInName,
 } from '../protocol/index.ts';
 import { type Calibration, type ConsumptionQuery, consumptionOf } from './consumption/index.ts';
 import { type StoredMeter, storedSteps } from './consumption/stored.ts';
@@ -272,7 +273,11 @@ export function meaningOf(
   name: string,
   { unit, kind, isGuess }: MetricFacts,
 ): Pick<Column, 'unit' | 'kind' | 'isGuess'> {
-  return { unit: unit ?? metricOf(name)?.symbol ?? '', kind: kind ?? guessedKindOf(name), isGuess: isGuess || !kind };
+  return {
+    unit: unit ?? metricOf(name)?.symbol ?? unitInName(name) ?? '',
+    kind: kind ?? guessedKindOf(name, unit),
+    isGuess: isGuess || !kind,
+  };
 }
 
 /** Like `meaningOf`, for a metric that is read as a meter. A power becomes a net meter in kWh, and any other measurement a total. */

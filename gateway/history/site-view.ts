@@ -1,5 +1,5 @@
 import type { ExportSite } from '../../core/history/index.ts';
-import { type DeviceLabel, type MetricSetting, statedKindOf } from '../../core/protocol/index.ts';
+import { type DeviceLabel, type MetricSetting, statedKindOf, unitInName } from '../../core/protocol/index.ts';
 import type { StoreConfig } from '../../core/store-client/index.ts';
 import type { Clock } from '../../core/time/index.ts';
 import type { DeviceEntry } from '../devices/registry/index.ts';
@@ -40,5 +40,7 @@ export function factsOf(
   // A Modbus metric's kind is a guess unless it is stated, since register maps treat every value in an energy unit as a counter.
   const isModbus = meta?.poll !== undefined && !/^https?:/i.test(meta.poll.source);
   const isGuess = guessed.includes(metric) || (isModbus && statedKindOf(metric, setting) === undefined);
-  return { unit: own(units) ?? setting?.unit, kind, isGuess };
+  // A scale may have changed the unit that the name states.
+  const none = (setting?.scale ?? 1) !== 1 && unitInName(metric) ? '' : undefined;
+  return { unit: own(units) ?? setting?.unit ?? none, kind, isGuess };
 }
