@@ -84,3 +84,14 @@ test('leaves a response that Home Assistant discovery announces to discovery', (
   const [update] = decode('stat/plug/RESULT', { Dimmer: 40 }, { account: 'plug' });
   expect(Object.values(update?.reading?.metrics ?? {})).toEqual([40]);
 });
+
+test('applies the unit in force at its receive time to a message without one', () => {
+  const decode = decoder();
+  const send = (second: number, topic: string, json: object) =>
+    decode(topic, json, { receivedMs: Date.UTC(2026, 0, 1, 0, 0, second) })[0]?.reading?.metrics['temperature'];
+  const change = { TuyaSNS: { Temperature: 41 } };
+  send(1, 'stat/a/RESULT', { SetOption8: 'ON' });
+  expect([send(2, 'tele/a/SENSOR', change), send(2, 'tele/b/SENSOR', change)]).toEqual([5, 41]);
+  send(3, 'tele/a/SENSOR', { ...change, TempUnit: 'C' });
+  expect([send(4, 'tele/a/SENSOR', change), send(2, 'tele/a/SENSOR', change)]).toEqual([41, 5]);
+});

@@ -94,7 +94,14 @@ function choice(condition: Term, then: Term, otherwise: Term = { constant: null 
   return condition.present.every(isImplied) ? then : unsupported();
 }
 
+/** Applies a format of one decimal number, such as `%0.2f`, `%d` or `{:.1f}`. */
+function formatted({ constant }: Term, term: Term): Term {
+  const [, digits = 6, type] = /^(?:%|\{0?:)\d*(?:\.(\d))?([fdi])\}?$/.exec(String(constant)) ?? unsupported();
+  return type === 'f' ? followedBy(term, 'round', Number(digits)) : followedBy(term, 'int');
+}
+
 function arithmetic(left: Term, operator: string, right: Term): Term {
+  if (operator === '%') return formatted(left, right);
   const isSwapped = left.steps === undefined;
   const operand = constantOf(isSwapped ? left : right);
   if (typeof operand !== 'number' || !Number.isFinite(operand)) unsupported();
@@ -144,6 +151,7 @@ function filtered(term: Term, name: string, operands: Literal[]): Term {
   if (name === 'round' && !/^\d$/.test(JSON.stringify(first))) unsupported();
   // Ignore a numeric filter on an integer constant: in `x / 10 | round(1)`, Jinja applies it to the 10.
   if (Number.isInteger(term.constant) && ['float', 'int', 'round'].includes(name)) return term;
+  if (name === 'round' && term.constant === Number(Number(term.constant).toFixed(Number(first)))) return term;
   if (name === 'round') return followedBy(term, name, first);
   return ['float', 'int', 'abs', 'lower', 'upper', 'string', 'trim'].includes(name)
     ? followedBy(term, name)
@@ -190,7 +198,7 @@ function expression(text: string, variable?: Variable): Term {
     while (operators.includes(tokens[0] ?? '')) term = arithmetic(term, next(), operand());
     return term;
   }
-  const sum = (): Term => binary(['+', '-'], () => binary(['*', '/'], postfix));
+  const sum = (): Term => binary(['+', '-'], () => binary(['*', '/', '%'], postfix));
 
   /** Parses a call's constant arguments, skipping `default=`. */
   function operands(): Literal[] {
@@ -218,6 +226,8 @@ function expression(text: string, variable?: Variable): Term {
         term = withDefault(indexed(term, key), fallback);
       } else if (accept('|', 'default', '(') || accept('|', 'd', '('))
         term = withDefault(term, items(')', conditional)[0]);
+      else if (accept('|', 'format', '(') || accept('.', 'format', '('))
+        term = formatted(term, closedBy(conditional(), ')'));
       else if (accept('.', 'split', '(')) term = followedBy(term, 'split', closedBy(constantOf(primary()), ')'));
       else if (accept('.')) term = attribute(term, next(), accept('(', ')'));
       else if (accept('[')) term = indexed(term, closedBy(conditional(), ']'));
@@ -241,7 +251,8 @@ function expression(text: string, variable?: Variable): Term {
   function atom(token: string): Term {
     if (token === variable?.name) return variable.term;
     if (token === 'value' || token === 'value_json') return { steps: [[token]] };
-    if (/^(?:float|int)$/.test(token) && accept('(')) return closedBy(followedBy(conditional(), token), ')');
+    if (/^(?:float|int)$/.test(token) && accept('('))
+      return filtered(conditional(), token, accept(',') ? operands() : closedBy([], ')'));
     if (/^['"]./s.test(token)) return { constant: token.slice(1, -1) };
     const number = token === '-' ? -Number(next()) : Number(token);
     return {

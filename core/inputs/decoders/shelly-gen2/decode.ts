@@ -40,6 +40,7 @@ const QUANTITIES = quantities({
   total_act: ['energy', 'Wh'],
   total_act_energy: ['energy', 'Wh'],
   'ret_aenergy.total': ['returned.energy', 'Wh'],
+  consumed: ['consumed.energy', 'Wh'],
   total_act_ret: ['returned.energy', 'Wh'],
   total_act_ret_energy: ['returned.energy', 'Wh'],
 });
@@ -100,10 +101,15 @@ function notificationReports(device: string, { method, params }: JsonObject, isM
 /** Converts a component's status to fields. Components without an id are services, such as `sys`, `cloud` and `mqtt`. */
 function componentFields(component: string, status: unknown, isMeter: boolean): Field[] {
   const [type, id] = component.split(':');
-  const { battery, external } = asObject(status);
+  const { battery, external, aenergy, ret_aenergy } = asObject(status);
   // A sensor on USB power reports an empty battery compartment as 0%.
   const lacksBattery = asObject(external)['present'] === true && asObject(battery)['percent'] === 0;
-  return leavesOf(status).flatMap(({ source: field, value }): Field[] => {
+  const leaves = leavesOf(status);
+  // `aenergy` is the sum of both directions, so it is the consumption only until the device has returned energy.
+  const [bothWh, returnedWh] = [Number(asObject(aenergy)['total']), Number(asObject(ret_aenergy)['total'])];
+  if (returnedWh > 0 && bothWh >= returnedWh)
+    leaves.push({ source: 'consumed', value: Number((bothWh - returnedWh).toFixed(3)) });
+  return leaves.flatMap(({ source: field, value }): Field[] => {
     if (lacksBattery && field.startsWith('battery.')) return [];
     const phase = /^[abcn]_/.test(field) ? `${field[0]}.` : '';
     const [name, unit] = QUANTITIES.get(field.slice(phase.length)) ?? QUANTITIES.get(`${type}.${field}`) ?? [];

@@ -23,6 +23,7 @@ import { resolveLocalTime } from '../../local-time.ts';
 import { sensorFields } from './sensors.ts';
 import { declareFromDiscovery, declareFromResult, relayState } from './state-text.ts';
 import { zigbeeAddress } from './switching.ts';
+import { declareUnitFromResult, unitInForce } from './units.ts';
 
 /* https://tasmota.github.io/docs/JSON-Status-Responses/ */
 
@@ -78,7 +79,9 @@ export function decodeTasmota(message: RoutedMessage): Report[] {
   const time = json['Epoch'] ?? resolveLocalTime(json['Time'], receivedMs);
   if (path === 'STATE' || path === 'STATUS11') return stateReport(message, { device, time }, json);
   const zigbee = zigbeeNodes(json);
-  if (zigbee.length === 0) return reportOf({ device, time }, sensorFields(json));
+  const units: Record<string, string> = {};
+  const unitOf = (unitKey: string): string => (units[unitKey] ??= unitInForce(message, json, unitKey) ?? '');
+  if (zigbee.length === 0) return reportOf({ device, time }, sensorFields(json, unitOf));
   return zigbee.flatMap(([id, node]) => {
     const nodeName = asText(node['Name']) ?? id;
     const report: Report = { device: `${deviceOf(key)}.${nodeName}`, time };
@@ -94,6 +97,7 @@ export function decodeTasmota(message: RoutedMessage): Report[] {
 function resultReport(message: RoutedMessage, device: string): Report[] {
   const json = asObject(tryParse(message.payload));
   declareFromResult(message, json);
+  declareUnitFromResult(message, json);
   const relays = Object.entries(json).filter(
     ([key, value]) => RELAY.test(key) && typeof value === 'string' && !value.startsWith('Blink '),
   );

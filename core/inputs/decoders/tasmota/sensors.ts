@@ -1,5 +1,5 @@
 import { convertUnit, fieldName, isObject, metricOf } from '../../../protocol/index.ts';
-import { asText, type JsonObject } from '../../decoder.ts';
+import type { JsonObject } from '../../decoder.ts';
 import { type Field, leavesOf, type Quantities, quantities } from '../../fields.ts';
 
 const SENSOR = quantities({
@@ -51,10 +51,13 @@ const NUMBERED_SENSOR = /[-_](0x)?[\dA-Fa-f]+$|[\da-f]{6}$/;
 /** Matches a pin or bus address suffix. Tasmota omits it if it finds only one sensor of the type at startup. */
 const WIRED_SENSOR = /-(0x)?[\dA-F]{1,2}$/i;
 
+/** The unit under one of UNIT_KEYS; empty if it is unknown. */
+type UnitOf = (key: string) => string;
+
 const replacesNone = (): boolean => false;
 
 /** The fields of a SENSOR message. */
-export function sensorFields(json: JsonObject): Field[] {
+export function sensorFields(json: JsonObject, unitOf: UnitOf): Field[] {
   const fields: Field[] = [];
   for (const member in json) {
     const readings = json[member];
@@ -82,11 +85,11 @@ export function sensorFields(json: JsonObject): Field[] {
       const quantity = table.has(key) ? key : key.replace(/\d$/, '');
       const known = table.get(quantity);
       if (known === undefined) {
-        if (!OMITTED.has(key)) for (const field of otherFields(json, sensor, key, value)) fields.push(field);
+        if (!OMITTED.has(key)) for (const field of otherFields(unitOf, sensor, key, value)) fields.push(field);
         continue;
       }
       const name = quantity === key ? known[0] : `${known[0]}_${key.at(-1)}`;
-      const unit = statedUnit(json, quantity)?.unit ?? known[1];
+      const unit = statedUnit(unitOf, quantity)?.unit ?? known[1];
       if (Array.isArray(value)) for (const [at, phase] of value.entries()) add(`${name}_${at + 1}`, phase, unit);
       else add(name, value, unit);
     }
@@ -110,7 +113,7 @@ function probeOf(serial: string, source: string, name: string, isOnly: boolean):
 }
 
 /** Flattens the fields that are not in the quantity tables; they keep their source names. */
-function otherFields(json: JsonObject, sensor: string, key: string, tree: unknown): Field[] {
+function otherFields(unitOf: UnitOf, sensor: string, key: string, tree: unknown): Field[] {
   const serial = serialOf(tree);
   return leavesOf(tree, `${sensor}.${key}`).map((leaf) => {
     const { source, value } = leaf;
@@ -118,7 +121,7 @@ function otherFields(json: JsonObject, sensor: string, key: string, tree: unknow
     // Old firmware nests its probes: {"DS18x20":{"DS1":{"Address":…,"Temperature":…}}}.
     const isProbe = serial !== undefined && path === `${key}.Temperature`;
     const field = isProbe ? { ...leaf, ...probeOf(serial, source, 'temperature', false) } : leaf;
-    const stated = typeof value === 'number' && !OTHER_QUANTITY.test(path) ? statedUnit(json, path) : undefined;
+    const stated = typeof value === 'number' && !OTHER_QUANTITY.test(path) ? statedUnit(unitOf, path) : undefined;
     if (stated === undefined) return field;
     const { metric, unit } = stated;
     // An existing speed series keeps its name and unit. A new one gets a wind metric's name, and is thus converted to m/s.
@@ -134,8 +137,8 @@ function windName(path: string): string {
   return /^(act|wind)?$/.test(statistic) ? 'wind_speed' : `${statistic}.wind_speed`;
 }
 
-function statedUnit(json: JsonObject, path: string): { metric: string; unit: string } | undefined {
-  const stated = UNIT_KEYS.find(({ key, fields }) => key in json && fields.test(path));
-  const unit = stated && asText(json[stated.key]);
+function statedUnit(unitOf: UnitOf, path: string): { metric: string; unit: string } | undefined {
+  const stated = UNIT_KEYS.find(({ key, fields }) => fields.test(path) && unitOf(key));
+  const unit = stated && unitOf(stated.key);
   return stated && unit ? { metric: stated.metric, unit: unit.replace(/^[CF]$/, '°$&') } : undefined;
 }

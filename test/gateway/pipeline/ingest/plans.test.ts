@@ -252,8 +252,8 @@ describe('plans', () => {
     );
     expect(decode(messages).readings).toHaveLength(messages.length);
     // A Zigbee device needs the general decoder twice: its first message registers it with its hub, so it produces no cached
-    // plan.
-    expect(calls.general).toBe(topic.startsWith('zigbee2mqtt/') ? 2 : 1);
+    // plan. So does a Tasmota device in °F, whose first message declares that unit.
+    expect(calls.general).toBe(topic.startsWith('zigbee2mqtt/') || topic === 'tele/t1/SENSOR' ? 2 : 1);
   });
 
   it('are not used after a removal, a change of owner or their maximum age', () => {
