@@ -6,6 +6,7 @@ import {
   converterOf,
   type FieldIssue,
   foldNamedValues,
+  fromCollectd,
   isHeaderKey,
   isHumidity,
   isObject,
@@ -15,11 +16,13 @@ import {
   PAYLOAD_LIMITS,
   parsePairs,
   parsePayload,
+  parseTimedValues,
   parseValue,
   readStatedUnits,
   rescalesMarker,
   senmlSamples,
   spend,
+  splitSamples,
   storedName,
   timeKeysOf,
 } from '../protocol/index.ts';
@@ -67,6 +70,8 @@ function rowsOf(rule: InputRule, { key, payload, receivedMs, captures }: RoutedM
       issues: [...issues.splice(0), ...sample.issues],
     }));
   }
+  const { time, values } = parseTimedValues(json) ?? {};
+  if (values) return [{ time, fields: leavesOf(values.length === 1 ? values[0] : values), issues }];
   if (rule.format === 'value') return [{ time: undefined, fields: leavesOf(json), issues }];
   if (typeof parseValue(json) === 'string') {
     throw new LatticeError(
@@ -81,7 +86,9 @@ function rowsOf(rule: InputRule, { key, payload, receivedMs, captures }: RoutedM
   // Merge `{name, value}` items into objects, unless the rule reads the device, metric or time from fields that merging would
   // move.
   const isFolded = list !== undefined && !isLiteral && rowKeys.every(isHeaderKey);
-  const items = isFolded ? foldNamedValues(list) : (list ?? [json]);
+  const items = isFolded
+    ? foldNamedValues(list).map((item) => (optionNames(rule).length > 0 ? item : fromCollectd(item, key)))
+    : (list ?? samplesOf(rule, json, placeholders, receivedMs));
   return items.map((item) => {
     const stated = isObject(item) && !isLiteral ? readStatedUnits(item) : undefined;
     const leaves = leavesOf(stated?.values ?? item).map((leaf) => ({ ...leaf, unit: stated?.units[leaf.source] }));
@@ -91,6 +98,19 @@ function rowsOf(rule: InputRule, { key, payload, receivedMs, captures }: RoutedM
     if (rule.time !== undefined && time === undefined) issues.push({ field: rule.time, reason: 'is missing' });
     return { time: time?.value, fields: leaves.filter((leaf) => leaf !== time), issues: issues.splice(0) };
   });
+}
+
+function optionNames({ pick = [], rename, units, scale, offset }: InputRule): string[] {
+  return [...pick, ...Object.keys({ ...rename, ...units, ...scale, ...offset })];
+}
+
+/** Splits the lists of samples in a payload, unless the rule sets the time, or addresses something nested and so relies on its shape. */
+function samplesOf(rule: InputRule, json: unknown, placeholders: string[], receivedMs: number): unknown[] {
+  if (!isObject(json) || rule.time !== undefined) return [json];
+  if ([...optionNames(rule), ...placeholders].some((name) => typeof json[name.split('.')[0] as string] === 'object'))
+    return [json];
+  const shared = Object.fromEntries(placeholders.map((name) => [name, json[name]]));
+  return splitSamples(json, receivedMs)?.map((sample) => ({ ...shared, ...sample })) ?? [json];
 }
 
 /** Whether the rule converts or addresses values itself, so that the payload's own names and units must not apply. */

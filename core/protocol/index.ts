@@ -201,6 +201,7 @@ export {
   sourceOfAccount,
 } from './payload/bridged.ts';
 export { countWork, spend } from './payload/budget.ts';
+export { collectdFields, fromCollectd, parseTimedValues } from './payload/collectd.ts';
 export { DECLARE_KEY, type Declared, withIssues } from './payload/declared.ts';
 export { type DecodeOptions, decodeMessage, offDelayTopic } from './payload/decode.ts';
 export { declarationOf, declaring } from './payload/flat.ts';
@@ -212,6 +213,7 @@ export { decodeState } from './payload/own-topics.ts';
 export { parsePairs } from './payload/pairs.ts';
 export { parsePayload, payloadText } from './payload/parse.ts';
 export { columnsOfHeader, excerptOf, type LineFormat, parsePrinted } from './payload/printed.ts';
+export { splitSamples } from './payload/samples.ts';
 export { encodeSenml, parseSenml, type ReadingJson } from './payload/senml.ts';
 export { senmlSamples } from './payload/senml-records.ts';
 export { readStatedUnits } from './payload/stated-units.ts';

@@ -67,6 +67,9 @@ const PEERS = {
   'avahi-daemon': 'avahi-daemon',
   rtl_433: 'rtl-433',
   collectd: 'collectd-core',
+  // For collectd's write_http plugin. The mqtt plugin's library comes with mosquitto_pub.
+  '/usr/share/doc/libcurl3-gnutls': 'libcurl3-gnutls',
+  '/usr/share/doc/libyajl2': 'libyajl2',
   '/usr/include/mbedtls': 'libmbedtls-dev',
   '/usr/include/bearssl': 'libbearssl-dev',
 } as const;
@@ -83,6 +86,8 @@ export const FULL_PEERS: readonly Peer[] = [
   'avahi-daemon',
   'rtl_433',
   'collectd',
+  '/usr/share/doc/libcurl3-gnutls',
+  '/usr/share/doc/libyajl2',
   '/usr/include/mbedtls',
   '/usr/include/bearssl',
 ];

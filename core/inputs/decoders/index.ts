@@ -1,4 +1,5 @@
 import type { Descriptor } from '../descriptor.ts';
+import { collectd } from './collectd/index.ts';
 import { esphome } from './esphome/index.ts';
 import { homeAssistant } from './homeassistant/index.ts';
 import { homie } from './homie/index.ts';
@@ -25,6 +26,7 @@ export const DECODERS = [
   shellyGen1,
   homeAssistant,
   esphome,
+  collectd,
 ] as const;
 
 export type Convention = (typeof DECODERS)[number]['name'];

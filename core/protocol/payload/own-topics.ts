@@ -1,11 +1,13 @@
 import { assertNesting, LatticeError } from '../../errors/index.ts';
 import { READING_LIMITS } from '../reading.ts';
 import { pause, spend } from './budget.ts';
+import { fromCollectd, parseTimedValues } from './collectd.ts';
 import { readDeclared } from './declared.ts';
 import { foldNamedValues, mergeIssues } from './named-values.ts';
 import { canonicalReading, normaliseObject, statePayload } from './normalise.ts';
 import { parsePairs } from './pairs.ts';
 import { parsePayload } from './parse.ts';
+import { splitSamples } from './samples.ts';
 import { parseSenmlJson } from './senml.ts';
 import { isSenml, RECORDS_PER_STEP, senmlSteps } from './senml-records.ts';
 import { readStatedUnits } from './stated-units.ts';
@@ -46,7 +48,7 @@ export function decodeState(source: Source, payload: Uint8Array, context: TimeCo
       `The payload is ${json === '' ? 'empty' : 'neither JSON nor a number'}.`,
     );
   }
-  const items = listOf(json);
+  const items = listOf(json, context).map((item) => fromCollectd(item, source.device));
   issues.push(...mergeIssues(items));
   const parts = items.map((item) => ({ json: isObject(item) ? item : { value: bare(item) } }));
   return decodeParts(source, parts, context, issues);
@@ -74,13 +76,15 @@ export function decodeMetric(
   const name = HEADER.test(metric) || metric === 'ts' || metric === 'time' ? `${metric}.value` : metric;
   return decodeParts(
     source,
-    listOf(json).map((item) => metricPart(name, item)),
+    listOf(json, context).map((item) => metricPart(name, item)),
     context,
     issues,
   );
 }
 
 function metricPart(metric: string, item: unknown): Part {
+  const { time, values } = parseTimedValues(item) ?? {};
+  if (values) return { json: { time, [metric]: values.length === 1 ? values[0] : values } };
   // Store numeric `key=value` pairs as fields beside the original text. Text with other values is more likely a log line.
   const pairs = typeof item === 'string' && item.includes('=') ? parsePairs(item) : undefined;
   spend(metric.length * (1 + Object.keys(pairs ?? (isObject(item) ? item : {})).length), 'field names');
@@ -111,12 +115,13 @@ function bare(value: unknown): unknown {
 }
 
 /** The readings of a payload: an array of objects, a wrapped array of timestamped objects, or the payload itself. */
-function listOf(json: unknown): unknown[] {
+function listOf(json: unknown, { receivedMs }: TimeContext): unknown[] {
   if (Array.isArray(json) && json.some(isObject)) return foldNamedValues(json);
-  if (!isObject(json)) return [json];
+  if (!isObject(json)) return (Array.isArray(json) && splitSamples({ values: json }, receivedMs)) || [json];
   const isTimed = (item: unknown): boolean => isObject(item) && timeOf(item) !== undefined;
   const key = LIST_KEYS.find((key) => Array.isArray(json[key]) && json[key].length > 0 && json[key].every(isTimed));
-  if (key === undefined || Object.keys(json).length > LIST_SIBLINGS_MAX) return [json];
+  if (key === undefined || Object.keys(json).length > LIST_SIBLINGS_MAX)
+    return splitSamples(json, receivedMs) ?? [json];
   const { [key]: list, ...rest } = json;
   assertNesting(rest['boot'], 'READING_TOO_LARGE', 'The boot id');
   spend((list as Json[]).length * JSON.stringify(rest['boot'] ?? '').length, 'boot ids');

@@ -1,0 +1,96 @@
+import { DAY_MS } from '../../time/units.ts';
+import { READING_LIMITS } from '../reading.ts';
+import { spend } from './budget.ts';
+import { DECLARE_KEY } from './declared.ts';
+import { isHeaderKey, unitKeyOf } from './named-values.ts';
+import { UNIT_SUFFIX } from './stated-units.ts';
+import { parseTimestamp, timeKeysOf } from './timestamps.ts';
+import { isObject } from './values.ts';
+
+type Json = Record<string, unknown>;
+
+const DEPTH_MAX = 4;
+const AGE_MS_MAX = 366 * DAY_MS;
+/** Keys that say nothing about what was measured, and so do not become part of a field's name. */
+const CONTAINER =
+  /^(?:readings|measurements|samples|records|data|values|history|(?:data)?(?:logs?|points)|batch|buffer|entries|items|(?:time)?series|results?|payload|telemetry|feeds|observations)$/i;
+const OTHER_TIME = /^(?:t|at|dt|times|timestamps|(?:created|sampled|observed)_?at|(?:sample|measure)_?time)$/i;
+const SENSOR =
+  /^(?:(?:sensor|device|node|probe)(?:_?id)?|id|name|metric|key|type|label|ch(?:annel)?|mac|addr(?:ess)?|serial|room|location)$/i;
+const LOCAL_TIME = /[T ]\d\d?:[\d:.]+$/;
+
+const statesUnits = ([key, value]: [string, unknown]): boolean =>
+  UNIT_SUFFIX.test(key) && (isObject(value) ? Object.values(value) : [value]).every((each) => typeof each === 'string');
+const timeKeyOf = (json: Json): string | undefined =>
+  timeKeysOf(json)[0] ?? Object.keys(json).find((key) => OTHER_TIME.test(key));
+
+/** Splits an object into one for each sample in its lists, and one for its other values. Undefined if it has no such list. */
+export function splitSamples(json: Json, receivedMs: number): Json[] | undefined {
+  const samples: Json[] = [];
+  /** Returns what remains of the value without its samples. `units` are the unit keys beside it. */
+  const take = (value: unknown, path: string[], units: Json): unknown => {
+    if (typeof value !== 'object' || value === null || path.length > DEPTH_MAX) return value;
+    const [rows, rest] = Array.isArray(value) ? [value] : rowsOfColumns(value as Json);
+    const entries = Object.entries(rest ?? {});
+    const stated = rest ? Object.fromEntries(entries.filter(statesUnits)) : units;
+    const timed = timedRows(rows, path, receivedMs);
+    if (timed) spend((timed.length * (JSON.stringify(stated).length + path.join().length)) / 4, 'field names');
+    for (const row of timed ?? []) samples.push(named({ ...stated, ...row }, path));
+    if (timed === undefined && (rows.length > 0 || rest === undefined)) return value;
+    const left = entries.map(([key, each]) => [key, take(each, [...path, key], stated)] as const);
+    const kept = left.filter(([, each]) => each !== undefined);
+    return kept.some(([key]) => path.length > 0 || !isHeaderKey(key)) ? Object.fromEntries(kept) : undefined;
+  };
+  const rest = DECLARE_KEY in json || !hasList(json, 0) ? undefined : take(json, [], {});
+  if (samples.length === 0) return undefined;
+  // One reading must carry the message's sequence number, or that would count as lost.
+  const last = (rest as Json | undefined) ?? { boot: json['boot'], seq: json['seq'], ...samples.pop() };
+  return [...samples, last];
+}
+
+function hasList(value: unknown, depth: number): boolean {
+  if (!isObject(value) || depth >= DEPTH_MAX) return Array.isArray(value);
+  return Object.values(value).some((each) => hasList(each, depth + 1));
+}
+
+/** Reads `{"time":[…],"level":[…]}`. */
+function rowsOfColumns(json: Json): [rows: unknown[], rest: Json] {
+  const lists = Object.entries(json).filter((entry): entry is [string, unknown[]] => Array.isArray(entry[1]));
+  const times = json[timeKeyOf(Object.fromEntries(lists)) ?? ''];
+  if (!Array.isArray(times)) return [[], json];
+  const columns = new Map(lists.filter(([, list]) => list.length === times.length));
+  spend((times.length * [...columns.keys()].join().length) / 4, 'field names');
+  const rows = times.map((_, at) => Object.fromEntries([...columns].map(([key, list]) => [key, list[at]])));
+  return [rows, Object.fromEntries(Object.entries(json).filter(([key]) => !columns.has(key)))];
+}
+
+/** The rows with their times under `ts`; undefined unless they are one sensor's, at distinct times in the past year. */
+function timedRows(list: unknown[], path: string[], receivedMs: number): Json[] | undefined {
+  const rows = new Map<number, Json>();
+  for (const item of list) {
+    const row: unknown = Array.isArray(item) && item.length === 2 ? { ts: item[0], value: item[1] } : item;
+    if (!isObject(row) || Object.keys(row).length < 2) return undefined;
+    const key = timeKeyOf(row) ?? '';
+    const { [key]: time, ...values } = row;
+    const ts = /utc/i.test(key) ? parseTimestamp(time, 'UTC') : time;
+    const ageMs = receivedMs - (parseTimestamp(ts, 'UTC') ?? 0);
+    const aheadMsMax = typeof ts === 'string' && LOCAL_TIME.test(ts) ? (14 / 24) * DAY_MS : READING_LIMITS.futureMsMax;
+    const isOtherSensor = (name: string): boolean =>
+      SENSOR.test(name) &&
+      ('value' in row || !CONTAINER.test(path.at(-1) ?? '') || row[name] !== (list[0] as Json)[name]);
+    if (ageMs > AGE_MS_MAX || ageMs < -aheadMsMax || rows.has(ageMs) || Object.keys(values).some(isOtherSensor))
+      return undefined;
+    rows.set(ageMs, { ...values, ts });
+  }
+  return rows.size === 0 || path.some((key) => /forecast|price/i.test(key)) ? undefined : [...rows.values()];
+}
+
+function named(row: Json, path: string[]): Json {
+  const name = path.filter((key) => !CONTAINER.test(key)).join('.');
+  if (name === '') return row;
+  const { ts, ...values } = row;
+  const [only = '', ...others] = Object.keys(values).filter((key) => !UNIT_SUFFIX.test(key));
+  if (others.length > 0 || !/^v(?:al|alues?)?$/i.test(only)) return { [name]: values, ts };
+  const { [only]: value, ...units } = values;
+  return unitKeyOf(units) ? { [name]: { value, ...units }, ts } : { [name]: value, ...units, ts };
+}
