@@ -32,7 +32,7 @@ export async function meterSections(
       ? event.rows
       : []) {
       if (count !== null) continue;
-      const { symbol: unit, show } = displayUnit(units ?? 'metric', metric, String(stored));
+      const { symbol: unit, show } = displayUnit(units ?? 'metric', '', String(stored));
       const [cost, currency, , standing, credit] = bill as [number, string | null, string, number, number];
       getOrCreate(sections, `${metric} ${unit}`, () => ({ metric, label: labelOf(metric), unit, days: [] })).days.push({
         fromMs,

@@ -14,7 +14,7 @@ it.each([true, false])(
   async (isWatched) => {
     const [site, random] = [await siteOn(await startEmbedded(), LOGIN, 'UTC'), seededRandom(SEED)];
     if (!isWatched) site.hooks.wrap = (target) => ({ ...target, watcher: undefined });
-    const clamps = SAMPLINGS.map((sampling, at) => {
+    const clamps = SAMPLINGS.slice(sweep(2, 0)).map((sampling, at) => {
       const clamp = clampOf(SEED + at, sampling, DAYS);
       const left = [...clamp.readings];
       return { ...clamp, device: `m${at}`, left, late: left.splice(random.below(left.length / 4), left.length / 3) };
