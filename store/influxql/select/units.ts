@@ -35,7 +35,7 @@ export async function splitUnits(
     }
     sources.push(source);
     for (const { view, series: all } of viewsAt(source, options, run))
-      for (const field of view.fields.keys().filter((name) => UNIT_TAGS.has(name))) {
+      for (const field of [...view.fields.keys()].filter((name) => UNIT_TAGS.has(name))) {
         run.reader.hold(all.length * BYTES.point);
         inputs.push({ name: field, origins: all.map((series) => ({ view, series, field, range, operand: '' })) });
       }
@@ -89,7 +89,7 @@ async function mixes(origins: Origin[], tag: string, keys: string[], { reader }:
   await reader.passed(0);
   if (keys.includes(tag) || !differ(origins)) return false;
   const groups = Map.groupBy(origins, (one) => [one.operand, ...keys.map((key) => tagOf(one, key))].join('\n'));
-  for (const group of groups.values().filter(differ)) {
+  for (const group of [...groups.values()].filter(differ)) {
     const found = new Set<string | undefined>();
     for (const one of group) {
       await reader.passed(0);
