@@ -53,6 +53,8 @@ const SPELLINGS = Object.entries({
   'm/s': 'm/s|met(?:er|re)s/sec(?:ond)?|mps', 'km/h': 'km/?hr?|kph', mph: 'mph', kn: 'knots?|kts?', in: 'in|inch(?:es)?', mm: 'mm',
   'mm/h': 'mm/hr?', 'in/h': 'in/hr?', 'ug/m3': '[uμ]g/m\\^?3',
 }).map(([unit, spelling]) => ({ unit, pattern: new RegExp(`^(?:${spelling})\\.?$`, 'i') }));
+/** A heading that ends in the letter of a phase or a channel, which is no unit. */
+const LETTERED = /(?:phase|fase|(?<![a-z])(?:ph|leg|line|ch|channel|circuit))[ _.-]?[A-F]$/i;
 const HEADING_LENGTH_MAX = 200;
 const SPELLED_MAX = 256;
 const spelled = new Map<string, string>();
@@ -85,7 +87,7 @@ export function recognize(heading: string, stated = ''): Quantity | undefined {
   // Try the unit in brackets, then a trailing one. A trailing K is ignored, because it is often a thermocouple type.
   const readings = [
     [text.replace(bracket, ' '), inside],
-    [start, end === 'K' ? '' : end],
+    [start, end === 'K' || LETTERED.test(text) ? '' : end],
   ] as const;
   for (const [rest, written] of [...readings.filter(([, unit]) => isUnit(standardUnit(unit))), [text, ''] as const]) {
     const unit = standardUnit(stated || written || (/fahrenheit|celsius|°[CF]|[℃℉]/i.exec(text)?.[0] ?? ''));

@@ -4,7 +4,7 @@ import { io } from '../../../core/command/io.ts';
 import { count, oneLine, table } from '../../../core/command/output.ts';
 import { replaceLine, writeRaw } from '../../../core/command/terminal.ts';
 import { openTextFile, printWarning } from '../../../core/data-files/index.ts';
-import { type MetricUnit, saveUnits } from '../../../core/data-files/units.ts';
+import { saveUnits, type UnitChange } from '../../../core/data-files/units.ts';
 import { EXIT, LatticeError } from '../../../core/errors/index.ts';
 import { keepBytesOf, loadEndpoints } from '../../../core/local-mesh/index.ts';
 import { METRIC_SETTINGS } from '../../../core/operations/metrics.ts';
@@ -14,6 +14,7 @@ import type { ImportPiece } from '../../../gateway/features/imports/bodies.ts';
 import { underPresentNames } from '../../../gateway/features/imports/edited.ts';
 import { hasForeignLines } from '../../../gateway/features/imports/influx-mapping.ts';
 import type { KindSetting } from '../../../gateway/features/imports/kinds.ts';
+import type { MeterRows } from '../../../gateway/features/imports/meter-rows.ts';
 import { type ReadOptions, readImport } from '../../../gateway/features/imports/read.ts';
 import { withLiveTypes } from '../../../gateway/features/imports/sources.ts';
 import { assertImportFits, retentionNote, type StoreRemote } from '../../../gateway/features/imports/store-remote.ts';
@@ -43,17 +44,23 @@ export async function storeImport(options: ImportOptions, path: string): Promise
   const file = openTextFile(path, { encoding: options.encoding, unreadable: 'USAGE' });
   const { report } = file;
   const { timeZone, site } = await siteDecoding(options.data);
-  const { format, scaler, devices, series, kinds, units, pieces } = await readImport(file, options, site, timeZone);
+  const { format, scaler, devices, series, kinds, units, meters, pieces } = await readImport(
+    file,
+    options,
+    site,
+    timeZone,
+  );
   const moved = new Map<string, Set<string>>();
-  const written = await (options.dryRun ? preview(pieces, options) : store(pieces, options, moved)).finally(() =>
-    report.warnings.forEach(printWarning),
+  const written = await (options.dryRun ? preview(pieces, options) : store(pieces, options, moved, meters)).finally(
+    () => report.warnings.forEach(printWarning),
   );
   const settings = kinds.settings(moved);
   if (!options.dryRun) await saveKinds(settings, options);
+  for (const { unit, kind, ...key } of underPresentNames(units, moved)) if (kind) settings.push({ ...key, kind });
   const { skipped, warnings } = report;
   const list = () => callSite(options, METRIC_SETTINGS.list, { query: {} });
-  const set = ({ metric, unit, ...params }: MetricUnit) =>
-    callSite(options, METRIC_SETTINGS.set, { params, body: { metric, unit } });
+  const set = ({ site, device, ...body }: UnitChange) =>
+    callSite(options, METRIC_SETTINGS.set, { params: { site, device }, body });
   const unset = options.dryRun ? [] : await saveUnits(underPresentNames(units, moved), list, set);
   unset.forEach(printWarning);
   warnings.push(...unset);
@@ -67,7 +74,7 @@ export async function storeImport(options: ImportOptions, path: string): Promise
       devices: [...devices],
       mapping,
       warnings,
-      ...(options.kind && { kinds: settings }),
+      ...((options.kind || settings.length > 0) && { kinds: settings }),
     };
     io().stdout.write(`${JSON.stringify(result)}\n`);
   } else {
@@ -113,6 +120,7 @@ async function store(
   pieces: AsyncIterable<ImportPiece>,
   { data, db }: ImportOptions,
   moved: Map<string, Set<string>>,
+  meters: MeterRows,
 ): Promise<Written> {
   const { withStores } = await import('./remote.ts');
   const { startRecomputing } = await import('./rollups.ts');
@@ -134,6 +142,7 @@ async function store(
       const { database = db ?? remote.database, policy } = piece.isReadings ? { database: remote.database } : piece;
       if (database !== remote.database && !hasForeignLines(piece.text)) unseen.add(database);
       const isLive = database === remote.database && !Object.hasOwn(ROLLUP_BUCKET_MS, policy ?? '');
+      if (isLive) await meters.checkStored(remote.select);
       const typed = isLive && !outputOf(endpoints.store).isEmbedded ? withLiveTypes(piece.text) : piece.text;
       const text =
         database === remote.database ? await edit(typed, policy === undefined, piece.isRounded && place) : typed;

@@ -157,6 +157,7 @@ function canonical(cell: string): string {
       .replace(/^(\d\d?:\d\d(?::\d\d)?(?: ?[ap]m)?),? (.+)$/i, '$2 $1')
       // Drop the zone name that JavaScript, Java and Go append to the offset.
       .replace(/([+-]\d\d:?\d\d) ?(?:\(.*\)|\[.*\]|[A-Z]{3,5})$/, '$1')
+      .replace(/ ?\(([A-Z]{3,5}(?:[+-][\d:]+)?)\)$/, ' $1')
   );
 }
 

@@ -2,7 +2,7 @@ import { isUnit } from './numbers.ts';
 
 /** Headings with a special meaning, normalized by `keyOf`, the likeliest first. */
 export const HEADINGS = {
-  time: 'time timestamp datetime ts lastchanged lastupdated createdat receivedat recordedat date unixtime epoch messdatum zeitstempel datumzeit datum zeit uhrzeit fecha hora heure 时间 日時 время дата'.split(
+  time: 'time timestamp datetime ts lastchanged lastupdated createdat receivedat recordedat date unixtime epoch messdatum zeitstempel datumzeit datum zeit uhrzeit fecha hora heure 时间 日時 время дата horodate startdatum'.split(
     ' ',
   ),
   device: 'device deviceid devicename sensorid stationid stationsid station nodeid moteid'.split(' '),

@@ -77,6 +77,7 @@ export class SeriesFinder {
   readonly sections: Sections;
   readonly #headings: readonly string[];
   readonly #columns: Columns;
+  readonly #isRepeatedHour: (time: number) => boolean;
   readonly #candidates: Candidate[];
   /** The index of the numeric column whose values are compared between rows, to see whether they come from one sensor. */
   readonly #probe: number;
@@ -95,6 +96,7 @@ export class SeriesFinder {
   constructor({ headings, sample, titles = [] }: Layout, columns: Columns, isRepeatedHour: (time: number) => boolean) {
     this.#headings = headings;
     this.#columns = columns;
+    this.#isRepeatedHour = isRepeatedHour;
     this.sections = new Sections(isRepeatedHour);
     for (const title of titles) this.surveyTitle(title);
     const used = [columns.time, columns.device, columns.metric, columns.dropped].flat();
@@ -134,6 +136,7 @@ export class SeriesFinder {
     const last = this.#last.get(series);
     if (last === undefined) return void this.#last.set(series, { cells, time, opening: cells });
     const step = (Math.sign(time - last.time) + 1) as 0 | 1 | 2;
+    if (step === 1 && this.#steps[1] < 2 && this.#isRepeatedHour(time)) return;
     this.#steps[step]++;
     const jump = distance(cells[this.#probe], last.cells[this.#probe]);
     const pause = Math.abs(time - last.time);

@@ -1,13 +1,16 @@
 import { isProbeMarker, type MetricValue } from '../../protocol/index.ts';
+import { HOUR_MS } from '../../time/units.ts';
 import { ColumnChoices } from '../column-choices.ts';
 import { recognize, standardUnit } from '../quantities.ts';
 import type { FileReport } from '../report.ts';
 import { headOf, type LineBatches, passesOf, type TextFile } from '../text-file.ts';
+import { isMeterUnit } from '../units.ts';
 import { type Columns, findColumns, timeText } from './columns.ts';
 import { findDayTable, unpivotDays } from './day-rows.ts';
 import { fieldNames } from './field-names.ts';
 import { joinFluxTables } from './flux-tables.ts';
-import { isFluxHeader, isOwnExport } from './headings.ts';
+import { findColumn, HEADINGS, isFluxHeader, isOwnExport } from './headings.ts';
+import { END, endReader, hourColumn } from './intervals.ts';
 import { findLayout, HEAD_LINES, type Layout } from './layout.ts';
 import { parseNumber } from './numbers.ts';
 import { type CsvRecord, cellAt, readRecords } from './records.ts';
@@ -32,6 +35,8 @@ export interface TableRow {
   line: number;
   /** Unix time in ns; 0 if time is ignored. */
   timeNs: bigint;
+  /** The length of the row's interval, if the file gives its end. */
+  lengthMs?: number | undefined;
   /** The device name; empty if the file has no device column. */
   device: string;
   /** The row's metric in the long format; otherwise empty. */
@@ -41,6 +46,15 @@ export interface TableRow {
 
 export interface Table {
   metrics: string[];
+  /** The unit of each metric that has one, after any conversion. */
+  units: Map<string, string>;
+  /** Whether the rows are intervals, timed at their start. */
+  hasIntervals: boolean;
+  /** Whether they are intervals, or a metric is in a meter's unit. */
+  isMetered: boolean;
+  /** Whether the time's heading calls it an end. */
+  isEndTime: boolean;
+  isMidnight: (timeMs: number) => boolean;
   devices: string[];
   /** The number of rows, before any is skipped. */
   rowCount: number;
@@ -109,7 +123,7 @@ export async function readTable(file: TextFile, options: TableOptions): Promise<
   async function* rows(): AsyncGenerator<TableRow> {
     for await (const batch of batches()) yield* batch;
   }
-  return { metrics: reader.settle(), devices: [...reader.devices], rowCount, rows: rows(), batches: batches() };
+  return { ...reader.settle(), devices: [...reader.devices], rowCount, rows: rows(), batches: batches() };
 }
 
 /** Detects the layout. That takes an extra pass over the file for a table with a row for each day, or an InfluxDB 2 export. */
@@ -145,6 +159,10 @@ class RowReader {
   #names = new Map<ValueColumn, string>();
   /** The index of the value column to which the file's unit column applies. */
   readonly #unitOwner: number | undefined;
+  /** For each column, whether the next one holds its unit, and that is a meter's. */
+  readonly #hasUnitBeside: boolean[];
+  readonly #endOf: ReturnType<typeof endReader>;
+  readonly #hour: ReturnType<typeof hourColumn>;
 
   constructor(layout: Layout, columns: Columns, options: TableOptions, choices: ColumnChoices, report: FileReport) {
     const { isReplay, oneSeries, missing = [] } = options;
@@ -164,6 +182,14 @@ class RowReader {
     const isLong = (metric.length > 0 || layout.isUnpivoted) && value !== undefined;
     const before = (unit ?? 0) - 1;
     this.#unitOwner = isLong ? value : recognize(headings[before] ?? '') && before;
+    this.#hasUnitBeside = headings.map(
+      (heading, at) =>
+        findColumn([cellAt(headings, at + 1)], HEADINGS.unit) === 0 &&
+        (/^energy$/i.test(heading) || !recognize(heading, 'kWh')) &&
+        sample.some(({ cells }) => isMeterUnit(standardUnit(cellAt(cells, at + 1)))),
+    );
+    this.#endOf = isReplay ? undefined : endReader(layout, columns, report);
+    this.#hour = hourColumn(layout, columns);
     const special = [
       time,
       isReplay ? [] : device,
@@ -189,7 +215,10 @@ class RowReader {
     const { cells, line } = record;
     if (cells[0] === this.#layout.headings[0] && this.#isHeader(record)) this.finder?.sections.noteHeader(line);
     if (this.#isHeader(record) || this.#problemOf(cells) !== undefined) return void this.finder?.surveyTitle(record);
-    const position = this.#time?.survey(timeText(cells, this.#columns), line);
+    // A table of intervals may have an empty row for the hour that daylight saving skips.
+    const isEmpty = this.#endOf && !cells.some(parseNumber);
+    const surveyed = this.#time?.survey(this.#timeText(cells), line, isEmpty);
+    const position = surveyed && surveyed + this.#elapsedMs(cells);
     const series = this.#seriesOf(cells);
     if (this.devices.add(series.device).size > DEVICES_MAX)
       throw this.#report.error(`the table exceeds the limit of ${DEVICES_MAX} devices`, line);
@@ -198,8 +227,8 @@ class RowReader {
     this.#eachValue(cells, series, (column, cell, unit) => column.survey(cell, unit, line));
   }
 
-  /** Chooses each column's format and name after the first pass, and returns the metric names. */
-  settle(): string[] {
+  /** Chooses each column's format and name after the first pass, and describes the table. */
+  settle(): Omit<Table, 'devices' | 'rowCount' | 'rows' | 'batches'> {
     const report = this.#report;
     const { decimal, isReplay = false, keepNames = false } = this.#options;
     const { headings, sample } = this.#layout;
@@ -217,16 +246,19 @@ class RowReader {
     const columns = this.#values.filter(({ choice }) => !choice.isDropped);
     const marks = new Set(columns.flatMap((column) => [...column.marks]));
     const isUngrouped = isOwnExport(headings);
-    // A final C or F is a probe letter rather than a unit if the preceding letter exists too, as with Temp_E and Temp_F.
-    const isLettered = (label: string): boolean =>
-      /[CF]$/i.test(label) &&
-      headings.includes(label.replace(/.$/, (last) => String.fromCharCode(last.charCodeAt(0) - 1)));
+    // A final letter names a probe or a phase rather than a unit if its neighbour exists too, as with Temp_E and Temp_F.
+    const neighbourOf = (letter: string) => String.fromCharCode(letter.charCodeAt(0) + (/a/i.test(letter) ? 1 : -1));
+    const isLettered = (label: string): boolean => {
+      const other = label.replace(/[CF]$|(?<=[ _])A$|(?<=\()[ABC](?=\)$)/i, neighbourOf);
+      return other !== label && headings.includes(other);
+    };
     for (const column of columns)
       column.settle(marks, {
         decimal,
         isUngrouped,
         keepsText: !isReplay,
-        keepsName: keepNames || isLettered(column.label),
+        keepsName: keepNames,
+        isLettered: isLettered(column.label),
       });
     for (const names of [this.devices, this.#bySeries.keys()]) {
       const seen = new Map<string, string>();
@@ -243,7 +275,15 @@ class RowReader {
       for (const at of this.#columns[role]) report.mapping.push({ from: cellAt(headings, at), to: `(${role})` });
     this.#names = fieldNames(columns, isReplay, report);
     if (this.#names.size === 0) throw report.error(`no numeric column among ${headings.join(', ')}`);
-    return [...this.#names.values()];
+    const units = new Map(
+      [...this.#names].flatMap(([{ storedUnit }, name]) => (storedUnit ? [[name, storedUnit] as const] : [])),
+    );
+    const hasIntervals = Boolean(this.#endOf ?? this.#hour ?? this.#layout.isUnpivoted);
+    const isMetered = hasIntervals || [...units.values()].some(isMeterUnit);
+    const isEndTime = this.#columns.time.some((at) => END.test(cellAt(headings, at)));
+    if (this.#time) this.#time.isUnique = isMetered;
+    const isMidnight = (timeMs: number): boolean => this.#time?.isMidnight(timeMs) ?? false;
+    return { metrics: [...this.#names.values()], units, hasIntervals, isMetered, isEndTime, isMidnight };
   }
 
   read(record: CsvRecord): TableRow | undefined {
@@ -256,7 +296,8 @@ class RowReader {
     const series = this.#seriesOf(cells);
     if (series.isAttribute)
       return void report.warn('skipped an attribute of a Home Assistant entity', line, series.metric);
-    const timeNs = this.#time === undefined ? 0n : this.#time.read(timeText(cells, this.#columns), series.key);
+    const start = this.#timeText(cells);
+    const timeNs = this.#time === undefined ? 0n : this.#time.read(start, series.key);
     if (timeNs === undefined) return skip('a row without a valid timestamp');
     if (record.width < this.#layout.headings.length) report.warn('the row is shorter than the header', line);
     const values: TableRow['values'] = {};
@@ -273,7 +314,21 @@ class RowReader {
       isEmpty = false;
     });
     if (isEmpty) report.warn('the row has no values', line);
-    return { line, timeNs, device: series.device, series: series.metric, values };
+    const row: TableRow = { line, timeNs, device: series.device, series: series.metric, values };
+    if (this.#hour) row.timeNs += BigInt(this.#elapsedMs(cells)) * 1_000_000n;
+    if (this.#endOf) row.lengthMs = this.#time?.lengthMs(start, Number(timeNs / 1_000_000n), this.#endOf(cells));
+    return row;
+  }
+
+  #timeText(cells: readonly string[]): string {
+    const text = timeText(cells, this.#columns);
+    if (this.#hour === undefined) return text;
+    const hour = cellAt(cells, this.#hour.at);
+    return /^\d\d?$/.test(hour) ? `${text} ${this.#hour.isClock ? hour : 0}:00` : '';
+  }
+
+  #elapsedMs(cells: readonly string[]): number {
+    return this.#hour?.isClock === false ? (Number(cells[this.#hour.at]) - 1) * HOUR_MS : 0;
   }
 
   /** Whether a row is a comment or a repeated header, as after a logger's restart. Throws for a header with other columns. */
@@ -307,8 +362,9 @@ class RowReader {
     for (const at of this.#valueColumns) {
       const cell = cells[at];
       if (!cell || (this.#missing.size > 0 && this.#missing.has(numberOf(cell) ?? cell))) continue;
-      const stated =
-        at === this.#unitOwner && (series.unit || (unit !== undefined && standardUnit(cellAt(cells, unit))));
+      const stated = this.#hasUnitBeside[at]
+        ? standardUnit(cellAt(cells, at + 1))
+        : at === this.#unitOwner && (series.unit || (unit !== undefined && standardUnit(cellAt(cells, unit))));
       use(columns?.[at] ?? this.#addColumn(at, series.metric), cell, stated || cellAt(this.#layout.units, at));
     }
   }

@@ -4,7 +4,7 @@ import { utcOffsetMs } from '../../protocol/payload/timestamps.ts';
 import { DAY_MS, HOUR_MS } from '../../time/units.ts';
 import { type FileOptions, NS_PER_UNIT, type Precision } from '../options.ts';
 import type { FileReport } from '../report.ts';
-import { type DateCell, type DateOrder, parseDate, zoneOffsetMs } from './dates.ts';
+import { type DateCell, type DateOrder, isClock, parseDate, zoneOffsetMs } from './dates.ts';
 
 const NUMBER = /^(-?\d{1,20})(?:[.,](\d+))?(e\+?\d\d?)?$/i;
 /** The accepted range of spreadsheet serial dates (days since 1899-12-30): 1982 to 2064. */
@@ -12,6 +12,7 @@ const SERIAL = { min: 30_000, max: 60_000, unixEpoch: 25_569 };
 /** The smallest number that is read as Unix time (1973); a smaller one is an elapsed time. */
 const EPOCH_S_MIN = 1e8;
 const FIXED_ZONE = /^(?:UTC|GMT)?[+-](?:0?\d|1[0-4])(?::?[0-5]\d)?$/i;
+const MARKET_ZONES: Record<string, string> = { W: 'Europe/Lisbon', C: 'Europe/Brussels', E: 'Europe/Helsinki' };
 
 type Kind = 'date' | 'epoch' | 'serial' | 'elapsed';
 
@@ -51,6 +52,8 @@ export class TimeColumn {
   /** Caches the previous cell's time zone and its offset. */
   #zone = { text: '', offsetMs: undefined as number | undefined };
   #stepMs = 0;
+  /** Whether a series has one row for each time, as a meter's has, so that a tie is the repeated hour. */
+  isUnique = false;
   #hasFractions = false;
   /** Positive if the rows mostly run forward in time. */
   #direction = 0;
@@ -67,12 +70,14 @@ export class TimeColumn {
     // Take a fixed offset from the heading. `(CEST)` is one, but `(CET)` is ignored, because it often means local time.
     const stated = /(?:UTC|GMT) ?(?:[+-]\d\d?(?::?\d\d)?)?|(?<=\()(?:[ECMP]DT|CEST|MESZ)(?=\))/i.exec(heading);
     this.#headingZone = stated?.[0].trim() ?? fixed ?? '';
-    this.#options = options;
+    // Power exchanges head their local times `CET/CEST`.
+    const market = MARKET_ZONES[/\b([CEW])ET\/\1EST\b/.exec(heading)?.[1] ?? ''];
+    this.#options = { ...options, timeZone: options.timeZone ?? market };
     this.#report = report;
   }
 
   /** Returns a number that orders the cells, or undefined if this one is invalid. */
-  survey(text: string, line: number): number | undefined {
+  survey(text: string, line: number, isEmpty = false): number | undefined {
     this.#first.any ??= { line, text };
     const value = numberOf(text);
     const date = parseDate(text);
@@ -85,7 +90,7 @@ export class TimeColumn {
     const position = value ?? this.#positionOf(date as DateCell);
     this.#direction += Math.sign(position - (this.#previous ?? position));
     this.#previous = position;
-    if (value !== undefined || date?.zone !== '' || this.#headingZone !== '') return position;
+    if (isEmpty || value !== undefined || date?.zone !== '' || this.#headingZone !== '') return position;
     if (date.localMs.certain !== undefined) this.#surveyLocal(date.localMs.certain, text, line);
     else for (const localMs of Object.values(date.localMs)) this.#surveyLocal(localMs, text, line);
     return position;
@@ -115,6 +120,31 @@ export class TimeColumn {
     if (value === undefined) return undefined;
     if (this.#kind === 'elapsed') return scaled(text, this.#options.precision ?? elapsedUnit(this.#heading));
     return kindOf(value) === 'epoch' ? scaled(text, epochUnit(value)) : undefined;
+  }
+
+  /**
+   * The length of an interval, whose `end` is a date or a time of day. Around a change of the clocks, files write the end in either
+   * offset, so the shortest reading of a short interval counts.
+   */
+  lengthMs(start: string, startMs: number, end: string): number | undefined {
+    const clock = end.includes(':') && isClock(end) ? parseDate(`1970-01-01 ${end}`) : undefined;
+    const [fromMs, toMs] = [this.localMs(start), clock?.localMs.certain ?? this.localMs(end)];
+    if (fromMs === undefined || toMs === undefined) return undefined;
+    const zone = (clock ?? parseDate(end))?.zone || (parseDate(start)?.zone ?? '');
+    const ends = clock ? [0, DAY_MS].map((ms) => fromMs - (fromMs % DAY_MS) + toMs + ms) : [toMs];
+    for (const ms of ends) {
+      const lengths = [ms - fromMs, ...this.instantsMs(ms, zone).map((each) => each - startMs)].filter(
+        (each) => each > 0,
+      );
+      if (lengths.length > 0) return ms - fromMs > 2 * HOUR_MS ? (lengths[1] ?? lengths[0]) : Math.min(...lengths);
+    }
+    // A row from a date to the same date covers that day, which has at least 23 hours.
+    return fromMs === toMs && !end.includes(':') ? DAY_MS - HOUR_MS : undefined;
+  }
+
+  isMidnight(timeMs: number): boolean {
+    const zone = this.#options.timeZone ?? this.#options.defaultTimeZone;
+    return (timeMs + (this.#offsetMs(this.#headingZone) ?? utcOffsetMs(zone, timeMs))) % DAY_MS === 0;
   }
 
   /** A date's local time, as ms since 1970; undefined if the cell is no date. */
@@ -211,6 +241,9 @@ export class TimeColumn {
     for (const { ms } of skipped)
       latest.set(Math.floor(ms / DAY_MS), Math.max(ms, latest.get(Math.floor(ms / DAY_MS)) ?? 0));
     const zone = this.#options.timeZone ?? this.#options.defaultTimeZone;
+    // A logger on standard time fills the skipped hour like the next one. A utility may merely call 03:00 02:00.
+    const isStray = (ms: number): boolean => ms % HOUR_MS === 0 && times.some((each) => each.ms === ms + 1.5 * HOUR_MS);
+    for (const [day, ms] of latest) if (isStray(ms)) latest.delete(day);
     for (const { ms } of times) {
       const skippedMs = latest.get(Math.floor(ms / DAY_MS));
       if (skippedMs === undefined || ms <= skippedMs || this.#utcMs(ms) > this.#utcMs(skippedMs)) continue;
@@ -298,6 +331,7 @@ export class TimeColumn {
     const near = (days: number): number => zonedToUtcMs(localMs, timeZone ?? defaultTimeZone, localMs + days * DAY_MS);
     const first = near(-sign);
     const lastMs = this.#lastMs.get(series);
+    if (this.isUnique && lastMs === first) return near(sign);
     // Time running backward marks the second pass of the repeated hour. An equal timestamp does so only in hourly or coarser
     // data.
     const isPassed =

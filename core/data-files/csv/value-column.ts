@@ -3,6 +3,7 @@ import type { ColumnChoice } from '../column-choices.ts';
 import type { DecimalMark } from '../options.ts';
 import { type Quantity, quantityOf, recognize, standardUnit } from '../quantities.ts';
 import type { FileReport } from '../report.ts';
+import { isMeterUnit } from '../units.ts';
 import { splitUnit } from './headings.ts';
 import { type NumberCell, parseFormatted, parsePlain, provenMark, rescale } from './numbers.ts';
 
@@ -15,6 +16,11 @@ const BOOLEAN = /^(?:(yes|wahr|vrai|verdadero)|no|falsch|faux|falso)$/i;
 const NO_VALUE = /^(?:-+[.,:]-+|[*–—]+|n\.? ?[acv]\.?|k\. ?a\.|no ?data|missing)(?: ?[°%].*)?$/i;
 /** Metrics that cannot be -999, so that such a value means "unavailable". */
 const BOUNDED = /(?:temperature|dew_point|humidity|moisture|co2|rain|wind_\w+)$/;
+/** A meter's unit anywhere in a heading, as in `Consumo_kWh`, unless the heading is that of a price or another ratio. */
+const METER_UNIT =
+  /^(?!.*(?:pri[cjxs]|pre[ic]|[ck]ost|rate\b|[€£$]|(?<![a-z])(?:per|pro|eur|usd|gbp|ct|cents?|p)(?![a-z]))).*?(?<![a-z]|\/ ?)([km]?wh|m³|m3(?=[)\]])|(?<=(?:gas|water)_)m3)(?![a-z]| ?\/)/i;
+/** Endings that read as a unit, but mostly are none, as in `Water in` and `Level min`. */
+const NO_UNIT = /(?<! in) (?:in|mins?|days?|hours?|b)$|(?: per| pro| \/) \S+$/;
 const UNITS_MAX = 16;
 
 interface Settings {
@@ -23,6 +29,8 @@ interface Settings {
   isUngrouped: boolean;
   keepsText: boolean;
   keepsName: boolean;
+  /** Whether the heading's last letter tells the column from its neighbours. */
+  isLettered: boolean;
 }
 
 /**
@@ -47,6 +55,7 @@ export class ValueColumn {
   #ambiguous: { line: number; cell: string } | undefined;
   #mark: DecimalMark = 'point';
   #unit = '';
+  #isWord = false;
 
   constructor(label: string, heading: string, choice: ColumnChoice, report: FileReport) {
     this.label = label;
@@ -75,9 +84,15 @@ export class ValueColumn {
    * Chooses the column's type, unit and decimal mark. `keepsText`: whether the caller accepts text. Throws FILE_INVALID if the
    * mark is ambiguous.
    */
-  settle(fileMarks: ReadonlySet<DecimalMark>, { decimal, isUngrouped, keepsText, keepsName }: Settings): void {
+  settle(
+    fileMarks: ReadonlySet<DecimalMark>,
+    { decimal, isUngrouped, keepsText, keepsName, isLettered }: Settings,
+  ): void {
     const units = [...this.#units].filter(Boolean).sort((a, b) => a.length - b.length);
-    const quantity = this.#quantityIn(this.choice.unit === undefined ? units : [this.choice.unit], keepsName);
+    const quantity = this.#quantityIn(
+      this.choice.unit === undefined ? units : [this.choice.unit],
+      keepsName || isLettered,
+    );
     const isKnown = quantity !== undefined;
     const { numbers, booleans, texts, identifiers } = this.#counts;
     if (numbers + booleans + texts === 0) return;
@@ -85,7 +100,11 @@ export class ValueColumn {
     this.type = isText ? 'text' : 'number';
     if (isText) return;
     this.quantity = quantity;
-    if (this.choice.unit !== undefined && !isKnown) {
+    if (
+      this.choice.unit !== undefined &&
+      !isKnown &&
+      !isMeterUnit(standardUnit(this.choice.unit).replace(/W$/, 'Wh'))
+    ) {
       const option = this.#report.option('rename', `"${this.label}=NAME"`);
       throw this.#report.error(`"${this.label}" is no known quantity in ${this.choice.unit}; name one with ${option}`);
     }
@@ -93,14 +112,21 @@ export class ValueColumn {
     // Detect Grafana's "short" format, in which K, Mil and Bil are multipliers rather than units: 950, then 1.2 K.
     const isShort = units.every((unit) => /^(K|Mil|Bil)$/.test(unit)) && this.#units.size > 1;
     this.#unit = this.#headingUnit || (isShort ? '' : (units[0] ?? ''));
+    if (!isKnown) this.#unit = this.choice.unit ?? (this.#unit || (METER_UNIT.exec(this.label)?.[1] ?? ''));
     if (!isKnown && units.length > 1 && !isShort)
       this.#report.warn(`"${this.label}" has several units, and was read in ${this.#unit}`);
+    this.#isWord = this.#unit === this.#headingUnit && (isLettered || NO_UNIT.test(this.label));
     this.#mark = decimal ?? this.#settledMark(fileMarks, isUngrouped);
   }
 
   /** The column's unit in the file; empty if unknown. */
   get unit(): string {
-    return this.quantity?.unit || this.#unit;
+    return this.quantity?.unit || (this.#isWord ? '' : this.#unit);
+  }
+
+  /** The unit of the values that `read` returns. */
+  get storedUnit(): string {
+    return metricOf(this.quantity?.metric ?? '')?.symbol ?? standardUnit(this.unit).replace(/^(m|ft)3$/, '$1³');
   }
 
   /** Undefined, with a warning, if the cell has no usable value. */

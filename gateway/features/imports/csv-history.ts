@@ -1,6 +1,7 @@
 import { basename } from 'node:path';
 import { type FileOptions, readTable, type TableRow, type TextFile } from '../../../core/data-files/index.ts';
 import { deviceId } from '../../../core/protocol/index.ts';
+import type { MeterRows } from './meter-rows.ts';
 
 export interface HistoryOptions extends FileOptions {
   data: string;
@@ -12,9 +13,11 @@ export async function* csvHistory(
   file: TextFile,
   options: Omit<HistoryOptions, 'data'>,
   siteTimeZone: string,
+  meters?: MeterRows,
 ): AsyncGenerator<Iterable<TableRow>> {
   const { report } = file;
-  const { devices, batches } = await readTable(file, { ...options, defaultTimeZone: siteTimeZone });
+  const table = await readTable(file, { ...options, defaultTimeZone: siteTimeZone });
+  const { devices, batches } = table;
   if (options.device !== undefined && devices.filter(Boolean).length > 1) {
     throw report.error(
       `--device would merge the rows of ${devices.length} devices (${devices.slice(0, 3).join(', ')}); omit it, or name their column in --drop`,
@@ -29,5 +32,8 @@ export async function* csvHistory(
       yield row;
     }
   }
-  for await (const rows of batches) yield usable(rows);
+  async function* all(): AsyncGenerator<Iterable<TableRow>> {
+    for await (const rows of batches) yield usable(rows);
+  }
+  yield* meters?.read(table, all()) ?? all();
 }

@@ -8,7 +8,7 @@ import type { ImportPiece } from './bodies.ts';
 import { underPresentNames } from './edited.ts';
 
 /** The most metrics for which an import sets a kind, such as `total` or `measurement`. Each one costs a replicated write. */
-const METRICS_MAX = 10_000;
+export const METRICS_MAX = 10_000;
 
 export interface KindSetting {
   site: string;
@@ -32,6 +32,12 @@ export class ImportKinds {
       if (isNumberKind(kind)) return { name, kind };
       throw new LatticeError('USAGE', `--kind ${text}: choose one of ${NUMBER_KINDS.join(', ')}.`);
     });
+  }
+
+  /** The kind that the options give to a metric that is no known measurement. */
+  givenFor(metric: string): NumberKind | undefined {
+    const names = [metric, this.#report.mapping.find(({ to }) => to === metric)?.from];
+    return (this.given.findLast(({ name }) => names.includes(name)) ?? this.given.find(({ name }) => !name))?.kind;
   }
 
   /** Passes the pieces on, and notes their numeric metrics. */

@@ -6,6 +6,7 @@ import { csvHistory } from './csv-history.ts';
 import { type LayoutOptions, laidOut } from './influx-layout.ts';
 import { InfluxMapping } from './influx-mapping.ts';
 import { ImportKinds } from './kinds.ts';
+import { MeterRows } from './meter-rows.ts';
 import { ownPieces } from './own-export.ts';
 import { openOwnExport } from './own-records.ts';
 import { formatOf, type ImportFormat, pointLines, TimestampScaler } from './sources.ts';
@@ -25,12 +26,13 @@ export async function readImport(file: TextFile, options: ReadOptions, ownSite: 
   const series = new InfluxMapping(options, site, report);
   const kinds = new ImportKinds(options.kind ?? [], report);
   const isInstant = kinds.given.length > 0 && kinds.given.every(({ kind }) => kind !== 'amount');
+  const meters = new MeterRows({ site, report, kinds, units });
   const pieces = kinds.watch(
     own
       ? ownPieces(own, options, { site, report, devices, units })
       : format === 'csv'
-        ? bodiesOf(pointLines(csvHistory(file, { ...options, isInstant }, timeZone), { site, report, devices }))
+        ? bodiesOf(pointLines(csvHistory(file, { ...options, isInstant }, timeZone, meters), { site, report, devices }))
         : laidOut(file, options, scaler, series),
   );
-  return { format, scaler, devices, series, kinds, units, pieces };
+  return { format, scaler, devices, series, kinds, units, meters, pieces };
 }

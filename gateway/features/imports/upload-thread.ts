@@ -44,10 +44,11 @@ try {
   // Forces the `devices` layout, which yields only readings of this site. An upload thus cannot run an InfluxQL statement or write to
   // another database.
   const asked = { ...options, kind: [options.kind ?? []].flat(), layout: 'devices' as const, takesOwn: true };
-  const { pieces, kinds, units } = await readImport(file, asked, known.site, timeZone);
+  const { pieces, kinds, units, meters } = await readImport(file, asked, known.site, timeZone);
   const moved = new Map<string, Set<string>>();
   const edit = lineEditor(known, moved, (text) => report.warn(text));
   for await (const piece of pieces) {
+    await meters.checkStored((query) => ask({ query }));
     const lines = await edit(piece.text, true, async (named, isDeleting) => {
       parseLines(Buffer.from(named), { line: summarize, malformed() {} });
       return piece.type === 'lines' && piece.isRounded && !dryRun

@@ -1,6 +1,6 @@
 import { useState } from 'preact/hooks';
 import { IMPORT_FIELDS, UPLOAD_MB_MAX } from '../../../../../core/data-files/form.ts';
-import { type MetricUnit, saveUnits } from '../../../../../core/data-files/units.ts';
+import { saveUnits, type UnitChange } from '../../../../../core/data-files/units.ts';
 import { IMPORT, type ImportResult } from '../../../../../core/operations/adding.ts';
 import { METRIC_SETTINGS } from '../../../../../core/operations/metrics.ts';
 import { gateway } from '../../api.ts';
@@ -58,9 +58,11 @@ export function ImportFile() {
     if (series.length === 0) throw new FieldError('File', ['The file has no readings to import.', ...notes].join('\n'));
     for (const { metric, kind, ...params } of dryRun ? [] : kinds)
       await gateway(METRIC_SETTINGS.set, { params, body: { metric, kind } });
-    const set = ({ metric, unit, ...params }: MetricUnit) =>
-      gateway(METRIC_SETTINGS.set, { params, body: { metric, unit } });
+    const set = ({ site, device, ...body }: UnitChange) =>
+      gateway(METRIC_SETTINGS.set, { params: { site, device }, body });
     if (!dryRun) notes.push(...(await saveUnits(units, () => gateway(METRIC_SETTINGS.list, { query: {} }), set)));
+    for (const { metric, unit, kind } of new Map(units.map((each) => [each.metric, each])).values())
+      notes.push(`${metric}: ${kind ? `${IMPORT_FIELDS['kind']?.choices?.[kind]}, ` : ''}in ${unit}.`);
     const view = <Table label="Readings" columns={columns} rows={series} rowKey={JSON.stringify} pageSize={20} />;
     return { view, notes, isDoubtful: isPartial };
   };

@@ -1,0 +1,134 @@
+import { expect, it } from 'vitest';
+import { openTextFile } from '../../../../core/data-files/index.ts';
+import { parseLines } from '../../../../core/line-protocol/index.ts';
+import { type ReadOptions, readImport } from '../../../../gateway/features/imports/read.ts';
+
+const HOUR_MS = 3_600_000;
+const START_MS = Date.parse('2025-06-14T00:00+02:00');
+const BERLIN = new Intl.DateTimeFormat('sv', { timeZone: 'Europe/Berlin', dateStyle: 'short', timeStyle: 'short' });
+const local = (ms: number) => BERLIN.format(ms);
+const hour = (at: number) => local(START_MS + at * HOUR_MS);
+const USES = [2, 1, 3, 1, 4, 2];
+
+async function imported(lines: string[], options: ReadOptions = {}, zone = 'Europe/Berlin') {
+  const file = openTextFile('m.csv', { unreadable: 'USAGE', bytes: Buffer.from(lines.join('\n')) });
+  const { pieces, units } = await readImport(file, options, 'home', zone);
+  const points: Record<string, number[][]> = {};
+  for await (const { text } of pieces)
+    parseLines(Buffer.from(text), {
+      malformed: () => expect.unreachable(),
+      line({ names, values, stamp = 0n }): undefined {
+        for (const [at, name] of names.entries())
+          points[name] = [...(points[name] ?? []), [Number(stamp / 1_000_000n), Number(values[at])]].sort();
+      },
+    });
+  return { points, units, skipped: file.report.skipped, warnings: file.report.warnings.join('\n') };
+}
+const hourly = (heading: string, values: unknown[], options?: ReadOptions) =>
+  imported([`time,${heading}`, ...values.map((value, at) => `${hour(at)},${value}`)], options);
+const fromStart = (values: number[], startMs = START_MS) => values.map((value, at) => [startMs + at * HOUR_MS, value]);
+
+it.each([
+  ['Import kWh', USES, 'kWh', 'amount'],
+  ['Import kWh', [900, 901, 903], 'kWh', 'total'],
+  ['Import kWh', [900, 901, 899, 902, 900], 'kWh', undefined],
+  ['Yield (Wh)', [0, 1, 2, 4, 5, 6, 0, 1, 3, 4, 6, 7, 0], 'Wh', undefined],
+  ['Consumo_kWh', USES, 'kWh', 'amount'],
+  ['KWH 60 Forbruk', USES, 'kWh', 'amount'],
+  ['Energy (Wh)', USES, 'kWh', 'amount'],
+  ['Usage (m³)', USES, 'm³', 'amount'],
+  ['Usage,Units', USES.map((use) => `${use},kwh`), 'kWh', 'amount'],
+  ['Battery (kWh)', USES, 'kWh', undefined],
+  ['Depth (cm)', USES, 'cm', undefined],
+  ...['Price per kWh', 'Price (EUR/MWh)', 'cost_kwh', 'Water in', 'Level min'].map((each) => [each, USES] as const),
+])('understands %s with %j', async (heading, values, unit = undefined, kind = undefined) => {
+  const { units } = await hourly(heading, values);
+  expect([units[0]?.unit, units[0]?.kind]).toEqual([unit, kind]);
+});
+
+it('asks for what it cannot tell, and takes the answer', async () => {
+  expect((await hourly('Import kWh', [1, 2, 3])).warnings).toContain('--kind');
+  expect((await hourly('Usage', USES)).warnings).toContain('--unit "Usage=kWh"');
+  expect((await hourly('Usage', USES, { unit: ['Usage=kWh'] })).units).toMatchObject([{ unit: 'kWh', kind: 'amount' }]);
+  expect((await hourly('Import kWh', USES, { kind: ['net'] })).units[0]).not.toHaveProperty('kind');
+});
+
+it.each(['Current phase A,x', 'Current A,Current B', 'Load (A),Load (B)', 'Temp phase C,x', 'Energy phase A,x'])(
+  'finds no unit in %s',
+  async (headings) => {
+    const { points, units } = await hourly(headings, ['1,2']);
+    expect([Object.keys(points), units]).toEqual([headings.split(','), []]);
+  },
+);
+
+const SHAPES: [string, (from: string, to: string) => string][] = [
+  ['From,To', (from, to) => `${from},${to}`],
+  ['Period', (from, to) => `${from} - ${to}`],
+  ['Van datum,Van tijdstip,Tot datum,Tot tijdstip', (from, to) => `${from} ${to}`.replaceAll(' ', ',')],
+  ['Datum,Zeit von,Zeit bis', (from, to) => `${from.replace(' ', ',')},${to.slice(11)}`],
+];
+it.each(SHAPES)('counts each interval of %s once, across clock changes, in any order', async (headings, cells) => {
+  for (const day of ['2025-03-30T00:00+01:00', '2025-10-26T00:00+02:00', '2025-06-14T21:00+02:00'])
+    for (const stepMs of [HOUR_MS, HOUR_MS / 4]) {
+      const [fromMs, length] = [Date.parse(day), (8 * HOUR_MS) / stepMs];
+      const truth = Array.from({ length }, (_, at) => [fromMs + at * stepMs, 1 + ((at * 7) % 5)] as const);
+      const rows = truth.map(([ms, use]) => `${cells(local(ms), local(ms + stepMs))},${use}`);
+      const total = `${cells(local(fromMs), local(fromMs + 8 * HOUR_MS))},${truth.reduce((sum, [, use]) => sum + use, 0)}`;
+      const byClock = rows.toSorted((a, b) => a.slice(0, 16).localeCompare(b.slice(0, 16)));
+      for (const lines of [
+        [...rows, total],
+        [total, ...rows],
+        [...rows.toReversed(), total],
+        byClock,
+        [...rows, ...rows.slice(-1)],
+      ]) {
+        const { points, skipped } = await imported([`${headings},Import kWh`, ...lines]);
+        expect([points['Import kWh'], skipped], lines.join('\n')).toEqual([truth, 0]);
+      }
+    }
+});
+
+it('reports an overlapping row that the others do not add up to', async () => {
+  const rows = USES.map((use, at) => `${hour(at)},${hour(at + 1)},${use}`);
+  const { points, skipped } = await imported(['From,To,Value', ...rows, `${hour(4)},${hour(9)},50`]);
+  expect([points['Value'], skipped]).toEqual([fromStart(USES), 1]);
+});
+
+it('skips the total of days whose last date is included', async () => {
+  const rows = ['2025-06-14,2025-06-14,2', '2025-06-15,2025-06-15,3', '2025-06-14,2025-06-15,5'];
+  expect((await imported(['From,To,kWh', ...rows])).points['kWh']?.map(([, use]) => use)).toEqual([2, 3]);
+});
+
+it.each([
+  ['26/10/2025', '2025-10-25T23:00Z', ['01:00:00', '02:00:00 (CEST)', '02:00:00 (CET)', '03:00:00', '04:00:00']],
+  ['30/03/2025', '2025-03-29T23:00Z', ['00:00:00', '01:00:00 (CET)', '03:00:00 (CEST)', '04:00:00', '05:00:00']],
+])("reads ENTSO-E's prices of %s at a site in another zone", async (day, start, times) => {
+  const rows = times.slice(1).map((end, at) => `"${day} ${times[at]} - ${day} ${end}","BZN|AT","${at}"`);
+  const { points, warnings } = await imported(['"MTU (CET/CEST)","Area","Price (EUR/MWh)"', ...rows], {}, 'UTC');
+  expect([points['Price (EUR/MWh)'], warnings]).toEqual([fromStart([0, 1, 2, 3], Date.parse(start)), '']);
+});
+
+it('accepts an empty row for the hour that the clocks skip', async () => {
+  const rows = ['5', '', '6'].map((price, at) => `30.03.2025 0${at + 1}:00 - 30.03.2025 0${at + 2}:00,${price}`);
+  expect((await imported(['MTU,Price', ...rows])).points['Price']).toEqual(fromStart([5, 6], Date.parse('2025-03-30')));
+});
+
+it.each([
+  ['Read Date and End Time', USES],
+  ['Time', [USES, USES, USES, USES].flat()],
+])('times amounts under %s at their start, and totals when they were read', async (heading, uses) => {
+  const rows = uses.map((use, at) => `${hour(at + 1)},${use},${900 + at}`);
+  const { points } = await imported([`${heading},Import kWh,Index kWh`, ...rows]);
+  expect([points['Import kWh'], points['Index kWh']?.[0]]).toEqual([fromStart(uses), [START_MS + HOUR_MS, 900]]);
+});
+
+it('places the 25 numbered hours of a day', async () => {
+  const uses = Array.from({ length: 25 }, (_, at) => at % 3);
+  const { points } = await imported(['Fecha;Hora;kWh', ...uses.map((use, at) => `26/10/2025;${at + 1};${use}`)]);
+  expect(points['kWh']).toEqual(fromStart(uses, Date.parse('2025-10-26T00:00+02:00')));
+});
+
+it('refuses two tables side by side', async () => {
+  const row = `${hour(0)},${hour(1)},1,${hour(0)},${hour(24)},9`;
+  await expect(imported(['From,To,Value,From,To,Value', row])).rejects.toThrow('its own file');
+});
