@@ -124,7 +124,10 @@ export async function startConsole(
     trends.reset();
     const subscribed = feed.followReadings(true);
     const lastReadings = followLastReadings({ site, directory, gateways, devices: model.devices, clock });
-    const imported = followImported({ site, directory, store, devices: model.devices, clock }, lastReadings.ready);
+    const imported = followImported(
+      { site, directory, gateways, store, devices: model.devices, clock },
+      lastReadings.ready,
+    );
     const limits = followLimits(site, gateways, model.devices, clock);
     const timers = [poller.follow(), roster.follow(), lastReadings, imported, limits];
     return {

@@ -63,10 +63,16 @@ export async function storedMetric(
   return storedName(typed, [...Object.keys(live), ...fields.keys()]);
 }
 
-async function fieldsOf(access: StoreAccess, device: string): Promise<Map<string, boolean>> {
+export const storedDevices = (access: StoreAccess): Promise<string[]> =>
+  withSource(access, (source) => source.devices());
+
+/** Each stored field of a device, and whether it is numeric. */
+export const fieldsOf = (access: StoreAccess, device: string) => withSource(access, (source) => source.fields(device));
+
+async function withSource<T>(access: StoreAccess, read: (source: Source) => Promise<T>): Promise<T> {
   const { source, readers } = openSource(access);
   try {
-    return await source.fields(device);
+    return await read(source);
   } finally {
     for (const reader of readers) reader.close();
   }

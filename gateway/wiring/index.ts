@@ -5,6 +5,7 @@ export type { Feature, Finding, Running } from './feature.ts';
 export { holdsFloatingAddress } from './floating.ts';
 export { checkGatewayFormats } from './formats.ts';
 export { listen } from './http.ts';
+export { importedAmong } from './imported.ts';
 export { noteLateWrite } from './late-writes.ts';
 export { openNoisePins } from './noise-pins.ts';
 export { type OnDemand, onDemand } from './on-demand.ts';

@@ -218,14 +218,15 @@ export async function devicesOf({ endpoints, directory }: AccountAdmin, only?: s
  * Lists the site's devices, with values from imported history for those that have never sent a reading. As a shortcut, returns only the
  * device named `wanted` if that device has sent a reading.
  */
-async function withImported(admin: AccountAdmin, wanted?: string): Promise<Device[]> {
+export async function withImported(admin: AccountAdmin, wanted?: string): Promise<Device[]> {
   const found = wanted && (await devicesOf(admin, wanted)).find(({ device }) => device === wanted);
   if (found && found.lastSeenMs !== undefined) return [found];
   const { endpoints, directory } = admin;
   const { site } = endpoints;
   const devices = new Map((await devicesOf(admin)).map((each) => [each.device, each]));
+  const renamed = await renamedDevices(endpoints);
   const isWanted = (name: string): boolean =>
-    devices.get(name)?.lastSeenMs === undefined && !directory.records.get(name)?.isRemoved;
+    devices.get(name)?.lastSeenMs === undefined && !directory.records.get(ownNameIn(renamed, name))?.isRemoved;
   const query = async (text: string): Promise<Series[]> => {
     if (outputOf(endpoints.store).isEmbedded) return queryStore(endpoints, text, STORE_TIMEOUT_MS);
     const target = { ...externalTarget(endpoints.dataDir, endpoints), timeoutMs: STORE_TIMEOUT_MS };

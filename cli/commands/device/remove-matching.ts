@@ -7,7 +7,7 @@ import { DEVICES } from '../../../core/operations/devices.ts';
 import type { AccountAdmin, AccountOptions } from '../../clients/account-admin.ts';
 import { ownNameIn, renamedDevices, warnOfUses } from '../../clients/device-names.ts';
 import { confirm } from '../../clients/edits.ts';
-import { devicesOf } from './list.ts';
+import { withImported } from './list.ts';
 import type { Audited } from './lock-out.ts';
 
 /** Up to this many devices are removed one by one, each with an audit log entry. More are removed in batches, with one entry per batch. */
@@ -25,7 +25,7 @@ export async function removeMatching(
   audited: Audited,
 ): Promise<{ json: unknown; text: string }> {
   const { site } = admin;
-  const [all, renamed] = await Promise.all([devicesOf(admin), renamedDevices(admin.endpoints)]);
+  const [all, renamed] = await Promise.all([withImported(admin), renamedDevices(admin.endpoints)]);
   const namesOf = (list: typeof all): string[] => list.map(({ device }) => device);
   const ownNamesOf = (list: typeof all): string[] => list.map(({ device }) => ownNameIn(renamed, device));
   const matching = all.filter(({ device }) => matchesPattern(pattern, device));

@@ -62,7 +62,7 @@ interface Device {
   /** Defined while a gateway republishes all of the device's readings, with its metric settings applied. */
   settings?: Decoded['settings'];
   /** A summary of the device's imported history, shown until its first live reading. */
-  imported?: ImportedDevice;
+  imported?: ImportedDevice & Pick<Device, 'settings'>;
   /** Whether another device's id has this one as its account prefix. */
   hasMembers: boolean;
   /** When its `silent` alert fired, in wall ms. It is silent until a later reading. */
@@ -200,9 +200,14 @@ export class DeviceTable {
   }
 
   /** Lists a device that has imported history, without marking it as seen. */
-  imported(history: ImportedDevice, now: Instant): void {
-    if (this.#devices.has(history.device) || this.#devices.size < this.#max)
-      this.#device(history.device, now).imported = history;
+  imported(history: NonNullable<Device['imported']>, now: Instant): void {
+    if (!this.#devices.has(history.device) && this.#devices.size >= this.#max) return;
+    const device = this.#device(history.device, now);
+    device.imported = { ...device.imported, ...history };
+  }
+
+  importedOnly(): ImportedDevice[] {
+    return [...this.#devices.values()].flatMap(({ seen, imported }) => (!seen && imported) || []);
   }
 
   hasReading(id: string): boolean {
@@ -537,7 +542,8 @@ function settingsOf({ units, states, settings = {} }: Device): Pick<DeviceRow, '
   return { units: { ...units, ...texts('unit') }, labels: texts('label'), states: { ...states, ...texts('states') } };
 }
 
-function rowOf(device: Device, now: Instant): DeviceRow {
+function rowOf(own: Device, now: Instant): DeviceRow {
+  const device = !own.seen && own.imported?.settings ? { ...own, settings: own.imported.settings } : own;
   const spark = device.spark.values();
   const older = Object.keys(device.values).filter((name) => !Object.hasOwn(device.lastValues, name));
   return {

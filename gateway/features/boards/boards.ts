@@ -52,7 +52,7 @@ export interface BoardsOptions extends CollectionDeps {
      * name, which a rename does not change, and `merged` has the login names of the devices that were merged into it.
      */
     atSite(site: string, device: string): { ownName: string; removal: number; merged: string[] } | undefined;
-    isKnown(device: string): boolean;
+    isKnown(device: string): boolean | Promise<boolean>;
     isSimulated(device: string): boolean;
   };
 }
@@ -76,7 +76,12 @@ export class Boards {
   }
 
   async add(name: string, item: BoardItem | undefined, actor: Actor): Promise<{ id: string }> {
-    const board = { id: randomBytes(6).toString('hex'), name, pins: item ? this.#pinned([], item) : [], links: [] };
+    const board = {
+      id: randomBytes(6).toString('hex'),
+      name,
+      pins: item ? withPin([], await this.#newPin(item)) : [],
+      links: [],
+    };
     await this.#change(board.id, BOARDS.add.audit, { ...item, ...actor }, (same) => same, board);
     return { id: board.id };
   }
@@ -93,8 +98,9 @@ export class Boards {
     return this.#change(id, BOARDS.remove.audit, actor, () => undefined);
   }
 
-  pin(id: string, item: BoardItem, actor: Actor): Promise<void> {
-    return this.#changePins(id, BOARDS.pin.audit, { ...item, ...actor }, (pins) => this.#pinned(pins, item));
+  async pin(id: string, item: BoardItem, actor: Actor): Promise<void> {
+    const pin = await this.#newPin(item);
+    return this.#changePins(id, BOARDS.pin.audit, { ...item, ...actor }, (pins) => withPin(pins, pin));
   }
 
   unpin(id: string, item: BoardItem, actor: Actor): Promise<void> {
@@ -157,11 +163,11 @@ export class Boards {
     return { item, ownName, removal: devices.removalOf(ownName), isSimulated: devices.isSimulated(item.device) };
   }
 
-  #pinned(pins: Pin[], item: BoardItem): Pin[] {
+  async #newPin(item: BoardItem): Promise<Pin> {
     const { devices } = this.#options;
     const account = item.site && devices.atSite(item.site, item.device);
-    if (account) return withPin(pins, { item, ownName: account.ownName, removal: account.removal, isSimulated: false });
-    if (!item.site && devices.isKnown(item.device)) return withPin(pins, this.#pinOf(item));
+    if (account) return { item, ownName: account.ownName, removal: account.removal, isSimulated: false };
+    if (!item.site && (await devices.isKnown(item.device))) return this.#pinOf(item);
     throw new LatticeError('BOARD_INVALID', `There is no device named ${item.device}.`);
   }
 

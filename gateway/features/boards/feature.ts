@@ -4,7 +4,7 @@ import { BOARDS } from '../../../core/operations/boards.ts';
 import { visibleBoards } from '../../../core/protocol/boards.ts';
 import { SIMULATOR } from '../../../core/protocol/index.ts';
 import { actorOf, adminAccess, type Route, router } from '../../api/index.ts';
-import type { Feature, Running, Site } from '../../wiring/index.ts';
+import { type Feature, importedAmong, type Running, type Site } from '../../wiring/index.ts';
 import { Boards } from './boards.ts';
 
 /** The boards on which users pin values, charts and switches. */
@@ -26,7 +26,10 @@ function start(own: Site): Running {
       if (item === undefined || item.removal === null) return undefined;
       return { ownName: item.ownName ?? device, removal: item.removal ?? 0, merged: item.merged ?? [] };
     },
-    isKnown: (device: string) => entry(device) !== undefined || recordOf(ownName(device))?.isRemoved === false,
+    isKnown: async (device: string) =>
+      entry(device) !== undefined ||
+      recordOf(ownName(device))?.isRemoved === false ||
+      (await importedAmong(own, [device])).length > 0,
     isSimulated: (device: string) => entry(device)?.meta?.manufacturer === SIMULATOR,
   };
   const all = collections.deps && new Boards({ ...collections.deps, devices });

@@ -3,7 +3,7 @@ import { DEVICES_MAX } from '../../../core/process/index.ts';
 import { writeLabelPoints } from '../../admin/index.ts';
 import { actorOf } from '../../api/audit.ts';
 import { adminAccess, router } from '../../api/index.ts';
-import type { Feature, Running, Site } from '../../wiring/index.ts';
+import { type Feature, importedAmong, type Running, type Site } from '../../wiring/index.ts';
 import { alerts } from '../alerts/feature.ts';
 import { listBatteries } from '../alerts/index.ts';
 import { warnOfNames } from './name-warnings.ts';
@@ -34,11 +34,18 @@ function start(parts: Site): Running {
   });
   return {
     routes(app) {
-      warnOfNames(app, devices.warning);
+      warnOfNames(app, async (names, use, takesImported) => {
+        const own = names.map((name) => (name.startsWith(`${site}/`) ? name.slice(site.length + 1) : name));
+        const imported = takesImported ? await importedAmong(parts, own) : [];
+        return devices.warning(
+          own.filter((name) => !imported.includes(name)),
+          use,
+        );
+      });
       deviceRoutes(
         app,
         admin,
-        (device) => devices.entry(device) !== undefined,
+        async (device) => devices.entry(device) !== undefined || (await importedAmong(parts, [device])).length > 0,
         fleet.names,
         devices.entries,
         (change) => parts.features.get(alerts)?.service?.engine.writesOfMove(change) ?? [],

@@ -36,7 +36,7 @@ const RUNNING_MS = 60_000;
 export function deviceRoutes(
   app: FastifyInstance,
   api: AdminApi,
-  isLive: (device: string) => boolean,
+  hasReadings: (device: string) => Promise<boolean>,
   names: DeviceNames,
   liveDevices: () => DeviceEntry[],
   writesOfMove: WritesOfMove,
@@ -57,8 +57,8 @@ export function deviceRoutes(
   /** A renamed device keeps its login and its topics. */
   const ownNameOf = (params: { site: string; device: string }): string => names.ownName(deviceOf(params));
   const presentName = (own: string): string => names.nameOf(own) ?? own;
-  const assertDevice = ({ users, records }: AccountDirectory, own: string): void => {
-    if (!users.has(own) && (records.get(own)?.isRemoved === false || isLive(presentName(own)))) return;
+  const assertDevice = async ({ users, records }: AccountDirectory, own: string): Promise<void> => {
+    if (!users.has(own) && (records.get(own)?.isRemoved === false || (await hasReadings(presentName(own))))) return;
     throw new LatticeError('ACCOUNT_NOT_FOUND', `There is no device named ${JSON.stringify(presentName(own))}.`);
   };
   const auditOf =
@@ -90,7 +90,7 @@ export function deviceRoutes(
   route(DEVICES.rotate, async ({ params, body }, request) => {
     const device = ownNameOf(params);
     return editDevices(accountSite(), clock, async (editor) => {
-      assertDevice(editor.directory, device);
+      await assertDevice(editor.directory, device);
       const { httpKind } = editor.directory.records.get(device) ?? {};
       const { issue } = await rotateDevice(editor, device, { audit: auditOf(request) });
       return credentials(device, issue, isHttpKind(httpKind) ? httpKind : body.kind);
@@ -102,7 +102,7 @@ export function deviceRoutes(
       throw new LatticeError('ACCOUNT_NOT_FOUND', `${device} is now named ${presentName(device)}.`);
     return editDevices(accountSite(), clock, async (editor) => {
       // Skips the existence check if the device has a record, even a removed one, so that an interrupted removal can be repeated.
-      if (editor.directory.records.get(device)?.role !== 'device') assertDevice(editor.directory, device);
+      if (editor.directory.records.get(device)?.role !== 'device') await assertDevice(editor.directory, device);
       await auditOf(request)({ site, device }, () => removeDevice(editor, device));
       return { site, device: params.device, isRemoved: true };
     });
@@ -150,7 +150,7 @@ export function deviceRoutes(
     const device = presentName(own);
     // Falls back to the brokers' account records, since this gateway's cached copy may lack a device that was just added.
     try {
-      assertDevice(authenticator.directory, own);
+      await assertDevice(authenticator.directory, own);
     } catch {
       await editDevices(accountSite(), clock, async ({ directory }) => assertDevice(directory, own));
     }

@@ -1,5 +1,5 @@
 import { deviceMetaSchema } from '../../../core/protocol/index.ts';
-import { isStoredNumber, storedMetric } from '../../history/index.ts';
+import { fieldsOf, storedMetric } from '../../history/index.ts';
 import { Calibration, FormulaStage, FormulaTasks, forEachOutOfRange } from '../../metrics/index.ts';
 import type { Feature, Running, Site } from '../../wiring/index.ts';
 import { metricRoutes } from './routes.ts';
@@ -25,7 +25,7 @@ function start({ config, clock, state, devices, readings, inspector, broker, own
     device: devices.entry,
     devices: devices.entries,
     statedUnit: (device, metric) => state.devices.statedUnit(site, device, metric),
-    isStored: (device, metric) => isStoredNumber({ site, store, clock: admin.clock }, device, metric),
+    storedFields: (device) => fieldsOf({ site, store, clock: admin.clock }, device),
     storedMetric: (...name) => storedMetric({ site, store, clock: admin.clock }, ...name),
     warnings: async () =>
       (await inspector.withoutMetricSettings()).map(

@@ -20,9 +20,10 @@ export function metricRoutes(
         issues.map(({ path, message }) => `${path.join('.') || 'request'}: ${message}.`).join(' '),
       ),
   });
-  route(METRIC_SETTINGS.list, ({ query, sees }) =>
-    metrics.list(query.device, sees).map((view) => formulas.explain(view)),
-  );
+  route(METRIC_SETTINGS.list, async ({ query: { device }, sees }) => {
+    const imported = device ? await metrics.listImported(device, sees) : undefined;
+    return imported ?? metrics.list(device, sees).map((view) => formulas.explain(view));
+  });
   route(METRIC_SETTINGS.set, async ({ params, body }, request) => {
     body.metric = await metrics.storedNameOf(deviceOf(params), body.metric);
     const changed = await metrics.set(deviceOf(params), body, (change) =>

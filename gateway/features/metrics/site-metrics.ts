@@ -1,10 +1,11 @@
 import type { Sees } from '../../../core/auth/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
-import { nearNames } from '../../../core/history/index.ts';
+import { HEADER_FIELDS, nearNames } from '../../../core/history/index.ts';
 import type { MetricChanged, MetricView, SetRequest } from '../../../core/operations/metrics.ts';
 import {
   converterOf,
   deviceKey,
+  isRawField,
   isRescaled,
   type MetricChange,
   type MetricSetting,
@@ -24,8 +25,8 @@ export interface SiteMetricsOptions {
   devices: () => DeviceEntry[];
   /** The unit that the device states for a metric. */
   statedUnit: (device: string, metric: string) => string | undefined;
-  /** Whether the store has numeric readings of the metric, for example imported ones. */
-  isStored?: (device: string, metric: string) => Promise<boolean>;
+  /** The device's stored fields, imported ones too, and whether each is numeric. */
+  storedFields?: (device: string) => Promise<Map<string, boolean>>;
   storedMetric?: (device: string, typed: string, live: object) => Promise<string>;
   /** Warnings about gateways that do not apply a change yet. */
   warnings: () => Promise<string[]>;
@@ -81,8 +82,7 @@ export class SiteMetrics {
   }
 
   /** Throws METRIC_UNKNOWN, with similar names as suggestions, or ACCOUNT_NOT_FOUND. */
-  view(device: string, metric: string): MetricView {
-    const entry = this.entry(device);
+  view(device: string, metric: string, entry: DeviceEntry = this.entry(device)): MetricView {
     const names = metricsOf(entry);
     if (names.includes(metric)) return this.#view(entry, metric);
     throw new LatticeError('METRIC_UNKNOWN', `${device} has no metric named ${metric}.${nearNames(metric, names)}`);
@@ -90,10 +90,11 @@ export class SiteMetrics {
 
   /** Throws USAGE, and as `view` does. */
   async set(device: string, { metric, ...change }: SetRequest, audit: Audit): Promise<MetricChanged> {
-    const isImported =
-      [change.kind, change.counter, change.unit].some((each) => each !== undefined) &&
-      (await this.#isImported(device, metric));
-    checkChange(isImported ? this.#view(this.#entryOrBlank(device), metric) : this.view(device, metric), change);
+    const live = this.#options.device(device);
+    const stored = live && metricsOf(live).includes(metric) ? undefined : await this.#withStored(device);
+    checkChange(this.view(device, metric, stored), change);
+    if (!live && (change.kind ?? change.counter ?? change.unit) === undefined && (change.scale || change.offset))
+      refuse(`${device} has only imported history, which a calibration does not change.`);
     if (typeof change.unit === 'string') checkUnit(metric, change.unit, this.#options.statedUnit(device, metric));
     // `kind` and `counter` both say whether the metric is a counter, so setting only one clears the other.
     const replaced =
@@ -113,9 +114,20 @@ export class SiteMetrics {
     return { ...this.#view(this.#entryOrBlank(device), metric), warnings: isOnTime ? known : [...known, LATE] };
   }
 
-  async #isImported(device: string, metric: string): Promise<boolean> {
-    const entry = this.#options.device(device);
-    return !(entry && metricsOf(entry).includes(metric)) && (await this.#options.isStored?.(device, metric)) === true;
+  /** The metrics of a device that has only stored history; otherwise undefined. */
+  async listImported(device: string, sees?: Sees): Promise<MetricView[] | undefined> {
+    const entry = this.#options.device(device) ? undefined : await this.#withStored(device).catch(() => undefined);
+    return entry && metricsOf(entry).flatMap((name) => (sees?.(device, name) === false ? [] : this.#view(entry, name)));
+  }
+
+  /** The device's entry with its stored numeric metrics; undefined if there are none. */
+  async #withStored(device: string): Promise<DeviceEntry | undefined> {
+    const fields = [...((await this.#options.storedFields?.(device)) ?? [])];
+    const blank = fields.flatMap(([name, isNumeric]) =>
+      isNumeric && !HEADER_FIELDS.has(name) && !isRawField(name) ? [[name, {}]] : [],
+    );
+    const entry = this.#entryOrBlank(device);
+    return blank[0] && { ...entry, settings: { ...Object.fromEntries(blank), ...entry.settings } };
   }
 
   /** The device's registry entry. A device with only imported history has none, so it gets a blank entry with its saved metric settings. */

@@ -5,7 +5,7 @@ import type { Output } from '../../../core/gateway-client/index.ts';
 import type { USES } from '../../../core/operations/uses.ts';
 import { deviceKey, isProbe, isSameText, matchesPattern } from '../../../core/protocol/index.ts';
 import { type Ref, scopeRefs } from '../../collections/index.ts';
-import type { Site } from '../../wiring/index.ts';
+import { importedAmong, type Site } from '../../wiring/index.ts';
 import { readsField, selects } from '../alerts/core/index.ts';
 
 /** A rule, board, user or the like, with the names that it depends on. */
@@ -60,7 +60,8 @@ export async function findUses(site: Site, query: Output<typeof USES.find, 'quer
   const [{ devices, authenticator }, { metric, contact, remove, moveTo }] = [site, query];
   const [stored] = await Promise.all([dependentsOf(site, authenticator.directory), devices.labels.load()]);
   const { locationOf } = devices.labels;
-  const matched = new Map<string, string[]>();
+  const imported = await importedAmong(site, query.devices?.split(' ') ?? []);
+  const matched = new Map(imported.map((name) => [name, [name]]));
   const matching = (pattern = '*'): string[] =>
     getOrCreate(matched, pattern, () => {
       if (!pattern.includes('*')) return devices.has(pattern) ? [pattern] : [];

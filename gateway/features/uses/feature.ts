@@ -1,7 +1,7 @@
 import { serial } from '../../../core/collections/index.ts';
 import { USES } from '../../../core/operations/uses.ts';
 import { actorOf, adminAccess, type Route, router } from '../../api/index.ts';
-import type { Feature, Site } from '../../wiring/index.ts';
+import { type Feature, importedAmong, type Site } from '../../wiring/index.ts';
 import { findUses, namesOf } from './dependents.ts';
 import { placesOf, RENAMING, renameLocation } from './locations.ts';
 
@@ -17,9 +17,11 @@ function serve(route: Route, site: Site): void {
   route(USES.rename, ({ body }, request) => inTurn(() => renameLocation(site, body, actorOf(request))));
   route(USES.locations, async () => {
     const places = await placesOf(site, site.authenticator.directory);
+    const all = [...places.values()].flatMap(({ labelled }) => labelled);
+    const imported = new Set(await importedAmong(site, all));
     const locations = Array.from(places.values(), ({ name, labelled, declared, usedBy }) => ({
       name,
-      devices: labelled.filter((device) => site.devices.has(device)).length + declared.length,
+      devices: labelled.filter((device) => site.devices.has(device) || imported.has(device)).length + declared.length,
       usedBy: namesOf([...usedBy]),
     })).sort((one, other) => one.name.localeCompare(other.name, 'en', { numeric: true }));
     return { locations, unfinished: await site.collections.of(RENAMING).get() };

@@ -9,7 +9,7 @@ import { delay } from '../../../core/time/index.ts';
 import { changeAccount, editDevices, LABELS } from '../../admin/index.ts';
 import { adminAccess } from '../../api/index.ts';
 import { movedScope, type NameChange } from '../../collections/index.ts';
-import type { Site } from '../../wiring/index.ts';
+import { importedAmong, type Site } from '../../wiring/index.ts';
 import { type Dependent, dependentsOf, namesOf, sentence } from './dependents.ts';
 
 /*
@@ -111,7 +111,8 @@ export async function renameLocation(site: Site, rename: Rename, actor: Record<s
     draft.set('', { from, to });
     return plan;
   });
-  const result = { from, to, devices: moving.filter((each) => devices.has(each)).length, ...plan };
+  const imported = await importedAmong(site, moving);
+  const result = { from, to, devices: moving.filter((each) => devices.has(each)).length + imported.length, ...plan };
   if (dryRun) return result;
 
   const moveDependents = async (keepsFrom: boolean): Promise<void> => {

@@ -40,8 +40,9 @@ it.each([
   expect(days.map((day) => day['consumption'])).toEqual([expect.closeTo(total), expect.closeTo(total)]);
 });
 
-it('gives no consumption for amounts until their kind is set', async () => {
+it('gives no consumption for amounts while their kind is not set', async () => {
   await output(`store import ${sample('half-hourly.csv')} --device unset`);
+  await output('metric clear unset energy');
   const { stdout, stderr } = await cli('data consumption --device unset --from 2026-10-13 --to 2026-10-15');
   expect(stdout).not.toMatch(/"consumption":\d/);
   expect(stderr).toContain('--kind');
@@ -77,4 +78,49 @@ it('stores live readings after a history of integers and text', async () => {
       'level 80',
     ]);
   });
+});
+
+const hour = (at: number) => `2025-10-14 ${String(at).padStart(2, '0')}:00`;
+const UTILITY = `From,To,Import kWh\n${[2, 1, 3, 1].map((use, at) => `${hour(at)},${hour(at + 1)},${use}\n`).join('')}`;
+const TOTAL = `${hour(0)},${hour(4)},7\n`;
+
+it("takes a utility's file to a cost, and adds no overlapping interval", async () => {
+  const file = fileOf('grid.csv', UTILITY + TOTAL);
+  for (const _ of [1, 2]) await output(`store import ${file}`);
+  const coarse = await cli(`store import ${fileOf('grid.csv', `From,To,Import kWh\n${TOTAL}`)}`);
+  expect([coarse.code, coarse.stdout + coarse.stderr]).toEqual([2, expect.stringContaining('both would be counted')]);
+  await output('price set electricity 0.5 --currency EUR --from 2025-01-01');
+  const days = await output('data consumption --cost --device grid --from 2025-10-14 --to 2025-10-15');
+  expect(days).toMatchObject([{ metric: 'Import kWh', unit: 'kWh', consumption: 7, cost: 3.5 }]);
+});
+
+it('treats an imported device as a device, and keeps what its owner has set', async () => {
+  const file = fileOf('shed.csv', UTILITY.replace(' kWh', '_kWh'));
+  const steps: [string, RegExp][] = [
+    [`store import ${file} --time-zone UTC`, /"kind":"amount"/],
+    ['metric clear shed Import_kWh', /"settings":\{\}/],
+    ['metric list shed', /Import_kWh/],
+    ['metric set shed Import_kWh --label Bought', /Bought/],
+    ['metric set shed Import_kWh --unit kWh --kind net', /"net"/],
+    ['device set shed --label Shed --location Yard', /Yard/],
+    ['device show shed', /Yard/],
+    ['location rename Yard Garden', /"devices":1/],
+    ['location list', /"devices":1/],
+    ['meter set shed:Import_kWh consumer', /consumer/],
+    ['price set shed:Import_kWh 1 --currency EUR --from 2025-01-01', /shed/],
+    ['note add shed Checked', /Checked/],
+  ];
+  for (const [line, expected] of steps)
+    expect.soft(await cli(line), line).toMatchObject({ code: 0, stdout: expect.stringMatching(expected), stderr: '' });
+  expect((await cli(`store import ${file} --time-zone UTC`)).stderr).toContain('keeps its kind');
+  expect(JSON.stringify(await cli('metric set shed Import --unit kWh'))).toMatch(/METRIC_UNKNOWN.*Import_kWh/);
+  await output('device rename shed hut --yes');
+  await patiently(async () => {
+    expect(await output('metric list hut')).toMatchObject([[{ settings: { unit: 'kWh', kind: 'net' } }]]);
+    expect(await output('device show hut')).toMatchObject([{ location: 'Garden' }]);
+  });
+  await output('device set hut --label Hut');
+  await output('device remove hu* --yes');
+  expect((await cli('device set hut --label Gone')).code).toBe(1);
+  expect((await cli('device list')).stdout).not.toContain('"hut"');
 });

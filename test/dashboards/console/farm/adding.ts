@@ -148,7 +148,7 @@ export default (farm: Farm): void => {
       await card(page, 'Stored');
       expect(await stored()).toBe(2);
       const metrics = await farm.call(METRIC_SETTINGS.list, { query: { device: 'old-logger' } });
-      expect(metrics).toMatchObject([{ settings: { kind: 'amount' } }]);
+      expect(metrics.map(({ settings }) => settings)).toEqual([{ kind: 'amount' }, {}]);
 
       await choose(
         Buffer.from('time,device,metric,value,unit,time_utc\n,old-logger,Depth,7,cm,2026-02-01T10:00:00.000Z\n'),
@@ -159,6 +159,16 @@ export default (farm: Farm): void => {
       await card(page, 'Stored');
       const [depth] = await farm.call(METRIC_SETTINGS.list, { query: { device: 'old-logger' } });
       expect(depth).toMatchObject({ metric: 'Depth', settings: { unit: 'cm' } });
+
+      const rows = [2, 1, 3].map((use, at) => `2026-02-01 0${at}:00,2026-02-01 0${at + 1}:00,${use}`);
+      await choose(Buffer.from(['From,To,Import kWh', ...rows].join('\n')));
+      await field(page, 'Device').fill('old-logger');
+      await press(page, 'Preview');
+      expect(await card(page, 'Preview')).toContain('Import kWh: Use in each interval, in kWh.');
+      await press(page, 'Import');
+      await card(page, 'Stored');
+      const [, bought] = await farm.call(METRIC_SETTINGS.list, { query: { device: 'old-logger' } });
+      expect(bought?.settings).toEqual({ unit: 'kWh', kind: 'amount' });
     });
   });
 };

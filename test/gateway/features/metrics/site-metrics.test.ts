@@ -22,7 +22,7 @@ async function site() {
     device: (name) => devices.get('home', name),
     devices: () => [...devices.entries()],
     statedUnit: (device, metric) => devices.statedUnit('home', device, metric),
-    isStored: async (device, metric) => device === 'utility' && metric === 'energy',
+    storedFields: async (device) => new Map(device === 'utility' ? [['energy', true]] : []),
     warnings: async () => [],
   });
   const set = async (body: SetRequest, device = 'cellar') =>
@@ -69,7 +69,7 @@ test.each([
 
 test('sets, lists and clears the kind of a metric that was only imported', async () => {
   const { set, metrics } = await site();
-  await expect(set({ metric: 'energi', kind: 'amount' }, 'utility')).rejects.toThrow(/No device named utility/);
+  await expect(set({ metric: 'energi', kind: 'amount' }, 'utility')).rejects.toThrow(/Did you mean energy/);
   await set({ metric: 'energy', kind: 'amount' }, 'utility');
   expect(metrics.list('utility')).toMatchObject([{ metric: 'energy', settings: { kind: 'amount' } }]);
   await set({ metric: 'energy', kind: null }, 'utility');

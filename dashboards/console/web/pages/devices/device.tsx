@@ -66,9 +66,11 @@ export function DevicePage({ site, name }: { site: string; name: string }) {
   const states = (entry ?? row)?.states ?? {};
   const marked = (views.data ?? []).flatMap(({ metric, markedUnit }) => (markedUnit ? [[metric, markedUnit]] : []));
   const units = { ...row?.units, ...entry?.units, ...(views.data ? Object.fromEntries(marked) : row?.markedUnits) };
-  const labels = Object.fromEntries(
-    Object.entries(entry?.settings ?? {}).flatMap(([metric, { label }]) => (label ? [[metric, label]] : [])),
-  );
+  const labels =
+    (!entry && row?.labels) ||
+    Object.fromEntries(
+      Object.entries(entry?.settings ?? {}).flatMap(([metric, { label }]) => (label ? [[metric, label]] : [])),
+    );
   // Shadows, calls and passwords derived from the site key exist only on Lattice's own topics. Calls also need availability.
   const isNative = entry !== undefined && entry.input === undefined;
   const takesCalls = isNative && entry.availability !== undefined;

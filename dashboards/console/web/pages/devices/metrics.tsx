@@ -63,7 +63,16 @@ export function MetricsCard({ params, name, metrics, states, imported, onSaved }
       .filter(([, value]) => typeof value === 'number')
       .map(([metric, value]): MetricView => {
         const known = metrics.data?.find((view) => view.metric === metric);
-        return { device: name, metric, settings: {}, outOfRange: 0, ...known, value, raw: value };
+        return {
+          device: name,
+          metric,
+          settings: {},
+          outOfRange: 0,
+          unit: known?.settings.unit,
+          ...known,
+          value,
+          raw: value,
+        };
       });
   const [open, setOpen] = useState<{ action: (typeof ACTIONS)[number]; view?: MetricView }>();
   const [warnings, setWarnings] = useState<string[]>([]);
@@ -203,7 +212,7 @@ function AdjustDialog(props: {
   const [edited, setEdited] = useState<Partial<Record<Option, string>>>({});
   const [kind, setKind] = useState<(typeof KINDS)[number][0]>();
   const isShown = (option: Option): boolean => {
-    if (props.isImported) return false;
+    if (props.isImported && !['label', 'unit', 'states'].includes(option)) return false;
     if (option === 'label' || settings[option] !== undefined) return true;
     if (option === 'states') return !unit && [0, 1].includes(Number(value));
     return typeof (value ?? 0) === 'number' && (option !== 'unit' || unit === undefined);
