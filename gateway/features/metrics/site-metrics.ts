@@ -1,5 +1,6 @@
 import type { Sees } from '../../../core/auth/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
+import { KW_PER_UNIT } from '../../../core/history/energy/meters.ts';
 import { HEADER_FIELDS, nearNames } from '../../../core/history/index.ts';
 import type { MetricChanged, MetricView, SetRequest } from '../../../core/operations/metrics.ts';
 import {
@@ -197,6 +198,10 @@ export function checkUnit(metric: string, unit: string, stated: string | undefin
   const offset = convert?.(0) ?? 0;
   const scale = Number((((convert?.(1e6) ?? 0) - offset) / 1e6).toPrecision(12));
   if (known === undefined || known === unit || (scale === 1 && offset === 0)) return;
+  if (KW_PER_UNIT.has(known) && /Wh$/i.test(unit))
+    refuse(
+      `${metric} is stored in ${known}. To count its energy, run \`lattice meter set DEVICE:METRIC ROLE\` without --unit.`,
+    );
   const conversion = `--scale ${scale}${offset === 0 ? '' : ` --offset ${offset}`}`;
   refuse(
     `${metric} is stored ${known === '' ? 'without a unit' : `in ${known}`}, and that cannot change. ` +
