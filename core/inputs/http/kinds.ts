@@ -117,6 +117,20 @@ export const HTTP_KINDS = {
     place: 'In the application, under Integrations, add HTTP',
     settings: ({ url }) => ['Payload encoding: JSON', `Event endpoint URL: ${url}`],
   },
+  'collectd-http': {
+    title: 'collectd (write_http)',
+    load: async () => (await import('./body.ts')).readBody,
+    place: 'Add this to collectd.conf, and restart collectd',
+    settings: ({ url, device, isTls }) => [
+      `Hostname "${device}"`,
+      // Without this, the plugin waits until it has 4 KiB, which takes one sensor minutes.
+      ...['<LoadPlugin write_http>', '  FlushInterval 10', '</LoadPlugin>'],
+      ...['<Plugin write_http>', '  <Node "lattice">', `    URL "${url}"`],
+      ...['    Format "JSON"', '    StoreRates true', '    LogHttpError true'],
+      ...(isTls ? ['    CACert "/etc/collectd/ca.crt"'] : []),
+      ...['  </Node>', '</Plugin>'],
+    ],
+  },
 } satisfies Record<string, HttpKind>;
 
 export type HttpKindName = keyof typeof HTTP_KINDS;
