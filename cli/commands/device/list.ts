@@ -40,6 +40,8 @@ interface Device extends LiveDevice, DeviceLabel {
 
 type ListOptions = AccountOptions & { site?: string | undefined };
 
+const UNWATCHED =
+  'No alert watches values that are imported or written directly to the store. For live readings: lattice device add NAME --kind influxdb';
 const HEADINGS = ['DEVICE', 'ACCOUNT', 'AVAILABILITY', 'LAST READING'];
 const POLL_HEADINGS = ['POLLED FROM', 'BY', 'ERROR'];
 const STORE_TIMEOUT_MS = 3_000;
@@ -86,6 +88,7 @@ export function deviceShow(name: string, options: ListOptions): Promise<number> 
         [...HEADINGS, 'TOPIC'],
         [[...rowOf(device), device.input === undefined ? device.topic : `(${device.input} input)`]],
       ),
+      ...(device.importedUntilMs === undefined ? [] : [UNWATCHED]),
       ...(device.overdue ? [oneLine(`No longer arriving: ${device.overdue.join(', ')}.`, 300)] : []),
       ...(device.silence ? [silenceText(device.silence)] : []),
       ...(device.poll ? [pollingLines(device.poll, systemClock.wallMs()).join('\n')] : []),
@@ -248,7 +251,7 @@ export async function withImported(admin: AccountAdmin, wanted?: string): Promis
 function rowOf(listed: Device): string[] {
   const { device, account, availability = '-', lastSeenMs, importedUntilMs, simulated, liveness } = listed;
   if (importedUntilMs !== undefined)
-    return [device, account, availability, `${ago(importedUntilMs, systemClock.wallMs())} (imported)`];
+    return [device, account, availability, `${ago(importedUntilMs, systemClock.wallMs())} (imported, not watched)`];
   const seen = lastSeenMs === undefined ? '-' : ago(lastSeenMs, systemClock.wallMs());
   const mark = liveness === 'away' ? ' (put away)' : liveness === 'silent' && lastSeenMs ? ' (silent)' : '';
   return [device, account, availability, `${seen}${simulated ? ' (simulated)' : ''}${mark}`];

@@ -1,0 +1,68 @@
+import { gzipSync } from 'node:zlib';
+import { expect, it, onTestFinished } from 'vitest';
+import { queryStore } from '../../cli/clients/store-query.ts';
+import { basicAuthHeader } from '../../core/auth/index.ts';
+import { eventually } from '../support/eventually.ts';
+import { startSite } from '../support/in-process/index.ts';
+import { sweep } from '../support/tier.ts';
+import { WebhookReceiver } from '../support/webhook.ts';
+
+it.each(sweep([1], [1, 3]))('stores and watches what InfluxDB clients write, on %i nodes', async (nodes) => {
+  const { node, clock } = await startSite({ nodes });
+  const phone = await WebhookReceiver.start();
+  onTestFinished(() => phone.stop());
+  const { urls, token } = await node.json('device add flows --kind influxdb');
+  const logger = await node.json('device add logger --kind http');
+  await expect(node.cli('device add flows.cellar')).rejects.toThrow('could write as');
+  await node.cli(`alert add warm --when temperature>8 --webhook ${phone.url}`);
+  const post = async (path: string, body: string | Buffer, headers: object = { authorization: `Token ${token}` }) =>
+    (await fetch(urls.at(-1) + path, { method: 'POST', body, headers } as RequestInit)).status;
+  const expectStored = (device: string, field: string, values: number[]) =>
+    eventually(async () => {
+      const [series] = await queryStore(node.endpoints, `SELECT "${field}" FROM reading WHERE device = '${device}'`);
+      expect(series?.values.map(([, value]) => value)).toEqual(values);
+    });
+
+  await eventually(async () =>
+    expect(await post(`/write?db=x&u=logger&p=${logger.token}`, 'air,room=a t=1', {})).toBe(204),
+  );
+  await expectStored('logger', 'air.a.t', [1]);
+  expect(await post('/api/v2/write?bucket=x', '')).toBe(204);
+  expect(await post('/write', 'a t=1', {})).toBe(401);
+  expect(await post('/query', 'q=CREATE+DATABASE+"telegraf"')).toBe(200);
+  expect(await post('/query', 'q=SELECT+*+FROM+reading')).toBe(403);
+  expect((await fetch(`${urls[0]}/ping`, { method: 'HEAD' })).status).toBe(204);
+
+  // A retry, and then another field with the same timestamp.
+  const nowS = Math.floor(clock.wallMs() / 1_000);
+  for (const field of ['humidity=40', 'humidity=40', 'temperature=9']) {
+    const headers = { authorization: basicAuthHeader('flows', token), 'content-encoding': 'gzip' };
+    expect(await post('/write?precision=s', gzipSync(`air,room=cellar ${field} ${nowS}`), headers)).toBe(204);
+  }
+  await eventually(() => expect(phone.notifications).toMatchObject([{ device: 'flows.cellar', state: 'firing' }]));
+  await expectStored('flows.cellar', 'temperature', [9]);
+  await expectStored('flows.cellar', 'humidity', [40]);
+
+  expect(await post('/write', 'a t=nan\nreading,device=logger,site=home level=2')).toBe(400);
+  await expectStored('flows.logger', 'level', [2]);
+  const levels = Array.from({ length: sweep(200, 5_000) }, (_, at) => at);
+  expect(await post('/write', levels.map((at) => `tank level=${at} ${nowS - 5_000 + at}`).join('\n'))).toBe(204);
+  await expectStored('flows.tank', 'level', levels);
+
+  const direct = await fetch(`${node.endpoints.store.url}/query?q=SHOW+DATABASES&u=flows&p=${token}`);
+  expect([direct.status, await direct.text()]).toEqual([401, expect.stringContaining('MQTT port')]);
+  await node.cli('device rotate flows');
+  await eventually(async () => expect(await post('/write', '')).toBe(401));
+});
+
+it("says that an operator's direct write to the store is not watched", async () => {
+  const { node } = await startSite();
+  const { store, site, username, password } = node.endpoints;
+  const headers = { authorization: basicAuthHeader(username, password) };
+  const body = `reading,device=cellar,site=${site} temperature=9`;
+  await eventually(async () =>
+    expect((await fetch(`${store.url}/write?db=${store.db}`, { method: 'POST', headers, body })).status).toBe(204),
+  );
+  expect(await node.cli('device list')).toMatch(/cellar .*not watched/);
+  expect(await node.cli('device show cellar')).toContain('--kind influxdb');
+});
