@@ -22,6 +22,7 @@ import type { Audited } from './commands/device/lock-out.ts';
 import { addDoctorCommand } from './commands/doctor/command.ts';
 import { addDrainCommand } from './commands/drain/command.ts';
 import { addEncryptionCommands } from './commands/encryption/command.ts';
+import { addEnergyCommand } from './commands/energy/command.ts';
 import { addFlashCommand } from './commands/flash.ts';
 import { addFleetCommands } from './commands/fleet/command.ts';
 import { addGapCommands } from './commands/gap/command.ts';
@@ -117,6 +118,7 @@ export function createProgram(entry: string): Command {
   program.commandsGroup('Data:');
   addDataCommands(program);
   addNoteCommands(program);
+  addEnergyCommand(program);
   addQueryCommand(program);
   addStoreCommands(program);
   addGrafanaCommands(program, audited);

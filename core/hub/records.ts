@@ -118,6 +118,9 @@ export const RECORDS = {
   price: priceSchema.extend({
     applies: z.record(z.string(), z.boolean()).optional(),
     alsoCredited: priceSchema.shape.meter.unwrap().array().optional(),
+    registers: priceSchema.shape.meter.unwrap().array().optional(),
+    origin: priceSchema.shape.quantity,
+    isExport: z.boolean().optional(),
   }),
   about: z.object({
     site: text,

@@ -16,12 +16,24 @@ const change = { access: 'admin', console: true, isSelfAudited: true, response }
 
 const amount = z.number().nullable();
 const line = key.partial().extend({
-  kind: z.enum(['grid', 'solar', 'export', 'used', 'metered', 'meter', 'rest']),
+  kind: z.enum(['grid', 'solar', 'export', 'charge', 'discharge', 'used', 'metered', 'meter', 'rest']),
   depth: z.number().optional().describe('Of a meter or a rest: the number of meters above it.'),
   amount: amount.describe('Null if unknown. A rest is negative if submeters count more than their supply.'),
   notes: z.array(z.string()),
   bars: z.array(amount),
 });
+const charge = key.extend({
+  kind: z.enum(['use', 'standing', 'credit']),
+  amount: z.number().describe('In the unit `per`; of a standing charge, in days.'),
+  per: z.string(),
+  price: amount.describe('Null for a market price.'),
+  cost: z.number(),
+  currency: z.string(),
+});
+const date = z.iso
+  .date('must be a date such as 2026-01-01')
+  .regex(/^2[01]/, 'must be from the years 2000 to 2199')
+  .optional();
 const section = z.object({
   quantity: z.enum(QUANTITIES),
   unit: z.string(),
@@ -30,6 +42,8 @@ const section = z.object({
     .array(z.object({ currency: z.string(), total: z.number(), standing: z.number(), credit: z.number() }))
     .describe('Empty if the cost is unknown.'),
   costNotes: z.array(z.string()),
+  bill: z.array(charge).default([]).describe('The lines that add up to `costs`.'),
+  missing: z.array(key).default([]).describe('The grid, export, solar and battery meters that lack readings.'),
 });
 const balance = z.object({ startsMs: z.array(z.number()), untilMs: z.number(), sections: z.array(section) });
 export type Line = z.output<typeof line>;
@@ -53,12 +67,10 @@ export const METERS = {
   balance: operation('GET /energy', 'The [energy balance](../energy.md) of a period, and of the one before.', {
     ...read,
     query: z.strictObject({
-      period: z.enum(['day', 'month', 'year']).default('month'),
-      date: z.iso
-        .date()
-        .regex(/^2[01]/, 'must be from the years 2000 to 2199')
-        .optional()
-        .describe('Any day of the period. Default: today.'),
+      period: z.enum(['day', 'month', 'year']).optional().describe('Default: month.'),
+      date: date.describe('Any day of the period. Default: today.'),
+      from: date.describe('The first day of any other period, instead of `period` and `date`.'),
+      to: date.describe('The day after its last. Default: tomorrow.'),
     }),
     response: response.extend({
       timeZone: z.string(),

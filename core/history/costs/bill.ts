@@ -5,7 +5,7 @@ import { MINUTE_MS } from '../../time/units.ts';
 import type { Consumption, OnShare } from '../consumption/index.ts';
 import { periodsOf, QUARTER_MS } from '../periods.ts';
 import type { TimeRange } from '../selection.ts';
-import { type Cost, type MeterPrice, type Spot, unitFactor } from './prices.ts';
+import { type Charge, type Cost, type Price, type Spot, unitFactor } from './prices.ts';
 import { isDuring, isOn, type Weekday } from './rates.ts';
 import type { SpotPrices } from './spot-prices.ts';
 
@@ -36,10 +36,11 @@ function winterOffsetMs(timeZone: string, atMs: number): number {
 
 /** Computes a counter's cost, period by period, from the amounts that `consumptionOf` reports. `prices` comes from `pricesOf`. */
 export function billOf(
-  prices: MeterPrice[],
+  prices: Price[],
   { unit, kind }: { unit: string; kind: string },
   timeZone: string,
   spots: SpotPrices,
+  onCharge?: (charge: Charge) => void,
 ) {
   const marketOf = (spot: Spot | undefined, per: string) =>
     spot && {
@@ -66,7 +67,7 @@ export function billOf(
   /** For each market price, the start of the first time slot in which it was needed but had no value. */
   const missing = new Map<Spot, number>();
 
-  /** The fixed price and credit per unit of the counter at `atMs`, and a time until which they stay the same. */
+  /** The fixed price and credit at `atMs`, and a time until which they stay the same. */
   const rateAt = (atMs: number) => {
     // Time zone rules are slow, so they are looked up once for a day on which the clocks do not change.
     const dayMs = bucketStart(atMs, DAY_MS);
@@ -74,7 +75,7 @@ export function billOf(
     const [tariff, wallMs] = [tariffAt(atMs), atMs + utcOffsetMs(timeZone, isSteady ? dayMs : atMs)];
     const localMs = tariff?.winterTime ? atMs + winterOffsetMs(timeZone, atMs) : wallMs;
     const [clockMs, date] = [localMs - bucketStart(localMs, DAY_MS), new Calendar(localMs)];
-    const { amount, factor = Number.NaN, rates = [], credit, isExport } = tariff ?? {};
+    const { amount, rates = [], credit, isExport } = tariff ?? {};
     const day = WEEKDAYS.at(date.getUTCDay() - 1) as Weekday;
     const rate = rates.find(
       (each) => isDuring(clockMs, each) && isOn(each, day, each.season ? date.toISOString().slice(5, 10) : ''),
@@ -89,8 +90,8 @@ export function billOf(
       tariff,
       atMs,
       untilMs: Math.min(atMs + edgeMs - clockMs, handoversMs.find((ms) => ms > atMs) ?? Number.POSITIVE_INFINITY),
-      use: Number(rate?.amount ?? amount) * factor,
-      credit: (credit?.amount ?? (isExport ? Number.NaN : 0)) * factor,
+      use: Number(rate?.amount ?? amount),
+      credit: isExport && rate ? -rate.amount : (credit?.amount ?? (isExport ? Number.NaN : 0)),
     };
   };
 
@@ -105,7 +106,8 @@ export function billOf(
       let { tariff, untilMs } = known;
       const isCredit = isReturned || tariff?.isExport === true;
       const market = amount === 0 ? undefined : tariff?.markets[isCredit ? 1 : 0];
-      let rate = isCredit ? known.credit : known.use;
+      const fixed = isCredit ? known.credit : known.use;
+      let rate = fixed * Number(tariff?.factor);
       // An export meter that runs backwards measures more than just export, so its cost is unknown.
       if (isReturned && tariff?.isExport) rate = Number.NaN;
       if (market !== undefined) {
@@ -119,6 +121,15 @@ export function billOf(
       const cost = (rate * amount * (Math.min(untilMs, toMs) - atMs)) / (toMs - fromMs);
       if (isCredit) sums.credit += cost;
       else sums.use += cost;
+      if (tariff && amount !== 0 && (tariff.credit || !isCredit))
+        onCharge?.({
+          kind: isCredit ? 'credit' : 'use',
+          amount: (tariff.factor * amount * (Math.min(untilMs, toMs) - atMs)) / (toMs - fromMs),
+          per: tariff.per,
+          price: market ? null : fixed,
+          cost: isCredit ? -cost : cost,
+          currency: tariff.currency,
+        });
       if (!applied.includes(tariff)) applied.push(tariff);
       firstRate ??= rate;
       sums.isEstimated ||= rate !== firstRate && amount !== 0 && toMs - fromMs > EXACT_MS_MAX;
@@ -126,7 +137,7 @@ export function billOf(
     }
   };
 
-  /** The midnights in a range at which a standing charge is due, from the day of the meter's first reading on. */
+  /** The midnights in a range at which a standing charge is due, from the day of the supply's first reading on. */
   const duesIn = ({ fromMs, toMs }: TimeRange, firstMs: number): number[] => {
     const [days, duesMs] = [periodsOf('1d', timeZone), [] as number[]];
     const startMs = Math.max(fromMs, firstMs, Math.min(...tariffs.map((each) => each.fromMs)));
@@ -143,12 +154,14 @@ export function billOf(
     for (const dayMs of duesMs) {
       const tariff = tariffAt(dayMs);
       const { amount: charge = 0, per = 'day' } = tariff?.standing ?? {};
-      sums.standing += charge / daysIn(per, dayMs + utcOffsetMs(timeZone, dayMs));
+      const cost = charge / daysIn(per, dayMs + utcOffsetMs(timeZone, dayMs));
+      sums.standing += cost;
+      if (tariff) onCharge?.({ kind: 'standing', amount: 1, per, price: charge, cost, currency: tariff.currency });
       applied.push(tariff);
     }
     const [{ use, standing, credit, isEstimated }, currency] = [sums, applied[0]?.currency];
     const isPriced = !Number.isNaN(use + credit) && currency && applied.every((each) => each?.currency === currency);
-    const names = [...new Set(applied.splice(0).map((each) => each?.quantity ?? 'own'))].join(' ');
+    const names = [...new Set(applied.splice(0).map((each) => each?.quantity ?? each?.origin ?? 'own'))].join(' ');
     if (!isPriced || isEstimated) notes.add(isPriced ? 'cost-estimated' : 'no-price');
     Object.assign(sums, { use: 0, standing: 0, credit: 0, isEstimated: false });
     // The cost is also unknown for an amount from before a change of scale, since that amount may be in another unit.

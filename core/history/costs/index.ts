@@ -14,6 +14,6 @@ export {
   unitFactor,
   unitsFor,
   withDevices,
-  withRoles,
 } from './prices.ts';
 export { SpotPrices, type SpotReader } from './spot-prices.ts';
+export { withRoles } from './supply.ts';

@@ -7,10 +7,16 @@ import type { Source } from '../source.ts';
 import { type FieldRange, historyStartMs, summariesOf } from '../summaries.ts';
 import { localTime } from '../text-formats.ts';
 import { billOf, type ItemizedCost } from './bill.ts';
-import { type Price, pricesOf, targetId } from './prices.ts';
+import { type Charge, type Price, pricesOf, targetId } from './prices.ts';
 import { SpotPrices } from './spot-prices.ts';
 
-type Site = { source: Source; nowMs: number; sees?: Sees | undefined; prices?: readonly Price[] | undefined };
+type Site = {
+  source: Source;
+  nowMs: number;
+  sees?: Sees | undefined;
+  prices?: readonly Price[] | undefined;
+  onCharge?: (charge: Charge) => void;
+};
 type Series = FieldRange & Record<'metric' | 'unit' | 'kind', string> & { era?: TimeRange | undefined };
 export type Billed = Consumption & { cost?: ItemizedCost };
 
@@ -31,10 +37,15 @@ export async function meterBillOf(site: Site, series: Series, timeZone: string) 
     );
   spotsBySite.set(site, spots);
   await spots.load(prices, [series.fromMs, Math.min(series.toMs, nowMs + DAY_MS)]);
-  const [bill, idle] = [billOf(prices, series, timeZone, spots), billOf(prices, series, timeZone, spots)];
-  const firstMs = prices.some(({ standing }) => standing)
-    ? await historyStartMs(source, { ...series, ...ALL_TIME })
-    : undefined;
+  const open = () => billOf(prices, series, timeZone, spots, site.onCharge);
+  const [bill, idle] = [open(), open()];
+  const sharing = prices.flatMap(({ standing, registers = [] }) => (standing ? [series, ...registers] : []));
+  let firstMs: number | undefined;
+  for (const { device, metric } of new Map(sharing.map((each) => [targetId(each), each])).values()) {
+    if (Number(firstMs) <= series.fromMs) break;
+    firstMs =
+      (await historyStartMs(source, { device, field: metric, ...ALL_TIME, toMs: firstMs ?? ALL_TIME.toMs })) ?? firstMs;
+  }
   const past = clipped(clipped(series, series.era ?? ALL_TIME), { ...ALL_TIME, toMs: nowMs + 1 });
   const duesMs = firstMs === undefined ? [] : bill.duesIn(past, firstMs);
   const closed = ({ close }: typeof bill, period: Consumption): Billed => {

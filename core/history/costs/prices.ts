@@ -51,11 +51,21 @@ export interface Price {
    * has no export meter, the grid meters other than the main meter.
    */
   alsoCredited?: MetricName[] | undefined;
+  /** Set by `withRoles`: the meters that share the standing charge. It is due from the first reading of any of them. */
+  registers?: MetricName[] | undefined;
+  /** Set by `withRoles`: the quantity from whose price it derived this price for one meter. */
+  origin?: Quantity | undefined;
+  /** All that the meter counts earns `credit`. `amount` and `rates` remain costs, so they are negative where the meter earns. */
+  isExport?: boolean | undefined;
   /** Limits the price to these periods. A hub sets this when it combines a site's prices from before and after a restore or reinstall. */
   during?: [fromMs: number, toMs: number][];
 }
-/** The parts of a price that apply to one counter. */
-export type MeterPrice = Price & { isExport?: boolean };
+
+/** A line of a bill: `amount` times `per` at `price`, which is null for a market price. A standing charge's `amount` is in days. */
+export interface Charge extends Record<'amount' | 'cost', number>, Record<'per' | 'currency', string> {
+  kind: 'use' | 'standing' | 'credit';
+  price: number | null;
+}
 export type PriceKey = Pick<Price, 'quantity' | 'device' | 'metric' | 'from'>;
 
 /** A site's prices, and the zone of their dates and times. */
@@ -112,18 +122,14 @@ function withMeters(price: Price, all: Price[], meters: readonly Meter[]): Price
   const [mains = [], exporters = []] = (quantity === 'electricity' ? ['grid', 'export'] : [quantity]).map((wanted) =>
     meters.flatMap(({ device, metric, role, parent }) => (role === wanted && !parent ? { device, metric } : [])),
   );
-  // Prefers a main meter without a price of its own, since that price would override this one and its standing charge.
   const meter = price.meter ?? mains.find((one) => !all.some((own) => targetId(own) === targetId(one))) ?? mains[0];
   if (!credit || credit.meter) return { ...price, meter };
   const alsoCredited = exporters.length > 0 ? exporters.slice(1) : mains.filter((one) => one !== meter);
   return { ...price, meter, credit: { ...credit, meter: exporters[0] }, alsoCredited };
 }
 
-/**
- * Returns the prices with `meter`, `applies` and the credited meters filled in from the meters' roles (such as `grid` or `solar`), so that
- * a store or a hub can compute costs without knowing the roles. A role overrides the guess from a meter's name.
- */
-export function withRoles(prices: Price[], meters: readonly Meter[]): Price[] {
+/** Fills in `meter`, `applies` and the credited meters from the meters' roles. A role overrides the guess from a meter's name. */
+export function withDefaults(prices: Price[], meters: readonly Meter[]): Price[] {
   const exceptions = new Map(
     QUANTITIES.map((quantity) => {
       const misnamed = meters.filter(({ device, metric, role }) =>
@@ -145,18 +151,20 @@ export function withRoles(prices: Price[], meters: readonly Meter[]): Price[] {
 export function pricesOf(
   all: readonly Price[],
   { device, metric, unit }: Record<'device' | 'metric' | 'unit', string>,
-): MeterPrice[] {
+): Price[] {
   const isThis = (name?: Pick<Price, 'device' | 'metric'>) => name?.device === device && name.metric === metric;
   const isCredited = ({ credit, alsoCredited = [] }: Price) => [credit?.meter, ...alsoCredited].some(isThis);
   // If any price pays a credit for this meter's export, all prices for the same quantity or metric treat it as an export meter.
   const crediting = new Set(all.filter((price) => price.credit?.meter && isCredited(price)).map(targetId));
   const quantity = all.find(({ meter }) => isThis(meter))?.quantity ?? quantityOf(device, metric, unit);
+  const derived = all.filter((price) => isThis(price) && price.origin && !price.during);
   return all
-    .flatMap((price): MeterPrice | [] => {
+    .filter((price) => isThis(price) || !derived.some(({ from }) => from <= price.from))
+    .flatMap((price): Price | [] => {
       const { credit, standing, ...use } = price;
       if (isThis(price) || isThis(price.meter)) return { ...price, credit: credit?.meter ? undefined : credit };
       if (crediting.has(targetId(price)))
-        return { ...use, spot: undefined, isExport: true, credit: isCredited(price) ? credit : undefined };
+        return { ...use, rates: [], spot: undefined, isExport: true, credit: isCredited(price) ? credit : undefined };
       if (isCredited(price)) return { ...use, credit };
       const applies = price.applies?.[`${device}:${metric}`] ?? (quantity && price.quantity === quantity);
       return applies && crediting.size === 0 ? use : [];
@@ -165,8 +173,8 @@ export function pricesOf(
 }
 
 /** The metrics that a price names, besides the one that it is for. */
-export const namesIn = ({ meter, spot, credit, alsoCredited = [] }: Price): MetricName[] =>
-  [meter, spot, credit?.meter, credit?.spot, ...alsoCredited].filter((name) => name !== undefined);
+export const namesIn = ({ meter, spot, credit, alsoCredited = [], registers = [] }: Price): MetricName[] =>
+  [meter, spot, credit?.meter, credit?.spot, ...alsoCredited, ...registers].filter((name) => name !== undefined);
 
 /** Returns a copy of a price with each device name replaced by `nameOf`. */
 export function withDevices(price: Price, nameOf: (device: string) => string): Price {

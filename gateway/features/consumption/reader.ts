@@ -56,7 +56,10 @@ export function openStored({ site, store, clock }: { site: string; store: StoreC
 /** Serves all ranges within `whole` from one read of each meter. */
 export function readOnce(read: Read, whole: TimeRange): Read {
   const reads = new Map<string, ReturnType<Read>>();
-  return (meter) => getOrCreate(reads, `${meter.device}:${meter.field}`, () => read(meter, whole));
+  return (meter, range) =>
+    range.fromMs < whole.fromMs
+      ? read(meter, range)
+      : getOrCreate(reads, `${meter.device}:${meter.field}`, () => read(meter, whole));
 }
 
 /**

@@ -1,6 +1,6 @@
 /*
- * The energy balance: used = grid + solar - export. Each meter is subtracted once, from its parent meter or from the total used. The
- * remainders are the consumption that no submeter measures.
+ * The energy balance: used = grid + solar + discharge - export - charge. Each submeter is subtracted once, from its parent meter or from
+ * the total used. The remainders are the consumption that no submeter measures.
  */
 
 import {
@@ -14,12 +14,16 @@ import {
 } from '../../../core/history/index.ts';
 import type { Balance, Line, Section } from '../../../core/operations/energy.ts';
 import { costsOf, isBilled, isCredited, isTimed, pricesIn } from './costs.ts';
-import { type Figure, minus, sum, total } from './figures.ts';
+import { type Figure, minus, SLACK_MS, sum, total } from './figures.ts';
 import { type Reading, readMeter } from './read.ts';
 import type { Window } from './windows.ts';
 
 /** Limits on concurrent meter reads. They share store requests, but reading a year by quarter hours takes much memory. */
 const READS_MAX = { quarters: 4, other: 16 };
+const FLOWS = ['grid', 'solar', 'export', 'charge', 'discharge'] as const;
+type Flows = Record<(typeof FLOWS)[number], Figure[]>;
+
+const isFlow = ({ role }: Meter): boolean => FLOWS.some((flow) => flow === role);
 
 export interface EnergySite extends ExportSite {
   /**
@@ -44,8 +48,8 @@ export async function balanceOf(site: EnergySite, meters: Meter[], window: Windo
   const readings = new Map<Meter, Reading>();
   const readAll = async (left: Meter[], readsMax: number, stored = site.stored): Promise<void> => {
     const read = async (meter: Meter) => {
-      const own = { ...site, stored, prices: prices[0] && isPriced(meter) ? site.prices : undefined };
-      readings.set(meter, await readMeter(own, meter, window, unitOf(meter)));
+      const own = { ...site, prices: prices[0] && isPriced(meter) ? site.prices : undefined };
+      readings.set(meter, await readMeter(own, meter, window, unitOf(meter), stored));
     };
     while (left.length > 0) await Promise.all(left.splice(0, readsMax).map(read));
   };
@@ -56,12 +60,40 @@ export async function balanceOf(site: EnergySite, meters: Meter[], window: Windo
   const sections = QUANTITIES.flatMap((quantity): Section | [] => {
     const own = meters.filter(({ role }) => (role === 'water' || role === 'gas' ? role : 'electricity') === quantity);
     if (own[0] === undefined) return [];
-    const all = own.map((meter) => readings.get(meter) as Reading);
+    const all = fromFirstReadings(
+      own.map((meter) => readings.get(meter) as Reading),
+      window,
+    );
     const ofSite = prices.filter((price) => price.quantity === quantity && !site.sees);
     const costs = costsOf(all.filter(isPriced), ofSite, exportersOf(all));
-    return { quantity, unit: unitOf(own[0]), lines: linesOf(all, site.sees !== undefined), ...costs };
+    const isUncredited = all.some(
+      (meter) => meter.role === 'export' && isPriced(meter) && meter.startMs >= window.untilMs,
+    );
+    if (isUncredited && all.some(({ role, figure }) => role === 'solar' && figure.amount))
+      costs.costNotes = [...new Set([...costs.costNotes, 'no-credit'])];
+    const missing = all
+      .filter((each) => isFlow(each) && each.figure.notes.includes('partial'))
+      .map(({ device, metric }) => ({ device, metric }));
+    return { quantity, unit: unitOf(own[0]), lines: linesOf(all, site.sees !== undefined, window), missing, ...costs };
   });
   return { startsMs: window.startsMs, untilMs: window.untilMs, sections };
+}
+
+/** A grid, export, solar or battery meter that began after the first grid meter counts as zero until its own first reading. */
+function fromFirstReadings(all: Reading[], { startsMs, untilMs }: Window): Reading[] {
+  const gridMs = Math.min(...all.flatMap(({ role, startMs }) => (role === 'grid' ? startMs : [])));
+  return all.map((meter) => {
+    const { role, startMs, figure, exported } = meter;
+    const isLate = gridMs < untilMs && startMs > gridMs + SLACK_MS && Number.isFinite(startMs);
+    if (!isFlow(meter) || !isLate || (startMs < untilMs && !Number.isFinite(figure.wholeFromMs))) return meter;
+    const padded = (own: Figure): Figure => {
+      const bars = startsMs.map((ms, at) => own.bars[at] ?? (ms < Math.min(startMs, untilMs) ? 0 : null));
+      const notes = own.notes.filter((note) => note !== 'partial');
+      if (startMs < untilMs || role === 'grid') notes.push('late-start');
+      return { amount: total(bars), bars, notes, firstMs: Math.min(startMs, untilMs), wholeFromMs: gridMs };
+    };
+    return { ...meter, figure: padded(figure), exported: exported && padded(exported) };
+  });
 }
 
 /**
@@ -81,11 +113,25 @@ const lineOf = (kind: Line['kind'], { amount, notes, bars }: Figure): Line => ({
  * Builds the rows of the balance for electricity, water or gas. A user who is limited to some devices (`isScoped`) gets no rows computed by
  * subtraction, since hidden meters would make them wrong.
  */
-function linesOf(all: Reading[], isScoped: boolean): Line[] {
+function linesOf(all: Reading[], isScoped: boolean, window: Window): Line[] {
   const ofRole = (role: string): Figure[] => all.flatMap((each) => (each.role === role ? each.figure : []));
   const [grid, solar] = [ofRole('grid'), ofRole('solar')];
   const exports = exportersOf(all).map(({ exported, figure }) => exported ?? figure);
-  const flows = { grid, solar, export: exports };
+  /** A battery's net meter gives both directions, unless its device has a meter for the other one. */
+  const battery = (role: string, opposite: string): Figure[] => {
+    const isAlone = ({ device }: Meter): boolean => !all.some((each) => each.role === role && each.device === device);
+    return [
+      ...ofRole(role),
+      ...all.flatMap((each) => (each.role === opposite && isAlone(each) && each.exported) || []),
+    ];
+  };
+  const flows = {
+    grid,
+    solar,
+    export: exports,
+    charge: battery('charge', 'discharge'),
+    discharge: battery('discharge', 'charge'),
+  };
   const below = (above?: Meter): Reading[] =>
     all.filter(({ role, parent }) => !(role in flows) && (parent && meterId(parent)) === (above && meterId(above)));
   /** A meter's consumption. If it has missing readings and its submeters add up to more, their sum is used instead. */
@@ -105,20 +151,31 @@ function linesOf(all: Reading[], isScoped: boolean): Line[] {
       ? [{ ...lineOf('rest', minus(whole, meters.map(counted))), ...meters[0].parent, depth }]
       : []),
   ];
-  const used = grid.length > 0 && !isScoped ? usedOf(grid, solar, exports) : undefined;
+  const used = grid.length > 0 && !isScoped ? usedOf(flows, window) : undefined;
   return [
     ...(used ? [lineOf('used', used)] : []),
     ...(grid.length === 0 && below()[0] ? [lineOf('metered', sum(below().map(counted)))] : []),
-    ...(['grid', 'solar', 'export'] as const).flatMap((kind) => (flows[kind][0] ? lineOf(kind, sum(flows[kind])) : [])),
+    ...FLOWS.flatMap((kind) => (flows[kind][0] ? lineOf(kind, sum(flows[kind])) : [])),
     ...listed(below(), used, 0),
   ];
 }
 
-function usedOf(grid: Figure[], solar: Figure[], exports: Figure[]): Figure {
-  const [terms, exported] = [[...grid, ...solar, ...exports], Number(sum(exports).amount)];
-  const used = { ...sum(terms), bars: [], amount: total([sum([...grid, ...solar]).amount, -exported]) };
+function usedOf(flows: Flows, { startsMs, untilMs }: Window): Figure {
+  const [{ grid, solar, charge, discharge }, terms] = [flows, Object.values(flows).flat()];
+  const [inflow, outflow] = [sum([...grid, ...solar, ...discharge]), sum([...flows.export, ...charge])];
+  const used = { ...sum(terms), bars: [], amount: total([inflow.amount, -Number(outflow.amount)]) };
   if (terms.some(({ amount }) => amount === null)) return { ...used, amount: null };
-  if (exported > 0 && (solar.length === 0 || Number(used.amount) < 0))
-    return { ...used, amount: null, notes: ['unmetered-source'] };
-  return solar.length > 0 && exports.length === 0 ? { ...used, notes: [...used.notes, 'no-export-meter'] } : used;
+  const sourceMs = sum([...solar, ...discharge]).firstMs;
+  const isUnexplained = (amount: number | null, at: number): boolean =>
+    Number(amount) > 0 && Math.min(startsMs[at + 1] ?? untilMs, untilMs) <= sourceMs;
+  if (Number(used.amount) < 0 || sum(flows.export).bars.some(isUnexplained))
+    return {
+      ...used,
+      amount: null,
+      notes: used.notes.includes('partial') && solar[0] ? used.notes : ['unmetered-source'],
+    };
+  const hasBegun = (figures: Figure[]): boolean => sum(figures).firstMs < untilMs;
+  if (hasBegun(solar) && !hasBegun(flows.export)) used.notes.push('no-export-meter');
+  if (hasBegun(charge) !== hasBegun(discharge)) used.notes.push('one-way-battery');
+  return used;
 }

@@ -4,7 +4,9 @@ import { total } from './figures.ts';
 import type { Reading } from './read.ts';
 import type { Window } from './windows.ts';
 
-type Costs = Pick<Section, 'costs' | 'costNotes'>;
+type Costs = Pick<Section, 'costs' | 'costNotes' | 'bill'>;
+
+const BILL_ORDER = ['use', 'standing', 'credit'];
 
 const isSame = (one: MeterKey, other?: Partial<Price>): boolean =>
   one.device === other?.device && one.metric === other.metric;
@@ -19,6 +21,7 @@ export function pricesIn(all: readonly Price[], { fromMs, untilMs }: Window, tim
 
 /** Whether a supplier charges or pays for a meter. If there is no grid meter, the top-level consumers are billed in its place. */
 export function isBilled(meter: Meter, all: Meter[], prices: Price[]): boolean {
+  if (meter.role === 'charge' || meter.role === 'discharge') return false;
   if (meter.role === 'export' || meter.role === 'solar')
     return pricesOf(prices, { ...meter, unit: 'kWh' }).some((price) =>
       price.isExport ? price.credit : isSame(meter, price) && price.amount < 0,
@@ -28,7 +31,7 @@ export function isBilled(meter: Meter, all: Meter[], prices: Price[]): boolean {
 
 /** Whether a meter's price may change within a day. */
 export const isTimed = (meter: MeterKey & { unit: string }, all: readonly Price[]): boolean =>
-  pricesOf(all, meter).some(({ isExport, rates, spot, credit }) => credit?.spot || (!isExport && (spot || rates[0])));
+  pricesOf(all, meter).some(({ rates, spot, credit }) => credit?.spot || spot || rates[0]);
 
 export const isCredited = ({ role, rows }: Reading): boolean =>
   rows.some(({ cost, credit }) => (role === 'export' ? cost !== undefined : credit));
@@ -38,7 +41,7 @@ export const isCredited = ({ role, rows }: Reading): boolean =>
  * only one meter's rows include it.
  */
 export function costsOf(billed: Reading[], prices: Price[], exporters: Reading[]): Costs {
-  const unknown = (note: string): Costs => ({ costs: [], costNotes: [note] });
+  const unknown = (note: string): Costs => ({ costs: [], costNotes: [note], bill: [] });
   const rows = billed.flatMap(({ rows }) => rows);
   if (rows.some(({ note, cost }) => cost === undefined || note.includes('no-price'))) return unknown('no-price');
   const named = prices.flatMap(({ meter, standing, credit }) =>
@@ -54,5 +57,15 @@ export function costsOf(billed: Reading[], prices: Price[], exporters: Reading[]
     return { currency, total: of('cost'), standing: of('standing'), credit: of('credit') };
   });
   if (exporters.some((meter) => (meter.exported ?? meter.figure).amount && !isCredited(meter))) notes.push('no-credit');
-  return { costs, costNotes: [...new Set(notes)] };
+  const bill = (costs[0] ? billed : []).flatMap(({ device, metric, charges }) =>
+    charges.map((each) => ({
+      ...each,
+      device,
+      metric,
+      amount: total([each.amount]) ?? 0,
+      cost: total([each.cost]) ?? 0,
+    })),
+  );
+  bill.sort((a, b) => BILL_ORDER.indexOf(a.kind) - BILL_ORDER.indexOf(b.kind));
+  return { costs, costNotes: [...new Set(notes)], bill };
 }

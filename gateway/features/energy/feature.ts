@@ -1,7 +1,15 @@
 import type { Sees } from '../../../core/auth/index.ts';
 import type { Quota } from '../../../core/collections/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
-import { ancestorsOf, type Meter, meterId, NESTING_ROLES, timeMsOf, treeOf } from '../../../core/history/index.ts';
+import {
+  ancestorsOf,
+  type Meter,
+  meterId,
+  NESTING_ROLES,
+  periodsOf,
+  timeMsOf,
+  treeOf,
+} from '../../../core/history/index.ts';
 import { quotasOf } from '../../../core/net/http/index.ts';
 import { METERS } from '../../../core/operations/energy.ts';
 import { storedName } from '../../../core/protocol/index.ts';
@@ -14,7 +22,7 @@ import { metrics } from '../metrics/feature.ts';
 import { balanceOf } from './balance.ts';
 import { checkMeter } from './check.ts';
 import { METER_LIST } from './collection.ts';
-import { windowsOf } from './windows.ts';
+import { windowsBetween, windowsOf } from './windows.ts';
 
 const METERS_MAX = 100;
 const BALANCES_MAX = 16;
@@ -59,18 +67,24 @@ function serve(route: Route, site: Site, running: Quota): void {
       throw new LatticeError('USAGE', `${meterId(body)} has no role.`);
     }),
   );
-  route(METERS.balance, async ({ query: { period, date = 'now' }, sees, user }, _, reply) => {
+  route(METERS.balance, async ({ query: { period, date, from, to }, sees, user }, _, reply) => {
+    if (from ? period || date : to)
+      throw new LatticeError('USAGE', 'Give either "from" and "to", or "period" and "date".');
     if (reply.raw.destroyed || !running.takeUntilClosed(reply.raw, user))
       throw new LatticeError('UNREACHABLE', `${BALANCES_MAX} balances are being computed already.`);
     const view = await siteViewOf(site);
     const [meters, prices] = await Promise.all([readMeters(site, sees), view.prices?.()]);
     const [{ timeZone, calibrations }, nowMs] = [view, Math.floor(view.clock.wallMs())];
-    const [now, before] = windowsOf(period, timeMsOf('date', date, timeZone, nowMs), timeZone, nowMs);
+    const msOf = (day = 'now'): number => timeMsOf('date', day, timeZone, nowMs);
+    const toMs = to ? msOf(to) : periodsOf('1d', timeZone).at(nowMs).toMs;
+    const [now, before] = from
+      ? windowsBetween({ fromMs: msOf(from), toMs }, timeZone, nowMs)
+      : windowsOf(period ?? 'month', msOf(date), timeZone, nowMs);
     const [{ source, readers }, { stored, storedDays, close }] = [openSource(view), openStored(view)];
     const describe = (device: string, metric: string) =>
       factsOf(metric, view.device(device), view.setting(device, metric));
     const history = {
-      stored: period === 'year' ? stored : readOnce(stored, { fromMs: before.fromMs, toMs: now.toMs }),
+      stored: now.every === '1mo' ? stored : readOnce(stored, { fromMs: before.fromMs, toMs: now.toMs }),
       storedDays: storedDays(timeZone),
       source,
       timeZone,

@@ -1,18 +1,20 @@
+import type { Charge } from '../../../core/history/costs/prices.ts';
 import {
   AGGREGATE_COLUMNS,
   ALL_TIME,
-  clipped,
   type ExportSite,
   exportEvents,
   historyStartMs,
   lastCountedMs,
   type Meter,
   meterMeaningOf,
+  periodsOf,
   unitFactor,
 } from '../../../core/history/index.ts';
-import { DAY_MS } from '../../../core/time/index.ts';
+import { DAY_MS, HOUR_MS } from '../../../core/time/index.ts';
 import { type Figure, SLACK_MS, total } from './figures.ts';
-import type { Window } from './windows.ts';
+import { type Hour, isOnlyAtNight, NEAR_DAYS } from './night.ts';
+import { splitAt, type Window } from './windows.ts';
 
 /** A meter is up to date if it has reported within this share of the period so far. */
 const LAG_SHARE = 0.02;
@@ -22,41 +24,72 @@ type Row = Record<'consumption' | 'import' | 'export' | 'cost' | 'standing' | 'c
 
 export interface Reading extends Meter {
   figure: Figure;
-  /** The exported energy. Set only for a grid meter that counts in both directions (a net meter). */
+  /** What a net meter of the grid or of a battery counts backwards. */
   exported?: Figure | undefined;
   rows: Row[];
+  charges: Charge[];
+  /** The time of the meter's first reading ever, but at least the window's start. Infinity if it has none. */
+  startMs: number;
 }
 
 /**
  * Reads one meter's consumption in `unit`. It uses the data export code, as the meter's chart does, so that the two agree. Rejects with the
- * store's error.
+ * store's error. `read` may be a faster `site.stored` that is exact only for the window's bars.
  */
-export async function readMeter(site: ExportSite, meter: Meter, window: Window, unit: string): Promise<Reading> {
+export async function readMeter(
+  site: ExportSite,
+  meter: Meter,
+  window: Window,
+  unit: string,
+  read = site.stored,
+): Promise<Reading> {
   const [{ device, metric, role }, { fromMs, untilMs, startsMs, bars }] = [meter, window];
   const own = meterMeaningOf(metric, site.describe(device, metric));
   const factor = unitFactor(own.unit, unit);
   let countedMs: number | undefined;
   const stored: ExportSite['stored'] = async (...asked) => {
-    const found = await site.stored?.(...asked);
+    const found = await read?.(...asked);
     countedMs = found && lastCountedMs(found);
     return found;
   };
-  const byStart = await rowsOf({ ...site, stored }, meter, window);
+  const charges = new Map<string, Charge>();
+  const onCharge = (charge: Charge): void => {
+    const key = `${charge.kind} ${charge.price} ${charge.currency} ${charge.per}`;
+    const { amount = 0, cost = 0 } = charges.get(key) ?? {};
+    charges.set(key, { ...charge, amount: amount + charge.amount, cost: cost + charge.cost });
+  };
+  const billing = { ...site, stored, onCharge };
+  const byStart = await rowsOf(billing, meter, window);
   const rows = [...byStart.values()];
   const isWhole = (row?: Row): boolean => row?.note.includes('partial') === false;
   const firstAfter = (fromMs: number) => historyStartMs(site.source, { device, field: metric, ...ALL_TIME, fromMs });
   const firstMs = isWhole(byStart.get(fromMs))
     ? fromMs
-    : Math.max(fromMs, (rows[0] && (await firstAfter(ALL_TIME.fromMs))) ?? Number.POSITIVE_INFINITY);
+    : Math.max(fromMs, (await firstAfter(ALL_TIME.fromMs)) ?? Number.POSITIVE_INFINITY);
   const lagMs = Math.min(DAY_MS, Math.max(SLACK_MS, LAG_SHARE * (untilMs - fromMs)));
   const late = { ...ALL_TIME, device, fields: [metric], fromMs: Math.floor(Math.min(untilMs, site.nowMs - lagMs)) };
   const isRecent = async (): Promise<boolean> =>
     Number(countedMs) >= late.fromMs ||
     ((await site.source.firstMs(late)) ?? (await firstAfter(late.fromMs))) !== undefined;
-  const reachesEnd = isWhole(byStart.get(bars.at(untilMs - 1).fromMs)) || (rows.length > 0 && (await isRecent()));
+  let reachesEnd = isWhole(byStart.get(bars.at(untilMs - 1).fromMs)) || (rows.length > 0 && (await isRecent()));
   const notes = new Set(
     rows.flatMap(({ note }) => note.split(' ')).filter((note) => !/^$|partial|price|cost/.test(note)),
   );
+  // Power has no consumption row for a period that lies wholly in a gap.
+  const isSkipped = (ms: number): boolean =>
+    Boolean(own.kwPerUnit) && ms >= firstMs && bars.at(ms).toMs <= late.fromMs && !isWhole(byStart.get(ms));
+  if (reachesEnd && startsMs.some(isSkipped)) notes.add('gap');
+  const isReversed = rows.some((row) => row.export);
+  if (role === 'export' && isReversed) notes.add('runs-backwards');
+  const isBridged = notes.has('estimated') && window.every !== '1mo';
+  const isBroken = isBridged || notes.has('gap');
+  const doubtMs = Math.max(firstMs, isBroken ? fromMs : ([...byStart.keys()].at(-1) ?? fromMs));
+  const mayBeNight = role === 'solar' && (isBroken || !reachesEnd) && doubtMs < untilMs;
+  const hours = mayBeNight ? await hoursOf(site, meter, doubtMs, untilMs) : undefined;
+  const isAsleep = hours !== undefined && isOnlyAtNight(hours, 'gap');
+  if (isAsleep) notes.delete('gap');
+  if (isAsleep && isBridged && isOnlyAtNight(hours, 'estimated')) notes.delete('estimated');
+  reachesEnd ||= isAsleep;
   if (!factor) notes.add('wrong-unit');
   const isUsable = factor > 0 && rows.every(({ consumption }) => consumption !== null);
   const wholeFromMs = isUsable && reachesEnd && !notes.has('gap') ? firstMs : Number.POSITIVE_INFINITY;
@@ -64,33 +97,52 @@ export async function readMeter(site: ExportSite, meter: Meter, window: Window, 
   const figureOf = (column: 'consumption' | 'import' | 'export'): Figure => {
     const bars = startsMs.map((ms) => {
       const row = byStart.get(ms);
+      if (isUsable && isAsleep && !row && ms >= firstMs && ms < untilMs) return 0;
       // A row alone does not prove that there were readings, since a standing charge also creates rows for times without any.
-      return isUsable && row && ((reachesEnd && ms >= firstMs) || isWhole(row) || row.consumption)
+      return isUsable && row && ((reachesEnd && ms >= firstMs && !isSkipped(ms)) || isWhole(row) || row.consumption)
         ? Number(row[column]) * factor
         : null;
     });
-    return { amount: total(bars), bars, notes: [...notes], firstMs, wholeFromMs };
+    return {
+      amount: total(bars),
+      bars,
+      notes: [...notes],
+      firstMs: rows[0] || isAsleep ? firstMs : Number.POSITIVE_INFINITY,
+      wholeFromMs,
+    };
   };
-  if (own.kind !== 'net' || !['grid', 'export'].includes(role))
-    return { ...meter, rows, figure: figureOf('consumption') };
-  return { ...meter, rows, figure: figureOf('import'), exported: role === 'grid' ? figureOf('export') : undefined };
+  const reading = { ...meter, rows, charges: [...charges.values()], startMs: firstMs };
+  if (own.kind !== 'net' || !['grid', 'export', 'charge', 'discharge'].includes(role))
+    return { ...reading, figure: figureOf('consumption') };
+  // A clamp that was never negative may be unable to detect export.
+  const isOneWay = role === 'export' || (role === 'grid' && own.kwPerUnit && !isReversed);
+  return { ...reading, figure: figureOf('import'), exported: isOneWay ? undefined : figureOf('export') };
+}
+
+/** A meter's hours from NEAR_DAYS before `sinceMs`. An hour without readings has the note `gap`. */
+async function hoursOf(site: ExportSite, meter: Meter, sinceMs: number, untilMs: number): Promise<Hour[]> {
+  const bars = periodsOf('1h', 'UTC');
+  const fromMs = bars.at(sinceMs).fromMs - NEAR_DAYS * DAY_MS;
+  const window = { fromMs, toMs: untilMs, untilMs, every: '1h', bars, startsMs: [] };
+  const rows = await rowsOf({ ...site, prices: undefined }, meter, window);
+  return Array.from({ length: Math.ceil((untilMs - fromMs) / HOUR_MS) }, (_, at) => {
+    const { consumption, note = 'gap' } = rows.get(fromMs + at * HOUR_MS) ?? {};
+    const isDue = fromMs + at * HOUR_MS < site.nowMs - SLACK_MS;
+    return { amount: consumption ?? 0, note: isDue ? note : '' };
+  });
 }
 
 async function rowsOf(site: ExportSite, { device, metric }: Meter, { fromMs, untilMs, every, bars }: Window) {
   const rows = new Map<number, Row>();
   const cost = site.prices !== undefined;
   const request = { device: [device], metric: [metric], from: `${fromMs}`, to: `${untilMs}`, every, counter: true };
-  const cut = {
-    ...bars,
-    at: (ms: number) => clipped(bars.at(ms), { ...ALL_TIME, toMs: ms < untilMs ? untilMs : ALL_TIME.toMs }),
-  };
   const events = exportEvents(
     { ...request, cost, itemize: cost, approximate: every === '1mo' },
     // Overrides `fields` with the known metric, so that the export does not search the device's history for it.
     {
       ...site,
       source: { ...site.source, fields: async () => new Map([[metric, true]]) },
-      periods: untilMs < site.nowMs ? cut : bars,
+      periods: untilMs < site.nowMs ? splitAt(bars, untilMs) : bars,
     },
   );
   let columns: string[] = [];

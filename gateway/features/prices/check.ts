@@ -1,4 +1,5 @@
 import { LatticeError } from '../../../core/errors/index.ts';
+import { withDefaults } from '../../../core/history/costs/prices.ts';
 import type { Meter } from '../../../core/history/energy/meters.ts';
 import {
   hasRoleIn,
@@ -22,7 +23,10 @@ type Given = Omit<Price, 'per'> & { per?: string | undefined };
 /** Adds the default unit. Throws USAGE if a part of the price could never apply. */
 export async function checkedPrice(site: Site, typed: Given, meters: readonly Meter[] = []): Promise<Price> {
   const given = await withStoredNames(site, typed);
-  const { quantity, device, metric, meter, standing, credit } = withRoles([{ ...given, per: '' }], meters)[0] as Price;
+  const { quantity, device, metric, meter, standing, credit } = withDefaults(
+    [{ ...given, per: '' }],
+    meters,
+  )[0] as Price;
   const own = device && metric ? { device, metric } : undefined;
   if (quantity ? device || metric : !own) refuse('Name either a quantity, or a device and its metric.');
   if (own && meter) refuse("A counter's own price has no other main meter.");
@@ -37,7 +41,8 @@ export async function checkedPrice(site: Site, typed: Given, meters: readonly Me
     if (one && (one.kind === 'measurement' || !unitFactor(one.unit, per))) refuse(`${one.id} does not count ${per}.`);
   if (standing && !main)
     refuse('Name the main meter, or give it its role, so that the standing charge is counted once.');
-  if (credit && !exporter && main?.kind !== 'net')
+  const isPaid = withRoles([{ ...given, per }], meters).some((each) => each.isExport && each.credit);
+  if (credit && !exporter && !isPaid && main?.kind !== 'net')
     refuse('A credit needs an export meter, or a main meter of the kind net, which runs backwards.');
   if (exporter && ((exporter.kind === 'net' && !exporter.kwPerUnit) || exporter.id === main?.id))
     refuse('An export meter must count only export. Make a net meter the main meter, and name no export meter.');

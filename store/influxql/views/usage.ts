@@ -123,10 +123,10 @@ export class Usage implements Computed<Series> {
   }
 
   /**
-   * The period for which the tariff's fixed (standing) charge is added to this series' cost. It starts at the series' first row, and ends
+   * The period for which the tariff's fixed (standing) charge is added to this series' cost. It starts at the supply's first row, and ends
    * now, or on the day when a change of unit started a new series for the same counter.
    */
-  async #chargedSpan({ stored, timeZone }: Meter): Promise<[firstMs: number, endMs: number]> {
+  async #chargedSpan({ stored, timeZone, prices }: Meter): Promise<[firstMs: number, endMs: number]> {
     const [
       {
         measurement,
@@ -138,15 +138,22 @@ export class Usage implements Computed<Series> {
       { fromNs: TIME_MIN_NS, toNs: TIME_MAX_NS, descending: false, rowsMax: 1 },
       new Map<unknown, number>(),
     ];
+    const registers = prices.flatMap(({ standing, registers = [] }) => (standing ? registers : []));
+    let supplyMs = Number.POSITIVE_INFINITY;
     for (const one of measurement.series()) {
-      if (['device', 'metric', 'site'].some((key) => one.tags.get(key) !== own?.tags.get(key))) continue;
+      const isOwn = ['device', 'metric'].every((key) => one.tags.get(key) === own?.tags.get(key));
+      const isShared = registers.some(
+        ({ device, metric }) => one.tags.get('device') === device && one.tags.get('metric') === metric,
+      );
+      if (one.tags.get('site') !== own?.tags.get('site') || !(isOwn || isShared)) continue;
       const [row] = await new Stored(this.#context, measurement, [one]).page(STORED_FIELDS, first);
-      if (row) startsMs.set(one.key, msOf(row[0]));
+      if (row && isOwn) startsMs.set(one.key, msOf(row[0]));
+      if (row) supplyMs = Math.min(supplyMs, msOf(row[0]));
     }
     const [firstMs, days] = [startsMs.get(own?.key), periodsOf('1d', timeZone)];
     if (firstMs === undefined) return [0, 0];
     return [
-      firstMs,
+      firstMs === Math.min(...startsMs.values()) ? supplyMs : firstMs,
       Math.min(nowMs + 1, ...[...startsMs.values()].flatMap((ms) => (ms > firstMs ? days.at(ms).fromMs : []))),
     ];
   }

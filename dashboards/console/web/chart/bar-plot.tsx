@@ -2,6 +2,8 @@ import { useState } from 'preact/hooks';
 import { useWidth } from '../hooks.ts';
 
 const CHARACTER_PX = 7;
+const AXIS_PX = 32;
+const TICK = new Intl.NumberFormat('en', { notation: 'compact', maximumSignificantDigits: 3 });
 
 export interface Bar {
   title: string;
@@ -13,19 +15,26 @@ export interface Bar {
   columns: (readonly [look: string, amount: number | null | undefined])[][];
 }
 
+type Props = { label: string; bars: Bar[]; unit: { show(amount: number): number; symbol: string }; empty?: string };
+
 /** A bar chart that always fits its width. A tap, the pointer or an arrow key selects a bar; the highest is selected at first. */
-export function BarPlot({ label, bars, empty }: { label: string; bars: Bar[]; empty?: string }) {
+export function BarPlot({ label, bars, unit, empty }: Props) {
   const [ref, width] = useWidth();
   const [wanted, choose] = useState(-1);
-  const size = (amount?: number | null): number => Math.max(0, amount ?? 0);
+  const size = (amount?: number | null): number => Math.max(0, unit.show(amount ?? 0));
   const heights = bars.map(({ columns }) =>
     Math.max(0, ...columns.map((parts) => parts.reduce((sum, [, amount]) => sum + size(amount), 0))),
   );
   const max = Math.max(...heights);
+  const decade = max > 0 ? 10 ** Math.floor(Math.log10(max)) : 1;
+  const top = decade * ([1, 1.2, 1.6, 2, 3, 4, 5, 6, 8].find((round) => round * decade >= max) ?? 10);
   const chosen = bars[wanted] ? wanted : heights.indexOf(max);
   /** The width of the longest title or number, measured in bars. */
   const spanOf = (text: 'title' | 'number'): number =>
-    Math.ceil((bars.length * CHARACTER_PX * Math.max(...bars.map((bar) => bar[text].length + 1))) / (width || 1));
+    Math.ceil(
+      (bars.length * CHARACTER_PX * Math.max(...bars.map((bar) => bar[text].length + 1))) /
+        Math.max(1, width - AXIS_PX),
+    );
   const [stride, hasNumbers] = [spanOf('title'), spanOf('number') === 1];
   const hasTitle = (at: number): boolean => at % stride === stride >> 1 && at + (stride >> 1) < bars.length;
   const onKeyDown = ({ key }: KeyboardEvent): void => {
@@ -33,7 +42,14 @@ export function BarPlot({ label, bars, empty }: { label: string; bars: Bar[]; em
     if (bars[next]) choose(next);
   };
   return (
-    <div ref={ref}>
+    <div ref={ref} class="bar-plot" style={{ '--axis': `${AXIS_PX}px` }}>
+      {bars.length > 0 && (
+        <div class="bar-axis" aria-hidden="true">
+          {[unit.symbol, ...[top, top / 2, 0].map(TICK.format)].map((text, at) => (
+            <span key={at}>{text}</span>
+          ))}
+        </div>
+      )}
       {/* biome-ignore lint/a11y/noNoninteractiveTabindex: the keyboard must be able to choose a bar */}
       <ol class="bars" aria-label={label} tabIndex={0} onKeyDown={onKeyDown}>
         {bars.map(({ title, number, detail, columns }, at) => (
@@ -48,7 +64,7 @@ export function BarPlot({ label, bars, empty }: { label: string; bars: Bar[]; em
               {columns.map((parts, column) => (
                 <p key={column}>
                   {parts.map(([look, amount]) => (
-                    <i key={look} class={look} style={{ height: `${(100 * size(amount)) / (max || 1)}%` }} />
+                    <i key={look} class={look} style={{ height: `${(100 * size(amount)) / top}%` }} />
                   ))}
                 </p>
               ))}

@@ -1,4 +1,5 @@
 import { costText } from '../../../../core/history/costs/prices.ts';
+import { NOTES } from '../../../../core/history/energy/text.ts';
 import { localTime } from '../../../../core/history/text-formats.ts';
 import { DAY_MS } from '../../../../core/time/units.ts';
 import type { Consumption } from '../../model/history.ts';
@@ -29,31 +30,6 @@ const SHORT = new Intl.NumberFormat('en', {
   maximumSignificantDigits: 3,
   roundingPriority: 'morePrecision',
 });
-
-/** The text that the user sees for each quality flag of a period's consumption. */
-export const NOTES: Record<string, string> = {
-  partial: 'not complete',
-  estimated: 'partly estimated',
-  gap: 'readings are missing',
-  reset: 'the meter restarted from 0',
-  rollover: 'the meter rolled over',
-  outage: 'a meter outage was bridged',
-  glitch: 'wrong readings were skipped',
-  jitter: 'small falls were ignored',
-  jump: 'a jump was not counted',
-  steep: 'includes an unusually large step',
-  doubtful: 'doubtful, as this may not be a meter reading',
-  'old-scale': 'counted with an earlier scale',
-  'cost-estimated': 'the split between rates is estimated',
-  'no-price': 'a price is missing for some or all of this time',
-  'no-credit': 'some or all export is not credited',
-  'no-main-meter': 'the standing charge needs a main meter',
-  'other-meter': 'the price names a meter that is not a main or export meter here',
-  'unknown-kind': "the readings do not rise like a meter's",
-  'wrong-unit': "a meter's unit does not fit",
-  'unmetered-source': 'what generates the export has no meter',
-  'no-export-meter': 'too high if any solar power is exported',
-};
 
 /** A counter's consumption in each period of the site's time zone, with its number. */
 export function Bars({ device, metric, range, unit, label, isCompared }: PlotProps & { device: string }) {
@@ -138,6 +114,7 @@ export function Bars({ device, metric, range, unit, label, isCompared }: PlotPro
       <BarPlot
         label={`${label} per ${name}`}
         bars={bars.map(plotted)}
+        unit={{ show, symbol }}
         empty={data ? 'Consumption needs two readings.' : error ? 'No history.' : 'Loading…'}
       />
       {bars.length > 0 && (

@@ -1,6 +1,6 @@
 export { Bands } from './bands.tsx';
 export { BarPlot } from './bar-plot.tsx';
-export { AMOUNT, NOTES } from './bars.tsx';
+export { AMOUNT } from './bars.tsx';
 export { Chart } from './chart.tsx';
 export { boundsOf, reloadCharts, type TimeRange } from './history.ts';
 export { DailyBars, MetricChart } from './metric-chart.tsx';

@@ -10,7 +10,7 @@ const ALWAYS: Span[] = [[ALL_TIME.fromMs, ALL_TIME.toMs]];
  * Limits on how many of a site's moves (device renames and merges) and prices are read. No real site has more, and each one adds to the
  * cost of every request.
  */
-const READ_MAX = { moves: 5_000, prices: 250 };
+const READ_MAX = { moves: 5_000, prices: 2_000 };
 
 export const within = (spans: Span[], others: Span[]): Span[] => minus(spans, minus(spans, others));
 const pastOf = ({ others }: Head): Span[] => others.map(([, toMs]) => [ALL_TIME.fromMs, toMs]);

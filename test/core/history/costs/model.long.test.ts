@@ -40,6 +40,9 @@ it.each([
   for (const price of prices) await farm.cli(`price set ${price}`);
   for (const role of ['barn:energy consumer', 'mains:energy grid', 'roof:energy export', 'shed:energy export'])
     await farm.cli(`meter set ${role}`);
+  // A register that repeats the supply's price changes no cost.
+  await farm.cli(`price set ${prices[1]!.replace('electricity', 'mains:energy').replace(' --standing 15/month', '')}`);
+  await farm.cli(`price set shed:energy -0.005 --currency EUR --from ${dates[5]} --spot market:hourly,1h,cents`);
 
   const known = Object.entries(costs).filter(([, cost]) => !Number.isNaN(cost));
   const expected = Object.fromEntries(known.map(([key, cost]) => [key, expect.closeTo(cost, 4)]));

@@ -72,6 +72,18 @@ export default (farm: Farm): void => {
       await page.keyboard.press('ArrowRight');
       await page.getByText('11: From the grid 24 kWh · Solar 12 kWh · Exported 6 kWh').waitFor();
       await farm.check(page, 'energy');
+      expect(await page.locator('.bar-axis span').allTextContents()).toEqual(['kWh', '40', '20', '0']);
+      await press('Custom');
+      const month = (await page.getByLabel('First day').inputValue()).slice(0, 7);
+      await page.getByLabel('First day').fill(`${month}-05`);
+      await page.getByLabel('Last day').fill(`${month}-14`);
+      const bill = /240 kWh at €0.25.*10 days at €2.00 a day.*Credit for out.*60 kWh at €0.50/s;
+      await textOf('Bill').toMatch(bill);
+      await farm.check(page, 'energy-custom');
+      const { stdout } = await run(`energy --from ${month}-05 --to ${month}-15`);
+      for (const text of [`through ${month}-14`, /Used +300 kWh/, bill, /Total +€50.00/]) expect(stdout).toMatch(text);
+      for (const flags of ['--to 2020-01-01', '--from 2000-01-01', '--from 2020-01-02 --to 2020-01-01'])
+        expect(await run(`energy ${flags}`)).toMatchObject({ code: 2 });
       await must('meter set chiller:energy consumer');
       await must('meter set dairy:energy consumer --parent chiller:energy');
       await press('Day');

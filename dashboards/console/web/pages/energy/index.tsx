@@ -1,6 +1,7 @@
 import type { MeterKey } from '../../../../../core/history/energy/meters.ts';
 import { localTime } from '../../../../../core/history/text-formats.ts';
 import { METERS } from '../../../../../core/operations/energy.ts';
+import { DAY_MS } from '../../../../../core/time/units.ts';
 import { Problems } from '../../chart/index.ts';
 import { Card, Empty, labelIn, Page, Segmented, useDeviceRows } from '../../components/index.ts';
 import { useGateway } from '../../hooks.ts';
@@ -16,22 +17,33 @@ const STYLES = {
   day: [{ dateStyle: 'medium' }, { timeStyle: 'short' }],
   month: [{ month: 'short', year: 'numeric' }, { day: 'numeric' }],
   year: [{ year: 'numeric' }, { month: 'short' }],
+  custom: [{ dateStyle: 'medium' }, { day: 'numeric', month: 'short', year: '2-digit' }],
 } as const;
-const PERIODS = Object.entries({ day: 'Day', month: 'Month', year: 'Year' }) as [keyof typeof STYLES, string][];
+const PERIODS = Object.entries({ day: 'Day', month: 'Month', year: 'Year', custom: 'Custom' }) as [
+  keyof typeof STYLES,
+  string,
+][];
 
 export function EnergyPage() {
   const { searchParams } = useUrl();
   const period = PERIODS.find(([name]) => name === searchParams.get('period'))?.[0] ?? 'month';
   const date = searchParams.get('date') ?? undefined;
-  const { data, error, reload } = useGateway(METERS.balance, { query: { period, date } }, REFRESH_MS);
+  const [first, last] = ['first', 'last'].map((name) => searchParams.get(name) ?? undefined);
+  const to = last && (new Date(Date.parse(last) + DAY_MS).toJSON()?.slice(0, 10) ?? last);
+  const query = period === 'custom' ? { from: first, to } : { period, date };
+  const { data, error, reload } = useGateway(METERS.balance, { query }, REFRESH_MS);
   const [rows = [], isOperator] = [useDeviceRows(), useIsOperator()];
   const nameOf = ({ device, metric }: MeterKey): string => {
     const row = rows.find(({ id }) => id === device);
     return row && isOnlyMeter(row, metric) ? row.name : `${row?.name ?? device}: ${labelIn(row, metric)}`;
   };
   const { timeZone = 'UTC', current, previous, toMs = 0 } = data ?? {};
-  const format = (style: Intl.DateTimeFormatOptions) => new Intl.DateTimeFormat('en-GB', { ...style, timeZone }).format;
-  const [title, barTitle] = [format(STYLES[period][0]), format(STYLES[period][1])];
+  const format = (style: Intl.DateTimeFormatOptions) => new Intl.DateTimeFormat('en-GB', { ...style, timeZone });
+  const [fromMs = 0, secondMs = toMs] = current?.startsMs ?? [];
+  const barTitle = format(STYLES[secondMs - fromMs < DAY_MS / 2 ? 'day' : period][1]).format;
+  const titleOf = (startMs: number, endMs: number): string =>
+    format(STYLES[period][0]).formatRange(startMs, period === 'custom' ? endMs - 1 : startMs);
+  const before = titleOf(previous?.startsMs[0] ?? 0, fromMs);
   const dateOf = (timeMs: number): string => localTime(timeMs, timeZone).slice(0, 10);
   const isOver = current?.untilMs === toMs;
   const step = (label: string, timeMs: number | undefined) => (
@@ -44,25 +56,37 @@ export function EnergyPage() {
       {label}
     </button>
   );
+  const dateInput = (label: string, name: string, value: string | undefined) => (
+    <input
+      type="date"
+      aria-label={label}
+      min="2000-01-01"
+      value={value}
+      onChange={({ currentTarget: { value, validity } }) => validity.valid && setParams({ [name]: value })}
+    />
+  );
+  const choose = (period: string): void =>
+    setParams({ period, ...(period === 'custom' && data && { first: dateOf(fromMs), last: dateOf(toMs - 1) }) });
   return (
     <Page title="Energy">
       <div class="energy-period actions" hidden={data?.meters.length === 0}>
-        <Segmented label="Period" value={period} options={PERIODS} onChange={(period) => setParams({ period })} />
-        <div class="actions">
-          {step('Earlier', previous?.startsMs[0])}
-          <input
-            type="date"
-            aria-label="Date"
-            min="2000-01-01"
-            value={date ?? (data && dateOf(nowMs()))}
-            onChange={({ currentTarget: { value, validity } }) => validity.valid && setParams({ date: value })}
-          />
-          {step('Later', isOver ? toMs : undefined)}
-        </div>
+        <Segmented label="Period" value={period} options={PERIODS} onChange={choose} />
+        {period === 'custom' ? (
+          <div class="actions">
+            {dateInput('First day', 'first', first)}
+            {dateInput('Last day', 'last', last)}
+          </div>
+        ) : (
+          <div class="actions">
+            {step('Earlier', previous?.startsMs[0])}
+            {dateInput('Date', 'date', date ?? (data && dateOf(nowMs())))}
+            {step('Later', isOver ? toMs : undefined)}
+          </div>
+        )}
         {current && previous && (
           <p>
-            <b>{title(current.startsMs[0])}</b>
-            {!isOver && ' so far'}, compared with {title(previous.startsMs[0])}
+            <b>{titleOf(fromMs, toMs)}</b>
+            {!isOver && ' so far'}, compared with {before}
             {previous.untilMs < Number(current.startsMs[0]) &&
               ` up to the same ${period === 'day' ? 'time' : 'day and time'}`}{' '}
             ({timeZone})
@@ -72,14 +96,7 @@ export function EnergyPage() {
       <Problems error={error} results={data && [data]} />
       {!data && !error && <Empty title="Loading…" />}
       {data?.current.sections.map(({ quantity }, at) => (
-        <SectionCard
-          key={quantity}
-          {...data}
-          at={at}
-          nameOf={nameOf}
-          barTitle={barTitle}
-          before={title(previous?.startsMs[0])}
-        />
+        <SectionCard key={quantity} {...data} at={at} nameOf={nameOf} barTitle={barTitle} before={before} />
       ))}
       {data?.meters.length === 0 && (
         <Card>

@@ -1,22 +1,23 @@
 import type { MeterKey } from '../../../../../core/history/energy/meters.ts';
+import { chargeCells, inWords, LINE_LABELS, moneyText } from '../../../../../core/history/energy/text.ts';
 import type { Balance, Line, Section } from '../../../../../core/operations/energy.ts';
 import { queryString } from '../../api.ts';
-import { AMOUNT, BarPlot, NOTES } from '../../chart/index.ts';
+import { AMOUNT, BarPlot } from '../../chart/index.ts';
 import { Card } from '../../components/index.ts';
 import { metricLabel } from '../../format.ts';
 import { useIsOperator } from '../../session.ts';
 import { display, unitSystem } from '../../units.ts';
 
-const LABELS = {
-  used: 'Used',
-  metered: 'Total of the meters',
-  grid: 'From the grid',
-  solar: 'Solar',
-  export: 'Exported',
-  rest: 'Unmetered rest',
-};
 /** The kinds of total, such as energy from the grid, that the bar chart draws, each with the CSS class that colours its bars. */
-const LOOKS: Record<string, string> = { metered: 'plain', grid: 'plain', solar: 'solar', export: 'exported' };
+const LOOKS: Record<string, string> = {
+  metered: 'plain',
+  grid: 'plain',
+  solar: 'solar',
+  export: 'exported',
+  discharge: 'battery',
+  charge: 'charged',
+};
+const OUTFLOWS = ['export', 'charge'];
 
 interface Props {
   current: Balance;
@@ -30,10 +31,9 @@ interface Props {
 }
 
 const keyOf = ({ kind, device, metric }: Line): string => [kind, device, metric].join();
-const isSure = (notes: string[]): boolean => !notes.some((note) => /partial|old-scale|doubtful/.test(note));
+const isSure = (notes: string[]): boolean => !notes.some((note) => /partial|late-start|old-scale|doubtful/.test(note));
 const money = ({ costs }: Section, part: 'total' | 'standing' | 'credit' = 'total'): string =>
-  costs.map((cost) => cost[part].toLocaleString('en', { style: 'currency', currency: cost.currency })).join(' + ');
-const inWords = (notes: string[]): string => notes.map((note) => NOTES[note] ?? note).join('; ');
+  costs.map((cost) => moneyText(cost[part], cost.currency)).join(' + ');
 
 /** The card for electricity, water or gas. It shows the period's totals and cost, a bar chart over time, and each meter's consumption. */
 export function SectionCard({ current, previous, at, before, nameOf, barTitle }: Props) {
@@ -49,7 +49,7 @@ export function SectionCard({ current, previous, at, before, nameOf, barTitle }:
       ? nameOf(line as MeterKey)
       : line.device
         ? `Rest of ${nameOf(line as MeterKey)}`
-        : LABELS[line.kind];
+        : LINE_LABELS[line.kind];
   const isExcess = ({ kind, amount }: Line): boolean => kind === 'rest' && Number(amount) < 0;
   const compared = (line: Line): string => {
     const other = old.lines.find((each) => keyOf(each) === keyOf(line));
@@ -91,23 +91,24 @@ export function SectionCard({ current, previous, at, before, nameOf, barTitle }:
   const [oldTitles, drawn] = [previous.startsMs.map(barTitle), own.lines.filter(({ kind }) => kind in LOOKS)];
   const bars = current.startsMs.map((startMs, at) => {
     const title = barTitle(startMs);
-    const partsOf = (lines: Line[], at: number) =>
+    const partsOf = (lines: Line[], at: number, isOut = false) =>
       lines.flatMap(({ kind, bars }) =>
-        kind in LOOKS && kind !== 'export' ? [[LOOKS[kind]!, bars[at]] as const] : [],
+        kind in LOOKS && OUTFLOWS.includes(kind) === isOut ? [[LOOKS[kind]!, bars[at]] as const] : [],
       );
     const known = partsOf(old.lines, oldTitles.indexOf(title)).flatMap(([, amount]) => amount ?? []);
     const earlier = known.length > 0 ? known.reduce((one, other) => one + other) : null;
-    const exported = drawn.flatMap(({ kind, bars }) => (kind === 'export' ? [[['exported', bars[at]] as const]] : []));
     const details = [
       ...drawn.map((line) => `${labelOf(line)} ${text(line.bars[at])}`),
-      `${before}, in grey: ${text(earlier)}`,
+      ...(oldTitles.includes(title) ? [`${before}, in grey: ${text(earlier)}`] : []),
     ];
     const isPast = startMs < current.untilMs;
     return {
       title,
       number: isPast && drawn[0]?.bars[at] === null ? '?' : '',
       detail: isPast ? details.join(' · ') : 'still to come',
-      columns: [[['before', earlier] as const], partsOf(drawn, at), ...exported],
+      columns: [[['before', earlier] as const], partsOf(drawn, at), partsOf(drawn, at, true)].filter(
+        (parts) => parts[0],
+      ),
     };
   });
   const { totals = [], meters = [] } = Object.groupBy(own.lines, ({ depth }) =>
@@ -131,7 +132,24 @@ export function SectionCard({ current, previous, at, before, nameOf, barTitle }:
             </small>
           </li>
         </ul>
-        <BarPlot label={`${metricLabel(own.quantity)} over time`} bars={bars} />
+        {own.missing.length > 0 && <em>Readings are missing from {own.missing.map(nameOf).join(', ')}.</em>}
+        <BarPlot label={`${metricLabel(own.quantity)} over time`} bars={bars} unit={{ show, symbol }} />
+        {own.bill.length > 0 && (
+          <>
+            <h3>Bill</h3>
+            <ul class="energy-meters" aria-label="Bill">
+              {own.bill
+                .map((line) => chargeCells(line, nameOf))
+                .map(([name, detail, cost], at) => (
+                  <li key={at}>
+                    <span>{name}</span>
+                    <b>{cost}</b>
+                    <small>{detail}</small>
+                  </li>
+                ))}
+            </ul>
+          </>
+        )}
         {meters.length > (own.quantity === 'electricity' ? 0 : 1) && (
           <>
             <h3>Largest consumers</h3>

@@ -1,0 +1,40 @@
+import { printResult, table } from '../../../core/command/output.ts';
+import { type MeterKey, meterId } from '../../../core/history/energy/meters.ts';
+import { chargeCells, inWords, LINE_LABELS, moneyText } from '../../../core/history/energy/text.ts';
+import { localTime } from '../../../core/history/text-formats.ts';
+import { METERS, type Section } from '../../../core/operations/energy.ts';
+import { callSite } from '../../clients/gateway-api.ts';
+
+type Options = {
+  data: string;
+  json: boolean;
+  period?: 'day' | 'month' | 'year';
+  date?: string;
+  from?: string;
+  to?: string;
+};
+
+export async function showEnergy({ period, date, from, to, ...options }: Options): Promise<number> {
+  const result = await callSite(options, METERS.balance, { query: { period, date, from, to } });
+  const { current, toMs, timeZone, warnings, meters } = result;
+  const [first, last] = [current.startsMs[0] as number, toMs - 1].map((ms) => localTime(ms, timeZone).slice(0, 10));
+  const title = `${first} through ${last} (${timeZone})${current.untilMs < toMs ? ', so far' : ''}`;
+  const text = [title, ...current.sections.flatMap(tablesOf), ...warnings].join('\n\n');
+  return printResult(
+    options.json,
+    result,
+    meters[0] ? text : 'No meter has a role. Assign one with `lattice meter set`.',
+  );
+}
+
+function tablesOf({ quantity, unit, lines, missing, bill, costs, costNotes }: Section): string[] {
+  const amounts = lines.map(({ kind, depth = 0, amount, notes, ...meter }) => [
+    '  '.repeat(depth) + (kind === 'meter' ? meterId(meter as MeterKey) : LINE_LABELS[kind]),
+    amount === null ? 'unknown' : `${amount.toLocaleString('en')} ${unit}`,
+    inWords(notes),
+  ]);
+  for (const meter of missing) amounts.push([meterId(meter), '', inWords(['gap'])]);
+  const total = costs.map((cost) => moneyText(cost.total, cost.currency)).join(' + ') || 'unknown';
+  const charges = [...bill.map((line) => chargeCells(line, meterId)), ['Total', inWords(costNotes), total]];
+  return [table([quantity.toUpperCase(), 'AMOUNT', 'NOTES'], amounts), table(['BILL', '', 'COST'], charges)];
+}

@@ -1,0 +1,95 @@
+/* A house whose meters' readings are derived from hourly flows, and the balance that the Energy page would show for it. */
+import type { Role } from '../../../../core/history/energy/meters.ts';
+import { meterKeyOf } from '../../../../core/history/energy/meters.ts';
+import { exportEvents, type Price, type Source, withRoles } from '../../../../core/history/index.ts';
+import type { Scan } from '../../../../core/history/source.ts';
+import { balanceOf } from '../../../../gateway/features/energy/balance.ts';
+import { windowsBetween } from '../../../../gateway/features/energy/windows.ts';
+
+export const HOUR_MS = 3_600_000;
+export const START_MS = Date.parse('2026-03-01');
+const POWER_TIMES_MS = [0, 1, 2, 3, 4, 5].map((at) => at * 600_000);
+
+export interface Spec {
+  role: Role;
+  /** The mean power in kW during an hour, counted from START_MS. */
+  flow(hour: number): number;
+  kind?: 'total' | 'net' | 'amount' | 'power';
+  /** Whether the meter reports during an hour. */
+  isOn?(hour: number): boolean;
+}
+
+export const priceOf = (target: string, amount: number, more?: Partial<Price>): Price => ({
+  ...(target === 'electricity' ? { quantity: target } : meterKeyOf(target)),
+  from: '2026-01-01',
+  amount,
+  currency: 'EUR',
+  per: 'kWh',
+  rates: [],
+  ...more,
+});
+
+function readingsOf({ flow, kind, isOn = () => true }: Spec, hours: number): [number, number][] {
+  const readings = new Map<number, number>();
+  for (let [hour, total] = [0, 5_000]; hour < hours; total += flow(hour++)) {
+    const ms = START_MS + hour * HOUR_MS;
+    if (!isOn(hour)) continue;
+    if (kind === 'amount') readings.set(ms, flow(hour));
+    else if (kind === 'power') for (const afterMs of POWER_TIMES_MS) readings.set(ms + afterMs, 1_000 * flow(hour));
+    else readings.set(ms, total).set(ms + HOUR_MS, total + flow(hour));
+  }
+  // A power reading counts only until the next one.
+  if (kind === 'power' && readings.size > 0) readings.set(Math.max(...readings.keys()) + 600_000, 0);
+  return [...readings];
+}
+
+/** The house after `hours`. `specs` is keyed by DEVICE:METRIC. */
+export function houseOf(specs: Record<string, Spec>, hours: number, saved = [priceOf('electricity', 0.3)]) {
+  const readings = new Map(Object.entries(specs).map(([id, spec]) => [id, readingsOf(spec, hours)]));
+  const select = ({ device, fields, fromMs, toMs }: Scan) =>
+    readings.get(`${device}:${fields[0]}`)?.filter(([ms]) => ms >= fromMs && ms < toMs) ?? [];
+  const meters = Object.entries(specs).map(([id, { role }]) => ({ ...meterKeyOf(id), role }));
+  const source: Source = {
+    hasRollups: false,
+    devices: async () => [...new Set(meters.map(({ device }) => device))],
+    fields: async (name) => new Map(meters.filter(({ device }) => device === name).map(({ metric }) => [metric, true])),
+    firstMs: async (scan) => select(scan)[0]?.[0],
+    lastPositiveMs: async () => undefined,
+    async *rows(scan) {
+      yield select(scan);
+    },
+  };
+  const site = {
+    source,
+    timeZone: 'UTC',
+    nowMs: START_MS + hours * HOUR_MS,
+    prices: withRoles(saved, meters),
+    describe(device: string, metric: string) {
+      const { kind = 'total' } = specs[`${device}:${metric}`] ?? {};
+      return kind === 'power' ? { unit: 'W' } : { unit: 'kWh', kind };
+    },
+  };
+  const msOf = (day: number): number => START_MS + day * 24 * HOUR_MS;
+  return {
+    async days(from: number, to = from + 1) {
+      const [window] = windowsBetween({ fromMs: msOf(from), toMs: msOf(to) }, 'UTC', site.nowMs);
+      const section = (await balanceOf(site, meters, window)).sections[0]!;
+      return { ...section, lines: Object.fromEntries(section.lines.map((line) => [line.kind, line])) };
+    },
+    /** The sum of all meters' costs in a download, which charts and monthly records read too. */
+    async downloadedCost(from: number, to: number): Promise<number> {
+      const request = {
+        from: `${msOf(from)}`,
+        to: `${msOf(to)}`,
+        every: '1d',
+        cost: true,
+        counter: true,
+        metric: meters.map(({ metric }) => metric),
+      };
+      const events = await Array.fromAsync(exportEvents(request, site));
+      return events
+        .flatMap((each) => (each.type === 'rows' ? each.rows : []))
+        .reduce((sum, row) => sum + Number(row.at(-3)), 0);
+    },
+  };
+}
