@@ -120,6 +120,7 @@ export const REMOTE_COMMANDS: RemoteCommand[] = [
   ['price list', /water from 2026-01-01/],
   ['price remove water --from 2026-01-01', /No prices/],
   ['meter set nobody:energy grid', /no counter energy/, 2],
+  ['energy', /No meter has a role/],
   ['meter list', /No meter has a role/],
   ['meter remove nobody:energy', /has no role/, 2],
   ['note add nobody hello', /No live device matches nobody/, 2],

@@ -29,7 +29,8 @@ export function addPriceCommands(program: Command): void {
     .option('--credit-spot <source>', 'add a reported price to the credit', spotOf)
     .option('--export-meter <device:metric>', 'counter of export (default: by role, or else the main meter)', meterOf)
     .details(`
-A price applies until the next one starts. A counter's own price wins over that of its quantity.
+A price applies until the next one starts. A counter's own price wins over that of its quantity,
+but the standing charge and the credit still count once. An export or solar meter earns its price.
 A rate is '[DAYS] [MM-DD..MM-DD] [HH:MM-HH:MM]=AMOUNT'. The first one that matches applies.
 A source is DEVICE:METRIC,INTERVAL[,cents][,UNIT][,xFACTOR], with an interval of 15m, 30m or 1h.
 
