@@ -34,6 +34,8 @@ export interface Report extends Omit<Observation, 'input'> {
   fields?: readonly Field[] | undefined;
   /** Set if the device has just sent this reading on a different topic. The copy is dropped, unless a `refine` rule matches its topic. */
   isCopy?: true;
+  /** For a device that was renamed at its bridge: the topics whose `refine` rules apply, best first. */
+  topics?: string[];
 }
 
 /** Returns [] for a message that carries no readings. Throws a LatticeError for an invalid one. */

@@ -106,7 +106,7 @@ function createDecoder(
         if (report.isCopy && refinementOf(topic) === undefined) return [];
         if (switching && report.fields?.some(({ source, name = source }) => switching.outputs.test(name)))
           report.address ??= switching.addressOf(routed, report.device);
-        return observe(report, input);
+        return observe(report, input, report.topics?.find(refinementOf) ?? report.topics?.[0]);
       });
     };
 

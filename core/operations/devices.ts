@@ -40,6 +40,8 @@ export interface DeviceSnapshot {
    * The address to which on/off commands for the device are sent. Set once the device has reported a switchable output, such as a relay.
    */
   address?: string;
+  /** For a device behind a bridge, commands for the address `from` go to `to`, its id. `named` has its present name. */
+  route?: { from: string; to: string; named: string };
   /** Units by metric name, only for metrics that are not in the built-in metric table. */
   units?: Record<string, string>;
   /** Display labels by metric: the user's label, or else the device's own name for a metric that is stored under another name. */

@@ -20,6 +20,7 @@ export interface SiteEditsOptions {
   timeZone: string;
   nowMs: () => number;
   liveDevices: () => string[];
+  inputOf: (device: string) => string | undefined;
   locationOf: (device: string) => Promise<string | undefined>;
   /** The offsets and scales of a device, as text. */
   calibrationsOf: (device: string) => string[];
@@ -228,13 +229,15 @@ export class SiteEdits {
   }
 
   /** The time in which both devices have history. It is compared by the finest kind of history that each end has. */
-  async #overlap(...devices: string[]): Promise<[number, number] | undefined> {
-    const { config, store } = this.#options;
+  async #overlap(old: string, successor: string): Promise<[number, number] | undefined> {
+    const { config, store, inputOf } = this.#options;
+    // After a rename, zigbee2mqtt repeats the last report, with its time, under the new name. That reading is no overlap.
+    const isZigbee = inputOf(successor) === 'zigbee2mqtt';
+    const since = isZigbee ? ` AND time >= ${(await this.#firstMsOf(successor)) + 1}ms` : '';
+    const devices = [ofDevice(config.site, old), ofDevice(config.site, successor) + since];
     for (const policy of [undefined, ...(await levelsIn(store, new AbortController().signal))]) {
       const ends = (order: 'ASC' | 'DESC') =>
-        Promise.all(
-          devices.map(async (name) => (await endMsOf(store, ofDevice(config.site, name), order, policy)) ?? Number.NaN),
-        );
+        Promise.all(devices.map(async (where) => (await endMsOf(store, where, order, policy)) ?? Number.NaN));
       const [startMs, endMs] = [Math.max(...(await ends('ASC'))), Math.min(...(await ends('DESC')))];
       // Rollups share the bucket in which one sensor replaced the other.
       if (policy === undefined ? startMs <= endMs : startMs < endMs) return [startMs, endMs];

@@ -86,9 +86,11 @@ export function liveStateSink(parts: Parts): IntakeOptions['registry'] {
       devices.remove(site, device);
     },
     noteUpdate: (
-      { site, device, ownName, input, address, label, meta, availability, reading },
+      { site, device, ownName, input, address, route, isOnlyIfKnown, label, meta, availability, reading },
       { shard, receivedMs, account: marked = '' },
     ) => {
+      if (isOnlyIfKnown && !(devices.state ? devices.state.devices.get(site, device) : registry.find(site, device)))
+        return;
       const account = plainAccount(marked);
       if ((input ?? reading) && account !== device && parts.isHub?.(account) && !registry.find(site, device))
         devices.state?.budget.admitDevice(deviceKey(site, device), account);
@@ -96,7 +98,7 @@ export function liveStateSink(parts: Parts): IntakeOptions['registry'] {
       // Saves the sender's input and command address, unless another account's device was renamed to the sender's name. Commands for the
       // renamed device would then go to the sender.
       if (input !== undefined && (ownName || !devices.names?.isBorrowed(device)))
-        devices.state?.noteInput(site, device, input, address);
+        devices.state?.noteInput(site, device, input, address, route);
       // The sender was renamed from a plain name to `ACCOUNT.NAME`. Release 0.3.0 may have saved the command address of ACCOUNT's own
       // device under that name, so clear the address.
       else if (ownName && device.includes('.') && !ownName.includes('.')) devices.state?.clearInput(site, device);

@@ -107,7 +107,7 @@ function updateOf(
   options: DecodeOptions,
   context: TimeContext,
 ): DeviceUpdate {
-  const { device: name, input, address, availability, basis } = observation;
+  const { device: name, input, address, route, isOnlyIfKnown, availability, basis } = observation;
   const { site, device } = sourceOf(observation, account, options);
   if (observation.isRepeat) return { site, device, input, isRepeat: true };
   const label = device === name ? undefined : labelOf(name);
@@ -120,6 +120,8 @@ function updateOf(
       input,
       label,
       address,
+      route,
+      isOnlyIfKnown,
       availability,
       meta,
       toPayload,

@@ -64,6 +64,16 @@ export interface Basis {
 export type DeviceName = Pick<Observation, 'site' | 'device'>;
 
 /** An input decoder's result for one device. */
+/** Redirects the switch commands of a device behind a bridge. Each value is an address; see `Switching` in core/inputs. */
+export interface CommandRoute {
+  /** By the name that the device is stored under. It identifies the switch in automations. */
+  from: string;
+  /** By its id. Commands are sent here. */
+  to: string;
+  /** By its present name at the bridge. */
+  named: string;
+}
+
 export interface Observation extends Sample {
   /** The device name as the user or vendor spells it, which may not be a valid id. */
   device: string;
@@ -75,6 +85,9 @@ export interface Observation extends Sample {
   isRepeat?: true;
   /** Where the device takes switch commands; see `Switching` in core/inputs. */
   address?: string | undefined;
+  route?: CommandRoute | undefined;
+  /** Set if this must not bring back a device that was removed. */
+  isOnlyIfKnown?: true | undefined;
   availability?: 'online' | 'offline' | undefined;
   meta?: { [Key in DecodedMetaKey]?: DeviceMeta[Key] | undefined } | undefined;
 }
@@ -161,6 +174,9 @@ export interface DeviceUpdate {
   /** The device's original name, if its id differs. */
   label?: string | undefined;
   address?: string | undefined;
+  route?: CommandRoute | undefined;
+  /** Set if this must not bring back a device that was removed. */
+  isOnlyIfKnown?: true | undefined;
   /** The name in the message, if a gateway has applied a rename to `device`. */
   ownName?: string | undefined;
   reading?: NormalReading | undefined;

@@ -39,6 +39,7 @@ import {
   RAW_PREFIX,
   REPORTING_LEAF,
   ROLE_PREFIX,
+  ROUTE_LEAF,
   SEEN_LEAF,
   STATES_PREFIX,
   TYPE_PREFIX,
@@ -288,6 +289,7 @@ function notesOf(
     if (typeof value !== 'string') continue;
     if (leaf === INPUT_LEAF) notes.input = value;
     else if (leaf === ADDRESS_LEAF) notes.address = value;
+    else if (leaf === ROUTE_LEAF) notes.route = JSON.parse(value);
     else if (leaf.startsWith(UNIT_PREFIX)) notes.units = { ...notes.units, [leaf.slice(UNIT_PREFIX.length)]: value };
     else if (leaf.startsWith(ROLE_PREFIX)) roles[leaf.slice(ROLE_PREFIX.length)] = value as FieldRole;
     else if (leaf.startsWith(KIND_PREFIX)) kinds[leaf.slice(KIND_PREFIX.length)] = value as FieldRole;

@@ -29,6 +29,7 @@ import {
   PROBE_PREFIX,
   RAW_PREFIX,
   REPORTING_LEAF,
+  ROUTE_LEAF,
   SEEN_LEAF,
   TYPE_PREFIX,
 } from './places.ts';
@@ -257,14 +258,15 @@ export class FleetState {
     return this.#fieldNotes.issueCount;
   }
 
-  noteInput(site: string, device: string, input: string, address?: string): void {
+  noteInput(site: string, device: string, input: string, address?: string, route?: object): void {
     const key = deviceKey(site, device);
     if (address !== undefined) this.#set(key, ADDRESS_LEAF, address);
+    if (route !== undefined) this.#set(key, ROUTE_LEAF, JSON.stringify(route));
     if (this.#get(key, INPUT_LEAF) === undefined) this.#set(key, INPUT_LEAF, input);
   }
 
   clearInput(site: string, device: string): void {
-    for (const leaf of [INPUT_LEAF, ADDRESS_LEAF]) this.#set(deviceKey(site, device), leaf, undefined);
+    for (const leaf of [INPUT_LEAF, ADDRESS_LEAF, ROUTE_LEAF]) this.#set(deviceKey(site, device), leaf, undefined);
   }
 
   noteAvailability(site: string, device: string, availability: 'online' | 'offline'): void {

@@ -14,6 +14,8 @@ export const REPORTING_LEAF = '=reporting';
 export const INPUT_LEAF = '=input';
 /** Where the device takes switch commands. */
 export const ADDRESS_LEAF = '=address';
+/** A `CommandRoute`, as JSON. */
+export const ROUTE_LEAF = '=route';
 /** The account against whose quotas the device and its metric names count, if it is not the device's own account. */
 export const ACCOUNT_LEAF = '=account';
 export const ISSUES_LEAF = '=issues';

@@ -23,6 +23,7 @@ import { actionText, checkTopic, parseAction, refuse } from './actions.ts';
 import { checkRule, checkSensors, conflictOf, timeFlags } from './checks.ts';
 import { type Directory, inputName, inputsFrom, thresholdOf } from './core/condition.ts';
 import { INPUT_DEVICES_MAX } from './core/inputs.ts';
+import { SWITCHING } from './core/route.ts';
 import { isProtected, keyOf, type Request, type Rule, switchKey, type Target } from './core/rule.ts';
 import { OUTPUTS_MAX } from './core/table.ts';
 import { dryRun } from './dry-run.ts';
@@ -320,7 +321,11 @@ export class AutomationService {
     const commands = { on: found.command(true), off: found.command(false) };
     const armed = timerMs === undefined ? undefined : found.timer?.(Math.round(timerMs / 1_000));
     // Checks the command topics against the user's ACL, since a device chooses its own topic and could name any.
-    if (by !== undefined) for (const { topic } of [commands.on, ...(armed?.on ?? [])]) this.#checkTopic(topic, by);
+    const aliases = Object.values(entry.route ?? {}).flatMap(
+      (address) => SWITCHING.get(entry.input)?.command(address, found.output, true) ?? [],
+    );
+    if (by !== undefined)
+      for (const { topic } of [commands.on, ...aliases, ...(armed?.on ?? [])]) this.#checkTopic(topic, by);
     return {
       device,
       ownName,

@@ -1,6 +1,7 @@
 import { LatticeError } from '../../../core/errors/index.ts';
-import { DECODERS, type Switching, type SwitchMessage, type SwitchTimer } from '../../../core/inputs/index.ts';
+import type { Switching, SwitchMessage, SwitchTimer } from '../../../core/inputs/index.ts';
 import type { DeviceEntry } from '../../devices/registry/index.ts';
+import { SWITCHING } from './core/route.ts';
 
 export type Switchable = Pick<DeviceEntry, 'device' | 'input' | 'address' | 'metrics'> &
   Partial<Pick<DeviceEntry, 'meta'>>;
@@ -15,10 +16,6 @@ export type Switch =
     }
   /** The `gpio` call of the shim or a polled device, whose result has the state. */
   | { kind: 'gpio'; output: string };
-
-const SWITCHING = new Map<string | undefined, Switching | undefined>(
-  DECODERS.map(({ name, switching }) => [name, switching]),
-);
 
 /** The outputs that a device has reported, except those that restart or reset it. */
 export function outputsOf(entry: Switchable): string[] {

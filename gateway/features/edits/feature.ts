@@ -74,6 +74,7 @@ class Edits implements Running {
         return site.decoding.timeZone;
       },
       nowMs: () => site.clock.wallMs(),
+      inputOf: (device) => site.devices.entry(device)?.input,
       liveDevices: () => site.devices.entries().map(({ device }) => device),
       locationOf: (device) => site.devices.labels.load().then(() => site.devices.labels.locationOf(device)),
       calibrationsOf: (device) =>

@@ -36,7 +36,7 @@ export class NameResolver {
     // Drops a bridged device's command address, since commands sent there would reach the device that holds the contested name. The address
     // stays if a user has merged the two into one device.
     const isMerged = this.nameOf({ site: update.site, device }) === update.device;
-    if (sourceOfAccount(account) !== LOCAL_SOURCE && !isMerged) update.address = undefined;
+    if (sourceOfAccount(account) !== LOCAL_SOURCE && !isMerged) update.address = update.route = undefined;
     Object.assign(update, { device, input: update.input ?? 'lattice' });
   }
 

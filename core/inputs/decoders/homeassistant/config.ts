@@ -33,6 +33,7 @@ export interface Reader {
 export interface Entity {
   topic: string;
   node: string | undefined;
+  uniqueId: string | undefined;
   deviceClass: string;
   state: Reader;
   availability: [topic: string, Reader][];
@@ -47,6 +48,7 @@ const ABBREVIATIONS = new Map(Object.entries({
   pl_not_avail: 'payload_not_available', lrst_val_tpl: 'last_reset_value_template',
   pl_off: 'payload_off', pl_on: 'payload_on', stat_cla: 'state_class', stat_off: 'state_off', stat_on: 'state_on',
   stat_t: 'state_topic', sw: 'sw_version', t: 'topic', unit_of_meas: 'unit_of_measurement', val_tpl: 'value_template',
+  uniq_id: 'unique_id',
 }));
 const PLATFORMS = ['sensor', 'binary_sensor', 'switch', 'number', 'select'];
 /** Device classes whose name differs from our metric's. Any other class has the same name, or no metric. */
@@ -98,7 +100,16 @@ export function entitiesOf(path: string, json: JsonObject, account: string): Ent
       ([other]) => other !== topic && !(node && object !== node && other.includes(`/${object}/`)),
     );
     const deviceClass = asText(config['device_class']) ?? '';
-    return { topic, node, deviceClass, state: stateOf(config, name, object, deviceClass), availability, meta };
+    const uniqueId = asText(config['unique_id']);
+    return {
+      topic,
+      node,
+      uniqueId,
+      deviceClass,
+      state: stateOf(config, name, object, deviceClass),
+      availability,
+      meta,
+    };
   });
 }
 

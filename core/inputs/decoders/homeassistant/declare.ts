@@ -11,6 +11,7 @@ import { entitiesOf, type Reader } from './config.ts';
  *   meta/DEVICE                the device's name and model
  *   quantity/QUANTITY/DEVICE   the device's first field of that quantity, and whether it is the only one
  *   node/FIELD/DEVICE          the first node to use that field, since object ids are unique only within a node
+ *   unique/ID/DEVICE           the first node of an entity, since Z-Wave JS UI's node is a name that its user can change
  */
 
 const PROBES_PER_SLOT = 16;
@@ -43,8 +44,12 @@ export function declareEntities({ key, path, payload, declared }: RoutedMessage,
     if (!slots.at(-1)?.field) slots.pop();
     slots.push(JSON.parse(json));
   };
-  for (const { topic, node = '', deviceClass, state, availability, meta } of entities) {
+  for (const { topic, node: given = '', uniqueId, deviceClass, state, availability, meta } of entities) {
     if (isTaken(topic, state, deviceClass)) continue;
+    // A node that is part of either id cannot change without it.
+    const unique = uniqueId && !`${uniqueId} ${state.device}`.includes(given) && `unique/${uniqueId}/${state.device}`;
+    const node = (unique && declared.get<string>(unique)) || given;
+    if (unique) declared.set(unique, node);
     const owner = `node/${state.field}/${state.device}`;
     if (declared.get(owner) === undefined) declared.set(owner, node);
     const field = state.field && (declared.get(owner) === node ? state.field : `${node}.${state.field}`);

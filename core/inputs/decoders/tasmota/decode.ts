@@ -19,6 +19,7 @@ import {
   tryParse,
 } from '../../decoder.ts';
 import { type Field, leavesOf, mapFields, quantities, reportOf } from '../../fields.ts';
+import { Identities } from '../../identities.ts';
 import { resolveLocalTime } from '../../local-time.ts';
 import { sensorFields } from './sensors.ts';
 import { declareFromDiscovery, declareFromResult, relayState } from './state-text.ts';
@@ -84,8 +85,20 @@ export function decodeTasmota(message: RoutedMessage): Report[] {
   if (zigbee.length === 0) return reportOf({ device, time }, sensorFields(json, unitOf));
   return zigbee.flatMap(([id, node]) => {
     const nodeName = asText(node['Name']) ?? id;
-    const report: Report = { device: `${deviceOf(key)}.${nodeName}`, time };
-    if ('Power' in node) report.address = zigbeeAddress(message, nodeName, asText(node['Device']) ?? id);
+    // Reports have only the short address. It survives a rename, and the name survives a change of address.
+    const shortAddress = asText(node['Device']);
+    const identity =
+      shortAddress === undefined ? undefined : new Identities(message).noteEither(shortAddress, nodeName);
+    const stored = identity?.device ?? nodeName;
+    const report: Report = {
+      device: `${deviceOf(key)}.${stored}`,
+      time,
+      ...(identity?.isRenamed && metaOf({ name: nodeName })),
+    };
+    const named = zigbeeAddress(message, nodeName, shortAddress ?? id);
+    const bridge = named.slice(0, named.length - nodeName.length);
+    if ('Power' in node) report.address = bridge + stored;
+    if (identity) report.route = { from: bridge + stored, to: bridge + shortAddress, named };
     return zigbeeReport(report, node);
   });
 }

@@ -2,14 +2,23 @@ import { tryParseJson } from '../../../bytes/index.ts';
 import { LatticeError, messageOf } from '../../../errors/index.ts';
 import { availabilityReport } from '../../availability.ts';
 import type { Declarations } from '../../declarations.ts';
-import { asObject, asText, metaOf, type Report, type RoutedMessage } from '../../decoder.ts';
+import { asObject, asText, type JsonObject, metaOf, type Report, type RoutedMessage } from '../../decoder.ts';
+import { Identities, type Identity } from '../../identities.ts';
 import { propertiesOf } from './exposes.ts';
+import { ieeeAddressOf, withIdentity } from './sender.ts';
 
 /*
  * The hub here is a Zigbee2MQTT bridge, and its members are the devices whose messages have been decoded. The device list that the hub
  * publishes can be longer, since it includes devices that an input rule ignores. Each member has its own `isOffline` declaration. State
  * written by release 0.3.0 has `isMember` instead, with the offline states in the hub's `members` declaration.
  */
+
+interface Listed {
+  name: string;
+  id: string | undefined;
+  properties: object;
+  description: Pick<Report, 'meta'>;
+}
 
 const LISTED_MAX = 4_096;
 const DEVICES_PER_SLICE = 200;
@@ -24,7 +33,7 @@ const REPLAY_MS = 3_600_000;
  * left Zigbee2MQTT's device list.
  */
 const devicesOf = ({ devices }: Declarations): string[] => [...devices].slice(0, DECLARED_MAX + LISTED_MAX);
-const isMember = (own: Declarations): boolean => (own.get('isOffline') ?? own.get('isMember')) !== undefined;
+export const isMember = (own: Declarations): boolean => (own.get('isOffline') ?? own.get('isMember')) !== undefined;
 const unlessEmpty = (value: object): object | undefined => (Object.keys(value).length > 0 ? value : undefined);
 
 /** Adds a device to the hub's members; call it with each of its messages. Returns the device's metadata the first time. */
@@ -51,9 +60,9 @@ export function hubReports(declared: Declarations, state: unknown): Report[] {
   );
 }
 
-export function declareDevices(message: RoutedMessage): Report[] {
+export function inSlices(message: RoutedMessage, declare: typeof declareDevices): Report[] {
   const { slice } = message;
-  const steps = (slice?.resumed ?? declareEach(message)) as Iterator<Report[]>;
+  const steps = (slice?.resumed ?? declare(message)) as Iterator<Report[]>;
   const reports: Report[][] = [];
   for (let step = steps.next(); !step.done; step = steps.next()) {
     if (reports.push(step.value) < DEVICES_PER_SLICE || slice === undefined) continue;
@@ -63,33 +72,73 @@ export function declareDevices(message: RoutedMessage): Report[] {
   return reports.flat();
 }
 
-/** Updates the stored declarations from the hub's device list. Yields after each device, so that the caller can pause in a long list. */
-function* declareEach({ payload, declared }: RoutedMessage): Generator<Report[]> {
+function listIn({ payload }: RoutedMessage): JsonObject[] {
   // Bypass `parsePayload` and its size limit, because the list has about 5 kB per device. The broker's packet limit still
   // applies.
   const list: unknown = tryParseJson(Buffer.from(payload).toString());
   if (!Array.isArray(list)) throw new LatticeError('READING_SCHEMA', 'The payload is not a JSON list of devices.');
   if (list.length > LISTED_MAX)
     throw new LatticeError('READING_TOO_LARGE', `The list has ${list.length} devices; the limit is ${LISTED_MAX}.`);
+  return list.map(asObject);
+}
+
+export function* declareGroups(message: RoutedMessage): Generator<Report[]> {
+  const identities = new Identities(message);
+  const groups = new Map(
+    listIn(message).map((group) => [`group-${asText(group['id'])}`, asText(group['friendly_name'])]),
+  );
+  // zigbee2mqtt gives a removed group's number to the next new one.
+  for (const id of message.declared.get<string[]>('groups') ?? []) if (!groups.has(id)) identities.forget(id);
+  message.declared.set('groups', [...groups.keys()]);
+  for (const [id, name] of groups) {
+    const identity = name === undefined ? undefined : identities.note(id, name);
+    yield identity?.isRenamed
+      ? [withIdentity({ device: identity.device, isOnlyIfKnown: true }, identity, message)]
+      : [];
+  }
+}
+
+/** Updates the stored declarations from the hub's device list. Yields after each device, so that the caller can pause in a long list. */
+export function* declareDevices(message: RoutedMessage): Generator<Report[]> {
+  const { declared } = message;
   // Read the whole list first, so that a rejected one changes nothing.
-  const listed = new Map<string, [properties: object, description: Pick<Report, 'meta'>]>();
-  for (const entry of list.map(asObject)) {
+  const entries: Listed[] = [];
+  for (const entry of listIn(message)) {
     const { friendly_name: name, definition, software_build_id: software } = entry;
     const { vendor: manufacturer, model, exposes } = asObject(definition);
     const zigbeeModel = [entry['manufacturer'], entry['model_id']].filter(asText).join('/');
     const description = metaOf({ manufacturer, model, software, zigbeeModel });
-    if (asText(name)) listed.set(String(name), [Object.fromEntries(propertiesOf(exposes)), description]);
+    const [id, properties] = [ieeeAddressOf(entry['ieee_address']), Object.fromEntries(propertiesOf(exposes))];
+    if (asText(name)) entries.push({ name: String(name), id, properties, description });
   }
-  // Forget the devices that are no longer in the hub's list: they were renamed or removed.
+  const identities = new Identities(message);
+  const renamed = yield* firstRename(entries, declared, identities);
+  const listed = new Map<string, Listed & { identity: Identity | undefined }>();
+  const strays = new Set<string>();
+  for (const entry of entries) {
+    const { id, name } = entry;
+    // A newly paired device is named by its address. It may get a better name before it first reports.
+    const isReady = id !== undefined && (id !== name || identities.withId(id) || isMember(declared.of(name)));
+    const identity = isReady ? identities.note(id, name, renamed?.to === name ? renamed.from : undefined) : undefined;
+    listed.set(identity?.device ?? identities.unidentified(name), { ...entry, identity });
+    // Its messages were stored under one of these names if its rename was missed.
+    if (identity?.isRenamed) strays.add(name).add(identities.unidentified(name));
+    yield [];
+  }
+  yield* identities.keepOnly(new Set([...entries.map(({ id }) => id), ...(declared.get<string[]>('groups') ?? [])]));
+  declared.set('hasAddresses', entries.some(({ id }) => id) || undefined);
+  // Forget the devices that are no longer in the hub's list. A group is never in it, and has no description.
   for (const device of devicesOf(declared).filter((each) => !listed.has(each))) {
     const own = declared.of(device);
     const keepMs = own.isKnown('isOffline') || own.isKnown('isMember') ? REPLAY_MS : 0;
+    const isGone =
+      keepMs > 0 && (own.previous('description') !== undefined || own.get('description') || strays.has(device));
     for (const name of DECLARATIONS) own.delete(name, keepMs);
-    yield [];
+    yield isGone ? [{ device, availability: 'offline', isOnlyIfKnown: true }] : [];
   }
   const members = declared.get<[string, boolean][]>('members')?.filter(([device]) => listed.has(device));
   declared.set('members', members);
-  for (const [device, [properties, description]] of listed) {
+  for (const [device, { properties, description, identity }] of listed) {
     const own = declared.of(device);
     try {
       own.set('properties', unlessEmpty(properties));
@@ -99,6 +148,33 @@ function* declareEach({ payload, declared }: RoutedMessage): Generator<Report[]>
       yield [{ device, issues: [{ field: 'definition', reason: `cannot be stored: ${messageOf(error)}` }] }];
       continue;
     }
-    yield isMember(own) ? [{ device, ...description }] : [];
+    yield isMember(own) ? [withIdentity({ device, ...description, isOnlyIfKnown: true }, identity, message)] : [];
   }
+}
+
+/**
+ * Release 0.5.0 kept no addresses, and the first list after an upgrade may be the one that announces a rename. zigbee2mqtt sends a list
+ * for each change, so a rename is one name that went and one of the same model that came.
+ */
+function* firstRename(
+  entries: Listed[],
+  declared: Declarations,
+  identities: Identities,
+): Generator<never[], { from: string; to: string } | undefined> {
+  if (declared.get('hasAddresses')) return undefined;
+  const unseen = new Map(entries.map((entry) => [entry.name, entry]));
+  const gone: [name: string, model: string][] = [];
+  for (const device of devicesOf(declared)) {
+    const own = declared.of(device);
+    const model = own.get<Listed['description']>('description')?.meta?.model;
+    if (model === undefined && !isMember(own)) continue;
+    if (!unseen.delete(device) && model && isMember(own) && identities.unidentified(device) === device)
+      gone.push([device, model]);
+    yield [];
+  }
+  const [from, model] = gone[0] ?? [];
+  const [came, other] = [...unseen.values()].filter(
+    ({ id, name, description }) => id !== name && description.meta?.model === model,
+  );
+  return from && came && gone.length === 1 && !other ? { from, to: came.name } : undefined;
 }

@@ -86,7 +86,7 @@ export class Actor {
       const before = outputs.get(key) ?? { ...NEW_CONTROL, version: 0, history: [] };
       const [rule, override] = [rules.get(key), overrides.get(key)];
       if (!rule && before.mode === 'idle' && (override?.serial ?? 0) <= before.serial) continue;
-      const target = inputs.named(rule?.target ?? override?.target ?? before.target);
+      const target = inputs.named(rule?.target ?? override?.target ?? before.target, before.target);
       const report = target && inputs.reportOf(target, nowMs);
       const { fresh = [], levels = new Map(), unknown = [] } = (rule && inputs.evaluate(rule, now)) ?? {};
       if (rule && rule.id !== before.rule?.id && unknown.length > 0 && isAwaitingInputs && !suspension) continue;
@@ -141,7 +141,7 @@ export class Actor {
       return given;
     }
     const timer = isOn && mode !== 'leaving' ? target.timer : undefined;
-    const [known, command] = [this.#relays.get(key), `${isOn} ${serial} ${timer?.ms}`];
+    const [known, command] = [this.#relays.get(key), `${isOn} ${serial} ${timer?.ms} ${target.route?.to}`];
     // Repeats at least four times per device timer period, so that two repeats in a row can be lost. An `off` for a target without command
     // topics is not repeated once confirmed, since repeated writes could wear out a Modbus unit's memory.
     const repeatMs = timer ? Math.min(REPEAT_MS, timer.ms / 4) : isOn || target.commands ? REPEAT_MS : Number.MAX_VALUE;

@@ -12,6 +12,7 @@ import {
   thresholdOf,
 } from './condition.ts';
 import type { Report } from './relay.ts';
+import { routed } from './route.ts';
 import type { Now, Rule, Sample, Target } from './rule.ts';
 
 export const INPUT_DEVICES_MAX = 1_000;
@@ -121,11 +122,13 @@ export class Inputs {
   }
 
   /**
-   * Returns the target with its device's current name. After a switch is replaced, its former name belongs to the replacement, so looking
-   * up that name would give the wrong device's state.
+   * Returns the target with its device's current name and route. After a switch is replaced, its former name belongs to the replacement, so
+   * looking up that name would give the wrong device's state.
    */
-  named(target: Target | undefined): Target | undefined {
-    return target && { ...target, device: this.#directory.nameOf(target.ownName) };
+  named(target: Target | undefined, before?: Target): Target | undefined {
+    if (target === undefined) return undefined;
+    const device = this.#directory.nameOf(target.ownName);
+    return routed({ ...target, device }, this.#directory.entry(device), before);
   }
 
   /**

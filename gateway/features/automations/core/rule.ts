@@ -17,6 +17,8 @@ export interface Target {
   /** The metric that reports its state. */
   output: string;
   commands?: { on: Message; off: Message } | undefined;
+  /** Set once `routed` has redirected the commands. `key` is the `switchKey` from before. */
+  route?: { input: string | undefined; from: string; to: string; key: string } | undefined;
   /** The device's own countdown, which switches it off `ms` after the last `on`. `release` cancels it. */
   timer?:
     | { ms: number; on: Message[]; release: Message[]; caveat?: string; isUncertain?: boolean; needs?: string }
@@ -74,7 +76,8 @@ export interface Now {
 }
 
 /** Identifies a switch by its command, which is the same under every name of the device or its output. */
-export function switchKey({ ownName, output, commands }: Target): string {
+export function switchKey({ ownName, output, commands, route }: Target): string {
+  if (route !== undefined) return route.key;
   return commands === undefined ? `gpio ${ownName}:${output}` : `publish ${commands.on.topic} ${commands.on.payload}`;
 }
 

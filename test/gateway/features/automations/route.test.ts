@@ -1,0 +1,39 @@
+import { expect, onTestFinished, test } from 'vitest';
+import { Site } from './site.ts';
+
+const ROUTE = { from: 'z/heater', to: 'z/0x01', named: 'z/mat' };
+
+async function running(rule: Parameters<Site['add']>[0] = {}): Promise<Site> {
+  const site = await Site.start(2);
+  onTestFinished(() => site.stop());
+  site.update('heater', { input: 'zigbee2mqtt', address: ROUTE.from, metrics: { state: false } });
+  await site.add({ switch: 'heater', ...rule });
+  await site.hold(35, 2_000);
+  site.update('heater', { route: ROUTE });
+  site.others.clear();
+  site.actions.length = 0;
+  await site.hold(35, 2_000);
+  return site;
+}
+
+test('an older automation goes by the id, also after a failover and without the device', async () => {
+  const site = await running();
+  expect([...site.others]).toEqual([['z/0x01/set', true]]);
+  await expect(site.add({ name: 'second', switch: 'heater' })).rejects.toThrow('already switches');
+  site.devices.delete('heater');
+  site.kill(site.actors[0] as string);
+  await site.hold(20, 60_000);
+  expect([...site.others]).toEqual([['z/0x01/set', false]]);
+});
+
+test("the device's timer goes by the id", async () => {
+  const { actions } = await running({ deviceTimerMs: 60_000 });
+  expect(actions.join()).toMatch(/z\/0x01\/set.*"on_time":60/);
+  expect(actions.join()).not.toContain(ROUTE.from);
+});
+
+test('a user who is denied the present name cannot switch', async () => {
+  const site = await running();
+  site.update('heater', { route: { ...ROUTE, named: 'cmnd/mat' } });
+  await expect(site.service.switch('heater', { state: 'on' }, 'limited')).rejects.toThrow('may not publish');
+});
