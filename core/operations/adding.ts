@@ -1,6 +1,7 @@
 import { z } from 'zod';
 import { UPLOAD_MB_MAX } from '../data-files/form.ts';
 import { DATE_FORMATS, DECIMAL_MARKS, PRECISIONS } from '../data-files/options.ts';
+import type { MetricUnit } from '../data-files/units.ts';
 import { objectOf, operation } from '../gateway-client/index.ts';
 import type { NumberKind } from '../protocol/index.ts';
 import { type DeviceSnapshot, ofDevice } from './devices.ts';
@@ -31,8 +32,8 @@ export interface ImportResult {
   series: { device: string; metric: string; count: number; fromMs: number; toMs: number; min: number; max: number }[];
   /** The kind of number, such as `total` or `measurement`, that the caller must set for each listed metric once the readings are stored. */
   kinds: { site: string; device: string; metric: string; kind: NumberKind }[];
-  /** The units in an export of Lattice that the names do not imply, which the caller must set likewise. */
-  units?: { site: string; device: string; metric: string; unit: string }[];
+  /** The units and kinds that the file shows, which the caller sets unless the site has its own. */
+  units?: MetricUnit[];
   /** Everything that was assumed, skipped or rejected. */
   notes: string[];
   isPartial: boolean;

@@ -22,8 +22,11 @@ export function endReader({ headings, sample }: Layout, columns: Columns, report
   );
   const holding = (test: (cell: string) => unknown): number[] =>
     ends.filter((at) => sample.filter(({ cells }) => test(cellAt(cells, at))).length * 2 > sample.length);
-  const [day, other] = holding(parseDate);
-  if (other !== undefined && headings[other] === cellAt(headings, day))
+  const [day] = holding(parseDate);
+  const differs = (at: number): boolean =>
+    sample.some(({ cells }) => parseDate(cellAt(cells, at)) && cells[at] !== cellAt(cells, day));
+  const other = ends.find((at) => headings[at] === cellAt(headings, day) && differs(at));
+  if (other !== undefined)
     throw report.error(`two tables have a column "${headings[other]}"; put each table in its own file`);
   const own = [day ?? [], holding(isClock).find((at) => at !== day) ?? []].flat();
   const endOf = (cells: readonly string[]): string => own.map((at) => cells[at]).join(' ');

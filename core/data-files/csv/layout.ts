@@ -104,6 +104,10 @@ export function findLayout(head: readonly string[], options: FileOptions, report
   const headings = subheader ? grouped(subheader.cells, [header], true) : grouped(header.cells, above, false);
   // SMA loggers leave the first heading empty, and put the date format in the unit row; use that as the heading.
   headings[0] ||= cellAt(unitRow?.cells ?? [], 0);
+  // A utility may state the unit of its `Value` column above the header.
+  const [stated, other] = new Set(above.flatMap(({ cells }) => cells.filter((cell) => /^[kM]?Wh?$/.test(cell))));
+  const value = findColumn(headings, [...HEADINGS.value, ...HEADINGS.amount]);
+  const titled = headings.map((heading, at) => (at === value && /^\w+$/.test(heading) && !other && stated) || '');
   return {
     separator,
     headings: headings.map((cell) =>
@@ -112,7 +116,7 @@ export function findLayout(head: readonly string[], options: FileOptions, report
         .replace(/\s+/g, ' ')
         .normalize(),
     ),
-    units: unitRow?.cells.map(bareUnit).map((unit) => (isUnit(unit) ? unit : '')) ?? [],
+    units: unitRow?.cells.map(bareUnit).map((unit) => (isUnit(unit) ? unit : '')) ?? titled,
     headerEnd: (last ?? header).line,
     sample: data,
     titles: above,

@@ -18,7 +18,7 @@ const NO_VALUE = /^(?:-+[.,:]-+|[*–—]+|n\.? ?[acv]\.?|k\. ?a\.|no ?data|miss
 const BOUNDED = /(?:temperature|dew_point|humidity|moisture|co2|rain|wind_\w+)$/;
 /** A meter's unit anywhere in a heading, as in `Consumo_kWh`, unless the heading is that of a price or another ratio. */
 const METER_UNIT =
-  /^(?!.*(?:pri[cjxs]|pre[ic]|[ck]ost|rate\b|[€£$]|(?<![a-z])(?:per|pro|eur|usd|gbp|ct|cents?|p)(?![a-z]))).*?(?<![a-z]|\/ ?)([km]?wh|m³|m3(?=[)\]])|(?<=(?:gas|water)_)m3)(?![a-z]| ?\/)/i;
+  /^(?!.*(?:pri[cjxs]|pre[ic]|[ck]ost|rate\b|[€£$]|(?<![a-z])(?:per|pro|eur|usd|gbp|ct|cents?|p)(?![a-z]))).*?(?<![a-z]|\/ ?)([km]?wh|m³|(?:m3|kw)(?=[)\]])|(?<=(?:gas|water)_)m3)(?![a-z]| ?\/)/i;
 /** Endings that read as a unit, but mostly are none, as in `Water in` and `Level min`. */
 const NO_UNIT = /(?<! in) (?:in|mins?|days?|hours?|b)$|(?: per| pro| \/) \S+$/;
 const UNITS_MAX = 16;

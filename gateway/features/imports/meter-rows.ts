@@ -19,6 +19,10 @@ type Target = { site: string; report: FileReport; kinds: ImportKinds; units: Met
 
 const startMs = (row?: TableRow): number => (row ? Number(row.timeNs / 1_000_000n) : Number.NaN);
 
+/** Whether a metric may be a utility's load curve: the mean power of each interval. */
+const isLoad = ({ units, metrics, isEndTime }: Table, metric: string): boolean =>
+  /^[kM]?W$/.test(units.get(metric) ?? '') && (isEndTime || metrics.length === 1);
+
 export class MeterRows {
   readonly #target: Target;
   /** By device and metric. `shiftMs` leads from a row's timestamp back to the start of its interval. */
@@ -32,7 +36,8 @@ export class MeterRows {
   /** Passes the rows on, and fills `units`. */
   async *read(table: Table, batches: AsyncIterable<Iterable<TableRow>>): AsyncGenerator<Iterable<TableRow>> {
     const needsUnit = table.metrics.some((metric) => (table.units.has(metric) ? !metricOf(metric) : USE.test(metric)));
-    const isHeld = table.isMetered || this.#target.kinds.given.length > 0;
+    const isHeld =
+      table.isMetered || table.metrics.some((metric) => isLoad(table, metric)) || this.#target.kinds.given.length > 0;
     if (!isHeld && !needsUnit) return yield* batches;
     let [held, size] = [[] as TableRow[], 0];
     for await (const rows of batches) {
@@ -73,7 +78,8 @@ export class MeterRows {
       own.sort((a, b) => Number(a.timeNs - b.timeNs));
       for (const metric of table.metrics) {
         const isMeasurement = metricOf(metric) !== undefined && guessedKindOf(metric) === 'measurement';
-        const numeric = isMeasurement ? [] : own.filter(({ values }) => typeof values[metric] === 'number');
+        const numeric =
+          isMeasurement && !isLoad(table, metric) ? [] : own.filter(({ values }) => typeof values[metric] === 'number');
         const rows = withoutOverlaps(numeric, metric, this.#target.report);
         if (rows.length === 0) continue;
         const gaps = rows.slice(1).map((row, at) => startMs(row) - startMs(rows[at]));
@@ -115,7 +121,8 @@ export class MeterRows {
       units.push({ site, device, metric, unit, ...(found && { kind: found }) });
     // Whole days that run from 00:15 to 24:00 are timed at the ends of their intervals.
     const isEnd = () => table.isEndTime || [startMs(rows[0]) - stepMs, startMs(rows.at(-1))].every(table.isMidnight);
-    const shiftMs = (given ?? found) === 'amount' && !table.hasIntervals && stepMs <= HOUR_MS && isEnd() ? stepMs : 0;
+    const isPerInterval = (given ?? found) === 'amount' || (!given && isLoad(table, metric) && stepMs >= HOUR_MS / 12);
+    const shiftMs = isPerInterval && !table.hasIntervals && stepMs <= HOUR_MS && isEnd() ? stepMs : 0;
     if (shiftMs > 0)
       report.warn('the times were read as the ends of intervals, and each value has the time of its start');
     return { kind: given ?? found, shiftMs };

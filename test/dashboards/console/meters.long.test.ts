@@ -94,6 +94,7 @@ describeWithPeers('kinds of meter, on the command line and in the console', ['ch
     );
     writeFileSync(file, ['Time,Energy (kWh)', ...rows].join('\n'));
     await run('store', 'import', file, '--device', 'utility');
+    await run('metric', 'clear', 'utility', 'energy');
     await eventually(async () => {
       await visit('utility');
       await page.getByRole('button', { name: 'Adjust energy' }).click({ timeout: 5_000 });
@@ -114,5 +115,30 @@ describeWithPeers('kinds of meter, on the command line and in the console', ['ch
     await expect.poll(() => stored('well')).toBeUndefined();
     await run('data', 'delete', '--device', 'utility', '--above', '0.8', '--metric', 'energy', '--yes');
     await expect.poll(() => stored('utility')).toBeCloseTo(9.6);
+  });
+
+  it('labels, pins and removes an imported device, and shows its unit', async () => {
+    const file = join(mesh.dataDir, 'pond.csv');
+    writeFileSync(file, `Time,Depth\n${new Date(startMs).toISOString()},7 cm`);
+    await run('store', 'import', file);
+    const press = (name: string | RegExp) => page.getByRole('button', { name }).last().click();
+    await visit('pond');
+    await press('Adjust Depth');
+    await page.getByRole('dialog').getByLabel('Label').fill('Water level');
+    await press('Save');
+    await press(/^Pin chart/);
+    await page.getByRole('dialog').getByRole('textbox').fill('Garden');
+    await press(/^Pin$/);
+    await page.getByText('Pinned').waitFor();
+    await visit('');
+    await page.getByRole('row', { name: /pond.*7.*cm/ }).waitFor();
+    await visit('pond');
+    await press(/^Remove/);
+    await page
+      .getByRole('dialog')
+      .getByRole('button', { name: /^Remove/ })
+      .click();
+    await page.waitForURL('**/devices');
+    expect(await run('device', 'list')).not.toContain('pond');
   });
 });

@@ -130,5 +130,13 @@ it('places the 25 numbered hours of a day', async () => {
 
 it('refuses two tables side by side', async () => {
   const row = `${hour(0)},${hour(1)},1,${hour(0)},${hour(24)},9`;
-  await expect(imported(['From,To,Value,From,To,Value', row])).rejects.toThrow('its own file');
+  const rest = [1, 2].map((at) => `${hour(at)},${hour(at + 1)},1,,,`);
+  await expect(imported(['From,To,Value,From,To,Value', row, ...rest])).rejects.toThrow('its own file');
+});
+
+it('reads a load curve whose unit stands above the header', async () => {
+  const watts = [USES, USES, USES, USES].flat();
+  const rows = watts.map((each, at) => `${hour(at + 1)};${each}`);
+  const { points, units } = await imported(['PRM;Date de debut;Unite', '1;14/06/2025;W', 'Horodate;Valeur', ...rows]);
+  expect([points['Valeur'], units[0]?.unit]).toEqual([fromStart(watts), 'W']);
 });
