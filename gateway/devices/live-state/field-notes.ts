@@ -54,6 +54,11 @@ export class FieldNotes {
   note(key: string, { units, labels, roles, states, issues = [] }: FieldNote, lastMs: number): void {
     const pending = this.#pending.get(key) ?? { units: {}, labels: {}, roles: {}, states: {}, issues: undefined };
     this.#pending.set(key, pending);
+    for (const field in units) {
+      const known = pending.units[field] ?? this.#leaves.get(key, UNIT_PREFIX + field);
+      if (typeof known === 'string' && known !== units[field])
+        issues = [...issues, { field, reason: `changed from ${known} to ${units[field]}, and is not converted` }];
+    }
     Object.assign(pending.units, units);
     Object.assign(pending.labels, labels);
     Object.assign(pending.roles, roles);
