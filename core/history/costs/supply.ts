@@ -3,12 +3,10 @@
  * prices name them. This module turns them into prices of single meters, so that the meters' costs add up to the bill wherever they are
  * computed: in a gateway, a store or a hub.
  */
-import type { Meter, Role } from '../energy/meters.ts';
+import type { Meter } from '../energy/meters.ts';
 import { type MetricName, type Price, priceId, QUANTITIES, targetId, unitFactor, withDefaults } from './prices.ts';
 
 type Supply = Record<'registers' | 'exporters', MetricName[]>;
-
-const EARNING: readonly Role[] = ['export', 'solar', 'discharge'];
 
 const isSame = (one: MetricName, other?: Partial<Price>): boolean => targetId(one) === targetId(other ?? {});
 const isEqual = (one: unknown, other: unknown): boolean => JSON.stringify(one) === JSON.stringify(other);
@@ -19,8 +17,12 @@ const distinct = (names: MetricName[]): MetricName[] => [
 /** Completes the saved prices from the meters' roles, so that costs can be computed without knowing the roles. */
 export function withRoles(saved: Price[], meters: readonly Meter[]): Price[] {
   const named = (role: string): Meter[] => meters.filter((meter) => meter.role === role && !meter.parent);
-  const earners = [...EARNING.flatMap(named), ...saved.flatMap(({ credit }) => credit?.meter ?? [])];
-  const signed = saved.map((price) => (earners.some((one) => isSame(one, price)) ? asEarning(price) : price));
+  const sellers = [...named('export'), ...saved.flatMap(({ credit }) => credit?.meter ?? [])];
+  const earners = [...sellers, ...named('solar'), ...named('discharge')];
+  const signed = saved.map((price) => {
+    const isFor = (meter: MetricName): boolean => isSame(meter, price);
+    return earners.some(isFor) ? asEarning(price, sellers.some(isFor)) : price;
+  });
   const all = new Map(withDefaults(signed, meters).map((price) => [priceId(price), price]));
   for (const quantity of QUANTITIES) {
     const [shared, isElectric] = [saved.filter((price) => price.quantity === quantity), quantity === 'electricity'];
@@ -52,11 +54,13 @@ export function withRoles(saved: Price[], meters: readonly Meter[]): Price[] {
 }
 
 /** Turns a meter's own price into a credit. A fixed amount is earned whatever its sign; beside a market price, a negative one is a fee. */
-function asEarning(price: Price): Price {
+function asEarning(price: Price, isExport: boolean): Price {
   if (price.credit) return price;
   const { amount, spot } = price;
   const sign = !spot && (amount || Number(price.rates[0]?.amount)) < 0 ? -1 : 1;
   const rates = price.rates.map((rate) => ({ ...rate, amount: -sign * rate.amount }));
+  // An inverter on standby may run backwards, which would make an export meter's cost unknown.
+  if (!isExport && !spot) return { ...price, amount: -sign * amount, rates };
   return {
     ...price,
     isExport: true,

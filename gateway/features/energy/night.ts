@@ -10,6 +10,7 @@ export type Hour = { amount: number; note: string };
 
 /** Whether only the hours from sunset to sunrise have a note. The first NEAR_DAYS are not judged, and the last hour may be unfinished. */
 export function isOnlyAtNight(hours: Hour[], fault: 'gap' | 'estimated'): boolean {
+  if (hours.slice(-24).every(({ note }) => note.includes(fault))) return false;
   const share = fault === 'gap' ? DARK_SHARE : NEGLIGIBLE_SHARE;
   const usual = Array.from({ length: hours.length + 1 }, (_, at) => {
     let sum = 0;

@@ -117,6 +117,13 @@ it('says what is missing before the export meter of older panels began', async (
   });
 });
 
+it('pays a solar clamp its own price, although it draws power at night', async () => {
+  const roof: Spec = { role: 'solar', kind: 'power', flow: (hour) => (isSunny(hour) ? 1 : -0.002) };
+  const prices = [priceOf('electricity', 0.3), priceOf('roof:w', 0.1)];
+  const { costs } = await houseOf({ 'main:in': grid, 'roof:w': roof }, 48, prices).days(0);
+  expect(costs).toMatchObject([{ total: near(6.2) }]);
+});
+
 describe.each(['total', 'amount', 'power'] as const)('an inverter of the kind %s', (kind) => {
   const house = (hours: number, isUp: (hour: number) => boolean, exported = 0) =>
     houseOf(
@@ -151,6 +158,7 @@ describe.each(['total', 'amount', 'power'] as const)('an inverter of the kind %s
   it.each([
     ['stopped at noon', 108, 111, 4],
     ['did not wake', 120, 131, 5],
+    ['was silent all of yesterday', 120, 147, 6],
     ['has been dead for weeks', 120, 723, 30],
   ])('is missing if it %s', async (_, deadFrom, hours, day) => {
     expect(await house(hours, (hour) => hour < deadFrom).days(day)).toMatchObject({
