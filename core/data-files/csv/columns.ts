@@ -2,7 +2,7 @@ import type { FileOptions } from '../options.ts';
 import { isQuantity, standardUnit } from '../quantities.ts';
 import type { FileReport } from '../report.ts';
 import { isClock, parseDate } from './dates.ts';
-import { findColumn, HEADINGS, isFluxHeader, isOwnExport, keyOf, namedColumn } from './headings.ts';
+import { END, findColumn, HEADINGS, isFluxHeader, isOwnExport, keyOf, namedColumn } from './headings.ts';
 import type { Layout } from './layout.ts';
 import { isUnit, parseNumber } from './numbers.ts';
 import { cellAt } from './records.ts';
@@ -113,10 +113,13 @@ function timeColumns(headings: string[], sample: string[][], chosen: number | un
   const stamp = headings.findIndex((heading) => /^timestamp/i.test(heading));
   const first = (columns: number[]): number | undefined => columns.find(isTitled) ?? columns[0];
   const year = findColumn(headings, HEADINGS.year);
+  const dated = where((cell) => parseDate(cell) !== undefined);
+  const isStart = (at: number): boolean => /from|start|begin|v[ao]n|fra|d[eé]but|desde/i.test(cellAt(headings, at));
   const main =
     chosen ??
     findColumn(headings, HEADINGS.time) ??
-    where((cell) => parseDate(cell) !== undefined)[0] ??
+    (END.test(cellAt(headings, dated[0])) ? dated.find(isStart) : undefined) ??
+    dated[0] ??
     (stamp < 0 ? year : stamp);
   if (main === undefined) return [];
   if (main === year) {

@@ -14,6 +14,10 @@ export const HEADINGS = {
   year: ['year', 'yyyy', 'yy', 'yr'],
 } as const;
 
+/** Words in the heading of an interval's end. */
+export const END =
+  /(?<![a-z])(?:to|until|bis|tot|till?|fine?|hasta|do|au)(?:date|time|dato)?(?![a-z])|(?<![a-z])(?:ei?nd|stop|slut|loppu)|(?:period|interval)end/i;
+
 /** A heading without case, punctuation, unit and time zone. */
 export function keyOf(heading: string): string {
   return heading.toLowerCase().replace(/[([].*|(?<=.)(?:utc|gmt|local)[\d:+ -]*$|_[mun]?s$|[^\p{L}\p{N}]/gu, '');
@@ -46,7 +50,8 @@ export function namedColumn(headings: readonly string[], name: string): number |
 }
 
 /** Splits `Temperature (°C)`, `Power [kW]` or `Temp, °F`. The unit is empty if there is none. */
-export function splitUnit(heading: string): { quantity: string; unit: string } {
+export function splitUnit(written: string): { quantity: string; unit: string } {
+  const heading = written.replace(/\bk W(h?)\b/i, 'kW$1');
   const [, quantity = '', unit = ''] =
     /^(.{1,100}?)[ _]?[([](.{1,12})[)\]]$/.exec(heading) ??
     /^(.{1,100}?)(?:,| in| \/)? (?![A-Z]$)(\S{1,12})$/.exec(heading) ??

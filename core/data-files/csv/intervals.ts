@@ -1,12 +1,11 @@
 import type { FileReport } from '../report.ts';
 import { type Columns, timeText } from './columns.ts';
 import { isClock, parseDate } from './dates.ts';
+import { END } from './headings.ts';
 import type { Layout } from './layout.ts';
 import { cellAt } from './records.ts';
 
-/** Words in the heading of an interval's end. */
-export const END =
-  /(?<![a-z])(?:to|until|bis|tot|till?|fine?|hasta|do|au)(?:date|time|dato)?(?![a-z])|(?<![a-z])(?:ei?nd|stop|slut|loppu)|(?:period|interval)end/i;
+const NUMERIC_TIME = /^(?:\d{5}|\d{10,19})(?:[.,]\d+)?$/;
 
 /** Returns a function that gives a row's end as a date or a time of day; undefined if the rows have no end. Throws FILE_INVALID. */
 export function endReader({ headings, sample }: Layout, columns: Columns, report: FileReport) {
@@ -22,7 +21,9 @@ export function endReader({ headings, sample }: Layout, columns: Columns, report
   );
   const holding = (test: (cell: string) => unknown): number[] =>
     ends.filter((at) => sample.filter(({ cells }) => test(cellAt(cells, at))).length * 2 > sample.length);
-  const [day] = holding(parseDate);
+  const start = timeText(sample[0]?.cells ?? [], columns);
+  const isLikeStart = (cell: string): boolean => NUMERIC_TIME.test(cell) && cell.slice(0, 2) === start.slice(0, 2);
+  const [day] = holding(NUMERIC_TIME.test(start) ? isLikeStart : parseDate);
   const differs = (at: number): boolean =>
     sample.some(({ cells }) => parseDate(cellAt(cells, at)) && cells[at] !== cellAt(cells, day));
   const other = ends.find((at) => headings[at] === cellAt(headings, day) && differs(at));

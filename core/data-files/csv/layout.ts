@@ -20,6 +20,8 @@ const UNIX_TIME = /^1\d{9}(?:\d{3}){0,3}(?:\.\d+)?$/;
 export interface Layout {
   separator: string;
   headings: string[];
+  /** The header's cells, including empty ones at its end. */
+  width?: number;
   /** Each column's unit, from a row of units below the header; empty if there is no such row. */
   units: string[];
   /** The number of the last line before the data. */
@@ -120,6 +122,7 @@ export function findLayout(head: readonly string[], options: FileOptions, report
     headerEnd: (last ?? header).line,
     sample: data,
     titles: above,
+    width: header.width,
   };
 }
 

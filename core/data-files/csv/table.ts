@@ -9,8 +9,8 @@ import { type Columns, findColumns, timeText } from './columns.ts';
 import { findDayTable, unpivotDays } from './day-rows.ts';
 import { fieldNames } from './field-names.ts';
 import { joinFluxTables } from './flux-tables.ts';
-import { findColumn, HEADINGS, isFluxHeader, isOwnExport } from './headings.ts';
-import { END, endReader, hourColumn } from './intervals.ts';
+import { END, findColumn, HEADINGS, isFluxHeader, isOwnExport } from './headings.ts';
+import { endReader, hourColumn } from './intervals.ts';
 import { findLayout, HEAD_LINES, type Layout } from './layout.ts';
 import { parseNumber } from './numbers.ts';
 import { type CsvRecord, cellAt, readRecords } from './records.ts';
@@ -300,6 +300,7 @@ class RowReader {
     const timeNs = this.#time === undefined ? 0n : this.#time.read(start, series.key);
     if (timeNs === undefined) return skip('a row without a valid timestamp');
     if (record.width < this.#layout.headings.length) report.warn('the row is shorter than the header', line);
+    if (cells.length > this.#layout.headings.length) report.warn('skipped a cell without a heading', line);
     const values: TableRow['values'] = {};
     let isEmpty = true;
     this.#eachValue(cells, series, (column, cell, unit) => {
@@ -343,10 +344,10 @@ class RowReader {
 
   #problemOf(cells: readonly string[]): string | undefined {
     const { metric, unit } = this.#columns;
-    if (cells.length > this.#layout.headings.length)
+    const { headings, separator, width = 0 } = this.#layout;
+    if (cells.length > Math.max(headings.length, separator === ',' ? 0 : width))
       return 'a row with more cells than the header, as an unquoted decimal comma causes';
-    if (this.#layout.separator === ' ' && cells.length < this.#layout.headings.length)
-      return 'a row with a gap in an unknown column';
+    if (separator === ' ' && cells.length < headings.length) return 'a row with a gap in an unknown column';
     if (metric.length > 0 && metric[0] !== unit && !cells[metric[0] as number]) return 'a row without a metric name';
     return undefined;
   }

@@ -127,8 +127,13 @@ export class TimeColumn {
    * offset, so the shortest reading of a short interval counts.
    */
   lengthMs(start: string, startMs: number, end: string): number | undefined {
+    if (this.#kind === 'epoch') return Math.max(0, Number((this.read(end, '') ?? 0n) / NS_PER_UNIT.ms) - startMs);
+    const localOf = (text: string): number | undefined =>
+      this.#kind === 'serial'
+        ? Math.round(((numberOf(text) ?? 0) - SERIAL.unixEpoch) * 86_400) * 1_000
+        : this.localMs(text);
     const clock = end.includes(':') && isClock(end) ? parseDate(`1970-01-01 ${end}`) : undefined;
-    const [fromMs, toMs] = [this.localMs(start), clock?.localMs.certain ?? this.localMs(end)];
+    const [fromMs, toMs] = [localOf(start), clock?.localMs.certain ?? localOf(end)];
     if (fromMs === undefined || toMs === undefined) return undefined;
     const zone = (clock ?? parseDate(end))?.zone || (parseDate(start)?.zone ?? '');
     const ends = clock ? [0, DAY_MS].map((ms) => fromMs - (fromMs % DAY_MS) + toMs + ms) : [toMs];

@@ -134,7 +134,7 @@ function kindOf(values: number[], isUse: boolean): NumberKind | undefined {
   const steps = values.slice(1).map((value, at) => value - (values[at] as number));
   const sum = (all: number[]): number => all.reduce((total, each) => total + Math.abs(each), 0);
   const [rises, falls] = [steps.filter((step) => step > 0).length, steps.filter((step) => step < 0).length];
-  const isSteady = sum(steps) < sum(values) / 50;
+  const isSteady = sum(steps) < sum(values) / 50 && !(isUse && sum(values) < values.length);
   if (rises + falls === 0) return isUse && sum(values) < 100 * values.length ? 'amount' : undefined;
   if (falls === 0) return isSteady || rises >= 24 ? 'total' : undefined;
   // A total that restarts, or that reads 0 now and then, falls far less often than it rises.

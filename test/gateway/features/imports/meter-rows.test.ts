@@ -33,6 +33,7 @@ it.each([
   ['Import kWh', [900, 901, 903], 'kWh', 'total'],
   ['Import kWh', [900, 901, 899, 902, 900], 'kWh', undefined],
   ['Yield (Wh)', [0, 1, 2, 4, 5, 6, 0, 1, 3, 4, 6, 7, 0], 'Wh', undefined],
+  ['Import K Wh', USES, 'kWh', 'amount'],
   ['Consumo_kWh', USES, 'kWh', 'amount'],
   ['KWH 60 Forbruk', USES, 'kWh', 'amount'],
   ['Energy (Wh)', USES, 'kWh', 'amount'],
@@ -139,4 +140,21 @@ it('reads a load curve whose unit stands above the header', async () => {
   const rows = watts.map((each, at) => `${hour(at + 1)};${each}`);
   const { points, units } = await imported(['PRM;Date de debut;Unite', '1;14/06/2025;W', 'Horodate;Valeur', ...rows]);
   expect([points['Valeur'], units[0]?.unit]).toEqual([fromStart(watts), 'W']);
+});
+
+it('counts a steady small load, and a row with a remark under an empty heading', async () => {
+  const uses = [0.069, 0.07, 0.069, 0.069];
+  const rows = uses.map((use, at) => `${hour(at)};${use};${at === 1 ? 'estimated' : ''};`);
+  const { points, units } = await imported(['Time;Usage kWh;;', ...rows]);
+  expect([points['Usage kWh'], units[0]?.kind]).toEqual([fromStart(uses), 'amount']);
+});
+
+it.each<[string, (at: number) => unknown]>([
+  ['From', hour],
+  ['Time', (at) => START_MS / 1_000 + at * 3_600],
+  ['Date', (at) => 45_822 + at / 24],
+])('finds an end that precedes %s', async (heading, time) => {
+  const rows = USES.map((use, at) => `${use},${time(at + 1)},${time(at)}`);
+  const { points } = await imported([`kWh,To,${heading}`, ...rows, `13,${time(6)},${time(0)}`]);
+  expect(points['kWh']).toEqual(fromStart(USES));
 });
