@@ -41,7 +41,12 @@ it.each([
   await node.cli(`store import --device ${name}`, path(name));
   expect(await stored(name)).toEqual(original);
   await node.cli('store import', path(name));
-  expect(await upload(name)).toMatchObject({ isPartial: false, units: [{ metric: 'energy_wh', unit: 'Wh' }] });
+  const units = [
+    { metric: 'energy_wh', unit: 'Wh' },
+    { metric: 'tempF', unit: '°F' },
+    { metric: 'Küche (°F)', unit: '°F' },
+  ];
+  expect(await upload(name)).toMatchObject({ isPartial: false, units });
   expect(await stored()).toEqual(original);
 });
 
