@@ -123,7 +123,7 @@ export function* declareDevices(message: RoutedMessage): Generator<Report[]> {
     listed.set(identity?.device ?? identities.unidentified(name), { ...entry, identity });
     // Its messages were stored under one of these names if its rename was missed.
     if (identity?.isRenamed) strays.add(name).add(identities.unidentified(name));
-    yield [];
+    if (id !== undefined) yield [];
   }
   yield* identities.keepOnly(new Set([...entries.map(({ id }) => id), ...(declared.get<string[]>('groups') ?? [])]));
   declared.set('hasAddresses', entries.some(({ id }) => id) || undefined);
