@@ -17,7 +17,7 @@ const UNIT_TAGS = new Map(Object.entries({ value: 'unit', amount: 'unit', export
 type Origin = { view: View; series: Series; field: string; range: FoldRange; operand: string };
 type Column = { name: string; origins: Origin[] };
 
-/** Adds `unit` or `currency` to the GROUP BY of a statement, and of each subquery, in which a series would otherwise mix them. */
+/** Adds `unit`, `currency` or `quantity` to the GROUP BY of a statement, and of each subquery, in which a series would mix them. */
 export async function splitUnits(
   statement: SelectStatement,
   options: Options,
@@ -51,8 +51,7 @@ export async function splitUnits(
     run.reader.hold(origins.length * (names.size === 1 ? BYTES.value : BYTES.point));
     columns.push({ name: fieldName(field), origins });
     for (const [tag = '', some] of Map.groupBy(origins, ({ field }) => UNIT_TAGS.get(field))) {
-      if (!(await mixes(some, tag, keys, run))) continue;
-      keys.push(tag);
+      if (await mixes(some, tag, keys, run)) keys.push(tag);
       // A device's humidity and battery level have the same `sensor` and `unit`.
       const percentages = some.filter(({ series }) => series.tags.get('unit') === '%');
       if (await mixes(percentages, 'quantity', keys, run)) keys.push('quantity');

@@ -12,10 +12,5 @@ export function caveatsOf({ groups, calls, fromNs }: Selected, { hasExpired }: V
   if (sensors.some(({ startNs }) => startNs > fromNs)) texts.push('readings from before a change of unit are omitted');
   if (hasExpired && merged.length > 0 && calls.includes('last'))
     texts.push('rollups do not say which of several sensors was last; GROUP BY "sensor"');
-  const percentages = merged.map((group) =>
-    group.flatMap(({ tags }) => (tags.get('unit') === '%' ? tags.get('quantity') : [])),
-  );
-  if (calls.some((name) => name !== 'count') && percentages.some((some) => new Set(some).size > 1))
-    texts.push('a result mixes percentages of different quantities; GROUP BY "quantity"');
   return texts;
 }

@@ -1,5 +1,4 @@
 import { getOrCreate } from '../../../core/collections/index.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
 import { billOf, type Price, periodsOf, pricesOf, QUARTER_MS, SpotPrices } from '../../../core/history/index.ts';
 import { MEASUREMENTS } from '../../../core/protocol/index.ts';
 import type { Field, ScanRange, ScanRow } from '../../engine/index.ts';
@@ -91,13 +90,8 @@ export class Usage implements Computed<Series> {
     return withReader(this.#context, async (reader) => {
       const results: Figure[][] = [];
       for (const { field } of calls) {
-        const [summaries, currencies] = [new Summaries(reader), new Set<string>()];
-        for (const { sensor } of series) {
-          const sums = await this.#sums(sensor, field, request);
-          if (field.name === 'cost' && sums.length > 0 && currencies.add(sensor.currency).size > 1)
-            throw new LatticeError('QUERY_UNSUPPORTED', 'these costs are in several currencies; GROUP BY "currency"');
-          summaries.add('sum', sums);
-        }
+        const summaries = new Summaries(reader);
+        for (const { sensor } of series) summaries.add('sum', await this.#sums(sensor, field, request));
         const sums = summaries.results('sum');
         const known = sums.filter(({ value }) => !Number.isNaN(value));
         if (known.length < sums.length) warnings.add('a period has no cost if a part of it has no price or no figure');

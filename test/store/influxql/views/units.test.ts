@@ -52,6 +52,11 @@ it.each([
   [`mean(value) FROM (SELECT value ${SHOP} AND unit = '%'), (SELECT value ${SHOP} AND unit != '%')`, '% 80, °C 4'],
   [`count(m) FROM (SELECT mean(value) AS m ${SHOP}) WHERE m > 50`, '1'],
   ["mean(value) FROM lattice_value WHERE location = 'Barn'", 'battery % 100, humidity % 60, temperature °C 10'],
+  ["mean(value) FROM lattice_value WHERE device = 'probe' AND unit = '%'", 'battery 100, humidity 60'],
+  [
+    "mean(value) FROM lattice_value WHERE device = 'probe' GROUP BY unit",
+    'battery % 100, humidity % 60, temperature °C 10',
+  ],
   ['sum(amount) FROM lattice_usage', 'L 2, kWh 1'],
 ])('keeps units apart in %s', async (q, wanted) => expect(await figures(`SELECT ${q}`)).toBe(wanted));
 
