@@ -86,6 +86,8 @@ export const ITEMS = {
     kinds: byMetric(z.enum(protocol.NUMBER_KINDS)).optional(),
     /** The metrics whose kind, such as `total` or `measurement`, was guessed rather than stated by the user or the device. */
     guessed: z.array(text).optional(),
+    /** The metrics that have a meter's role, and therefore a consumption. */
+    meters: z.array(text).optional(),
     settings: byMetric(setting).optional(),
     calibrations: byMetric(z.array(setting.extend({ fromMs: timeMs }))).optional(),
   }),

@@ -13,6 +13,7 @@ import {
   daysOf,
   type Era,
   isMoving,
+  meterMeaningOf,
   periodsOf,
   REACH_DAYS,
   RULES_VERSION,
@@ -107,7 +108,14 @@ async function* daysIn(source: Target['source'], query: ConsumptionQuery, eras?:
   for (const era of eras) {
     const periods = periodsOf('1d', era.timeZone);
     const range = clipped(widened(query, periods), widened(era, periods));
-    const own = { ...query, ...era, ...era.facts, ...range, periods } as ConsumptionQuery;
+    const own = {
+      ...query,
+      ...era,
+      kwPerUnit: undefined,
+      ...meterMeaningOf(query.field, era.facts),
+      ...range,
+      periods,
+    } as ConsumptionQuery;
     if (range.fromMs < range.toMs) yield* consumptionOf(sourceWithin(source, era), own);
   }
 }

@@ -53,7 +53,7 @@ export function withValues(
   arrivedMs: number,
   erasOf?: ExportSite['erasOf'],
 ): SiteDevice {
-  const { removal: _removal, ownName: _ownName, merged: _merged, ...shown } = item;
+  const { removal: _removal, ownName: _ownName, merged: _merged, meters: _meters, ...shown } = item;
   const { types, staleAfterMs, calibrations: _calibrations, guessed: _guessed, ...described } = shown;
   const found = Object.entries(types).map(([metric, type]) => {
     const { timeMs = 0, value = null } = latest.get(`${device}/${fieldOf(metric, type)}`) ?? {};

@@ -24,6 +24,7 @@ export function describeDevices(site: string, devices: Devices): Omit<SiteView, 
   return {
     site,
     device: (device) => entries.get(device),
+    hasRole: (device, metric) => devices.get(device)?.meters?.includes(metric) === true,
     labelOf: (device) => devices.get(device),
     setting: (device, metric) => own(devices.get(device)?.settings, metric),
     calibrations: (device, metric) => own(devices.get(device)?.calibrations, metric) ?? [],

@@ -86,6 +86,7 @@ function describe(parts: Site, entry: DeviceEntry): object {
     return all.length > 0 ? Object.fromEntries(all) : undefined;
   };
   const guessed = metrics.filter((metric) => factsOf(metric, entry, entry.settings?.[metric]).isGuess);
+  const meters = parts.settings.record.meters?.filter((meter) => site === config.site && meter.device === device);
   const ownName = devices.ownName(device, site);
   const removal = authenticator.directory.records.get(ownName)?.removedIssue;
   const merged = devices.mergedWith(device, site, (removal ?? 0) * 1_000);
@@ -106,6 +107,7 @@ function describe(parts: Site, entry: DeviceEntry): object {
       entry.roles,
     ),
     guessed: guessed.length > 0 ? guessed : undefined,
+    meters: meters?.[0] && meters.map(({ metric }) => metric),
     calibrations: each((metric) => {
       const versions = state.settings.calibrations(`${site}/${device}`, metric);
       return versions.length > 0 && versions;

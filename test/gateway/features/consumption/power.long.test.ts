@@ -1,8 +1,10 @@
 import { expect, it } from 'vitest';
+import { ALL_TIME } from '../../../../core/history/index.ts';
 import { seededRandom } from '../../../../core/random/index.ts';
 import { clampOf, SAMPLINGS } from '../../../core/history/consumption/powers.ts';
 import { HOUR_MS } from '../../../core/history/consumption/site.ts';
-import { startEmbedded } from '../../../store/servers.ts';
+import { PASSWORD, startEmbedded, startInfluxd, USERNAME } from '../../../store/servers.ts';
+import { describeWithPeers } from '../../../support/peers.ts';
 import { SEED } from '../../../support/seed.ts';
 import { sweep } from '../../../support/tier.ts';
 import { LOGIN, siteOn } from './site.ts';
@@ -47,5 +49,37 @@ it.each([true, false])(
     expect(await site.store.query('SELECT count(*) FROM reading')).toEqual([]);
     await site.run();
     await expectTruth();
+    site.roles.clear();
+    await site.run();
+    expect((await site.stored()).size).toBe(0);
+    site.roles.add('power');
+    await site.run();
+    await site.check('with the role again');
+    await expectTruth();
   },
 );
+
+it('stores the export of a power at the hub of a reinstalled site', async () => {
+  const site = await siteOn(await startEmbedded(), LOGIN, 'UTC');
+  await site.write('clamp', 'power', clampOf(SEED, 'on change', 2).readings);
+  const facts = { unit: 'W', kind: 'measurement', isGuess: true } as const;
+  await site.run(site.newJob(() => [{ ...ALL_TIME, timeZone: 'UTC', facts, calibrations: [] }]));
+  await site.check('one era');
+});
+
+describeWithPeers(`the energy of a power in InfluxDB (seed ${SEED})`, ['influxd'], () => {
+  it('is stored, after late readings too', async () => {
+    const site = await siteOn(
+      await startInfluxd(),
+      { driver: 'influx', username: USERNAME, password: PASSWORD },
+      'UTC',
+    );
+    const { readings, days } = clampOf(SEED, 'irregular', 4);
+    for (const part of [readings.slice(900), readings.slice(0, 900)]) {
+      await site.write('clamp', 'power', part);
+      await site.run();
+      await site.check(`${part.length} readings`);
+    }
+    expect((await site.stored()).get(`clamp kWh ${site.startMs} exported`)).toBeCloseTo(days[0]!.exported, 5);
+  });
+});

@@ -41,7 +41,8 @@ export async function siteOn(server: { url: string; stop(): unknown }, target: o
   const startMs = periods.at(Date.now() - (DAYS + 2) * DAY_MS).fromMs;
   const facts = new Map<string, { kind?: NumberKind | undefined; unit?: string; changedMs?: number }>();
   const describe = (device: string) => facts.get(device) ?? {};
-  const hasRole = (_device: string, metric: string) => metric === 'power';
+  const roles = new Set(['power']);
+  const hasRole = (_device: string, metric: string) => roles.has(metric);
   const flush = async () => victoria && (await fetch(`${server.url}/internal/force_flush`)).text();
   const rollupKeepMs = { '1m': Number.POSITIVE_INFINITY, '1h': Number.POSITIVE_INFINITY };
   const hooks = { wrap: (target: Target): Target => target, skippedMs: 0 };
@@ -129,6 +130,7 @@ export async function siteOn(server: { url: string; stop(): unknown }, target: o
     config,
     store,
     facts,
+    roles,
     hooks,
     rollupKeepMs,
     startMs,

@@ -22,17 +22,20 @@ it('gives the consumption and costs of an export, at a site and at its hub', asy
   const client = await connect(shop, shop.endpoints);
   for (let at = 0; at < 170; at++) {
     const reading = { ts: Date.UTC(2054, 2, 26) + at * 43 * MINUTE_MS, energy: 100 + at + 3 * random.next() };
-    await client.publishAsync('mesh/v1/home/room/state', JSON.stringify(reading), { qos: 1 });
+    await client.publishAsync('mesh/v1/home/room/state', JSON.stringify({ ...reading, power: 500 }), { qos: 1 });
   }
   await client.endAsync();
   await eventually(() => shop.cli('metric set room energy --kind net'));
+  await shop.cli('meter set room:power consumer');
   await shop.cli('hub connect --history', (await hub.json('hub invite shop')).token);
 
   const RANGE = "time >= '2054-03-27' AND time < '2054-03-31'";
   const costsAt = (node: TestNode, sensor: string, waitMs = 2_000) =>
     eventually(async () => {
       await clock.advance(waitMs, { stepMs: 1_000 });
-      const text = await shop.cli('data consumption --cost --every 1d --from 2054-03-27 --to 2054-03-31 --json');
+      const text = await shop.cli(
+        'data consumption --metric energy --cost --every 1d --from 2054-03-27 --to 2054-03-31 --json',
+      );
       const days = text
         .trim()
         .split('\n')
@@ -55,7 +58,11 @@ it('gives the consumption and costs of an export, at a site and at its hub', asy
   await shop.cli('jobs run consumption');
   expect(await costsAt(shop, 'room: Energy')).toBe('- EUR EUR EUR');
   await costsAt(hub, 'room: Energy', 5 * MINUTE_MS);
-  const total = `SELECT sum(cost) FROM lattice_usage WHERE ${RANGE}`;
+  await eventually(async () => {
+    const { series } = await query(hub, `SELECT sum(amount) FROM lattice_usage WHERE metric = 'power' AND ${RANGE}`);
+    expect(series?.[0].values[0][1]).toBeCloseTo(48);
+  });
+  const total = `SELECT sum(cost) FROM lattice_usage WHERE metric = 'energy' AND ${RANGE}`;
   expect(await query(shop, total)).toEqual({ statement_id: 0, messages: [expect.anything()] });
 
   await shop.cli('price set room:energy 0.50 --currency USD --from 2054-03-30');
@@ -79,8 +86,9 @@ it('gives the consumption and costs of an export, at a site and at its hub', asy
   await shop.cli('device remove dairy --yes');
   await eventually(async () => {
     await clock.advance(2_000, { stepMs: 1_000 });
-    expect((await query(shop, 'SELECT count(value) FROM lattice_value GROUP BY device, live')).series).toMatchObject([
-      { tags: { device: 'dairy', live: 'false' }, values: [[expect.any(String), 170]] },
-    ]);
+    expect(
+      (await query(shop, "SELECT count(value) FROM lattice_value WHERE metric = 'energy' GROUP BY device, live"))
+        .series,
+    ).toMatchObject([{ tags: { device: 'dairy', live: 'false' }, values: [[expect.any(String), 170]] }]);
   });
 });
