@@ -12,7 +12,7 @@ import {
   type NumberKind,
   unitInName,
 } from '../protocol/index.ts';
-import { type Calibration, type ConsumptionQuery, consumptionOf } from './consumption/index.ts';
+import { type Calibration, type ConsumptionQuery, consumptionOf, risesLikeTotal } from './consumption/index.ts';
 import { type StoredMeter, storedSteps } from './consumption/stored.ts';
 import { type Billed, meterBillOf, type Price } from './costs/index.ts';
 import { KW_PER_UNIT } from './energy/meters.ts';
@@ -126,6 +126,12 @@ export async function* exportEvents(request: ExportRequest, site: ExportSite): A
     for (const { field } of columns) found.add(field).add(field.replace(/_text$/, ''));
     if (periods !== undefined) {
       for (const column of columns) {
+        // Some meters name their running total `power`, which implies watts.
+        const mayBeTotal = column.kwPerUnit && request.counter && !site.hasRole?.(device, column.field);
+        if (mayBeTotal && (await risesLikeTotal(source, device, column.field))) {
+          const { unit } = meaningOf(column.field, column.era?.facts ?? site.describe(device, column.field));
+          Object.assign(column, { unit, kind: counterKindOf(column.field), kwPerUnit: undefined });
+        }
         const rows: ExportRow[] = [];
         const own = column.era
           ? await inEra(request, site, { ...column.era, device, field: column.field })

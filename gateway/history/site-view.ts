@@ -41,6 +41,6 @@ export function factsOf(
   const isModbus = meta?.poll !== undefined && !/^https?:/i.test(meta.poll.source);
   const isGuess = guessed.includes(metric) || (isModbus && statedKindOf(metric, setting) === undefined);
   // A scale may have changed the unit that the name states.
-  const none = (setting?.scale ?? 1) !== 1 && unitInName(metric) ? '' : undefined;
+  const none = Math.abs(setting?.scale ?? 1) !== 1 && unitInName(metric) ? '' : undefined;
   return { unit: own(units) ?? setting?.unit ?? none, kind, isGuess };
 }

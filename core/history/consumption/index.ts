@@ -17,6 +17,7 @@ export type { Calibration, Consumption, OnShare } from './totals.ts';
 
 /** Readings per page. Each becomes several objects, which in a larger page would outlive V8's young generation and triple the CPU time. */
 const PAGE_READINGS = 400;
+const SAMPLE_READINGS = 10_000;
 
 export interface ConsumptionQuery extends FieldRange, Pick<TotalOptions, 'calibrations' | 'isGuess' | 'onShare'> {
   kind: Exclude<NumberKind, 'measurement'>;
@@ -74,18 +75,29 @@ export async function* stepsOf(source: Source, query: ConsumptionQuery, end?: Me
       yield page[0]?.timeMs === lastMs ? page.filter(({ timeMs }) => timeMs !== lastMs) : page;
     }
   }
+  const raws = calibrations?.some(isRescaled) ? source.rows({ ...around, fields: [rawFieldOf(field)] }) : undefined;
+  const pages = raws ? withRawValues(read(), raws) : read();
   if (kwPerUnit) {
     const firstMs = lastMs ?? (await historyStartMs(source, { ...around, ...ALL_TIME }));
     const silentFromMs = Number(firstMs) < around.fromMs ? around.fromMs : undefined;
-    yield* energiesOf(read(), { kwPerUnit, calibrations, silentFromMs }, (end ?? {}) as { tail?: PowerTail });
+    yield* energiesOf(pages, { kwPerUnit, calibrations, silentFromMs }, (end ?? {}) as { tail?: PowerTail });
   } else if (kind === 'amount') yield* amountsOf(read(), (end ?? {}) as { tail?: AmountsTail });
   else {
     const days = kind === 'daily' ? periodsOf('1d', query.timeZone) : undefined;
-    const raws = calibrations?.some(isRescaled) ? source.rows({ ...around, fields: [rawFieldOf(field)] }) : undefined;
     const options = { days, isNet: kind === 'net', calibrations, pause };
-    yield* usagesOf(raws ? withRawValues(read(), raws) : read(), options, end as { tail?: Tail } | undefined);
+    yield* usagesOf(pages, options, end as { tail?: Tail } | undefined);
   }
   if (end && !(isJoined && endsSingly)) end.tail = undefined;
+}
+
+/** Whether a metric's first readings rise like a running total, apart from a few resets and glitches. */
+export async function risesLikeTotal(source: Source, device: string, field: string): Promise<boolean> {
+  const values: number[] = [];
+  for await (const page of summariesOf(source, { ...ALL_TIME, device, field }))
+    if (values.push(...page.slice(0, SAMPLE_READINGS).map(({ last }) => last)) >= SAMPLE_READINGS) break;
+  const count = (sign: number): number =>
+    values.filter((value, at) => sign * (value - Number(values[at - 1])) > 0).length;
+  return count(1) > 1 + 10 * count(-1);
 }
 
 /**

@@ -4,10 +4,9 @@
  * reading never changes a computed step. See docs/design/counters.md.
  */
 import { bucketStart, DAY_MS, HOUR_MS, MINUTE_MS } from '../../time/index.ts';
-import type { Summary } from '../aggregate.ts';
 import { GAP_MS_MIN, GAP_PAUSES } from '../means/holds.ts';
 import type { Usage } from './counter.ts';
-import { type Calibration, calibrationAt } from './totals.ts';
+import { type Calibration, calibrationAt, calibrationOf, type TotalPages } from './totals.ts';
 import type { Note } from './window.ts';
 
 const PAUSE_MS_MAX = 25 * HOUR_MS;
@@ -39,17 +38,22 @@ interface PowerOptions {
 
 /** Yields the energy between successive readings, in kWh. Resumes from `end.tail`, and keeps its state there. */
 export async function* energiesOf(
-  pages: AsyncIterable<Summary[]>,
+  pages: TotalPages,
   { kwPerUnit, calibrations = [], silentFromMs }: PowerOptions,
   end: { tail?: PowerTail | undefined },
 ): AsyncGenerator<Usage[]> {
   const steps: Usage[] = [];
+  const present = calibrations.at(-1)?.scale ?? 1;
   const add = (fromMs: number, toMs: number, kw: number, note?: Note): void => {
-    const factor = (calibrationAt(calibrations, fromMs)?.scale ?? 1) / (calibrations.at(-1)?.scale ?? 1);
+    const factor = Math.abs((calibrationAt(calibrations, fromMs)?.scale ?? 1) / present);
     if (fromMs < toMs) steps.push({ fromMs, toMs, amount: (kw * (toMs - fromMs)) / HOUR_MS / factor, factor, note });
   };
   for await (const page of pages) {
-    for (const { timeMs, widthMs, min, max, sum, count, last } of page) {
+    for (const { timeMs, widthMs, min, max, sum, count, last, raw } of page) {
+      // The present scale's sign applies to the past too, as for a counter, so that a scale of -1 corrects a reversed clamp.
+      const own =
+        calibrationOf(calibrations, raw, last) ?? calibrationAt(calibrations, timeMs + Math.max(0, widthMs - 1));
+      const toKw = Math.sign((own?.scale ?? 1) * present) * kwPerUnit;
       const { tail } = end;
       if (tail) {
         const [untilMs, note] = holdOf(tail, timeMs);
@@ -59,9 +63,10 @@ export async function* energiesOf(
       } else add(silentFromMs ?? timeMs, timeMs, 0, 'gap');
       // A rollup hides how long each reading lasted, and its import and export cancel out.
       const isRough = widthMs > MINUTE_MS || min * max < 0;
-      if (widthMs > 0) add(timeMs, timeMs + widthMs, (sum / count) * kwPerUnit, isRough ? 'estimated' : undefined);
-      const kw = last * kwPerUnit;
-      const readingsSinceLoad = max * kwPerUnit > OFF.loadKw ? 0 : (tail?.readingsSinceLoad ?? OFF.readingsMax) + count;
+      if (widthMs > 0) add(timeMs, timeMs + widthMs, (sum / count) * toKw, isRough ? 'estimated' : undefined);
+      const kw = last * toKw;
+      const readingsSinceLoad =
+        Math.max(min * toKw, max * toKw) > OFF.loadKw ? 0 : (tail?.readingsSinceLoad ?? OFF.readingsMax) + count;
       const isStandby = kw > 0 && kw <= OFF.standbyKw && readingsSinceLoad <= OFF.readingsMax;
       end.tail = {
         lastMs: timeMs + widthMs - widthMs / count,

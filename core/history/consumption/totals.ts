@@ -110,7 +110,12 @@ export const calibrationAt = (all: readonly Calibration[], timeMs: number): Cali
   all.length === 0 ? undefined : all.findLast(({ fromMs }) => fromMs <= timeMs);
 
 /** Finds the calibration that turned `raw` into `value`. The timestamp cannot tell, since a backfill is calibrated on arrival. */
-function calibrationOf(all: readonly Calibration[], raw: number, value: number): Calibration | undefined {
+export function calibrationOf(
+  all: readonly Calibration[],
+  raw: number | undefined,
+  value: number,
+): Calibration | undefined {
+  if (raw === undefined) return undefined;
   return all.findLast(
     ({ scale = 1, offset = 0 }) =>
       Math.abs(raw * scale + offset - value) <= 1e-10 * (Math.abs(value) + Math.abs(offset)),
@@ -146,8 +151,7 @@ export async function* usagesOf(
       const calibration = calibrationAt(all, summary.timeMs);
       // Skip a rollup during which the calibration changed, since it mixes values of both calibrations.
       if (widthMs > 0 && calibration !== calibrationAt(all, summary.timeMs + widthMs - 1)) continue;
-      const { scale = 1, offset = 0 } =
-        (raw === undefined ? undefined : calibrationOf(all, raw, last)) ?? calibration ?? {};
+      const { scale = 1, offset = 0 } = calibrationOf(all, raw, last) ?? calibration ?? {};
       if ((calibrationAt(all, lastMs)?.formula ?? calibration?.formula) !== calibration?.formula) {
         if (tail) return;
         for (const _ of counter.end()) await pause?.();

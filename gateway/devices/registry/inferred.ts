@@ -9,7 +9,7 @@ export function withInferred(entry: DeviceEntry): DeviceEntry {
   for (const [metric, value] of Object.entries(entry.metrics)) {
     if (typeof (value ?? 0) !== 'number') continue;
     const stated = own(entry.units, metric);
-    const named = (own(entry.settings, metric)?.scale ?? 1) === 1 ? unitInName(metric) : undefined;
+    const named = Math.abs(own(entry.settings, metric)?.scale ?? 1) === 1 ? unitInName(metric) : undefined;
     const unit = stated ?? (isInVolts(metric, value, entry) ? (Number(value) > 500 ? 'mV' : 'V') : named);
     if (unit === undefined) continue;
     if (stated === undefined) units[metric] = unit;

@@ -47,6 +47,26 @@ describe('the energy of a power', () => {
     expect((await daysOf([...first, ...steady(0, 1, 2), ...second]))[1]).toMatchObject({ day: 2 });
   });
 
+  it.each([false, true])('reverses the past too with a scale of -1 (expired: %s)', async (isExpired) => {
+    const calibrations = () => [{ fromMs: START_MS + 30 * HOUR_MS, scale: -1 }];
+    const days = await daysOf([...steady(-1_000, 0, 30), ...steady(1_000, 30, 49)], { calibrations, isExpired });
+    const day = { imported: 24, exported: 0, note: isExpired ? 'estimated' : '' };
+    expect(days.slice(0, 2)).toMatchObject([day, day]);
+  });
+
+  it('does not reverse a backfill twice', async () => {
+    const readings = steady(1_000, 0, 25).map(
+      ([ms, watts], at): Reading => (at % 3 ? [ms, watts, -watts] : [ms, -watts]),
+    );
+    const [day] = await daysOf(readings, { calibrations: () => [{ fromMs: START_MS + 2 * DAY_MS, scale: -1 }] });
+    expect(day).toMatchObject({ imported: 24, exported: 0 });
+  });
+
+  it('still reads a running total that is named `power` as a total with --counter', async () => {
+    const readings = steady(0, 0, 49).map(([ms], at): Reading => [ms, at === 20 ? 0 : 5_000 + at]);
+    expect(await daysOf(readings)).toEqual(await daysOf(readings, { request: { kind: 'total' } }));
+  });
+
   it('takes kW, and estimates from hour rollups', async () => {
     const options = { metric: 'load', describe: () => ({ unit: 'kW' }), isExpired: true };
     expect(await daysOf([...steady(2, 0, 30), ...steady(-1, 40, 48)], options)).toMatchObject([
