@@ -247,6 +247,8 @@ export const alertRuleSchema = z.object({
   createdAtMs: z.number(),
   /** Why the rule cannot fire at present, such as a metric that no device reports. */
   warnings: z.array(z.string()),
+  /** No device has sent a live reading that the rule reads. */
+  isUnmatched: z.boolean().optional(),
   /** The gateway has no quorum, so its copy of the rule may be outdated. */
   isUnconfirmed: z.boolean().optional(),
 });

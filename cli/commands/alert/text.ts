@@ -43,14 +43,14 @@ export function ruleText(verb: string, rule: AlertRule): string {
 export function listText({ rules, active, deliveries, away }: AlertsView): string {
   if (rules.length === 0) return 'There are no alert rules. See `lattice alert add --help`.';
   const byRule = Map.groupBy(active, ({ rule }) => rule);
-  const stateOf = ({ name }: AlertRule): string =>
+  const stateOf = ({ name, isUnmatched }: AlertRule): string =>
     [
       ...Map.groupBy(byRule.get(name) ?? [], ({ state, isMissing }) =>
         state === 'pending' ? state : isMissing ? 'NO DATA' : 'FIRING',
       ),
     ]
       .map(([state, alerts]) => `${count(alerts.length)} ${state}`)
-      .join(', ') || 'ok';
+      .join(', ') || (isUnmatched ? 'nothing to watch' : 'ok');
   const ruleRows = rules.map((rule) => [
     rule.name,
     rule.until ? `${rule.when} until ${rule.until}` : rule.when,

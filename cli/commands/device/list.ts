@@ -88,7 +88,7 @@ export function deviceShow(name: string, options: ListOptions): Promise<number> 
         [...HEADINGS, 'TOPIC'],
         [[...rowOf(device), device.input === undefined ? device.topic : `(${device.input} input)`]],
       ),
-      ...(device.importedUntilMs === undefined ? [] : [UNWATCHED]),
+      ...(device.importedUntilMs !== undefined || (await hasDirectWrites(admin, device)) ? [UNWATCHED] : []),
       ...(device.overdue ? [oneLine(`No longer arriving: ${device.overdue.join(', ')}.`, 300)] : []),
       ...(device.silence ? [silenceText(device.silence)] : []),
       ...(device.poll ? [pollingLines(device.poll, systemClock.wallMs()).join('\n')] : []),
@@ -101,6 +101,14 @@ export function deviceShow(name: string, options: ListOptions): Promise<number> 
     sections.push(...(unread.length > 0 ? [unreadTable({ unread, omitted: 0 })] : []));
     return { json: { ...device, ...(unread.length > 0 && { unread }) }, text: sections.join('\n\n') };
   });
+}
+
+/** Whether one of the device's latest points bypassed the gateways, which write `tq` with each reading. */
+async function hasDirectWrites({ endpoints }: AccountAdmin, { site, device }: Device): Promise<boolean> {
+  if (!outputOf(endpoints.store).isEmbedded) return false;
+  const latest = `SELECT * FROM reading WHERE site = '${site}' AND device = '${device}' AND time > now() - 1d ORDER BY time DESC LIMIT 100`;
+  const [series] = await queryStore(endpoints, latest, STORE_TIMEOUT_MS).catch(() => []);
+  return series?.values.some((row) => (row[series.columns.indexOf('tq')] ?? null) === null) ?? false;
 }
 
 /**

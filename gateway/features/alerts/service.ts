@@ -64,7 +64,7 @@ import { existing, plain, RuleBook, type RuleChange, type RuleRequest } from './
 import { Scoped } from './scoped.ts';
 import { silenceNotice, tallyOf } from './silence-notice.ts';
 import { activeAlerts, activeText, deliveriesOf, type HistoryQuery, historyOf, ruleView } from './views.ts';
-import { ALIKE_MAX, type WarningSources, warningsOf } from './warnings.ts';
+import { ALIKE_MAX, checkRule, type RuleCheck, type WarningSources } from './warnings.ts';
 
 /** Only this many active alerts in a response get a `text` and a `currentValue`, to limit the cost: every open console page polls them. */
 const WORDED_MAX = 200;
@@ -92,7 +92,7 @@ export class AlertService {
   readonly #options: AlertServiceOptions;
   readonly #ruleLog = new RuleLog();
   readonly #book: RuleBook;
-  #checked: { version: number; untilMs: number; warnings: Promise<Map<string, string[]>> } | undefined;
+  #checked: { version: number; untilMs: number; warnings: Promise<Map<string, RuleCheck>> } | undefined;
 
   constructor(options: AlertServiceOptions) {
     this.#options = options;
@@ -148,9 +148,9 @@ export class AlertService {
     await this.#loaded();
     const rules = [...this.engine.mirror.rules.values()].sort((a, b) => (a.name < b.name ? -1 : 1));
     const scoped = this.#scoped(sees);
-    if (scoped) return rules.flatMap((rule) => scoped.rule(this.#viewOf(rule, [])));
+    if (scoped) return rules.flatMap((rule) => scoped.rule(this.#viewOf(rule)));
     const warnings = rules.length === 0 ? undefined : await this.#warnings(rules);
-    return rules.map((rule) => this.#viewOf(rule, warnings?.get(rule.name) ?? []));
+    return rules.map((rule) => this.#viewOf(rule, warnings?.get(rule.name)));
   }
 
   async history(query: HistoryQuery, sees?: Sees): Promise<AlertEvent[]> {
@@ -414,13 +414,13 @@ export class AlertService {
       throw new LatticeError('COORDINATION_UNAVAILABLE', 'The alert rules cannot be read yet.');
   }
 
-  #warnings(rules: Rule[]): Promise<Map<string, string[]>> {
+  #warnings(rules: Rule[]): Promise<Map<string, RuleCheck>> {
     const [{ clock }, version] = [this.#options, this.engine.mirror.rulesVersion];
     if (this.#checked?.version === version && clock.monotonicMs() < this.#checked.untilMs)
       return this.#checked.warnings;
-    const check = (sources: Sources): Map<string, string[]> => {
+    const check = (sources: Sources): Map<string, RuleCheck> => {
       checked.untilMs = clock.monotonicMs() + Math.max(0, sources.count - ALIKE_MAX) * CACHED_MS_PER_DEVICE;
-      return new Map(rules.map((rule) => [rule.name, warningsOf(rule, sources)]));
+      return new Map(rules.map((rule) => [rule.name, checkRule(rule, sources)]));
     };
     const checked = { version, untilMs: Number.POSITIVE_INFINITY, warnings: this.#sources().then(check) };
     this.#checked = checked;
@@ -428,17 +428,18 @@ export class AlertService {
   }
 
   #checkedView(record: RuleRecord, sources: WarningSources): AlertRule {
-    return this.#viewOf(record, warningsOf(ruleOf(record), sources));
+    return this.#viewOf(record, checkRule(ruleOf(record), sources));
   }
 
-  #viewOf(record: RuleRecord, found: string[]): AlertRule {
+  #viewOf(record: RuleRecord, { warnings: found, isUnmatched }: RuleCheck = { warnings: [] }): AlertRule {
     const rule = { ...ruleOf(record), timeZone: this.#options.timeZone };
     const isUnconfirmed = this.engine.isAlone && this.engine.gateways.length > 1;
     const warnings = [
       ...(this.engine.isAlone ? [`${this.engine.cause()}. ${ALONE}${isUnconfirmed ? UNCONFIRMED : ''}`] : []),
       ...found,
     ];
-    return { ...ruleView(rule, warnings, this.#options.clock.wallMs()), ...(isUnconfirmed && { isUnconfirmed }) };
+    const view = ruleView(rule, warnings, this.#options.clock.wallMs());
+    return { ...view, ...(isUnmatched && { isUnmatched }), ...(isUnconfirmed && { isUnconfirmed }) };
   }
 
   #hasReported(entry: DeviceEntry | undefined): entry is DeviceEntry {

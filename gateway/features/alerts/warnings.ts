@@ -3,6 +3,7 @@ import { selectionText } from '../../../core/protocol/alert-selection.ts';
 import { isSameText, storedName } from '../../../core/protocol/index.ts';
 import type { Detector } from '../../analytics/anomalies/index.ts';
 import type { DeviceEntry } from '../../devices/registry/index.ts';
+import { fieldsRead, namesIn } from './core/coverage.ts';
 import {
   gaugeOf,
   hysteresisOf,
@@ -37,8 +38,23 @@ export interface WarningSources extends Pick<SiteView, 'gateways' | 'reports' | 
   detector: Pick<Detector, 'monitors'> | undefined;
 }
 
+export interface RuleCheck {
+  warnings: string[];
+  isUnmatched?: boolean;
+}
+
+export function checkRule(rule: Rule, sources: WarningSources): RuleCheck {
+  const { devices, locationOf } = sources;
+  const warnings = warningsOf(rule, sources);
+  if (warnings.length === 0 || !isAboutDevices(rule.condition)) return { warnings };
+  const entries = [...namesIn(rule), ...devices.keys()].flatMap((name) => devices.get(name) ?? []);
+  const isRead = (entry: DeviceEntry): boolean =>
+    fieldsRead(rule, entry, locationOf(entry.device), () => true).length > 0;
+  return { warnings, isUnmatched: !entries.some(isRead) };
+}
+
 /** Why a rule cannot fire as its author expects. */
-export function warningsOf(rule: Rule, sources: WarningSources): string[] {
+function warningsOf(rule: Rule, sources: WarningSources): string[] {
   const { condition } = rule;
   const isNewStyle = rule.device.includes(',') || (condition.kind === 'threshold' && !condition.isSimple);
   const older = (isOlder: (report: Report) => boolean, what: string): string[] => {

@@ -110,7 +110,7 @@ export function Rules({ view, onChange }: { view: AlertsView; onChange: () => vo
               recurring(rule),
             ],
           },
-          { label: 'State', cell: ({ name }) => <State alerts={active.get(name) ?? []} /> },
+          { label: 'State', cell: (rule) => <State rule={rule} alerts={active.get(rule.name) ?? []} /> },
           { label: 'Devices', cell: (rule) => selectionText(rule, nameOf).replace(/^\*(?= |$)/, 'all') },
           !isScoped && {
             label: 'Notifies',
@@ -166,7 +166,8 @@ function Condition(props: { rule: AlertRule; rows: readonly DeviceRow[]; nameOf:
   );
 }
 
-function State({ alerts }: { alerts: AlertsView['active'] }) {
+function State({ rule, alerts }: { rule: AlertRule; alerts: AlertsView['active'] }) {
+  if (rule.isUnmatched && alerts.length === 0) return <Badge>Nothing to watch</Badge>;
   const firing = alerts.filter(({ state, isMissing }) => state === 'firing' && !isMissing).length;
   if (firing > 0) return <Badge tone={toneOf(alerts)}>{count(firing)} firing</Badge>;
   if (alerts.some(({ state }) => state === 'firing'))
