@@ -123,11 +123,9 @@ export class HttpInput {
       this.#log.warn({ code, address, username }, `refused an HTTP request: ${message}`);
       if (account === undefined) observer.loginRefused({ address, username }, error);
       else observer.publishRefused({ address, account }, error);
-      send(
-        STATUS[code] ?? 503,
-        'application/json',
-        `${JSON.stringify({ code, error: message, ...(influx && { message }) })}\n`,
-      );
+      // Telegraf's InfluxDB 1 output drops its batch after any 4xx.
+      const status = influx && STATUS[code] === 429 ? 503 : (STATUS[code] ?? 503);
+      send(status, 'application/json', `${JSON.stringify({ code, error: message, ...(influx && { message }) })}\n`);
     } finally {
       client.unfinished.add(account ?? '', -reservedBytes);
     }

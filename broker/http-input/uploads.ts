@@ -4,7 +4,8 @@ import type { Authenticator, Identity } from '../../core/auth/index.ts';
 import { tryParseJson } from '../../core/bytes/index.ts';
 import { getOrCreate } from '../../core/collections/index.ts';
 import { codeOf, LatticeError } from '../../core/errors/index.ts';
-import { HTTP_KINDS, isHttpKind, type Upload } from '../../core/inputs/index.ts';
+import { HTTP_KINDS, isHttpKind, parseInfluxTopic, type Upload } from '../../core/inputs/index.ts';
+import { meshTopic } from '../../core/protocol/index.ts';
 import type { Clock } from '../../core/time/index.ts';
 import type { BrokerConfig } from '../config/config.ts';
 import type { Counters } from '../counters.ts';
@@ -70,7 +71,9 @@ export class Uploads {
     const before = JSON.stringify(memory);
     const { messages, reply, refusal } = read({ ...request, site, device, memory, receivedMs: clock.wallMs() });
     const permissions = new Permissions({ site, acl: config.acl, directory }, identity, CLIENT_ID);
-    const forbidden = messages.find(({ topic }) => !permissions.mayPublish(topic));
+    // No ACL covers the reserved topic, so that of the account's `state` applies.
+    const own = meshTopic(site, device, 'state');
+    const forbidden = messages.find(({ topic }) => !permissions.mayPublish(parseInfluxTopic(topic) ? own : topic));
     if (forbidden) throw new LatticeError('TOPIC_FORBIDDEN', `"${device}" may not publish to "${forbidden.topic}".`);
     if (JSON.stringify(memory) !== before)
       ingress.publishOwn(memoryTopic, Buffer.from(JSON.stringify({ removedIssue, memory })), { qos: 1, retain: true });

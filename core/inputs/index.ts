@@ -16,6 +16,7 @@ export { type InputRule, type InputsConfig, inputsSchema, ruleSchema } from './c
 export { DEVICE_SCOPE, type DeclarationStore, HISTORY_PREFIX } from './declarations.ts';
 export { isExpired, OFF_TIMERS, type OffTimer } from './decoders/homeassistant/off-delay.ts';
 export { CONVENTIONS, type Convention, DECODERS, descriptorOf } from './decoders/index.ts';
+export { parseInfluxTopic } from './decoders/influxdb/topic.ts';
 export type { Login, Switching, SwitchMessage, SwitchTimer } from './descriptor.ts';
 export { discoveryFilters, isAnnounceable } from './discovery.ts';
 export { type DraftContext, draftRule } from './draft-rule.ts';

@@ -3,6 +3,7 @@ import { MESH_ROOT } from '../protocol/index.ts';
 import type { InputRule, InputsConfig } from './config.ts';
 import type { Captures } from './decoder.ts';
 import { type Convention, DECODERS } from './decoders/index.ts';
+import { parseInfluxTopic } from './decoders/influxdb/topic.ts';
 import { compilePattern, fillTemplate } from './pattern.ts';
 
 /** `key` selects the shard: the device's name as far as the topic has it, or a hub's base topic. */
@@ -30,15 +31,16 @@ export function createInputRouter(config: InputsConfig): InputRouter {
 
   function find(topic: string): InputRoute | null {
     if (topic.startsWith('$') || topic.startsWith(`${MESH_ROOT}/`)) return null;
+    const written = parseInfluxTopic(topic)?.device;
     for (const { rule, pattern } of rules) {
+      // A wide rule, such as `{device}/#`, is meant for the user's own topics.
+      if (written !== undefined && !rule.topic.startsWith('lattice/v1/')) continue;
       const match = pattern.exec(topic);
       if (match === null) continue;
       if (rule.format === 'ignore') return null;
       const captures: Captures = match.groups ?? Object.create(null);
       return { input: 'rule', rule, captures, key: fillTemplate(rule.device, (name) => captures[name] ?? name) };
     }
-    // Brokers publish the writes of InfluxDB clients here.
-    const written = /^lattice\/influxdb\/[^/]+\/([^/]+)$/.exec(topic)?.[1];
     if (written !== undefined) return { input: 'influxdb', captures: {}, key: written };
     const [custom, base] = aliases.find(([prefix]) => topic.startsWith(`${prefix}/`)) ?? ['', ''];
     const standard = base + topic.slice(custom.length);

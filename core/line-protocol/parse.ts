@@ -7,6 +7,8 @@ import { INVALID_UTF8, printableLine } from './utf8.ts';
 
 /** Reused for every line of a body, so a sink must copy what it keeps. */
 export interface ParsedLine {
+  /** Set by the caller to accept InfluxDB 2's unsigned integers, such as `5u`. */
+  readonly readsUnsigned?: true;
   /** The raw measurement and tags. Not validated here, since most lines repeat a known key. */
   key: string;
   names: string[];
@@ -178,8 +180,9 @@ function parseScalar(bytes: Buffer, start: number, end: number, line: ParsedLine
     line.values.push(boolean);
     return undefined;
   }
-  if (bytes[end - 1] === LOWER_I) {
-    const integer = parseInt64(bytes, start, end - 1);
+  const unsigned = line.readsUnsigned && /^(\d{1,20})u$/.exec(bytes.toString('latin1', start, end))?.[1];
+  if (unsigned || bytes[end - 1] === LOWER_I) {
+    const integer = unsigned ? BigInt(unsigned) : parseInt64(bytes, start, end - 1);
     if (integer === 'syntax') return 'invalid number';
     if (integer === 'range') {
       const text = bytes.toString('latin1', start, end - 1);

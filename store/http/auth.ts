@@ -87,7 +87,9 @@ export async function authenticate(
     }
   }
   reply.header('www-authenticate', 'Basic realm="InfluxDB"');
-  const hasToken = /(?:^| )[\da-f]{32}$/.test(password ?? authorization ?? '');
-  sendError(reply, 401, `authorization failed${hasToken ? "; a device's token works on the MQTT port" : ''}`);
+  // A device's token, or its MQTT password.
+  const form = /(?:^| )(?:[\da-f]{32}|\d+\.[\w-]{16,})$/;
+  const advice = '; a device writes to the MQTT port, with the login from `lattice device add NAME --kind influxdb`';
+  sendError(reply, 401, `authorization failed${form.test(password ?? authorization ?? '') ? advice : ''}`);
   return undefined;
 }

@@ -42,6 +42,9 @@ it.each(sweep([1], [1, 3]))('stores and watches what InfluxDB clients write, on 
   await eventually(() => expect(phone.notifications).toMatchObject([{ device: 'flows.cellar', state: 'firing' }]));
   await expectStored('flows.cellar', 'temperature', [9]);
   await expectStored('flows.cellar', 'humidity', [40]);
+  expect(await node.cli('alert list')).not.toContain('nothing to watch');
+  for (const at of [1, 1, 2]) await post('/write?db=rtl_433', `Probe,id=7 rain_mm=${at} ${nowS - 9 + at}`);
+  await expectStored('flows.Probe.7', 'rain', [1, 2]);
 
   expect(await post('/write', 'a t=nan\nreading,device=logger,site=home level=2')).toBe(400);
   await expectStored('flows.logger', 'level', [2]);
@@ -51,6 +54,11 @@ it.each(sweep([1], [1, 3]))('stores and watches what InfluxDB clients write, on 
 
   const direct = await fetch(`${node.endpoints.store.url}/query?q=SHOW+DATABASES&u=flows&p=${token}`);
   expect([direct.status, await direct.text()]).toEqual([401, expect.stringContaining('MQTT port')]);
+  const { password } = await node.json('device add plain');
+  for (const url of [node.endpoints.store.url, urls[0]]) {
+    const refused = await fetch(`${url}/write?db=lattice&u=plain&p=${password}`, { method: 'POST', body: 'a t=1' });
+    expect([refused.status, await refused.text()]).toEqual([401, expect.stringContaining('--kind influxdb')]);
+  }
   await node.cli('device rotate flows');
   await eventually(async () => expect(await post('/write', '')).toBe(401));
 });
@@ -59,10 +67,19 @@ it("says that an operator's direct write to the store is not watched", async () 
   const { node } = await startSite();
   const { store, site, username, password } = node.endpoints;
   const headers = { authorization: basicAuthHeader(username, password) };
-  const body = `reading,device=cellar,site=${site} temperature=9`;
+  await node.cli(`pub mesh/v1/${site}/hall/state {"temperature":4}`);
+  await eventually(async () =>
+    expect(await queryStore(node.endpoints, 'SELECT temperature FROM reading')).toHaveLength(1),
+  );
+  await eventually(async () => expect(await node.cli('device show hall')).not.toContain('No alert watches'));
+  const body = ['cellar', 'hall'].map((device) => `reading,device=${device},site=${site} temperature=9`).join('\n');
   await eventually(async () =>
     expect((await fetch(`${store.url}/write?db=${store.db}`, { method: 'POST', headers, body })).status).toBe(204),
   );
   expect(await node.cli('device list')).toMatch(/cellar .*not watched/);
-  expect(await node.cli('device show cellar')).toContain('--kind influxdb');
+  for (const device of ['cellar', 'hall']) {
+    expect(await node.cli(`device show ${device}`)).toContain('No alert watches');
+    await node.cli(`alert add ${device} --when temperature>8 --device ${device}`);
+  }
+  expect(await node.cli('alert list')).toMatch(/^cellar .* nothing to watch .*\nhall .* ok /m);
 });

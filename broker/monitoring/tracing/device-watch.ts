@@ -1,7 +1,7 @@
 import { createHmac, randomBytes } from 'node:crypto';
 import type { AccountDirectory } from '../../../core/auth/index.ts';
 import { codeOf, LatticeError } from '../../../core/errors/index.ts';
-import { type InputRouter, isChatter } from '../../../core/inputs/index.ts';
+import { type InputRouter, isChatter, parseInfluxTopic } from '../../../core/inputs/index.ts';
 import {
   type BrokerFindings,
   type Inquiry,
@@ -115,7 +115,10 @@ export class DeviceWatch implements DeviceObserver {
     if (!permissions.mayRead(meshTopic(inquiry.site, inquiry.device, 'state')))
       return { ...NOTHING, isForbidden: true, account: 'none' };
     // Let every user see rejections on `$` topics: no ACL grants those, so a device's mistake there would otherwise stay hidden.
-    const mayRead = (topic: string): boolean => topic.startsWith('$') || permissions.mayRead(topic);
+    const mayRead = (topic: string): boolean => {
+      const writer = permissions.isScoped ? undefined : parseInfluxTopic(topic)?.account;
+      return topic.startsWith('$') || (writer === undefined ? permissions.mayRead(topic) : mayWatch(writer));
+    };
     // Only operators see logins of users and unknown names. Others could guess at a password typed as a username, or watch people
     // log in.
     const isOperator = inquiry.user.role === 'operator';

@@ -45,7 +45,11 @@ const OPTIONS_RESERVED = 0xc0;
 export function checkFirstByte(first: number, connected: boolean): Violation | undefined {
   const type = first >> 4;
   const flags = first & 0x0f;
-  if (!connected && type !== CONNECT) return malformed('MQTT-3.1.0-1', 'The first packet is not CONNECT');
+  if (!connected && type !== CONNECT) {
+    // The first letter of GET, HEAD or POST.
+    const hint = 'GHP'.includes(String.fromCharCode(first)) ? '; HTTP needs a device of the kind http or influxdb' : '';
+    return malformed('MQTT-3.1.0-1', `The first packet is not CONNECT${hint}`);
+  }
   if (connected && type === CONNECT) return protocolError('MQTT-3.1.0-2', 'A second CONNECT');
   if (type === PUBLISH) {
     const qos = (flags >> 1) & 3;

@@ -1,6 +1,7 @@
 import { mapSeries, VALUE_FIELD } from '../../data-files/influx-series.ts';
 import { LatticeError } from '../../errors/index.ts';
 import { deviceId, MEASUREMENTS, PAYLOAD_LIMITS, READING_LIMITS } from '../../protocol/index.ts';
+import { influxTopic } from '../decoders/influxdb/topic.ts';
 import type { Translation, Upload } from './kinds.ts';
 import { type Point, readPoints } from './lines.ts';
 
@@ -25,7 +26,7 @@ export function readInfluxWrite(upload: Upload): Translation {
       return `it has over ${PAYLOAD_LIMITS.fieldsMax} fields or ${POINTS_BYTES_MAX} bytes`;
     const field = line.fields.find(([name]) => VALUE_FIELD.test(name))?.[0];
     if (isRtl433(line, isRadio)) {
-      const json = { ...point.fields, ...point.tags, model: measurement, time };
+      const json = { ...point.fields, ...point.tags, model: measurement, time, $isKeyedByTime: true };
       return void messages.push({ topic: `rtl_433/${account}/events`, json });
     }
     const named = mapSeries({ measurement, tags, field: field ?? line.fields[0]?.[0] ?? '' }).device;
@@ -41,7 +42,7 @@ export function readInfluxWrite(upload: Upload): Translation {
     ) {
       group = { points: [], names: new Set(), bytes: 0 };
       open.set(`${time} ${device}`, group);
-      const topic = `lattice/influxdb/${account}/${deviceId(device)}`;
+      const topic = influxTopic(upload.site, account, deviceId(device));
       messages.push({ topic, json: { device, time, points: group.points } });
     }
     group.points.push(point);

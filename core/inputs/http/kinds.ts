@@ -62,13 +62,13 @@ export const HTTP_KINDS = {
   influxdb: {
     title: 'InfluxDB client (Node-RED, Telegraf)',
     load: async () => (await import('./influxdb.ts')).readInfluxWrite,
-    publish: ['lattice/influxdb/%u/+', 'rtl_433/%u/events'],
+    publish: ['rtl_433/%u/events'],
     hasLogin: true,
     place: "In the program's InfluxDB settings, enter one of",
-    settings: ({ url, host, port, device, token }) => [
-      `InfluxDB 1\n  Host: ${host}\n  Port: ${port}\n  Database: lattice\n  Username: ${device}\n  Password: ${token}`,
+    settings: ({ url, host, port, device, token, isTls }) => [
+      `InfluxDB 1\n  Host: ${host}\n  Port: ${port}${isTls ? '\n  SSL/TLS: on' : ''}\n  Database: lattice\n  Username: ${device}\n  Password: ${token}`,
       `InfluxDB 2\n  URL: ${url}\n  Organization: lattice\n  Bucket: lattice\n  Token: ${token}`,
-      `rtl_433 -M time:unix:usec -F '${url.replace('http', 'influx')}/write?db=rtl_433,token=${token}'`,
+      `rtl_433 -M time:unix:usec -F '${url.replace('http', 'influx')}/write?db=rtl_433,token=${token}${isTls ? ',tls_ca_cert=ca.crt' : ''}'`,
     ],
   },
   ecowitt: {

@@ -110,7 +110,7 @@ export function readPoints(
     );
     return use({ measurement: series.measurement, tags, fields, ts });
   };
-  const line = newLine();
+  const line: ParsedLine = { ...newLine(), readsUnsigned: true };
   for (let at = 0, number = 1; at < body.length; number++) {
     if (number > PAYLOAD_LIMITS.readingsMax)
       throw new LatticeError('READING_TOO_LARGE', `The body has more than ${PAYLOAD_LIMITS.readingsMax} lines.`);

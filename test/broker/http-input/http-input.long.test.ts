@@ -59,6 +59,11 @@ it('accepts a token only for its own device and its URL, and throttles guesses',
     exchange(port, getOf(token.slice(0, 8) + String(at).padStart(24, '0'))),
   );
   expect((await Promise.all(guesses)).join()).toContain('AUTH_THROTTLED');
+  // Telegraf would drop its batch on a 429.
+  const writes = Array.from({ length: 12 }, (_, at) =>
+    exchange(port, `POST /write?p=${other.slice(0, 8)}${at} HTTP/1.1\r\n\r\n`),
+  );
+  expect((await Promise.all(writes)).find((each) => each.includes('AUTH_THROTTLED'))).toMatch(/^HTTP\/1.1 503/);
   expect(await exchange(port, getOf(token))).toMatch(/^HTTP\/1.1 200/);
   expect(JSON.stringify(log)).not.toContain(token.slice(8));
 });

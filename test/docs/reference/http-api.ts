@@ -4,7 +4,7 @@ import { z } from 'zod';
 import { VERSION } from '../../../core/version.ts';
 import type { Api, Content, Route } from './api.ts';
 import { code, page, requireNone, table } from './page.ts';
-import { APIS } from './routes.ts';
+import { APIS, UPLOAD_ROUTES } from './routes.ts';
 import { type Field, fieldsOf, jsonSchemaOf } from './schema.ts';
 
 const INTRO = `Requests use HTTP Basic with a [user account](../accounts.md#users). Operators may also call every reader route; internal
@@ -55,7 +55,15 @@ export function httpPage(served: readonly string[]): string {
       }),
     ),
   ]);
-  return page('HTTP API reference', INTRO, ...sections);
+  const uploads = [
+    '## MQTT port',
+    'Served once the site has a device that [sends HTTP requests](../http.md).',
+    table(
+      ['Route', 'Access', 'Purpose'],
+      UPLOAD_ROUTES.map(([name, ...rest]) => [code(name), ...rest]),
+    ),
+  ];
+  return page('HTTP API reference', INTRO, ...sections, ...uploads);
 }
 
 /** Builds each part's OpenAPI file, and validates it against the OpenAPI specification's schema. */

@@ -172,6 +172,10 @@ export const OTHERS: Record<string, Topic> = {
   ],
   'homeassistant/lattice/{id}/state': ['gateway', 'The [latest values](../home-assistant.md#values) of a device.'],
   [HOME_ASSISTANT_STATUS_TOPIC]: ['Home Assistant', 'Its birth message and last will. Readers may publish it too.'],
+  'lattice/v1/{site}/influxdb/{account}/{device}': [
+    'broker',
+    "Internal: an [InfluxDB client's](../http.md#influxdb-clients) points.",
+  ],
   [accountTopic('{site}', '{name}')]: ['CLI', 'Internal: one encrypted [account](../accounts.md). Retained.'],
 };
 

@@ -316,4 +316,12 @@ const BROKER: Api = {
   },
 };
 
+/** The broker serves these on its MQTT port, without a router that could list them. */
+export const UPLOAD_ROUTES = [
+  ['GET, POST, PUT /in/{token}', 'device', 'Send readings.'],
+  ['POST /write, /api/v2/write', 'device', 'Write line protocol, with the token as the password. Takes `precision`.'],
+  ['GET, POST /query', 'device', 'Accepts only `CREATE DATABASE` and `SHOW DATABASES`, and changes nothing.'],
+  ['GET /ping, /health, /ready', 'public', 'Liveness, for InfluxDB clients.'],
+] as const;
+
 export const APIS = { gateway: GATEWAY, store: STORE, console: CONSOLE, broker: BROKER };

@@ -35,7 +35,7 @@ const QUANTITIES = quantities({
 });
 /** The fields that identify a sensor, in the order of the levels of rtl_433's `devices` topic. */
 const IDENTITY = ['type', 'model', 'subtype', 'channel', 'id'];
-const OMITTED = new Set([...IDENTITY, 'time', 'mic', 'protocol', 'mod']);
+const OMITTED = new Set([...IDENTITY, 'time', 'mic', 'protocol', 'mod', '$isKeyedByTime']);
 /** How long an event is remembered, to discard the per-field messages with which rtl_433 repeats it by default. */
 const REPEAT_WINDOW_MS = 5_000;
 /** How many recent events are remembered, since the messages of several receivers may be interleaved. */
@@ -83,7 +83,9 @@ export function rtl433Reports(event: JsonObject, receivedMs: number): Report[] {
   const time = resolveLocalTime(event['time'], receivedMs);
   // For a doorbell or a motion sensor, the transmission itself is the reading.
   const readings = fields.length === 0 ? [{ source: 'event', value: 1 }] : fields.flatMap(mapField);
-  return reportOf({ device: joinLevels(identityOf(event)), time, meta: { model } }, readings);
+  // Brokers set this for an event from an InfluxDB client, which may retry.
+  const keyed = event['$isKeyedByTime'] === true && { isKeyedByTime: true as const };
+  return reportOf({ device: joinLevels(identityOf(event)), time, meta: { model }, ...keyed }, readings);
 }
 
 function mapField(field: Field): Field[] {

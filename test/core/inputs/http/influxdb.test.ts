@@ -1,5 +1,6 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
+import { isReserved } from '../../../../broker/mqtt/auth/acl.ts';
 import { readInfluxWrite } from '../../../../core/inputs/http/influxdb.ts';
 import { cases } from '../../../support/tier.ts';
 import { decoder, NOW_MS, summary } from '../support.ts';
@@ -12,6 +13,7 @@ const stored = (lines: string, decode = decoder(), query = '') =>
 test.each([
   ['climate,room=hall,sensor=dht22 humidity=40i', 'hall.dht22', { humidity: 40 }],
   ['mqtt_consumer,host=pi,topic=zigbee2mqtt/hall humidity=40', 'hall', { humidity: 40 }],
+  ['tank level=40u', 'tank', { level: 40 }],
   ['barn/north/temperature value="4.5"', 'barn.north', { temperature: 4.5 }],
   ['reading temperature=4,password="x"', 'flows', { temperature: 4 }],
   ['reading,device=hall,site=other temperature=4', 'hall', { temperature: 4 }],
@@ -73,7 +75,15 @@ test('stores every value, and gives each series one field of its own, however th
 });
 
 test('lets a rule refine a device', () => {
-  const rule = { topic: 'lattice/influxdb/flows/hall', rename: { t: 'temperature' }, units: { t: '°F' } };
+  const rule = { topic: 'lattice/v1/home/influxdb/flows/hall', rename: { t: 'temperature' }, units: { t: '°F' } };
   const decode = decoder({ rules: [{ ...rule, format: 'refine' }] });
   expect(stored('air,room=hall t=41', decode)).toEqual([['hall', { temperature: 5 }]]);
+});
+
+test("uses a reserved topic, which a site's wide rules do not take over", () => {
+  expect(isReserved(read('hall level=1').messages[0]!.topic)).toBe(true);
+  for (const rule of [{ topic: '{device}/#' }, { topic: '#', format: 'ignore' } as const])
+    expect(stored('hall level=1', decoder({ rules: [rule] }))).toEqual([['hall', { level: 1 }]]);
+  const ignore = { topic: 'lattice/v1/+/influxdb/flows/hall', format: 'ignore' } as const;
+  expect(stored('hall level=1', decoder({ rules: [ignore] }))).toEqual([]);
 });
