@@ -5,9 +5,14 @@ import { ROLES } from '../history/energy/meters.ts';
 import { meshName } from './devices.ts';
 
 const key = z.object({ device: meshName, metric: z.string().min(1, 'name a meter as DEVICE:METRIC').max(256) });
+const date = z.iso
+  .date('must be a date such as 2026-01-01')
+  .regex(/^2[01]/, 'must be from the years 2000 to 2199')
+  .optional();
 export const meterSchema = key.extend({
   role: z.enum(ROLES),
   parent: key.optional().describe('A meter of the same role that also counts what this one counts.'),
+  retired: date.describe('The day of its last reading, if it was taken out.'),
 });
 
 const response = z.object({ meters: z.array(meterSchema) });
@@ -30,10 +35,6 @@ const charge = key.extend({
   cost: z.number(),
   currency: z.string(),
 });
-const date = z.iso
-  .date('must be a date such as 2026-01-01')
-  .regex(/^2[01]/, 'must be from the years 2000 to 2199')
-  .optional();
 const section = z.object({
   quantity: z.enum(QUANTITIES),
   unit: z.string(),
@@ -71,6 +72,7 @@ export const METERS = {
       date: date.describe('Any day of the period. Default: today.'),
       from: date.describe('The first day of any other period, instead of `period` and `date`.'),
       to: date.describe('The day after its last. Default: tomorrow.'),
+      through: date.describe('Its last day, instead of `to`.'),
     }),
     response: response.extend({
       timeZone: z.string(),

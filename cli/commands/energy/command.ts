@@ -7,7 +7,8 @@ export function addEnergyCommand(program: Command): void {
     .option('--period <name>', 'day, month or year (default: month)')
     .option('--date <date>', 'any day of that period (default: today)')
     .option('--from <date>', 'first day of another period, such as that of a bill')
-    .option('--to <date>', 'end of that period, not included (default: tomorrow)')
-    .details('\nExamples:\n  $ lattice energy --period year\n  $ lattice energy --from 2026-02-14 --to 2026-05-14')
+    .option('--through <date>', 'its last day, included as on a bill (default: today)')
+    .option('--to <date>', 'instead of --through: the day after its last')
+    .details('\nExamples:\n  $ lattice energy --period year\n  $ lattice energy --from 2026-02-14 --through 2026-05-13')
     .run(async (options) => (await import('./energy.ts')).showEnergy(options));
 }

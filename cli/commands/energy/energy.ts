@@ -1,6 +1,6 @@
 import { printResult, table } from '../../../core/command/output.ts';
 import { type MeterKey, meterId } from '../../../core/history/energy/meters.ts';
-import { chargeCells, inWords, LINE_LABELS, moneyText } from '../../../core/history/energy/text.ts';
+import { chargeCells, daysText, inWords, LINE_LABELS, moneyText } from '../../../core/history/energy/text.ts';
 import { localTime } from '../../../core/history/text-formats.ts';
 import { METERS, type Section } from '../../../core/operations/energy.ts';
 import { callSite } from '../../clients/gateway-api.ts';
@@ -12,14 +12,16 @@ type Options = {
   date?: string;
   from?: string;
   to?: string;
+  through?: string;
 };
 
-export async function showEnergy({ period, date, from, to, ...options }: Options): Promise<number> {
-  const result = await callSite(options, METERS.balance, { query: { period, date, from, to } });
+export async function showEnergy({ period, date, from, to, through, ...options }: Options): Promise<number> {
+  const result = await callSite(options, METERS.balance, { query: { period, date, from, to, through } });
   const { current, toMs, timeZone, warnings, meters } = result;
   const [first, last] = [current.startsMs[0] as number, toMs - 1].map((ms) => localTime(ms, timeZone).slice(0, 10));
-  const title = `${first} through ${last} (${timeZone})${current.untilMs < toMs ? ', so far' : ''}`;
-  const text = [title, ...current.sections.flatMap(tablesOf), ...warnings].join('\n\n');
+  const hint = to ? `\n${to} is not included. To include it, use --through instead of --to.` : '';
+  const title = `${first} through ${last}, ${daysText(toMs - Number(current.startsMs[0]))} (${timeZone})${current.untilMs < toMs ? ', so far' : ''}`;
+  const text = [title + hint, ...current.sections.flatMap(tablesOf), ...warnings].join('\n\n');
   return printResult(
     options.json,
     result,

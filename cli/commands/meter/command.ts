@@ -18,6 +18,7 @@ export function addMeterCommands(program: Command): void {
     .argument('<role>', 'grid, export, solar, charge or discharge (of a battery), consumer, water or gas')
     .option('--parent <meter>', 'a meter of the same role that also counts what this one counts')
     .option('--unit <unit>', 'the unit of its readings, if it has none: kWh, Wh, W, kW, m3, L, gal or ft3')
+    .option('--retired <date>', 'the day of its last reading, if it was taken out; its past still counts')
     .details(`
 A power in W or kW is added up to kWh, for past readings too. Positive readings count for the role. Negative ones are
 the export of a grid meter, or the other direction of a battery.
@@ -25,6 +26,7 @@ the export of a grid meter, or the other direction of a battery.
 Examples:
   $ lattice meter set freezer:energy consumer --parent barn:energy
   $ lattice meter set clamp:power grid
+  $ lattice meter set old:energy grid --retired 2026-05-14
   $ lattice meter set house:water water --unit m3`)
     .run(async (options, id, role) => (await load()).setMeter(options, id, role));
   meshOptions(meter.command('remove'))

@@ -1,9 +1,10 @@
 import { printResult, table } from '../../../core/command/output.ts';
 import { type Meter, meterId, meterKeyOf, type Role } from '../../../core/history/energy/meters.ts';
+import { retiredText } from '../../../core/history/energy/text.ts';
 import { METERS } from '../../../core/operations/energy.ts';
 import { callSite } from '../../clients/gateway-api.ts';
 
-type Options = { data: string; json: boolean; parent?: string; unit?: string };
+type Options = { data: string; json: boolean; parent?: string; unit?: string; retired?: string };
 
 export async function listMeters(options: Options): Promise<number> {
   return print(options, await callSite(options, METERS.list));
@@ -14,6 +15,7 @@ export async function setMeter(options: Options, id: string, role: string): Prom
     ...meterKeyOf(id),
     role: role as Role,
     unit: options.unit,
+    retired: options.retired,
     parent: options.parent ? meterKeyOf(options.parent) : undefined,
   };
   return print(options, await callSite(options, METERS.set, { body }));
@@ -24,6 +26,10 @@ export async function removeMeter(options: Options, id: string): Promise<number>
 }
 
 function print({ json }: Options, result: { meters: Meter[] }): number {
-  const rows = result.meters.map((meter) => [meterId(meter), meter.role, meter.parent ? meterId(meter.parent) : '']);
+  const rows = result.meters.map((meter) => [
+    meterId(meter),
+    meter.role + retiredText(meter.retired),
+    meter.parent ? meterId(meter.parent) : '',
+  ]);
   return printResult(json, result, rows.length > 0 ? table(['METER', 'ROLE', 'PARENT'], rows) : 'No meter has a role.');
 }

@@ -30,7 +30,7 @@ export function addPriceCommands(program: Command): void {
     .option('--export-meter <device:metric>', 'counter of export (default: by role, or else the main meter)', meterOf)
     .details(`
 A price applies until the next one starts. A counter's own price wins over that of its quantity,
-but the standing charge and the credit still count once. An export or solar meter earns its price.
+but the standing charge and the credit still count once. An export meter earns its price.
 A rate is '[DAYS] [MM-DD..MM-DD] [HH:MM-HH:MM]=AMOUNT'. The first one that matches applies.
 A source is DEVICE:METRIC,INTERVAL[,cents][,UNIT][,xFACTOR], with an interval of 15m, 30m or 1h.
 

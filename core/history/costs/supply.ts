@@ -18,11 +18,7 @@ const distinct = (names: MetricName[]): MetricName[] => [
 export function withRoles(saved: Price[], meters: readonly Meter[]): Price[] {
   const named = (role: string): Meter[] => meters.filter((meter) => meter.role === role && !meter.parent);
   const sellers = [...named('export'), ...saved.flatMap(({ credit }) => credit?.meter ?? [])];
-  const earners = [...sellers, ...named('solar'), ...named('discharge')];
-  const signed = saved.map((price) => {
-    const isFor = (meter: MetricName): boolean => isSame(meter, price);
-    return earners.some(isFor) ? asEarning(price, sellers.some(isFor)) : price;
-  });
+  const signed = saved.map((price) => (sellers.some((meter) => isSame(meter, price)) ? asEarning(price) : price));
   const all = new Map(withDefaults(signed, meters).map((price) => [priceId(price), price]));
   for (const quantity of QUANTITIES) {
     const [shared, isElectric] = [saved.filter((price) => price.quantity === quantity), quantity === 'electricity'];
@@ -53,14 +49,15 @@ export function withRoles(saved: Price[], meters: readonly Meter[]): Price[] {
   return [...all.values()];
 }
 
-/** Turns a meter's own price into a credit. A fixed amount is earned whatever its sign; beside a market price, a negative one is a fee. */
-function asEarning(price: Price, isExport: boolean): Price {
-  if (price.credit) return price;
-  const { amount, spot } = price;
+/**
+ * Turns an export meter's own price into a credit, unless it names one. A fixed amount is earned whatever its sign; beside a market price,
+ * a negative one is a fee.
+ */
+function asEarning(price: Price): Price {
+  const { amount, spot, credit } = price;
+  if (credit) return { ...price, isExport: true, amount: -credit.amount, rates: [], spot: undefined };
   const sign = !spot && (amount || Number(price.rates[0]?.amount)) < 0 ? -1 : 1;
   const rates = price.rates.map((rate) => ({ ...rate, amount: -sign * rate.amount }));
-  // An inverter on standby may run backwards, which would make an export meter's cost unknown.
-  if (!isExport && !spot) return { ...price, amount: -sign * amount, rates };
   return {
     ...price,
     isExport: true,

@@ -21,6 +21,8 @@ export interface Meter extends MeterKey {
   role: Role;
   /** The upstream meter, which has the same role and whose readings include this meter's consumption. */
   parent?: MeterKey | undefined;
+  /** The local date on which the meter was taken out. Its silence from then on is zero, and no longer missing. */
+  retired?: string | undefined;
 }
 
 export const meterId = ({ device, metric }: MeterKey): string => `${device}:${metric}`;

@@ -1,4 +1,5 @@
 /* The words for an energy balance, on the Energy page and on the command line. This file must run in a browser. */
+import { DAY_MS } from '../../time/units.ts';
 import type { Charge } from '../costs/prices.ts';
 import type { MeterKey } from './meters.ts';
 
@@ -37,11 +38,19 @@ export const NOTES: Record<string, string> = {
   'unmetered-source': 'what generates the export has no meter',
   'no-export-meter': 'too high if any solar power is exported',
   'runs-backwards': 'an export meter also ran backwards, which is not counted',
+  'two-way-export':
+    'the export meter runs both ways: if it measures the import too, make it the only grid meter, with a scale of -1',
+  retired: 'a meter was taken out',
   'late-start': 'a meter counts only from its first reading',
   'one-way-battery': 'the battery is metered in only one direction',
 };
 
 export const inWords = (notes: string[]): string => notes.map((note) => NOTES[note] ?? note).join('; ');
+
+export const retiredText = (date?: string): string => (date ? `, taken out on ${date}` : '');
+
+/** A time between two local midnights, such as "31 days". */
+export const daysText = (ms: number): string => (ms < 1.5 * DAY_MS ? '1 day' : `${Math.round(ms / DAY_MS)} days`);
 
 export const moneyText = (amount: number, currency: string, maximumFractionDigits?: number): string =>
   amount.toLocaleString('en', { style: 'currency', currency, maximumFractionDigits });
@@ -51,7 +60,6 @@ export function chargeCells(line: Charge & MeterKey, nameOf: (meter: MeterKey) =
   const { kind, amount, per, price, cost, currency } = line;
   const [count, total] = [amount.toLocaleString('en'), moneyText(cost, currency)];
   const rate = price === null ? 'market prices' : moneyText(price, currency, 6);
-  if (kind === 'standing')
-    return ['Standing charge', `${count} ${amount === 1 ? 'day' : 'days'} at ${rate} a ${per}`, total];
+  if (kind === 'standing') return ['Standing charge', `${daysText(amount * DAY_MS)} at ${rate} a ${per}`, total];
   return [`${kind === 'credit' ? 'Credit for ' : ''}${nameOf(line)}`, `${count} ${per} at ${rate}`, total];
 }

@@ -4,6 +4,7 @@
  */
 
 import {
+  ancestorsOf,
   type ExportSite,
   type Meter,
   meterId,
@@ -13,6 +14,7 @@ import {
   unitFactor,
 } from '../../../core/history/index.ts';
 import type { Balance, Line, Section } from '../../../core/operations/energy.ts';
+import { DAY_MS } from '../../../core/time/index.ts';
 import { costsOf, isBilled, isCredited, isTimed, pricesIn } from './costs.ts';
 import { type Figure, minus, SLACK_MS, sum, total } from './figures.ts';
 import { type Reading, readMeter } from './read.ts';
@@ -60,7 +62,7 @@ export async function balanceOf(site: EnergySite, meters: Meter[], window: Windo
   const sections = QUANTITIES.flatMap((quantity): Section | [] => {
     const own = meters.filter(({ role }) => (role === 'water' || role === 'gas' ? role : 'electricity') === quantity);
     if (own[0] === undefined) return [];
-    const all = fromFirstReadings(
+    const all = whileFitted(
       own.map((meter) => readings.get(meter) as Reading),
       window,
     );
@@ -71,6 +73,8 @@ export async function balanceOf(site: EnergySite, meters: Meter[], window: Windo
     );
     if (isUncredited && all.some(({ role, figure }) => role === 'solar' && figure.amount))
       costs.costNotes = [...new Set([...costs.costNotes, 'no-credit'])];
+    if (!costs.costs[0] && all.some(({ figure }) => figure.notes.includes('runs-backwards')))
+      costs.costNotes = ['two-way-export'];
     const missing = all
       .filter((each) => isFlow(each) && each.figure.notes.includes('partial'))
       .map(({ device, metric }) => ({ device, metric }));
@@ -79,18 +83,36 @@ export async function balanceOf(site: EnergySite, meters: Meter[], window: Windo
   return { startsMs: window.startsMs, untilMs: window.untilMs, sections };
 }
 
-/** A grid, export, solar or battery meter that began after the first grid meter counts as zero until its own first reading. */
-function fromFirstReadings(all: Reading[], { startsMs, untilMs }: Window): Reading[] {
-  const gridMs = Math.min(...all.flatMap(({ role, startMs }) => (role === 'grid' ? startMs : [])));
+/**
+ * A meter is zero before its first reading and after it was retired. That holds only while a main meter is fitted and none of its own
+ * submeters is; otherwise its readings are missing.
+ */
+function whileFitted(all: Reading[], { startsMs, fromMs, untilMs }: Window): Reading[] {
+  const grid = all.filter(({ role }) => role === 'grid');
+  const mains = grid[0] ? grid : all.filter((meter) => !meter.parent && !isFlow(meter));
+  const wholeFromMs = Math.min(...mains.map(({ startMs }) => startMs));
   return all.map((meter) => {
-    const { role, startMs, figure, exported } = meter;
-    const isLate = gridMs < untilMs && startMs > gridMs + SLACK_MS && Number.isFinite(startMs);
-    if (!isFlow(meter) || !isLate || (startMs < untilMs && !Number.isFinite(figure.wholeFromMs))) return meter;
+    const { role, startMs, endMs, figure, exported } = meter;
+    const below = all.filter((each) => ancestorsOf(each, all).includes(meter));
+    const outlasts = (other: Reading): boolean => other.endMs > Math.max(endMs, fromMs - 1);
+    if (endMs < untilMs && (below.some(outlasts) || (mains[0] && !mains.some(outlasts)))) {
+      const bars = startsMs.map((ms, at) => (ms < endMs || figure.bars[at] ? (figure.bars[at] ?? null) : null));
+      const notes = [...new Set([...figure.notes, 'partial'])];
+      return {
+        ...meter,
+        figure: { ...figure, amount: total(bars), bars, notes, wholeFromMs: Number.POSITIVE_INFINITY },
+      };
+    }
+    const precedes = (other: Reading): boolean => other.startMs < Math.min(untilMs, startMs - SLACK_MS);
+    const isLate =
+      Number.isFinite(startMs) &&
+      mains.some((main) => precedes(main) && main.endMs + DAY_MS + SLACK_MS >= Math.min(startMs, untilMs));
+    if (!isLate || below.some(precedes) || (startMs < untilMs && !Number.isFinite(figure.wholeFromMs))) return meter;
     const padded = (own: Figure): Figure => {
       const bars = startsMs.map((ms, at) => own.bars[at] ?? (ms < Math.min(startMs, untilMs) ? 0 : null));
       const notes = own.notes.filter((note) => note !== 'partial');
-      if (startMs < untilMs || role === 'grid') notes.push('late-start');
-      return { amount: total(bars), bars, notes, firstMs: Math.min(startMs, untilMs), wholeFromMs: gridMs };
+      if (startMs < untilMs || role === 'grid' || !isFlow(meter)) notes.push('late-start');
+      return { amount: total(bars), bars, notes, firstMs: Math.min(startMs, untilMs), wholeFromMs };
     };
     return { ...meter, figure: padded(figure), exported: exported && padded(exported) };
   });
@@ -151,7 +173,9 @@ function linesOf(all: Reading[], isScoped: boolean, window: Window): Line[] {
       ? [{ ...lineOf('rest', minus(whole, meters.map(counted))), ...meters[0].parent, depth }]
       : []),
   ];
-  const used = grid.length > 0 && !isScoped ? usedOf(flows, window) : undefined;
+  const sources = all.filter(({ role }) => ['solar', 'charge', 'discharge'].includes(role));
+  const sourceEndMs = Math.max(...sources.map(({ endMs }) => endMs + DAY_MS));
+  const used = grid.length > 0 && !isScoped ? usedOf(flows, window, sourceEndMs) : undefined;
   return [
     ...(used ? [lineOf('used', used)] : []),
     ...(grid.length === 0 && below()[0] ? [lineOf('metered', sum(below().map(counted)))] : []),
@@ -160,14 +184,15 @@ function linesOf(all: Reading[], isScoped: boolean, window: Window): Line[] {
   ];
 }
 
-function usedOf(flows: Flows, { startsMs, untilMs }: Window): Figure {
+function usedOf(flows: Flows, { startsMs, untilMs }: Window, sourceEndMs: number): Figure {
   const [{ grid, solar, charge, discharge }, terms] = [flows, Object.values(flows).flat()];
   const [inflow, outflow] = [sum([...grid, ...solar, ...discharge]), sum([...flows.export, ...charge])];
   const used = { ...sum(terms), bars: [], amount: total([inflow.amount, -Number(outflow.amount)]) };
   if (terms.some(({ amount }) => amount === null)) return { ...used, amount: null };
   const sourceMs = sum([...solar, ...discharge]).firstMs;
   const isUnexplained = (amount: number | null, at: number): boolean =>
-    Number(amount) > 0 && Math.min(startsMs[at + 1] ?? untilMs, untilMs) <= sourceMs;
+    Number(amount) > 0 &&
+    (Math.min(startsMs[at + 1] ?? untilMs, untilMs) <= sourceMs || Number(startsMs[at]) >= sourceEndMs);
   if (Number(used.amount) < 0 || sum(flows.export).bars.some(isUnexplained))
     return {
       ...used,

@@ -47,7 +47,12 @@ function serve(route: Route, site: Site, running: Quota): void {
     for (const key of body.parent ? [body, body.parent] : [body])
       key.metric = await storedMetric(access, key.device, key.metric, site.devices.entry(key.device)?.metrics);
     await checkMeter(site, body, unit);
-    const details = { meter: meterId(body), as: body.role, ...(body.parent && { parent: meterId(body.parent) }) };
+    const details = {
+      meter: meterId(body),
+      as: body.role,
+      ...(body.parent && { parent: meterId(body.parent) }),
+      ...(body.retired && { retired: body.retired }),
+    };
     const save = () =>
       change(METERS.set.audit, { ...details, ...(unit && { unit }), ...actorOf(request) }, (all) =>
         withMeter(all, body),
@@ -67,16 +72,16 @@ function serve(route: Route, site: Site, running: Quota): void {
       throw new LatticeError('USAGE', `${meterId(body)} has no role.`);
     }),
   );
-  route(METERS.balance, async ({ query: { period, date, from, to }, sees, user }, _, reply) => {
-    if (from ? period || date : to)
-      throw new LatticeError('USAGE', 'Give either "from" and "to", or "period" and "date".');
+  route(METERS.balance, async ({ query: { period, date, from, to, through }, sees, user }, _, reply) => {
+    if (from ? period || date || (to && through) : to || through)
+      throw new LatticeError('USAGE', 'Give either "from" with one of "through" and "to", or "period" and "date".');
     if (reply.raw.destroyed || !running.takeUntilClosed(reply.raw, user))
       throw new LatticeError('UNREACHABLE', `${BALANCES_MAX} balances are being computed already.`);
     const view = await siteViewOf(site);
     const [meters, prices] = await Promise.all([readMeters(site, sees), view.prices?.()]);
     const [{ timeZone, calibrations }, nowMs] = [view, Math.floor(view.clock.wallMs())];
     const msOf = (day = 'now'): number => timeMsOf('date', day, timeZone, nowMs);
-    const toMs = to ? msOf(to) : periodsOf('1d', timeZone).at(nowMs).toMs;
+    const toMs = to ? msOf(to) : periodsOf('1d', timeZone).at(msOf(through)).toMs;
     const [now, before] = from
       ? windowsBetween({ fromMs: msOf(from), toMs }, timeZone, nowMs)
       : windowsOf(period ?? 'month', msOf(date), timeZone, nowMs);

@@ -9,6 +9,7 @@ import {
   type Meter,
   meterMeaningOf,
   periodsOf,
+  timeMsOf,
   unitFactor,
 } from '../../../core/history/index.ts';
 import { DAY_MS, HOUR_MS } from '../../../core/time/index.ts';
@@ -30,6 +31,8 @@ export interface Reading extends Meter {
   charges: Charge[];
   /** The time of the meter's first reading ever, but at least the window's start. Infinity if it has none. */
   startMs: number;
+  /** The start of the day on which it was retired. Infinity if it was not, or if it reported on a later day. */
+  endMs: number;
 }
 
 /**
@@ -66,12 +69,18 @@ export async function readMeter(
   const firstMs = isWhole(byStart.get(fromMs))
     ? fromMs
     : Math.max(fromMs, (await firstAfter(ALL_TIME.fromMs)) ?? Number.POSITIVE_INFINITY);
+  const lastDay =
+    meter.retired && periodsOf('1d', site.timeZone).at(timeMsOf('date', meter.retired, site.timeZone, site.nowMs));
+  const endMs =
+    lastDay && (await firstAfter(lastDay.toMs + 1)) === undefined ? lastDay.fromMs : Number.POSITIVE_INFINITY;
+  const [dueMs, isGone] = [Math.min(untilMs, endMs), endMs <= fromMs];
   const lagMs = Math.min(DAY_MS, Math.max(SLACK_MS, LAG_SHARE * (untilMs - fromMs)));
-  const late = { ...ALL_TIME, device, fields: [metric], fromMs: Math.floor(Math.min(untilMs, site.nowMs - lagMs)) };
+  const late = { ...ALL_TIME, device, fields: [metric], fromMs: Math.floor(Math.min(dueMs, site.nowMs - lagMs)) };
   const isRecent = async (): Promise<boolean> =>
     Number(countedMs) >= late.fromMs ||
     ((await site.source.firstMs(late)) ?? (await firstAfter(late.fromMs))) !== undefined;
-  let reachesEnd = isWhole(byStart.get(bars.at(untilMs - 1).fromMs)) || (rows.length > 0 && (await isRecent()));
+  let reachesEnd =
+    isGone || isWhole(byStart.get(bars.at(untilMs - 1).fromMs)) || (rows.length > 0 && (await isRecent()));
   const notes = new Set(
     rows.flatMap(({ note }) => note.split(' ')).filter((note) => !/^$|partial|price|cost/.test(note)),
   );
@@ -84,10 +93,11 @@ export async function readMeter(
   const isBridged = notes.has('estimated') && window.every !== '1mo';
   const isBroken = isBridged || notes.has('gap');
   const doubtMs = Math.max(firstMs, isBroken ? fromMs : ([...byStart.keys()].at(-1) ?? fromMs));
-  const mayBeNight = role === 'solar' && (isBroken || !reachesEnd) && doubtMs < untilMs;
-  const hours = mayBeNight ? await hoursOf(site, meter, doubtMs, untilMs) : undefined;
+  const mayBeNight = role === 'solar' && (isBroken || !reachesEnd) && doubtMs < dueMs;
+  const hours = mayBeNight ? await hoursOf(site, meter, doubtMs, dueMs) : undefined;
   const isAsleep = hours !== undefined && isOnlyAtNight(hours, 'gap');
-  if (isAsleep) notes.delete('gap');
+  if (isAsleep || isGone) notes.delete('gap');
+  if (endMs >= fromMs && endMs < untilMs) notes.add('retired');
   if (isAsleep && isBridged && isOnlyAtNight(hours, 'estimated')) notes.delete('estimated');
   reachesEnd ||= isAsleep;
   if (!factor) notes.add('wrong-unit');
@@ -97,7 +107,7 @@ export async function readMeter(
   const figureOf = (column: 'consumption' | 'import' | 'export'): Figure => {
     const bars = startsMs.map((ms) => {
       const row = byStart.get(ms);
-      if (isUsable && isAsleep && !row && ms >= firstMs && ms < untilMs) return 0;
+      if (isUsable && (isAsleep || ms >= endMs) && !row && ms >= firstMs && ms < untilMs) return 0;
       // A row alone does not prove that there were readings, since a standing charge also creates rows for times without any.
       return isUsable && row && ((reachesEnd && ms >= firstMs && !isSkipped(ms)) || isWhole(row) || row.consumption)
         ? Number(row[column]) * factor
@@ -111,7 +121,7 @@ export async function readMeter(
       wholeFromMs,
     };
   };
-  const reading = { ...meter, rows, charges: [...charges.values()], startMs: firstMs };
+  const reading = { ...meter, rows, charges: [...charges.values()], startMs: firstMs, endMs };
   if (own.kind !== 'net' || !['grid', 'export', 'charge', 'discharge'].includes(role))
     return { ...reading, figure: figureOf('consumption') };
   // A clamp that was never negative may be unable to detect export.
@@ -142,6 +152,7 @@ async function rowsOf(site: ExportSite, { device, metric }: Meter, { fromMs, unt
     {
       ...site,
       source: { ...site.source, fields: async () => new Map([[metric, true]]) },
+      hasRole: () => true,
       periods: untilMs < site.nowMs ? splitAt(bars, untilMs) : bars,
     },
   );

@@ -82,6 +82,8 @@ export default (farm: Farm): void => {
       await farm.check(page, 'energy-custom');
       const { stdout } = await run(`energy --from ${month}-05 --to ${month}-15`);
       for (const text of [`through ${month}-14`, /Used +300 kWh/, bill, /Total +€50.00/]) expect(stdout).toMatch(text);
+      expect(stdout).toContain(`${month}-15 is not included`);
+      expect((await run(`energy --from ${month}-05 --through ${month}-14`)).stdout).toMatch(/-14, 10 days.*€50.00/s);
       for (const flags of ['--to 2020-01-01', '--from 2000-01-01', '--from 2020-01-02 --to 2020-01-01'])
         expect(await run(`energy ${flags}`)).toMatchObject({ code: 2 });
       await must('meter set chiller:energy consumer');
@@ -149,6 +151,13 @@ export default (farm: Farm): void => {
       await dialog.waitFor({ state: 'hidden' });
       expect((await run('meter list')).stdout).toMatch(/cellar:water +water/);
       expect((await run('metric list cellar')).stdout).toMatch(/water.*m³/);
+
+      expect(await run('meter set cellar:water water --retired 14.5.26')).toMatchObject({ code: 2 });
+      await page.locator('[data-key="cellar:power"]').getByRole('button', { name: 'Assign' }).click();
+      await dialog.getByLabel('Taken out on').fill('2026-05-14');
+      await farm.check(page, 'energy-retired');
+      await dialog.getByRole('button', { name: 'Save' }).click();
+      await page.getByText('taken out on 2026-05-14').waitFor();
     });
 
     it('refuses a cycle, follows a rename, and hides meters from a scoped user', async () => {

@@ -47,6 +47,7 @@ describe('a supply', () => {
   it.each([
     [priceOf('main:out', 0.1), 2.4],
     [priceOf('main:out', -0.1), 2.4],
+    [priceOf('main:out', 0.3, { credit: { amount: 0.05 } }), 1.2],
     [priceOf('main:out', 0.1, { rates: [{ from: '16:00', to: '19:00', amount: 0.3 }] }), 3],
     [priceOf('main:out', -0.1, { spot: { device: 'market', metric: 'price', minutes: 60 } }), 21.6],
     [priceOf('main:in', 0.3, { credit: { amount: 0.1 } }), 2.4],
@@ -117,11 +118,104 @@ it('says what is missing before the export meter of older panels began', async (
   });
 });
 
-it('pays a solar clamp its own price, although it draws power at night', async () => {
+it('pays a solar clamp its negative price, although it draws power at night', async () => {
   const roof: Spec = { role: 'solar', kind: 'power', flow: (hour) => (isSunny(hour) ? 1 : -0.002) };
-  const prices = [priceOf('electricity', 0.3), priceOf('roof:w', 0.1)];
+  const prices = [priceOf('electricity', 0.3), priceOf('roof:w', -0.1)];
   const { costs } = await houseOf({ 'main:in': grid, 'roof:w': roof }, 48, prices).days(0);
   expect(costs).toMatchObject([{ total: near(6.2) }]);
+});
+
+it.each([
+  ['solar', 'other:energy'],
+  ['discharge', 'other:energy'],
+  ['export', 'main:in'],
+] as const)('earns nothing for a %s meter if %s repeats the price of electricity', async (role, target) => {
+  const prices = [priceOf('electricity', 0.3), priceOf(target, 0.3)];
+  const house = houseOf({ 'main:in': grid, 'other:energy': { ...grid, role } }, 48, prices);
+  expect((await house.days(0)).costs).toMatchObject([{ total: near(7.2) }]);
+});
+
+it("shows a scoped user only their own meters' lines of the bill", async () => {
+  const prices = [priceOf('electricity', 0.3, { standing, credit: { amount: 0.1 } }), priceOf('flat:in', 0.2)];
+  const house = houseOf({ 'main:in': grid, 'main:out': { ...grid, role: 'export' }, 'flat:in': grid }, 48, prices);
+  const section = await house.days(0, 1, (device) => device === 'flat');
+  expect(section).toMatchObject({ bill: [{ device: 'flat', cost: near(4.8) }], costs: [{ total: near(4.8) }] });
+  expect(JSON.stringify(section)).not.toContain('main');
+});
+
+it('advises reversing a meter whose export is positive', async () => {
+  const out: Spec = { role: 'export', kind: 'power', flow: (hour) => (isSunny(hour) ? 1 : -1) };
+  const prices = [priceOf('electricity', 0.3, { credit: { amount: 0.1 } })];
+  expect(await houseOf({ 'clamp:w': out }, 48, prices).days(0)).toMatchObject({
+    costs: [],
+    costNotes: ['two-way-export'],
+  });
+});
+
+it('gives no Used if the export continues after the solar meter was retired', async () => {
+  const roof: Spec = { ...grid, role: 'solar', retired: '2026-03-02', isOn: (hour) => hour < 48 };
+  const house = houseOf({ 'main:in': grid, 'main:out': { ...grid, role: 'export' }, 'roof:yield': roof }, 130);
+  expect((await house.days(1)).lines['used']).toMatchObject({ amount: 24 });
+  for (const from of [0, 3])
+    expect((await house.days(from, 4)).lines['used']).toMatchObject({ amount: null, notes: ['unmetered-source'] });
+});
+
+describe('a submeter that was fitted later', () => {
+  const barn: Spec = { role: 'consumer', flow: () => 0.5, isOn: (hour) => hour >= 36 };
+
+  it.each([0, 1])('counts from its first reading on day %i', async (day) => {
+    expect((await houseOf({ 'main:in': grid, 'barn:in': barn }, 72).days(day)).lines).toMatchObject({
+      used: { notes: [] },
+      meter: { amount: 6 * day, notes: ['late-start'] },
+      rest: { amount: 24 - 6 * day, notes: ['late-start'] },
+    });
+  });
+
+  it.each([barn, { ...barn, retired: '2026-02-01', isOn: () => false }])(
+    'does not hide a meter behind it',
+    async (own) => {
+      const fan: Spec = { role: 'consumer', flow: () => 0.25, parent: { device: 'barn', metric: 'in' } };
+      const { lines } = await houseOf({ 'main:in': grid, 'barn:in': own, 'fan:in': fan }, 72).days(0);
+      expect(lines['rest']).toMatchObject({ amount: 18 });
+    },
+  );
+});
+
+describe.each(['total', 'amount', 'power'] as const)('a retired meter of the kind %s', (kind) => {
+  const old: Spec = { ...grid, kind, retired: '2026-03-04', isOn: (hour) => hour < 84 };
+  const next = (from: number): Spec => ({ ...grid, isOn: (hour) => hour >= from });
+
+  it.each([
+    [0, 1],
+    [3, 4],
+    [5, 6],
+    [0, 8],
+  ])('leaves days %i to %i complete', async (from, to) => {
+    const roof: Spec = {
+      ...old,
+      role: 'solar',
+      flow: (hour) => +isSunny(hour),
+      isOn: (hour) => hour < 96 && isSunny(hour),
+    };
+    const prices = [priceOf('electricity', 0.25, { standing: { amount: 1, per: 'day' } })];
+    const house = houseOf({ 'old:in': old, 'new:in': next(84), 'roof:yield': roof }, 200, prices);
+    expect(await house.days(from, to)).toMatchObject({
+      lines: { used: { amount: near(24 * (to - from) + 10 * Math.max(0, Math.min(4, to) - from)) } },
+      costs: [{ total: near(7 * (to - from)) }],
+      missing: [],
+    });
+  });
+
+  it.each<[string, Record<string, Spec>]>([
+    ['has no successor', {}],
+    ['was replaced days later', { 'new:in': next(170) }],
+    ['failed days earlier', { 'old:in': { ...old, retired: '2026-03-08' }, 'new:in': next(170) }],
+    ['reported again, and then failed', { 'old:in': { ...old, retired: '2026-03-01' }, 'new:in': grid }],
+  ])('leaves Used incomplete if it %s', async (_, specs) => {
+    const house = houseOf({ 'old:in': old, ...specs }, 200);
+    expect((await house.days(5)).lines['used']).toMatchObject({ amount: null });
+    expect((await house.days(0, 8)).lines['used']!.notes).toContain('partial');
+  });
 });
 
 describe.each(['total', 'amount', 'power'] as const)('an inverter of the kind %s', (kind) => {

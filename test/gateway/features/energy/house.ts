@@ -1,5 +1,5 @@
 /* A house whose meters' readings are derived from hourly flows, and the balance that the Energy page would show for it. */
-import type { Role } from '../../../../core/history/energy/meters.ts';
+import type { Meter } from '../../../../core/history/energy/meters.ts';
 import { meterKeyOf } from '../../../../core/history/energy/meters.ts';
 import { exportEvents, type Price, type Source, withRoles } from '../../../../core/history/index.ts';
 import type { Scan } from '../../../../core/history/source.ts';
@@ -10,8 +10,7 @@ export const HOUR_MS = 3_600_000;
 export const START_MS = Date.parse('2026-03-01');
 const POWER_TIMES_MS = [0, 1, 2, 3, 4, 5].map((at) => at * 600_000);
 
-export interface Spec {
-  role: Role;
+export interface Spec extends Omit<Meter, 'device' | 'metric'> {
   /** The mean power in kW during an hour, counted from START_MS. */
   flow(hour: number): number;
   kind?: 'total' | 'net' | 'amount' | 'power';
@@ -48,7 +47,7 @@ export function houseOf(specs: Record<string, Spec>, hours: number, saved = [pri
   const readings = new Map(Object.entries(specs).map(([id, spec]) => [id, readingsOf(spec, hours)]));
   const select = ({ device, fields, fromMs, toMs }: Scan) =>
     readings.get(`${device}:${fields[0]}`)?.filter(([ms]) => ms >= fromMs && ms < toMs) ?? [];
-  const meters = Object.entries(specs).map(([id, { role }]) => ({ ...meterKeyOf(id), role }));
+  const meters = Object.entries(specs).map(([id, spec]) => ({ ...meterKeyOf(id), ...spec }));
   const source: Source = {
     hasRollups: false,
     devices: async () => [...new Set(meters.map(({ device }) => device))],
@@ -71,9 +70,10 @@ export function houseOf(specs: Record<string, Spec>, hours: number, saved = [pri
   };
   const msOf = (day: number): number => START_MS + day * 24 * HOUR_MS;
   return {
-    async days(from: number, to = from + 1) {
+    async days(from: number, to = from + 1, sees?: (device: string) => boolean) {
       const [window] = windowsBetween({ fromMs: msOf(from), toMs: msOf(to) }, 'UTC', site.nowMs);
-      const section = (await balanceOf(site, meters, window)).sections[0]!;
+      const seen = meters.filter(({ device }) => sees?.(device) ?? true);
+      const section = (await balanceOf({ ...site, sees }, seen, window)).sections[0]!;
       return { ...section, lines: Object.fromEntries(section.lines.map((line) => [line.kind, line])) };
     },
     /** The sum of all meters' costs in a download, which charts and monthly records read too. */

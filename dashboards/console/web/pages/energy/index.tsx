@@ -1,4 +1,5 @@
 import type { MeterKey } from '../../../../../core/history/energy/meters.ts';
+import { daysText } from '../../../../../core/history/energy/text.ts';
 import { localTime } from '../../../../../core/history/text-formats.ts';
 import { METERS } from '../../../../../core/operations/energy.ts';
 import { DAY_MS } from '../../../../../core/time/units.ts';
@@ -29,8 +30,7 @@ export function EnergyPage() {
   const period = PERIODS.find(([name]) => name === searchParams.get('period'))?.[0] ?? 'month';
   const date = searchParams.get('date') ?? undefined;
   const [first, last] = ['first', 'last'].map((name) => searchParams.get(name) ?? undefined);
-  const to = last && (new Date(Date.parse(last) + DAY_MS).toJSON()?.slice(0, 10) ?? last);
-  const query = period === 'custom' ? { from: first, to } : { period, date };
+  const query = period === 'custom' ? { from: first, through: last } : { period, date };
   const { data, error, reload } = useGateway(METERS.balance, { query }, REFRESH_MS);
   const [rows = [], isOperator] = [useDeviceRows(), useIsOperator()];
   const nameOf = ({ device, metric }: MeterKey): string => {
@@ -73,8 +73,8 @@ export function EnergyPage() {
         <Segmented label="Period" value={period} options={PERIODS} onChange={choose} />
         {period === 'custom' ? (
           <div class="actions">
-            {dateInput('First day', 'first', first)}
-            {dateInput('Last day', 'last', last)}
+            <span>First day {dateInput('First day', 'first', first)}</span>
+            <span>Last day, included {dateInput('Last day, included', 'last', last)}</span>
           </div>
         ) : (
           <div class="actions">
@@ -86,6 +86,7 @@ export function EnergyPage() {
         {current && previous && (
           <p>
             <b>{titleOf(fromMs, toMs)}</b>
+            {period === 'custom' && ` (${daysText(toMs - fromMs)})`}
             {!isOver && ' so far'}, compared with {before}
             {previous.untilMs < Number(current.startsMs[0]) &&
               ` up to the same ${period === 'day' ? 'time' : 'day and time'}`}{' '}

@@ -11,12 +11,13 @@ import {
   ROLES,
   type Role,
 } from '../../../../../core/history/energy/meters.ts';
+import { retiredText } from '../../../../../core/history/energy/text.ts';
 import { METERS } from '../../../../../core/operations/energy.ts';
 import { displayUnit } from '../../../../../core/units/display.ts';
 import { orderMetrics } from '../../../model/metric-order.ts';
 import type { DeviceRow } from '../../../model/types.ts';
 import { gateway } from '../../api.ts';
-import { Card, Empty, FormDialog, labelIn, Picker, Table } from '../../components/index.ts';
+import { Card, Empty, FormDialog, labelIn, Picker, Table, TextField } from '../../components/index.ts';
 import { unitIn } from '../../units.ts';
 
 const LABELS = {
@@ -68,8 +69,8 @@ export function Roles({ meters, rows, nameOf, onChange }: Props) {
   const candidates = rows.flatMap(candidatesOf).sort((a, b) => Number(isPower(a)) - Number(isPower(b)));
   const all = new Map(candidates.map((each) => [meterId(each), each]));
   for (const meter of meters) all.set(meterId(meter), { ...all.get(meterId(meter)), ...meter });
-  const roleText = ({ role, parent }: Choice) =>
-    role ? LABELS[role] + (parent ? `, behind ${nameOf(parent)}` : '') : 'Not counted';
+  const roleText = ({ role, parent, retired }: Choice) =>
+    role ? LABELS[role] + (parent ? `, behind ${nameOf(parent)}` : '') + retiredText(retired) : 'Not counted';
   const action = (meter: Choice) => (
     <button type="button" class="quiet" onClick={() => edit(meter)}>
       {meter.role ? 'Change' : 'Assign'}
@@ -110,6 +111,7 @@ function RoleDialog({
     parent: meter.parent ? meterId(meter.parent) : '',
   });
   const [chosenUnit, setUnit] = useState('');
+  const [retired, setRetired] = useState(meter.retired ?? '');
   const needsUnit = role !== '' && meter.unit === '';
   const unit = needsUnit && suitsRole(chosenUnit, role as Role) ? chosenUnit : undefined;
   const parents = meters
@@ -120,7 +122,13 @@ function RoleDialog({
     if (needsUnit && !unit) throw new Error('Choose the unit of its readings.');
     if (role)
       await gateway(METERS.set, {
-        body: { ...key, role: role as Role, unit, parent: parent ? meterKeyOf(parent) : undefined },
+        body: {
+          ...key,
+          role: role as Role,
+          unit,
+          parent: parent ? meterKeyOf(parent) : undefined,
+          retired: retired || undefined,
+        },
       });
     else if (meter.role) await gateway(METERS.remove, { body: key });
     onChange();
@@ -156,6 +164,15 @@ function RoleDialog({
           value={parent}
           options={[['', role === 'consumer' ? 'Only the grid meter' : 'No other meter'], ...parents]}
           onChange={(parent) => set({ role, parent })}
+        />
+      )}
+      {role && (
+        <TextField
+          type="date"
+          label="Taken out on"
+          hint="Only for a meter that is gone: the day of its last reading. Its past still counts."
+          value={retired}
+          onInput={setRetired}
         />
       )}
     </FormDialog>
