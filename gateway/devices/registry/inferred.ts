@@ -1,6 +1,6 @@
-import { guessedKindOf, metricOf, unitInName } from '../../../core/protocol/index.ts';
+import { guessedKindOf, metricOf } from '../../../core/protocol/index.ts';
 import type { DeviceEntry } from './live-device.ts';
-import { isInVolts, own, STATED } from './quantity.ts';
+import { isInVolts, namedUnit, own, STATED } from './quantity.ts';
 
 /** Adds the units that names and battery values imply, and the counters that units imply. Nothing of this is stored. */
 export function withInferred(entry: DeviceEntry): DeviceEntry {
@@ -9,7 +9,7 @@ export function withInferred(entry: DeviceEntry): DeviceEntry {
   for (const [metric, value] of Object.entries(entry.metrics)) {
     if (typeof (value ?? 0) !== 'number') continue;
     const stated = own(entry.units, metric);
-    const named = Math.abs(own(entry.settings, metric)?.scale ?? 1) === 1 ? unitInName(metric) : undefined;
+    const named = namedUnit(metric, entry);
     const unit = stated ?? (isInVolts(metric, value, entry) ? (Number(value) > 500 ? 'mV' : 'V') : named);
     if (unit === undefined) continue;
     if (stated === undefined) units[metric] = unit;

@@ -8,6 +8,7 @@ import {
   type MetricName,
   type MetricValue,
   rolesOf,
+  unitInName,
 } from '../../../core/protocol/index.ts';
 import { type BatteryScale, isBareBattery, nextScale } from '../../series/index.ts';
 
@@ -95,16 +96,27 @@ export function isQuantity(name: string): name is MetricName {
 
 /** What a numeric field measures. */
 export function quantityOf(field: string, notes: FieldNotes = {}): Quantity | undefined {
-  const [unit, role] = [fixedUnit(field, notes), own(notes.roles, field)];
+  const [fixed, named, role] = [fixedUnit(field, notes), namedUnit(field, notes), own(notes.roles, field)];
+  const unit = fixed === named && notes[STATED] ? own(notes[STATED].units, field) : fixed;
   const isComputed = own(notes.settings, field)?.formula !== undefined;
-  const key = isComputed || role || unit !== undefined ? `\0${isComputed}${role}"${unit}"${field}` : field;
+  const key =
+    isComputed || role || named || unit !== undefined ? `\0${isComputed}${role}"${unit}"${named}"${field}` : field;
   if (cache.size >= CACHE_MAX) cache.clear();
-  if (!cache.has(key)) cache.set(key, classify(field, unit, role, isComputed));
+  if (!cache.has(key)) {
+    // A unit in the name converts a field, but does not bring it under existing rules or hide it from them.
+    const plain = classify(field, unit, role, isComputed);
+    cache.set(key, plain && (classify(field, unit ?? named, role, isComputed) ?? plain));
+  }
   const found = cache.get(key);
   if (found?.name !== 'battery') return found;
   // A Shelly on USB power reports -1.
   const isPercent = (value: number): boolean => value !== -1 && !isInVolts(field, value, notes);
   return { ...found, convert: (value) => (isPercent(value) ? found.convert(value) : undefined) };
+}
+
+/** The unit in a field's name, unless a scale may have changed it. */
+export function namedUnit(field: string, { settings }: FieldNotes): string | undefined {
+  return Math.abs(own(settings, field)?.scale ?? 1) === 1 ? unitInName(field) : undefined;
 }
 
 /** A field's unit, except a battery's inferred volts, which its next value may disprove. */

@@ -1,5 +1,6 @@
 import { isSameText, type MetricValue } from '../../../core/protocol/index.ts';
 import { liveValue } from '../../devices/registry/index.ts';
+import { STATED } from '../../devices/registry/quantity.ts';
 import {
   type BatteryScale,
   Column,
@@ -16,7 +17,9 @@ import {
   gaugeOf,
   type Input,
   isBatteryLow,
+  isFlaggedGood,
   keyOf,
+  mayBeBars,
   own,
   ProbeHealth,
   type ProbeOptions,
@@ -54,6 +57,9 @@ const PLANS = new Column<Shape, Plan>(Shape);
 export class Field {
   readonly name: string;
   value: MetricValue | undefined;
+  /** The timestamp of the newest reading that had the field. */
+  takenMs = 0;
+  isFlaggedGood = false;
   /** The metric was `null` or out of range after that value. */
   isUnavailable = false;
   /** The device's latest reading lacked the field. */
@@ -89,6 +95,7 @@ export class Field {
       const value = this.gauge?.charge(lastValue ?? '');
       return value === undefined ? [] : [{ metric: this.name, value, reported: lastValue ?? '' }];
     }
+    if (input.isQuantity && this.isFlaggedGood) return [{ metric: this.name, value: 100, reported: lastValue ?? '' }];
     const value = !input.isQuantity
       ? lastValue
       : typeof lastValue === 'number'
@@ -171,7 +178,6 @@ export class Watched {
   track(batch: ReadingBatch, index: number, takenMs: number): boolean {
     const shape = batch.shapes[index] as Shape;
     this.#shape = shape;
-    this.newestMs = takenMs;
     if (this.rules.thresholds.length === 0) return true;
     if (takenMs > this.#recheckMs) this.recheck();
     const known = PLANS.get(shape);
@@ -180,6 +186,7 @@ export class Watched {
     for (let at = 0; at < fields.length; at++) {
       const [field, slot] = [fields[at] as Field, slots[at] as number];
       field.isAbsent = slot === ABSENT;
+      if (slot !== ABSENT) field.takenMs = takenMs;
       if (slot < 0) {
         if (slot === UNAVAILABLE) field.isUnavailable = true;
         isQuiet &&= !field.isMissing;
@@ -195,12 +202,31 @@ export class Watched {
       field.isUnavailable = false;
       if (typeof value === 'number' && field.probe.note(value, rawValue(batch, index, field.name), takenMs))
         isQuiet = false;
-      if (field.scales !== undefined) field.learnScale(field.scales);
+      if (field.scales !== undefined) {
+        field.learnScale(field.scales);
+        field.isFlaggedGood =
+          !field.isOnlyGauge &&
+          mayBeBars(field.name, value, field.scales) &&
+          isFlaggedGood(field.name, value, this.#entryWith(batch, index));
+      }
       field.isExpected = shape.kinds[slot] !== 'string';
       const level = field.isOnlyGauge ? (field.gauge?.charge(value) ?? Number.MAX_VALUE) : value;
       isQuiet &&= typeof level === 'number' && level > field.low && level < field.high;
     }
     return isQuiet;
+  }
+
+  /** Whether a reading has the newest values of the fields that rules read, although other fields have been reported since. */
+  hasNewestOf(shape: Shape, takenMs: number): boolean {
+    const known = PLANS.get(shape);
+    const { fields, slots } = known?.fields === this.fields ? known : this.#plan(shape);
+    const read = fields.filter((_, at) => slots[at] !== ABSENT);
+    return read.length > 0 && read.every((field) => field.takenMs < takenMs);
+  }
+
+  #entryWith(batch: ReadingBatch, index: number): Parameters<typeof isFlaggedGood>[2] {
+    const entry = this.#options.entryOf(this.device);
+    return { ...entry, metrics: { ...entry?.metrics, ...metricsOf(batch, index) } };
   }
 
   /** Assigns the rules again if the device's fields or their descriptions have changed. */
@@ -221,6 +247,7 @@ export class Watched {
     // The entry does not have the fields of a device's first reading yet.
     const metrics = { ...Object.fromEntries(names.map((name) => [name, null])), ...entry?.metrics };
     const notes = { ...entry, metrics, batteries, units: { ...this.#shape?.units, ...entry?.units } };
+    if (notes[STATED]) notes[STATED] = { ...notes[STATED], units: { ...this.#shape?.units, ...notes[STATED].units } };
     const known = new Map(this.fields.map((field) => [field.name, field]));
     this.#recheckMs = hasQuantities ? this.newestMs + RECHECK_MS : Infinity;
     const fields = [...new Set([...known.keys(), ...names])].flatMap((name) => {
@@ -258,4 +285,12 @@ export class Watched {
     );
     return PLANS.set(shape, { fields: this.fields, slots });
   }
+}
+
+export function metricsOf(batch: ReadingBatch, index: number): Record<string, MetricValue> {
+  const { series, metricCount } = batch.shapes[index] as Shape;
+  const metrics: Record<string, MetricValue> = {};
+  for (let field = 0; field < metricCount; field++)
+    metrics[series[field]?.name as string] = liveValue(batch, index, field);
+  return metrics;
 }

@@ -4,7 +4,7 @@ import { DEVICES_MAX } from '../../../core/process/index.ts';
 import { isProbe, isSameText, type MetricValue, TIME_QUALITIES } from '../../../core/protocol/index.ts';
 import type { Detector } from '../../analytics/anomalies/index.ts';
 import type { DeviceLimits } from '../../devices/live-state/index.ts';
-import { type DeviceEntry, liveValue } from '../../devices/registry/index.ts';
+import type { DeviceEntry } from '../../devices/registry/index.ts';
 import type { IsDeleted } from '../../edits/index.ts';
 import { correctedMsOf, type DeviceRow, FLAGS, type ReadingBatch, type Shape, takenMsOf } from '../../series/index.ts';
 import { refersTo } from './core/coverage.ts';
@@ -35,7 +35,7 @@ import type { InboxWriter } from './inbox-writer.ts';
 import type { Mirror } from './mirror.ts';
 import type { Overflow } from './overflow.ts';
 import { ReportingLog, type ReportingStore } from './reporting-log.ts';
-import { type Field, Watched, type WatchedOptions } from './watched.ts';
+import { type Field, metricsOf, Watched, type WatchedOptions } from './watched.ts';
 
 /**
  * Age limits for readings. An older backfilled reading is not evaluated; an older live reading is evaluated only if no other follows it. A
@@ -155,7 +155,8 @@ export class Watcher {
     const isUntimed =
       batch.has(index, FLAGS.receiveTimed) && TIME_QUALITIES[batch.timeQuality[index] as number] === 'none';
     const isOutdated = (isUntimed ? atMs : takenMs) < watched.newestMs && watched.newestMs < this.#nowMs + LATE.afterMs;
-    if (isOutdated || (isOld && receivedMs === undefined)) {
+    const hasNews = isOutdated && isReceived && watched.hasNewestOf(batch.shapes[index] as Shape, takenMs);
+    if ((isOutdated && !hasNews) || (isOld && receivedMs === undefined)) {
       // Does not count a repeated old reading as a report, since a hub republishes each device's last reading whenever it starts.
       if (receivedMs !== undefined || takenMs > watched.newestMs) this.#reporting.note(watched, batch, index, false);
       watched.newestMs = Math.max(watched.newestMs, takenMs);
@@ -164,6 +165,7 @@ export class Watcher {
     if (watched.shard < 0) watched.firstMs = this.#nowMs;
     else if (watched.shard !== batch.shard[index]) watched.hasSeveralShards = true;
     watched.shard = batch.shard[index] as number;
+    if (!hasNews) watched.newestMs = takenMs;
     const isNormal = watched.track(batch, index, takenMs);
     this.#reporting.note(watched, batch, index, !isOld);
     const held = this.#held.size === 0 ? undefined : this.#held.get(device);
@@ -555,12 +557,4 @@ export class Watcher {
     this.#devices.set(device, watched);
     return watched;
   }
-}
-
-function metricsOf(batch: ReadingBatch, index: number): Metrics {
-  const { series, metricCount } = batch.shapes[index] as Shape;
-  const metrics: Metrics = {};
-  for (let field = 0; field < metricCount; field++)
-    metrics[series[field]?.name as string] = liveValue(batch, index, field);
-  return metrics;
 }

@@ -108,24 +108,40 @@ function classify(field: string, notes: Notes): Gauge | undefined {
   });
 }
 
+/** A small whole number may count bars, unless the field has been a percentage. The battery's own flag then decides. */
+export function mayBeBars(field: string, value: MetricValue, scales: Notes['batteries']): boolean {
+  return Number.isInteger(value) && Number(value) <= BARS_MAX && own(scales, field) !== 'percent';
+}
+
+/** The low-battery flags that belong to a level without a unit. */
+function flagsBeside(field: string, notes: Notes): string[] {
+  if (!isUnscaledBattery(field, notes) && (!/level/i.test(field) || own(notes.units, field))) return [];
+  return Object.keys(notes.metrics ?? {}).filter(
+    (name) => sensorOf(name) === sensorOf(field) && classify(name, notes)?.kind === 'flag',
+  );
+}
+
+export function countsBars(field: string, notes: Notes = {}): boolean {
+  return mayBeBars(field, own(notes.metrics, field) ?? '', notes.batteries) && flagsBeside(field, notes).length > 0;
+}
+
+/** Whether a level may count bars, and its flag says that the battery is good. `any battery` then counts it as full. */
+export function isFlaggedGood(field: string, value: MetricValue, notes: Notes = {}): boolean {
+  const flags = mayBeBars(field, value, notes.batteries) ? flagsBeside(field, notes) : [];
+  return flags.length > 0 && flags.every((name) => classify(name, notes)?.charge(notes.metrics?.[name] ?? '') === 100);
+}
+
 /**
  * The gauge that converts a field's values to a battery charge, if any. The voltage at which a battery is low is only an estimate, so a
  * voltage field is ignored if the same battery also reports a percentage, level or flag.
  */
 export function gaugeOf(field: string, notes: Notes = {}): Gauge | undefined {
   const found = classify(field, notes);
-  if (
-    found?.kind === 'percent' &&
-    (isUnscaledBattery(field, notes) || (/level/i.test(field) && !own(notes.units, field)))
-  ) {
-    const isFlag = (name: string): boolean =>
-      sensorOf(name) === sensorOf(field) && classify(name, notes)?.kind === 'flag';
-    // A small whole number may count bars, so the battery's own flag decides, unless the field has been a percentage.
-    const mayBeBars = (value: MetricValue): boolean =>
-      Number.isInteger(value) && Number(value) <= BARS_MAX && own(notes.batteries, field) !== 'percent';
-    if (Object.keys(notes.metrics ?? {}).some(isFlag))
-      return { ...found, charge: (value) => (mayBeBars(value) ? undefined : found.charge(value)) };
-  }
+  if (found?.kind === 'percent' && flagsBeside(field, notes).length > 0)
+    return {
+      ...found,
+      charge: (value) => (mayBeBars(field, value, notes.batteries) ? undefined : found.charge(value)),
+    };
   if (found?.kind !== 'voltage') return found;
   // On a device that reports power, such as a plug or a meter, `voltage` is the mains voltage rather than a battery's.
   if (field === 'voltage' && own(notes.metrics, 'power') !== undefined && !own(notes.labels, field)) return undefined;

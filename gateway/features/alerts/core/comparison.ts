@@ -3,6 +3,8 @@ import { type MetricValue, parseValue } from '../../../../core/protocol/index.ts
 export const OPERATORS = ['>', '>=', '<', '<=', '==', '!='] as const;
 export type Operator = (typeof OPERATORS)[number];
 
+const QUANTITY = /^-?[\d.]+(?= ?\p{L})/u;
+
 export interface Comparison {
   operator: Operator;
   /** The value to compare with. A string is allowed only with `==` and `!=`. Booleans are 0 and 1, as in the store. */
@@ -20,7 +22,9 @@ export function isEquality(operator: Operator): boolean {
 export function levelOf({ operator, limit }: Comparison, hysteresis: number, raw: MetricValue): Level | undefined {
   const value = comparable(raw);
   if (value === undefined) return undefined;
-  if (isEquality(operator)) return (value === limit) === (operator === '==') ? 'breach' : 'clear';
+  // A text such as "5min" is read as a number with a unit.
+  const isEqual = value === limit || (typeof limit === 'string' && value === Number(QUANTITY.exec(limit)?.[0]));
+  if (isEquality(operator)) return isEqual === (operator === '==') ? 'breach' : 'clear';
   if (typeof value !== 'number' || typeof limit !== 'number') return undefined;
   const excess = operator.startsWith('>') ? value - limit : limit - value;
   if (excess > 0 || (excess === 0 && operator.endsWith('='))) return 'breach';

@@ -8,7 +8,7 @@ export {
   sendsOnChange,
 } from '../../../devices/registry/quantity.ts';
 export { acknowledge } from './acknowledge.ts';
-export { BATTERY_LOW, type Gauge, gaugeOf, isLithiumIon } from './battery.ts';
+export { BATTERY_LOW, type Gauge, gaugeOf, isFlaggedGood, isLithiumIon, mayBeBars } from './battery.ts';
 export { comparable, type Level, levelOf } from './comparison.ts';
 export { type Condition, clarifiedWhen, isUnknownTo030, parseCondition, storedWhen, writtenWhen } from './condition.ts';
 export { isErrorValue, type Measured, measuredBy } from './error-values.ts';

@@ -3,7 +3,7 @@ import type { MetricValue } from '../../../../core/protocol/index.ts';
 import { isSameText, storedName } from '../../../../core/protocol/index.ts';
 import type { DeviceEntry } from '../../../devices/registry/index.ts';
 import { isOptional, own, quantityOf } from '../../../devices/registry/quantity.ts';
-import { gaugeOf } from './battery.ts';
+import { gaugeOf, isFlaggedGood } from './battery.ts';
 import { comparable, type Level, levelOf } from './comparison.ts';
 import { isErrorValue, measuredBy } from './error-values.ts';
 import { fitsAll, takesHysteresis } from './hysteresis.ts';
@@ -178,6 +178,8 @@ export function samplesIn(
     if (typeof raw !== 'number') return [];
     const quantity = quantityOf(metric, entry);
     const value = quantity?.name === input.metric ? quantity.convert(raw) : undefined;
+    if (value !== undefined && input.metric === 'battery' && isFlaggedGood(metric, raw, entry))
+      return [{ metric, value: 100, reported: raw }];
     return value === undefined ? [] : [{ metric, value }];
   });
 }

@@ -3,6 +3,7 @@ import { METRICS, type Metric, type MetricValue, metricOf } from '../../../../co
 import { RELATIONS } from '../../../../core/units/index.ts';
 import type { DeviceEntry } from '../../../devices/registry/index.ts';
 import { isInVolts, own } from '../../../devices/registry/quantity.ts';
+import { countsBars } from './battery.ts';
 import { type Check, type Input, isBatteryLow } from './threshold.ts';
 import type { Sample } from './verdict.ts';
 
@@ -18,6 +19,7 @@ export function metricLabel(metric: string, entry: FieldTexts): string {
 
 /** The symbol of the unit in which a field is compared; empty if there is none. */
 export function unitOf(input: Input | undefined, metric: string, entry: FieldTexts): string {
+  if (input?.metric === 'battery' && input.isQuantity && countsBars(metric, entry)) return '';
   if (input?.isQuantity && !isBatteryLow(input)) return own(TABLE, input.metric)?.symbol ?? '';
   const unit = own(entry?.units, metric);
   if (unit === undefined) return metricOf(metric)?.symbol ?? '';

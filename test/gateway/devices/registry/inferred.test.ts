@@ -1,7 +1,8 @@
 import { expect, it } from 'vitest';
 import { displayUnit, markedUnit } from '../../../../core/units/index.ts';
 import { asExported, type DeviceEntry, withInferred } from '../../../../gateway/devices/registry/index.ts';
-import { gaugeOf } from '../../../../gateway/features/alerts/core/index.ts';
+import { levelOf } from '../../../../gateway/features/alerts/core/comparison.ts';
+import { gaugeOf, quantityOf } from '../../../../gateway/features/alerts/core/index.ts';
 
 const entry = (metrics: DeviceEntry['metrics'], more: Partial<DeviceEntry> = {}): DeviceEntry =>
   withInferred({
@@ -45,4 +46,15 @@ it('leaves a level that may count bars to the flag beside it', () => {
   expect(charge({ batteryLevel: 3, batteryLow: 0 })).toBeUndefined();
   expect(charge({ batteryLevel: 3, batteryLow: 0 }, { batteries: { batteryLevel: 'percent' } })).toBe(3);
   expect(charge({ batteryLevel: 3, 'other.batteryLow': 0 })).toBe(3);
+});
+
+it("converts by a name's unit from the first reading, but adds no field to `any` and removes none", () => {
+  const meter = entry({ power_kw: 2, pv_w: 1, signal_strength_pct: 1 });
+  for (const notes of [meter, {}]) expect(quantityOf('power_kw', notes)?.convert(2)).toBe(2_000);
+  expect(quantityOf('pv_w', meter)).toBeUndefined();
+  expect(quantityOf('signal_strength_pct', meter)?.name).toBe('signal_strength');
+});
+
+it('still matches a rule on a text that is now a number with a unit', () => {
+  expect([5, 15].map((value) => levelOf({ operator: '==', limit: '5min' }, 0, value))).toEqual(['breach', 'clear']);
 });
