@@ -18,6 +18,8 @@ const UNANNOUNCED = /^(?:\$|mesh\/v1\/|zigbee2mqtt\/|homeassistant\/\w+\/0x[\da-
  * Tasmota decoder takes only the relays.
  */
 const SHARED_PATHS = ['status', 'online', 'LWT', 'RESULT'];
+/** The decoders that leave an announced topic to discovery, which read collectd's before it had a decoder. */
+const YIELDING = ['esphome', 'collectd'];
 
 /** The topics of discovery messages; none if the input is off. */
 export function discoveryFilters({ disabled, aliases }: InputsConfig): string[] {
@@ -55,7 +57,7 @@ export function createDiscovery(config: InputsConfig, onUnread?: OnUnread): Disc
   return (received, route, scopeOf) => {
     const { topic, payload, receivedMs, account } = received;
     const isConfig = route?.input === 'homeassistant';
-    if (route !== undefined && !isConfig && route.input !== 'esphome' && !isShared(route)) return undefined;
+    if (route !== undefined && !isConfig && !YIELDING.includes(route.input) && !isShared(route)) return undefined;
     if (route === undefined && ignored.some((pattern) => pattern.test(topic))) return [];
     const path = isConfig ? (route.captures['path'] as string) : topic;
     const message = {
@@ -71,7 +73,7 @@ export function createDiscovery(config: InputsConfig, onUnread?: OnUnread): Disc
     if (!isConfig) return decodeAnnounced(message);
     declareEntities(message, (stateTopic, { steps, unit, words }, deviceClass) => {
       const owner = ownerOf(stateTopic);
-      if (owner === undefined || isShared(owner)) return UNANNOUNCED.test(stateTopic);
+      if (owner === undefined || owner.input === 'collectd' || isShared(owner)) return UNANNOUNCED.test(stateTopic);
       if (owner.input !== 'esphome') return true;
       const declaration = owner.key === route.key ? [unit, deviceClass] : [unit, deviceClass, true];
       scopeOf('esphome', owner.key).declared.set(owner.captures['path'] as string, unit && declaration);

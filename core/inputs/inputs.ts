@@ -36,7 +36,7 @@ export function createInputs(
 ): InputDecoder {
   const recentStore: Recents = new Map();
   const decoderFor = forAddedRules(config, (all) => createDecoder(all, store, recentStore, onUnread));
-  return (message: RuledMessage, storedAs) => decoderFor(message.addedRules)(message, storedAs);
+  return (message: RuledMessage, storedAs, fieldsOf) => decoderFor(message.addedRules)(message, storedAs, fieldsOf);
 }
 
 function createDecoder(
@@ -49,7 +49,7 @@ function createDecoder(
   const discover = createDiscovery(config, onUnread);
   const refinementOf = refinementFinder(config);
 
-  return (message, storedAs = (name) => name) => {
+  return (message, storedAs = (name) => name, fieldsOf) => {
     const { topic, payload, receivedMs, account } = message;
     const route = routeOf(topic);
     const access = new Access(store, message, PAYLOAD_RULES.get(route?.input) !== undefined);
@@ -99,7 +99,8 @@ function createDecoder(
         slice: message.slice,
         ...scopeOf(input, key),
       };
-      if (input === 'rule') return decodeByRule(found.rule, routed, access).map((report) => observe(report, input));
+      if (input === 'rule')
+        return decodeByRule(found.rule, routed, access, fieldsOf).map((report) => observe(report, input));
       if (input === 'influxdb') return decodeInfluxPoints(routed).map((report) => observe(report, input));
       const { decode: read, switching } = descriptorOf(input);
       return read(routed).flatMap((report) => {

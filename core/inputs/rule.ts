@@ -9,6 +9,7 @@ import {
   fromCollectd,
   isHeaderKey,
   isHumidity,
+  isListed,
   isObject,
   isProbeMarker,
   isValueKey,
@@ -28,7 +29,7 @@ import {
 } from '../protocol/index.ts';
 import type { InputRule } from './config.ts';
 import type { Access } from './declarations.ts';
-import { asText, type Report, type RoutedMessage } from './decoder.ts';
+import { asObject, asText, type Report, type RoutedMessage } from './decoder.ts';
 import { type Field, leavesOf, reportOf } from './fields.ts';
 import { fillTemplate, placeholdersOf, wildcardLevels } from './pattern.ts';
 import { unmatchedOptions } from './unmatched.ts';
@@ -37,14 +38,17 @@ import { unmatchedOptions } from './unmatched.ts';
 interface Row {
   time: unknown;
   isTimeRelative?: boolean;
+  isListed?: boolean;
   fields: Field[];
   /** The measurement and tags of a line in InfluxDB line protocol. */
   tags?: [string, string][];
   issues: FieldIssue[];
 }
 
-export function decodeByRule(rule: InputRule, message: RoutedMessage, access: Access): Report[] {
-  const rows = rowsOf(rule, message);
+type FieldsOf = (name: { device: string }) => string[];
+
+export function decodeByRule(rule: InputRule, message: RoutedMessage, access: Access, fieldsOf?: FieldsOf): Report[] {
+  const rows = rowsOf(rule, message, fieldsOf);
   if (rows.length > PAYLOAD_LIMITS.readingsMax) {
     throw new LatticeError('READING_TOO_LARGE', `The message has more than ${PAYLOAD_LIMITS.readingsMax} readings.`);
   }
@@ -57,7 +61,7 @@ export function decodeByRule(rule: InputRule, message: RoutedMessage, access: Ac
   return reports.with(0, { ...reports[0], issues: [...issues, ...(reports[0].issues ?? [])] });
 }
 
-function rowsOf(rule: InputRule, { key, payload, receivedMs, captures }: RoutedMessage): Row[] {
+function rowsOf(rule: InputRule, { key, payload, receivedMs, captures }: RoutedMessage, fieldsOf?: FieldsOf): Row[] {
   if (rule.format === 'line-protocol') return lineRows(payload);
   const issues: FieldIssue[] = [];
   const parsed = parsePayload(payload, issues);
@@ -86,9 +90,11 @@ function rowsOf(rule: InputRule, { key, payload, receivedMs, captures }: RoutedM
   // Merge `{name, value}` items into objects, unless the rule reads the device, metric or time from fields that merging would
   // move.
   const isFolded = list !== undefined && !isLiteral && rowKeys.every(isHeaderKey);
+  const lookUp = (name: string): string => captures[name] ?? asText(asObject(json)[name]) ?? name;
+  const stored = (): string[] => fieldsOf?.({ device: fillTemplate(rule.device, lookUp) }) ?? [];
   const items = isFolded
-    ? foldNamedValues(list).map((item) => (optionNames(rule).length > 0 ? item : fromCollectd(item, key)))
-    : (list ?? samplesOf(rule, json, placeholders, receivedMs));
+    ? foldNamedValues(optionNames(rule).length > 0 ? list : fromCollectd(list, key))
+    : (list ?? samplesOf(rule, json, placeholders, receivedMs, stored));
   return items.map((item) => {
     const stated = isObject(item) && !isLiteral ? readStatedUnits(item) : undefined;
     const leaves = leavesOf(stated?.values ?? item).map((leaf) => ({ ...leaf, unit: stated?.units[leaf.source] }));
@@ -96,7 +102,8 @@ function rowsOf(rule: InputRule, { key, payload, receivedMs, captures }: RoutedM
     const timeKey = rule.time ?? (isObject(item) ? timeKeysOf(item)[0] : undefined);
     const time = leaves.find(({ source }) => source === timeKey);
     if (rule.time !== undefined && time === undefined) issues.push({ field: rule.time, reason: 'is missing' });
-    return { time: time?.value, fields: leaves.filter((leaf) => leaf !== time), issues: issues.splice(0) };
+    const fields = leaves.filter((leaf) => leaf !== time);
+    return { time: time?.value, isListed: isListed(item), fields, issues: issues.splice(0) };
   });
 }
 
@@ -105,12 +112,18 @@ function optionNames({ pick = [], rename, units, scale, offset }: InputRule): st
 }
 
 /** Splits the lists of samples in a payload, unless the rule sets the time, or addresses something nested and so relies on its shape. */
-function samplesOf(rule: InputRule, json: unknown, placeholders: string[], receivedMs: number): unknown[] {
+function samplesOf(
+  rule: InputRule,
+  json: unknown,
+  placeholders: string[],
+  receivedMs: number,
+  fieldsOf: () => string[],
+): unknown[] {
   if (!isObject(json) || rule.time !== undefined) return [json];
   if ([...optionNames(rule), ...placeholders].some((name) => typeof json[name.split('.')[0] as string] === 'object'))
     return [json];
   const shared = Object.fromEntries(placeholders.map((name) => [name, json[name]]));
-  return splitSamples(json, receivedMs)?.map((sample) => ({ ...shared, ...sample })) ?? [json];
+  return splitSamples(json, receivedMs, fieldsOf)?.map((sample) => ({ ...shared, ...sample })) ?? [json];
 }
 
 /** Whether the rule converts or addresses values itself, so that the payload's own names and units must not apply. */
@@ -170,7 +183,7 @@ function applyRule(rule: InputRule, row: Row, { topic, captures }: RoutedMessage
   const hasLevels = rule.format !== 'line-protocol' && (rule.metric === undefined ? /[+#]/ : /#/).test(rule.topic);
   const levels = hasLevels ? wildcardLevels(rule.topic, topic).filter((level) => level !== device) : undefined;
   const identified = stored.map((field) => identify(rule, field, levels?.join('.')));
-  return reportOf({ device, time, isTimeRelative, issues }, identified);
+  return reportOf({ device, time, isTimeRelative, isListed: row.isListed, issues }, identified);
 }
 
 /** Gives an id to fields that would otherwise share a name: those from different topics, or renamed to the same name. */

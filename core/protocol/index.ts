@@ -204,6 +204,7 @@ export { countWork, spend } from './payload/budget.ts';
 export { collectdFields, fromCollectd, parseTimedValues } from './payload/collectd.ts';
 export { DECLARE_KEY, type Declared, withIssues } from './payload/declared.ts';
 export { type DecodeOptions, decodeMessage, offDelayTopic } from './payload/decode.ts';
+export { keepFirstUnits } from './payload/first-unit.ts';
 export { declarationOf, declaring } from './payload/flat.ts';
 export { isHumidity, isMarkerNumber, isProbeMarker, limitHumidity, rescalesMarker } from './payload/markers.ts';
 export { foldNamedValues, isHeaderKey, isValueKey } from './payload/named-values.ts';
@@ -213,7 +214,7 @@ export { decodeState } from './payload/own-topics.ts';
 export { parsePairs } from './payload/pairs.ts';
 export { parsePayload, payloadText } from './payload/parse.ts';
 export { columnsOfHeader, excerptOf, type LineFormat, parsePrinted } from './payload/printed.ts';
-export { splitSamples } from './payload/samples.ts';
+export { isListed, splitSamples } from './payload/samples.ts';
 export { encodeSenml, parseSenml, type ReadingJson } from './payload/senml.ts';
 export { senmlSamples } from './payload/senml-records.ts';
 export { readStatedUnits } from './payload/stated-units.ts';
@@ -231,7 +232,7 @@ export {
   type PayloadRules,
   type Sample,
 } from './payload/types.ts';
-export { type Converter, converterOf, convertUnit, isUnit } from './payload/units.ts';
+export { type Converter, convertBetween, converterOf, convertUnit, isUnit } from './payload/units.ts';
 export { parseQuantity, parseValue } from './payload/values.ts';
 export {
   isDerived,

@@ -6,6 +6,7 @@ import {
   deviceMetaSchema,
   isCorrecting,
   issuesWithRanges,
+  keepFirstUnits,
   type NormalReading,
   plainAccount,
   SIMULATOR,
@@ -39,6 +40,7 @@ export interface DeviceNotes extends Pick<FleetState, 'noteAvailability' | 'note
         | 'settings'
         | 'formulas'
         | 'samples'
+        | 'unitOf'
       >
     | undefined;
 }
@@ -113,6 +115,7 @@ export function liveStateSink(parts: Parts): IntakeOptions['registry'] {
         sink.noteMeta(site, device, deviceMetaSchema.parse({ name: label ?? device, ...meta }));
       // First restores the device's saved state, so that after a restart an old reading cannot replace newer values.
       if (reading.timing !== undefined) registry.find(site, device)?.resume(devices.state?.devices.get(site, device));
+      if (reading.units) keepFirstUnits(reading, (field) => devices.state?.unitOf(site, device, field));
       if (!registry.knowsNames(site, device, reading)) {
         const texts = valuesOf({ metrics: {}, unavailable: Object.keys(reading.texts ?? {}) });
         const refused = devices.state?.admit(site, device, { ...texts, ...valuesOf(reading) }, receivedMs, account);
@@ -128,6 +131,7 @@ export function liveStateSink(parts: Parts): IntakeOptions['registry'] {
       if (issues ?? reading.units ?? reading.labels ?? reading.roles ?? reading.states)
         devices.state?.noteFields(site, device, { ...reading, issues }, receivedMs);
     },
+    fieldsOf: (key) => devices.state?.budget.metricsOf(key) ?? [],
     noteBatch: (batch, from, to) => registry.noteBatch(batch, from, to),
     noteAvailability: (site, device, availability) => {
       registry.noteAvailability(site, device, availability);

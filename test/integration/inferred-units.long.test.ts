@@ -13,6 +13,12 @@ async function publish(node: TestNode, topic: string, json: object): Promise<voi
 const shows = (node: TestNode, device: string, wanted: object) =>
   eventually(async () => expect(await node.json(`device show ${device}`)).toMatchObject(wanted));
 
+const fires = (node: TestNode, ...devices: string[]) =>
+  eventually(async () => {
+    const { active } = await node.json('alert list');
+    expect(active.map(({ device }: { device: string }) => device).sort()).toEqual(devices);
+  });
+
 it('gives consumption for a unit in a name, and alerts only of the battery that is low', async () => {
   const { node, clock } = await startSite({ at: '2027-03-01T12:30:00Z' });
   await node.cli('alert add cells --for 0s --when', 'battery low');
@@ -26,9 +32,77 @@ it('gives consumption for a unit in a name, and alerts only of the battery that 
   );
   await eventually(async () => expect(await node.cli('alert history')).toContain('flat'));
   expect(await node.cli('alert history')).not.toMatch(/full|water/);
+});
 
-  for (const gas of ['12 m3', '12000 L']) await publish(node, 'mesh/v1/home/boiler/state', { gas });
-  await shows(node, 'boiler', { issues: [{ field: 'gas', reason: expect.stringContaining('from m3 to L') }] });
+it('keeps a field in its first unit', async () => {
+  const { node } = await startSite({ at: '2027-03-01T12:30:00Z' });
+  const send = (value: number, unit: string) => publish(node, 'mesh/v1/home/boiler/state', { gas: { value, unit } });
+  await send(12, 'm3');
+  for (const litres of [12_500, 13_000, 13_500]) await send(litres, 'L');
+  await shows(node, 'boiler', { metrics: { gas: 13.5 }, units: { gas: 'm3' }, issues: [{ field: 'gas' }] });
+  await node.interrupt();
+  await node.up();
+  await send(14_000, 'L');
+  await send(150, 'kWh');
+  await shows(node, 'boiler', { metrics: { gas: 14, 'gas (kWh)': 150 }, units: { gas: 'm3', 'gas (kWh)': 'kWh' } });
+  await eventually(async () =>
+    expect(await node.cli('data consumption --device boiler --metric gas --every 1d')).toMatch(/Total +2\n/),
+  );
+});
+
+it('alerts of a percentage, and of bars only while their flag is set', async () => {
+  const { node, clock } = await startSite();
+  await node.cli('alert add cells --for 0s --when', 'any battery < 20');
+  const send = (device: string, json: object) => publish(node, `mesh/v1/home/${device}/state`, json);
+  await send('bars', { batteryLevel: 3, batteryLow: 0 });
+  await send('whole', { battery: 3 });
+  await send('stated', { battery: '3.5 %' });
+  for (const battery of [50, 3.5]) await send('drained', { battery, batteryLow: 0 });
+  await fires(node, 'drained', 'stated', 'whole');
+  await send('bars', { batteryLevel: 1, batteryLow: 1 });
+  await fires(node, 'bars', 'drained', 'stated', 'whole');
+  await send('bars', { batteryLevel: 3, batteryLow: 0 });
+  await clock.advance(1_000);
+  await fires(node, 'drained', 'stated', 'whole');
+  expect(await node.cli('alert history')).toContain('BatteryLevel is back at 3\n');
+});
+
+it('watches samples that are older than the last message, and a metric that moves to °F', async () => {
+  const { node, clock } = await startSite();
+  await node.cli('alert add warm --for 0s --when', 'any temperature > 8');
+  for (const json of [{ temperature: 4 }, { temperature_F: 40 }]) await publish(node, 'mesh/v1/home/us/state', json);
+  for (const temperature of [4, 9]) {
+    const log = [{ ts: Math.round(clock.wallMs() / 1_000) - 120 + temperature, temperature }];
+    await publish(node, 'mesh/v1/home/logger/state', { log, battery: 80 });
+  }
+  await fires(node, 'logger');
+  await publish(node, 'mesh/v1/home/us/state', { temperature_F: 50 });
+  await fires(node, 'logger', 'us');
+});
+
+it('stores and reports a repeated history once', async () => {
+  const { node, clock } = await startSite();
+  await node.cli('alert add warm --for 0s --when', 'x > 8');
+  await clock.advance(20_000);
+  const history = [4, 9, 5].map((x, at) => ({ ts: Math.round(clock.wallMs() / 1_000) - 15 + at, x }));
+  for (const x of [1, 2, 3]) {
+    await publish(node, 'mesh/v1/home/d/state', { x, history });
+    await shows(node, 'd', { metrics: { x } });
+    await clock.advance(40_000);
+  }
+  await eventually(async () => expect(await node.cli('query count(x)')).toMatch(/^6 /m));
+  await eventually(async () => expect((await node.cli('data export --device d')).match(/^\d{4}-/gm)).toHaveLength(6));
+  expect((await node.cli('alert history')).match(/warm/g)).toHaveLength(1);
+});
+
+it.each(['mesh/v1/home/d/state', 'logger'])('continues the fields that a list on %s has by index', async (topic) => {
+  const { node, clock } = await startSite();
+  await node.cli('input add logger --format json --device d');
+  await publish(node, topic, { history: [{ x: 1 }] });
+  await shows(node, 'd', { metrics: { 'history.0.x': 1 } });
+  await node.cli('device rename d e --yes');
+  await publish(node, topic, { history: [{ ts: Math.round(clock.wallMs()), x: 2 }] });
+  await shows(node, 'e', { metrics: { 'history.0.x': 2, x: 2 } });
 });
 
 it.each(sweep([1], [1, 3]))("keeps Tasmota's unit while each of %d nodes restarts", async (count) => {

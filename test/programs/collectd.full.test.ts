@@ -48,7 +48,7 @@ ${settings}
 
 describeWithPeers('collectd', PEERS, () => {
   it.each(['collectd', 'collectd-http'])(
-    'as --kind %s alerts through a rename, restarts and a new unit, until it is removed',
+    'as --kind %s alerts through a rename, restarts, a new unit and a new host name, until it is removed',
     async (kind) => {
       const [node, hook] = [await TestNode.start('--listen', '127.0.0.1'), await WebhookReceiver.start()];
       onTestFinished(() => node.destroy().then(() => hook.stop()));
@@ -81,11 +81,16 @@ describeWithPeers('collectd', PEERS, () => {
       collectd = startCollectd(node.dataDir, settings, true);
       await shows('rack', { units: { 'memory.used': 'B', 'memory.used.percent': '%' } });
 
+      await collectd.stop();
+      collectd = startCollectd(node.dataDir, settings.replace('Hostname "nas"', 'Hostname "box"'));
+      if (kind === 'collectd') await shows('nas.box', { metrics: { [PROBE]: 20 } });
+      else await shows('rack', { metrics: { [`box.${PROBE}`]: 20 } });
+
       await node.cli('alert remove hot');
       collectd.log = '';
       await node.cli('device remove rack --yes');
       await eventually(() => expect(collectd.log).toMatch(/code: 401|mqtt plugin: .*failed/));
-      await eventually(async () => expect(await node.cli('device list')).not.toMatch(/nas|rack/));
+      await eventually(async () => expect(await node.cli('device list')).not.toMatch(/nas |rack /));
     },
   );
 });

@@ -39,9 +39,19 @@ export function collectdFields(
   }));
 }
 
+type Item = Record<string, unknown> & Record<'dsnames' | 'values', unknown[]>;
+
+const isItem = (item: unknown): item is Item =>
+  isObject(item) && Array.isArray(item['dsnames']) && Array.isArray(item['values']);
+
+/** Converts collectd's JSON, and leaves other lists. It is sorted, because an item that follows a newer one would count as history. */
+export function fromCollectd(items: unknown[], device: string): unknown[] {
+  if (!items.every(isItem)) return items;
+  return items.toSorted((a, b) => Number(a['time']) - Number(b['time'])).map((item) => objectOf(item, device));
+}
+
 /** Converts an item of collectd's JSON to an ordinary object. A host other than the device prefixes its fields. */
-export function fromCollectd(item: unknown, device: string): unknown {
-  if (!isObject(item) || !Array.isArray(item['dsnames']) || !Array.isArray(item['values'])) return item;
+function objectOf(item: Item, device: string): unknown {
   const { host = device, plugin, plugin_instance: part, type, type_instance: instance = '', time } = item;
   const prefix = `${host === device ? '' : `${host}.`}${plugin}${part ? `-${part}` : ''}`;
   const fields = collectdFields(

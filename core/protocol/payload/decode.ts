@@ -8,6 +8,7 @@ import { deviceId } from './names.ts';
 import { normaliseSample, statePayload } from './normalise.ts';
 import { decodeBackfill, decodeMetric, decodeState } from './own-topics.ts';
 import { payloadText } from './parse.ts';
+import { orderSamples } from './samples.ts';
 import { runSteps } from './steps.ts';
 import type { DeviceName, DeviceUpdate, InputDecoder, InputMessage, Observation, TimeContext } from './types.ts';
 
@@ -24,6 +25,8 @@ export interface DecodeOptions {
   trustedAccounts?: readonly string[] | undefined;
   /** Returns the name to store a device under, which differs if another source, such as a bridge, owns its name. Saves nothing. */
   placeOf?: (named: { site: string; device: string }, message: InputMessage) => string;
+  /** The names of the fields that a device has. */
+  fieldsOf?: TimeContext['fieldsOf'];
   /**
    * Whether to keep a value that normally means an unplugged probe, such as -127 °C, because the user has set a minimum or a calibration
    * scale for the field. By default, such values are removed.
@@ -46,13 +49,13 @@ export function decodeMessage(message: InputMessage, options: DecodeOptions): De
   const updates = withBudget(message.topic.length + message.payload.length, () => decodeUpdates(message, options));
   for (const update of updates)
     if (update.reading) removeMarkers(update.reading, (field) => options.keepsMarker?.(update, field, message));
-  return updates;
+  return updates.some(({ reading }) => reading?.isListed) ? orderSamples(updates) : updates;
 }
 
 function decodeUpdates(message: InputMessage, options: DecodeOptions): DeviceUpdate[] {
   const { topic, payload, receivedMs, slice } = message;
   const timeZone = options.timeZoneAt?.(receivedMs) ?? options.timeZone;
-  const context = { timeZone, receivedMs, nowMs: Math.max(receivedMs, options.nowMs ?? 0) };
+  const context = { timeZone, receivedMs, nowMs: Math.max(receivedMs, options.nowMs ?? 0), fieldsOf: options.fieldsOf };
   try {
     const own = parseMeshTopic(topic);
     if (own?.kind === 'state') return decodeState(own, payload, context);
@@ -63,10 +66,12 @@ function decodeUpdates(message: InputMessage, options: DecodeOptions): DeviceUpd
       return decodeUpdates({ ...message, account, isOffDelay: true }, options);
     }
     const account = plainAccount(message.account);
-    const observations = options.inputs?.(account === message.account ? message : { ...message, account }, (named) => {
+    const storedAs = (named: DeviceName): { site: string; device: string } => {
       const source = sourceOf(named, account, options);
       return { site: source.site, device: options.placeOf?.(source, message) ?? source.device };
-    });
+    };
+    const plain = account === message.account ? message : { ...message, account };
+    const observations = options.inputs?.(plain, storedAs, (named) => options.fieldsOf?.(storedAs(named)) ?? []);
     if (observations === undefined) throw new LatticeError('TOPIC_INVALID', `No input decodes the topic ${topic}.`);
     return observations.map((observation) => updateOf(observation, account, options, context));
   } catch (cause) {

@@ -1,4 +1,4 @@
-import { isMetricName, isNumericMetric, metricOf } from '../metrics.ts';
+import { isMetricName, isNumericMetric, METRICS, metricOf } from '../metrics.ts';
 import { type MetricValue, READING_LIMITS } from '../reading.ts';
 import { fieldName } from './names.ts';
 import { UNIT_SUFFIX } from './stated-units.ts';
@@ -138,7 +138,8 @@ export class Fields {
     if (converted !== undefined) {
       this.#reading.convertedFrom ??= {};
       this.#reading.convertedFrom[stored] = unit;
-      return;
+      // Without its unit, a battery at 3.5% would be taken for volts.
+      if (unit !== '%' || value >= 5 || Number.isInteger(value) || metricOf(name) !== METRICS.battery) return;
     }
     this.#reading.units ??= {};
     this.#reading.units[stored] = unit.slice(0, UNIT_LENGTH_MAX);

@@ -104,6 +104,7 @@ export function normaliseSample(sample: Sample, context: TimeContext): NormalRea
   if (takeTime(reading, 'time', time, context)) reading.timeQuality = 'est';
   if (isTimeRelative) reading.isTimeRelative = true;
   if (sample.timing !== undefined) reading.timing = sample.timing;
+  if (sample.isListed) reading.isListed = true;
   reading.isKeyedByTime = sample.isKeyedByTime ?? sample.timing === 'history';
   return fields.count === 0 ? undefined : reading;
 }

@@ -3,11 +3,11 @@ import { READING_LIMITS } from '../reading.ts';
 import { pause, spend } from './budget.ts';
 import { fromCollectd, parseTimedValues } from './collectd.ts';
 import { readDeclared } from './declared.ts';
-import { foldNamedValues, mergeIssues } from './named-values.ts';
+import { foldNamedValues, isHeaderKey, mergeIssues } from './named-values.ts';
 import { canonicalReading, normaliseObject, statePayload } from './normalise.ts';
 import { parsePairs } from './pairs.ts';
 import { parsePayload } from './parse.ts';
-import { splitSamples } from './samples.ts';
+import { isListed, LISTED, splitSamples } from './samples.ts';
 import { parseSenmlJson } from './senml.ts';
 import { isSenml, RECORDS_PER_STEP, senmlSteps } from './senml-records.ts';
 import { readStatedUnits } from './stated-units.ts';
@@ -48,9 +48,12 @@ export function decodeState(source: Source, payload: Uint8Array, context: TimeCo
       `The payload is ${json === '' ? 'empty' : 'neither JSON nor a number'}.`,
     );
   }
-  const items = listOf(json, context).map((item) => fromCollectd(item, source.device));
+  const items = fromCollectd(listOf(json, source, context), source.device);
   issues.push(...mergeIssues(items));
-  const parts = items.map((item) => ({ json: isObject(item) ? item : { value: bare(item) } }));
+  const parts = items.map((item) => ({
+    json: isObject(item) ? item : { value: bare(item) },
+    isListed: isListed(item),
+  }));
   return decodeParts(source, parts, context, issues);
 }
 
@@ -76,7 +79,7 @@ export function decodeMetric(
   const name = HEADER.test(metric) || metric === 'ts' || metric === 'time' ? `${metric}.value` : metric;
   return decodeParts(
     source,
-    listOf(json, context).map((item) => metricPart(name, item)),
+    listOf(json, source, context).map((item) => ({ ...metricPart(name, item), isListed: isListed(item) })),
     context,
     issues,
   );
@@ -115,18 +118,26 @@ function bare(value: unknown): unknown {
 }
 
 /** The readings of a payload: an array of objects, a wrapped array of timestamped objects, or the payload itself. */
-function listOf(json: unknown, { receivedMs }: TimeContext): unknown[] {
+function listOf(json: unknown, source: Source, { receivedMs, fieldsOf }: TimeContext): unknown[] {
+  const fields = (): string[] => fieldsOf?.(source) ?? [];
   if (Array.isArray(json) && json.some(isObject)) return foldNamedValues(json);
-  if (!isObject(json)) return (Array.isArray(json) && splitSamples({ values: json }, receivedMs)) || [json];
+  const pairs = Array.isArray(json) && splitSamples({ values: json }, receivedMs, () => []);
+  if (pairs) return fields().some((name) => name.endsWith('.0.1')) ? [...pairs, json] : pairs;
+  if (!isObject(json)) return [json];
   const isTimed = (item: unknown): boolean => isObject(item) && timeOf(item) !== undefined;
   const key = LIST_KEYS.find((key) => Array.isArray(json[key]) && json[key].length > 0 && json[key].every(isTimed));
   if (key === undefined || Object.keys(json).length > LIST_SIBLINGS_MAX)
-    return splitSamples(json, receivedMs) ?? [json];
+    return splitSamples(json, receivedMs, fields) ?? [json];
   const { [key]: list, ...rest } = json;
   assertNesting(rest['boot'], 'READING_TOO_LARGE', 'The boot id');
   spend((list as Json[]).length * JSON.stringify(rest['boot'] ?? '').length, 'boot ids');
   const items = foldNamedValues((list as Json[]).map((item) => ({ boot: rest['boot'], ...item })));
   const hasValues = Object.keys(rest).some((name) => !HEADER.test(name) && timeKeyRank(name) < 0);
+  // Beside a present value of the same metric, the list is a history, which the next message repeats.
+  const isPast = (name: string): boolean =>
+    typeof rest[name] === 'number' && !isHeaderKey(name) && (list as Json[]).every((item) => name in item);
+  if (Object.keys(rest).some(isPast) && new Set((list as Json[]).map(timeOf)).size === (list as Json[]).length)
+    return [...items.map((item) => ({ ...(item as Json), [LISTED]: true })), rest];
   return hasValues ? [...items, rest] : items;
 }
 
@@ -169,6 +180,7 @@ function decodeParts(
       if (issues.length > 0) reading.issues = [...issues.splice(0), ...(reading.issues ?? [])];
       if (part.sharesTime || times.has(reading.tsMs)) reading.isKeyedByTime = false;
       if (part.isTimeRelative) reading.isTimeRelative = true;
+      if (part.isListed) reading.isListed = true;
       times.add(reading.tsMs);
       return { site, device, reading, toPayload };
     } catch (error) {

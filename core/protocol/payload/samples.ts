@@ -5,9 +5,14 @@ import { DECLARE_KEY } from './declared.ts';
 import { isHeaderKey, unitKeyOf } from './named-values.ts';
 import { UNIT_SUFFIX } from './stated-units.ts';
 import { parseTimestamp, timeKeysOf } from './timestamps.ts';
+import type { DeviceUpdate } from './types.ts';
 import { isObject } from './values.ts';
 
 type Json = Record<string, unknown>;
+
+/** Marks an object as a sample from a list. */
+export const LISTED: unique symbol = Symbol('listed');
+export const isListed = (item: unknown): boolean => isObject(item) && LISTED in item;
 
 const DEPTH_MAX = 4;
 const AGE_MS_MAX = 366 * DAY_MS;
@@ -24,9 +29,14 @@ const statesUnits = ([key, value]: [string, unknown]): boolean =>
 const timeKeyOf = (json: Json): string | undefined =>
   timeKeysOf(json)[0] ?? Object.keys(json).find((key) => OTHER_TIME.test(key));
 
-/** Splits an object into one for each sample in its lists, and one for its other values. Undefined if it has no such list. */
-export function splitSamples(json: Json, receivedMs: number): Json[] | undefined {
+/**
+ * Splits an object into one for each sample in its lists, and one for its other values. Undefined if it has no such list. If `fieldsOf`
+ * shows that the device has a list's fields by index, as 0.5.0 stored them, those continue beside the samples.
+ */
+export function splitSamples(json: Json, receivedMs: number, fieldsOf: () => string[]): Json[] | undefined {
+  if (DECLARE_KEY in json || !hasList(json, 0)) return undefined;
   const samples: Json[] = [];
+  let indexed: string | undefined;
   /** Returns what remains of the value without its samples. `units` are the unit keys beside it. */
   const take = (value: unknown, path: string[], units: Json): unknown => {
     if (typeof value !== 'object' || value === null || path.length > DEPTH_MAX) return value;
@@ -35,22 +45,58 @@ export function splitSamples(json: Json, receivedMs: number): Json[] | undefined
     const stated = rest ? Object.fromEntries(entries.filter(statesUnits)) : units;
     const timed = timedRows(rows, path, receivedMs);
     if (timed) spend((timed.length * (JSON.stringify(stated).length + path.join().length)) / 4, 'field names');
-    for (const row of timed ?? []) samples.push(named({ ...stated, ...row }, path));
+    for (const row of timed ?? []) samples.push({ ...named({ ...stated, ...row }, path), [LISTED]: true });
+    if (timed) {
+      indexed ??= fieldsOf().join('\n');
+      const lists = rest ? Object.keys(rows[0] as Json) : path.slice(-1);
+      if (lists.some((key) => indexed?.includes(`${key}.0`))) return value;
+    }
     if (timed === undefined && (rows.length > 0 || rest === undefined)) return value;
     const left = entries.map(([key, each]) => [key, take(each, [...path, key], stated)] as const);
     const kept = left.filter(([, each]) => each !== undefined);
     return kept.some(([key]) => path.length > 0 || !isHeaderKey(key)) ? Object.fromEntries(kept) : undefined;
   };
-  const rest = DECLARE_KEY in json || !hasList(json, 0) ? undefined : take(json, [], {});
+  const rest = take(json, [], {});
   if (samples.length === 0) return undefined;
   // One reading must carry the message's sequence number, or that would count as lost.
   const last = (rest as Json | undefined) ?? { boot: json['boot'], seq: json['seq'], ...samples.pop() };
   return [...samples, last];
 }
 
+/**
+ * Sorts a message's readings by time, and joins the samples of one instant. A sample is identified by its time, so that a repeated list is
+ * stored once. It is history, which switches nothing, if the message has newer values of its fields.
+ */
+export function orderSamples(updates: DeviceUpdate[]): DeviceUpdate[] {
+  const timeOf = ({ reading }: DeviceUpdate): number => reading?.tsMs ?? Number.MAX_VALUE;
+  const later = new Set<string>();
+  const kept: DeviceUpdate[] = [];
+  for (const update of updates.sort((a, b) => timeOf(a) - timeOf(b)).reverse()) {
+    const [{ reading }, next] = [update, kept.at(-1)?.reading];
+    const names = Object.keys(reading?.metrics ?? {}).concat(reading?.unavailable ?? []);
+    const isPast = names.every((name) => later.has(name) || isHeaderKey(name));
+    for (const name of names) later.add(name);
+    if (reading?.isListed && reading.tsMs !== undefined) {
+      if (next?.isListed && next.tsMs === reading.tsMs) {
+        for (const key of ['metrics', 'units', 'convertedFrom', 'texts', 'labels'] as const)
+          if (reading[key]) Object.assign(next, { [key]: Object.assign(next[key] ?? {}, reading[key]) });
+        if (reading.issues) next.issues = reading.issues.concat(next.issues ?? []);
+        if (reading.unavailable) next.unavailable = reading.unavailable.concat(next.unavailable ?? []);
+        if (!isPast) next.timing = undefined;
+        continue;
+      }
+      reading.isKeyedByTime = true;
+      if (isPast) reading.timing = 'history';
+    }
+    kept.push(update);
+  }
+  return kept.reverse();
+}
+
+/** Whether there is a list of anything but numbers too small to be times. */
 function hasList(value: unknown, depth: number): boolean {
-  if (!isObject(value) || depth >= DEPTH_MAX) return Array.isArray(value);
-  return Object.values(value).some((each) => hasList(each, depth + 1));
+  if (Array.isArray(value)) return typeof value[0] !== 'number' || value[0] > 1e9;
+  return isObject(value) && depth < DEPTH_MAX && Object.values(value).some((each) => hasList(each, depth + 1));
 }
 
 /** Reads `{"time":[…],"level":[…]}`. */

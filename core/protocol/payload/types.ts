@@ -31,6 +31,8 @@ export interface Sample {
   isTimeRelative?: boolean | undefined;
   /** `time` identifies the sample, so that a retry is stored once. */
   isKeyedByTime?: true;
+  /** It is from a list of samples, which later messages may repeat. */
+  isListed?: boolean | undefined;
   /**
    * Set if the sample does not show that the device is online. `history`: past values, identified by `time`. `unheard`: new
    * values from the device's hub, such as a setpoint.
@@ -63,7 +65,6 @@ export interface Basis {
 
 export type DeviceName = Pick<Observation, 'site' | 'device'>;
 
-/** An input decoder's result for one device. */
 /** Redirects the switch commands of a device behind a bridge. Each value is an address; see `Switching` in core/inputs. */
 export interface CommandRoute {
   /** By the name that the device is stored under. It identifies the switch in automations. */
@@ -74,6 +75,7 @@ export interface CommandRoute {
   named: string;
 }
 
+/** An input decoder's result for one device. */
 export interface Observation extends Sample {
   /** The device name as the user or vendor spells it, which may not be a valid id. */
   device: string;
@@ -122,6 +124,7 @@ export interface InputMessage {
 export type InputDecoder = (
   message: InputMessage,
   storedAs?: (name: DeviceName) => DeviceName,
+  fieldsOf?: (name: DeviceName) => string[],
 ) => Observation[] | undefined;
 
 /**
@@ -148,6 +151,7 @@ export interface NormalReading extends Reading {
   /** `tsMs` was computed from the receive time. */
   isTimeRelative?: true;
   timing?: Sample['timing'];
+  isListed?: true;
   /** Whether the payload was flat JSON that any subscriber can use as it is. */
   isCanonical: boolean;
   /** Original strings that are stored beside the values parsed from them. */
@@ -190,6 +194,7 @@ export interface DeviceUpdate {
 }
 
 export interface TimeContext {
+  fieldsOf?: ((source: Pick<DeviceUpdate, 'site' | 'device'>) => string[]) | undefined;
   /** IANA name, for timestamps without a zone. */
   timeZone: string;
   receivedMs: number;

@@ -26,9 +26,25 @@ const DIMENSIONS: readonly (readonly Scale[])[] = [
   [['deg °', 1], ['rad', 180 / Math.PI]],
 ];
 
-const SCALES = DIMENSIONS.map(
+/** Units that no known metric has, and further spellings. Only `convertBetween` uses them. */
+// biome-ignore format: one dimension per line
+const OTHER_DIMENSIONS: typeof DIMENSIONS = [
+  [['L l liter liters litre litres', 1], ['mL ml', 1e-3], ['hL hl', 100], ['m3 m³ m^3 kL', 1e3], ['gal gallon gallons', 3.785411784], ['ft3 ft³', 28.316846592], ['ccf CCF', 2831.6846592]],
+  [['L/h l/h lph', 1], ['L/min l/min lpm', 60], ['L/s l/s', 3_600], ['m3/h m³/h', 1e3], ['m3/s m³/s', 3.6e6], ['gal/min gpm GPM', 227.12470704]],
+  [['g', 1], ['mg', 1e-3], ['kg', 1e3], ['t', 1e6], ['lb lbs', 453.59237], ['oz', 28.349523125]],
+  [['kWh kwh KWh KWH', 1], ['Wh wh', 1e-3], ['MWh', 1e3], ['kJ', 1 / 3_600], ['MJ', 1 / 3.6], ['GJ', 1e3 / 3.6]],
+  [['s sec seconds', 1], ['min minutes', 60], ['h hr hrs hours', 3_600], ['d day days', 86_400]],
+  [['B byte bytes', 1], ['kB KB', 1e3], ['MB', 1e6], ['GB', 1e9], ['TB', 1e12], ['KiB', 2 ** 10], ['MiB', 2 ** 20], ['GiB', 2 ** 30], ['TiB', 2 ** 40]],
+  [['uS/cm µS/cm μS/cm', 1], ['mS/cm dS/m', 1e3]],
+  [['Ah', 1], ['mAh', 1e-3]],
+  [['var', 1], ['kvar', 1e3]],
+  [['varh', 1], ['kvarh', 1e3]],
+];
+
+const ALL_SCALES = [...DIMENSIONS, ...OTHER_DIMENSIONS].map(
   (scales) => new Map(scales.flatMap((scale) => scale[0].split(' ').map((unit) => [unit, scale] as const))),
 );
+const SCALES = ALL_SCALES.slice(0, DIMENSIONS.length);
 /** Converted values are rounded to this many significant digits, to hide floating-point error. */
 const DIGITS = 12;
 
@@ -46,8 +62,18 @@ export function converterOf(metric: string, unit: string): Converter | undefined
   const target = metricOf(metric);
   if (target === undefined) return undefined;
   if (unit === target.unit || unit === target.symbol || unit === target.senmlUnit) return unchanged;
-  for (const scales of SCALES) {
-    const [from, to] = [scales.get(unit), scales.get(target.unit)];
+  return converterIn(SCALES, unit, target.unit);
+}
+
+export const isConvertible = (unit: string): boolean => ALL_SCALES.some((scales) => scales.has(unit));
+
+export function convertBetween(value: number, from: string, to: string): number | undefined {
+  return converterIn(ALL_SCALES, from, to)?.(value);
+}
+
+function converterIn(dimensions: typeof SCALES, unit: string, target: string): Converter | undefined {
+  for (const scales of dimensions) {
+    const [from, to] = [scales.get(unit), scales.get(target)];
     if (from === undefined || to === undefined) continue;
     if (from === to) return unchanged;
     return (value) => {

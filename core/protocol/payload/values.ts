@@ -61,7 +61,10 @@ export function parseQuantity(
   if (!Number.isFinite(value)) return undefined;
   if ((isNumeric || isClear) && (unit === undefined || isUnit(unit))) return { value, unit };
   // Without a space, `3B` and `12dB` may be a code or hexadecimal.
-  const isQuantity = unit !== undefined && isUnitSymbol(unit) && (isClear || !/^(?:[^L]|[\da-fA-F]+)$/.test(unit));
+  const isQuantity =
+    unit !== undefined &&
+    isUnitSymbol(unit) &&
+    ((isClear && space + unit !== 'B') || !/^(?:[^L]|[\da-fA-F]+)$/.test(unit));
   return isQuantity ? { value, unit, keepsText: true } : undefined;
 }
 

@@ -54,11 +54,6 @@ export class FieldNotes {
   note(key: string, { units, labels, roles, states, issues = [] }: FieldNote, lastMs: number): void {
     const pending = this.#pending.get(key) ?? { units: {}, labels: {}, roles: {}, states: {}, issues: undefined };
     this.#pending.set(key, pending);
-    for (const field in units) {
-      const known = pending.units[field] ?? this.#leaves.get(key, UNIT_PREFIX + field);
-      if (typeof known === 'string' && known !== units[field])
-        issues = [...issues, { field, reason: `changed from ${known} to ${units[field]}, and is not converted` }];
-    }
     Object.assign(pending.units, units);
     Object.assign(pending.labels, labels);
     Object.assign(pending.roles, roles);
@@ -72,6 +67,11 @@ export class FieldNotes {
       pending.issues = [{ field, reason: issue.reason.slice(0, TEXT_LENGTH_MAX), count, lastMs }, ...others];
     }
     if (this.#pending.size >= PENDING_MAX) this.flush();
+  }
+
+  unitOf(key: string, field: string): string | undefined {
+    const unit = this.#pending.get(key)?.units[field] ?? this.#leaves.get(key, UNIT_PREFIX + field);
+    return typeof unit === 'string' ? unit : undefined;
   }
 
   noteOutOfRange(key: string, field: string, raw: number, lastMs: number): void {

@@ -243,6 +243,11 @@ export class FleetState {
     return refused;
   }
 
+  /** The unit that a device has stated for a field, even if that is not written yet. */
+  unitOf(site: string, device: string, field: string): string | undefined {
+    return this.#fieldNotes.unitOf(deviceKey(site, device), field);
+  }
+
   noteFields(site: string, device: string, note: FieldNote, seenMs: number): void {
     this.#fieldNotes.note(deviceKey(site, device), note, seenMs);
     this.#lastValues.flushSoon();

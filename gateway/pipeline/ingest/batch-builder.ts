@@ -96,6 +96,10 @@ export class BatchBuilder {
     if (counts !== undefined && !row.isProbe) count(counts, batch, index, verdict, resumedMs);
     if (verdict === 'overwrite' && counts !== undefined && batch.receipts?.has(index))
       this.decoded.repeated.push({ index, counts });
+    // Statistics count a repeated history once. Metric topics are exempt, since their lists may share times.
+    if (verdict === 'overwrite' && batch.has(index, FLAGS.history))
+      if (batch.has(index, FLAGS.foreign) || !batch.has(index, FLAGS.offState))
+        batch.flags[index] = (batch.flags[index] as number) | FLAGS.known;
     if (verdict === 'duplicate' || verdict === 'overwrite') this.#options.onRepeated?.(row, verdict);
     if (counts !== undefined && verdict === 'new' && !mayBeReplay && !row.isProbe && isOld(batch, index, resumedMs))
       this.decoded.old.push({ index, counts });

@@ -128,6 +128,8 @@ export interface DecoderOptions {
   stages?: readonly Stage[];
   /** Receives the devices' live state, in message order. */
   registry: Pick<DeviceRegistry, 'noteAvailability' | 'noteMeta' | 'remove'> & {
+    /** The names of the fields that `site/device` has. */
+    fieldsOf?: (key: string) => string[];
     /** Called before `noteBatch`. Removes the reading's fields that exceed a limit on field names, and records an issue for each. */
     noteUpdate?: (update: DeviceUpdate, arrival: Arrival) => void;
     /**

@@ -49,6 +49,8 @@ export class Decoder {
       const atMs = arrivedMs + (era?.offsetsMs.at(-1) ?? 0);
       return options.stages?.some((stage) => stage.keepsMarker?.(key, field, atMs)) === true;
     };
+    decoding.fieldsOf = (source) =>
+      options.registry.fieldsOf?.(deviceKey(source.site, this.#names.nameOf(source) ?? source.device)) ?? [];
     decoding.placeOf = (named, message) => options.claims?.place(named, message, false) ?? named.device;
     this.#names = new NameResolver(options, decoding.site);
     this.#builder = new BatchBuilder(options);

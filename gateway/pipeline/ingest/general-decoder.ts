@@ -185,7 +185,7 @@ export class GeneralDecoder {
       if (update.input !== undefined && update.site === this.#decoding.site)
         update.device = this.#options.names?.distinct(update.device) ?? update.device;
       const tsMs = update.reading?.tsMs ?? message.firstMs ?? message.receivedMs;
-      const isOlder = tsMs < (newestMs?.get(update.device) ?? 0);
+      const isOlder = update.reading?.tsMs !== undefined && tsMs < (newestMs?.get(update.device) ?? 0);
       if (!isOlder && update.reading !== undefined) newestMs?.set(update.device, tsMs);
       try {
         this.#names.place(update, arrival);

@@ -46,7 +46,7 @@ it('stores every sample at its time, and the other fields once', () => {
   const property = fc.property(fc.uniqueArray(fc.nat(1e6), { minLength: 1 }), (ages) => {
     const log = ages.map((x) => ({ ts: B - x, x }));
     expect(read(STATE, { log, battery: 80 })).toEqual([
-      ...log.map(({ ts, x }) => [ts, { x }]),
+      ...log.toSorted((a, b) => a.ts - b.ts).map(({ ts, x }) => [ts, { x }]),
       [undefined, { battery: 80 }],
     ]);
   });
@@ -70,4 +70,29 @@ it("reads collectd's value on a metric's topic and through a rule", () => {
   const payload = `${A}.500:12.5\0`;
   expect(read('mesh/v1/home/d/x', payload)).toEqual([[A + 0.5, { x: 12.5 }]]);
   expect(read('logger', payload, { format: 'value', metric: 'x' })).toEqual([[A + 0.5, { x: 12.5 }]]);
+});
+
+it.each(['history', 'readings'])('identifies the samples in %s by time, and takes them for the past', (key) => {
+  const decode = decoder({ rules: [{ topic: 'logger', format: 'json', device: 'd' }] });
+  for (const topic of [STATE, 'logger'])
+    expect(decode(topic, { x: 3, [key]: [B, A].map((ts) => ({ ts, x: 9 })) })).toMatchObject([
+      ...[A, B].map((ts) => ({ reading: { tsMs: ts * 1_000, isKeyedByTime: true, timing: 'history' } })),
+      { reading: { metrics: { x: 3 } } },
+    ]);
+});
+
+it('joins lists that share their times, and takes the newest sample for the present', () => {
+  const list = [B, A].map((ts) => [ts, 1]);
+  const updates = decoder()(STATE, { x: list, y: list, battery: 80 });
+  expect(updates.map(({ reading }) => [reading?.metrics, reading?.timing])).toEqual([
+    [{ x: 1, y: 1 }, 'history'],
+    [{ x: 1, y: 1 }, undefined],
+    [{ battery: 80 }, undefined],
+  ]);
+});
+
+it("leaves collectd's topic to the discovery message that announces it", () => {
+  const [decode, stat_t] = [decoder(), 'collectd/nas/load/load'];
+  decode('homeassistant/sensor/nas/busy/config', { stat_t, val_tpl: "{{ value.split(':')[1] | float }}" });
+  expect(decode(stat_t, `${A}.000:1:2:3`)).toMatchObject([{ reading: { metrics: { busy: 1 } } }]);
 });

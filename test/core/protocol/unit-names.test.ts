@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { guessedKindOf, unitInName } from '../../../core/protocol/index.ts';
+import { convertBetween, guessedKindOf, unitInName } from '../../../core/protocol/index.ts';
 import { decoder } from '../inputs/support.ts';
 
 // biome-ignore format: a table
@@ -34,3 +34,20 @@ it.each(['12 m3', '12 m³/h', '12 µS/cm', '12kWh', '12 kg', '12 litres', '12 W/
 it.each(['3 errors', '4G', '3B', '12dB', '1st', '5 m/'])('leaves %s as text', (text) => {
   expect(read(text)?.metrics).toEqual({ 'a.x': text });
 });
+
+it.each(
+  `phase_a pm_10 sensor_c channel_l x_m drain_in grain_in soil_l boiler_l voltage_l energy_total_l_1 attempt_c salt_m soil_temp_10_cm
+  moisture_30_cm pump_m3 motor_m3 co2_g_kwh rate_kwh current_position_a power_factor_w upload_w bathroom_v pressure_mm`.split(
+    /\s+/,
+  ),
+)('%s only looks like a unit', (name) => expect(unitInName(name)).toBeUndefined());
+
+it.each(['5G', '2.4G', '1.2.3', '1.0b', '1.10B', '2.4g-ap', '3d', '1080p'])('leaves the code %s as text', (text) => {
+  expect(read(text)?.metrics).toEqual({ 'a.x': text });
+});
+
+// biome-ignore format: a table
+it.each<[string, string, number?]>([
+  ['L', 'm3', 0.002], ['m³', 'm3', 2], ['kWh', 'Wh', 2_000], ['GJ', 'MJ', 2_000], ['days', 'h', 48], ['°C', '°F', 35.6],
+  ['L/s', 'm³/h', 7.2], ['mS/cm', 'µS/cm', 2_000], ['kg', 'g', 2_000], ['GiB', 'MiB', 2_048], ['kWh', 'm3'], ['mol', 'gal'], ['cm2', 'm2'],
+])('converts 2 %s to %s', (from, to, value) => expect(convertBetween(2, from, to)).toBe(value));
