@@ -9,6 +9,7 @@ import type { Directory } from './core/condition.ts';
 import type { Override } from './core/controller.ts';
 import { type Beat, Election, READY_MS, SILENCE_MS } from './core/election.ts';
 import { Inputs } from './core/inputs.ts';
+import { routedAction } from './core/route.ts';
 import { type Action, keyOf, type Now, type Rule, type Sample, type Target } from './core/rule.ts';
 import { type Output, type Snapshot, Table } from './core/table.ts';
 import type { Outages } from './outages.ts';
@@ -392,7 +393,7 @@ export class Engine {
       saved
         .then(() => {
           if (this.nowMs() - nowMs > ACTION_MS_MAX) throw new Error('it expired');
-          return effects.run(action, output);
+          return effects.run(routedAction(action, this.#options.directory), output);
         })
         .catch((error: unknown) => this.#noteFailure(key, `the ${action.kind} action failed: ${messageOf(error)}`))
         .finally(() => this.#actionsInFlight--);

@@ -23,7 +23,7 @@ import { actionText, checkTopic, parseAction, refuse } from './actions.ts';
 import { checkRule, checkSensors, conflictOf, timeFlags } from './checks.ts';
 import { type Directory, inputName, inputsFrom, thresholdOf } from './core/condition.ts';
 import { INPUT_DEVICES_MAX } from './core/inputs.ts';
-import { SWITCHING } from './core/route.ts';
+import { routedAction, SWITCHING, withRoute } from './core/route.ts';
 import { isProtected, keyOf, type Request, type Rule, switchKey, type Target } from './core/rule.ts';
 import { OUTPUTS_MAX } from './core/table.ts';
 import { dryRun } from './dry-run.ts';
@@ -129,7 +129,7 @@ export class AutomationService {
     if (old && request.onEnter.length + request.onLeave.length > 0) refuse('An edit cannot change the actions.');
     const [device, ...output] = name?.split(':') ?? [];
     const [onEnter = [], onLeave = []] = [request.onEnter, request.onLeave].map((texts) =>
-      texts.map((text) => parseAction(text, keys)),
+      texts.map((text) => withRoute(parseAction(text, keys), directory)),
     );
     const target =
       device === undefined
@@ -152,7 +152,7 @@ export class AutomationService {
       rule[part] &&= clarifiedWhen(rule[part].replace(/\p{Cc}/gu, ' ').trim(), isReported);
     if (rule.locations.length > 0 && rule.devices.length === 0) rule.devices = ['*'];
     if (rule.cron !== undefined && target === undefined) rule.durationMs ??= AGE_MS_MAX;
-    for (const action of [...rule.onEnter, ...rule.onLeave])
+    for (const action of [...rule.onEnter, ...rule.onLeave].flatMap((each) => [each, routedAction(each, directory)]))
       if (action.kind === 'publish') this.#checkTopic(action.topic, by);
     checkRule(rule, timeZone);
     if (requireSensors) checkSensors(rule, directory);
@@ -238,11 +238,11 @@ export class AutomationService {
     values: [string, string][],
     run: 'enter' | 'leave' | undefined,
   ): Promise<api.AutomationTest> {
-    const { engine, effects } = this.#options;
+    const { engine, effects, directory } = this.#options;
     const rule = existing([...engine.rules.values()], name);
     const outcome = dryRun(rule, values, this.#options);
     const results = (run === undefined ? [] : run === 'enter' ? rule.onEnter : rule.onLeave).map((action) =>
-      effects.run(action, { rule, isEntered: run === 'enter', reason: 'this is a test' }).then(
+      effects.run(routedAction(action, directory), { rule, isEntered: run === 'enter', reason: 'this is a test' }).then(
         () => ({ action: actionText(action) }),
         (error: unknown) => ({ action: actionText(action), error: messageOf(error) }),
       ),

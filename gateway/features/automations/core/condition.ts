@@ -19,6 +19,8 @@ import type { Rule, Sample } from './rule.ts';
 type Described = Pick<Rule, 'when' | 'until' | 'devices' | 'exclude' | 'locations'>;
 
 export interface Directory {
+  /** Absent while no gateway runs. */
+  names?(): string[];
   entry(device: string): DeviceEntry | undefined;
   locationOf(device: string): string | undefined;
   /** The present name of the device that has this name in its topics. */

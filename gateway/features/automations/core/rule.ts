@@ -34,7 +34,8 @@ export function isProtected(target: Target | undefined): boolean {
 }
 
 export type Action =
-  | ({ kind: 'publish' } & Message)
+  /** `route` is that of the Zigbee device that the topic named when the action was added. */
+  | ({ kind: 'publish'; route?: { from: string; to: string; named: string } } & Message)
   | { kind: 'call'; device: string; method: string; params: Record<string, unknown> }
   | { kind: 'shadow'; device: string; settings: Record<string, unknown> }
   /** The URL is encrypted, because read-only users can read the KV store. */

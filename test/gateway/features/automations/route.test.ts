@@ -37,3 +37,19 @@ test('a user who is denied the present name cannot switch', async () => {
   site.update('heater', { route: { ...ROUTE, named: 'cmnd/mat' } });
   await expect(site.service.switch('heater', { state: 'on' }, 'limited')).rejects.toThrow('may not publish');
 });
+
+test.each([
+  ['z/heater/set', undefined, 'z/0x01/set'],
+  ['z/rug/set/state', 'z/rug', 'z/0x01/set/state'],
+  ['z/rug/l1/set', 'z/rug', 'z/0x01/l1/set'],
+  ['z/mat/set', 'z/mat', 'z/mat/set'],
+  ['z/heater/lamp/set', 'z/heater', 'z/heater/lamp/set'],
+])('an action on %s, added while the name was %s, goes to %s after a rename', async (topic, named, sent) => {
+  const site = await Site.start(1);
+  onTestFinished(() => site.stop());
+  site.update('heater', { metrics: { state_l1: false }, ...(named && { route: { ...ROUTE, named } }) });
+  await site.add({ onEnter: [`publish ${topic} ON`] });
+  site.update('heater', { route: ROUTE });
+  await site.hold(35, 2_000);
+  expect(site.actions).toEqual([`publish ${sent} ON`]);
+});
