@@ -87,8 +87,13 @@ export class FeedRecorder {
 
   /** Whether the topic is zigbee2mqtt's list of devices, which may exceed the packet limit. */
   isDeviceList(topic: string): boolean {
+    return this.zigbeePathOf(topic) === 'bridge/devices';
+  }
+
+  /** The part after the base topic, if the zigbee2mqtt decoder reads this topic. */
+  zigbeePathOf(topic: string): string | undefined {
     const route = this.#options.routeOf(topic);
-    return route?.input === 'zigbee2mqtt' && route.captures['path'] === 'bridge/devices';
+    return route?.input === 'zigbee2mqtt' ? route.captures['path'] : undefined;
   }
 
   /** Whether Home Assistant discovery may claim the topic, in which case `announcerShardOf` takes precedence over `shardOf`. */

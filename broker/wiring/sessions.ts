@@ -38,6 +38,7 @@ export function createSessions(context: BrokerContext, options: SessionsOptions)
   const server = new MqttServer({
     ...shared,
     intake: feed.intake,
+    recorder: feed.recorder,
     held: feed.held,
     observer: feed.observer,
     roaming,

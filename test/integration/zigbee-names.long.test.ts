@@ -48,3 +48,21 @@ it('merges the two names of an earlier rename, follows the next, and reports a r
   await eventually(async () => expect(await node.cli('alert list')).toMatch(/no data/i));
   await eventually(() => expect(phone.states).not.toEqual([]));
 });
+
+it('asks a bridge that connects for its names, and no other subscriber', async () => {
+  const { node } = await startSite({ settings: { inputs: { aliases: { barn: 'zigbee2mqtt' } } } });
+  const heard: string[] = [];
+  for (const [base, will] of [
+    ['barn', 'status'],
+    ['other', 'bridge/state'],
+    ['barn', 'bridge/state'],
+  ]) {
+    const options = { will: { topic: `${base}/${will}`, payload: 'offline' } };
+    const client = await connect(node, node.endpoints, options, (topic, body) =>
+      heard.push(`${will}: ${topic} ${body}`),
+    );
+    onTestFinished(() => client.endAsync(true));
+    await client.subscribeAsync(`${base}/#`);
+  }
+  await eventually(() => expect(heard).toEqual(['bridge/state: barn/bridge/request/permit_join {"time":0}']));
+});

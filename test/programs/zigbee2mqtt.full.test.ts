@@ -121,12 +121,25 @@ it('sends the safe state to a renamed plug, and follows names that were swapped 
   await Promise.all([phoneSays('firing'), heaterIs(true)]);
 });
 
+it('follows such a swap with the settings of release 0.5.0, whose reports have no address', async () => {
+  send({ request: 'bridge/request/options', body: { options: { mqtt: { include_device_information: false } } } });
+  await node.interrupt();
+  await rename(ROOM, 'other');
+  await rename(FREEZER, 'Cellar/Chest freezer');
+  await rename(ROOM, 'room');
+  await node.up();
+  await shows('room', { meta: { name: 'room' } });
+  await measure(ROOM, 'room', 7);
+  await measure(FREEZER, 'freezer', 12);
+  await heaterIs(true);
+});
+
 it('follows a restart of zigbee2mqtt', async () => {
   await stopBridge();
   await shows('freezer', { availability: 'offline' });
   await startBridge();
   await measure(FREEZER, 'freezer', -22);
-  await shows('freezer', { availability: 'online', meta: { name: 'room' } });
+  await shows('freezer', { availability: 'online', meta: { name: 'Cellar/Chest freezer' } });
   await phoneSays('resolved');
 });
 

@@ -4,7 +4,7 @@ import type { Authenticator, Identity } from '../../../core/auth/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
 import type { BrokerConfig } from '../../config/config.ts';
 import type { Counters } from '../../counters.ts';
-import type { FairIntake } from '../../feed/index.ts';
+import type { FairIntake, FeedRecorder } from '../../feed/index.ts';
 import { staysWhileDraining } from '../../load-balancing/index.ts';
 import type { BrokerStore } from '../../persistence/journal/index.ts';
 import type { WithReceiveTime } from '../../properties/index.ts';
@@ -39,6 +39,7 @@ export interface MqttServerOptions {
   store: BrokerStore;
   messageRouter: MessageRouter;
   ingress: Ingress;
+  recorder: FeedRecorder;
   intake: FairIntake;
   held: HeldConnections;
   observer: DeviceObserver;

@@ -4,6 +4,7 @@ import { SWITCHES_TOPIC } from '../../../core/protocol/switch-list.ts';
 import type { Clock } from '../../../core/time/index.ts';
 import type { BrokerConfig } from '../../config/config.ts';
 import type { Counters } from '../../counters.ts';
+import type { FeedRecorder } from '../../feed/index.ts';
 import type { BrokerStore } from '../../persistence/journal/index.ts';
 import { type StoredSubscription, volatileMessage, wantsRetained } from '../../persistence/state/index.ts';
 import { accountOf, clientIdOf } from '../../session-migration/index.ts';
@@ -21,6 +22,7 @@ export interface SubscriptionsOptions {
   config: BrokerConfig;
   store: BrokerStore;
   messageRouter: MessageRouter;
+  recorder: FeedRecorder;
   counters: Counters;
   clock: Clock;
   log: ThrottledLog;
@@ -107,6 +109,7 @@ export class Subscriptions {
         reply(connection, { cmd: 'suback', messageId: packet.messageId as number, granted }, refusals[0]?.reason);
       if (accepted.has(KEY_OFFER_TOPIC)) this.#options.keyRotation.sendOffer(connection);
       resume?.();
+      this.#askForZigbeeNames(connection, accepted);
       for (const subscription of withRetained.values()) messageRouter.sendRetained(sender, subscription, existing);
       this.announce(
         connection,
@@ -114,6 +117,18 @@ export class Subscriptions {
         packet.subscriptions.map((each, at) => ({ ...each, qos: granted[at] })),
       );
     });
+  }
+
+  /**
+   * zigbee2mqtt does not repeat its device list on reconnecting, so a rename in the meantime would be missed. It has no request for the
+   * list, but publishes all names after a request to end pairing mode. The request `options` would too, but rewrites its configuration file.
+   */
+  #askForZigbeeNames({ client, permissions, sender }: Connection, filters: ReadonlyMap<string, unknown>): void {
+    const base = /^(.+)\/bridge\/state$/.exec(client.will?.topic ?? '')?.[1];
+    if (base === undefined || !filters.has(`${base}/#`)) return;
+    const topic = `${base}/bridge/request/permit_join`;
+    if (this.#options.recorder.zigbeePathOf(`${base}/bridge/info`) === 'bridge/info' && permissions?.mayRead(topic))
+      sender?.offer(volatileMessage(topic, Buffer.from('{"time":0}')), topic, 0, false);
   }
 
   unsubscribe(connection: Connection, sender: SessionSender, packet: IUnsubscribePacket): Promise<void> {

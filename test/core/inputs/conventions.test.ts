@@ -24,7 +24,7 @@ test.each(blocks.map((block) => [routeOf(block[0]![0]![0])?.input, block] as con
 });
 
 test('routes no command, bridge, configuration or unrelated topic', () => {
-  const topics = `cmnd/a/POWER stat/a/STATUS5 tele/a/INFO2 tasmota/discovery/AA/sensors zigbee2mqtt/bridge/info
+  const topics = `cmnd/a/POWER stat/a/STATUS5 tele/a/INFO2 tasmota/discovery/AA/sensors zigbee2mqtt/bridge/logging
     zigbee2mqtt/a/set zigbee2mqtt/a/b/set/state zigbee2mqtt/a/get porch/debug porch/switch/a/command homeassistant/status
     homeassistant/sensor/a/state homeassistant/sensor/lattice_home_a/b/config shellies/announce shellies/command
     shellies/s/relay/0/command shellies/s/light/0/set shellies/s/settings plug/rpc plug/command/switch:0 rtl_433/pi/states

@@ -28,7 +28,13 @@ function bridge(config: Parameters<typeof decoder>[0] = {}) {
     );
   const report = (name: string, nth?: number) =>
     send(`zigbee2mqtt/${name}`, { temperature: 4, device: nth && { ieeeAddr: ieee(nth) } })[0];
-  return { store, send, list, report };
+  const info = (names: Record<string, number>, groups = {}) => {
+    const devices = Object.fromEntries(
+      Object.entries(names).map(([name, nth]) => [ieee(nth), { friendly_name: name }]),
+    );
+    return send('zigbee2mqtt/bridge/info', { config: { devices, groups } });
+  };
+  return { store, send, list, info, report };
 }
 
 describe('a zigbee2mqtt device', () => {
@@ -91,6 +97,33 @@ describe('a zigbee2mqtt device', () => {
     for (const name of 'ab') report(name);
     list(devices, model);
     expect(report('c')?.device).toBe(stored);
+  });
+
+  test("is followed by the bridge's settings, which leave its definition alone", () => {
+    const { send, list, info, report } = bridge();
+    list({ a: 0, b: 0, c: 0 });
+    for (const name of 'abc') report(name);
+    info({ a: 1, b: 2, d: 3 }, { 1: { friendly_name: 'all' } });
+    expect(report('d')?.device).toBe('c');
+    expect(send('zigbee2mqtt/bridge/info', { version: '2' })).toEqual([]);
+    expect(info({ b: 1, a: 2 }, { 1: { friendly_name: 'both' } })).toMatchObject([
+      { device: 'c', availability: 'offline' },
+      { device: 'a', meta: { name: 'b' } },
+      { device: 'b', meta: { name: 'a' } },
+      { device: 'all', meta: { name: 'both' } },
+    ]);
+    expect(report('b', 1)).toMatchObject({ device: 'a', meta: { model: 'T1' } });
+  });
+
+  test('returns after an empty list, and after being paired again', () => {
+    const { list, report } = bridge();
+    list({ freezer: 1 });
+    report('freezer');
+    list({});
+    for (const name of [ieee(1), 'freezer']) {
+      list({ [name]: 1 });
+      expect(report(name)?.device).toBe('freezer');
+    }
   });
 
   test('is followed in a long list', () => {
@@ -183,4 +216,14 @@ test('a discovered entity keeps its field when its node is renamed', () => {
     expect([summary(updates), updates[0]?.meta?.name]).toEqual([[['zwave_node5', { temperature: 4 }]], name]);
     send(topic, '', 'z');
   }
+});
+
+test('two nodes of a discovered device keep their own fields, although they share a unique id', () => {
+  const { send } = bridge();
+  const ids = { unique_id: 'ESPsensorlevel', device: { identifiers: ['farm'], name: 'Farm' } };
+  const nodes = ['north', 'south'];
+  for (const node of nodes)
+    send(`homeassistant/sensor/${node}/level/config`, { state_topic: `${node}/x`, ...ids }, 'z');
+  const fields = nodes.flatMap((node) => Object.keys(send(`${node}/x`, 4, 'z')[0]?.reading?.metrics ?? {}));
+  expect(fields).toEqual(['level', 'south.level']);
 });

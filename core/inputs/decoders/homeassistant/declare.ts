@@ -15,6 +15,7 @@ import { entitiesOf, type Reader } from './config.ts';
  */
 
 const PROBES_PER_SLOT = 16;
+const lettersOf = (name = ''): string => name.toLowerCase().replace(/[^a-z\d]/g, '');
 
 export type Slot = Reader & { config: string };
 
@@ -48,8 +49,14 @@ export function declareEntities({ key, path, payload, declared }: RoutedMessage,
     if (isTaken(topic, state, deviceClass)) continue;
     // A node that is part of either id cannot change without it.
     const unique = uniqueId && !`${uniqueId} ${state.device}`.includes(given) && `unique/${uniqueId}/${state.device}`;
-    const node = (unique && declared.get<string>(unique)) || given;
-    if (unique) declared.set(unique, node);
+    const original = (unique && declared.get<string>(unique)) || given;
+    if (unique) declared.set(unique, original);
+    // Two announced nodes that share an id stay apart, unless this one is the device's name, and so its new one.
+    const isDuplicate =
+      original !== given &&
+      declared.get(`config/${path.split('/').with(1, original).join('/')}`) !== undefined &&
+      lettersOf(given) !== lettersOf(meta?.name);
+    const node = isDuplicate ? given : original;
     const owner = `node/${state.field}/${state.device}`;
     if (declared.get(owner) === undefined) declared.set(owner, node);
     const field = state.field && (declared.get(owner) === node ? state.field : `${node}.${state.field}`);

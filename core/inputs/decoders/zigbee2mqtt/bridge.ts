@@ -24,7 +24,8 @@ const LISTED_MAX = 4_096;
 const DEVICES_PER_SLICE = 200;
 /** Once this many devices have stored state, new ones outside the hub's device list are not tracked, and so do not go offline with it. */
 const DECLARED_MAX = 2 * LISTED_MAX;
-const DECLARATIONS = ['isOffline', 'isMember', 'properties', 'description', 'states'];
+const MEMBERSHIP = ['isOffline', 'isMember'];
+const DECLARATIONS = [...MEMBERSHIP, 'properties', 'description', 'states'];
 /** How long a device's stored state is kept after it leaves Zigbee2MQTT's device list, so that its replayed messages still decode. */
 const REPLAY_MS = 3_600_000;
 
@@ -72,21 +73,28 @@ export function inSlices(message: RoutedMessage, declare: typeof declareDevices)
   return reports.flat();
 }
 
-function listIn({ payload }: RoutedMessage): JsonObject[] {
-  // Bypass `parsePayload` and its size limit, because the list has about 5 kB per device. The broker's packet limit still
-  // applies.
-  const list: unknown = tryParseJson(Buffer.from(payload).toString());
+/** Bypasses `parsePayload` and its size limit, because the list has about 5 kB per device. The broker's packet limit still applies. */
+const jsonOf = ({ payload }: RoutedMessage): unknown => tryParseJson(Buffer.from(payload).toString());
+
+function listIn(list: unknown): JsonObject[] {
   if (!Array.isArray(list)) throw new LatticeError('READING_SCHEMA', 'The payload is not a JSON list of devices.');
   if (list.length > LISTED_MAX)
     throw new LatticeError('READING_TOO_LARGE', `The list has ${list.length} devices; the limit is ${LISTED_MAX}.`);
   return list.map(asObject);
 }
 
-export function* declareGroups(message: RoutedMessage): Generator<Report[]> {
+/** Reads the names in the hub's settings. The broker asks for them whenever the hub connects. */
+export function* declareNames(message: RoutedMessage): Generator<Report[]> {
+  const { devices, groups } = asObject(asObject(jsonOf(message))['config']);
+  const listOf = (byId: unknown, key: string): JsonObject[] =>
+    Object.entries(asObject(byId)).map(([id, each]) => ({ [key]: id, friendly_name: asObject(each)['friendly_name'] }));
+  if (devices) yield* declareDevices(message, listOf(devices, 'ieee_address'));
+  if (groups) yield* declareGroups(message, listOf(groups, 'id'));
+}
+
+export function* declareGroups(message: RoutedMessage, list: unknown = jsonOf(message)): Generator<Report[]> {
   const identities = new Identities(message);
-  const groups = new Map(
-    listIn(message).map((group) => [`group-${asText(group['id'])}`, asText(group['friendly_name'])]),
-  );
+  const groups = new Map(listIn(list).map((group) => [`group-${asText(group['id'])}`, asText(group['friendly_name'])]));
   // zigbee2mqtt gives a removed group's number to the next new one.
   for (const id of message.declared.get<string[]>('groups') ?? []) if (!groups.has(id)) identities.forget(id);
   message.declared.set('groups', [...groups.keys()]);
@@ -98,12 +106,15 @@ export function* declareGroups(message: RoutedMessage): Generator<Report[]> {
   }
 }
 
-/** Updates the stored declarations from the hub's device list. Yields after each device, so that the caller can pause in a long list. */
-export function* declareDevices(message: RoutedMessage): Generator<Report[]> {
+/**
+ * Updates the stored declarations from the hub's device list, or from `names`, a list without definitions. Yields after each device, so
+ * that the caller can pause in a long list.
+ */
+export function* declareDevices(message: RoutedMessage, names?: JsonObject[]): Generator<Report[]> {
   const { declared } = message;
   // Read the whole list first, so that a rejected one changes nothing.
   const entries: Listed[] = [];
-  for (const entry of listIn(message)) {
+  for (const entry of listIn(names ?? jsonOf(message))) {
     const { friendly_name: name, definition, software_build_id: software } = entry;
     const { vendor: manufacturer, model, exposes } = asObject(definition);
     const zigbeeModel = [entry['manufacturer'], entry['model_id']].filter(asText).join('/');
@@ -112,7 +123,7 @@ export function* declareDevices(message: RoutedMessage): Generator<Report[]> {
     if (asText(name)) entries.push({ name: String(name), id, properties, description });
   }
   const identities = new Identities(message);
-  const renamed = yield* firstRename(entries, declared, identities);
+  const renamed = yield* firstRename(entries, declared, identities, names === undefined);
   const listed = new Map<string, Listed & { identity: Identity | undefined }>();
   const strays = new Set<string>();
   for (const entry of entries) {
@@ -133,7 +144,7 @@ export function* declareDevices(message: RoutedMessage): Generator<Report[]> {
     const keepMs = own.isKnown('isOffline') || own.isKnown('isMember') ? REPLAY_MS : 0;
     const isGone =
       keepMs > 0 && (own.previous('description') !== undefined || own.get('description') || strays.has(device));
-    for (const name of DECLARATIONS) own.delete(name, keepMs);
+    for (const name of names ? MEMBERSHIP : DECLARATIONS) own.delete(name, keepMs);
     yield isGone ? [{ device, availability: 'offline', isOnlyIfKnown: true }] : [];
   }
   const members = declared.get<[string, boolean][]>('members')?.filter(([device]) => listed.has(device));
@@ -141,8 +152,8 @@ export function* declareDevices(message: RoutedMessage): Generator<Report[]> {
   for (const [device, { properties, description, identity }] of listed) {
     const own = declared.of(device);
     try {
-      own.set('properties', unlessEmpty(properties));
-      own.set('description', unlessEmpty(description));
+      if (!names) own.set('properties', unlessEmpty(properties));
+      if (!names) own.set('description', unlessEmpty(description));
     } catch (error) {
       // Report the failure for this device and continue, so that the others still get their units.
       yield [{ device, issues: [{ field: 'definition', reason: `cannot be stored: ${messageOf(error)}` }] }];
@@ -154,12 +165,13 @@ export function* declareDevices(message: RoutedMessage): Generator<Report[]> {
 
 /**
  * Release 0.5.0 kept no addresses, and the first list after an upgrade may be the one that announces a rename. zigbee2mqtt sends a list
- * for each change, so a rename is one name that went and one of the same model that came.
+ * for each change, so a rename is one name that went and one that came, of the same model if the list has models.
  */
 function* firstRename(
   entries: Listed[],
   declared: Declarations,
   identities: Identities,
+  hasModels: boolean,
 ): Generator<never[], { from: string; to: string } | undefined> {
   if (declared.get('hasAddresses')) return undefined;
   const unseen = new Map(entries.map((entry) => [entry.name, entry]));
@@ -174,7 +186,7 @@ function* firstRename(
   }
   const [from, model] = gone[0] ?? [];
   const [came, other] = [...unseen.values()].filter(
-    ({ id, name, description }) => id !== name && description.meta?.model === model,
+    ({ id, name, description }) => id !== name && (!hasModels || description.meta?.model === model),
   );
   return from && came && gone.length === 1 && !other ? { from, to: came.name } : undefined;
 }

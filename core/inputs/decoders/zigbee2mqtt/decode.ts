@@ -3,7 +3,7 @@ import { availabilityReport } from '../../availability.ts';
 import { asObject, type JsonObject, metaOf, parseObject, type Report, type RoutedMessage } from '../../decoder.ts';
 import { reportOf } from '../../fields.ts';
 import { Identities } from '../../identities.ts';
-import { declareDevices, declareGroups, hubReports, inSlices, isMember, noteMember } from './bridge.ts';
+import { declareDevices, declareGroups, declareNames, hubReports, inSlices, isMember, noteMember } from './bridge.ts';
 import { type Properties, stateFields } from './exposes.ts';
 import { seenReports } from './last-seen.ts';
 import { ieeeAddressOf, withIdentity } from './sender.ts';
@@ -16,6 +16,7 @@ export function decodeZigbee2mqtt(message: RoutedMessage): Report[] {
   const { path, payload, declared } = message;
   if (path === 'bridge/devices') return inSlices(message, declareDevices);
   if (path === 'bridge/groups') return inSlices(message, declareGroups);
+  if (path === 'bridge/info') return inSlices(message, declareNames);
   if (!path.includes('/')) return stateReports(message, path, parseObject(payload));
   const value = parsePayload(payload);
   if (path === 'bridge/state') return hubReports(declared, asObject(value)['state'] ?? value);

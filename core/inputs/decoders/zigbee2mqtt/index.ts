@@ -16,7 +16,7 @@ export const zigbee2mqtt: Descriptor<'zigbee2mqtt'> = {
   name: 'zigbee2mqtt',
   title: 'Zigbee2MQTT',
   // No `key` group, so a hub's topics share one shard: the bridge's messages concern all of its devices.
-  topics: [/^zigbee2mqtt\/(?!bridge(?!\/(?:devices|groups|state)$)(?:\/|$)|.*\/[sg]et(?:\/|$))(?<path>[^/].*)$/],
+  topics: [/^zigbee2mqtt\/(?!bridge(?!\/(?:devices|groups|info|state)$)(?:\/|$)|.*\/[sg]et(?:\/|$))(?<path>[^/].*)$/],
   decode: decodeZigbee2mqtt,
   payloadRules: ZIGBEE2MQTT_RULES,
   switching: {
