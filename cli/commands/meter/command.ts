@@ -21,7 +21,8 @@ export function addMeterCommands(program: Command): void {
     .option('--retired <date>', 'the day of its last reading, if it was taken out; its past still counts')
     .details(`
 A power in W or kW is added up to kWh, for past readings too. Positive readings count for the role. Negative ones are
-the export of a grid meter, or the other direction of a battery.
+the export of a grid meter, or the other direction of a battery. If the signs are reversed, run
+\`lattice metric set DEVICE METRIC --scale -1\`, which corrects past consumption too.
 
 Examples:
   $ lattice meter set freezer:energy consumer --parent barn:energy

@@ -18,7 +18,7 @@ const HINTS: Record<Role, RegExp> = {
 const METER_WORDS =
   /energy|power|electric|consum|produc|generat|\b(?:k?wh?|watts?|water|gas|meter|total|usage|import|export|deliver|return|yield|solar|pv|grid|(?:dis)?charged?|volume|lit(?:re|er)s?|gallons?|ct)(?:ed)?\b/i;
 const OTHER_WORDS =
-  /temp|time|volt|factor|reactive|apparent|level|leak|alarm|pressure|flow|price|cost|fail|outage|\b(?:tx|id|raw|rate|state|status|mode|limit)\b/i;
+  /temp|time|volt|factor|reactive|apparent|level|leak|alarm|pressure|resist|flow|price|cost|fail|outage|\b(?:tx|id|raw|rate|state|status|mode|limit)\b/i;
 
 const wordsOf = (name: string): string => name.replace(/(?<=[a-z]{2})(?=[A-Z])|\P{L}+/gu, ' ');
 

@@ -40,6 +40,8 @@ export const NOTES: Record<string, string> = {
   'runs-backwards': 'an export meter also ran backwards, which is not counted',
   'two-way-export':
     'the export meter runs both ways: if it measures the import too, make it the only grid meter, with a scale of -1',
+  negative: 'a power is negative: if its clamp is reversed, set its scale to -1',
+  'counted-twice': "a device's power and its energy both have a role, so it may be counted twice",
   retired: 'a meter was taken out',
   'late-start': 'a meter counts only from its first reading',
   'one-way-battery': 'the battery is metered in only one direction',

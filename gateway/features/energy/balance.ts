@@ -27,6 +27,14 @@ type Flows = Record<(typeof FLOWS)[number], Figure[]>;
 
 const isFlow = ({ role }: Meter): boolean => FLOWS.some((flow) => flow === role);
 
+/** Whether two meters of one device are added up, although their names do not give different channels, as `power_1` and `energy_2` do. */
+function mayOverlap(one: Meter, other: Meter): boolean {
+  if (one.device !== other.device || one.role !== other.role) return false;
+  const [first, second] = [one, other].map(({ metric }) => /\d+/.exec(metric)?.[0]);
+  const isNested = [one, other].some(({ parent, device }) => parent?.device === device);
+  return !isNested && (!first || !second || first === second);
+}
+
 export interface EnergySite extends ExportSite {
   /**
    * A faster way to read stored consumption than `stored`. It is exact for whole days, but for part of a day only on the range's last day.
@@ -59,6 +67,10 @@ export async function balanceOf(site: EnergySite, meters: Meter[], window: Windo
     readAll(quarters, READS_MAX.quarters),
     readAll(other, READS_MAX.other, isYear ? site.storedDays : undefined),
   ]);
+  const isPower = ({ device, metric }: Meter) => meterMeaningOf(metric, site.describe(device, metric)).kwPerUnit;
+  for (const power of meters.filter(isPower))
+    if (meters.some((other) => mayOverlap(power, other) && !isPower(other)))
+      readings.get(power)?.figure.notes.push('counted-twice');
   const sections = QUANTITIES.flatMap((quantity): Section | [] => {
     const own = meters.filter(({ role }) => (role === 'water' || role === 'gas' ? role : 'electricity') === quantity);
     if (own[0] === undefined) return [];

@@ -19,6 +19,8 @@ import { splitAt, type Window } from './windows.ts';
 
 /** A meter is up to date if it has reported within this share of the period so far. */
 const LAG_SHARE = 0.02;
+/** The most that an idle inverter draws, or that an idle clamp is off by. */
+const IDLE_KW = 0.05;
 
 type Row = Record<'consumption' | 'import' | 'export' | 'cost' | 'standing' | 'credit', number | null> &
   Record<'note' | 'currency', string>;
@@ -90,6 +92,9 @@ export async function readMeter(
   if (reachesEnd && startsMs.some(isSkipped)) notes.add('gap');
   const isReversed = rows.some((row) => row.export);
   if (role === 'export' && isReversed) notes.add('runs-backwards');
+  const meanKw = (Number(total(rows.map((row) => row.consumption))) * factor * HOUR_MS) / (untilMs - firstMs);
+  const shouldRise = role === 'consumer' || role === 'solar' || (role === 'grid' && !rows.some((row) => row.import));
+  if (own.kwPerUnit && shouldRise && meanKw < -IDLE_KW) notes.add('negative');
   const isBridged = notes.has('estimated') && window.every !== '1mo';
   const isBroken = isBridged || notes.has('gap');
   const doubtMs = Math.max(firstMs, isBroken ? fromMs : ([...byStart.keys()].at(-1) ?? fromMs));

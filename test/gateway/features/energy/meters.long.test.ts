@@ -65,6 +65,19 @@ it('counts a clamp that reports only watts, and keeps it a power', async () => {
   await stored({});
 });
 
+it('points out a reversed clamp and a plug that counts twice, and corrects the past', async () => {
+  const { node, stored, sections } = await siteWith((hour) => ({ grid_w: -1_000, power: 500, energy: 7 + hour / 2 }));
+  for (const line of ['grid_w grid', 'power consumer', 'energy consumer']) await node.cli(`meter set house:${line}`);
+  await node.cli('price set electricity 0.5 --currency EUR --from 2054-01-01');
+  const page = () => node.cli('energy --from 2054-03-10 --to 2054-03-11');
+  expect(await page()).toMatch(/scale to -1.*counted twice/s);
+  await node.cli('metric set house grid_w --scale -1');
+  await node.cli('meter remove house:power');
+  await stored({ 'house grid_w kWh': 24, 'house energy kWh': 12 });
+  expect(await sections()).toMatchObject([{ costs: [{ total: 12 }] }]);
+  expect(await page()).not.toMatch(/scale|twice/);
+});
+
 it('asks for the units of plain JSON, and then counts the past', async () => {
   const { node, stored, sections } = await siteWith((hour) => ({
     energy_import_t1: 900 + hour,
