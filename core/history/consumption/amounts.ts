@@ -1,5 +1,5 @@
 import type { Summary } from '../aggregate.ts';
-import type { Periods } from '../periods.ts';
+import { type Periods, QUARTER_MS } from '../periods.ts';
 import type { TimeRange } from '../selection.ts';
 import type { Usage } from './counter.ts';
 import type { Consumption, OnShare, Usages } from './totals.ts';
@@ -64,7 +64,7 @@ export async function* sumAmounts(
     yield open;
   }
   for await (const page of pages) {
-    for (const reading of page) {
+    for (const [at, reading] of page.entries()) {
       const { fromMs, toMs: timeMs, amount, note, widthMs = 0, missingMs } = reading;
       if (reading.isFirst) startMs = timeMs;
       if (missingMs && open !== undefined && fromMs + missingMs < open.toMs) open.notes.add('gap');
@@ -77,7 +77,13 @@ export async function* sumAmounts(
       if (timeMs + widthMs > open.toMs) open.notes.add('estimated');
       if (note !== undefined) open.notes.add(note);
       open.amount += amount;
-      if (open.fromMs >= range.fromMs) onShare?.(timeMs, timeMs, amount, timeMs + widthMs);
+      // A utility's hour or day is priced over its whole length, which a series shows from its third amount on.
+      const lengthMs = reading.intervalMs || page[at + 2]?.intervalMs || 0;
+      const isLong = lengthMs > QUARTER_MS && timeMs % QUARTER_MS === 0;
+      const endMs = isLong
+        ? Math.min(timeMs + lengthMs, page[at + 1]?.toMs ?? open.toMs, open.toMs, range.toMs)
+        : timeMs;
+      if (open.fromMs >= range.fromMs) onShare?.(timeMs, timeMs, amount, Math.max(endMs, timeMs + widthMs));
       [lastMs, intervalMs] = [timeMs, reading.intervalMs ?? 0];
     }
   }
