@@ -14,6 +14,7 @@ const metricViewSchema = z.object({
   settings: metricSettingSchema,
   sinceMs: z.number().optional().describe('The receive time from which the settings apply.'),
   outOfRange: z.int().describe('Values that were outside the valid range.'),
+  imported: z.boolean().optional().describe('The device has only stored history, and so no latest value.'),
   problem: z.string().optional().describe('Why a formula gives no value.'),
 });
 export type MetricView = z.output<typeof metricViewSchema>;

@@ -1,13 +1,24 @@
+import { isProbe } from '../../core/protocol/index.ts';
+import { waitAtMost } from '../../core/time/index.ts';
 import { storedDevices } from '../history/index.ts';
 import type { Site } from './site.ts';
 
-/** Those of `names` that are devices by their stored history alone. None if the store does not respond. */
+const STORE_WAIT_MS = 3_000;
+
+/** The devices that exist by their stored history alone, among `names` if given. None if the store does not respond. */
 export async function importedAmong(
   { config, clock, devices, authenticator }: Site,
-  names: string[],
+  names?: string[],
 ): Promise<string[]> {
   const isRemoved = (name: string) => authenticator.directory.records.get(devices.ownName(name))?.isRemoved;
-  const open = names.filter((name) => !devices.has(name) && !isRemoved(name) && !name.includes('*'));
-  const stored = new Set(open.length === 0 ? [] : await storedDevices({ ...config, clock }).catch(() => []));
-  return open.filter((name) => stored.has(name) && devices.nameOf(devices.ownName(name)) === name);
+  const isOpen = (name: string) => !devices.has(name) && !isRemoved(name) && !isProbe(name) && !name.includes('*');
+  if (names?.some(isOpen) === false) return [];
+  let stored: string[] = [];
+  const read = async () => {
+    stored = await storedDevices({ ...config, clock }).catch(() => []);
+  };
+  await waitAtMost(clock, STORE_WAIT_MS, read());
+  return stored.filter(
+    (name) => names?.includes(name) !== false && isOpen(name) && devices.nameOf(devices.ownName(name)) === name,
+  );
 }

@@ -82,8 +82,9 @@ export async function removeMetric(device: string, metric: string, options: Opti
 
 function printChanged(changed: MetricChanged, { json }: { json: boolean }, summary?: string): number {
   const { device, metric, warnings } = changed;
-  const isKindOnly = Object.keys(changed.settings).join() === 'kind';
-  const when = isKindOnly ? 'also for its stored readings' : 'from its next reading on';
+  const keys = Object.keys(changed.settings);
+  const isPastToo = changed.imported ? keys.every((key) => /kind|unit|label/.test(key)) : keys.join() === 'kind';
+  const when = isPastToo ? 'also for its stored readings' : 'from its next reading on';
   const text = summary ?? `${metric} of ${device} has ${settingText(changed.settings) || 'no settings'}, ${when}.`;
   printResult(json, changed, oneLine(text, 2_000));
   for (const warning of json ? [] : warnings) io().stderr.write(`Warning: ${warning}\n`);
@@ -104,6 +105,7 @@ function rowOf(view: MetricView): string[] {
   ];
 }
 
-function valueText({ value, unit = '' }: MetricView): string {
+function valueText({ value, unit = '', imported }: MetricView): string {
+  if (imported) return 'imported';
   return value === null ? 'unavailable' : `${unit ? shortened(value) : value} ${unit}`.trimEnd();
 }

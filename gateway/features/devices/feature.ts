@@ -34,13 +34,15 @@ function start(parts: Site): Running {
   });
   return {
     routes(app) {
-      warnOfNames(app, async (names, use, takesImported) => {
+      warnOfNames(app, async (names, use, imports) => {
         const own = names.map((name) => (name.startsWith(`${site}/`) ? name.slice(site.length + 1) : name));
-        const imported = takesImported ? await importedAmong(parts, own) : [];
-        return devices.warning(
+        const imported = imports ? await importedAmong(parts, own) : [];
+        const warning = devices.warning(
           own.filter((name) => !imported.includes(name)),
           use,
         );
+        if (imports === 'taken' || imported.length === 0) return warning;
+        return `${imported[0]} has only imported history, which alerts, automations and formulas ignore. ${warning}`.trim();
       });
       deviceRoutes(
         app,

@@ -13,6 +13,8 @@ const FIELDS: [field: RegExp, names: RegExp][] = [
 const NAMES_MAX = 200;
 const STORED = /\/(data|device-metrics|metrics|rename|merge)\b/;
 const TAKES_IMPORTED = /\/(label|boards|notes|meters|prices)\b|^DELETE \/devices/;
+/** Changes that have no effect on imported history. */
+const IGNORES_IMPORTED = /^P.*\/(alerts|automations|metrics\/add)\b/;
 const OWN = /^POST \/(devices\/:site\/:device(\/polling.*|\/install-line)?|inputs\/add)$/;
 /**
  * Routes that get no warning header. Requests to the `/v1` ones name things other than registered devices, such as logins or the test
@@ -34,7 +36,7 @@ function namesIn(value: unknown, field = ''): string[] {
 /** Adds a warning header to the response if the request has a name or pattern that no device has. */
 export function warnOfNames(
   app: FastifyInstance,
-  warningOf: (names: string[], use: NameUse, takesImported: boolean) => Promise<string>,
+  warningOf: (names: string[], use: NameUse, imports?: 'taken' | 'ignored') => Promise<string>,
 ): void {
   app.addHook('preHandler', async ({ routeOptions, params, query, body, identity }, reply) => {
     const op = routeOptions.config.operation;
@@ -43,7 +45,8 @@ export function warnOfNames(
     if (op === undefined || op.access === 'public' || op.access === 'device' || SILENT.test(op.name)) return;
     const names = namesIn([params, op.query && query, op.body && body]).slice(0, NAMES_MAX);
     const use = OWN.test(op.name) ? 'own' : STORED.test(op.name) ? 'stored' : 'live';
-    const warning = await warningOf(names, use, TAKES_IMPORTED.test(op.name));
+    const imports = TAKES_IMPORTED.test(op.name) ? 'taken' : IGNORES_IMPORTED.test(op.name) ? 'ignored' : undefined;
+    const warning = await warningOf(names, use, imports);
     if (warning !== '') reply.header(WARNING_HEADER, warning);
   });
   // Drops the warning if the response shows that the name was valid: alerts can also be about nodes or automations.

@@ -1,7 +1,7 @@
 import { deviceMetaSchema } from '../../../core/protocol/index.ts';
 import { fieldsOf, storedMetric } from '../../history/index.ts';
 import { Calibration, FormulaStage, FormulaTasks, forEachOutOfRange } from '../../metrics/index.ts';
-import type { Feature, Running, Site } from '../../wiring/index.ts';
+import { type Feature, importedAmong, type Running, type Site } from '../../wiring/index.ts';
 import { metricRoutes } from './routes.ts';
 import { SiteFormulas } from './site-formulas.ts';
 import { SiteMetrics } from './site-metrics.ts';
@@ -11,7 +11,8 @@ type RunningMetrics = Running & { metrics: SiteMetrics };
 /** The users' settings of metrics (calibration, valid range, unit) and the metrics that formulas compute. */
 export const metrics: Feature<RunningMetrics> = { name: 'metrics', start };
 
-function start({ config, clock, state, devices, readings, inspector, broker, owns, admin }: Site): RunningMetrics {
+function start(parts: Site): RunningMetrics {
+  const { config, clock, state, devices, readings, inspector, broker, owns, admin } = parts;
   const { site, store } = config;
   const { settings } = state;
   const { registry, discovery } = readings.live;
@@ -26,6 +27,7 @@ function start({ config, clock, state, devices, readings, inspector, broker, own
     devices: devices.entries,
     statedUnit: (device, metric) => state.devices.statedUnit(site, device, metric),
     storedFields: (device) => fieldsOf({ site, store, clock: admin.clock }, device),
+    imported: () => importedAmong(parts),
     storedMetric: (...name) => storedMetric({ site, store, clock: admin.clock }, ...name),
     warnings: async () =>
       (await inspector.withoutMetricSettings()).map(

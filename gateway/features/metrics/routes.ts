@@ -21,8 +21,11 @@ export function metricRoutes(
       ),
   });
   route(METRIC_SETTINGS.list, async ({ query: { device }, sees }) => {
-    const imported = device ? await metrics.listImported(device, sees) : undefined;
-    return imported ?? metrics.list(device, sees).map((view) => formulas.explain(view));
+    const imported = await metrics.listImported(device, sees);
+    if (device && imported) return imported;
+    const names = new Set(imported?.map((view) => view.device));
+    const others = metrics.list(device, sees).filter((view) => !names.has(view.device));
+    return others.map((view) => formulas.explain(view)).concat(imported ?? []);
   });
   route(METRIC_SETTINGS.set, async ({ params, body }, request) => {
     body.metric = await metrics.storedNameOf(deviceOf(params), body.metric);

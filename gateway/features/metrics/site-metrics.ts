@@ -28,6 +28,8 @@ export interface SiteMetricsOptions {
   statedUnit: (device: string, metric: string) => string | undefined;
   /** The device's stored fields, imported ones too, and whether each is numeric. */
   storedFields?: (device: string) => Promise<Map<string, boolean>>;
+  /** The devices that have only stored history. */
+  imported?: () => Promise<string[]>;
   storedMetric?: (device: string, typed: string, live: object) => Promise<string>;
   /** Warnings about gateways that do not apply a change yet. */
   warnings: () => Promise<string[]>;
@@ -35,6 +37,8 @@ export interface SiteMetricsOptions {
 
 export type Audit = <T>(change: () => Promise<T>) => Promise<T>;
 
+/** A list of all metrics looks up this many imported devices in the store, and has only the settings of the others. */
+const IMPORTED_MAX = 100;
 const LATE = 'A gateway did not confirm the change in time; until it has it, it uses the earlier settings.';
 
 /** Lists the metrics of the site's devices, and checks and makes changes to their settings. */
@@ -102,7 +106,10 @@ export class SiteMetrics {
       change.kind !== undefined || change.counter !== undefined
         ? { kind: change.kind ?? null, counter: change.counter ?? null }
         : {};
-    return this.change(device, metric, { ...change, ...replaced }, audit);
+    const changed = await this.change(device, metric, { ...change, ...replaced }, audit);
+    if (!live && [change.scale, change.offset, change.min, change.max].some((each) => typeof each === 'number'))
+      changed.warnings.push(`${device} has only imported history; a calibration or a range applies to live readings.`);
+    return changed;
   }
 
   /** Audits and makes a change that the caller has checked. */
@@ -115,8 +122,14 @@ export class SiteMetrics {
     return { ...this.#view(this.#entryOrBlank(device), metric), warnings: isOnTime ? known : [...known, LATE] };
   }
 
-  /** The metrics of a device that has only stored history; otherwise undefined. */
-  async listImported(device: string, sees?: Sees): Promise<MetricView[] | undefined> {
+  /** The metrics of a device that has only stored history, or of all such devices; undefined for another device. */
+  async listImported(device?: string, sees?: Sees): Promise<MetricView[] | undefined> {
+    if (device === undefined) {
+      const views: MetricView[] = [];
+      const names = ((await this.#options.imported?.()) ?? []).filter((name) => sees?.(name) !== false);
+      for (const name of names.slice(0, IMPORTED_MAX)) views.push(...((await this.listImported(name, sees)) ?? []));
+      return views;
+    }
     const entry = this.#options.device(device) ? undefined : await this.#withStored(device).catch(() => undefined);
     return entry && metricsOf(entry).flatMap((name) => (sees?.(device, name) === false ? [] : this.#view(entry, name)));
   }
@@ -167,6 +180,7 @@ export class SiteMetrics {
       markedUnit: own(markedUnits(entry, [metric]).markedUnits),
       settings,
       sinceMs,
+      ...(!this.#options.device(entry.device) && { imported: true, unit: settings.unit ?? metricOf(metric)?.symbol }),
       outOfRange: own(entry.outOfRange)?.count ?? 0,
     };
   }
