@@ -21,6 +21,7 @@ export const IMPORT_FIELDS: Record<string, FormField> = {
     label: 'Meter values',
     choices: { total: 'Meter readings', amount: 'Use in each interval', daily: 'Use so far that day' },
   },
+  times: { label: 'Times mark', choices: { start: 'The start of each interval', end: 'The end of each interval' } },
   timeColumn: { label: 'Time column' },
   deviceColumn: { label: 'Device column' },
   metricColumn: { label: 'Quantity column' },
@@ -36,7 +37,8 @@ export const IMPORT_FIELDS: Record<string, FormField> = {
 };
 
 /** Matches a CLI flag with its argument in a message. It also matches quoted text from the file, so that this is left unchanged. */
-const FLAG = /"[^"]*"|(?<= )--([a-z-]+)(?: (?:[A-Z/=]+[a-z]*|[dmy]{3}|serial|point|comma|s|column2=\w+)(?![\w+-]))?/g;
+const FLAG =
+  /"[^"]*"|(?<= )--([a-z-]+)(?: (?:[A-Z/=]+[a-z]*|[dmy]{3}|serial|point|comma|start|end|s|column2=\w+)(?![\w+-]))?/g;
 
 /** Rewords an import message for the console's form. `fields` are the options that the message names, or whose value it quotes. */
 export function inFormWords(message: string, given: object = {}): { text: string; fields: string[] } {

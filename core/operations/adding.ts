@@ -66,6 +66,7 @@ export const IMPORT = {
           drop: list,
           missing: list,
           kind: text,
+          times: z.enum(['start', 'end']).optional(),
           dateFormat: z.enum(DATE_FORMATS).optional(),
           decimal: z.enum(DECIMAL_MARKS).optional(),
           precision: z.enum(PRECISIONS).optional(),

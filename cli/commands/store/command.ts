@@ -104,6 +104,12 @@ Examples:
       'what the numbers mean, as KIND or METRIC=KIND; repeatable',
       (text: string, earlier: string[] = []) => [...earlier, text],
     )
+    .addOption(
+      new Option(
+        '--times <edge>',
+        "whether a row's only time starts or ends its interval; detected if omitted",
+      ).choices(['start', 'end']),
+    )
     .option('--dry-run', 'print the points as line protocol and store nothing', false)
     .details(`
 An imported value overwrites a stored one with the same series, field and timestamp, so an interrupted import is safe

@@ -18,6 +18,7 @@ import type { MeterRows } from '../../../gateway/features/imports/meter-rows.ts'
 import { type ReadOptions, readImport } from '../../../gateway/features/imports/read.ts';
 import { withLiveTypes } from '../../../gateway/features/imports/sources.ts';
 import { assertImportFits, retentionNote, type StoreRemote } from '../../../gateway/features/imports/store-remote.ts';
+import { storedHistory } from '../../../gateway/features/imports/stored-history.ts';
 import { atStoredTimes } from '../../../gateway/features/imports/stored-times.ts';
 import { callSite } from '../../clients/gateway-api.ts';
 import { siteDecoding } from '../../clients/site-decoding.ts';
@@ -130,6 +131,7 @@ async function store(
     const keepBytes = keepBytesOf(data);
     const endpoints = loadEndpoints(resolve(data));
     const edit = await importEditor(endpoints, moved);
+    if ((db ?? remote.database) === remote.database) meters.stored = storedHistory(remote.select, edit);
     const place = (lines: string, isDeleting: boolean) => atStoredTimes(lines, remote.select, isDeleting);
     const written: Written = { lines: 0, refusals: [] };
     const unseen = new Set<string>();
@@ -142,7 +144,6 @@ async function store(
       const { database = db ?? remote.database, policy } = piece.isReadings ? { database: remote.database } : piece;
       if (database !== remote.database && !hasForeignLines(piece.text)) unseen.add(database);
       const isLive = database === remote.database && !Object.hasOwn(ROLLUP_BUCKET_MS, policy ?? '');
-      if (isLive) await meters.checkStored(remote.select);
       const typed = isLive && !outputOf(endpoints.store).isEmbedded ? withLiveTypes(piece.text) : piece.text;
       const text =
         database === remote.database ? await edit(typed, policy === undefined, piece.isRounded && place) : typed;

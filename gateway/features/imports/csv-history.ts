@@ -25,10 +25,15 @@ export async function* csvHistory(
   }
   const fileName = file.reopen === undefined ? 'csv' : basename(report.name).replace(/\.\w+(\.gz)?$/i, '');
   const ids = new Map(devices.map((name) => [name, deviceId(options.device ?? (name || fileName))]));
+  const former = (await meters?.formerNames(table, [...ids.values()][0] ?? deviceId(fileName))) ?? [];
   function* usable(rows: Iterable<TableRow>): Generator<TableRow> {
     for (const row of rows) {
       if (Object.keys(row.values).length === 0) continue;
       row.device = ids.get(row.device) ?? deviceId(row.device);
+      for (const [metric, name] of former) {
+        const { [metric]: value, ...others } = row.values;
+        if (value !== undefined) row.values = { ...others, [name]: value };
+      }
       yield row;
     }
   }

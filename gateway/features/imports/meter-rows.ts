@@ -1,21 +1,31 @@
 /* Finds out whether a meter's column holds totals or amounts, and sees to it that no time is counted twice. */
 import { getOrCreate } from '../../../core/collections/index.ts';
 import type { FileReport, Table, TableRow } from '../../../core/data-files/index.ts';
+import { quantityOf } from '../../../core/data-files/quantities.ts';
 import { isMeterUnit, type MetricUnit } from '../../../core/data-files/units.ts';
 import { metricOf } from '../../../core/protocol/index.ts';
 import { guessedKindOf, type NumberKind } from '../../../core/protocol/number-kinds.ts';
-import { quoteIdentifier } from '../../../core/store-client/index.ts';
 import { HOUR_MS } from '../../../core/time/units.ts';
 import { type ImportKinds, METRICS_MAX } from './kinds.ts';
-import type { Select } from './stored-times.ts';
+import { type Bucket, compare, type Interval, type StoredHistory } from './stored-history.ts';
 
 /** Rows are compared within a window of this size, in which a row counts as 5 and each of its values as 1. */
 const WINDOW_SIZE = 1_500_000;
-const STORED_MAX = 100_000;
+const ALL_TIME: [number, number] = [0, Date.UTC(2100, 0)];
 const USE = /^(?!.*(?:cpu|mem|disk|swap)).*(?:consum|usage|used|verbr[au]|forbru|kulutus)/i;
 const NO_METER = /soc\b|batter|capacity|level|tank|remaining|stored|today|daily|yesterday|forecast/i;
 
-type Target = { site: string; report: FileReport; kinds: ImportKinds; units: MetricUnit[] };
+export type MeterOptions = { times?: 'start' | 'end' | undefined; keepNames?: boolean | undefined };
+type Target = { site: string; report: FileReport; kinds: ImportKinds; units: MetricUnit[]; options: MeterOptions };
+/** A device's metric with a value for each interval. `stepMs` is 0 if the rows are irregular. */
+type Series = {
+  metric: string;
+  rows: TableRow[];
+  stepMs: number;
+  isAmount: boolean;
+  buckets: Bucket[];
+  name?: string | undefined;
+};
 
 const startMs = (row?: TableRow): number => (row ? Number(row.timeNs / 1_000_000n) : Number.NaN);
 
@@ -25,19 +35,25 @@ const isLoad = ({ units, metrics, isEndTime }: Table, metric: string): boolean =
 
 export class MeterRows {
   readonly #target: Target;
-  /** By device and metric. `shiftMs` leads from a row's timestamp back to the start of its interval. */
-  readonly #known = new Map<string, { kind?: NumberKind | undefined; shiftMs: number }>();
-  #unchecked: { device: string; metric: string; rows: TableRow[]; stepMs: number }[] = [];
+  /** By device and metric. */
+  readonly #kinds = new Map<string, NumberKind | undefined>();
+  /** By device: whether its timestamps are the ends of intervals. */
+  readonly #isEnd = new Map<string, boolean>();
+  /** Set it before the first row is read, to compare the rows with the site's history. */
+  stored: StoredHistory | undefined;
 
   constructor(target: Target) {
     this.#target = target;
   }
 
-  /** Passes the rows on, and fills `units`. */
+  /** Passes the rows on, and fills `units`. Throws FILE_INVALID if they would be added to stored amounts of the same time. */
   async *read(table: Table, batches: AsyncIterable<Iterable<TableRow>>): AsyncGenerator<Iterable<TableRow>> {
-    const needsUnit = table.metrics.some((metric) => (table.units.has(metric) ? !metricOf(metric) : USE.test(metric)));
+    const needsUnit = table.metrics.some((metric) => table.units.has(metric) && !metricOf(metric));
     const isHeld =
-      table.isMetered || table.metrics.some((metric) => isLoad(table, metric)) || this.#target.kinds.given.length > 0;
+      this.#target.options.times ||
+      table.isMetered ||
+      table.metrics.some((metric) => isLoad(table, metric) || USE.test(metric)) ||
+      this.#target.kinds.given.length > 0;
     if (!isHeld && !needsUnit) return yield* batches;
     let [held, size] = [[] as TableRow[], 0];
     for await (const rows of batches) {
@@ -52,48 +68,80 @@ export class MeterRows {
     yield* this.#settle(table, held);
   }
 
-  /** Call it before each write. Throws FILE_INVALID if an amount's interval has stored values that it would not overwrite. */
-  async checkStored(select: Select): Promise<void> {
-    const { site, report } = this.#target;
-    for (const { device, metric, rows, stepMs } of this.#unchecked.splice(0)) {
-      const endMs = (row?: TableRow): number => startMs(row) + (row?.lengthMs ?? stepMs);
-      const where = `"site" = '${site}' AND "device" = '${device}' AND time > ${startMs(rows[0])}ms AND time < ${endMs(rows.at(-1))}ms`;
-      const stored = await select(
-        `SELECT ${quoteIdentifier(metric)} FROM "reading" WHERE ${where} LIMIT ${STORED_MAX}`,
-      );
-      let at = 0;
-      for (const timeMs of stored?.values.map(([time]) => Date.parse(String(time))) ?? []) {
-        while (startMs(rows[at + 1]) <= timeMs) at++;
-        if (timeMs === startMs(rows[at]) || timeMs >= endMs(rows[at])) continue;
-        const reason = `${device} has other values of "${metric}" within this interval, and both would be counted`;
-        throw report.error(`${reason}; delete those first, or set another --device NAME`, rows[at]?.line);
-      }
+  /**
+   * Release 0.5.0 read the letter of `Current phase A` as a unit, and named the metric `phase.current`. Returns the names of that kind
+   * under which the device has its history, so that later files continue it.
+   */
+  async formerNames({ metrics }: Table, device: string): Promise<Map<string, string>> {
+    const { site, report, options } = this.#target;
+    const has = async (metric: string) => (await this.stored?.(site, device, metric, ALL_TIME, 1))?.buckets[0];
+    const names = new Map<string, string>();
+    for (const column of options.keepNames ? [] : report.mapping) {
+      const { from, to } = column;
+      const former = from === to && /[ _][AC]$/.test(to) && quantityOf(to.replace(/.(.)$/, ' ($1)'))?.metric;
+      if (!former || metrics.includes(former) || !(await has(former)) || (await has(to))) continue;
+      report.warn(`"${from}" continues the stored metric ${former}; to keep it apart, set --keep-names`);
+      names.set(to, former);
+      column.to = former;
     }
+    return names;
   }
 
-  *#settle(table: Table, all: TableRow[]): Generator<TableRow[]> {
-    this.#unchecked = [];
+  async *#settle(table: Table, all: TableRow[]): AsyncGenerator<TableRow[]> {
+    const {
+      site,
+      report,
+      options: { times },
+    } = this.#target;
     const shifts = new Map<TableRow, number>();
     for (const [device, own] of Map.groupBy(all, (row) => row.device)) {
       own.sort((a, b) => Number(a.timeNs - b.timeNs));
+      const series: Series[] = [];
       for (const metric of table.metrics) {
         const isMeasurement = metricOf(metric) !== undefined && guessedKindOf(metric) === 'measurement';
         const numeric =
           isMeasurement && !isLoad(table, metric) ? [] : own.filter(({ values }) => typeof values[metric] === 'number');
-        const rows = withoutOverlaps(numeric, metric, this.#target.report);
+        const rows = withoutOverlaps(numeric, metric, report);
         if (rows.length === 0) continue;
         const gaps = rows.slice(1).map((row, at) => startMs(row) - startMs(rows[at]));
         const medianMs = gaps.sort((a, b) => a - b)[gaps.length >> 1] ?? 0;
         const stepMs = gaps.filter((gap) => gap === medianMs).length * 2 > gaps.length ? medianMs : 0;
-        const learn = () => this.#learn(table, device, metric, rows, stepMs);
-        const { kind, shiftMs } = getOrCreate(this.#known, `${device} ${metric}`, learn);
-        if (kind === 'amount') this.#unchecked.push({ device, metric, rows, stepMs });
-        if (shiftMs > 0) for (const row of rows) shifts.set(row, shiftMs);
+        const key = `${device} ${metric}`;
+        if (!this.#kinds.has(key)) this.#kinds.set(key, this.#learn(table, device, metric, rows));
+        const isAmount = this.#kinds.get(key) === 'amount';
+        const isCurve = !this.#kinds.get(key) && isLoad(table, metric) && stepMs >= HOUR_MS / 12;
+        if (!isAmount && !isCurve && !(times && !this.#kinds.get(key))) continue;
+        const range: [number, number] = [
+          startMs(rows[0]) - stepMs,
+          startMs(rows.at(-1)) + (rows.at(-1)?.lengthMs ?? stepMs),
+        ];
+        series.push({
+          metric,
+          rows,
+          stepMs,
+          isAmount,
+          buckets: [],
+          ...(await this.stored?.(site, device, metric, range)),
+        });
+      }
+      if (series.length === 0) continue;
+      const isEnd = !table.hasIntervals && getOrCreate(this.#isEnd, device, () => this.#readsEnds(table, series));
+      for (const each of series) {
+        const { overlapping, kept } = compare(intervalsOf(each, isEnd), each.isAmount ? each.buckets : []);
+        if (overlapping > 0 && !table.units.has(each.metric) && !this.#target.kinds.givenFor(each.metric))
+          report.warn(`other values of "${each.metric}" are stored for this period; as amounts, both would be counted`);
+        else if (overlapping > 0) throw this.#refusal(each, isEnd, 'for intervals that overlap these');
+        if (kept > 0)
+          report.warn(
+            `some stored values of "${each.metric}" differ, and stay, since only their rollups are left; delete them first`,
+          );
+        if (shiftOf(each, isEnd) > 0) for (const row of each.rows) shifts.set(row, each.stepMs);
       }
     }
     for (const [row, shiftMs] of shifts) {
       // A total stays at the time when it was read.
-      const isTotal = ([metric]: [string, unknown]) => this.#known.get(`${row.device} ${metric}`)?.kind === 'total';
+      const isTotal = ([metric]: [string, unknown]) =>
+        (this.#kinds.get(`${row.device} ${metric}`) ?? 'amount') !== 'amount';
       for (const [metric, value] of Object.entries(row.values).filter(isTotal)) {
         all.push({ ...row, series: metric, values: { [metric]: value } });
         delete row.values[metric];
@@ -104,7 +152,49 @@ export class MeterRows {
       yield all.slice(at, at + 1_000).filter(({ values }) => Object.keys(values).length > 0);
   }
 
-  #learn(table: Table, device: string, metric: string, rows: TableRow[], stepMs: number) {
+  /** Decides whether a device's timestamps are the ends of its intervals, and says so. */
+  #readsEnds(table: Table, series: Series[]): boolean {
+    const {
+      report,
+      options: { times },
+    } = this.#target;
+    const short = series.filter((each) => shiftOf(each, true) > 0);
+    if (times === 'end' && short.length < series.length)
+      throw report.error('the rows must be evenly spaced, and at most an hour apart, for --times');
+    if (table.isEndTime && short.length < series.length)
+      report.warn('amounts that are uneven or over an hour apart count from their timestamp on, although it is an end');
+    if (short.length === 0) return false;
+    // Whole days that run from 00:15 to 24:00 are timed at the ends of their intervals.
+    const isWhole = ({ rows, stepMs }: Series) =>
+      [startMs(rows[0]) - stepMs, startMs(rows.at(-1))].every(table.isMidnight);
+    const wanted = times ? times === 'end' : table.isEndTime || short.some(isWhole);
+    // Stored values that fit only the other reading were imported that way. Mixing the two would repeat or overwrite an interval.
+    const misfit = series.find((each) => {
+      const match = (isEnd: boolean) => compare(intervalsOf(each, isEnd), each.buckets);
+      const [own, other] = [match(wanted), match(!wanted)];
+      return other.changed * 10 < own.changed && (other.same > 1 || (wanted && !times));
+    });
+    if (misfit && times) throw this.#refusal(misfit, !wanted, 'whose times were read the other way');
+    const isEnd = misfit ? !wanted : wanted;
+    const [read, other] = isEnd ? ['end', 'start'] : ['start', 'end'];
+    if (!times)
+      report.warn(
+        `the times were read as the ${read}s of intervals${misfit ? ', like those already stored' : ''}; if they are the ${other}s, set --times ${other}`,
+      );
+    return isEnd;
+  }
+
+  #refusal(series: Series, isEnd: boolean, which: string): Error {
+    const { name, metric } = series;
+    const intervals = intervalsOf(series, isEnd);
+    const [first, last] = [intervals[0], intervals.at(-1)] as [Interval, Interval];
+    const [from, to] = [first.atMs, last.atMs + last.lengthMs].map((ms) => new Date(ms).toISOString());
+    return this.#target.report.error(
+      `${name} has values of "${metric}" ${which}, and both would be counted; delete those from ${from} to ${to} first, or set another --device NAME`,
+    );
+  }
+
+  #learn(table: Table, device: string, metric: string, rows: TableRow[]): NumberKind | undefined {
     const { site, report, kinds, units } = this.#target;
     const [unit = '', given] = [table.units.get(metric), kinds.givenFor(metric)];
     const isUse = USE.test(metric) || table.hasIntervals || table.isEndTime;
@@ -113,20 +203,29 @@ export class MeterRows {
     const found = isOpen ? kindOf(values, isUse) : undefined;
     if (isOpen && !found && (isUse || !metricOf(metric)))
       report.warn(`"${metric}" may hold meter readings (total) or each interval's use (amount); set --kind KIND`);
-    if (!unit && (USE.test(metric) || (isUse && /^val/i.test(metric))))
+    const lacksUnit = !unit && (USE.test(metric) || (isUse && /^val/i.test(metric)));
+    if (lacksUnit)
       report.warn(`"${metric}" has no unit; if it is in kWh, set ${report.option('unit', `"${metric}=kWh"`)}`);
     if (units.length >= METRICS_MAX)
       report.warn(`only ${METRICS_MAX} metrics over all devices get their unit and kind`);
     else if (unit && (found || !metricOf(metric)))
       units.push({ site, device, metric, unit, ...(found && { kind: found }) });
-    // Whole days that run from 00:15 to 24:00 are timed at the ends of their intervals.
-    const isEnd = () => table.isEndTime || [startMs(rows[0]) - stepMs, startMs(rows.at(-1))].every(table.isMidnight);
-    const isPerInterval = (given ?? found) === 'amount' || (!given && isLoad(table, metric) && stepMs >= HOUR_MS / 12);
-    const shiftMs = isPerInterval && !table.hasIntervals && stepMs <= HOUR_MS && isEnd() ? stepMs : 0;
-    if (shiftMs > 0)
-      report.warn('the times were read as the ends of intervals, and each value has the time of its start');
-    return { kind: given ?? found, shiftMs };
+    // A column without a unit gets no setting, but is timed as it will be once its unit is given.
+    const likely = unit || NO_METER.test(metric) ? undefined : kindOf(values, isUse);
+    return given ?? found ?? (likely === 'total' || lacksUnit ? likely : undefined);
   }
+}
+
+/** The time from the start of a row's interval to its timestamp. Longer intervals are not moved, since days differ in length. */
+const shiftOf = ({ stepMs }: Series, isEnd: boolean): number => (isEnd && stepMs <= HOUR_MS ? stepMs : 0);
+
+function intervalsOf(series: Series, isEnd: boolean): Interval[] {
+  const { metric, rows, stepMs } = series;
+  return rows.map((row) => ({
+    atMs: startMs(row) - shiftOf(series, isEnd),
+    lengthMs: row.lengthMs ?? stepMs,
+    value: Number(row.values[metric]),
+  }));
 }
 
 /** Totals never fall, and amounts go up and down by a good part of their size. `isUse`: the headings suggest amounts. */

@@ -6,12 +6,12 @@ import { csvHistory } from './csv-history.ts';
 import { type LayoutOptions, laidOut } from './influx-layout.ts';
 import { InfluxMapping } from './influx-mapping.ts';
 import { ImportKinds } from './kinds.ts';
-import { MeterRows } from './meter-rows.ts';
+import { type MeterOptions, MeterRows } from './meter-rows.ts';
 import { ownPieces } from './own-export.ts';
 import { openOwnExport } from './own-records.ts';
 import { formatOf, type ImportFormat, pointLines, TimestampScaler } from './sources.ts';
 
-export type ReadOptions = FileOptions & LayoutOptions & { format?: ImportFormat; kind?: string[] };
+export type ReadOptions = FileOptions & LayoutOptions & MeterOptions & { format?: ImportFormat; kind?: string[] };
 
 /** Converts a file to line protocol. The other results are complete once `pieces` has ended. Throws FILE_INVALID. */
 export async function readImport(file: TextFile, options: ReadOptions, ownSite: string, timeZone: string) {
@@ -26,7 +26,7 @@ export async function readImport(file: TextFile, options: ReadOptions, ownSite: 
   const series = new InfluxMapping(options, site, report);
   const kinds = new ImportKinds(options.kind ?? [], report);
   const isInstant = kinds.given.length > 0 && kinds.given.every(({ kind }) => kind !== 'amount');
-  const meters = new MeterRows({ site, report, kinds, units });
+  const meters = new MeterRows({ site, report, kinds, units, options });
   const pieces = kinds.watch(
     own
       ? ownPieces(own, options, { site, report, devices, units })

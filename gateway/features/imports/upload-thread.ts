@@ -9,6 +9,7 @@ import { type ParsedLine, parseLines } from '../../../core/line-protocol/index.t
 import type { ImportResult } from '../../../core/operations/adding.ts';
 import { lineEditor, underPresentNames } from './edited.ts';
 import { readImport } from './read.ts';
+import { storedHistory } from './stored-history.ts';
 import { atStoredTimes } from './stored-times.ts';
 import type { Upload } from './upload.ts';
 
@@ -47,8 +48,8 @@ try {
   const { pieces, kinds, units, meters } = await readImport(file, asked, known.site, timeZone);
   const moved = new Map<string, Set<string>>();
   const edit = lineEditor(known, moved, (text) => report.warn(text));
+  meters.stored = storedHistory((query) => ask({ query }), edit);
   for await (const piece of pieces) {
-    await meters.checkStored((query) => ask({ query }));
     const lines = await edit(piece.text, true, async (named, isDeleting) => {
       parseLines(Buffer.from(named), { line: summarize, malformed() {} });
       return piece.type === 'lines' && piece.isRounded && !dryRun

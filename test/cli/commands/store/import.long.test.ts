@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { connectTo } from '../../../compatibility/scenario.ts';
 import { sample } from '../../../core/data-files/read.ts';
+import { logIn } from '../../../dashboards/support/session.ts';
 import { TestNode } from '../../../support/in-process/index.ts';
 import { lattice } from '../../../support/mesh.ts';
 import { patiently } from '../../../support/patiently.ts';
@@ -123,4 +124,146 @@ it('treats an imported device as a device, and keeps what its owner has set', as
   await output('device remove hu* --yes');
   expect((await cli('device set hut --label Gone')).code).toBe(1);
   expect((await cli('device list')).stdout).not.toContain('"hut"');
+});
+
+const USES = [2, 1, 3, 1, 4, 2];
+const nsOf = (at: number) => BigInt(Date.parse(`${hour(at)}+02:00`)) * 1_000_000n;
+const timed = (device: string, heading: string, first = 1) =>
+  fileOf(`${device}.csv`, `${heading},Usage_kWh\n${USES.map((use, at) => `${hour(first + at)},${use}\n`).join('')}`);
+const usedBy = async (device: string) =>
+  (await output(`data consumption --device ${device} --from 2025-10-14 --to 2025-10-15`))[0]?.['consumption'];
+
+/** Stores `[hour, values]` as release 0.5.0 left them: as readings 1 ns apart, or only as the rollups of `policy`. */
+async function seed(device: string, policy: string, hours: [number, number[]][], metric = 'Usage_kWh') {
+  const lines = hours.flatMap(([at, values]) => {
+    const parts = {
+      sum: values.reduce((a, b) => a + b),
+      count: `${values.length}i`,
+      min: Math.min(...values),
+      max: Math.max(...values),
+      last: values.at(-1),
+    };
+    return policy
+      ? `${Object.entries(parts).map(([part, value]) => `${metric}_${part}=${value}`)} ${nsOf(at)}`
+      : values.map((value, ns) => `${metric}=${value} ${nsOf(at) + BigInt(ns)}`);
+  });
+  const text = lines.map((line) => `reading,device=${device},site=home ${line}\n`).join('');
+  await output(
+    `store import ${fileOf('seed.lp', `# DML\n${policy && `# CONTEXT-RETENTION-POLICY: ${policy}\n`}${text}`)}`,
+  );
+}
+
+async function expectRefused(args: string): Promise<string> {
+  const { code, stdout, stderr } = await cli(`store import ${args}`);
+  expect([code, stdout + stderr]).toEqual([2, expect.stringContaining('both would be counted')]);
+  return stdout + stderr;
+}
+
+it.each(['', '1m', '1h'])('adds nothing to a sum row or to end times stored in the policy "%s"', async (policy) => {
+  await seed(`sum${policy}`, policy, [[1, [2, 13]]]);
+  await expectRefused(timed(`sum${policy}`, 'Time'));
+  const late = `late${policy}`;
+  await seed(
+    late,
+    policy,
+    USES.map((use, at) => [at + 1, [use]]),
+  );
+  await expectRefused(`${timed(late, 'End')} --times end`);
+  expect((await cli(`store import ${timed(late, 'End')}`)).stderr).toContain('like those already stored');
+  await patiently(async () => expect(await usedBy(late)).toBe(13));
+});
+
+it('does not overwrite the last interval of a file whose end times were stored as they were', async () => {
+  await seed('monthly', '', [[1, [7]]]);
+  await output(`store import ${timed('monthly', 'End', 2)}`);
+  await patiently(async () => expect(await usedBy('monthly')).toBe(20));
+});
+
+it("refuses hours over a day's rollup, also under a former name, until that is deleted", async () => {
+  await seed('daily', '1m', [[0, [13]]]);
+  await seed('daily', '1h', [[0, [13]]]);
+  const file = timed('daily', 'Time', 0);
+  await expectRefused(file);
+  await output('device rename daily mains --yes');
+  const [, from, to] = await patiently(async () => {
+    expect(JSON.stringify(await output('data edits'))).not.toMatch(/"state":"(?!done)/);
+    return /mains has .* from (\S+) to (\S+)/.exec(await expectRefused(file)) ?? [];
+  });
+  await output(`data delete --device mains --from ${from} --to ${to} --yes`);
+  await patiently(() => output(`store import ${file}`));
+  await patiently(async () => expect(await usedBy('mains')).toBe(13));
+});
+
+it('continues a phase under the name that 0.5.0 gave it', async () => {
+  await seed('panel', '1h', [[0, [5]]], 'phase.current');
+  const file = fileOf('panel.csv', `time,Current phase A\n${hour(3)},6\n`);
+  expect(await output(`store import ${file}`)).toMatchObject([{ mapping: [{ to: 'phase.current' }] }]);
+  expect(await output('metric list panel')).toMatchObject([[{ metric: 'phase.current' }]]);
+  expect(await output(`store import ${file} --device new`)).toMatchObject([{ mapping: [{ to: 'Current phase A' }] }]);
+});
+
+it("costs March, October and the year at ENTSO-E's prices", async () => {
+  const [spring, autumn] = [Date.parse('2025-03-30T01:00Z'), Date.parse('2025-10-26T01:00Z')];
+  const label = (ms: number) => {
+    const isSummer = ms >= spring && ms < autumn;
+    const zone = [spring, autumn].some((at) => ms === at || ms === at - 3_600_000)
+      ? isSummer
+        ? ' (CEST)'
+        : ' (CET)'
+      : '';
+    return new Date(ms + (isSummer ? 2 : 1) * 3_600_000)
+      .toISOString()
+      .replace(/(\d+)-(\d+)-(\d+)T(.{8}).*/, `$3/$2/$1 $4${zone}`);
+  };
+  const hours = Array.from({ length: 8_760 }, (_, at) => ({
+    ms: Date.UTC(2025, 0, 1, at - 1),
+    use: 1 + ((at * 7) % 5),
+    price: (at % 13) * 30 - 20,
+  }));
+  const prices = hours.map(({ ms, price }) => `"${label(ms)} - ${label(ms + 3_600_000)}","BZN|AT","${price}"\n`);
+  const uses = hours.map(({ ms, use }) => `${new Date(ms).toISOString()},${use}\n`);
+  await output(`store import ${fileOf('market.csv', `"MTU (CET/CEST)","Area","Price"\n${prices.join('')}`)}`);
+  await output(`store import ${fileOf('flat.csv', `Time,Usage_kWh\n${uses.join('')}`)}`);
+  await output('meter set flat:Usage_kWh grid');
+  await output('price set flat:Usage_kWh 0 --currency EUR --from 2025-01-01 --spot market:Price,1h,MWh');
+  for (const month of ['03', '10', '']) {
+    const own = hours.filter(({ ms }) => label(ms).includes(`${month}/2025`));
+    const total = expect.closeTo(own.reduce((sum, { use, price }) => sum + (use * price) / 1_000, 0));
+    const line = `energy --period ${month ? 'month' : 'year'} --date 2025-${month || '01'}-01`;
+    await patiently(async () =>
+      expect(await output(line)).toMatchObject([{ current: { sections: [{ costs: [{ total }] }] } }]),
+    );
+  }
+});
+
+it("prices a day's amount over the day, and not at the rate of its midnight", async () => {
+  const rows = USES.map((use, at) => `2025-06-1${at},${use}\n`).join('');
+  await output(`store import ${fileOf('days.csv', `Date,Usage_kWh\n${rows}`)}`);
+  await output('price set days:Usage_kWh 5 --currency EUR --from 2025-01-01 --rate 00:00-06:00=1');
+  expect(await output('data consumption --cost --device days --from 2025-06-10 --to 2025-06-16')).toMatchObject(
+    USES.map((use) => ({ cost: 4 * use, note: 'cost-estimated' })),
+  );
+});
+
+it('lists imported metrics within a scope, and says what ignores them', async () => {
+  await output(`store import ${fileOf('attic.csv', `time,temperature\n${hour(0)},6\n`)}`);
+  const view = { device: 'attic', metric: 'temperature', unit: '°C', imported: true };
+  expect((await output('metric list'))[0]).toContainEqual(expect.objectContaining(view));
+  for (const line of [
+    'metric set attic temperature --max 3',
+    'metric add attic twice --formula 2*temperature',
+    'metric add other twice --formula 2*temperature@attic',
+    'alert add warm --when temperature>3 --device attic',
+  ])
+    expect.soft(JSON.stringify(await cli(line)), line).toContain('attic has only imported history');
+  await output('device set attic --location Roof');
+  const user = JSON.parse((await cli('user add roofer --role reader --location Roof')).stdout);
+  const scoped = await logIn(node, user);
+  expect((await scoped.send('GET', '/api/gateway/device-metrics')).body).toMatchObject([view]);
+  expect((await scoped.send('GET', '/api/gateway/device-metrics?device=flat')).body).toEqual([]);
+  const energy = await scoped.send('GET', '/api/gateway/energy?date=2025-03-01');
+  expect([energy.status, JSON.stringify(energy.body)]).toEqual([200, expect.not.stringContaining('flat')]);
+  expect((await scoped.send('POST', '/api/gateway/data/import', { name: 'attic.csv', contentBase64: '' })).status).toBe(
+    403,
+  );
 });

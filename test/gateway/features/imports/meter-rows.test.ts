@@ -158,3 +158,25 @@ it.each<[string, (at: number) => unknown]>([
   const { points } = await imported([`kWh,To,${heading}`, ...rows, `13,${time(6)},${time(0)}`]);
   expect(points['kWh']).toEqual(fromStart(USES));
 });
+
+it('says how it read the times, and takes the other reading', async () => {
+  expect((await hourly('Import kWh', USES)).warnings).toMatch(/read as the starts.*--times end/);
+  for (const heading of ['Import kWh', 'Price']) {
+    const { points, warnings } = await hourly(heading, USES, { times: 'end' });
+    expect([points[heading], warnings]).toEqual([
+      fromStart(USES, START_MS - HOUR_MS),
+      expect.not.stringContaining('--times'),
+    ]);
+  }
+  const ended = ['End,kWh', ...USES.map((use, at) => `${hour(at)},${use}`)];
+  expect((await imported(ended)).warnings).toMatch(/read as the ends.*--times start/);
+  expect((await imported(ended, { times: 'start' })).points['kWh']).toEqual(fromStart(USES));
+});
+
+it('times a column alike before and after its unit is given', async () => {
+  const lines = ['End,Usage,Index', ...USES.map((use, at) => `${hour(at + 1)},${use},${900 + at}`)];
+  for (const unit of [[], ['Usage=kWh']]) {
+    const { points } = await imported(lines, { unit });
+    expect([points['Usage'], points['Index']?.[0]]).toEqual([fromStart(USES), [START_MS + HOUR_MS, 900]]);
+  }
+});
