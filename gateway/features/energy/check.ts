@@ -1,15 +1,18 @@
 import { LatticeError } from '../../../core/errors/index.ts';
 import { suitsRole, unitsOfRole } from '../../../core/history/energy/candidates.ts';
 import { type Meter, meaningOf, meterMeaningOf } from '../../../core/history/index.ts';
-import { factsOf, isStoredNumber } from '../../history/index.ts';
+import { factsOf, fieldsOf } from '../../history/index.ts';
 import type { Site } from '../../wiring/index.ts';
 import { siteViewOf } from '../export/site-view.ts';
 
 /** Throws USAGE unless the metric can have the role, in `givenUnit` or else in its own unit. */
 export async function checkMeter(site: Site, { device, metric, role }: Meter, givenUnit?: string): Promise<void> {
   const view = await siteViewOf(site);
-  if (typeof view.device(device)?.metrics[metric] !== 'number' && !(await isStoredNumber(view, device, metric)))
-    throw new LatticeError('USAGE', `${device} has no counter ${metric}. ${site.devices.warning([device])}`.trim());
+  if (typeof view.device(device)?.metrics[metric] !== 'number') {
+    const stored = [...(await fieldsOf(view, device))].flatMap(([name, isNumber]) => (isNumber ? name : []));
+    const hint = stored[0] ? `Its metrics include: ${stored.slice(0, 20).join(', ')}.` : site.devices.warning([device]);
+    if (!stored.includes(metric)) throw new LatticeError('USAGE', `${device} has no counter ${metric}. ${hint}`.trim());
+  }
   const own = meaningOf(metric, factsOf(metric, view.device(device), view.setting(device, metric)));
   const unit = givenUnit ?? own.unit;
   if (!suitsRole(unit, role)) {

@@ -152,7 +152,7 @@ export default (farm: Farm): void => {
       expect((await run('meter list')).stdout).toMatch(/cellar:water +water/);
       expect((await run('metric list cellar')).stdout).toMatch(/water.*m³/);
 
-      expect(await run('meter set cellar:water water --retired 14.5.26')).toMatchObject({ code: 2 });
+      expect((await run('meter set cellar:water water --retired 14.5.26')).stderr).toContain('must be a date');
       await page.locator('[data-key="cellar:power"]').getByRole('button', { name: 'Assign' }).click();
       await dialog.getByLabel('Taken out on').fill('2026-05-14');
       await farm.check(page, 'energy-retired');
