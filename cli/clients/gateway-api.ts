@@ -37,6 +37,7 @@ const liveDeviceSchema = z.object({
   silence: z.custom<SilenceLimit>().optional(),
   meta: z.record(z.string(), z.unknown()).optional(),
   metrics: z.record(z.string(), z.unknown()),
+  route: z.object({ from: z.string(), to: z.string(), named: z.string() }).optional(),
   input: z.string().optional(),
   units: z.record(z.string(), z.string()).optional(),
   labels: z.record(z.string(), z.string()).optional(),

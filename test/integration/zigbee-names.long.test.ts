@@ -40,6 +40,9 @@ it('merges the two names of an earlier rename, follows the next, and reports a r
   await send('newer', { temperature: -18 });
   await shows({ label: 'Fish', meta: { name: 'newer' }, metrics: { temperature: -18 } });
 
+  await list('newer', 'Cheese');
+  await eventually(async () => expect(await node.cli('device list')).toMatch(/z\.old .* Fish .*\nz\.spare .* Cheese/));
+
   await node.cli('device remove z.spare --yes');
   await list();
   await shows({ availability: 'offline' });

@@ -60,11 +60,11 @@ export function deviceList(options: ListOptions): Promise<number> {
     const devices = all.filter((each) => !retired.includes(each));
     for (const { device } of retired.filter(({ account }) => account === 'registered'))
       io().stderr.write(`A replaced sensor can still log in. To revoke that: lattice device remove ${device}\n`);
-    const hasLabels = devices.some(({ label, location }) => label ?? location);
+    const hasLabels = devices.some((each) => labelOf(each) ?? each.location);
     const hasPolled = devices.some(({ poll }) => poll);
     const rows = devices.map((each) => [
       ...rowOf(each),
-      ...(hasLabels ? [each.label ?? '-', each.location ?? '-'] : []),
+      ...(hasLabels ? [labelOf(each) ?? '-', each.location ?? '-'] : []),
       ...(hasPolled ? pollCells(each.poll) : []),
     ]);
     const text =
@@ -137,6 +137,11 @@ function named(devices: Device[], name: string): Device | undefined {
   const found = exact.length > 0 ? exact : devices.filter(({ meta, label }) => [label, meta?.['name']].some(isName));
   if (found.length <= 1) return found[0];
   throw new LatticeError('USAGE', `Several devices have that name: ${found.map(({ device }) => device).join(', ')}.`);
+}
+
+/** The user's label, or else the name of a device that was renamed at its bridge. */
+function labelOf({ label, route, meta }: Device): string | undefined {
+  return label ?? (route?.named === route?.from ? undefined : oneLine(String(meta?.['name'] ?? '-'), 60));
 }
 
 function pollCells(poll: PollState | undefined): string[] {
