@@ -15,10 +15,10 @@ import {
 import { type Calibration, type ConsumptionQuery, consumptionOf, risesLikeTotal } from './consumption/index.ts';
 import { type StoredMeter, storedSteps } from './consumption/stored.ts';
 import { type Billed, meterBillOf, type Price } from './costs/index.ts';
-import { KW_PER_UNIT } from './energy/meters.ts';
 import { type Era, hasReadings, sourceWithin } from './eras.ts';
 import type { ExportEvent, ExportRow } from './events.ts';
 import { exportMeans, limitTotals } from './means/index.ts';
+import { KW_PER_UNIT } from './meters.ts';
 import { nearNames } from './near-names.ts';
 import { type Periods, periodsOf, QUARTER_MS, widened } from './periods.ts';
 import { clipped, matchesPattern, type Selection, type TimeRange, timeRangeOf } from './selection.ts';

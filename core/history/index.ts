@@ -45,16 +45,6 @@ export {
   type PointEdit,
   pointEditSchema,
 } from './edits.ts';
-export {
-  ancestorsOf,
-  hasRoleIn,
-  type Meter,
-  type MeterKey,
-  meterId,
-  NESTING_ROLES,
-  ROLE_UNITS,
-  treeOf,
-} from './energy/meters.ts';
 export { type Era, hasReadings, sourceWithin } from './eras.ts';
 export {
   ERASE_PATH,
@@ -89,6 +79,16 @@ export {
 } from './export.ts';
 export { influxQlSource } from './influxql-source.ts';
 export { chartMeans, eachStretch, exportMeans } from './means/index.ts';
+export {
+  ancestorsOf,
+  hasRoleIn,
+  type Meter,
+  type MeterKey,
+  meterId,
+  NESTING_ROLES,
+  ROLE_UNITS,
+  treeOf,
+} from './meters.ts';
 export { metricsQlSource } from './metricsql-source.ts';
 export { MOVE_PATH, type MoveStep, type MoveStepRequest, moveStepRequestSchema, moveStepSchema } from './move.ts';
 export { nearNames } from './near-names.ts';

@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { operation } from '../gateway-client/index.ts';
 import { QUANTITIES } from '../history/costs/prices.ts';
-import { ROLES } from '../history/energy/meters.ts';
+import { ROLES } from '../history/meters.ts';
 import { meshName } from './devices.ts';
 
 const key = z.object({ device: meshName, metric: z.string().min(1, 'name a meter as DEVICE:METRIC').max(256) });

@@ -1,6 +1,6 @@
 import { printResult, table } from '../../../core/command/output.ts';
-import { type MeterKey, meterId } from '../../../core/history/energy/meters.ts';
 import { chargeCells, daysText, inWords, LINE_LABELS, moneyText } from '../../../core/history/energy/text.ts';
+import { type MeterKey, meterId } from '../../../core/history/meters.ts';
 import { localTime } from '../../../core/history/text-formats.ts';
 import { METERS, type Section } from '../../../core/operations/energy.ts';
 import { callSite } from '../../clients/gateway-api.ts';

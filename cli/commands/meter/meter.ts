@@ -1,6 +1,6 @@
 import { printResult, table } from '../../../core/command/output.ts';
-import { type Meter, meterId, meterKeyOf, type Role } from '../../../core/history/energy/meters.ts';
 import { retiredText } from '../../../core/history/energy/text.ts';
+import { type Meter, meterId, meterKeyOf, type Role } from '../../../core/history/meters.ts';
 import { METERS } from '../../../core/operations/energy.ts';
 import { callSite } from '../../clients/gateway-api.ts';
 

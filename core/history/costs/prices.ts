@@ -1,5 +1,5 @@
 /* Decides which price applies to a counter. The web console imports this file too, so it must run in a browser. */
-import type { Meter, Role } from '../energy/meters.ts';
+import type { Meter, Role } from '../meters.ts';
 import { type Rate, rateText } from './rates.ts';
 
 export const QUANTITIES = ['electricity', 'water', 'gas'] as const;

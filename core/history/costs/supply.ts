@@ -3,7 +3,7 @@
  * prices name them. This module turns them into prices of single meters, so that the meters' costs add up to the bill wherever they are
  * computed: in a gateway, a store or a hub.
  */
-import type { Meter } from '../energy/meters.ts';
+import type { Meter } from '../meters.ts';
 import { type MetricName, type Price, priceId, QUANTITIES, targetId, unitFactor, withDefaults } from './prices.ts';
 
 type Supply = Record<'registers' | 'exporters', MetricName[]>;

@@ -1,6 +1,6 @@
 /* Finds the metrics that look like meters. The web console imports this file too, so it must run in a browser. */
 import { unitFactor } from '../costs/prices.ts';
-import { KW_PER_UNIT, ROLE_UNITS, type Role } from './meters.ts';
+import { KW_PER_UNIT, ROLE_UNITS, type Role } from '../meters.ts';
 
 const UNITS = ['kWh', 'Wh', 'MWh', 'W', 'kW', 'm³', 'L', 'gal', 'ft³'];
 /** The first role that matches a meter's names and suits its unit is suggested. */

@@ -1,7 +1,7 @@
 /* The words for an energy balance, on the Energy page and on the command line. This file must run in a browser. */
 import { DAY_MS } from '../../time/units.ts';
 import type { Charge } from '../costs/prices.ts';
-import type { MeterKey } from './meters.ts';
+import type { MeterKey } from '../meters.ts';
 
 export const LINE_LABELS = {
   used: 'Used',

@@ -1,7 +1,7 @@
 import type { Sees } from '../../../core/auth/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
-import { KW_PER_UNIT } from '../../../core/history/energy/meters.ts';
 import { HEADER_FIELDS, nearNames } from '../../../core/history/index.ts';
+import { KW_PER_UNIT } from '../../../core/history/meters.ts';
 import type { MetricChanged, MetricView, SetRequest } from '../../../core/operations/metrics.ts';
 import {
   converterOf,

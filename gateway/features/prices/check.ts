@@ -1,6 +1,5 @@
 import { LatticeError } from '../../../core/errors/index.ts';
 import { withDefaults } from '../../../core/history/costs/prices.ts';
-import type { Meter } from '../../../core/history/energy/meters.ts';
 import {
   hasRoleIn,
   type MetricName,
@@ -14,6 +13,7 @@ import {
   unitsFor,
   withRoles,
 } from '../../../core/history/index.ts';
+import type { Meter } from '../../../core/history/meters.ts';
 import { deviceKey } from '../../../core/protocol/index.ts';
 import { factsOf, isStoredNumber, storedMetric } from '../../history/index.ts';
 import type { Site } from '../../wiring/index.ts';

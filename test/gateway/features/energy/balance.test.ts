@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { meterKeyOf, type Role } from '../../../../core/history/energy/meters.ts';
 import { type Price, type Source, treeOf } from '../../../../core/history/index.ts';
+import { meterKeyOf, type Role } from '../../../../core/history/meters.ts';
 import type { Scan } from '../../../../core/history/source.ts';
 import type { Balance } from '../../../../core/operations/energy.ts';
 import { seededRandom } from '../../../../core/random/index.ts';

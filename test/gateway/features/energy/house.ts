@@ -1,7 +1,8 @@
 /* A house whose meters' readings are derived from hourly flows, and the balance that the Energy page would show for it. */
-import type { Meter } from '../../../../core/history/energy/meters.ts';
-import { meterKeyOf } from '../../../../core/history/energy/meters.ts';
+
 import { exportEvents, type Price, type Source, withRoles } from '../../../../core/history/index.ts';
+import type { Meter } from '../../../../core/history/meters.ts';
+import { meterKeyOf } from '../../../../core/history/meters.ts';
 import type { Scan } from '../../../../core/history/source.ts';
 import { balanceOf } from '../../../../gateway/features/energy/balance.ts';
 import { windowsBetween } from '../../../../gateway/features/energy/windows.ts';

@@ -1,5 +1,5 @@
-import type { MeterKey } from '../../../../../core/history/energy/meters.ts';
 import { daysText } from '../../../../../core/history/energy/text.ts';
+import type { MeterKey } from '../../../../../core/history/meters.ts';
 import { localTime } from '../../../../../core/history/text-formats.ts';
 import { METERS } from '../../../../../core/operations/energy.ts';
 import { DAY_MS } from '../../../../../core/time/units.ts';

@@ -1,5 +1,6 @@
 import { useState } from 'preact/hooks';
 import { suggestedRole, suitsRole, unitsOfRole } from '../../../../../core/history/energy/candidates.ts';
+import { retiredText } from '../../../../../core/history/energy/text.ts';
 import {
   ancestorsOf,
   KW_PER_UNIT,
@@ -10,8 +11,7 @@ import {
   NESTING_ROLES,
   ROLES,
   type Role,
-} from '../../../../../core/history/energy/meters.ts';
-import { retiredText } from '../../../../../core/history/energy/text.ts';
+} from '../../../../../core/history/meters.ts';
 import { METERS } from '../../../../../core/operations/energy.ts';
 import { displayUnit } from '../../../../../core/units/display.ts';
 import { orderMetrics } from '../../../model/metric-order.ts';

@@ -1,5 +1,5 @@
-import type { MeterKey } from '../../../../../core/history/energy/meters.ts';
 import { chargeCells, inWords, LINE_LABELS, moneyText } from '../../../../../core/history/energy/text.ts';
+import type { MeterKey } from '../../../../../core/history/meters.ts';
 import type { Balance, Line, Section } from '../../../../../core/operations/energy.ts';
 import { queryString } from '../../api.ts';
 import { AMOUNT, BarPlot } from '../../chart/index.ts';

@@ -1,7 +1,7 @@
 /* Field groups that the price form uses more than once. Each edits a `draft`: unsaved values, with numbers kept as the typed text. */
 import { SPOT_MINUTES, type Spot, targetId } from '../../../../../core/history/costs/prices.ts';
 import { MONTHS, type Rate } from '../../../../../core/history/costs/rates.ts';
-import { meterKeyOf } from '../../../../../core/history/energy/meters.ts';
+import { meterKeyOf } from '../../../../../core/history/meters.ts';
 import { WEEKDAYS } from '../../../../../core/protocol/alert-selection.ts';
 import { Picker, TextField } from '../../components/index.ts';
 import { FieldError, numberOf, optional } from '../../input.ts';

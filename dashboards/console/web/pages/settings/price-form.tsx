@@ -9,7 +9,7 @@ import {
   unitsFor,
 } from '../../../../../core/history/costs/prices.ts';
 import { RATES_MAX } from '../../../../../core/history/costs/rates.ts';
-import { meterKeyOf } from '../../../../../core/history/energy/meters.ts';
+import { meterKeyOf } from '../../../../../core/history/meters.ts';
 import { PRICES } from '../../../../../core/operations/prices.ts';
 import { displayUnit } from '../../../../../core/units/display.ts';
 import { orderMetrics } from '../../../model/metric-order.ts';
