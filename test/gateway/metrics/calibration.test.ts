@@ -143,5 +143,6 @@ test('a plan does not store the marker in °F', async () => {
       (raw): Message => [`{"DS18B20":{"Temperature":${raw}},"TempUnit":"F"}`, LATER_MS, 'tele/d/SENSOR'],
     ),
   );
-  expect([fields.map((each) => each['temperature']), calls.general]).toEqual([[10, 10, undefined, 10], 2]);
+  // The first message declares the unit, the second creates the plan, and the marker bypasses it.
+  expect([fields.map((each) => each['temperature']), calls.general]).toEqual([[10, 10, undefined, 10], 3]);
 });

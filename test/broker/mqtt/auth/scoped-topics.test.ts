@@ -42,7 +42,11 @@ const RULES = {
       (end) => `$SYS/${end}`,
     ),
     ...['$share/{group}/{filter}', '$shard/{n}/{filter}', '$feed/request', '$feed/response'],
-    ...['lattice/alerts/{site}/{rule}', 'lattice/v1/{site}/accounts/{name}'],
+    ...[
+      'lattice/alerts/{site}/{rule}',
+      'lattice/v1/{site}/accounts/{name}',
+      'lattice/v1/{site}/influxdb/{account}/{device}',
+    ],
   ],
 };
 const FAMILIES = Object.entries(RULES).flatMap(([rule, families]) => families.map((family) => ({ rule, family })));
