@@ -5,12 +5,14 @@ import { quantityOf } from '../../../core/data-files/quantities.ts';
 import { isMeterUnit, type MetricUnit } from '../../../core/data-files/units.ts';
 import { metricOf } from '../../../core/protocol/index.ts';
 import { guessedKindOf, type NumberKind } from '../../../core/protocol/number-kinds.ts';
-import { HOUR_MS } from '../../../core/time/units.ts';
+import { DAY_MS, HOUR_MS } from '../../../core/time/units.ts';
 import { type ImportKinds, METRICS_MAX } from './kinds.ts';
-import { type Bucket, compare, type Interval, type StoredHistory } from './stored-history.ts';
+import { type Bucket, compare, type Interval, runningSince, type StoredHistory } from './stored-history.ts';
 
 /** Rows are compared within a window of this size, in which a row counts as 5 and each of its values as 1. */
 const WINDOW_SIZE = 1_500_000;
+/** Covers three quarterly values. */
+const LOOK_BACK_MS = 280 * DAY_MS;
 const ALL_TIME: [number, number] = [0, Date.UTC(2100, 0)];
 const USE = /^(?!.*(?:cpu|mem|disk|swap)).*(?:consum|usage|used|verbr[au]|forbru|kulutus)/i;
 const NO_METER = /soc\b|batter|capacity|level|tank|remaining|stored|today|daily|yesterday|forecast/i;
@@ -127,10 +129,17 @@ export class MeterRows {
       if (series.length === 0) continue;
       const isEnd = !table.hasIntervals && getOrCreate(this.#isEnd, device, () => this.#readsEnds(table, series));
       for (const each of series) {
-        const { overlapping, kept } = compare(intervalsOf(each, isEnd), each.isAmount ? each.buckets : []);
-        if (overlapping > 0 && !table.units.has(each.metric) && !this.#target.kinds.givenFor(each.metric))
+        const intervals = intervalsOf(each, isEnd);
+        const { overlapping, kept } = compare(intervals, each.isAmount ? each.buckets : []);
+        const first = intervals[0] as Interval;
+        const earlier = each.isAmount
+          ? await this.stored?.(site, device, each.metric, [first.atMs - LOOK_BACK_MS, first.atMs], -3)
+          : undefined;
+        const sinceMs = runningSince(earlier?.buckets ?? [], first);
+        const overlaps = overlapping > 0 || sinceMs !== undefined;
+        if (overlaps && !table.units.has(each.metric) && !this.#target.kinds.givenFor(each.metric))
           report.warn(`other values of "${each.metric}" are stored for this period; as amounts, both would be counted`);
-        else if (overlapping > 0) throw this.#refusal(each, isEnd, 'for intervals that overlap these');
+        else if (overlaps) throw this.#refusal(each, isEnd, 'for intervals that overlap these', sinceMs);
         if (kept > 0)
           report.warn(
             `some stored values of "${each.metric}" differ, and stay, since only their rollups are left; delete them first`,
@@ -184,11 +193,11 @@ export class MeterRows {
     return isEnd;
   }
 
-  #refusal(series: Series, isEnd: boolean, which: string): Error {
+  #refusal(series: Series, isEnd: boolean, which: string, sinceMs?: number): Error {
     const { name, metric } = series;
     const intervals = intervalsOf(series, isEnd);
     const [first, last] = [intervals[0], intervals.at(-1)] as [Interval, Interval];
-    const [from, to] = [first.atMs, last.atMs + last.lengthMs].map((ms) => new Date(ms).toISOString());
+    const [from, to] = [sinceMs ?? first.atMs, last.atMs + last.lengthMs].map((ms) => new Date(ms).toISOString());
     return this.#target.report.error(
       `${name} has values of "${metric}" ${which}, and both would be counted; delete those from ${from} to ${to} first, or set another --device NAME`,
     );

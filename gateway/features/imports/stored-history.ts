@@ -13,7 +13,10 @@ export type Bucket = { atMs: number; widthMs: number; count: number; sum: number
 export type Interval = { atMs: number; lengthMs: number; value: number };
 export type StoredHistory = ReturnType<typeof storedHistory>;
 
-/** Returns a function that reads a metric from the finest data that is left, under the names that `edit` gives its device. */
+/**
+ * Returns a function that reads a metric from the finest data that is left, under the names that `edit` gives its device.
+ * A negative `max` reads the last values of the range instead of the first.
+ */
 export function storedHistory(select: Select, edit: ReturnType<typeof lineEditor>) {
   let policies: ReturnType<Select> | undefined;
   return async (site: string, device: string, metric: string, range: [fromMs: number, toMs: number], max = 100_000) => {
@@ -25,13 +28,14 @@ export function storedHistory(select: Select, edit: ReturnType<typeof lineEditor
     });
     const devices = names.map((name) => `"device" = '${name}'`).join(' OR ');
     const where = `"site" = '${site}' AND (${devices}) AND time >= ${range[0]}ms AND time < ${range[1]}ms`;
+    const limit = max < 0 ? `ORDER BY time DESC LIMIT ${-max}` : `LIMIT ${max}`;
     const buckets = new Map<number, Bucket>();
     policies ??= select('SHOW RETENTION POLICIES');
     for (const [level, widthMs] of LEVELS) {
       if (level && !(await policies)?.values.some(([name]) => name === level)) continue;
       const fields = level ? [rollupField(metric, 'sum'), rollupField(metric, 'count')] : [metric];
       const source = `${level && `"${level}".`}"reading"`;
-      const found = await select(`SELECT ${fields.map(quoteIdentifier)} FROM ${source} WHERE ${where} LIMIT ${max}`);
+      const found = await select(`SELECT ${fields.map(quoteIdentifier)} FROM ${source} WHERE ${where} ${limit}`);
       const finer = new Set(Array.from(buckets.keys(), (atMs) => bucketStart(atMs, widthMs)));
       for (const [time, sum, count = 1] of found?.values ?? []) {
         const atMs = Date.parse(String(time));
@@ -74,4 +78,17 @@ export function compare(intervals: readonly Interval[], buckets: readonly Bucket
     if (isAlone && Math.abs(sum) > Math.abs(own.sum)) found.overlapping++;
   }
   return found;
+}
+
+/**
+ * The start of a stored interval, such as a month, that is longer than `next` and still lasts when that begins. Stored values have no length,
+ * so it is taken from the spacing of the last three `earlier` ones, within a tenth, since days and months vary.
+ */
+export function runningSince(earlier: readonly Bucket[], next: Interval): number | undefined {
+  const [a, b, c] = earlier.slice(-3).filter(({ count }) => count === 1);
+  if (!a || !b || !c) return undefined;
+  const spacings = [b.atMs - a.atMs, c.atMs - b.atMs];
+  const lengthMs = 0.9 * Math.max(...spacings);
+  const isLonger = Math.min(...spacings) > lengthMs && lengthMs > 1.5 * next.lengthMs && next.lengthMs > 0;
+  return isLonger && c.atMs + lengthMs > next.atMs ? c.atMs : undefined;
 }

@@ -267,3 +267,11 @@ it('lists imported metrics within a scope, and says what ignores them', async ()
     403,
   );
 });
+
+it('adds no days to a stored month that begins before the file', async () => {
+  const csv = (...days: string[]) =>
+    `${fileOf('billed.csv', `Date,Usage kWh\n${days.map((day, at) => `2025-${day},${10 + at}\n`).join('')}`)} --kind amount`;
+  await output(`store import ${csv('01-01', '02-01', '03-01', '04-01')}`);
+  expect(await expectRefused(csv('04-20', '04-21', '04-22'))).toContain('2025-03-31T22:00');
+  await output(`store import ${csv('05-01', '05-02', '05-03')}`);
+});
