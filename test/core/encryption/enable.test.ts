@@ -39,6 +39,7 @@ it("rewrites Lattice's files, removes their leftovers, and leaves the user's fil
   const own = [
     'secrets.json',
     'node/ca.key',
+    'node/server-rsa.pem',
     'broker-7/checkpoint',
     'gateway-1/consensus/former/snapshot',
     'gateway-1/alerts.json',
