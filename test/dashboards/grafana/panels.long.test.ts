@@ -167,6 +167,12 @@ function suite(site: SeededSite): void {
     await site.until(async () =>
       expect((await open('device', last(HOUR), {}, releasedDashboards('0.4.0'))).texts['device']).toEqual(listed),
     );
+    // VictoriaMetrics lists an imported device before its values can be read, so the sensor list may need another lookup.
+    await site.until(async () => {
+      const view = await open('device', IMPORT, { device: 'logger', metric: 'valve_open' });
+      expect(view.choices['metric']).toEqual(expect.arrayContaining(['temperature', 'valve_open']));
+      expect(await view.drawn('State')).toEqual([]);
+    });
     if (site.driver === 'embedded')
       sensors = (await site.query(`SELECT count("value") FROM "lattice_value" WHERE "site" = 'home' GROUP BY *`)).map(
         ({ tags = {} }) => tags,
