@@ -67,10 +67,11 @@ export async function balanceOf(site: EnergySite, meters: Meter[], window: Windo
     readAll(quarters, READS_MAX.quarters),
     readAll(other, READS_MAX.other, isYear ? site.storedDays : undefined),
   ]);
-  const isPower = ({ device, metric }: Meter) => meterMeaningOf(metric, site.describe(device, metric)).kwPerUnit;
-  for (const power of meters.filter(isPower))
-    if (meters.some((other) => mayOverlap(power, other) && !isPower(other)))
-      readings.get(power)?.figure.notes.push('counted-twice');
+  const { powers = [], counters = [] } = Object.groupBy(readings.values(), ({ isPower }) =>
+    isPower ? 'powers' : 'counters',
+  );
+  for (const power of powers)
+    if (counters.some((other) => mayOverlap(power, other))) power.figure.notes.push('counted-twice');
   const sections = QUANTITIES.flatMap((quantity): Section | [] => {
     const own = meters.filter(({ role }) => (role === 'water' || role === 'gas' ? role : 'electricity') === quantity);
     if (own[0] === undefined) return [];
@@ -137,7 +138,10 @@ function whileFitted(all: Reading[], { startsMs, fromMs, untilMs }: Window): Rea
 function exportersOf(all: Reading[]): Reading[] {
   const [grid, separate] = [all.filter(({ role }) => role === 'grid'), all.filter(({ role }) => role === 'export')];
   const net = grid.filter(({ exported }) => exported);
-  if (net.length < grid.length || separate.length === 0) return [...separate, ...net];
+  // A clamp's phase that was never negative is a net meter too, if another phase was.
+  const isNet = (meter: Reading): boolean =>
+    net.some((one) => one === meter || (meter.isPower && one.device === meter.device));
+  if (!grid.every(isNet) || separate.length === 0) return [...separate, ...net];
   return net.some(isCredited) ? net : separate;
 }
 

@@ -29,6 +29,7 @@ export interface Reading extends Meter {
   figure: Figure;
   /** What a net meter of the grid or of a battery counts backwards. */
   exported?: Figure | undefined;
+  isPower: boolean;
   rows: Row[];
   charges: Charge[];
   /** The time of the meter's first reading ever, but at least the window's start. Infinity if it has none. */
@@ -126,7 +127,14 @@ export async function readMeter(
       wholeFromMs,
     };
   };
-  const reading = { ...meter, rows, charges: [...charges.values()], startMs: firstMs, endMs };
+  const reading = {
+    ...meter,
+    isPower: Boolean(own.kwPerUnit),
+    rows,
+    charges: [...charges.values()],
+    startMs: firstMs,
+    endMs,
+  };
   if (own.kind !== 'net' || !['grid', 'export', 'charge', 'discharge'].includes(role))
     return { ...reading, figure: figureOf('consumption') };
   // A clamp that was never negative may be unable to detect export.

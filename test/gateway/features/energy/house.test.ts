@@ -100,6 +100,16 @@ it.each(['grid', 'solar'] as const)('names a %s clamp that missed some hours of 
   for (const from of [0, 3]) expect((await house.days(from, 4)).missing).toEqual([{ device: 'clamp', metric: 'w' }]);
 });
 
+it('counts the export once if only some phases of a clamp were negative', async () => {
+  const specs: Record<string, Spec> = {
+    'main:l1': { role: 'grid', kind: 'power', flow: (hour) => (isSunny(hour) ? -1 : 1) },
+    'main:l2': { ...grid, kind: 'power' },
+    'main:out': { role: 'export', flow: (hour) => +isSunny(hour) },
+    'roof:yield': { role: 'solar', flow: (hour) => 2 * +isSunny(hour) },
+  };
+  expect((await houseOf(specs, 48).days(0)).lines).toMatchObject({ export: { amount: 10 }, used: { amount: 48 } });
+});
+
 it.each([
   [0.01, []],
   [2, ['estimated']],
