@@ -1,10 +1,11 @@
 /* Decides which price applies to a counter. The web console imports this file too, so it must run in a browser. */
+import { unitInName } from '../../protocol/unit-names.ts';
 import type { Meter, Role } from '../meters.ts';
 import { type Rate, rateText } from './rates.ts';
 
 export const QUANTITIES = ['electricity', 'water', 'gas'] as const;
 type Quantity = (typeof QUANTITIES)[number];
-/** The value of a price's `per` field for a counter that has no unit. */
+/** The value of a price's `per` field for a counter that has no unit. Until 0.5.0, that included one named like `gas_m3`. */
 const NO_UNIT = 'unit';
 export const SPOT_MINUTES = [60, 30, 15] as const;
 export const STANDING_PERIODS = ['day', 'month', 'year'] as const;
@@ -160,6 +161,7 @@ export function pricesOf(
   const derived = all.filter((price) => isThis(price) && price.origin && !price.during);
   return all
     .filter((price) => isThis(price) || !derived.some(({ from }) => from <= price.from))
+    .map((price) => (price.per === NO_UNIT && unit === unitInName(metric) ? { ...price, per: unit } : price))
     .flatMap((price): Price | [] => {
       const { credit, standing, ...use } = price;
       if (isThis(price) || isThis(price.meter)) return { ...price, credit: credit?.meter ? undefined : credit };

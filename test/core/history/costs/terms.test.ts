@@ -166,3 +166,9 @@ it('gives no cost at a node that does not know its terms', async () => {
   const released = priceSchema.omit({ meter: true, standing: true }).array();
   expect((await costsOf(released.parse(stored))).costs).toEqual([1, null]);
 });
+
+it("keeps a price per unit, set before the metric's name gave it a unit", () => {
+  const price = { ...BASE, quantity: undefined, device: 'meter', metric: 'gas_m3', per: 'unit' };
+  expect(pricesOf([price], { ...price, unit: 'm³' })).toMatchObject([{ per: 'm³' }]);
+  expect(pricesOf([price], { ...price, unit: 'kWh' })).toMatchObject([{ per: 'unit' }]);
+});
