@@ -9,8 +9,8 @@ export {
   isSilentFrom,
   lastCountedMs,
   REACH_DAYS,
-  RULES_VERSION,
   reachOf,
+  rulesVersionOf,
 } from './consumption/stored.ts';
 export {
   billOf,

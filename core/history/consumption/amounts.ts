@@ -77,12 +77,12 @@ export async function* sumAmounts(
       if (timeMs + widthMs > open.toMs) open.notes.add('estimated');
       if (note !== undefined) open.notes.add(note);
       open.amount += amount;
-      // A utility's hour or day is priced over its whole length, which a series shows from its third amount on.
-      const lengthMs = reading.intervalMs || page[at + 2]?.intervalMs || 0;
+      // A utility's hour or day is priced over its whole length, even if the periods are shorter. The first two amounts have no
+      // `intervalMs` yet.
+      const next = page[at + 1];
+      const lengthMs = reading.intervalMs || next?.intervalMs || (reading.isFirst && next ? next.toMs - timeMs : 0);
       const isLong = lengthMs > QUARTER_MS && timeMs % QUARTER_MS === 0;
-      const endMs = isLong
-        ? Math.min(timeMs + lengthMs, page[at + 1]?.toMs ?? open.toMs, open.toMs, range.toMs)
-        : timeMs;
+      const endMs = isLong ? Math.min(timeMs + lengthMs, next?.toMs ?? range.toMs, range.toMs) : timeMs;
       if (open.fromMs >= range.fromMs) onShare?.(timeMs, timeMs, amount, Math.max(endMs, timeMs + widthMs));
       [lastMs, intervalMs] = [timeMs, reading.intervalMs ?? 0];
     }

@@ -15,8 +15,8 @@ import { type Days, decodeSteps, encodeSteps, joinDays, packDays } from './day-s
 import { type ConsumptionQuery, type MeterEnd, stepsOf } from './index.ts';
 import { WINDOW } from './window.ts';
 
-/** Raise this when the rules of consumption or their stored form change, so that existing history is recomputed. */
-export const RULES_VERSION = 1;
+/** Raise this when a kind's rules of consumption or their stored form change, so that existing history is recomputed. */
+export const rulesVersionOf = (kind?: string): number => (kind === 'amount' ? 2 : 1);
 /**
  * A changed reading can affect the computed consumption this many days before and after it, not counting days on which the meter was idle.
  * That is enough for both the time span and the minimum number of readings of a `WINDOW`.
@@ -48,7 +48,7 @@ export interface StoredMeter extends WatchResponse {
 }
 
 function settingsOf({ kind, kwPerUnit, isGuess, timeZone, calibrations = [] }: MeterQuery): number {
-  return crc32(JSON.stringify([RULES_VERSION, kwPerUnit ?? kind, isGuess === true, timeZone, calibrations]));
+  return crc32(JSON.stringify([rulesVersionOf(kind), kwPerUnit ?? kind, isGuess === true, timeZone, calibrations]));
 }
 
 export function isMoving(days: readonly Summary[], at: number, { kind, kwPerUnit }: Partial<MeterQuery> = {}): boolean {

@@ -35,7 +35,7 @@ export interface Table {
 }
 export const AMOUNTS: Table = {
   measurement: MEASUREMENTS.consumption,
-  fields: ['amount', 'exported', 'doubtful', 'unknown'],
+  fields: ['amount', 'exported', 'doubtful', 'unknown', 'minutes'],
   // Every time zone's days start on a quarter hour.
   slotMs: 900_000,
 };

@@ -16,13 +16,13 @@ import {
   meterMeaningOf,
   periodsOf,
   REACH_DAYS,
-  RULES_VERSION,
+  rulesVersionOf,
   type Summary,
   sourceWithin,
   type TimeRange,
   widened,
 } from '../../../core/history/index.ts';
-import { bucketStart, type Span, union } from '../../../core/time/index.ts';
+import { bucketStart, MINUTE_MS, type Span, union } from '../../../core/time/index.ts';
 import { AMOUNTS, INPUTS, rounded, type Slots, type Tags, type Target } from './targets.ts';
 
 const PAGE_SLOTS = 2_000;
@@ -49,7 +49,7 @@ export async function updateMeter(target: Target, meter: Meter): Promise<number>
   const checksums: Slots = new Map();
   // A volatile store may lose acknowledged writes, so its days are not marked UNVERIFIED before an update. Instead, its checksums include
   // the time of the last change of settings, so that changing a setting and changing it back still causes a recomputation.
-  const ofSettings = crc32(JSON.stringify([RULES_VERSION, query, target.isVolatile && meter.changedMs]));
+  const ofSettings = crc32(JSON.stringify([rulesVersionOf(query?.kind), query, target.isVolatile && meter.changedMs]));
   for (const [at, day] of days.entries()) {
     if (day.timeMs < kept.fromMs) continue;
     // A day is recomputed when its checksum changes. If the meter has not advanced on its latest day, repeats of the same value should not
@@ -131,7 +131,8 @@ export async function* pagesOf(
 ): AsyncGenerator<[TimeRange, Slots]> {
   const { slotMs } = AMOUNTS;
   const quarters = new Map<number, { amount: number; exported: number }>();
-  const onShare = (fromMs: number, toMs: number, amount: number): void => {
+  const onShare = (fromMs: number, toMs: number, amount: number, endMs: number): void => {
+    if (endMs - toMs > slotMs) put(bucketStart(fromMs, slotMs), 'minutes', Math.round((endMs - fromMs) / MINUTE_MS));
     for (let ms = bucketStart(fromMs, slotMs); ms < toMs || ms <= fromMs; ms += slotMs) {
       const share = toMs === fromMs ? 1 : (Math.min(toMs, ms + slotMs) - Math.max(fromMs, ms)) / (toMs - fromMs);
       const quarter = getOrCreate(quarters, ms, () => ({ amount: 0, exported: 0 }));

@@ -1,6 +1,7 @@
 import { getOrCreate } from '../../../core/collections/index.ts';
 import { billOf, type Price, periodsOf, pricesOf, QUARTER_MS, SpotPrices } from '../../../core/history/index.ts';
 import { MEASUREMENTS } from '../../../core/protocol/index.ts';
+import { MINUTE_MS } from '../../../core/time/units.ts';
 import type { Field, ScanRange, ScanRow } from '../../engine/index.ts';
 import type { Aggregation, Computed } from '../computed.ts';
 import { TIME_MAX_NS, TIME_MIN_NS } from '../plan/index.ts';
@@ -162,11 +163,14 @@ export class Usage implements Computed<Series> {
     if (bill.hasOddRates) this.#context.warnings.add('costs are estimates where a rate starts within a quarter hour');
     const [reader, notes] = [new Reader(this.#context), new Set<string>()];
     for (;;) {
-      const rows = await meter.stored.page(STORED_FIELDS, { fromNs, toNs, descending, rowsMax: PAGE_ROWS });
+      const range = { fromNs, toNs, descending, rowsMax: PAGE_ROWS };
+      const rows = await meter.stored.page([...STORED_FIELDS, 'minutes'], range);
       await reader.passed(rows.length);
       const lastNs = rows[PAGE_ROWS - 1]?.[0];
       const timesMs = rows.map(([timeNs]) => msOf(timeNs));
-      await spots.load(prices, [Math.min(...timesMs), Math.max(...timesMs) + QUARTER_MS]);
+      // An hour's or a day's amount is stored at its start, but priced over its `minutes`.
+      const endsMs = new Map(rows.map((row) => [row[0], msOf(row[0]) + (Number(row.pop()) * MINUTE_MS || QUARTER_MS)]));
+      await spots.load(prices, [Math.min(...timesMs), Math.max(...endsMs.values())]);
       const [startNs, endNs] = descending ? [lastNs ?? fromNs, toNs] : [fromNs, lastNs ?? toNs];
       const duesMs = new Set(
         charged
@@ -181,7 +185,7 @@ export class Usage implements Computed<Series> {
         const isReturned = exported && Number(net) + Number(exported) < ROUNDING;
         const [fromMs, amount] = [msOf(timeNs), isReturned ? 0 : Number(net) + Number(exported)];
         const [toMs, isDue, { onShare, close }] = [fromMs + QUARTER_MS, duesMs.has(fromMs), exported ? bill : plain];
-        onShare(fromMs, toMs, amount, toMs);
+        onShare(fromMs, toMs, amount, endsMs.get(timeNs) ?? toMs);
         if (exported) onShare(fromMs, toMs, -Number(exported), toMs);
         const [cost] = close({ fromMs, toMs, amount, notes }, isDue ? [fromMs] : []);
         // The cost is unknown where the counter had another calibration scale, since its consumption may not be in the price's unit.
@@ -192,7 +196,7 @@ export class Usage implements Computed<Series> {
       });
       if (notes.has('cost-estimated'))
         this.#context.warnings.add(
-          'costs are estimates where an interval has several market prices, or only their hourly mean',
+          'costs are estimates where an interval has several prices, or only their hourly mean',
         );
       if (lastNs === undefined) return;
       [fromNs, toNs] = descending ? [fromNs, lastNs - 1n] : [lastNs + 1n, toNs];
