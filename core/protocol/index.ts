@@ -366,7 +366,7 @@ export {
   traceRequestSchema,
   traceViewSchema,
 } from './trace.ts';
-export { unitInName } from './unit-names.ts';
+export { isUnitSymbol, unitInName } from './unit-names.ts';
 export { UserProperty } from './user-property.ts';
 export { negotiateVersion, type VersionRange, versionMismatch, versionTranscript } from './versions.ts';
 export { metricLabel, statesOfClass, stateWord, valueWord } from './words.ts';

@@ -1,4 +1,4 @@
-import { mapSeries, VALUE_FIELD } from '../../data-files/influx-series.ts';
+import { mapSeries, UNIT_TAG, VALUE_FIELD } from '../../data-files/influx-series.ts';
 import { LatticeError } from '../../errors/index.ts';
 import { deviceId, MEASUREMENTS, PAYLOAD_LIMITS, READING_LIMITS } from '../../protocol/index.ts';
 import { influxTopic } from '../decoders/influxdb/topic.ts';
@@ -31,7 +31,8 @@ export function readInfluxWrite(upload: Upload): Translation {
     }
     const named = mapSeries({ measurement, tags, field: field ?? line.fields[0]?.[0] ?? '' }).device;
     const device = named === MEASUREMENTS.reading ? account : named;
-    const series = deviceId(`${measurement} ${[...tags]}`);
+    // Lines that differ only in their unit need separate messages, or the later one would replace the other.
+    const series = deviceId(`${measurement} ${[...tags].filter(([key]) => !UNIT_TAG.test(key))}`);
     const names = line.fields.map(([name]) => `${series} ${name}`);
     let group = open.get(`${time} ${device}`);
     if (

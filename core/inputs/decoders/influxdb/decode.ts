@@ -1,6 +1,6 @@
 import { mapSeries, UNIT_TAG } from '../../../data-files/influx-series.ts';
 import { quantityOf, standardUnit } from '../../../data-files/quantities.ts';
-import { fieldName, fnv1a, metricOf, spend } from '../../../protocol/index.ts';
+import { fieldName, fnv1a, isUnit, isUnitSymbol, metricOf, spend } from '../../../protocol/index.ts';
 import { asObject, asText, parseObject, type Report, type RoutedMessage } from '../../decoder.ts';
 import { type Field, reportOf } from '../../fields.ts';
 
@@ -51,7 +51,10 @@ function fieldsOf(point: unknown, device: string): Field[] {
 function identityOf(measurement: string, tags: ReadonlyMap<string, string>): [key: string, value: string][] {
   // Home Assistant's measurement is a unit. Beside a topic, Telegraf's host is only the relay, often a container's random name.
   if (tags.has('domain') && tags.has('entity_id')) return [['', `${tags.get('domain')}.${tags.get('entity_id')}`]];
-  const isIncidental = (key: string): boolean =>
-    UNIT_TAG.test(key) || INCIDENTAL_TAG.test(key) || (key === 'host' && tags.has('topic'));
-  return [['', measurement], ...[...tags].filter(([key]) => !isIncidental(key))];
+  const isIncidental = (key: string, value: string): boolean =>
+    // The tag `unit` may also name equipment, as in `unit=north`.
+    UNIT_TAG.test(key)
+      ? isUnit(standardUnit(value)) || isUnitSymbol(value)
+      : INCIDENTAL_TAG.test(key) || (key === 'host' && tags.has('topic'));
+  return [['', measurement], ...[...tags].filter((tag) => !isIncidental(...tag))];
 }

@@ -46,6 +46,15 @@ test.each([
   for (const line of lines) expect(stored(line, decode)).toEqual([['a', { temperature: 5 }]]);
 });
 
+test.each([
+  ['level', 'north', 'south'],
+  ['temperature', '1', '2'],
+  ['temperature', 'A', 'B'],
+])('keeps the %s of the equipment units %s and %s apart', (field, ...units) => {
+  const lines = units.map((unit, at) => `hvac,unit=${unit} ${field}=${at}`).join('\n');
+  expect(Object.values(Object.assign({}, ...stored(lines).map(([, values]) => values)))).toEqual([0, 1]);
+});
+
 test('keeps the valid lines of a batch, and names the first invalid one', () => {
   const lines = 'a level=1\na level=nan\na level=2 5\na level=3';
   expect(stored(lines, decoder(), 'precision=s')).toEqual([1, 3].map((level) => ['a', { level }]));
