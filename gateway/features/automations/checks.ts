@@ -4,6 +4,7 @@ import { span } from '../../../core/protocol/automation-text.ts';
 import { checkThreshold, readsField } from '../alerts/core/index.ts';
 import { refuse } from './actions.ts';
 import { type Directory, inputName, inputsFrom, thresholdOf } from './core/condition.ts';
+import { storedTopic } from './core/route.ts';
 import { keyOf, type Rule, switchName } from './core/rule.ts';
 import { Schedule } from './core/schedule.ts';
 
@@ -115,7 +116,7 @@ function commands(rule: Rule, owner: Rule): boolean {
     // Tasmota ignores case, and POWER is POWER1. A JSON payload may address another output on the same topic.
     const folded = (topic: string): string => topic.toLowerCase().replace(/\/power1$/, '/power');
     return (
-      folded(action.topic) === folded(on.topic) &&
+      folded(storedTopic(action)) === folded(on.topic) &&
       (!on.payload.startsWith('{') || [on.payload, off.payload].includes(action.payload))
     );
   });

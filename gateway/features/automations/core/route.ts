@@ -57,11 +57,16 @@ export function withRoute(action: Action, directory: Directory): Action {
   return route ? { ...action, route } : action;
 }
 
+/** A `publish` action's topic, by the name that its device is stored under, as in a switch's commands. */
+export function storedTopic({ topic, route }: Extract<Action, { kind: 'publish' }>): string {
+  return route ? route.from + topic.slice(route.named.length) : topic;
+}
+
 /** Addresses a `publish` action to its device's id if the device has, or may have, another name now. */
 export function routedAction(action: Action, directory: Directory): Action {
   if (action.kind !== 'publish') return action;
   const { topic, route: added } = action;
-  const stored = added ? added.from + topic.slice(added.named.length) : topic;
+  const stored = storedTopic(action);
   const route = directory.names ? routeOf(stored, 'from', directory) : added;
   if (route === undefined) return action;
   const rest = stored.slice(route.from.length);

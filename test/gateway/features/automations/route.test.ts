@@ -38,6 +38,15 @@ test('a user who is denied the present name cannot switch', async () => {
   await expect(site.service.switch('heater', { state: 'on' }, 'limited')).rejects.toThrow('may not publish');
 });
 
+test('an action conflicts with the switch that has its name now', async () => {
+  const site = await running();
+  site.update('lamp', { route: { from: 'z/lamp', to: 'z/0x02', named: ROUTE.from } });
+  const add = (address: string) =>
+    site.add({ name: 'second', switch: undefined, onEnter: [`publish ${address}/set {"state":"ON"}`] });
+  await expect(add(ROUTE.named)).rejects.toThrow('already switches');
+  await add(ROUTE.from);
+});
+
 test.each([
   ['z/heater/set', undefined, 'z/0x01/set'],
   ['z/rug/set/state', 'z/rug', 'z/0x01/set/state'],
