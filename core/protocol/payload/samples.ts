@@ -5,7 +5,7 @@ import { DECLARE_KEY } from './declared.ts';
 import { isHeaderKey, unitKeyOf } from './named-values.ts';
 import { UNIT_SUFFIX } from './stated-units.ts';
 import { parseTimestamp, timeKeysOf } from './timestamps.ts';
-import type { DeviceUpdate } from './types.ts';
+import type { DeviceUpdate, NormalReading } from './types.ts';
 import { isObject } from './values.ts';
 
 type Json = Record<string, unknown>;
@@ -77,7 +77,8 @@ export function orderSamples(updates: DeviceUpdate[]): DeviceUpdate[] {
     const isPast = names.every((name) => later.has(name) || isHeaderKey(name));
     for (const name of names) later.add(name);
     if (reading?.isListed && reading.tsMs !== undefined) {
-      if (next?.isListed && next.tsMs === reading.tsMs) {
+      if (next?.tsMs === reading.tsMs && (next.isListed || repeats(next, reading))) {
+        next.isKeyedByTime = true;
         for (const key of ['metrics', 'units', 'convertedFrom', 'texts', 'labels'] as const)
           if (reading[key]) Object.assign(next, { [key]: Object.assign(next[key] ?? {}, reading[key]) });
         if (reading.issues) next.issues = reading.issues.concat(next.issues ?? []);
@@ -91,6 +92,11 @@ export function orderSamples(updates: DeviceUpdate[]): DeviceUpdate[] {
     kept.push(update);
   }
   return kept.reverse();
+}
+
+/** Whether the values beside a list include one of its samples. A sequence number would give them a point of their own. */
+function repeats({ seq, metrics }: NormalReading, sample: NormalReading): boolean {
+  return seq === undefined && Object.entries(sample.metrics).every(([name, value]) => metrics[name] === value);
 }
 
 /** Whether there is a list of anything but numbers too small to be times. */

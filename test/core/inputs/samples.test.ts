@@ -91,6 +91,14 @@ it('joins lists that share their times, and takes the newest sample for the pres
   ]);
 });
 
+it.each([1, 1_000])('stores a present value once if the list has it too, with %d time units a second', (scale) => {
+  const history = [A, B].map((ts, x) => ({ ts: ts * scale, x }));
+  expect(decoder()(STATE, { ...history[1], battery: 80, history }).map(({ reading }) => reading)).toMatchObject([
+    { metrics: { x: 0 }, timing: 'history' },
+    { metrics: { x: 1, battery: 80 }, isKeyedByTime: true },
+  ]);
+});
+
 it("leaves collectd's topic to the discovery message that announces it", () => {
   const [decode, stat_t] = [decoder(), 'collectd/nas/load/load'];
   decode('homeassistant/sensor/nas/busy/config', { stat_t, val_tpl: "{{ value.split(':')[1] | float }}" });
