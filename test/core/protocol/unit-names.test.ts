@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { convertBetween, guessedKindOf, unitInName } from '../../../core/protocol/index.ts';
+import { convertBetween, guessedKindOf, keepFirstUnits, unitInName } from '../../../core/protocol/index.ts';
 import { decoder } from '../inputs/support.ts';
 
 // biome-ignore format: a table
@@ -51,3 +51,14 @@ it.each<[string, string, number?]>([
   ['L', 'm3', 0.002], ['m³', 'm3', 2], ['kWh', 'Wh', 2_000], ['GJ', 'MJ', 2_000], ['days', 'h', 48], ['°C', '°F', 35.6],
   ['L/s', 'm³/h', 7.2], ['mS/cm', 'µS/cm', 2_000], ['kg', 'g', 2_000], ['GiB', 'MiB', 2_048], ['kWh', 'm3'], ['mol', 'gal'], ['cm2', 'm2'],
 ])('converts 2 %s to %s', (from, to, value) => expect(convertBetween(2, from, to)).toBe(value));
+
+it.each([
+  ['12500 L', 'a.x', 12.5, 'm3', 1],
+  ['12 m³', 'a.x', 12, 'm3', 0],
+  ['150 kWh', 'a.x (kWh)', 150, 'kWh', 1],
+])('stores %s, after a value in m3, as %s', (text, name, value, unit, issueCount) => {
+  const reading = read(text)!;
+  keepFirstUnits(reading, () => 'm3');
+  expect([reading.metrics, reading.units]).toEqual([{ [name]: value }, { [name]: unit }]);
+  expect(reading.issues ?? []).toHaveLength(issueCount);
+});
