@@ -14,6 +14,13 @@ const distinct = (names: MetricName[]): MetricName[] => [
   ...new Map(names.map(({ device, metric }) => [targetId({ device, metric }), { device, metric }])).values(),
 ];
 
+/** Whether no export meter covers this grid meter, because each belongs to another device's grid meter, such as its successor. */
+function isApart(meter: MetricName, { registers, exporters }: Supply): boolean {
+  const isPaired = ({ device }: MetricName) =>
+    device !== meter.device && registers.some((one) => one.device === device);
+  return exporters.length > 0 && exporters.every(isPaired);
+}
+
 /** Completes the saved prices from the meters' roles, so that costs can be computed without knowing the roles. */
 export function withRoles(saved: Price[], meters: readonly Meter[]): Price[] {
   const named = (role: string): Meter[] => meters.filter((meter) => meter.role === role && !meter.parent);
@@ -38,7 +45,8 @@ export function withRoles(saved: Price[], meters: readonly Meter[]): Price[] {
     const timeline = [...mains, ...own].sort((a, b) => a.from.localeCompare(b.from));
     for (const [from, starting] of Map.groupBy(timeline, ({ from }) => from)) {
       for (const price of starting) inForce.set(targetId(price), price);
-      if (own.every((price) => price.from > from)) continue;
+      if (own.every((price) => price.from > from) && !registers.some((one) => isApart(one, { registers, exporters })))
+        continue;
       for (const price of divided({ registers, exporters }, inForce, inForce.get(quantity))) {
         if (isEqual(price, latest.get(targetId(price)))) continue;
         latest.set(targetId(price), price);
@@ -107,7 +115,8 @@ function divided({ registers, exporters }: Supply, inForce: Map<string, Price>, 
     if (price === undefined) return [];
     const group = registers.filter((one, index) => standings[index] === source && (ownOf(one) ?? shared));
     const isMain = meter === (group.find((one) => isSame(one, source?.meter ?? source)) ?? group[0]);
-    const isPaidElsewhere = payers.includes(payer) || payer?.credit?.meter;
+    const isPaidElsewhere =
+      (payers.includes(payer) && !isApart(meter, { registers, exporters })) || payer?.credit?.meter;
     return {
       ...copyFor(meter, price),
       standing: isMain ? source?.standing : undefined,
