@@ -12,8 +12,9 @@ import type { Note } from './window.ts';
 const PAUSE_MS_MAX = 25 * HOUR_MS;
 /** The usual pause is learned from this many hours with readings, within this time. */
 const MEMORY = { hours: 24, spanMs: 5 * DAY_MS };
-/** A load was switched off if it fell to 0, or from above `loadKw` to at most `standbyKw` within a few readings. */
-const OFF = { loadKw: 0.05, standbyKw: 0.005, readingsMax: 3, holdMsMax: 7 * DAY_MS };
+export const STANDBY_KW = 0.005;
+/** A load was switched off if it fell to 0, or from above `loadKw` to at most STANDBY_KW within a few readings. */
+const OFF = { loadKw: 0.05, readingsMax: 3, holdMsMax: 7 * DAY_MS };
 /** Older readings do not affect a step. */
 export const POWER_LOOK_BACK_MS = 8 * DAY_MS;
 
@@ -67,7 +68,7 @@ export async function* energiesOf(
       const kw = last * toKw;
       const readingsSinceLoad =
         Math.max(min * toKw, max * toKw) > OFF.loadKw ? 0 : (tail?.readingsSinceLoad ?? OFF.readingsMax) + count;
-      const isStandby = kw > 0 && kw <= OFF.standbyKw && readingsSinceLoad <= OFF.readingsMax;
+      const isStandby = kw > 0 && kw <= STANDBY_KW && readingsSinceLoad <= OFF.readingsMax;
       end.tail = {
         lastMs: timeMs + widthMs - widthMs / count,
         countedMs: timeMs + widthMs,

@@ -43,6 +43,7 @@ export const NOTES: Record<string, string> = {
   negative: 'a power is negative: if its clamp is reversed, set its scale to -1',
   'counted-twice': "a device's power and its energy both have a role, so it may be counted twice",
   retired: 'a meter was taken out',
+  'not-retired': 'a meter that is marked as taken out has later readings, which still count',
   'late-start': 'a meter counts only from its first reading',
   'one-way-battery': 'the battery is metered in only one direction',
 };

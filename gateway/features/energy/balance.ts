@@ -22,6 +22,8 @@ import type { Window } from './windows.ts';
 
 /** Limits on concurrent meter reads. They share store requests, but reading a year by quarter hours takes much memory. */
 const READS_MAX = { quarters: 4, other: 16 };
+/** How far the export may exceed its metered sources, since meters lag and round. */
+const EXCESS = { factor: 1.1, kwh: 2 };
 const FLOWS = ['grid', 'solar', 'export', 'charge', 'discharge'] as const;
 type Flows = Record<(typeof FLOWS)[number], Figure[]>;
 
@@ -205,11 +207,12 @@ function usedOf(flows: Flows, { startsMs, untilMs }: Window, sourceEndMs: number
   const [inflow, outflow] = [sum([...grid, ...solar, ...discharge]), sum([...flows.export, ...charge])];
   const used = { ...sum(terms), bars: [], amount: total([inflow.amount, -Number(outflow.amount)]) };
   if (terms.some(({ amount }) => amount === null)) return { ...used, amount: null };
-  const sourceMs = sum([...solar, ...discharge]).firstMs;
+  const [sources, exported] = [sum([...solar, ...discharge]), sum(flows.export)];
+  const isExcess = Number(exported.amount) > EXCESS.factor * Number(sources.amount) + EXCESS.kwh;
   const isUnexplained = (amount: number | null, at: number): boolean =>
     Number(amount) > 0 &&
-    (Math.min(startsMs[at + 1] ?? untilMs, untilMs) <= sourceMs || Number(startsMs[at]) >= sourceEndMs);
-  if (Number(used.amount) < 0 || sum(flows.export).bars.some(isUnexplained))
+    (Math.min(startsMs[at + 1] ?? untilMs, untilMs) <= sources.firstMs || Number(startsMs[at]) >= sourceEndMs);
+  if (Number(used.amount) < 0 || isExcess || exported.bars.some(isUnexplained))
     return {
       ...used,
       amount: null,

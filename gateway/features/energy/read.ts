@@ -1,3 +1,4 @@
+import { STANDBY_KW } from '../../../core/history/consumption/power.ts';
 import type { Charge } from '../../../core/history/costs/prices.ts';
 import {
   AGGREGATE_COLUMNS,
@@ -51,7 +52,7 @@ export async function readMeter(
 ): Promise<Reading> {
   const [{ device, metric, role }, { fromMs, untilMs, startsMs, bars }] = [meter, window];
   const own = meterMeaningOf(metric, site.describe(device, metric));
-  const factor = unitFactor(own.unit, unit);
+  const [factor, isPower] = [unitFactor(own.unit, unit), Boolean(own.kwPerUnit)];
   let countedMs: number | undefined;
   const stored: ExportSite['stored'] = async (...asked) => {
     const found = await read?.(...asked);
@@ -89,21 +90,26 @@ export async function readMeter(
   );
   // Power has no consumption row for a period that lies wholly in a gap.
   const isSkipped = (ms: number): boolean =>
-    Boolean(own.kwPerUnit) && ms >= firstMs && bars.at(ms).toMs <= late.fromMs && !isWhole(byStart.get(ms));
+    isPower && ms >= firstMs && bars.at(ms).toMs <= late.fromMs && !isWhole(byStart.get(ms));
   if (reachesEnd && startsMs.some(isSkipped)) notes.add('gap');
   const isReversed = rows.some((row) => row.export);
   if (role === 'export' && isReversed) notes.add('runs-backwards');
   const meanKw = (Number(total(rows.map((row) => row.consumption))) * factor * HOUR_MS) / (untilMs - firstMs);
   const shouldRise = role === 'consumer' || role === 'solar' || (role === 'grid' && !rows.some((row) => row.import));
-  if (own.kwPerUnit && shouldRise && meanKw < -IDLE_KW) notes.add('negative');
-  const isBridged = notes.has('estimated') && window.every !== '1mo';
+  if (isPower && shouldRise && meanKw < -IDLE_KW) notes.add('negative');
+  const isBridged = notes.has('estimated') && (window.every !== '1mo' || isPower);
   const isBroken = isBridged || notes.has('gap');
   const doubtMs = Math.max(firstMs, isBroken ? fromMs : ([...byStart.keys()].at(-1) ?? fromMs));
   const mayBeNight = role === 'solar' && (isBroken || !reachesEnd) && doubtMs < dueMs;
-  const hours = mayBeNight ? await hoursOf(site, meter, doubtMs, dueMs) : undefined;
+  const hours = mayBeNight ? await hoursOf(site, meter, doubtMs, dueMs, isPower) : undefined;
   const isAsleep = hours !== undefined && isOnlyAtNight(hours, 'gap');
+  if (hours && isPower && !isAsleep && notes.has('estimated')) {
+    notes.add('gap');
+    for (const [ms, row] of byStart) if (isHeld(row, bars.widthMs)) byStart.delete(ms);
+  }
   if (isAsleep || isGone) notes.delete('gap');
   if (endMs >= fromMs && endMs < untilMs) notes.add('retired');
+  if (lastDay && lastDay.toMs < Math.min(untilMs, endMs)) notes.add('not-retired');
   if (isAsleep && isBridged && isOnlyAtNight(hours, 'estimated')) notes.delete('estimated');
   reachesEnd ||= isAsleep;
   if (!factor) notes.add('wrong-unit');
@@ -129,7 +135,7 @@ export async function readMeter(
   };
   const reading = {
     ...meter,
-    isPower: Boolean(own.kwPerUnit),
+    isPower,
     rows,
     charges: [...charges.values()],
     startMs: firstMs,
@@ -138,20 +144,32 @@ export async function readMeter(
   if (own.kind !== 'net' || !['grid', 'export', 'charge', 'discharge'].includes(role))
     return { ...reading, figure: figureOf('consumption') };
   // A clamp that was never negative may be unable to detect export.
-  const isOneWay = role === 'export' || (role === 'grid' && own.kwPerUnit && !isReversed);
+  const isOneWay = role === 'export' || (role === 'grid' && isPower && !isReversed);
   return { ...reading, figure: figureOf('import'), exported: isOneWay ? undefined : figureOf('export') };
 }
 
+/** Whether a silent power was taken to be switched off. That suits a plug, but not solar panels in daylight. */
+function isHeld({ consumption, note }: Pick<Row, 'consumption' | 'note'>, widthMs: number): boolean {
+  return note.includes('estimated') && Number(consumption) <= (STANDBY_KW * widthMs) / HOUR_MS;
+}
+
 /** A meter's hours from NEAR_DAYS before `sinceMs`. An hour without readings has the note `gap`. */
-async function hoursOf(site: ExportSite, meter: Meter, sinceMs: number, untilMs: number): Promise<Hour[]> {
+async function hoursOf(
+  site: ExportSite,
+  meter: Meter,
+  sinceMs: number,
+  untilMs: number,
+  isPower: boolean,
+): Promise<Hour[]> {
   const bars = periodsOf('1h', 'UTC');
   const fromMs = bars.at(sinceMs).fromMs - NEAR_DAYS * DAY_MS;
   const window = { fromMs, toMs: untilMs, untilMs, every: '1h', bars, startsMs: [] };
   const rows = await rowsOf({ ...site, prices: undefined }, meter, window);
   return Array.from({ length: Math.ceil((untilMs - fromMs) / HOUR_MS) }, (_, at) => {
-    const { consumption, note = 'gap' } = rows.get(fromMs + at * HOUR_MS) ?? {};
+    const row = rows.get(fromMs + at * HOUR_MS);
+    const note = !row || (isPower && isHeld(row, HOUR_MS)) ? 'gap' : row.note;
     const isDue = fromMs + at * HOUR_MS < site.nowMs - SLACK_MS;
-    return { amount: consumption ?? 0, note: isDue ? note : '' };
+    return { amount: row?.consumption ?? 0, note: isDue ? note : '' };
   });
 }
 

@@ -170,6 +170,55 @@ it('gives no Used if the export continues after the solar meter was retired', as
     expect((await house.days(from, 4)).lines['used']).toMatchObject({ amount: null, notes: ['unmetered-source'] });
 });
 
+it('gives no Used if a battery explains only a part of the export', async () => {
+  const battery: Spec = { role: 'charge', kind: 'net', flow: (hour) => (hour % 24 < 12 ? 0.5 : -0.5) };
+  const house = houseOf(
+    { 'main:in': grid, 'main:out': { role: 'export', flow: () => 0.9 }, 'battery:in': battery },
+    48,
+  );
+  expect((await house.days(0)).lines['used']).toMatchObject({ amount: null, notes: ['unmetered-source'] });
+});
+
+it.each([
+  [4, 5, null],
+  [0, 8, 60],
+  [0, 100, 980],
+])('names a solar clamp that fell silent for days at 0 W, in days %i to %i', async (from, to, amount) => {
+  const isOn = (hour: number): boolean => isSunny(hour) && (hour < 96 || hour >= 144);
+  const roof: Spec = { role: 'solar', kind: 'power', flow: () => 1, isOn, reportsOff: true };
+  const house = houseOf({ 'main:in': grid, 'roof:w': roof }, 101 * 24);
+  expect(await house.days(from, to)).toMatchObject({
+    lines: { solar: { amount: amount && near(amount) } },
+    missing: [{ device: 'roof', metric: 'w' }],
+  });
+  for (const end of [8, 100])
+    expect(await house.days(7, end)).toMatchObject({ lines: { solar: { notes: [] } }, missing: [] });
+});
+
+it('says that a retired meter still counts while it reports', async () => {
+  const house = houseOf({ 'old:in': { ...grid, retired: '2026-03-02' }, 'new:in': grid }, 100);
+  expect((await house.days(0, 2)).lines['grid']!.notes).toEqual([]);
+  expect((await house.days(0, 3)).lines['grid']).toMatchObject({ amount: 144, notes: ['not-retired'] });
+});
+
+it.each(['net', 'power'] as const)(
+  'still credits a %s meter after one with an export register replaced it',
+  async (kind) => {
+    const [net, isNew] = [(hour: number) => (isSunny(hour) ? -1 : 1), (hour: number) => hour >= 48];
+    const specs: Record<string, Spec> = {
+      'old:net': { role: 'grid', kind, flow: net, isOn: (hour) => !isNew(hour), retired: '2026-03-02' },
+      'new:in': { role: 'grid', flow: (hour) => Math.max(0, net(hour)), isOn: isNew },
+      'new:out': { role: 'export', flow: (hour) => Math.max(0, -net(hour)), isOn: isNew },
+    };
+    const terms = { credit: { amount: 0.1 }, standing: { amount: 1, per: 'day' } } as const;
+    const house = houseOf(specs, 100, [priceOf('electricity', 0.3, terms)]);
+    for (const days of [1, 4]) {
+      expect((await house.days(0, days)).costs).toMatchObject([{ total: near(4.2 * days), credit: near(days) }]);
+      expect(await house.downloadedCost(0, days)).toEqual(near(4.2 * days));
+    }
+  },
+);
+
 describe('a submeter that was fitted later', () => {
   const barn: Spec = { role: 'consumer', flow: () => 0.5, isOn: (hour) => hour >= 36 };
 

@@ -17,6 +17,8 @@ export interface Spec extends Omit<Meter, 'device' | 'metric'> {
   kind?: 'total' | 'net' | 'amount' | 'power';
   /** Whether the meter reports during an hour. */
   isOn?(hour: number): boolean;
+  /** Whether a power reports 0 W once before each silence. */
+  reportsOff?: boolean;
 }
 
 export const priceOf = (target: string, amount: number, more?: Partial<Price>): Price => ({
@@ -29,7 +31,7 @@ export const priceOf = (target: string, amount: number, more?: Partial<Price>): 
   ...more,
 });
 
-function readingsOf({ flow, kind, isOn = () => true }: Spec, hours: number): [number, number][] {
+function readingsOf({ flow, kind, isOn = () => true, reportsOff }: Spec, hours: number): [number, number][] {
   const readings = new Map<number, number>();
   for (let [hour, total] = [0, 5_000]; hour < hours; total += flow(hour++)) {
     const ms = START_MS + hour * HOUR_MS;
@@ -37,6 +39,7 @@ function readingsOf({ flow, kind, isOn = () => true }: Spec, hours: number): [nu
     if (kind === 'amount') readings.set(ms, flow(hour));
     else if (kind === 'power') for (const afterMs of POWER_TIMES_MS) readings.set(ms + afterMs, 1_000 * flow(hour));
     else readings.set(ms, total).set(ms + HOUR_MS, total + flow(hour));
+    if (reportsOff) readings.set(ms + HOUR_MS, 0);
   }
   // A power reading counts only until the next one.
   if (kind === 'power' && readings.size > 0) readings.set(Math.max(...readings.keys()) + 600_000, 0);
