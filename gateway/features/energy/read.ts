@@ -100,10 +100,11 @@ export async function readMeter(
   const isBridged = notes.has('estimated') && (window.every !== '1mo' || isPower);
   const isBroken = isBridged || notes.has('gap');
   const doubtMs = Math.max(firstMs, isBroken ? fromMs : ([...byStart.keys()].at(-1) ?? fromMs));
-  const mayBeNight = role === 'solar' && (isBroken || !reachesEnd) && doubtMs < dueMs;
-  const hours = mayBeNight ? await hoursOf(site, meter, doubtMs, dueMs, isPower) : undefined;
-  const isAsleep = hours !== undefined && isOnlyAtNight(hours, 'gap');
-  if (hours && isPower && !isAsleep && notes.has('estimated')) {
+  const mayBeNight = role === 'solar' && (isBroken || !reachesEnd);
+  const mayBeHeld = isPower && isBridged && (role === 'solar' || role === 'grid');
+  const hours = (mayBeNight || mayBeHeld) && doubtMs < dueMs ? await hoursOf(site, meter, doubtMs, dueMs, isPower) : [];
+  const isAsleep = mayBeNight && hours.length > 0 && isOnlyAtNight(hours, 'gap');
+  if (mayBeHeld && !isAsleep && hours.slice(24 * NEAR_DAYS).some(({ note }) => note.includes('held'))) {
     notes.add('gap');
     for (const [ms, row] of byStart) if (isHeld(row, bars.widthMs)) byStart.delete(ms);
   }
@@ -148,12 +149,12 @@ export async function readMeter(
   return { ...reading, figure: figureOf('import'), exported: isOneWay ? undefined : figureOf('export') };
 }
 
-/** Whether a silent power was taken to be switched off. That suits a plug, but not solar panels in daylight. */
-function isHeld({ consumption, note }: Pick<Row, 'consumption' | 'note'>, widthMs: number): boolean {
-  return note.includes('estimated') && Number(consumption) <= (STANDBY_KW * widthMs) / HOUR_MS;
+/** Whether a silent power was taken to be switched off. That suits a plug, but not the grid, or solar panels in daylight. */
+function isHeld(row: Row, widthMs: number): boolean {
+  return row.note.includes('estimated') && Number(row.import) + Number(row.export) <= (STANDBY_KW * widthMs) / HOUR_MS;
 }
 
-/** A meter's hours from NEAR_DAYS before `sinceMs`. An hour without readings has the note `gap`. */
+/** A meter's hours from NEAR_DAYS before `sinceMs`. An hour without readings has the note `gap`, and also `held` if `isHeld`. */
 async function hoursOf(
   site: ExportSite,
   meter: Meter,
@@ -167,7 +168,7 @@ async function hoursOf(
   const rows = await rowsOf({ ...site, prices: undefined }, meter, window);
   return Array.from({ length: Math.ceil((untilMs - fromMs) / HOUR_MS) }, (_, at) => {
     const row = rows.get(fromMs + at * HOUR_MS);
-    const note = !row || (isPower && isHeld(row, HOUR_MS)) ? 'gap' : row.note;
+    const note = row && isPower && isHeld(row, HOUR_MS) ? 'gap held' : (row?.note ?? 'gap');
     const isDue = fromMs + at * HOUR_MS < site.nowMs - SLACK_MS;
     return { amount: row?.consumption ?? 0, note: isDue ? note : '' };
   });

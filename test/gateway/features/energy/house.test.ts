@@ -195,6 +195,20 @@ it.each([
     expect(await house.days(7, end)).toMatchObject({ lines: { solar: { notes: [] } }, missing: [] });
 });
 
+it.each([
+  [1, 2, 19],
+  [2, 3, null],
+  [0, 100, 2_371],
+])('names a grid clamp that fell silent at 0 W, in days %i to %i', async (from, to, amount) => {
+  const clamp: Spec = { ...grid, kind: 'power', isOn: (hour) => hour < 43 || hour >= 72, reportsOff: true };
+  const house = houseOf({ 'clamp:w': clamp }, 101 * 24);
+  expect(await house.days(from, to)).toMatchObject({
+    lines: { grid: { amount: amount && near(amount) } },
+    missing: [{ device: 'clamp', metric: 'w' }],
+  });
+  expect((await house.days(3, 100)).missing).toEqual([]);
+});
+
 it('says that a retired meter still counts while it reports', async () => {
   const house = houseOf({ 'old:in': { ...grid, retired: '2026-03-02' }, 'new:in': grid }, 100);
   expect((await house.days(0, 2)).lines['grid']!.notes).toEqual([]);
