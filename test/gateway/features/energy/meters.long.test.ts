@@ -9,8 +9,7 @@ const DAY = '--from 2054-03-10 --to 2054-03-11 --every 1d --json';
 
 /** A site whose device `house` has reported every quarter hour of one day. */
 async function siteWith(valuesAt: (hour: number) => object) {
-  const { node } = await startSite({ at: '2054-03-11T00:05Z' });
-  await node.cli('site set --time-zone UTC --yes');
+  const { node } = await startSite({ at: '2054-03-11T00:05Z', settings: { gateway: { timeZone: 'UTC' } } });
   const client = await connect(node, node.endpoints);
   const readings = Array.from({ length: 97 }, (_, at) => ({
     ts: Date.parse('2054-03-10') + at * 900_000,

@@ -1,7 +1,8 @@
 import { writeFile } from 'node:fs/promises';
-import { expect, it } from 'vitest';
+import { expect, it, onTestFinished } from 'vitest';
+import { connect } from '../../../server/served-node.ts';
 import { eventually } from '../../../support/eventually.ts';
-import { startSite, type TestNode } from '../../../support/in-process/index.ts';
+import { startSite, TestNode } from '../../../support/in-process/index.ts';
 
 const expectGrafanaCost = (node: TestNode, where: string, cost: number) =>
   eventually(async () => {
@@ -12,8 +13,7 @@ const expectGrafanaCost = (node: TestNode, where: string, cost: number) =>
   });
 
 it('gives Grafana the same bill if the main register began late, and the other was retired', async () => {
-  const { node } = await startSite({ at: '2054-03-05T12:00Z' });
-  await node.cli('site set --time-zone UTC --yes');
+  const { node } = await startSite({ at: '2054-03-05T12:00Z', settings: { gateway: { timeZone: 'UTC' } } });
   for (const [device, day] of Object.entries({ next: 3, old: 1 })) {
     const file = `${node.dataDir}/${device}.csv`;
     const rows = Array.from({ length: 49 }, (_, at) => `${new Date(Date.UTC(2054, 2, day, at)).toJSON()},${900 + at}`);
@@ -31,17 +31,40 @@ it('gives Grafana the same bill if the main register began late, and the other w
 });
 
 it("prices a day's amount over the day in Grafana, and on the page of that day", async () => {
-  const { node } = await startSite({ at: '2054-03-09T12:00Z' });
-  await node.cli('site set --time-zone UTC --yes');
+  const { node } = await startSite({ at: '2054-03-09T12:00Z', settings: { gateway: { timeZone: 'UTC' } } });
   const [file, days] = [`${node.dataDir}/days.csv`, [1, 2, 3, 4, 5]];
   await writeFile(file, ['time,energy (kWh)', ...days.map((day) => `2054-03-0${day},${day}`)].join('\n'));
   await node.cli(`store import ${file} --device days --kind amount`);
   await node.cli('meter set days:energy grid');
   await node.cli('price set electricity 5 --currency EUR --from 2054-01-01 --rate 00:00-06:00=1');
-  await node.cli('jobs run consumption');
+  await node.cli('jobs run consumption --wait');
   for (const day of days)
     expect.soft(await node.json(`energy --period day --date 2054-03-0${day}`), `day ${day}`).toMatchObject({
       current: { sections: [{ costs: [{ total: 4 * day }], costNotes: expect.arrayContaining(['cost-estimated']) }] },
     });
   for (const day of days) await expectGrafanaCost(node, `time = '2054-03-0${day}'`, 4 * day);
+});
+
+it("gives a hub's Grafana the bill of a supply whose meters have their own prices", async () => {
+  const settings = { gateway: { timeZone: 'UTC', uplink: { intervalMs: 2_000 } } };
+  const { node, clock } = await startSite({ at: '2054-03-05T12:00Z', settings });
+  const hub = await TestNode.prepare();
+  onTestFinished(() => hub.destroy());
+  hub.configure(settings);
+  await hub.up();
+  const client = await connect(node, node.endpoints);
+  for (let hour = 0; hour <= 48; hour++) {
+    const reading = { ts: Date.UTC(2054, 2, 1, hour), night: 900 + hour, out: 70 + hour };
+    const text = JSON.stringify({ ...reading, ...(hour >= 24 && { power: 2_000 }) });
+    await client.publishAsync('mesh/v1/home/main/state', text, { qos: 1 });
+  }
+  await client.endAsync();
+  for (const line of ['power grid', 'night grid --unit kWh', 'out export --unit kWh'])
+    await eventually(() => node.cli(`meter set main:${line}`));
+  for (const price of ['electricity 1 --standing 2/day', 'main:power 0.5', 'main:night 0.25', 'main:out 0.125'])
+    await node.cli(`price set ${price} --currency EUR --from 2054-01-01`);
+  await node.cli('hub connect --history', (await hub.json('hub invite shop')).token);
+  // The hub computes a site's consumption every half hour.
+  await clock.advance(31 * 60_000, { stepMs: 10_000 });
+  await expectGrafanaCost(hub, "time < '2054-03-03'", 48 * (0.5 + 0.25 - 0.125) + 2 * 2);
 });

@@ -55,7 +55,7 @@ it('gives the consumption and costs of an export, at a site and at its hub', asy
     });
 
   await shop.cli('price set electricity 0.30 --currency EUR --from 2054-03-28 --rate 22:30-06:00=0.10');
-  await shop.cli('jobs run consumption');
+  await shop.cli('jobs run consumption --wait');
   expect(await costsAt(shop, 'room: Energy')).toBe('- EUR EUR EUR');
   await costsAt(hub, 'room: Energy', 5 * MINUTE_MS);
   await eventually(async () => {
@@ -77,7 +77,7 @@ it('gives the consumption and costs of an export, at a site and at its hub', asy
 
   await shop.cli('device rename room dairy');
   await shop.cli('device set dairy --label Milk');
-  await shop.cli('jobs run consumption');
+  await shop.cli('jobs run consumption --wait');
   expect(await costsAt(shop, 'Milk: Energy')).toBe('- EUR EUR USD');
 
   await shop.cli('metric set dairy energy --scale 2');
