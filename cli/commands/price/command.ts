@@ -19,7 +19,10 @@ export function addPriceCommands(program: Command): void {
     .argument('<amount>', 'price of one unit, such as 0.30', decimal)
     .requiredOption('--currency <code>', 'such as EUR or USD')
     .requiredOption('--from <date>', 'first day, such as 2026-01-01; it may be in the past')
-    .option('--per <unit>', "kWh, MWh, m3, L, gal or ft3 (default: kWh, m3, or else the counter's unit)")
+    .option(
+      '--per <unit>',
+      "kWh, MWh, m3, L, gal or ft3 (default: a unit that only the counter's name gives, else kWh, m3 or its own)",
+    )
     .option('--rate <times=amount...>', "another amount for weekdays, a season or a time on the site's clock", ratesOf)
     .option('--winter-time', 'the rates ignore daylight saving, as Economy 7 usually does')
     .option('--spot <source>', 'add a price that a device reports, such as an hourly one', spotOf)

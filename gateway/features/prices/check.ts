@@ -1,5 +1,5 @@
 import { LatticeError } from '../../../core/errors/index.ts';
-import { withDefaults } from '../../../core/history/costs/prices.ts';
+import { NO_UNIT, withDefaults } from '../../../core/history/costs/prices.ts';
 import {
   hasRoleIn,
   type MetricName,
@@ -14,7 +14,8 @@ import {
   withRoles,
 } from '../../../core/history/index.ts';
 import type { Meter } from '../../../core/history/meters.ts';
-import { deviceKey } from '../../../core/protocol/index.ts';
+import { deviceKey, metricOf, unitInName } from '../../../core/protocol/index.ts';
+import { asExported } from '../../devices/registry/index.ts';
 import { factsOf, isStoredNumber, storedMetric } from '../../history/index.ts';
 import type { Site } from '../../wiring/index.ts';
 
@@ -34,7 +35,9 @@ export async function checkedPrice(site: Site, typed: Given, meters: readonly Me
     [own ?? meter, credit?.meter].map((name) => name && find(site, name, 'counter', meters)),
   );
   const units = quantity ? UNITS_OF[quantity] : unitsFor(main?.unit ?? '');
-  const { per = units[0] as string } = given;
+  // Until 0.5.0, a counter named like `water_l` had no unit, and a price was for each of its own units.
+  const isPerOwnUnit = own && main?.isNamedUnit && (given.per ?? NO_UNIT) === NO_UNIT;
+  const per = isPerOwnUnit ? main.unit : (given.per ?? (units[0] as string));
   if (!units.some((unit) => unitFactor(unit, per)))
     refuse(`This price must be per ${units.join(' or ')}, not per ${per}.`);
   for (const one of [meter && main, exporter])
@@ -76,10 +79,12 @@ async function find(
   const setting = state.settings.latest(deviceKey(config.site, device))?.settings.get(metric);
   const own = meaningOf(metric, factsOf(metric, entry, setting));
   const counted = meterMeaningOf(metric, own);
+  const stated = factsOf(metric, entry && asExported(entry), setting).unit;
   return {
     ...counted,
     kind: counted.kwPerUnit || hasRoleIn(meters, device, metric) ? counted.kind : own.kind,
     id: targetId({ device, metric }),
+    isNamedUnit: !stated && !metricOf(metric) && counted.unit === unitInName(metric),
   };
 }
 

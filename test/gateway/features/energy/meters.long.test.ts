@@ -99,3 +99,19 @@ it('asks for the units of plain JSON, and then counts the past', async () => {
   );
   expect(amounts).toMatchObject([{ grid: 24, charge: 12, discharge: 6, used: 18 }, { metered: 240 }, { metered: 6 }]);
 });
+
+it('prices a counter per the unit in its name, as 0.5.0 did without knowing that unit', async () => {
+  const { node, rows } = await siteWith((hour) => ({ total_wh: 5_000 + 100 * hour }));
+  const cost = { '': 1_200, '--per unit': 1_200, '--per kWh': 1.2 };
+  for (const [per, expected] of Object.entries(cost)) {
+    await node.cli(`price set house:total_wh 0.5 --currency EUR --from 2054-01-01 ${per}`.trim());
+    expect(await rows('consumption --cost'), per).toMatchObject([{ cost: expected }]);
+  }
+});
+
+it('explains a negative rest instead of printing it', async () => {
+  const { node } = await siteWith((hour) => ({ grid_kwh: 50 + hour, barn_kwh: 50 + 2 * hour }));
+  await node.cli('meter set house:grid_kwh grid');
+  await node.cli('meter set house:barn_kwh consumer');
+  expect(await node.cli('energy --period day --date 2054-03-10')).toMatch(/rest +unknown +.*count 24 kWh more than/);
+});
