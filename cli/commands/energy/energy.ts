@@ -1,5 +1,12 @@
 import { printResult, table } from '../../../core/command/output.ts';
-import { chargeCells, daysText, inWords, LINE_LABELS, moneyText } from '../../../core/history/energy/text.ts';
+import {
+  chargeCells,
+  daysText,
+  excessText,
+  inWords,
+  LINE_LABELS,
+  moneyText,
+} from '../../../core/history/energy/text.ts';
 import { type MeterKey, meterId } from '../../../core/history/meters.ts';
 import { localTime } from '../../../core/history/text-formats.ts';
 import { METERS, type Section } from '../../../core/operations/energy.ts';
@@ -30,11 +37,15 @@ export async function showEnergy({ period, date, from, to, through, ...options }
 }
 
 function tablesOf({ quantity, unit, lines, missing, bill, costs, costNotes }: Section): string[] {
-  const amounts = lines.map(({ kind, depth = 0, amount, notes, ...meter }) => [
-    '  '.repeat(depth) + (kind === 'meter' ? meterId(meter as MeterKey) : LINE_LABELS[kind]),
-    amount === null ? 'unknown' : `${amount.toLocaleString('en')} ${unit}`,
-    inWords(notes),
-  ]);
+  const text = (amount: number): string => `${amount.toLocaleString('en')} ${unit}`;
+  const amounts = lines.map(({ kind, depth = 0, amount, notes, ...meter }) => {
+    const excess = kind === 'rest' && Number(amount) < 0 ? [excessText(text(-Number(amount)))] : [];
+    return [
+      '  '.repeat(depth) + (kind === 'meter' ? meterId(meter as MeterKey) : LINE_LABELS[kind]),
+      amount === null || excess[0] ? 'unknown' : text(amount),
+      inWords([...notes, ...excess]),
+    ];
+  });
   for (const meter of missing) amounts.push([meterId(meter), '', inWords(['gap'])]);
   const total = costs.map((cost) => moneyText(cost.total, cost.currency)).join(' + ') || 'unknown';
   const charges = [...bill.map((line) => chargeCells(line, meterId)), ['Total', inWords(costNotes), total]];

@@ -50,6 +50,10 @@ export const NOTES: Record<string, string> = {
 
 export const inWords = (notes: string[]): string => notes.map((note) => NOTES[note] ?? note).join('; ');
 
+/** Explains a negative rest. */
+export const excessText = (amount: string): string =>
+  `The submeters count ${amount} more than their supply. Is one of them behind another?`;
+
 export const retiredText = (date?: string): string => (date ? `, taken out on ${date}` : '');
 
 /** A time between two local midnights, such as "31 days". */

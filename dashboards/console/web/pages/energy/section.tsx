@@ -1,4 +1,4 @@
-import { chargeCells, inWords, LINE_LABELS, moneyText } from '../../../../../core/history/energy/text.ts';
+import { chargeCells, excessText, inWords, LINE_LABELS, moneyText } from '../../../../../core/history/energy/text.ts';
 import type { MeterKey } from '../../../../../core/history/meters.ts';
 import type { Balance, Line, Section } from '../../../../../core/operations/energy.ts';
 import { queryString } from '../../api.ts';
@@ -78,9 +78,7 @@ export function SectionCard({ current, previous, at, before, nameOf, barTitle }:
             style={{ width: `${(100 * Math.max(0, amount ?? 0)) / (largest || 1)}%` }}
           />
         )}
-        {isExcess(line) && (
-          <em>The submeters count {text(-Number(amount))} more than their supply. Is one of them behind another?</em>
-        )}
+        {isExcess(line) && <em>{excessText(text(-Number(amount)))}</em>}
         {notes.length > 0 && <em>{inWords(notes)}</em>}
         <small>
           {before}: {compared(line)}
