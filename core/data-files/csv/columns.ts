@@ -12,6 +12,8 @@ export interface Columns {
   time: number[];
   /** Whether time cells hold a range, such as `00:00 to 01:00`; its start is the timestamp. */
   isPeriod: boolean;
+  /** Whether the time of day 00:00 ends its date, as 24:00 does. */
+  isLateMidnight: boolean;
   /** The columns whose cells together name the device. */
   device: number[];
   /** The columns whose cells together name the metric, in the long format (one metric per row). */
@@ -30,6 +32,7 @@ export interface Columns {
 const PERIOD_END =
   /(?<=\d:\d\d.{0,12}|\d[-./]\d+[-./]\d+)(?: (?:to|until|bis|au?|à|tot|[-–~/](?= \d+[-./]| \d+:.*$)) |\/(?=\d{4}-))\d.*$/;
 const CLOCK_END = /(?<=(?:^| )\d\d?:\d\d)[-–]\d\d?:\d\d$/;
+const MIDNIGHT = /^0?0:00(?::00)?$/;
 const DATE_PARTS = [/^(month|mo|mm)$/, /^(day|dy|dd)$/, /^(hour|hr|hh)$/, /^(minute|min|mn|mm)$/, /^(second|sec|ss)$/];
 
 /** Throws FILE_INVALID if a named or required column is absent. */
@@ -84,6 +87,7 @@ export function findColumns(
   return {
     time,
     isPeriod: time.some((at) => periods.includes(at)),
+    isLateMidnight: endsDates(sample, time),
     device,
     metric,
     value,
@@ -98,6 +102,16 @@ function isPeriodColumn(cells: readonly string[]): boolean {
   const [first = '', second = ''] = cells;
   if ([first, second].some((cell) => cell.length < 100 && PERIOD_END.test(cell))) return true;
   return CLOCK_END.test(first) && CLOCK_END.test(second) && first.slice(-5) !== second.slice(-5);
+}
+
+/** Whether each 00:00 follows a row from the last hour of the same date. */
+function endsDates(sample: readonly string[][], [day, clock, other]: number[]): boolean {
+  const midnights = [...sample.keys()].filter((at) => MIDNIGHT.test(cellAt(sample[at] ?? [], clock)));
+  const isLate = (at: number): boolean => {
+    const [before = [], row = []] = [sample[at - 1], sample[at]];
+    return cellAt(before, clock).startsWith('23:') && cellAt(before, day) === cellAt(row, day);
+  };
+  return other === undefined && midnights.length > 0 && midnights.every(isLate);
 }
 
 function startOf(cell: string): string {
@@ -120,7 +134,8 @@ function timeColumns(headings: string[], sample: string[][], chosen: number | un
     findColumn(headings, HEADINGS.time) ??
     (END.test(cellAt(headings, dated[0])) ? dated.find(isStart) : undefined) ??
     dated[0] ??
-    (stamp < 0 ? year : stamp);
+    (stamp < 0 ? year : stamp) ??
+    where((cell) => /^\d{5}/.test(cell)).find((at) => /^(?:from|start)$/i.test(cellAt(headings, at)));
   if (main === undefined) return [];
   if (main === year) {
     const absent = DATE_PARTS.findIndex((part, at) => !part.test(keyOf(headings[year + 1 + at] ?? '')));
@@ -139,18 +154,24 @@ function timeColumns(headings: string[], sample: string[][], chosen: number | un
       day === main
         ? clocks.find((column) => column !== day && (isTitled(column) || column === day + 1 || isPartner(column, day)))
         : main;
+    // Rows that share a date are timed by their start, wherever its column is.
+    const isShared = day === main && new Set(sample.map((row) => row[day])).size * 2 <= sample.length;
+    const isEnd = (at?: number): boolean => END.test(cellAt(headings, at));
+    const start =
+      isShared && clocks.some(isEnd) && (clock === undefined || isEnd(clock)) ? clocks.find(isStart) : undefined;
+    if (start !== undefined) return [main, start];
     if (day !== undefined && clock !== undefined && clocks.includes(clock)) return [day, clock];
   }
   return [main];
 }
 
-export function timeText(row: readonly string[], { time, isPeriod }: Columns): string {
+export function timeText(row: readonly string[], { time, isPeriod, isLateMidnight }: Columns): string {
   const cells = isPeriod ? row.map(startOf) : row;
   if (time.length === 1) return cells[time[0] as number] ?? '';
   if (time.length === 2) {
     const day = cells[time[0] as number];
     const clock = cells[time[1] as number];
-    return day && clock ? `${day} ${clock}` : '';
+    return day && clock ? `${day} ${isLateMidnight ? clock.replace(MIDNIGHT, '24:00') : clock}` : '';
   }
   const parts = time.map((column) => cells[column] ?? '');
   if (parts.length === 0 || parts.includes('')) return '';

@@ -31,6 +31,7 @@ const STATE_WORD =
 const SUCCESSIVE =
   /batt|setpoint|target|soll|estimat|read(?:ing)?type|^rate|day|week|month|year|hour|season|stage|batch|version|firmware|wochentag|woche|monat|jahr|jour|mois|^doy$/;
 const CODE = /^\d+[A-Z]?$/;
+const MONEY = /^[-(]?\p{Sc} ?-?\d|\d ?\p{Sc}$/u;
 const CONVERTED = ['temperature', 'pressure', 'wind_speed', 'rain'];
 const LABELS_MAX = 100_000;
 /** In a file with fewer rows, a label can identify a series even if it occurs only once. */
@@ -114,7 +115,9 @@ export class SeriesFinder {
       const [cells, heading = '', isText] = [cellsOf(at), headings[at], !numeric.includes(at)];
       const isNamed = ID.test(keyOf(heading));
       const isCode = cells.every((cell) => CODE.test(cell)) && (isNamed || new Set(cells).size * 2 <= cells.length);
-      const isLabel = isText ? !cells.some((cell) => isClock(cell) || parseDate(cell)) : isCode && !recognize(heading);
+      const isLabel = isText
+        ? !cells.some((cell) => isClock(cell) || parseDate(cell) || MONEY.test(cell))
+        : isCode && !recognize(heading);
       const isValue = at === this.#probe || at === columns.value;
       return isLabel && !isValue && cells.length > 0 ? new Candidate(at, heading, isText) : [];
     });
@@ -240,7 +243,8 @@ export class SeriesFinder {
     const shares = switches[1] * 10 >= steps && switches[1] >= tied * (isNamed || isSmooth ? 0.1 : 0.95);
     const against = forward - switches[2] >= backward - switches[0] ? 0 : 2;
     const restarts = switches[against] * 3 >= changes && this.#steps[against] - switches[against] <= steps / 10;
-    if (shares || (restarts && recurs && !isState)) return isText || isNamed ? 'sure' : 'suspect';
+    if (shares || (restarts && recurs && (!isState || /^(?:flow)?direction$/.test(key))))
+      return isText || isNamed ? 'sure' : 'suspect';
     if (!recurs || (isState && (STATE.test(key) || all.every((label) => STATE_WORD.test(label))))) return undefined;
     const fallback = isText ? 'possible' : undefined;
     if (isState) return fallback;

@@ -9,9 +9,10 @@ import { type Columns, findColumns, timeText } from './columns.ts';
 import { findDayTable, unpivotDays } from './day-rows.ts';
 import { fieldNames } from './field-names.ts';
 import { joinFluxTables } from './flux-tables.ts';
-import { END, findColumn, HEADINGS, isFluxHeader, isOwnExport } from './headings.ts';
+import { END, findColumn, HEADINGS, isFluxHeader, isOwnExport, splitUnit } from './headings.ts';
 import { endReader, hourColumn } from './intervals.ts';
 import { findLayout, HEAD_LINES, type Layout } from './layout.ts';
+import { nem12Layout } from './nem12.ts';
 import { parseNumber } from './numbers.ts';
 import { type CsvRecord, cellAt, readRecords } from './records.ts';
 import { type Series, seriesReader } from './series.ts';
@@ -133,6 +134,8 @@ async function layoutOf(
   options: TableOptions,
   report: FileReport,
 ): Promise<Layout> {
+  const nem12 = options.isReplay ? undefined : nem12Layout(head, options, report);
+  if (nem12 !== undefined) return nem12;
   const days = options.isReplay ? undefined : findDayTable(head, options, report);
   if (days !== undefined) return unpivotDays(days, readRecords(pass(), days, report), options, report);
   const layout = findLayout(head, options, report);
@@ -159,8 +162,7 @@ class RowReader {
   #names = new Map<ValueColumn, string>();
   /** The index of the value column to which the file's unit column applies. */
   readonly #unitOwner: number | undefined;
-  /** For each column, whether the next one holds its unit, and that is a meter's. */
-  readonly #hasUnitBeside: boolean[];
+  readonly #meterUnits: ReturnType<typeof meterUnitColumns>;
   readonly #endOf: ReturnType<typeof endReader>;
   readonly #hour: ReturnType<typeof hourColumn>;
 
@@ -182,12 +184,7 @@ class RowReader {
     const isLong = (metric.length > 0 || layout.isUnpivoted) && value !== undefined;
     const before = (unit ?? 0) - 1;
     this.#unitOwner = isLong ? value : recognize(headings[before] ?? '') && before;
-    this.#hasUnitBeside = headings.map(
-      (heading, at) =>
-        findColumn([cellAt(headings, at + 1)], HEADINGS.unit) === 0 &&
-        (/^energy$/i.test(heading) || !recognize(heading, 'kWh')) &&
-        sample.some(({ cells }) => isMeterUnit(standardUnit(cellAt(cells, at + 1)))),
-    );
+    this.#meterUnits = meterUnitColumns(layout);
     this.#endOf = isReplay ? undefined : endReader(layout, columns, report);
     this.#hour = hourColumn(layout, columns);
     const special = [
@@ -363,9 +360,10 @@ class RowReader {
     for (const at of this.#valueColumns) {
       const cell = cells[at];
       if (!cell || (this.#missing.size > 0 && this.#missing.has(numberOf(cell) ?? cell))) continue;
-      const stated = this.#hasUnitBeside[at]
-        ? standardUnit(cellAt(cells, at + 1))
-        : at === this.#unitOwner && (series.unit || (unit !== undefined && standardUnit(cellAt(cells, unit))));
+      const stated =
+        this.#meterUnits[at] !== undefined
+          ? standardUnit(cellAt(cells, this.#meterUnits[at]))
+          : at === this.#unitOwner && (series.unit || (unit !== undefined && standardUnit(cellAt(cells, unit))));
       use(columns?.[at] ?? this.#addColumn(at, series.metric), cell, stated || cellAt(this.#layout.units, at));
     }
   }
@@ -386,6 +384,27 @@ class RowReader {
     this.#values.push(column);
     return column;
   }
+}
+
+/**
+ * For each column, the one that holds its unit, if that is a meter's: the next one, or any if no other column has changing numbers.
+ * Under an unknown heading, every cell must be a unit of energy or m³.
+ */
+function meterUnitColumns({ headings, sample }: Layout): (number | undefined)[] {
+  const cellsOf = (at: number): string[] => [...new Set(sample.flatMap(({ cells }) => cells[at] || []))];
+  const units = [...headings.keys()].filter((at) =>
+    findColumn([cellAt(headings, at)], HEADINGS.unit) === 0
+      ? cellsOf(at).some((cell) => isMeterUnit(standardUnit(cell)))
+      : cellsOf(at).length > 0 && cellsOf(at).every((cell) => /^(?:[kM]?Wh|m[3³])$/.test(standardUnit(cell))),
+  );
+  const isFree = units.length === 1 && !cellsOf(Number(units[0]) - 1).some(parseNumber);
+  const changing = isFree ? [...headings.keys()].filter((at) => cellsOf(at).filter(parseNumber).length > 1) : [];
+  return headings.map((heading, at) => {
+    if (!/^energy$/i.test(heading) && recognize(heading, 'kWh')) return undefined;
+    if (units.includes(at + 1)) return at + 1;
+    const isLone = changing.length === 1 && changing[0] === at && !splitUnit(heading).unit && !recognize(heading);
+    return isLone && !/[ck]ost|pri[cjxs]|pre[ic]/i.test(heading) ? units[0] : undefined;
+  });
 }
 
 /** Parses a cell with either decimal mark, so that the missing-value marker -200 also matches `-200,0`. */

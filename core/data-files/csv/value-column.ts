@@ -53,6 +53,7 @@ export class ValueColumn {
   readonly #units = new Set<string>();
   readonly #counts = { numbers: 0, booleans: 0, texts: 0, identifiers: 0 };
   #ambiguous: { line: number; cell: string } | undefined;
+  #hasHundreds = false;
   #mark: DecimalMark = 'point';
   #unit = '';
   #isWord = false;
@@ -78,6 +79,7 @@ export class ValueColumn {
     const mark = provenMark(value);
     if (mark !== undefined) this.marks.add(mark);
     else if (value.point !== value.comma) this.#ambiguous ??= { line, cell };
+    else this.#hasHundreds ||= value.point >= 100;
   }
 
   /**
@@ -189,7 +191,13 @@ export class ValueColumn {
     const { cell, line } = this.#ambiguous;
     if (isUngrouped && this.marks.size !== 1) return cell.includes(',') ? 'comma' : 'point';
     const [mark, other] = this.marks.size > 0 ? this.marks : fileMarks;
-    if (mark === undefined && !cell.includes(',')) return 'point';
+    if (mark === undefined && !cell.includes(',')) {
+      // Beside whole numbers such as 750, 1.250 may well be 1250.
+      const advice = `if it groups thousands, set ${this.#report.option('decimal', 'comma')}`;
+      if (this.#hasHundreds)
+        this.#report.warn(`"${cell}" of "${this.label}" was read with a decimal point; ${advice}`, line);
+      return 'point';
+    }
     if (mark !== undefined && other === undefined) return mark;
     const choice = `${this.#report.option('decimal', 'point')} or ${this.#report.option('decimal', 'comma')}`;
     throw this.#report.error(`the number "${cell}" of "${this.label}" is ambiguous; set ${choice}`, line);
