@@ -17,7 +17,11 @@ const ALL_TIME: [number, number] = [0, Date.UTC(2100, 0)];
 const USE = /^(?!.*(?:cpu|mem|disk|swap)).*(?:consum|usage|used|verbr[au]|forbru|kulutus)/i;
 const NO_METER = /soc\b|batter|capacity|level|tank|remaining|stored|today|daily|yesterday|forecast/i;
 
-export type MeterOptions = { times?: 'start' | 'end' | undefined; keepNames?: boolean | undefined };
+export type MeterOptions = {
+  times?: 'start' | 'end' | undefined;
+  keepNames?: boolean | undefined;
+  oneSeries?: boolean | undefined;
+};
 type Target = { site: string; report: FileReport; kinds: ImportKinds; units: MetricUnit[]; options: MeterOptions };
 /** A device's metric with a value for each interval. `stepMs` is 0 if the rows are irregular. */
 type Series = {
@@ -93,7 +97,8 @@ export class MeterRows {
     const {
       site,
       report,
-      options: { times },
+      kinds,
+      options: { times, oneSeries },
     } = this.#target;
     const shifts = new Map<TableRow, number>();
     for (const [device, own] of Map.groupBy(all, (row) => row.device)) {
@@ -103,7 +108,9 @@ export class MeterRows {
         const isMeasurement = metricOf(metric) !== undefined && guessedKindOf(metric) === 'measurement';
         const numeric =
           isMeasurement && !isLoad(table, metric) ? [] : own.filter(({ values }) => typeof values[metric] === 'number');
-        const rows = withoutOverlaps(numeric, metric, report);
+        // Rows of other things, such as jobs or rolling means, may well overlap.
+        const isMeter = isMeterUnit(table.units.get(metric) ?? '') || USE.test(metric) || kinds.givenFor(metric);
+        let rows = isMeter || isSuccessive(numeric) ? withoutOverlaps(numeric, metric, report) : numeric;
         if (rows.length === 0) continue;
         const gaps = rows.slice(1).map((row, at) => startMs(row) - startMs(rows[at]));
         const medianMs = gaps.sort((a, b) => a - b)[gaps.length >> 1] ?? 0;
@@ -111,6 +118,8 @@ export class MeterRows {
         const key = `${device} ${metric}`;
         if (!this.#kinds.has(key)) this.#kinds.set(key, this.#learn(table, device, metric, rows));
         const isAmount = this.#kinds.get(key) === 'amount';
+        if (isAmount && !table.hasIntervals && !oneSeries && stepMs >= HOUR_MS / 12)
+          rows = withoutRepeats(rows, metric, report);
         const isCurve = !this.#kinds.get(key) && isLoad(table, metric) && stepMs >= HOUR_MS / 12;
         if (!isAmount && !isCurve && !(times && !this.#kinds.get(key))) continue;
         const range: [number, number] = [
@@ -144,7 +153,11 @@ export class MeterRows {
           report.warn(
             `some stored values of "${each.metric}" differ, and stay, since only their rollups are left; delete them first`,
           );
-        if (shiftOf(each, isEnd) > 0) for (const row of each.rows) shifts.set(row, each.stepMs);
+        if (shiftOf(each, isEnd) === 0) continue;
+        // A row whose amount is missing moves too, or the next one would land on its time.
+        for (const row of own)
+          if (row.series === each.rows[0]?.series && !shifts.has(row)) shifts.set(row, each.stepMs);
+        for (const row of each.rows) shifts.set(row, each.stepMs);
       }
     }
     for (const [row, shiftMs] of shifts) {
@@ -209,7 +222,9 @@ export class MeterRows {
     const isUse = USE.test(metric) || table.hasIntervals || table.isEndTime;
     const isOpen = !given && !NO_METER.test(metric) && isMeterUnit(unit) && (isUse || unit.endsWith('Wh'));
     const values = rows.map((row) => Number(row.values[metric]));
-    const found = isOpen ? kindOf(values, isUse) : undefined;
+    const seen = isOpen ? kindOf(values, isUse) : undefined;
+    // A few bills may happen to rise slightly.
+    const found = seen === 'total' && USE.test(metric) && table.hasIntervals && rows.length <= 12 ? undefined : seen;
     if (isOpen && !found && (isUse || !metricOf(metric)))
       report.warn(`"${metric}" may hold meter readings (total) or each interval's use (amount); set --kind KIND`);
     const lacksUnit = !unit && (USE.test(metric) || (isUse && /^val/i.test(metric)));
@@ -249,14 +264,48 @@ function kindOf(values: number[], isUse: boolean): NumberKind | undefined {
   return !isSteady && falls * 4 >= rises && (isUse || falls > 1) ? 'amount' : undefined;
 }
 
-/** Of two rows that overlap, removes the metric from the longer one, or else from the earlier. `rows` are in time order. */
+/** Whether many rows end about where the next begins, as a utility's do. `rows` are in time order. */
+function isSuccessive(rows: TableRow[]): boolean {
+  const meets = (row: TableRow, at: number): boolean =>
+    Math.abs((startMs(rows[at + 1]) - startMs(row)) / Number(row.lengthMs) - 1) < 0.1;
+  return rows.filter(meets).length * 3 >= rows.length;
+}
+
+function remove(row: TableRow, metric: string): void {
+  delete row.values[metric];
+  if (Object.values(row.values).every((each) => typeof each === 'string')) row.values = {};
+}
+
+/** Of rows with the same time and amount, keeps the first. Throws FILE_INVALID if they differ, since either may be a correction or a sum. */
+function withoutRepeats(rows: TableRow[], metric: string, report: FileReport): TableRow[] {
+  const kept: TableRow[] = [];
+  for (const row of rows) {
+    const last = kept.at(-1);
+    if (last?.timeNs !== row.timeNs) kept.push(row);
+    else if (last.values[metric] === row.values[metric]) {
+      report.warn('a row that repeats an earlier one was stored once', row.line);
+      remove(row, metric);
+    } else
+      throw report.error(
+        `"${metric}" has another amount for this time in line ${last.line}; remove one, set --time-zone AREA/CITY if the clocks went back, or --one-series to count both`,
+        row.line,
+      );
+  }
+  return kept;
+}
+
+/**
+ * Of two rows that overlap, removes the metric from the longer one, or else from the earlier. A row without an end, such as a total,
+ * counts as the longer. `rows` are in time order.
+ */
 function withoutOverlaps(rows: TableRow[], metric: string, report: FileReport): TableRow[] {
   const kept: TableRow[] = [];
   const removed: TableRow[] = [];
+  const lengthOf = ({ lengthMs }: TableRow): number => lengthMs ?? Number.POSITIVE_INFINITY;
   for (const row of rows) {
     const last = kept.at(-1);
-    if (!last?.lengthMs || startMs(last) + last.lengthMs <= startMs(row)) kept.push(row);
-    else if ((row.lengthMs ?? 0) > last.lengthMs) removed.push(row);
+    if (!last || startMs(last) + (last.lengthMs ?? Math.sign(row.lengthMs ?? 0)) <= startMs(row)) kept.push(row);
+    else if (lengthOf(row) > lengthOf(last)) removed.push(row);
     else removed.push(...kept.splice(-1, 1, row));
   }
   let first = 0;
@@ -264,14 +313,13 @@ function withoutOverlaps(rows: TableRow[], metric: string, report: FileReport): 
     while (startMs(kept[first]) < startMs(row)) first++;
     const value = Number(row.values[metric]);
     let rest = value;
-    for (let at = first; startMs(kept[at]) < startMs(row) + Number(row.lengthMs); at++)
+    for (let at = first; startMs(kept[at]) < startMs(row) + lengthOf(row); at++)
       rest -= Number(kept[at]?.values[metric]);
     const hint = kept[first]?.lengthMs === row.lengthMs ? '; if the clocks went back, set --time-zone AREA/CITY' : '';
     if (Math.abs(rest) <= Math.abs(value) / 1_000)
       report.warn(`skipped a value that repeats or sums up the rows that it overlaps${hint}`, row.line);
     else report.skip(`a value of "${metric}" that overlaps other rows, and differs from them${hint}`, row.line);
-    delete row.values[metric];
-    if (Object.values(row.values).every((each) => typeof each === 'string')) row.values = {};
+    remove(row, metric);
   }
   return kept;
 }

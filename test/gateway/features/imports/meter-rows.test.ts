@@ -180,3 +180,124 @@ it('times a column alike before and after its unit is given', async () => {
     expect([points['Usage'], points['Index']?.[0]]).toEqual([fromStart(USES), [START_MS + HOUR_MS, 900]]);
   }
 });
+
+const intervals = (cells: (use: number, at: number) => unknown = (use) => use) =>
+  USES.map((use, at) => `${hour(at)},${hour(at + 1)},${cells(use, at)}`);
+
+it('skips a total that has no end, above or below its rows', async () => {
+  for (const lines of [
+    [...intervals(), `${hour(0)},,13`],
+    [`${hour(0)},Total,13`, ...intervals()],
+  ])
+    expect((await imported(['From,To,kWh', ...lines])).points['kWh']).toEqual(fromStart(USES));
+});
+
+it('keeps overlapping rows of other things than meters', async () => {
+  const rows = USES.map((use, at) => `${hour(at)},${hour(at + 3)},${use}`);
+  const { points, skipped } = await imported(['Start,End,Depth', ...rows]);
+  expect([points['Depth'], skipped]).toEqual([fromStart(USES), 0]);
+  expect((await imported(['Start,End,Depth', ...rows], { kind: ['amount'] })).skipped).toBeGreaterThan(0);
+});
+
+it('counts an amount once where two downloads meet, and refuses two amounts for one time', async () => {
+  const rows = USES.map((use, at) => `${hour(at)},${use}`);
+  const { points } = await imported(['Time,Import kWh', ...rows.slice(0, 3), ...rows.slice(2)]);
+  expect(points['Import kWh']).toEqual(fromStart(USES));
+  const revised = ['Time,Import kWh', ...rows, `${hour(5)},7`];
+  await expect(imported(revised)).rejects.toThrow(/line 8: .*line 7.*--one-series/);
+  expect((await imported(revised, { oneSeries: true })).points['Import kWh']).toHaveLength(7);
+});
+
+it('moves a row without an amount like the others, so that a later download overwrites them', async () => {
+  const rows = [...USES, ...USES].map((use, at) => `${hour(at + 1)},${at === 2 ? ',missing' : `${use},read`}`);
+  expect((await imported(['End,kWh,Status', ...rows])).warnings).not.toContain('1 ns');
+});
+
+it('takes no similar bills for meter readings', async () => {
+  const rows = ['2025-06-14,2025-07-14,300', '2025-07-14,2025-08-14,302', '2025-08-14,2025-09-14,305'];
+  const { units, warnings } = await imported(['From,To,Usage kWh', ...rows]);
+  expect([units[0]?.kind, warnings]).toEqual([undefined, expect.stringContaining('--kind')]);
+});
+
+it.each<[string, (from: string, to: string, use: number) => string]>([
+  ['kWh,Start time,End time', (from, to, use) => `${use},${from},${to}`],
+  ['End time,Start time,kWh', (from, to, use) => `${to},${from},${use}`],
+])('finds the start in Date,%s', async (headings, cells) => {
+  const rows = USES.map((use, at) => `2025-06-14,${cells(hour(at + 18).slice(11), hour(at + 19).slice(11), use)}`);
+  const { points } = await imported([`Date,${headings}`, ...rows]);
+  expect(points['kWh']).toEqual(fromStart(USES, START_MS + 18 * HOUR_MS));
+});
+
+it.each<[string, (use: number) => string]>([
+  ['Antal,Enhed', (use) => `${use},KWH`],
+  ['Enhed,Kvalitet,Antal', (use) => `kWh,ok,${use}.5`],
+])('finds the unit of %s', async (headings, cells) => {
+  expect((await imported([`From,To,${headings}`, ...intervals(cells)])).units).toMatchObject([
+    { unit: 'kWh', kind: 'amount' },
+  ]);
+});
+
+it('gives a unit to neither of two columns that it may belong to', async () => {
+  const rows = intervals((use) => `kWh,ok,${use},${use}.5`);
+  expect((await imported(['From,To,Enhed,Kvalitet,Antal,Beløb', ...rows])).units).toEqual([]);
+});
+
+it.each(['$#', '-£#', '# €'])('takes a cost such as %s for no name of a series', async (cost) => {
+  const uses = [USES, USES, USES, USES].flat();
+  const cells = uses.map((use) => `${use},${cost.replace('#', `0.${use}0`)}`);
+  const { points, warnings } = await hourly('kWh,Cost', cells);
+  expect([points['kWh'], warnings]).toEqual([fromStart(uses), expect.not.stringContaining('Cost')]);
+});
+
+it('separates the directions, if one follows the other', async () => {
+  const rows = [...intervals((use) => `Import,${use}`), ...intervals((use) => `Export,${use + 5}`)];
+  expect((await imported(['From,To,Direction,kWh', ...rows])).points['Import.kWh']).toEqual(fromStart(USES));
+});
+
+it('warns of points that may group thousands', async () => {
+  expect((await hourly('Usage Wh', ['750', '1.250', '980'])).warnings).toMatch(/line 3: "1.250".*--decimal comma/);
+  for (const values of [
+    ['2', '1.250', '3'],
+    ['750', '1.250', '0.5'],
+  ])
+    expect((await hourly('Usage Wh', values)).warnings).not.toContain('--decimal');
+});
+
+it("reads Australia's NEM12 in market time, without the days that have no data", async () => {
+  const uses = Array.from({ length: 48 }, (_, at) => USES[at % 6] as number);
+  const day = (date: string, values: number[], quality = 'A') => `300,${date},${values},${quality},,,20251007000000,`;
+  const records = [
+    '200,1234567890,E1B1,1,E1,N1,77,KWH,30,',
+    day('20251005', uses, 'V'),
+    '400,1,48,A,,',
+    day(
+      '20251006',
+      uses.map(() => 0),
+      'N',
+    ),
+    '200,1234567890,E1B1,2,B1,N1,77,kWh,30,',
+    day('20251005', uses.toReversed()),
+  ];
+  const timed = (values: number[]) => values.map((use, at) => [Date.parse('2025-10-05T00:00+10:00') + at * 1.8e6, use]);
+  for (const lines of [records, ['100,NEM12,202510070000,FROM,TO', ...records, '900']]) {
+    const { points, units, skipped } = await imported(lines, {}, 'Australia/Sydney');
+    expect([points, skipped]).toEqual([{ E1: timed(uses), B1: timed(uses.toReversed()) }, 0]);
+    expect(units).toMatchObject(
+      ['E1', 'B1'].map((metric) => ({ device: '1234567890', metric, unit: 'kWh', kind: 'amount' })),
+    );
+  }
+  await expect(imported([...records, day('20251006', uses.slice(1))])).rejects.toThrow(/line 7: .*48 values/);
+});
+
+it('finds From and To that a spreadsheet saved as numbers', async () => {
+  const rows = USES.map((use, at) => `${45_822 + at / 24},${45_822 + (at + 1) / 24},${use}`);
+  expect((await imported(['From,To,kWh', ...rows, '45822,45822.25,13'])).points['kWh']).toEqual(fromStart(USES));
+});
+
+it('reads 00:00 as the end of a date whose other rows precede it', async () => {
+  const uses = Array.from({ length: 48 }, (_, at) => USES[at % 6] as number);
+  const rows = uses.map((use, at) => `${hour(at).slice(0, 10)},${hour(at + 1).slice(11)},${use}`);
+  expect((await imported(['Date,Time,kWh', ...rows])).points['kWh']).toEqual(fromStart(uses));
+  const day = uses.slice(0, 24).map((use, at) => `${hour(at).replace(' ', ',')},${use}`);
+  expect((await imported(['Date,Time,kWh', ...day, ...day])).points['kWh']).toEqual(fromStart(uses.slice(0, 24)));
+});
