@@ -102,6 +102,20 @@ export default (farm: Farm): void => {
       await chart.getByText('No cost, as this period has no price.').waitFor();
     });
 
+    it("draws each role's bars within their day", async () => {
+      const roles = { roof: 'solar', out: 'export', fill: 'charge', drain: 'discharge' };
+      await addMeters({ roof: 12, out: 6, fill: 6, drain: 6 });
+      for (const [device, role] of Object.entries(roles)) await must(`meter set ${device}:energy ${role}`);
+      const date = new Date(lastMonthMs + 48 * HOUR_MS).toISOString().slice(0, 10);
+      const page = await farm.open(`/energy?date=${date}`, { width: 360 });
+      await page.getByText('From the battery 6 kWh').waitFor({ timeout: 30_000 });
+      const overflows = await page
+        .locator('.bars li > div')
+        .evaluateAll((all) => all.map((bar) => bar.scrollWidth - bar.clientWidth));
+      expect(overflows).toEqual(Array(days).fill(0));
+      await farm.check(page, 'energy-battery');
+    });
+
     it('shows water and gas in their own units', async () => {
       const totalsAt = (hour: number) => ({ well: 90 + 100 * hour, drip: 90 + 25 * hour, boiler: 90 + hour / 4 });
       await addMeters({}, 'shed');

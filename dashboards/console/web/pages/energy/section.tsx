@@ -14,7 +14,7 @@ const LOOKS: Record<string, string> = {
   grid: 'plain',
   solar: 'solar',
   export: 'exported',
-  discharge: 'battery',
+  discharge: 'discharged',
   charge: 'charged',
 };
 const OUTFLOWS = ['export', 'charge'];
