@@ -118,8 +118,7 @@ export class MeterRows {
         const key = `${device} ${metric}`;
         if (!this.#kinds.has(key)) this.#kinds.set(key, this.#learn(table, device, metric, rows));
         const isAmount = this.#kinds.get(key) === 'amount';
-        if (isAmount && !table.hasIntervals && !oneSeries && stepMs >= HOUR_MS / 12)
-          rows = withoutRepeats(rows, metric, report);
+        if (isAmount && !oneSeries && stepMs >= HOUR_MS / 12) rows = withoutRepeats(rows, metric, report);
         const isCurve = !this.#kinds.get(key) && isLoad(table, metric) && stepMs >= HOUR_MS / 12;
         if (!isAmount && !isCurve && !(times && !this.#kinds.get(key))) continue;
         const range: [number, number] = [

@@ -301,3 +301,10 @@ it('reads 00:00 as the end of a date whose other rows precede it', async () => {
   const day = uses.slice(0, 24).map((use, at) => `${hour(at).replace(' ', ',')},${use}`);
   expect((await imported(['Date,Time,kWh', ...day, ...day])).points['kWh']).toEqual(fromStart(uses.slice(0, 24)));
 });
+
+it('counts a numbered hour once, and refuses two amounts for it', async () => {
+  const rows = Array.from({ length: 24 }, (_, at) => `14/06/2025;${at + 1};${USES[at % 6]}`);
+  const withRow = (row: string) => imported(['Fecha;Hora;Consumo_kWh', ...rows.toSpliced(5, 0, row)]);
+  expect((await withRow('14/06/2025;5;4')).points['Consumo_kWh']).toHaveLength(24);
+  await expect(withRow('14/06/2025;5;7')).rejects.toThrow('another amount for this time');
+});
