@@ -33,7 +33,8 @@ export const NOTES: Record<string, string> = {
   'no-credit': 'some or all export is not credited',
   'no-main-meter': 'the standing charge needs a main meter',
   'other-meter': 'the price names a meter that is not a main or export meter here',
-  'unknown-kind': "the readings do not rise like a meter's",
+  'unknown-kind':
+    "the readings do not rise like a meter's; if each is the use in an interval, set that as the metric's kind",
   'wrong-unit': "a meter's unit does not fit",
   'unmetered-source': 'what generates the export has no meter',
   'no-export-meter': 'too high if any solar power is exported',
