@@ -94,7 +94,7 @@ function rowsOf(rule: InputRule, { key, payload, receivedMs, captures }: RoutedM
   const stored = (): string[] => fieldsOf?.({ device: fillTemplate(rule.device, lookUp) }) ?? [];
   const items = isFolded
     ? foldNamedValues(optionNames(rule).length > 0 ? list : fromCollectd(list, key))
-    : (list ?? samplesOf(rule, json, placeholders, receivedMs, stored));
+    : (list ?? samplesOf(rule, json, placeholders, receivedMs, stored, issues));
   return items.map((item) => {
     const stated = isObject(item) && !isLiteral ? readStatedUnits(item) : undefined;
     const leaves = leavesOf(stated?.values ?? item).map((leaf) => ({ ...leaf, unit: stated?.units[leaf.source] }));
@@ -118,12 +118,13 @@ function samplesOf(
   placeholders: string[],
   receivedMs: number,
   fieldsOf: () => string[],
+  issues: FieldIssue[],
 ): unknown[] {
   if (!isObject(json) || rule.time !== undefined) return [json];
   if ([...optionNames(rule), ...placeholders].some((name) => typeof json[name.split('.')[0] as string] === 'object'))
     return [json];
   const shared = Object.fromEntries(placeholders.map((name) => [name, json[name]]));
-  return splitSamples(json, receivedMs, fieldsOf)?.map((sample) => ({ ...shared, ...sample })) ?? [json];
+  return splitSamples(json, receivedMs, fieldsOf, issues)?.map((sample) => ({ ...shared, ...sample })) ?? [json];
 }
 
 /** Whether the rule converts or addresses values itself, so that the payload's own names and units must not apply. */

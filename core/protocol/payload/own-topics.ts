@@ -7,10 +7,10 @@ import { foldNamedValues, isHeaderKey, mergeIssues } from './named-values.ts';
 import { canonicalReading, normaliseObject, statePayload } from './normalise.ts';
 import { parsePairs } from './pairs.ts';
 import { parsePayload } from './parse.ts';
-import { isListed, LISTED, splitSamples } from './samples.ts';
+import { isListed, LISTED, splitSamples, unitsIn } from './samples.ts';
 import { parseSenmlJson } from './senml.ts';
 import { isSenml, RECORDS_PER_STEP, senmlSteps } from './senml-records.ts';
-import { readStatedUnits } from './stated-units.ts';
+import { readStatedUnits, TABLE_SUFFIX, withUnitTable } from './stated-units.ts';
 import { runSteps, type Steps } from './steps.ts';
 import { timeKeyRank, timeOf } from './timestamps.ts';
 import { type DeviceUpdate, type FieldIssue, PAYLOAD_LIMITS, type Sample, type TimeContext } from './types.ts';
@@ -48,7 +48,7 @@ export function decodeState(source: Source, payload: Uint8Array, context: TimeCo
       `The payload is ${json === '' ? 'empty' : 'neither JSON nor a number'}.`,
     );
   }
-  const items = fromCollectd(listOf(json, source, context), source.device);
+  const items = fromCollectd(listOf(json, source, context, issues), source.device);
   issues.push(...mergeIssues(items));
   const parts = items.map((item) => ({
     json: isObject(item) ? item : { value: bare(item) },
@@ -79,7 +79,7 @@ export function decodeMetric(
   const name = HEADER.test(metric) || metric === 'ts' || metric === 'time' ? `${metric}.value` : metric;
   return decodeParts(
     source,
-    listOf(json, source, context).map((item) => ({ ...metricPart(name, item), isListed: isListed(item) })),
+    listOf(json, source, context, issues).map((item) => ({ ...metricPart(name, item), isListed: isListed(item) })),
     context,
     issues,
   );
@@ -118,20 +118,23 @@ function bare(value: unknown): unknown {
 }
 
 /** The readings of a payload: an array of objects, a wrapped array of timestamped objects, or the payload itself. */
-function listOf(json: unknown, source: Source, { receivedMs, fieldsOf }: TimeContext): unknown[] {
+function listOf(json: unknown, source: Source, { receivedMs, fieldsOf }: TimeContext, issues: FieldIssue[]): unknown[] {
   const fields = (): string[] => fieldsOf?.(source) ?? [];
   if (Array.isArray(json) && json.some(isObject)) return foldNamedValues(json);
-  const pairs = Array.isArray(json) && splitSamples({ values: json }, receivedMs, () => []);
+  const pairs = Array.isArray(json) && splitSamples({ values: json }, receivedMs, () => [], issues);
   if (pairs) return fields().some((name) => name.endsWith('.0.1')) ? [...pairs, json] : pairs;
   if (!isObject(json)) return [json];
   const isTimed = (item: unknown): boolean => isObject(item) && timeOf(item) !== undefined;
   const key = LIST_KEYS.find((key) => Array.isArray(json[key]) && json[key].length > 0 && json[key].every(isTimed));
   if (key === undefined || Object.keys(json).length > LIST_SIBLINGS_MAX)
-    return splitSamples(json, receivedMs, fields) ?? [json];
+    return splitSamples(json, receivedMs, fields, issues) ?? [json];
   const { [key]: list, ...rest } = json;
   assertNesting(rest['boot'], 'READING_TOO_LARGE', 'The boot id');
   spend((list as Json[]).length * JSON.stringify(rest['boot'] ?? '').length, 'boot ids');
-  const items = foldNamedValues((list as Json[]).map((item) => ({ boot: rest['boot'], ...item })));
+  const units = unitsIn(json);
+  if (units) spend(((list as Json[]).length * JSON.stringify(units).length) / 4, 'units');
+  const folded = foldNamedValues((list as Json[]).map((item) => ({ boot: rest['boot'], ...item })));
+  const items = folded.map((item) => ({ ...units, ...withUnitTable(item as Json, rest[key + TABLE_SUFFIX]) }));
   const hasValues = Object.keys(rest).some((name) => !HEADER.test(name) && timeKeyRank(name) < 0);
   // Beside a present value of the same metric, the list is a history, which the next message repeats.
   const isPast = (name: string): boolean =>

@@ -3,9 +3,10 @@ import { READING_LIMITS } from '../reading.ts';
 import { spend } from './budget.ts';
 import { DECLARE_KEY } from './declared.ts';
 import { isHeaderKey, unitKeyOf } from './named-values.ts';
-import { UNIT_SUFFIX } from './stated-units.ts';
+import { fieldName } from './names.ts';
+import { TABLE_SUFFIX, UNIT_SUFFIX, withUnitTable } from './stated-units.ts';
 import { parseTimestamp, timeKeysOf } from './timestamps.ts';
-import type { DeviceUpdate, NormalReading } from './types.ts';
+import type { DeviceUpdate, FieldIssue, NormalReading } from './types.ts';
 import { isObject } from './values.ts';
 
 type Json = Record<string, unknown>;
@@ -19,6 +20,8 @@ const AGE_MS_MAX = 366 * DAY_MS;
 /** Keys that say nothing about what was measured, and so do not become part of a field's name. */
 const CONTAINER =
   /^(?:readings|measurements|samples|records|data|values|history|(?:data)?(?:logs?|points)|batch|buffer|entries|items|(?:time)?series|results?|payload|telemetry|feeds|observations)$/i;
+/** Keys of lists that are samples over time, however poor their times are. */
+const LOG = /^(?:samples|history|(?:data)?logs?|buffer|(?:time)?series)$/i;
 const OTHER_TIME = /^(?:t|at|dt|times|timestamps|(?:created|sampled|observed)_?at|(?:sample|measure)_?time)$/i;
 const SENSOR =
   /^(?:(?:sensor|device|node|probe)(?:_?id)?|id|name|metric|key|type|label|ch(?:annel)?|mac|addr(?:ess)?|serial|room|location)$/i;
@@ -29,30 +32,46 @@ const statesUnits = ([key, value]: [string, unknown]): boolean =>
 const timeKeyOf = (json: Json): string | undefined =>
   timeKeysOf(json)[0] ?? Object.keys(json).find((key) => OTHER_TIME.test(key));
 
+/** The unit keys that may apply to any list in the object; undefined if there are none. */
+export function unitsIn(json: Json): Json | undefined {
+  const isTable = ([key, value]: [string, unknown]): boolean =>
+    isObject(value) && key.endsWith(TABLE_SUFFIX) && key.slice(0, -TABLE_SUFFIX.length) in json;
+  const stated = Object.entries(json).filter((entry) => statesUnits(entry) && !isTable(entry));
+  return stated.length === 0 ? undefined : Object.fromEntries(stated);
+}
+
 /**
  * Splits an object into one for each sample in its lists, and one for its other values. Undefined if it has no such list. If `fieldsOf`
  * shows that the device has a list's fields by index, as 0.5.0 stored them, those continue beside the samples.
  */
-export function splitSamples(json: Json, receivedMs: number, fieldsOf: () => string[]): Json[] | undefined {
+export function splitSamples(
+  json: Json,
+  receivedMs: number,
+  fieldsOf: () => string[],
+  issues: FieldIssue[],
+): Json[] | undefined {
   if (DECLARE_KEY in json || !hasList(json, 0)) return undefined;
   const samples: Json[] = [];
   let indexed: string | undefined;
-  /** Returns what remains of the value without its samples. `units` are the unit keys beside it. */
-  const take = (value: unknown, path: string[], units: Json): unknown => {
+  /** Returns what remains of the value without its samples. `units` are the unit keys beside it, and `table` its own units. */
+  const take = (value: unknown, path: string[], units: Json, table?: unknown): unknown => {
     if (typeof value !== 'object' || value === null || path.length > DEPTH_MAX) return value;
     const [rows, rest] = Array.isArray(value) ? [value] : rowsOfColumns(value as Json);
     const entries = Object.entries(rest ?? {});
-    const stated = rest ? Object.fromEntries(entries.filter(statesUnits)) : units;
-    const timed = timedRows(rows, path, receivedMs);
+    const stated = (rest && unitsIn(value as Json)) ?? units;
+    const timed = timedRows(rows, path, receivedMs, issues);
     if (timed) spend((timed.length * (JSON.stringify(stated).length + path.join().length)) / 4, 'field names');
-    for (const row of timed ?? []) samples.push({ ...named({ ...stated, ...row }, path), [LISTED]: true });
+    for (const row of timed ?? [])
+      samples.push({ ...named({ ...stated, ...withUnitTable(row, table) }, path), [LISTED]: true });
     if (timed) {
       indexed ??= fieldsOf().join('\n');
       const lists = rest ? Object.keys(rows[0] as Json) : path.slice(-1);
       if (lists.some((key) => indexed?.includes(`${key}.0`))) return value;
     }
     if (timed === undefined && (rows.length > 0 || rest === undefined)) return value;
-    const left = entries.map(([key, each]) => [key, take(each, [...path, key], stated)] as const);
+    const left = entries.map(
+      ([key, each]) => [key, take(each, [...path, key], stated, rest?.[key + TABLE_SUFFIX])] as const,
+    );
     const kept = left.filter(([, each]) => each !== undefined);
     return kept.some(([key]) => path.length > 0 || !isHeaderKey(key)) ? Object.fromEntries(kept) : undefined;
   };
@@ -116,25 +135,46 @@ function rowsOfColumns(json: Json): [rows: unknown[], rest: Json] {
   return [rows, Object.fromEntries(Object.entries(json).filter(([key]) => !columns.has(key)))];
 }
 
-/** The rows with their times under `ts`; undefined unless they are one sensor's, at distinct times in the past year. */
-function timedRows(list: unknown[], path: string[], receivedMs: number): Json[] | undefined {
+/**
+ * The rows with their times under `ts`; undefined unless they are one sensor's, over time. A row is dropped, with an issue, if its time is
+ * not in the past year, or if a later row has the same time and fields.
+ */
+function timedRows(list: unknown[], path: string[], receivedMs: number, issues: FieldIssue[]): Json[] | undefined {
+  const isLog = LOG.test(path.at(-1) ?? '');
   const rows = new Map<number, Json>();
+  let [ahead, unset, repeated] = [0, 0, 0];
   for (const item of list) {
     const row: unknown = Array.isArray(item) && item.length === 2 ? { ts: item[0], value: item[1] } : item;
-    if (!isObject(row) || Object.keys(row).length < 2) return undefined;
-    const key = timeKeyOf(row) ?? '';
+    const key = isObject(row) && Object.keys(row).length > 1 ? timeKeyOf(row) : undefined;
+    if (!isObject(row) || key === undefined) {
+      if (!isLog) return undefined;
+      unset++;
+      continue;
+    }
     const { [key]: time, ...values } = row;
     const ts = /utc/i.test(key) ? parseTimestamp(time, 'UTC') : time;
     const ageMs = receivedMs - (parseTimestamp(ts, 'UTC') ?? 0);
     const aheadMsMax = typeof ts === 'string' && LOCAL_TIME.test(ts) ? (14 / 24) * DAY_MS : READING_LIMITS.futureMsMax;
     const isOtherSensor = (name: string): boolean =>
       SENSOR.test(name) &&
-      ('value' in row || !CONTAINER.test(path.at(-1) ?? '') || row[name] !== (list[0] as Json)[name]);
-    if (ageMs > AGE_MS_MAX || ageMs < -aheadMsMax || rows.has(ageMs) || Object.keys(values).some(isOtherSensor))
-      return undefined;
-    rows.set(ageMs, { ...values, ts });
+      ('value' in row || !CONTAINER.test(path.at(-1) ?? '') || row[name] !== (list[0] as Json | null)?.[name]);
+    if (Object.keys(values).some(isOtherSensor)) return undefined;
+    if (ageMs > AGE_MS_MAX) unset++;
+    else if (ageMs < -aheadMsMax) ahead++;
+    else {
+      const earlier = rows.get(ageMs) ?? (Object.create(null) as Json);
+      if (Object.keys(values).some((name) => name in earlier)) repeated++;
+      rows.set(ageMs, Object.assign(earlier, values, { ts }));
+    }
   }
-  return rows.size === 0 || path.some((key) => /forecast|price/i.test(key)) ? undefined : [...rows.values()];
+  // Several future times make a forecast, and mostly shared times a list of sensors.
+  const isOtherList =
+    path.some((key) => /forecast|price/i.test(key)) || (!isLog && (ahead > 1 || repeated >= rows.size));
+  if (rows.size === 0 || isOtherList) return undefined;
+  const dropped = ahead + unset + repeated;
+  const reason = `has samples with an unset, future or repeated time, which are not stored: ${dropped} of ${list.length}`;
+  if (dropped > 0) issues.push({ field: fieldName(path.join('.') || 'time'), reason });
+  return [...rows.values()];
 }
 
 function named(row: Json, path: string[]): Json {

@@ -2,7 +2,7 @@ import { metricOf } from '../metrics.ts';
 import { spend } from './budget.ts';
 import { foldNamedValues, isHeaderKey, putUnique, unitKeyOf, valueKeyOf } from './named-values.ts';
 import { type FieldIssue, PAYLOAD_LIMITS } from './types.ts';
-import { convertUnit } from './units.ts';
+import { convertUnit, isConvertible } from './units.ts';
 import { isObject, parseValue } from './values.ts';
 
 type Json = Record<string, unknown>;
@@ -15,6 +15,8 @@ interface Stated {
 
 /** Matches the suffix of a key that states a unit, such as `temperature_unit` or `TempUnit`. The rest names the metric. */
 export const UNIT_SUFFIX = /(?:^|[_. -])(?:[Uu]nits?|UNITS?|uom|unit_of_measurement)$|(?<=[a-z])Units?$/;
+/** `hourly_units` is a table of the units in `hourly`, as in Open-Meteo. */
+export const TABLE_SUFFIX = '_units';
 /** Units that fit too many metrics (such as `co2` or `uptime`) to be applied when a unit key could refer to several numbers. */
 const GENERIC_UNIT = /^(?:%|\/|ms|min|h|d)$/;
 
@@ -32,7 +34,7 @@ function readObject(json: Json, prefix: string, depth: number, stated: Stated): 
   for (const key of stored) {
     const child = Array.isArray(json[key]) ? keyed(json[key]) : json[key];
     if (isObject(child) && !unwrap(values, key, child, prefix, stated)) {
-      values[key] = readObject(child, `${prefix}${key}.`, depth + 1, stated);
+      values[key] = readObject(withUnitTable(child, json[key + TABLE_SUFFIX]), `${prefix}${key}.`, depth + 1, stated);
     }
   }
   const unitKeys = stored.filter((key) => UNIT_SUFFIX.test(key));
@@ -43,6 +45,18 @@ function readObject(json: Json, prefix: string, depth: number, stated: Stated): 
     applyUnit(key.replace(UNIT_SUFFIX, '').toLowerCase(), json[key], numbers, prefix, stated);
   }
   return values;
+}
+
+/** Replaces each number that the table gives a fitting unit by a `{value, unit}`. */
+export function withUnitTable(json: Json, table: unknown): Json {
+  if (!isObject(table)) return json;
+  const entries = Object.entries(json).map(([key, value]) => {
+    const unit = table[key];
+    if (typeof value !== 'number' || typeof unit !== 'string' || isHeaderKey(key)) return [key, value];
+    const fits = metricOf(key) ? convertUnit(key, 1, unit) !== undefined : isConvertible(unit);
+    return [key, fits ? { value, unit } : value];
+  });
+  return Object.fromEntries(entries);
 }
 
 /** Converts a list of objects to one object, keyed by the items' names or else by index. */

@@ -21,6 +21,10 @@ it.each<[string, unknown]>([
   ['x', { time: [A, B], x: [5, 10] }],
   ['temperature', { temperature: [{ t: A, v: 41, unit: 'F' }, { t: B, v: 50, unit: 'F' }] }],
   ['temperature', { temperature: { unit: 'F', values: [[A, 41], [B, 50]] } }],
+  ['temperature', { unit: 'F', readings: [{ ts: A, temperature: 41 }, { ts: B, temperature: 50 }] }],
+  ['temperature', { unit: 'F', data: { time: [A, B], temperature: [41, 50] } }],
+  ['hourly.temperature', { hourly_units: { temperature: '°F' }, hourly: { time: [A, B], temperature: [41, 50] } }],
+  ['hourly.temperature', { hourly_units: { temperature: '°F' }, hourly: [{ ts: A, temperature: 41 }, { ts: B, temperature: 50 }] }],
 ])('reads %s from %j', (name, payload) => {
   for (const topic of [STATE, 'logger'])
     expect(read(topic, payload).slice(0, 2)).toMatchObject([[A, { [name]: 5 }], [B, { [name]: 10 }]]);
@@ -31,6 +35,9 @@ it.each([
   { forecast: [{ ts: B, x: 1 }, { ts: B + 7_200, x: 2 }] },
   { probes: [{ id: 1, ts: A, x: 1 }, { id: 2, ts: B, x: 2 }] },
   { phases: [{ ts: A, x: 1 }, { ts: A, x: 2 }] },
+  { phases: [{ ts: A, x: 1 }, { ts: A, x: 2 }, { ts: B, x: 3 }, { ts: B, x: 4 }] },
+  { plan: [{ ts: B, x: 1 }, { ts: B + 7_200, x: 2 }, { ts: B + 9_000, x: 3 }] },
+  { parts: [{ ts: B, y: 1 }, { x: 2, z: 3 }] },
   { steps: [{ t: 21, x: 1 }, { t: 22, x: 2 }] },
 ])('keeps the indexes of %j', (payload) => {
   expect(read(STATE, payload)).toMatchObject([[undefined, { [`${Object.keys(payload)}.1.x`]: 2 }]]);
@@ -103,4 +110,31 @@ it("leaves collectd's topic to the discovery message that announces it", () => {
   const [decode, stat_t] = [decoder(), 'collectd/nas/load/load'];
   decode('homeassistant/sensor/nas/busy/config', { stat_t, val_tpl: "{{ value.split(':')[1] | float }}" });
   expect(decode(stat_t, `${A}.000:1:2:3`)).toMatchObject([{ reading: { metrics: { busy: 1 } } }]);
+});
+
+it('applies a table of units to the object that it names', () => {
+  const payload = {
+    now_units: { temperature: '°F', t_2m: '°F', humidity: 'x' },
+    now: { temperature: 41, t_2m: 41, humidity: 9 },
+  };
+  expect(decoder()(STATE, payload)[0]?.reading).toMatchObject({
+    metrics: { 'now.temperature': 5, 'now.humidity': 9 },
+    units: { 'now.t_2m': '°F' },
+  });
+});
+
+it.each([0, null, undefined, 'never', 2 ** 32 - 1, A])(
+  'loses only the sample with the time %s, and reports it',
+  (bad) => {
+    const decode = decoder({ rules: [{ topic: 'logger', format: 'json', device: 'd' }] });
+    for (const topic of [STATE, 'logger']) {
+      const readings = decode(topic, { log: [bad, A, B].map((ts, x) => ({ ts, x })) }).map(({ reading }) => reading);
+      expect(readings.map((each) => each?.metrics)).toEqual([{ x: 1 }, { x: 2 }]);
+      expect(readings.flatMap((each) => each?.issues ?? [])).toMatchObject([{ field: 'log' }]);
+    }
+  },
+);
+
+it('takes the last sample of a log whose samples share one second', () => {
+  expect(read(STATE, { log: [30, 31].map((x) => ({ ts: B, x })) })).toEqual([[B, { x: 31 }]]);
 });

@@ -1,6 +1,5 @@
 import { evaluate } from '../../../../core/expression/index.ts';
-import type { MetricValue } from '../../../../core/protocol/index.ts';
-import { isSameText, storedName } from '../../../../core/protocol/index.ts';
+import { isSameText, isUnit, type MetricValue, storedName } from '../../../../core/protocol/index.ts';
 import type { DeviceEntry } from '../../../devices/registry/index.ts';
 import { isOptional, own, quantityOf } from '../../../devices/registry/quantity.ts';
 import { gaugeOf, isFlaggedGood } from './battery.ts';
@@ -157,6 +156,9 @@ function joined(join: 'and' | 'or', parts: Verdict[]): Verdict {
 /** Whether an input stands for a field of a device. */
 export function readsField(input: Input, field: string, notes: Parameters<typeof gaugeOf>[1]): boolean {
   if (isBatteryLow(input)) return gaugeOf(field, notes) !== undefined;
+  // A field such as `units.temperature` holds a unit, and is no failed probe.
+  const value = input.isQuantity && own(notes?.metrics, field);
+  if (typeof value === 'string' && /units\./i.test(field) && isUnit(value)) return false;
   return isSameText(input.metric, input.isQuantity ? quantityOf(field, notes)?.name : field);
 }
 
