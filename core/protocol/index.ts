@@ -232,7 +232,7 @@ export {
   type PayloadRules,
   type Sample,
 } from './payload/types.ts';
-export { type Converter, convertBetween, converterOf, convertUnit, isUnit } from './payload/units.ts';
+export { type Converter, convertBetween, converterOf, convertUnit, isConvertible, isUnit } from './payload/units.ts';
 export { parseQuantity, parseValue } from './payload/values.ts';
 export {
   isDerived,

@@ -14,6 +14,7 @@ const IDENTIFIER =
 const CAMEL_CASE_IDENTIFIER = /[a-z](?:Id|ID|Version|Name)$/;
 /** Words that may be a state, as in `"error":"none"`, rather than a missing value. */
 const STATE_WORD = /^(?:none|unknown|na|-?)$/i;
+const CHARGE_WORD = /^(?:(?:very.?)?low|critical|empty|replace|bad|dead|ok|good|normal|middle|medium|high|full)$/i;
 const UNIT_LENGTH_MAX = 32;
 const PATHS_MAX = 8_192;
 const ISSUES_MAX = 32;
@@ -109,7 +110,10 @@ export class Fields {
     const value = parseValue(text);
     const quantity = typeof value === 'string' ? parseQuantity(text, path.isNumeric) : undefined;
     const isText = typeof value === 'string' && quantity === undefined;
-    if (isText) reportText(reading, path, text);
+    // `battery` holds only numbers, so its word goes to a field that `battery low` reads.
+    if (isText && path.isNumeric && path.name.startsWith('battery') && CHARGE_WORD.test(text))
+      this.#addValue(pathOf(path.name.replace('battery', 'battery_state')), text);
+    else if (isText) reportText(reading, path, text);
     if (!isText || !path.isNumeric) this.#addValue(path, quantity?.value ?? value, quantity?.unit);
     const isKept = isText ? path.isNumeric : keepsText && !path.isNumeric && isMetricName(path.name);
     if (!(isKept || quantity?.keepsText) || this.#isFull) return;

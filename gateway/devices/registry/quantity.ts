@@ -103,9 +103,11 @@ export function quantityOf(field: string, notes: FieldNotes = {}): Quantity | un
     isComputed || role || named || unit !== undefined ? `\0${isComputed}${role}"${unit}"${named}"${field}` : field;
   if (cache.size >= CACHE_MAX) cache.clear();
   if (!cache.has(key)) {
-    // A unit in the name converts a field, but does not bring it under existing rules or hide it from them.
+    // A unit in the name converts a field, but does not bring it under existing rules or hide it from them. Only a battery's charge
+    // must be a percentage: `battery_capacity_kwh` would always be low.
     const plain = classify(field, unit, role, isComputed);
-    cache.set(key, plain && (classify(field, unit ?? named, role, isComputed) ?? plain));
+    const fallback = plain?.name === 'battery' ? undefined : plain;
+    cache.set(key, plain && (classify(field, unit ?? named, role, isComputed) ?? fallback));
   }
   const found = cache.get(key);
   if (found?.name !== 'battery') return found;

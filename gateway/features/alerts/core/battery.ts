@@ -1,4 +1,4 @@
-import { convertUnit, type MetricValue, metricOf } from '../../../../core/protocol/index.ts';
+import { convertUnit, isConvertible, type MetricValue, metricOf } from '../../../../core/protocol/index.ts';
 import type { DeviceEntry } from '../../../devices/registry/index.ts';
 import {
   BATTERY_STEPS,
@@ -90,6 +90,7 @@ function classify(field: string, notes: Notes): Gauge | undefined {
   // rtl_433's `battery_ok` may be a fraction.
   if (OK_FLAG.test(words) && unit !== '%') return gauge('flag', (value) => (value <= 1 ? value * 100 : undefined));
   if (BATTERY_STEPS.test(field)) return gauge('level', (value) => (value <= 1 ? 0 : 100));
+  if (unit && isConvertible(unit) && convertUnit('battery', 1, unit) === undefined) return undefined;
   const isPercent = unit === '%' || quantityOf(field, notes)?.name === 'battery';
   if (!PLAIN.test(words) && !STATE.test(words) && quantityOf(field, notes)?.name !== 'battery') return undefined;
   return gauge('percent', (value, isBoolean) => {

@@ -87,3 +87,11 @@ it.each(['battery low', 'battery low@x or t > 1', 'automation fault'])(
     expect(writtenWhen(storedWhen(when))).toBe(when);
   },
 );
+
+it.each<[string, string?]>([['battery_capacity_kwh'], ['battery_ah'], ['battery_range_km'], ['battery_level', 'kWh']])(
+  'takes %s, in another unit, for no charge',
+  (field, unit) => {
+    for (const when of ['battery low', 'any battery < 20'])
+      expect(level(when, { [field]: 10 }, unit ? { units: { [field]: unit } } : {})).toBeUndefined();
+  },
+);

@@ -82,3 +82,8 @@ it.each<[keyof typeof SOURCES, good: unknown, low: unknown, isPercent?: true]>([
   expect(levels('battery low')).toEqual(['clear', 'breach']);
   expect(levels('any battery < 20').map((each) => each === 'breach')).toEqual([false, isPercent === true]);
 });
+
+it.each(['battery', 'battery_2'])('reads a word in %s', (field) => {
+  const levels = ['OK', 'LOW'].map((word) => level('battery low', [['mesh/v1/home/d/state', { [field]: word }]]));
+  expect(levels).toEqual(['clear', 'breach']);
+});
