@@ -1,6 +1,7 @@
 import { mapSeries, UNIT_TAG, VALUE_FIELD } from '../../data-files/influx-series.ts';
 import { LatticeError } from '../../errors/index.ts';
 import { deviceId, MEASUREMENTS, PAYLOAD_LIMITS, READING_LIMITS } from '../../protocol/index.ts';
+import { plainTags } from '../decoders/influxdb/tags.ts';
 import { influxTopic } from '../decoders/influxdb/topic.ts';
 import type { Translation, Upload } from './kinds.ts';
 import { type Point, readPoints } from './lines.ts';
@@ -29,7 +30,8 @@ export function readInfluxWrite(upload: Upload): Translation {
       const json = { ...point.fields, ...point.tags, model: measurement, time, $isKeyedByTime: true };
       return void messages.push({ topic: `rtl_433/${account}/events`, json });
     }
-    const named = mapSeries({ measurement, tags, field: field ?? line.fields[0]?.[0] ?? '' }).device;
+    const plain = plainTags(measurement, tags, Object.keys(point.fields));
+    const named = mapSeries({ measurement, tags: plain, field: field ?? line.fields[0]?.[0] ?? '' }).device;
     const device = named === MEASUREMENTS.reading ? account : named;
     // Lines that differ only in their unit need separate messages, or the later one would replace the other.
     const series = deviceId(`${measurement} ${[...tags].filter(([key]) => !UNIT_TAG.test(key))}`);

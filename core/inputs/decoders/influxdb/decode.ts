@@ -1,11 +1,13 @@
 import { mapSeries, UNIT_TAG } from '../../../data-files/influx-series.ts';
 import { quantityOf, standardUnit } from '../../../data-files/quantities.ts';
-import { fieldName, fnv1a, isUnit, isUnitSymbol, metricOf, spend } from '../../../protocol/index.ts';
+import { converterOf, fieldName, fnv1a, isConvertible, metricOf, spend } from '../../../protocol/index.ts';
 import { asObject, asText, parseObject, type Report, type RoutedMessage } from '../../decoder.ts';
 import { type Field, reportOf } from '../../fields.ts';
+import { isEntity, plainTags } from './tags.ts';
 
 /** Tags that describe the sender, and change while the sensor stays the same. */
 const INCIDENTAL_TAG = /^(?:b?ssid|ip|version|firmware|friendly_name)$/i;
+const BATTERY_ENTITY = /(?:^|_)(battery(?:_(?:level|percent(?:age)?|low|state|voltage))?)(?:_\d+)?$/;
 
 /** Decodes the points of one device and time, which a broker took from an InfluxDB client. Metrics are named as in an import. */
 export function decodeInfluxPoints({ key, payload }: RoutedMessage): Report[] {
@@ -20,13 +22,14 @@ export function decodeInfluxPoints({ key, payload }: RoutedMessage): Report[] {
 function fieldsOf(point: unknown, device: string): Field[] {
   const sent = asObject(point);
   const measurement = String(sent['measurement']);
-  const tags = new Map(Object.entries(asObject(sent['tags'])).map(([key, value]) => [key, String(value)]));
+  const values = asObject(sent['fields']);
+  const sentTags = new Map(Object.entries(asObject(sent['tags'])).map(([key, value]) => [key, String(value)]));
+  const tags = plainTags(measurement, sentTags, Object.keys(values));
   const keyLength = measurement.length + [...tags].join().length;
   const series = identityOf(measurement, tags);
   const hash = fnv1a(JSON.stringify(series)).toString(36);
   const levels = series.filter(([, value]) => !`.${device}.`.includes(`.${value}.`));
   const prefix = levels.map(([key, value]) => (key === '' ? value : `${key}_${value}`));
-  const values = asObject(sent['fields']);
   spend(keyLength * Object.keys(values).length, 'tags');
   const targets = Object.entries(values)
     .map(([field, value]) => ({ field, value, usual: mapSeries({ measurement, tags, field }) }))
@@ -34,11 +37,15 @@ function fieldsOf(point: unknown, device: string): Field[] {
     // Numbers choose their names first: Home Assistant sends a state both as text and as a number.
     .sort((a, b) => Number(typeof a.value === 'string') - Number(typeof b.value === 'string'));
   const taken = new Set(targets.map(({ field }) => field));
+  const hasFit = targets.some(({ usual }) => converterOf(usual.metric, standardUnit(usual.unit)));
   return targets.map(({ field, value, usual }) => {
+    const text = usual.unit || String(values['unit_of_measurement_str'] ?? '');
     const stated = {
-      metric: usual.metric,
-      unit: standardUnit(usual.unit || String(values['unit_of_measurement_str'] ?? '')),
+      metric: isEntity(tags) ? entityMetric(tags, values, field, usual.metric) : usual.metric,
+      unit: isConvertible(text) ? text : standardUnit(text),
     };
+    // A line has one unit for all its fields, so it applies only to the known metrics that it fits.
+    if (hasFit && metricOf(stated.metric) && !converterOf(stated.metric, stated.unit)) stated.unit = '';
     const { metric, unit } = (metricOf(stated.metric) ? undefined : quantityOf(stated.metric, stated.unit)) ?? stated;
     const name = taken.has(metric) ? field : metric;
     taken.add(name);
@@ -47,14 +54,27 @@ function fieldsOf(point: unknown, device: string): Field[] {
   });
 }
 
+/** Names a Home Assistant battery entity's field so that `battery low` reads it. Other fields keep their `usual` name. */
+function entityMetric(tags: ReadonlyMap<string, string>, values: object, field: string, usual: string): string {
+  if (!/^(?:value|state)$/.test(field)) return usual;
+  const [ending, deviceClass] = [
+    BATTERY_ENTITY.exec(tags.get('entity_id') ?? '')?.[1],
+    asObject(values)['device_class_str'],
+  ];
+  if (ending && usual === 'voltage') return 'battery_voltage';
+  if (usual !== field && usual !== 'battery') return usual;
+  const isBattery = deviceClass === 'battery' || ((deviceClass ?? 'enum') === 'enum' && ending !== undefined);
+  if (tags.get('domain') === 'binary_sensor') return isBattery ? 'battery_low' : field;
+  if (!isBattery || ending === 'battery_voltage') return usual;
+  // An unavailable level also comes as a state without a value.
+  return 'value' in values || ending !== 'battery_state' ? 'battery' : ending;
+}
+
 /** The parts of a series that identify its sensor, so that two sensors never share a field. The measurement has an empty key. */
 function identityOf(measurement: string, tags: ReadonlyMap<string, string>): [key: string, value: string][] {
   // Home Assistant's measurement is a unit. Beside a topic, Telegraf's host is only the relay, often a container's random name.
-  if (tags.has('domain') && tags.has('entity_id')) return [['', `${tags.get('domain')}.${tags.get('entity_id')}`]];
-  const isIncidental = (key: string, value: string): boolean =>
-    // The tag `unit` may also name equipment, as in `unit=north`.
-    UNIT_TAG.test(key)
-      ? isUnit(standardUnit(value)) || isUnitSymbol(value)
-      : INCIDENTAL_TAG.test(key) || (key === 'host' && tags.has('topic'));
-  return [['', measurement], ...[...tags].filter((tag) => !isIncidental(...tag))];
+  if (isEntity(tags)) return [['', `${tags.get('domain')}.${tags.get('entity_id')}`]];
+  const isIncidental = (key: string): boolean =>
+    UNIT_TAG.test(key) || INCIDENTAL_TAG.test(key) || (key === 'host' && tags.has('topic'));
+  return [['', measurement], ...[...tags].filter(([key]) => !isIncidental(key))];
 }

@@ -24,6 +24,23 @@ test.each([
     'porch',
     { temperature: 5 },
   ],
+  ['hvac,unit=north temperature=21', 'north', { temperature: 21 }],
+  ['hvac,unit=A temperature=21', 'A', { temperature: 21 }],
+  ['hvac,unit=1 level=21', '1', { level: 21 }],
+  ['hvac,device=a,unit=north temperature=21', 'a', { temperature: 21 }],
+  ['hvac,unit=F temperature=41,humidity=40', 'hvac', { temperature: 5, humidity: 40 }],
+  ['%,domain=sensor,entity_id=a_battery_level value=5', 'a_battery_level', { battery: 5 }],
+  ['%,domain=sensor,entity_id=akku value=5,device_class_str="battery"', 'akku', { battery: 5 }],
+  ['x,domain=binary_sensor,entity_id=a_battery_low value=1', 'a_battery_low', { battery_low: 1 }],
+  ['x,domain=binary_sensor,entity_id=a_battery state="off",value=0', 'a', { battery_low: 0, state: false }],
+  ['x,domain=binary_sensor,entity_id=on_battery value=1,device_class_str="power"', 'on', { value: 1 }],
+  [
+    'x,domain=sensor,entity_id=a_battery_state state="low",device_class_str="enum"',
+    'a_battery_state',
+    { battery_state: 'low' },
+  ],
+  ['V,domain=sensor,entity_id=a_battery_voltage value=2.2', 'a_battery', { battery_voltage: 2.2 }],
+  ['W,domain=sensor,entity_id=house_battery value=5', 'house_battery', { power: 5 }],
   ['Nexus-TH,id=90,channel=1 temperature_F=41.000000', 'Nexus-TH.1.90', { temperature: 5 }],
   ['Wind,id=9,mic=CRC wind_avg_km_h=36\nrtl_433_pi enabled=1', 'Wind.9', { wind_speed: 10 }],
   ['mem,host=pi used=1\nswap,host=pi used=2', 'pi', { 'mem.used': 1, 'swap.used': 2 }],
@@ -40,6 +57,7 @@ test.each([
   ['air,device=a temperature=5', 'air,device=a temperature_F=41'],
   ['°C,domain=sensor,entity_id=a_temperature value=5', '°F,domain=sensor,entity_id=a_temperature value=41'],
   ['air,device=a,SSID=old temperature=5', 'air,SSID=new,device=a temperature=5'],
+  ['ups,host=a,status_OL=true temperature=5', 'ups,host=a,status_LB=true,status_OB=true temperature=5'],
   ['mqtt,host=3f2a,topic=a temperature=5', 'mqtt,host=9c1b,topic=a temperature=5'],
 ])('continues the field of %s with %s', (...lines) => {
   const decode = decoder();
@@ -52,7 +70,7 @@ test.each([
   ['temperature', 'A', 'B'],
 ])('keeps the %s of the equipment units %s and %s apart', (field, ...units) => {
   const lines = units.map((unit, at) => `hvac,unit=${unit} ${field}=${at}`).join('\n');
-  expect(Object.values(Object.assign({}, ...stored(lines).map(([, values]) => values)))).toEqual([0, 1]);
+  expect(stored(lines)).toEqual(units.map((unit, at) => [unit, { [field]: at }]));
 });
 
 test('keeps the valid lines of a batch, and names the first invalid one', () => {
@@ -95,4 +113,9 @@ test("uses a reserved topic, which a site's wide rules do not take over", () => 
     expect(stored('hall level=1', decoder({ rules: [rule] }))).toEqual([['hall', { level: 1 }]]);
   const ignore = { topic: 'lattice/v1/+/influxdb/flows/hall', format: 'ignore' } as const;
   expect(stored('hall level=1', decoder({ rules: [ignore] }))).toEqual([]);
+});
+
+test.each(['m³', 'm3', 'L', 'gal', 'L/min', 'µS/cm'])("takes Home Assistant's measurement %s for the unit", (unit) => {
+  const { topic, payload } = read(`${unit},domain=sensor,entity_id=meter value=12`).messages[0]!;
+  expect(decoder()(topic, payload)[0]?.reading).toMatchObject({ metrics: { value: 12 }, units: { value: unit } });
 });
