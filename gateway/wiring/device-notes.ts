@@ -115,7 +115,13 @@ export function liveStateSink(parts: Parts): IntakeOptions['registry'] {
         sink.noteMeta(site, device, deviceMetaSchema.parse({ name: label ?? device, ...meta }));
       // First restores the device's saved state, so that after a restart an old reading cannot replace newer values.
       if (reading.timing !== undefined) registry.find(site, device)?.resume(devices.state?.devices.get(site, device));
-      if (reading.units) keepFirstUnits(reading, (field) => devices.state?.unitOf(site, device, field));
+      if (reading.units)
+        keepFirstUnits(
+          reading,
+          device,
+          (field) => devices.state?.unitOf(site, device, field),
+          (field) => devices.state?.settings.at(deviceKey(site, device), receivedMs)?.settings.get(field),
+        );
       if (!registry.knowsNames(site, device, reading)) {
         const texts = valuesOf({ metrics: {}, unavailable: Object.keys(reading.texts ?? {}) });
         const refused = devices.state?.admit(site, device, { ...texts, ...valuesOf(reading) }, receivedMs, account);

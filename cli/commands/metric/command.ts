@@ -30,7 +30,7 @@ export function addMetricCommands(program: Command): void {
     .option('--offset <number>', 'add this after scaling', number)
     .option('--min <number>', 'treat a lower corrected value as unavailable', number)
     .option('--max <number>', 'treat a higher corrected value as unavailable', number)
-    .option('--unit <unit>', 'unit of the corrected value, for a metric that has none')
+    .option('--unit <unit>', 'unit of the corrected value, if the device states none or a wrong one')
     .option('--label <text>', 'name to show in the console and Home Assistant')
     .option('--states <on/off>', 'words to show for true (1) and false (0), such as open/closed')
     .addOption(kindOption('what the numbers mean, for consumption').conflicts('counter'))

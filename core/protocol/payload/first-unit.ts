@@ -1,29 +1,50 @@
+import { shellQuote } from '../../command/shell-quote.ts';
+import type { MetricSetting } from '../metric-settings.ts';
 import { addIssue } from './fields.ts';
 import { fieldName } from './names.ts';
 import type { NormalReading } from './types.ts';
 import { convertBetween, isConvertible } from './units.ts';
 
 /**
- * Keeps each field in the unit that it was first stored in. A value in another unit is converted, and one of another quantity gets its own
- * field. The issue also keeps such messages from the cached decoding plans, which would skip this step.
+ * Keeps each field in the unit that the owner set, or else in the one that it was first stored in. A value in another unit is converted, and
+ * one of another quantity gets its own field. The issue also keeps such messages from the cached decoding plans, which would skip this step.
+ * A value that is still in the first unit stays as it is, like the field's history.
  */
-export function keepFirstUnits(reading: NormalReading, firstUnitOf: (field: string) => string | undefined): void {
+export function keepFirstUnits(
+  reading: NormalReading,
+  device: string,
+  firstUnitOf: (field: string) => string | undefined,
+  settingOf: (field: string) => MetricSetting | undefined,
+): void {
   const { metrics, units = {}, roles } = reading;
   for (const [field, unit] of Object.entries(units)) {
-    const [first, value] = [firstUnitOf(field) ?? unit, metrics[field]];
+    const [first, value] = [firstUnitOf(field), metrics[field]];
     if (first === unit || typeof value !== 'number') continue;
-    const converted = convertBetween(value, unit, first);
+    const kept = rawUnitOf(first ?? unit, settingOf(field));
+    if (kept === unit) continue;
+    const converted = convertBetween(value, unit, kept);
+    const report = (reason: string): void =>
+      addIssue(
+        reading,
+        field,
+        `${reason}. If ${kept} is wrong: lattice metric set ${device} ${shellQuote(field)} --unit ${shellQuote(unit)}`,
+      );
     if (converted !== undefined) {
-      [metrics[field], units[field]] = [converted, first];
-      if (convertBetween(1, unit, first) !== 1)
-        addIssue(reading, field, `is sent in ${unit}, and converted to ${first}`);
-    } else if (isConvertible(first) && isConvertible(unit)) {
+      [metrics[field], units[field]] = [converted, kept];
+      if (convertBetween(1, unit, kept) !== 1) report(`is sent in ${unit}, and converted to ${kept}`);
+    } else if (isConvertible(kept) && isConvertible(unit)) {
       const name = fieldName(`${field} (${unit})`);
       for (const table of [metrics, units, roles ?? {}] as Record<string, unknown>[]) {
         if (Object.hasOwn(table, field)) table[name] = table[field];
         delete table[field];
       }
-      addIssue(reading, field, `changed from ${first} to ${unit}, so it continues as ${name}`);
-    } else addIssue(reading, field, `changed from ${first} to ${unit}, and is not converted`);
+      report(`changed from ${kept} to ${unit}, so it continues as ${name}`);
+    } else addIssue(reading, field, `changed from ${kept} to ${unit}, and is not converted`);
   }
+}
+
+/** The unit of a field's values before their calibration. That is the unit that was set, unless the scale converts to it. */
+function rawUnitOf(first: string, { unit = first, scale = 1 }: MetricSetting = {}): string {
+  const factor = convertBetween(1, first, unit) ?? scale;
+  return scale === 1 || Math.abs(scale - 1) < Math.abs(scale - factor) ? unit : first;
 }

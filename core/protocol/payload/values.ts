@@ -1,6 +1,6 @@
 import type { MetricValue } from '../reading.ts';
 import { isUnitSymbol } from '../unit-names.ts';
-import { isUnit } from './units.ts';
+import { isConvertible, isUnit } from './units.ts';
 
 export const DECIMAL = /^[+-]?(?:\d+(?:\.\d*)?|\.\d+)(?:e[+-]?\d+)?$/i;
 /** Text that looks numeric but is an identifier: leading zeros, more digits than a double holds, a phone number, or hex with an E. */
@@ -12,8 +12,8 @@ const BOOLEAN = /^(?:(on|true)|off|false)$/i;
 const DECIMAL_COMMA = /^[+-]?\d+,\d+$/;
 /** Numbers that may have thousands separators: `1,013`, `1,013.25` and `1.013,25`. */
 const GROUPED = /^\s*[+-]?[1-9]\d{0,2}(?:,\d{3}|(?:,\d{3})+\.\d+|(?:\.\d{3})+,\d+)(?:\s*$|\s?[%°]|\s[A-Za-z]{1,4}$)/;
-/** A number with an optional unit. Three digits after a comma do not match, because the comma may separate thousands. */
-const QUANTITY = /^([+-]?\d+(?:\.\d+|,\d\d?)?)(\s?)([^\d\s.,]\S*)?$/;
+/** A number with an optional unit, in DSMR after `*`. Three digits after a comma do not match, because the comma may separate thousands. */
+const QUANTITY = /^([+-]?\d+(?:\.\d+|,\d\d?)?)(\s?|\*(?=.))([^\d\s.,*]\S*)?$/;
 
 /** A number, a boolean, null for "unavailable", or else the text itself. */
 export function parseValue(raw: unknown): MetricValue | null {
@@ -59,6 +59,7 @@ export function parseQuantity(
   const isClear = unit !== undefined && (space !== '' || /[.,]/.test(digits) || /^[%°]/.test(unit));
   const value = Number(digits.replace(',', '.'));
   if (!Number.isFinite(value)) return undefined;
+  if (space === '*') return unit && isConvertible(unit) ? { value, unit, keepsText: true } : undefined;
   if ((isNumeric || isClear) && (unit === undefined || isUnit(unit))) return { value, unit };
   // Without a space, `3B` and `12dB` may be a code or hexadecimal.
   const isQuantity =

@@ -4,6 +4,7 @@ import { HEADER_FIELDS, nearNames } from '../../../core/history/index.ts';
 import { KW_PER_UNIT } from '../../../core/history/meters.ts';
 import type { MetricChanged, MetricView, SetRequest } from '../../../core/operations/metrics.ts';
 import {
+  convertBetween,
   converterOf,
   deviceKey,
   isRawField,
@@ -100,7 +101,10 @@ export class SiteMetrics {
     checkChange(this.view(device, metric, stored), change);
     if (!live && (change.kind ?? change.counter ?? change.unit) === undefined && (change.scale || change.offset))
       refuse(`${device} has only imported history, which a calibration does not change.`);
-    if (typeof change.unit === 'string') checkUnit(metric, change.unit, this.#options.statedUnit(device, metric));
+    const [unit, stated] = [change.unit, this.#options.statedUnit(device, metric)];
+    // An issue shows that the device has changed its unit, so even a power may be a mislabelled energy.
+    const isDisputed = live?.issues?.some(({ field }) => field === metric);
+    if (typeof unit === 'string') checkUnit(metric, unit, isDisputed ? undefined : stated);
     // `kind` and `counter` both say whether the metric is a counter, so setting only one clears the other.
     const replaced =
       change.kind !== undefined || change.counter !== undefined
@@ -109,6 +113,10 @@ export class SiteMetrics {
     const changed = await this.change(device, metric, { ...change, ...replaced }, audit);
     if (!live && [change.scale, change.offset, change.min, change.max].some((each) => typeof each === 'number'))
       changed.warnings.push(`${device} has only imported history; a calibration or a range applies to live readings.`);
+    if (unit && stated && unit !== stated && !metricOf(metric) && convertBetween(1, stated, unit) !== 1)
+      changed.warnings.push(
+        `${metric} was stored in ${stated}. Its earlier values and the limits of its rules are not converted, and now count as ${unit}.`,
+      );
     return changed;
   }
 
@@ -205,7 +213,7 @@ function checkChange({ metric, value, settings }: MetricView, change: MetricChan
     refuse(`The minimum, ${min}, is above the maximum, ${max}, so no value would be valid.`);
 }
 
-/** Refuses to change a metric's stored unit, since its earlier values and its alert rules would then be wrong. */
+/** Refuses to change a known metric's unit, which all devices share, or to take a power for an energy. */
 export function checkUnit(metric: string, unit: string, stated: string | undefined): void {
   const known = metricOf(metric)?.symbol ?? stated;
   const convert = converterOf(metric, unit);
@@ -216,6 +224,7 @@ export function checkUnit(metric: string, unit: string, stated: string | undefin
     refuse(
       `${metric} is stored in ${known}. To count its energy, run \`lattice meter set DEVICE:METRIC ROLE\` without --unit.`,
     );
+  if (metricOf(metric) === undefined) return;
   const conversion = `--scale ${scale}${offset === 0 ? '' : ` --offset ${offset}`}`;
   refuse(
     `${metric} is stored ${known === '' ? 'without a unit' : `in ${known}`}, and that cannot change. ` +

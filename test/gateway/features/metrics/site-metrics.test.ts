@@ -44,7 +44,6 @@ test('refuses a change that cannot be meant, and names the cause', async () => {
     [{ metric: 'door', offset: 1 }, /on or off, not a number/],
     [{ metric: 'mode', unit: 'V' }, /a text, not a number/],
     [{ metric: 'temperature', unit: '°F' }, /stored in °C.*--scale 0.555555555556 --offset -17.7777777778/],
-    [{ metric: 'flow', unit: 'm³/h', scale: 0.06 }, /stored in L\/min/],
   ];
   for (const [body, reason] of refusals) await expect(set(body)).rejects.toThrow(reason);
   await expect(set({ metric: 'level', offset: 1 }, 'Celar')).rejects.toThrow(/Did you mean cellar\?/);
@@ -120,4 +119,13 @@ test('warns that an older shim keeps a deleted setting', async () => {
   expect(warningOf('0.3.0', { calibration: { temperature: { scale: 2 } } })).toMatch(/calibration/);
   expect(warningOf('0.3.0', { calibration })).toBeUndefined();
   expect(warningOf('0.4.0', {})).toBeUndefined();
+});
+
+test("corrects a device's unit, and says that stored values are not converted", async () => {
+  const { set } = await site();
+  expect((await set({ metric: 'flow', unit: 'l/min' })).warnings).toEqual([]);
+  expect(await set({ metric: 'flow', unit: 'L/h' })).toMatchObject({
+    unit: 'L/h',
+    warnings: [expect.stringMatching(/L\/min.*not converted/)],
+  });
 });
