@@ -1,7 +1,8 @@
+import { shellQuote } from '../../core/command/shell-quote.ts';
 import { LatticeError } from '../../core/errors/index.ts';
 import { hasCondition, matchesPattern, nearNames, timeRangeOf } from '../../core/history/index.ts';
 import type { DeleteRequest, DeleteResponse, MergeRequest, MoveResponse } from '../../core/operations/edits.ts';
-import { ROLLUP_BUCKET_MS } from '../../core/protocol/index.ts';
+import { convertBetween, metricOf, ROLLUP_BUCKET_MS } from '../../core/protocol/index.ts';
 import { outputOf, type StoreConfig, withoutLogin } from '../../core/store-client/index.ts';
 import type { Deletion, EditLog, Move, Replacement } from './log.ts';
 import type { DeviceNames } from './names.ts';
@@ -21,6 +22,8 @@ export interface SiteEditsOptions {
   nowMs: () => number;
   liveDevices: () => string[];
   inputOf: (device: string) => string | undefined;
+  /** By metric. */
+  unitsOf: (device: string) => Record<string, string>;
   locationOf: (device: string) => Promise<string | undefined>;
   /** The offsets and scales of a device, as text. */
   calibrationsOf: (device: string) => string[];
@@ -153,6 +156,7 @@ export class SiteEdits {
     if (resumed !== undefined) return resumed;
     const notes = this.#limits({ kind: 'merge' });
     const devices = await this.#devices([old, successor], who);
+    this.#checkUnits(old, successor);
     const overlap = await this.#overlap(old, successor);
     if (overlap !== undefined) {
       const [start, end] = overlap.map((ms) => new Date(ms).toISOString());
@@ -168,9 +172,8 @@ export class SiteEdits {
       notes.push(`The calibration of ${old} does not apply to ${successor}: ${dropped.join('; ')}.`);
     const retired = keep === 'old' ? this.#retiredName(old, devices) : old;
     const own = names.ownName(old);
-    notes.push(
-      `If the replaced sensor reports again, it appears as ${retired}. To revoke its login: lattice device remove ${retired}`,
-    );
+    const revoke = who.roleOf(own) === 'device' ? ` To revoke its login: lattice device remove ${retired}` : '';
+    notes.push(`If the replaced sensor reports again, it appears as ${retired}.${revoke}`);
     const move = { kind: 'merge' as const, from, to, summary: `merge ${old} and ${successor} as ${to}` };
     if (keep === 'new')
       return this.#start({ ...move, names: [], untilMs: Math.floor(nowMs()) + 1 }, dryRun, notes, who);
@@ -179,6 +182,27 @@ export class SiteEdits {
       [own, retired],
     ];
     return this.#start({ ...move, names: renamed }, dryRun, notes, who);
+  }
+
+  /** A merge converts nothing, so it would give one device's history the other's unit. */
+  #checkUnits(old: string, successor: string): void {
+    const units = new Map(Object.entries(this.#options.unitsOf(successor)));
+    for (const [metric, unit] of Object.entries(this.#options.unitsOf(old))) {
+      const other = units.get(metric) ?? unit;
+      const scale = other === unit ? 1 : convertBetween(1, other, unit);
+      if (scale === 1 || metricOf(metric)) continue;
+      const offset = convertBetween(0, other, unit) ?? 0;
+      const [name, set] = [shellQuote(metric), `--unit ${shellQuote(unit)}`];
+      const factor =
+        scale && `--scale ${Number((scale - offset).toPrecision(10))}${offset ? ` --offset ${offset}` : ''}`;
+      const advice = factor
+        ? `Convert its new readings with \`lattice metric set ${successor} ${name} ${factor} ${set}\`, delete its earlier ones with \`lattice data delete --device ${successor} --metric ${name}\`, and merge again.`
+        : `If ${other} is wrong, correct it with \`lattice metric set ${successor} ${name} ${set}\`. Otherwise keep the devices apart.`;
+      throw new LatticeError(
+        'REFUSED_FOR_SAFETY',
+        `${metric} is in ${unit} on ${old}, but in ${other} on ${successor}, and a merge converts nothing. ${advice}`,
+      );
+    }
   }
 
   async #start(

@@ -50,6 +50,38 @@ it('keeps a field in its first unit', async () => {
   );
 });
 
+it('corrects a wrong first unit, and merges meters once their units agree', async () => {
+  const { node, clock } = await startSite();
+  const send = (device: string, gas: string) => publish(node, `mesh/v1/home/${device}/state`, { gas });
+  for (const gas of ['12 L', '13 m3']) await send('old', gas);
+  await shows(node, 'old', { metrics: { gas: 13_000 } });
+  await eventually(async () => expect(await node.cli('device show old')).toContain('metric set old gas --unit m3'));
+  await node.cli('metric set old gas --unit m3');
+  await send('old', '14 m3');
+  await shows(node, 'old', { metrics: { gas: 14 }, units: { gas: 'm3' } });
+  await clock.advance(5_000);
+  await send('new', '15000 L');
+  await shows(node, 'new', { units: { gas: 'L' } });
+  await expect(node.cli('device merge old new --keep old --yes')).rejects.toThrow('--scale 0.001 --unit m3');
+  await node.cli('metric set new gas --scale 0.001 --unit m3');
+  await node.cli('data delete --device new --metric gas --yes');
+  await node.cli('device merge old new --keep old --yes');
+  await send('new', '16000 L');
+  await shows(node, 'old', { metrics: { gas: 16 }, units: { gas: 'm3' } });
+});
+
+it('does not report a table of units as a failed sensor', async () => {
+  const { node, clock } = await startSite();
+  await node.cli('alert add warm --for 0s --when', 'any temperature > 8');
+  for (const temperature of [41, 42, 50]) {
+    const hourly = { time: [Math.round(clock.wallMs())], temperature: [temperature] };
+    await publish(node, 'mesh/v1/home/d/state', { hourly_units: { temperature: '°F' }, hourly });
+    await clock.advance(100_000, { stepMs: 5_000 });
+  }
+  await fires(node, 'd');
+  expect(await node.cli('alert history')).not.toMatch(/units/i);
+});
+
 it('alerts of a percentage, and of bars only while their flag is set', async () => {
   const { node, clock } = await startSite();
   await node.cli('alert add cells --for 0s --when', 'any battery < 20');

@@ -75,6 +75,10 @@ class Edits implements Running {
       },
       nowMs: () => site.clock.wallMs(),
       inputOf: (device) => site.devices.entry(device)?.input,
+      unitsOf: (device) => ({
+        ...Object.fromEntries(this.#settingsOf(device).flatMap(([metric, { unit }]) => (unit ? [[metric, unit]] : []))),
+        ...site.devices.entry(device)?.units,
+      }),
       liveDevices: () => site.devices.entries().map(({ device }) => device),
       locationOf: (device) => site.devices.labels.load().then(() => site.devices.labels.locationOf(device)),
       calibrationsOf: (device) =>

@@ -28,7 +28,7 @@ export async function historyStore() {
     const service = await startStore(await storeConfig(folder.path), { clock, log: pino({ level: 'silent' }) });
     const target = storeTargetSchema.parse({ url: service.detail.url, username: USERNAME, password: PASSWORD });
     const edited = new EditedStore(target, { clock });
-    return { edited, stop: () => edited.close().then(() => service.stop()) };
+    return { edited, url: target.url, stop: () => edited.close().then(() => service.stop()) };
   }
   let running = await open();
   onTestFinished(() => running.stop().then(folder.remove));
@@ -36,6 +36,9 @@ export async function historyStore() {
   const store = {
     get client() {
       return running.edited.client;
+    },
+    get url() {
+      return running.url;
     },
     apply: (edit: Partial<Edit>) => running.edited.apply(edit as Edit, work),
     rollUp: () =>
