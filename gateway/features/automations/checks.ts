@@ -61,8 +61,8 @@ export function checkSensors(rule: Rule, directory: Directory & { names(): strin
 /** Why the rule cannot run beside the others: it shares a switch with one, or closes a loop. */
 export function conflictOf(rule: Rule, others: readonly Rule[], directory: Directory): string | undefined {
   for (const other of others) {
-    const [owner, user] = rule.target !== undefined && commands(other, rule) ? [rule, other] : [other, rule];
-    if (owner.target !== undefined && commands(user, owner))
+    const [owner, user] = rule.target !== undefined && commands(other, rule, directory) ? [rule, other] : [other, rule];
+    if (owner.target !== undefined && commands(user, owner, directory))
       return `The automation ${other.label ?? other.name} already switches ${switchName(owner.target)}. ${adviceFor(rule, other)}`;
   }
   const triggers = ({ target }: Rule, next: Rule): boolean =>
@@ -105,7 +105,7 @@ export function timeFlags(...rules: Rule[]): string {
 }
 
 /** Whether a rule commands another's switch, itself or by an action. */
-function commands(rule: Rule, owner: Rule): boolean {
+function commands(rule: Rule, owner: Rule, directory: Directory): boolean {
   const { target } = owner;
   if (keyOf(rule) === keyOf(owner)) return true;
   return [...rule.onEnter, ...rule.onLeave].some((action) => {
@@ -116,7 +116,7 @@ function commands(rule: Rule, owner: Rule): boolean {
     // Tasmota ignores case, and POWER is POWER1. A JSON payload may address another output on the same topic.
     const folded = (topic: string): string => topic.toLowerCase().replace(/\/power1$/, '/power');
     return (
-      folded(storedTopic(action)) === folded(on.topic) &&
+      folded(storedTopic(action, directory)) === folded(on.topic) &&
       (!on.payload.startsWith('{') || [on.payload, off.payload].includes(action.payload))
     );
   });

@@ -155,6 +155,8 @@ export class Actor {
     const output = { ...given, release: timer?.release ?? (relay.isSettled ? undefined : release) };
     const state = report?.isOn === undefined ? 'reports no state' : `reports ${onOff(report.isOn)}`;
     const fault = `${switchName(target)} does not obey: it was switched ${onOff(isOn)}, but ${report?.isOffline ? 'is offline' : state}`;
+    // A replaced switch is usually unplugged, and then cannot confirm its last command.
+    if (mode === 'leaving' && this.#table.inputs.isRetired(target)) return { ...output, fault: undefined };
     if (relay.isFaulty && !output.fault) return logged({ ...output, fault }, 'fault', fault, wallMs);
     if (relay.isFaulty === false && output.fault)
       return logged({ ...output, fault: undefined }, 'recovered', 'the switch obeys again', wallMs);

@@ -131,6 +131,11 @@ export class Inputs {
     return routed({ ...target, device }, this.#directory.entry(device), before);
   }
 
+  /** Whether the switch's device was replaced, and has not reported since. */
+  isRetired({ device, ownName }: Target): boolean {
+    return device !== ownName && this.#directory.entry(device) === undefined;
+  }
+
   /**
    * Returns a switch's last reported state. Without a recent sample it uses the device's stored state, since samples are collected only
    * while an automation or a manual command uses the switch.

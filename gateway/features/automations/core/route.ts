@@ -36,39 +36,54 @@ export function routed(target: Target, entry: DeviceEntry | undefined, before?: 
 
 type Route = NonNullable<DeviceEntry['route']>;
 
-/** The route of the device that a topic `ADDRESS[/ENDPOINT]/set[/…]` commands. Of several, it is the only one that is not offline. */
-function routeOf(topic: string, by: 'from' | 'named', directory: Directory): Route | undefined {
+type Publish = Extract<Action, { kind: 'publish' }>;
+type AddressOf = (route: Route, device: string) => string;
+
+/** The address that a device's name in Lattice stands for. After a merge, it is the replaced device's. */
+const inherited: AddressOf = ({ to }, device) => to.replace(/[^/]*$/, '') + device.slice(device.indexOf('.') + 1);
+
+/** The device that a topic `ADDRESS[/ENDPOINT]/set[/…]` commands. Of several, it is the only one that is not offline. */
+function commanded(
+  topic: string,
+  addressOf: AddressOf,
+  directory: Directory,
+): { device: string; route: Route; rest: string } | undefined {
   const address = /^(.+?)\/set(?:\/|$)/.exec(topic)?.[1];
   if (address === undefined) return undefined;
   const [, parent, endpoint] = /^(.+)\/(.+)$/.exec(address) ?? [];
   const found = (directory.names?.() ?? [])
-    .flatMap((name) => directory.entry(name) ?? [])
-    .filter(
-      ({ route, metrics }) => route?.[by] === address || (route?.[by] === parent && `state_${endpoint}` in metrics),
-    )
+    .flatMap((device) => {
+      const { route, metrics = {}, availability } = directory.entry(device) ?? {};
+      if (route === undefined) return [];
+      const own = addressOf(route, device);
+      const isMatch = own === address || (own === parent && `state_${endpoint}` in metrics);
+      return isMatch ? { device, route, availability, rest: topic.slice(own.length) } : [];
+    })
     .filter(({ availability }, _, all) => all.length === 1 || availability !== 'offline');
-  return found.length === 1 ? found[0]?.route : undefined;
+  return found.length === 1 ? found[0] : undefined;
 }
 
 /** Records which device a new `publish` action names. */
 export function withRoute(action: Action, directory: Directory): Action {
   if (action.kind !== 'publish') return action;
-  const route = routeOf(action.topic, 'named', directory);
-  return route ? { ...action, route } : action;
+  const found = commanded(action.topic, ({ named }) => named, directory);
+  return found ? { ...action, device: found.device, route: found.route } : action;
 }
 
-/** A `publish` action's topic, by the name that its device is stored under, as in a switch's commands. */
-export function storedTopic({ topic, route }: Extract<Action, { kind: 'publish' }>): string {
-  return route ? route.from + topic.slice(route.named.length) : topic;
+/** A `publish` action's topic, by the name that its device, or that device's replacement, is stored under, as in a switch's commands. */
+export function storedTopic({ topic, device, route }: Publish, directory: Directory): string {
+  const present = device === undefined ? undefined : directory.entry(device)?.route;
+  return route ? (present ?? route).from + topic.slice(route.named.length) : topic;
 }
 
 /** Addresses a `publish` action to its device's id if the device has, or may have, another name now. */
 export function routedAction(action: Action, directory: Directory): Action {
   if (action.kind !== 'publish') return action;
   const { topic, route: added } = action;
-  const stored = storedTopic(action);
-  const route = directory.names ? routeOf(stored, 'from', directory) : added;
-  if (route === undefined) return action;
-  const rest = stored.slice(route.from.length);
-  return directory.names && route.named + rest === topic ? action : { ...action, topic: route.to + rest };
+  if (!directory.names) return added ? { ...action, topic: added.to + topic.slice(added.named.length) } : action;
+  const stored = storedTopic(action, directory);
+  const found = commanded(stored, ({ from }) => from, directory) ?? commanded(stored, inherited, directory);
+  return !found || found.route.named + found.rest === topic
+    ? action
+    : { ...action, topic: found.route.to + found.rest };
 }

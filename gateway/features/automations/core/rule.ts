@@ -34,8 +34,8 @@ export function isProtected(target: Target | undefined): boolean {
 }
 
 export type Action =
-  /** `route` is that of the Zigbee device that the topic named when the action was added. */
-  | ({ kind: 'publish'; route?: { from: string; to: string; named: string } } & Message)
+  /** `device` is the Zigbee device that the topic named when the action was added, and `route` its route then. */
+  | ({ kind: 'publish'; device?: string; route?: { from: string; to: string; named: string } } & Message)
   | { kind: 'call'; device: string; method: string; params: Record<string, unknown> }
   | { kind: 'shadow'; device: string; settings: Record<string, unknown> }
   /** The URL is encrypted, because read-only users can read the KV store. */

@@ -62,3 +62,37 @@ test.each([
   await site.hold(35, 2_000);
   expect(site.actions).toEqual([`publish ${sent} ON`]);
 });
+
+const SUCCESSOR = { from: 'z/0x02', to: 'z/0x02', named: 'z/attic' };
+
+test.each([
+  ['z/mat', 'heater', ROUTE],
+  ['z/mat', 'spare', ROUTE],
+  ['z/heater', 'heater', undefined],
+])('an action on %s follows a replacement that is merged as %s and renamed', async (address, name, route) => {
+  const site = await Site.start(1);
+  onTestFinished(() => site.stop());
+  site.update('heater', { ...(route && { route }) });
+  await site.add({ onEnter: [`publish ${address}/set ON`] });
+  site.devices.delete('heater');
+  site.update(name, { route: SUCCESSOR });
+  if (route) site.update('heater-replaced', { route });
+  await site.moveDevice(name === 'heater' ? 'spare' : 'heater', name, true);
+  await site.hold(35, 2_000);
+  expect(site.actions).toEqual(['publish z/0x02/set ON']);
+});
+
+test('a replaced plug is switched off, and is a fault only if it still reports', async () => {
+  const site = await running();
+  site.names.set('heater', 'heater-replaced').set('spare', 'heater');
+  site.update('heater', { address: SUCCESSOR.from, route: SUCCESSOR });
+  await site.add({ switch: 'heater', replace: true });
+  const faults = async () => {
+    await site.hold(35, 120_000);
+    return [...site.nodes.values()].flatMap(({ service }) => service.problems().map(({ reason }) => reason)).join();
+  };
+  expect(await faults()).not.toContain('heater-replaced');
+  expect(site.others.get('z/0x01/set')).toBe(false);
+  site.update('heater-replaced', { metrics: { state: true } });
+  expect(await faults()).toContain('heater-replaced:state does not obey');
+});
