@@ -88,7 +88,7 @@ export function deviceShow(name: string, options: ListOptions): Promise<number> 
         [...HEADINGS, 'TOPIC'],
         [[...rowOf(device), device.input === undefined ? device.topic : `(${device.input} input)`]],
       ),
-      ...(device.importedUntilMs !== undefined || (await hasDirectWrites(admin, device)) ? [UNWATCHED] : []),
+      ...(await unwatchedNotes(admin, device)),
       ...(device.overdue ? [oneLine(`No longer arriving: ${device.overdue.join(', ')}.`, 300)] : []),
       ...(device.silence ? [silenceText(device.silence)] : []),
       ...(device.poll ? [pollingLines(device.poll, systemClock.wallMs()).join('\n')] : []),
@@ -101,6 +101,11 @@ export function deviceShow(name: string, options: ListOptions): Promise<number> 
     sections.push(...(unread.length > 0 ? [unreadTable({ unread, omitted: 0 })] : []));
     return { json: { ...device, ...(unread.length > 0 && { unread }) }, text: sections.join('\n\n') };
   });
+}
+
+/** A note if the device has values that no alert sees. */
+export async function unwatchedNotes(admin: AccountAdmin, device: Device): Promise<string[]> {
+  return device.importedUntilMs !== undefined || (await hasDirectWrites(admin, device)) ? [UNWATCHED] : [];
 }
 
 /** Whether one of the device's latest points bypassed the gateways, which write `tq` with each reading. */
