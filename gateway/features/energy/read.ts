@@ -13,6 +13,7 @@ import {
   timeMsOf,
   unitFactor,
 } from '../../../core/history/index.ts';
+import { rollupField } from '../../../core/protocol/index.ts';
 import { DAY_MS, HOUR_MS } from '../../../core/time/index.ts';
 import { type Figure, SLACK_MS, total } from './figures.ts';
 import { type Hour, isOnlyAtNight, NEAR_DAYS } from './night.ts';
@@ -166,10 +167,16 @@ async function hoursOf(
   const fromMs = bars.at(sinceMs).fromMs - NEAR_DAYS * DAY_MS;
   const window = { fromMs, toMs: untilMs, untilMs, every: '1h', bars, startsMs: [] };
   const rows = await rowsOf({ ...site, prices: undefined }, meter, window);
+  // Rollups make a row `estimated` too, but they prove that the meter reported in that hour.
+  const reported = new Set<number>();
+  const counts = { device: meter.device, fields: [rollupField(meter.metric, 'count')], fromMs, toMs: untilMs };
+  for await (const page of isPower && site.source.hasRollups ? site.source.rows({ ...counts, level: '1h' }) : [])
+    for (const [timeMs, count] of page) if (count) reported.add(timeMs);
   return Array.from({ length: Math.ceil((untilMs - fromMs) / HOUR_MS) }, (_, at) => {
-    const row = rows.get(fromMs + at * HOUR_MS);
-    const note = row && isPower && isHeld(row, HOUR_MS) ? 'gap held' : (row?.note ?? 'gap');
-    const isDue = fromMs + at * HOUR_MS < site.nowMs - SLACK_MS;
+    const ms = fromMs + at * HOUR_MS;
+    const row = rows.get(ms);
+    const note = row && isPower && !reported.has(ms) && isHeld(row, HOUR_MS) ? 'gap held' : (row?.note ?? 'gap');
+    const isDue = ms < site.nowMs - SLACK_MS;
     return { amount: row?.consumption ?? 0, note: isDue ? note : '' };
   });
 }

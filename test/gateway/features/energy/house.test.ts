@@ -209,6 +209,22 @@ it.each([
   expect((await house.days(3, 100)).missing).toEqual([]);
 });
 
+it.each([
+  ['grid', (hour: number) => +!isSunny(hour), 14],
+  ['grid', () => 0, 0],
+  ['solar', (hour: number) => +(isSunny(hour) && (hour < 240 || hour >= 264)), 0],
+] as const)('does not miss a %s clamp whose rollups show that it reported 0 W (%#)', async (role, flow, amount) => {
+  const house = houseOf({ 'main:in': grid, 'clamp:w': { role, kind: 'power', flow, isExpired: true } }, 15 * 24);
+  expect(await house.days(10)).toMatchObject({ lines: { used: { amount: near(24 + amount) } }, missing: [] });
+  expect((await house.days(1, 14)).missing).toEqual([]);
+});
+
+it('names a grid clamp whose rollups stop at 0 W', async () => {
+  const isOn = (hour: number): boolean => hour < 43 || hour >= 72;
+  const house = houseOf({ 'clamp:w': { ...grid, kind: 'power', isOn, reportsOff: true, isExpired: true } }, 100);
+  expect((await house.days(1)).missing).toEqual([{ device: 'clamp', metric: 'w' }]);
+});
+
 it('says that a retired meter still counts while it reports', async () => {
   const house = houseOf({ 'old:in': { ...grid, retired: '2026-03-02' }, 'new:in': grid }, 100);
   expect((await house.days(0, 2)).lines['grid']!.notes).toEqual([]);

@@ -3,7 +3,7 @@
 import { exportEvents, type Price, type Source, withRoles } from '../../../../core/history/index.ts';
 import type { Meter } from '../../../../core/history/meters.ts';
 import { meterKeyOf } from '../../../../core/history/meters.ts';
-import type { Scan } from '../../../../core/history/source.ts';
+import type { FieldRow, Scan } from '../../../../core/history/source.ts';
 import { balanceOf } from '../../../../gateway/features/energy/balance.ts';
 import { windowsBetween } from '../../../../gateway/features/energy/windows.ts';
 
@@ -19,6 +19,8 @@ export interface Spec extends Omit<Meter, 'device' | 'metric'> {
   isOn?(hour: number): boolean;
   /** Whether a power reports 0 W once before each silence. */
   reportsOff?: boolean;
+  /** Whether only hourly rollups of the readings are left. */
+  isExpired?: boolean;
 }
 
 export const priceOf = (target: string, amount: number, more?: Partial<Price>): Price => ({
@@ -46,14 +48,28 @@ function readingsOf({ flow, kind, isOn = () => true, reportsOff }: Spec, hours: 
   return [...readings];
 }
 
+function rollupsOf(readings: [number, number][], fields: readonly string[]): FieldRow[] {
+  const hours = Map.groupBy(readings, ([ms]) => ms - (ms % HOUR_MS));
+  return Array.from(hours, ([ms, own]) => {
+    const values = own.map(([, value]) => value);
+    const [min, max, sum] = [Math.min(...values), Math.max(...values), values.reduce((a, b) => a + b)];
+    const parts = Object.entries({ min, max, sum, count: values.length, last: Number(values.at(-1)) });
+    return [ms, ...fields.map((field) => parts.find(([part]) => field.endsWith(part))?.[1] ?? null)];
+  });
+}
+
 /** The house after `hours`. `specs` is keyed by DEVICE:METRIC. */
 export function houseOf(specs: Record<string, Spec>, hours: number, saved = [priceOf('electricity', 0.3)]) {
   const readings = new Map(Object.entries(specs).map(([id, spec]) => [id, readingsOf(spec, hours)]));
-  const select = ({ device, fields, fromMs, toMs }: Scan) =>
-    readings.get(`${device}:${fields[0]}`)?.filter(([ms]) => ms >= fromMs && ms < toMs) ?? [];
+  const select = ({ device, fields, level, fromMs, toMs }: Scan): FieldRow[] => {
+    const id = `${device}:${level ? fields[0]?.replace(/_[a-z]+$/, '') : fields[0]}`;
+    if (level !== (specs[id]?.isExpired ? '1h' : undefined)) return [];
+    const all = readings.get(id) ?? [];
+    return (level ? rollupsOf(all, fields) : all).filter(([ms]) => ms >= fromMs && ms < toMs);
+  };
   const meters = Object.entries(specs).map(([id, spec]) => ({ ...meterKeyOf(id), ...spec }));
   const source: Source = {
-    hasRollups: false,
+    hasRollups: meters.some(({ isExpired }) => isExpired),
     devices: async () => [...new Set(meters.map(({ device }) => device))],
     fields: async (name) => new Map(meters.filter(({ device }) => device === name).map(({ metric }) => [metric, true])),
     firstMs: async (scan) => select(scan)[0]?.[0],
