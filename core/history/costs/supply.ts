@@ -6,7 +6,7 @@
 import type { Meter } from '../meters.ts';
 import { type MetricName, type Price, priceId, QUANTITIES, targetId, unitFactor, withDefaults } from './prices.ts';
 
-type Supply = Record<'registers' | 'exporters', MetricName[]>;
+type Supply = Record<'registers' | 'exporters' | 'replaced', MetricName[]>;
 
 const isSame = (one: MetricName, other?: Partial<Price>): boolean => targetId(one) === targetId(other ?? {});
 const isEqual = (one: unknown, other: unknown): boolean => JSON.stringify(one) === JSON.stringify(other);
@@ -14,11 +14,13 @@ const distinct = (names: MetricName[]): MetricName[] => [
   ...new Map(names.map(({ device, metric }) => [targetId({ device, metric }), { device, metric }])).values(),
 ];
 
-/** Whether no export meter covers this grid meter, because each belongs to another device's grid meter, such as its successor. */
-function isApart(meter: MetricName, { registers, exporters }: Supply): boolean {
-  const isPaired = ({ device }: MetricName) =>
-    device !== meter.device && registers.some((one) => one.device === device);
-  return exporters.length > 0 && exporters.every(isPaired);
+/** The retired grid meters that no export meter covers, because each of those belongs to a later grid meter on another device. */
+function replacedOf(grid: Meter[], exporters: MetricName[]): MetricName[] {
+  const isLater = (one: Meter, { device, retired }: Meter): boolean =>
+    retired !== undefined && one.device !== device && (one.retired === undefined || one.retired > retired);
+  return (exporters[0] ? grid : []).filter((old) =>
+    exporters.every(({ device }) => grid.some((one) => one.device === device && isLater(one, old))),
+  );
 }
 
 /** Completes the saved prices from the meters' roles, so that costs can be computed without knowing the roles. */
@@ -37,6 +39,7 @@ export function withRoles(saved: Price[], meters: readonly Meter[]): Price[] {
       ...(isElectric ? named('export') : []),
       ...shared.flatMap(({ credit }) => credit?.meter ?? []),
     ]);
+    const replaced = isElectric ? replacedOf(named('grid'), exporters) : [];
     const own = signed.filter((price) => [...registers, ...exporters].some((one) => isSame(one, price)));
     const mains = shared.map((price) => ({ ...price, meter: all.get(priceId(price))?.meter }));
     for (const price of shared.map((each) => all.get(priceId(each)) as Price))
@@ -45,9 +48,8 @@ export function withRoles(saved: Price[], meters: readonly Meter[]): Price[] {
     const timeline = [...mains, ...own].sort((a, b) => a.from.localeCompare(b.from));
     for (const [from, starting] of Map.groupBy(timeline, ({ from }) => from)) {
       for (const price of starting) inForce.set(targetId(price), price);
-      if (own.every((price) => price.from > from) && !registers.some((one) => isApart(one, { registers, exporters })))
-        continue;
-      for (const price of divided({ registers, exporters }, inForce, inForce.get(quantity))) {
+      if (own.every((price) => price.from > from) && !replaced[0]) continue;
+      for (const price of divided({ registers, exporters, replaced }, inForce, inForce.get(quantity))) {
         if (isEqual(price, latest.get(targetId(price)))) continue;
         latest.set(targetId(price), price);
         all.set(priceId({ ...price, from }), { ...price, from });
@@ -84,7 +86,7 @@ function creditOf(price: Price | undefined, per: string): Price['credit'] {
 }
 
 /** Each meter's share of the prices that are in force together. `shared` is the price of the whole quantity. */
-function divided({ registers, exporters }: Supply, inForce: Map<string, Price>, shared?: Price): Price[] {
+function divided({ registers, exporters, replaced }: Supply, inForce: Map<string, Price>, shared?: Price): Price[] {
   const ownOf = (meter: MetricName): Price | undefined => inForce.get(targetId(meter));
   /** A register takes a term from the quantity's price, unless a price on its device names another one. */
   const sourcesOf = (term: 'standing' | 'credit'): (Price | undefined)[] =>
@@ -116,7 +118,7 @@ function divided({ registers, exporters }: Supply, inForce: Map<string, Price>, 
     const group = registers.filter((one, index) => standings[index] === source && (ownOf(one) ?? shared));
     const isMain = meter === (group.find((one) => isSame(one, source?.meter ?? source)) ?? group[0]);
     const isPaidElsewhere =
-      (payers.includes(payer) && !isApart(meter, { registers, exporters })) || payer?.credit?.meter;
+      (payers.includes(payer) && !replaced.some((one) => isSame(one, meter))) || payer?.credit?.meter;
     return {
       ...copyFor(meter, price),
       standing: isMain ? source?.standing : undefined,

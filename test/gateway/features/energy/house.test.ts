@@ -249,6 +249,22 @@ it.each(['net', 'power'] as const)(
   },
 );
 
+it("credits the export once if a clamp takes over only a meter's import register", async () => {
+  const [net, isNew] = [(hour: number) => (isSunny(hour) ? -1 : 1), (hour: number) => hour >= 48];
+  const specs: Record<string, Spec> = {
+    'old:in': {
+      role: 'grid',
+      flow: (hour) => Math.max(0, net(hour)),
+      isOn: (hour) => !isNew(hour),
+      retired: '2026-03-02',
+    },
+    'old:out': { role: 'export', flow: (hour) => Math.max(0, -net(hour)) },
+    'new:net': { role: 'grid', kind: 'net', flow: net, isOn: isNew },
+  };
+  const house = houseOf(specs, 100, [priceOf('electricity', 0.3, { credit: { amount: 0.1 } })]);
+  expect((await house.days(0, 4)).costs).toMatchObject([{ total: near(12.8), credit: near(4) }]);
+});
+
 describe('a submeter that was fitted later', () => {
   const barn: Spec = { role: 'consumer', flow: () => 0.5, isOn: (hour) => hour >= 36 };
 
