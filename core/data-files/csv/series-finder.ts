@@ -31,7 +31,7 @@ const STATE_WORD =
 const SUCCESSIVE =
   /batt|setpoint|target|soll|estimat|read(?:ing)?type|^rate|day|week|month|year|hour|season|stage|batch|version|firmware|wochentag|woche|monat|jahr|jour|mois|^doy$/;
 const CODE = /^\d+[A-Z]?$/;
-const MONEY = /^[-(]?\p{Sc} ?-?\d|\d ?\p{Sc}$/u;
+const MONEY = /^[-(]?(?:\p{Sc} ?-?[\d.,]+|[\d., ]+\p{Sc})\)?$/u;
 const CONVERTED = ['temperature', 'pressure', 'wind_speed', 'rain'];
 const LABELS_MAX = 100_000;
 /** In a file with fewer rows, a label can identify a series even if it occurs only once. */
