@@ -204,7 +204,7 @@ export { countWork, spend } from './payload/budget.ts';
 export { collectdFields, fromCollectd, parseTimedValues } from './payload/collectd.ts';
 export { DECLARE_KEY, type Declared, withIssues } from './payload/declared.ts';
 export { type DecodeOptions, decodeMessage, offDelayTopic } from './payload/decode.ts';
-export { keepFirstUnits } from './payload/first-unit.ts';
+export { addIssue } from './payload/fields.ts';
 export { declarationOf, declaring } from './payload/flat.ts';
 export { isHumidity, isMarkerNumber, isProbeMarker, limitHumidity, rescalesMarker } from './payload/markers.ts';
 export { foldNamedValues, isHeaderKey, isValueKey } from './payload/named-values.ts';

@@ -6,7 +6,6 @@ import {
   deviceMetaSchema,
   isCorrecting,
   issuesWithRanges,
-  keepFirstUnits,
   type NormalReading,
   plainAccount,
   SIMULATOR,
@@ -15,7 +14,12 @@ import {
 import type { Gatherer } from '../analytics/statistics/index.ts';
 import type { GatewayConfig } from '../config.ts';
 import type { FleetState } from '../devices/live-state/index.ts';
-import type { DecodedPublisher, DeviceRegistry, Discovery } from '../devices/registry/index.ts';
+import {
+  type DecodedPublisher,
+  type DeviceRegistry,
+  type Discovery,
+  keepFirstUnits,
+} from '../devices/registry/index.ts';
 import type { DeviceNames, EditLog } from '../edits/index.ts';
 import type { EditFilter } from '../pipeline/edit-filter.ts';
 import type { IntakeOptions } from '../pipeline/ingest/index.ts';

@@ -2,6 +2,7 @@ export { liveValue } from '../../series/index.ts';
 export { DecodedPublisher } from './decoded-publisher.ts';
 export { DeviceRegistry, type RegistryListener } from './device-registry.ts';
 export { Discovery } from './discovery.ts';
+export { keepFirstUnits } from './first-unit.ts';
 export { asExported, withInferred } from './inferred.ts';
 export { inputProblems } from './input-problems.ts';
 export { STEP_SPREAD_MS, shiftLastSeenOnSteps } from './last-seen-shift.ts';

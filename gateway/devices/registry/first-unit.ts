@@ -1,9 +1,12 @@
-import { shellQuote } from '../../command/shell-quote.ts';
-import type { MetricSetting } from '../metric-settings.ts';
-import { addIssue } from './fields.ts';
-import { fieldName } from './names.ts';
-import type { NormalReading } from './types.ts';
-import { convertBetween, isConvertible } from './units.ts';
+import { shellQuote } from '../../../core/command/shell-quote.ts';
+import {
+  addIssue,
+  convertBetween,
+  fieldName,
+  isConvertible,
+  type MetricSetting,
+  type NormalReading,
+} from '../../../core/protocol/index.ts';
 
 /**
  * Keeps each field in the unit that the owner set, or else in the one that it was first stored in. A value in another unit is converted, and
