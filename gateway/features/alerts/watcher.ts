@@ -375,6 +375,13 @@ export class Watcher {
     );
   }
 
+  /** Whether the alert is the present rule's. After an edit, the old rule's stays open until the leader has ended it. */
+  #isOwnAlert(rule: Rule, key: string): boolean {
+    const { mirror, writer, overflow } = this.#options;
+    const isSent = writer.levelInFlight(rule, key) !== undefined;
+    return isSent || mirror.alertsOf(rule).has(key) || overflow.rulesOf(key).includes(rule.name);
+  }
+
   /** The rules that have an alert with this key. */
   #openRules(key: string): Rule[] {
     const { mirror, writer } = this.#options;
@@ -403,7 +410,8 @@ export class Watcher {
       const isSound = field.probe.fault === undefined || isOptional(this.#entryOf(device), field.name);
       if (isSound && watched.tally?.reporting.skippedMs === undefined) this.#endMissing(watched, field, moment);
       // A value in the normal range is checked only against the rules that have an alert, since it can only resolve those.
-      const [openOnDevice, openOnField] = [this.#openRules(device).filter(reads), this.#openRules(field.key)];
+      const openOnDevice = this.#openRules(device).filter((rule) => reads(rule) && this.#isOwnAlert(rule, device));
+      const openOnField = this.#openRules(field.key).filter((rule) => this.#isOwnAlert(rule, field.key));
       const breached = field.groups.flatMap((group) => (group.isRemote || field.isNormal(group) ? [] : group.rules));
       for (const rule of new Set([...breached, ...openOnDevice, ...openOnField])) {
         const isPerField =
