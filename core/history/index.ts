@@ -9,6 +9,7 @@ export {
   isSilentFrom,
   lastCountedMs,
   REACH_DAYS,
+  RULES_VERSION,
   reachOf,
   rulesVersionOf,
 } from './consumption/stored.ts';
