@@ -17,7 +17,9 @@ const HOUR_MS = 3_600_000;
 const DAY_MS = 24 * HOUR_MS;
 /** A zone without daylight saving, whose days do not start on a whole UTC hour. */
 const ZONE = { name: 'Asia/Kolkata', offsetMs: 5.5 * HOUR_MS };
-const DOCS = ['docs/metrics.md', 'docs/data.md'].map((file) => readFileSync(join(ROOT, file), 'utf8'));
+const DOCS = ['metrics', 'data', 'consumption', 'delete', 'rename'].map((page) =>
+  readFileSync(join(ROOT, `docs/${page}.md`), 'utf8'),
+);
 const NEW_SENSOR = 'tasmota_D4E5F6';
 
 /* The steps share the nodes, and run in order. */
