@@ -5,6 +5,7 @@ import { isInstalled } from '../support/peers.ts';
 import { goalsOf, memoryGrowth, type Results } from './fleet/goals.ts';
 import { type Cost, measure, type Run } from './fleet/measure.ts';
 import { setMetrics } from './fleet/metric-settings.ts';
+import { OWN_LOGIN_LOADS, runOwnLogins } from './fleet/own-logins.ts';
 import { type Site, startSite } from './fleet/site.ts';
 import { nodeRedFolder } from './ingest/node-red.ts';
 import { startPeer } from './ingest/peer.ts';
@@ -53,7 +54,7 @@ const HELP = `npm run bench:fleet [-- OPTIONS]
 
 Devices publish three metrics at QoS 1 and a fixed rate. Measures the rate at which they are stored, CPU, memory (PSS) and the bytes
 written to the whole disk. Every run starts its system in an empty folder. Run npm run build first; needs Linux, a quiet machine, and
-a hard limit of more than 10,100 open files. The peers need mosquitto and influxd. It takes about 20 minutes, --quick about 10.
+a hard limit of more than 10,100 open files. The peers need mosquitto and influxd. It takes about 30 minutes, --quick about 17.
 It prints each goal beside its figure. Exits with 1 if one is missed, and with 2 if it cannot run.
 
 Loads
@@ -68,6 +69,14 @@ Loads
   quiet                25 connections, one reading a second
   home-3, quiet-3      home and quiet on three nodes, whose costs are added up; no peer
   many-30k, many-100k  that many devices on 100 connections, 10,000 readings a second
+
+Loads with a login for each device, on serve and lean only
+  wake, wake-tls       300 devices, 100 wakes a second: connect with a will, publish online, subscribe, report and disconnect
+  wake-3               wake on three nodes, whose costs are added up; no peer
+  wake-slow-disk       5 wakes a second, with each of Lattice's syncs delayed by 30 ms; needs cc
+  restart              10,000 devices on TLS (--quick: 1,000) report every 10 s. The system is killed and stays down for 5 s, and
+                       they retry every 1 to 5 s. One never returns. Lattice has a contact for its problems and a rule for 90 s of
+                       silence, and its notifications are collected until 160 s after the others are back
 
 Systems
   serve      lattice serve with default settings
@@ -98,10 +107,17 @@ const options = readOptions(HELP, {
   minutes: TEXT,
   data: { ...TEXT, default: tmpdir() },
 });
-checkCases(options.case, Object.keys(LOADS));
+const ALL_LOADS = [...Object.keys(LOADS), ...OWN_LOGIN_LOADS];
+checkCases(options.case, ALL_LOADS);
 checkCases(options.system, Object.keys(SYSTEMS));
 const soakS = 60 * wholeNumber('minutes', options.minutes, 0);
-const loads = options.case ?? (soakS > 0 ? ['busy'] : Object.keys(LOADS));
+const chosen = options.case ?? (soakS > 0 ? ['busy'] : ALL_LOADS);
+const loads = chosen.filter((load) => load in LOADS);
+const ownLoginLoads = chosen.filter((load) => !(load in LOADS));
+if (soakS > 0 && ownLoginLoads.length > 0) refuse(`--minutes does not apply to ${ownLoginLoads.join(', ')}.`);
+if (chosen.includes('wake-slow-disk') && !isInstalled('cc'))
+  refuse('wake-slow-disk needs cc: install gcc, or choose other loads with --case.');
+const share = options.quick ? QUICK_SHARE : 1;
 const systems = soakS > 0 ? ['serve'] : (options.system ?? ['serve', 'lean']);
 if (systems.some((system) => PEERS.includes(system)) && !(isInstalled('mosquitto') && isInstalled('influxd'))) {
   refuse('The peers need mosquitto and influxd: see CONTRIBUTING.md, or choose other systems with --system.');
@@ -109,7 +125,8 @@ if (systems.some((system) => PEERS.includes(system)) && !(isInstalled('mosquitto
 
 await runIn(options.data, 'bench-fleet', async (parent) => {
   const results: Results = {};
-  say(row(['load', 'system', 'stored/s', 'µs each', 'CPU %', 'MB', 'bytes each', 'GB a day', 'connect s', 'p99 ms']));
+  if (loads.length > 0)
+    say(row(['load', 'system', 'stored/s', 'µs each', 'CPU %', 'MB', 'bytes each', 'GB a day', 'connect s', 'p99 ms']));
   for (const load of loads) {
     const costs: Record<string, Cost> = {};
     results[load] = costs;
@@ -141,12 +158,17 @@ await runIn(options.data, 'bench-fleet', async (parent) => {
     say(`${load}: memory in MB, at even intervals: ${cost.memoriesMb.join(' ')}`);
     figures.push(memoryGrowth(cost));
   }
+  const allResults: Record<string, object> = { ...results };
+  for (const load of ownLoginLoads) {
+    const run = await runOwnLogins(load, { parent, systems, share, say });
+    allResults[load] = run.results;
+    figures.push(...run.figures);
+  }
   say('');
-  tellFigures('fleet', figures, options.json, { results });
+  tellFigures('fleet', figures, options.json, { results: allResults });
 });
 
 async function runOne(parent: string, load: Omit<Run, 'isTasmota'>, system: string): Promise<Cost> {
-  const share = options.quick ? QUICK_SHARE : 1;
   const times = { warmUpS: share * load.warmUpS, measureS: soakS || share * load.measureS };
   const folder = mkdtempSync(join(parent, `${system}-`));
   const side = await (SYSTEMS[system] as (typeof SYSTEMS)[string])(folder, load);

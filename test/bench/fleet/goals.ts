@@ -1,6 +1,8 @@
 import { median, rounded } from '../figures.ts';
 import { figureOf, type OwnFigure } from '../tell.ts';
 import type { Cost } from './measure.ts';
+import type { Recovery } from './restart.ts';
+import type { WakeCost, WakeRun } from './wake.ts';
 
 /** Measured costs, keyed by load name and then by the system under test. */
 export type Results = Record<string, Record<string, Cost>>;
@@ -10,6 +12,7 @@ const MEASURES = {
   memoryMb: ['memory', 'MB'],
   diskBytesEach: ['written for a reading', 'bytes'],
   diskGbPerDay: ['written in a day', 'GB'],
+  connectS: ['opening the connections', 's'],
 } as const;
 type Limits = Partial<Record<keyof typeof MEASURES, number>>;
 
@@ -26,13 +29,16 @@ const LIMITS: Record<string, Limits> = {
 };
 /** Upper limits for `serve`, by load, as multiples of the result of the `lean` system (Mosquitto, a short script and InfluxDB). */
 const RATIOS: Record<string, Limits> = {
-  slow: { cpuPercent: 2 },
+  busy: { connectS: 2.5 },
+  slow: { cpuPercent: 2, connectS: 2.5 },
   home: { cpuPercent: 2 },
   'home-used': { cpuPercent: 2 },
   'busy-used': { cpuPercent: 1.2 },
   'many-30k': { cpuPercent: 1 },
   'many-100k': { cpuPercent: 1, memoryMb: 1 },
 };
+/** Upper limits for the CPU of a wake, as multiples of the `lean` system's. */
+const WAKE_CPU_RATIOS: Record<string, number> = { wake: 2.5, 'wake-tls': 2 };
 const KEEPS_UP_SHARE = 0.97;
 
 const atMost = (name: string, value: number, unit: string, max: number): OwnFigure =>
@@ -80,6 +86,51 @@ export function goalsOf(results: Results, busyPerS: number): OwnFigure[] {
     }
   }
   return figures;
+}
+
+/** The figures and goals of one load of devices that sleep, from its costs by system. */
+export function wakeGoals(
+  load: string,
+  { syncDelayMs }: WakeRun,
+  { serve, lean }: Record<string, WakeCost>,
+): OwnFigure[] {
+  if (serve === undefined) return [];
+  const { min, median: medianMs, p99 } = serve.awakeMs;
+  const [ratio, awake] = [WAKE_CPU_RATIOS[load], `${load}: median time awake`];
+  const figures = [
+    atMost(`${load}: acknowledged and not stored`, serve.missing, 'readings', 0),
+    figureOf(`${load}: CPU for a wake`, serve.cpuMsEach, 'ms'),
+    figureOf(`${load}: written for a wake`, serve.diskBytesEach, 'bytes'),
+    figureOf(`${load}: p99 time awake`, p99, 'ms'),
+  ];
+  if (syncDelayMs === undefined) figures.push(figureOf(awake, medianMs, 'ms'));
+  else {
+    // A wake waits for exactly one sync. A shorter one means that the PUBACK did not wait, or that the delay had no effect.
+    figures.push(figureOf(awake, medianMs, 'ms', `< ${2 * syncDelayMs}`, medianMs < 2 * syncDelayMs));
+    figures.push(atLeast(`${load}: shortest time awake`, min, 'ms', syncDelayMs));
+  }
+  if (ratio && lean)
+    figures.push(
+      atMost(`${load}: CPU for a wake, against the lean peer's`, serve.cpuMsEach / lean.cpuMsEach, 'times', ratio),
+    );
+  return figures;
+}
+
+/** The figures and goals of the restart, from its results by system. */
+export function restartGoals({ serve }: Record<string, Recovery>): OwnFigure[] {
+  if (serve?.alarms === undefined) return [];
+  const refused = Object.entries(serve.failures).reduce(
+    (sum, [reason, count]) => sum + (reason.startsWith('CONNACK') ? count : 0),
+    0,
+  );
+  return [
+    figureOf('restart: until the last device is back', serve.backS, 's'),
+    atMost('restart: not back', serve.notBack, 'devices', 0),
+    atMost('restart: refused or throttled', refused, 'logins', 0),
+    figureOf('restart: refused by the broker, also before a login', serve.brokerRefused as number, 'connections'),
+    atMost('restart: false alarms', serve.alarms.false.length, 'notifications', 0),
+    atLeast('restart: alarms for the one dead device', serve.alarms.dead.length, 'notifications', 1),
+  ];
 }
 
 /** Compares the medians of the last and the second quarter of a long run's samples. */

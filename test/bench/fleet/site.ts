@@ -3,11 +3,17 @@ import { lattice } from '../../support/mesh.ts';
 import { startLattice } from '../ingest/lattice.ts';
 import type { Run } from './measure.ts';
 
-export type Site = Awaited<ReturnType<typeof startLattice>>;
+export type Site = Awaited<ReturnType<typeof startLattice>> & {
+  /** Runs a `lattice` command on the first node, and resolves with its output. */
+  command(...args: string[]): Promise<string>;
+};
 
 /** Starts `nodes` Lattice nodes as one site, and adds an alert rule if `isInUse` is set. Devices connect to the first node. */
-export async function startSite(folder: string, { nodes = 1, isInUse }: Pick<Run, 'nodes' | 'isInUse'>): Promise<Site> {
-  const first = await startLattice('serve', { folder });
+export async function startSite(
+  folder: string,
+  { nodes = 1, isInUse, env }: Pick<Run, 'nodes' | 'isInUse'> & { env?: Record<string, string> | undefined },
+): Promise<Site> {
+  const first = await startLattice('serve', { folder, env });
   const all = [first];
   const stop = async (): Promise<void> => void (await Promise.all(all.map((node) => node.stop())));
   const command = async (...args: string[]): Promise<string> => {
@@ -17,12 +23,12 @@ export async function startSite(folder: string, { nodes = 1, isInUse }: Pick<Run
   };
   try {
     while (all.length < nodes)
-      all.push(await startLattice('serve', { folder, args: ['--join', await command('token', 'create')] }));
+      all.push(await startLattice('serve', { folder, env, args: ['--join', await command('token', 'create')] }));
     if (nodes > 1) await eventually(() => command('status'));
     if (isInUse) await command('alert', 'add', 'frost', '--when', 'any temperature < 2');
   } catch (error) {
     await stop();
     throw error;
   }
-  return { ...first, pids: all.flatMap(({ pids }) => pids), stop };
+  return { ...first, pids: all.flatMap(({ pids }) => pids), command, stop };
 }

@@ -17,12 +17,14 @@ export async function startLattice(
     settings,
     keyFile,
     args = [],
+    env,
   }: {
     folder: string;
     profileTo?: string | undefined;
     settings?: object;
     keyFile?: string | undefined;
     args?: string[];
+    env?: Record<string, string> | undefined;
   },
 ): Promise<Side & { endpoints: Endpoints; dataDir: string; restart(): Promise<number> }> {
   const mesh = await TestMesh.prepare(folder);
@@ -32,6 +34,7 @@ export async function startLattice(
     mkdirSync(directory, { recursive: true });
     mesh.env = { NODE_OPTIONS: `--cpu-prof --cpu-prof-dir=${directory}` };
   }
+  Object.assign(mesh.env, env);
   const encryption = keyFile === undefined ? [] : ['--encryption-key-file', keyFile];
   if (counts === 'serve') {
     // Like an installation, run from the build if there is one.

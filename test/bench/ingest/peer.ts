@@ -17,9 +17,10 @@ const LEAN = ['max_queued_messages 0', 'max_inflight_messages 1000', 'set_tcp_no
 
 /**
  * Starts Mosquitto, Node-RED and InfluxDB on loopback, with their documented starter settings and no authentication. Without
- * `nodeRed` it starts the lean stack: a short script instead of Node-RED, and no logs or limits.
+ * `nodeRed` it starts the lean stack: a short script instead of Node-RED, and no logs or limits. `settings` are the first lines of
+ * Mosquitto's configuration.
  */
-export async function startPeer(folder: string, nodeRed?: string): Promise<Side> {
+export async function startPeer(folder: string, nodeRed?: string, settings: readonly string[] = []): Promise<Side> {
   await mkdir(folder, { recursive: true });
   const [mqttPort, influxPort, influxRpcPort, nodeRedPort] = [
     await freePort(),
@@ -29,7 +30,12 @@ export async function startPeer(folder: string, nodeRed?: string): Promise<Side>
   ];
   const mosquittoFile = join(folder, 'mosquitto.conf');
   // Started as root, Mosquitto would switch to a user who cannot read the file.
-  const mosquitto = [`listener ${mqttPort} 127.0.0.1`, 'allow_anonymous true', `user ${userInfo().username}`];
+  const mosquitto = [
+    ...settings,
+    `listener ${mqttPort} 127.0.0.1`,
+    'allow_anonymous true',
+    `user ${userInfo().username}`,
+  ];
   if (nodeRed === undefined) mosquitto.push(...LEAN);
   await writeFile(mosquittoFile, `${mosquitto.join('\n')}\n`);
   const influxFile = join(folder, 'influxdb.toml');
