@@ -33,9 +33,13 @@ export class Trends {
     this.#requested.clear();
   }
 
-  /** Loads the sparklines of these devices from the store, waiting at most WAIT_MS. Never rejects. */
+  /**
+   * Loads the sparklines of these devices from the store, waiting at most WAIT_MS. Never rejects. Does nothing while the device list is
+   * loading: a page then shows other devices at each update, and their queries would delay the list. Open pages call it again.
+   */
   async load(ids: readonly string[]): Promise<void> {
     const { devices, clock } = this.#options;
+    if (devices.isLoading) return;
     const wanted = ids.filter((id) => this.#requested.get(id) !== devices.trendSource(id)?.metric);
     if (wanted.length === 0) return;
     for (const id of wanted) this.#requested.set(id, devices.trendSource(id)?.metric);
