@@ -1,3 +1,4 @@
+import { Cache } from '../collections/cache.ts';
 import { METRICS, type MetricName, metricOf } from './metrics.ts';
 import type { FieldIssue, FieldRole, NormalReading } from './payload/types.ts';
 
@@ -45,15 +46,22 @@ const DIAGNOSTIC =
 const COUNTER =
   /(?:^|_)(?:energy(?:_(?:today|total|returned|import|export))?|(?:returned|total)_energy|rain|pulses?|counter)$|^counter_/;
 
+/** The roles that names imply; null for none. Cached, since a device list asks for every metric of every device. */
+const namedRoles = new Cache<string, FieldRole | null>(4_096);
+
 /** The role that a field has unless its device declares one. Undefined for a measurement. */
 function defaultRole(name: string, value: unknown): FieldRole | undefined {
-  const words = name
-    .replace(/[_.]\d+$/, '')
-    .replace(/(?<=[a-z])(?=[A-Z])|[^\p{L}\d]/gu, '_')
-    .toLowerCase();
-  if (DIAGNOSTIC.test(words)) return 'diagnostic';
-  if (typeof value === 'boolean' || typeof value === 'string') return 'state';
-  return COUNTER.test(words) ? 'counter' : undefined;
+  let role = namedRoles.get(name);
+  if (role === undefined) {
+    const words = name
+      .replace(/[_.]\d+$/, '')
+      .replace(/(?<=[a-z])(?=[A-Z])|[^\p{L}\d]/gu, '_')
+      .toLowerCase();
+    role = DIAGNOSTIC.test(words) ? 'diagnostic' : COUNTER.test(words) ? 'counter' : null;
+    namedRoles.set(name, role);
+  }
+  if (role !== 'diagnostic' && (typeof value === 'boolean' || typeof value === 'string')) return 'state';
+  return role ?? undefined;
 }
 
 /** The roles of the fields that are not measurements. */

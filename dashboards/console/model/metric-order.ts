@@ -1,3 +1,4 @@
+import { Cache } from '../../../core/collections/cache.ts';
 import { rolesOf } from '../../../core/protocol/field-kinds.ts';
 import type { FieldRole, NumberKind } from '../../../core/protocol/index.ts';
 
@@ -92,10 +93,16 @@ export function nameWords(metric: string): string {
     .toLowerCase();
 }
 
+/** Cached, since the console orders the metrics of every device when it loads the fleet. */
+const namedRanks = new Cache<string, number>(4_096);
+
 function rankOf(metric: string, kind: MetricKind): number {
-  const words = nameWords(metric);
-  if (DETAIL.test(words)) return DETAIL_RANK;
-  const rank = RANKS.findIndex((pattern) => pattern?.test(words) ?? true);
+  let rank = namedRanks.get(metric);
+  if (rank === undefined) {
+    const words = nameWords(metric);
+    rank = DETAIL.test(words) ? DETAIL_RANK : RANKS.findIndex((pattern) => pattern?.test(words) ?? true);
+    namedRanks.set(metric, rank);
+  }
   return kind === 'text' && RANKS[rank] === undefined ? DETAIL_RANK : rank;
 }
 

@@ -37,3 +37,10 @@ it.each<[string, string, object]>([
 it('still reads a timestamp in nanoseconds', () => {
   expect(readingOf('{"ts":1799999940123456789,"t":1}').tsMs).toBe(1_799_999_940_123);
 });
+
+it('gives one name the role that suits each value', () => {
+  const roles = [true, 1, 'a', 1].map((value) => rolesOf({ pulses: value, rssi: value, valve: value }));
+  const ofNumbers = { pulses: 'counter', rssi: 'diagnostic' };
+  const ofOthers = { pulses: 'state', rssi: 'diagnostic', valve: 'state' };
+  expect(roles).toEqual([ofOthers, ofNumbers, ofOthers, ofNumbers]);
+});

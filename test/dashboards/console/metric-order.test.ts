@@ -105,3 +105,8 @@ it('follows declared roles, and gives each metric its kind', () => {
     battery: 'gauge',
   });
 });
+
+it('ranks one name by the type of each value', () => {
+  const mains = ['eco', 3, 'eco'].map((preset) => group('main', { values: { temperature: 20, preset } }));
+  expect(mains).toEqual(['temperature', 'temperature preset', 'temperature']);
+});
