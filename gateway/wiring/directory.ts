@@ -46,6 +46,9 @@ export function deviceDirectory(
   const isCurrent = ({ site, device, lastSeenMs }: Listed): boolean =>
     !(lastSeenMs === undefined && site === ownSite && fleet.names.replaced.has(device)) &&
     !isRetired(device, fleet.names.ownName(device), lastSeenMs);
+  function* eachName(): Generator<string> {
+    for (const each of listed()) if (each.site === ownSite && isCurrent(each)) yield each.device;
+  }
   function* scan(): Generator<DeviceEntry | undefined> {
     const all: Listed[] = [];
     for (const each of listed()) {
@@ -107,7 +110,8 @@ export function deviceDirectory(
   return {
     entry: (device) => entryIn(ownSite, device),
     entries: () => ofAllSites().filter(({ site }) => site === ownSite),
-    names: () => [...listed()].filter((each) => each.site === ownSite && isCurrent(each)).map(({ device }) => device),
+    names: () => [...eachName()],
+    eachName,
     otherSites() {
       const sites = new Set<string>();
       for (const each of listed()) if (each.site !== ownSite && each.lastSeenMs !== undefined) sites.add(each.site);
@@ -144,6 +148,8 @@ export interface DeviceDirectory {
   entries: () => DeviceEntry[];
   /** The names of this site's devices, in no particular order. Far cheaper than `entries`. */
   names: () => string[];
+  /** Like `names`, but one by one, for a search that may end early. */
+  eachName: () => Generator<string>;
   /** The other site names under which devices have sent readings, as over a bridge. */
   otherSites: () => string[];
   /** Like `entry` and `entries`, but including the devices of linked sites. */

@@ -17,12 +17,12 @@ const NEW_DEVICES_MAX = 100;
 export const checklist: Feature<Running & { isShown(): boolean }> = { name: 'checklist', start };
 
 function start(site: Site) {
-  const { config, cluster, collections, devices, settings } = site;
+  const { config, cluster, collections, settings } = site;
   if (!cluster.agreement || !config.admin) return undefined;
   // Only `lattice serve` sets `config.machines`. The demo and hand-written configurations never count as new sites.
   let isEstablished = config.machines === undefined;
   const isNew = (): boolean => {
-    isEstablished ||= Boolean(site.connected?.directory) || devices.names().length > NEW_DEVICES_MAX || hasDevice(site);
+    isEstablished ||= Boolean(site.connected?.directory) || hasDevice(site, NEW_DEVICES_MAX);
     return !isEstablished;
   };
   const routes: Running['routes'] = (app) =>
@@ -35,11 +35,15 @@ function start(site: Site) {
   return { routes, isShown: () => settings.record.hasChecklist ?? isNew() };
 }
 
-function hasDevice({ devices }: Site): boolean {
-  return devices.names().some((name) => {
+/** Whether a real device has reported, or there are more than `othersMax` of any kind. It stops early, since Home waits for it. */
+function hasDevice({ devices }: Site, othersMax = Infinity): boolean {
+  let others = 0;
+  for (const name of devices.eachName()) {
     const { lastSeenMs, meta } = devices.entry(name) ?? {};
-    return lastSeenMs !== undefined && !isProbe(name) && meta?.manufacturer !== SIMULATOR;
-  });
+    const isReal = lastSeenMs !== undefined && !isProbe(name) && meta?.manufacturer !== SIMULATOR;
+    if (isReal || ++others > othersMax) return true;
+  }
+  return false;
 }
 
 async function stepsOf(site: Site): Promise<Omit<Checklist, 'isShown'>> {
