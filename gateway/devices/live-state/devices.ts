@@ -330,8 +330,14 @@ function seenMsOf(doc: Doc): number | undefined {
 function savedIn(doc: Doc | undefined): SavedDevice {
   const freshness = doc?.leaf(FRESHNESS_LEAF)?.value;
   return {
-    metrics: () =>
-      [...(doc?.leaves() ?? [])].flatMap(({ leaf, value }) => (value !== undefined && metricOf(leaf)) || []),
+    metrics() {
+      const names: string[] = [];
+      for (const { leaf, value } of doc?.leaves() ?? []) {
+        const name = value !== undefined && metricOf(leaf);
+        if (name) names.push(name);
+      }
+      return names;
+    },
     seenMs: doc && seenMsOf(doc),
     freshness: Array.isArray(freshness) ? (freshness as unknown as Freshness) : undefined,
     reporting: doc?.leaf(REPORTING_LEAF)?.value as SavedDevice['reporting'],

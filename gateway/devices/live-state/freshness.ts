@@ -73,15 +73,17 @@ export function freshnessOf(
 
   const isClockSetBack = (saved.seenMs ?? 0) > lastSeenMs + MINUTE_MS;
   const savedMsOf = ({ seenMs = saved.seenMs ?? 0 }: Arrival): number => Math.min(seenMs, Math.round(lastSeenMs));
-  const savedMs = new Map(known.flatMap((each) => each.metrics.map((metric) => [metric, savedMsOf(each)])));
+  const savedMs = new Map<string, number>();
+  for (const each of known) for (const metric of each.metrics) savedMs.set(metric, savedMsOf(each));
   const left = new Set(saved.metrics());
-  const arrivals = own.flatMap(({ metrics, pace, seenMs }): Arrival[] => {
+  const arrivals: Arrival[] = [];
+  for (const { metrics, pace, seenMs } of own) {
     const otherMs = savedMs.get(metrics[0] as string) ?? 0;
     // Another gateway has received them since: third-party firmware's topics can belong to several shards.
-    if ((otherMs < lastSeenMs - 1 || !isClockSetBack) && isLate(otherMs - 1 - seenMs, pace)) return [];
+    if ((otherMs < lastSeenMs - 1 || !isClockSetBack) && isLate(otherMs - 1 - seenMs, pace)) continue;
     for (const metric of metrics) left.delete(metric);
-    return [{ metrics, pace, ...(isLate(lastSeenMs - seenMs, pace) && { seenMs }) }];
-  });
+    arrivals.push(isLate(lastSeenMs - seenMs, pace) ? { metrics, pace, seenMs } : { metrics, pace });
+  }
   for (const each of known) {
     const metrics = each.metrics.filter((metric) => left.has(metric));
     if (metrics.length > 0) arrivals.push({ metrics, pace: each.pace, seenMs: savedMsOf(each) });

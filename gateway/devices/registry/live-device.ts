@@ -367,12 +367,11 @@ export class LiveDevice {
   #regroup(slots: ReadonlySet<number>, nowMs: number): void {
     const others = new Set(this.#learners.filter((_, slot) => !slots.has(slot)));
     const recalled = [...slots].some((slot) => !this.#learners[slot]) ? this.#recall?.(this.row) : undefined;
-    const saved = new Map(recalled?.flatMap((each) => each.metrics.map((metric) => [metric, each])));
     const successors = new Map<PaceLearner | Arrival | undefined, PaceLearner>();
     this.#learners = this.#names.map((name, slot) => {
       const known = this.#learners[slot];
       if (!slots.has(slot) || (known && !others.has(known))) return known;
-      const from = known ?? saved.get(name);
+      const from = known ?? recalled?.findLast(({ metrics }) => metrics.includes(name));
       const seenMs = known || nowMs - (from?.seenMs ?? nowMs) >= RECALLED_GAP_MS ? from?.seenMs : undefined;
       return getOrCreate(successors, from, () => new PaceLearner(from?.pace, seenMs));
     });
