@@ -229,7 +229,8 @@ export async function devicesOf({ endpoints, directory }: AccountAdmin, only?: s
     const account = isLockedOut ? 'locked-out' : isRegistered ? 'registered' : unregistered;
     const mark =
       !isRegistered && live.get(device)?.meta?.['manufacturer'] === SIMULATOR && ({ simulated: true } as const);
-    const poll = isLockedOut ? undefined : pollStateSchema.safeParse(live.get(device)?.meta?.['poll']).data;
+    const polled = live.get(device)?.meta?.['poll'];
+    const poll = isLockedOut || polled === undefined ? undefined : pollStateSchema.safeParse(polled).data;
     const topic = meshTopic(site, own, 'state');
     return [{ site, device, account, topic, metrics: {}, ...live.get(device), ...mark, poll }];
   });
