@@ -67,7 +67,9 @@ export async function measureRestart(target: Target): Promise<Recovery> {
   try {
     await site?.command('alert', 'contact', 'add', 'owner', '--webhook', webhook.url);
     await site?.command('site', 'set', '--notify', 'owner');
-    await site?.command('alert', 'add', 'silent', '--when', 'silent', '--for', SILENT_AFTER, '--contact', 'owner');
+    // The pattern excludes the probe that waited for the site to start, which is silent from then on.
+    const rule = ['--when', 'silent', '--for', SILENT_AFTER, '--device', 'd*', '--contact', 'owner'];
+    await site?.command('alert', 'add', 'silent', ...rule);
     const waiting = devices.entries();
     const connectInTurn = async (): Promise<void> => {
       for (const [number, device] of waiting) await keepConnected(device, 1_000 * (1 + (number % 5)));
