@@ -2,6 +2,7 @@ import {
   type ConnectGate,
   DeviceLink,
   type DeviceLinkEvents,
+  type DeviceLinkOptions,
   type DeviceLogin,
   type Link,
   SHADOW_HEARD,
@@ -21,6 +22,7 @@ import type { DevicePlan } from './plan.ts';
 import { bootId } from './reading-stream.ts';
 import type { Scenario } from './scenario.ts';
 import { SimDevice } from './sim-device.ts';
+import { SleepingLink } from './sleeping-link.ts';
 import type { FleetStats } from './summary/index.ts';
 import { SimUpdates } from './updates/index.ts';
 
@@ -82,9 +84,11 @@ export function connectedDevice(plan: DevicePlan, index: number, shared: Shared)
     },
   };
   const login = deviceLogin(scenario, plan.id, plan.dialect !== undefined);
-  const link =
-    shared.createLink?.(plan, events) ?? linkOf(plan, index, { ...shared, random: random.fork('link'), login }, events);
-  const device = new SimDevice({
+  const options = linkOptions(plan, index, { ...shared, random: random.fork('link'), login }, events);
+  const link: Link =
+    shared.createLink?.(plan, events) ??
+    (plan.sleeps ? new SleepingLink({ ...options, onAsleep: () => device.linkAsleep() }) : new DeviceLink(options));
+  const device: SimDevice = new SimDevice({
     plan,
     boot,
     link,
@@ -119,15 +123,15 @@ export function connectedDevice(plan: DevicePlan, index: number, shared: Shared)
   return { plan, link, device, updates };
 }
 
-function linkOf(
+function linkOptions(
   plan: DevicePlan,
   index: number,
   shared: Shared & { login: DeviceLogin },
   events: DeviceLinkEvents,
-): Link {
+): DeviceLinkOptions {
   const { scenario, clock, random, tls, clocks, gate, network } = shared;
   const { site, brokers, shadows, commands } = scenario;
-  return new DeviceLink({
+  return {
     site,
     brokers,
     tls,
@@ -142,7 +146,7 @@ function linkOf(
     foreign: plan.dialect?.topics(plan.id),
     hears: [...clocks.hears(plan.id), ...(shadows ? SHADOW_HEARD : []), ...(commands ? (['cmd'] as const) : [])],
     openStream: network && ((broker) => network.open(broker)),
-  });
+  };
 }
 
 function queueReadingsMax(scenario: Scenario, devices: number): number {

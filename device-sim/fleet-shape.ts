@@ -15,6 +15,10 @@ const common = {
   dialect: z.enum(DIALECT_NAMES).default('lattice').describe('Firmware whose topics and payloads the devices use.'),
   qos: qos.describe('MQTT QoS of readings.'),
   qos0Share: z.number().min(0).max(1).default(0).describe('Fraction of devices that use QoS 0 regardless.'),
+  sleeps: z
+    .boolean()
+    .default(false)
+    .describe('Devices connect for each reading, and disconnect once it is acknowledged.'),
   faults: faultsSchema.describe('Faults to inject; `--truth FILE` records them.'),
   payloadBytes: z
     .strictObject({

@@ -30,6 +30,8 @@ export interface DevicePlan {
   /** Payloads are padded to a size in this range. */
   payloadBytes?: { min: number; max: number; random: Random } | undefined;
   qos: 0 | 1;
+  /** Connects for each reading. */
+  sleeps?: boolean;
   /** Undefined for Lattice's own format. */
   dialect?: Dialect | undefined;
   meta: DeviceMeta;
@@ -69,7 +71,7 @@ interface Place {
   device: Random;
 }
 
-type Common = 'id' | 'startMs' | 'qos' | 'faults' | 'payloadBytes';
+type Common = 'id' | 'startMs' | 'qos' | 'sleeps' | 'faults' | 'payloadBytes';
 type Planner = (place: Place) => Omit<DevicePlan, Common>;
 
 async function plannerOf(
@@ -95,11 +97,12 @@ function commonOf(
   fleet: FleetShape,
   fleetRandom: Random,
   device: Random,
-): Pick<DevicePlan, 'dialect' | 'qos' | 'faults' | 'payloadBytes'> {
-  const { qos, qos0Share, faults, payloadBytes } = fleet;
+): Pick<DevicePlan, 'dialect' | 'qos' | 'sleeps' | 'faults' | 'payloadBytes'> {
+  const { qos, qos0Share, sleeps, faults, payloadBytes } = fleet;
   return {
     dialect: DIALECTS[fleet.dialect],
     qos: qos0Share > 0 && device.fork('qos').next() < qos0Share ? 0 : qos,
+    sleeps,
     faults: faults.length === 0 ? undefined : { list: faults, random: device, fleetRandom },
     payloadBytes: payloadBytes && { ...payloadBytes, random: device.fork('payload') },
   };

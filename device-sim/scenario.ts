@@ -71,6 +71,18 @@ export const scenarioSchema = z
     whenSound('shadows', 'updates'),
   )
   .superRefine(
+    ({ fleets, shadows, commands, time }, context) => {
+      const index = fleets.findIndex(({ sleeps }) => sleeps);
+      if (index < 0) return;
+      const needsConnection = { 'shadows: true': shadows, 'commands: true': commands, 'time: mesh': time === 'mesh' };
+      for (const [setting, isSet] of Object.entries(needsConnection)) {
+        const message = `\`${setting}\` needs devices that stay connected; run this fleet in a scenario without it`;
+        if (isSet) context.addIssue({ code: 'custom', path: ['fleets', index, 'sleeps'], message });
+      }
+    },
+    whenSound('fleets', 'shadows', 'commands', 'time'),
+  )
+  .superRefine(
     ({ username, password }, context) => {
       if ((username === undefined) === (password === undefined)) return;
       context.addIssue({ code: 'custom', path: ['password'], message: 'username and password must be set together' });

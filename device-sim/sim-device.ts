@@ -6,6 +6,7 @@ import type { FaultNote } from './faults/index.ts';
 import { Outbox, type OutboxEntry } from './outbox.ts';
 import type { DevicePlan } from './plan.ts';
 import { type MadeReading, ReadingStream } from './reading-stream.ts';
+import { SleepingLink } from './sleeping-link.ts';
 import type { FleetStats } from './summary/index.ts';
 
 export interface SimDeviceOptions {
@@ -23,20 +24,27 @@ export interface SimDeviceOptions {
   onFault: (note: FaultNote) => void;
 }
 
+/** After its last reading, a device that sleeps wakes this often until none is outstanding. */
+const DRAIN_WAKE_MS = 500;
+
 /** One simulated device: produces readings on schedule and tracks each until its PUBACK. */
 export class SimDevice {
   readonly #options: SimDeviceOptions;
   readonly #stream: ReadingStream;
   readonly #outbox: Outbox;
+  /** The link, if the device sleeps. */
+  readonly #sleeper: SleepingLink | undefined;
   #timer: Timer | undefined;
   #fleetStartMs = 0;
-  #wasUp = false;
+  #wasLost = false;
   #isDeclaring = false;
   #isPaused = false;
+  #isDead = false;
   #acknowledged = 0;
 
   constructor(options: SimDeviceOptions) {
     this.#options = options;
+    this.#sleeper = options.link instanceof SleepingLink ? options.link : undefined;
     this.#stream = new ReadingStream(options.plan, options.boot, options.onFault);
     this.#outbox = new Outbox({ readingsMax: options.queueReadingsMax, boot: options.boot });
   }
@@ -55,6 +63,7 @@ export class SimDevice {
   pause(): void {
     this.#isPaused = true;
     this.#timer?.cancel();
+    this.#drain();
   }
 
   /** Readings acknowledged by a broker, or sent at QoS 0. */
@@ -82,15 +91,31 @@ export class SimDevice {
     const { stats } = this.#options;
     stats.connected++;
     stats.connects++;
-    if (this.#wasUp) stats.reconnects++;
-    this.#wasUp = true;
+    if (this.#wasLost) stats.reconnects++;
+    this.#wasLost = false;
     this.#isDeclaring = false;
     this.#pump();
   }
 
   linkDown(): void {
     this.#options.stats.connected--;
+    this.#wasLost = true;
     this.#outbox.rewind();
+  }
+
+  linkAsleep(): void {
+    this.#options.stats.connected--;
+  }
+
+  #drain(): void {
+    const sleeper = this.#sleeper;
+    if (sleeper === undefined || sleeper.isStopped || this.#isDead || this.#outbox.size === 0) return;
+    sleeper.wake();
+    this.#timer = this.#options.clock.setTimer(DRAIN_WAKE_MS, () => this.#drain());
+  }
+
+  #sleepIfDone(): void {
+    if (this.#sleeper !== undefined && !this.#isDeclaring && this.#outbox.size === 0) this.#sleeper.sleep();
   }
 
   #arm(): void {
@@ -110,7 +135,9 @@ export class SimDevice {
       this.#isPaused = true;
       return;
     }
-    for (const reading of this.#stream.take(stamp())) this.#keep(reading);
+    const readings = this.#stream.take(stamp());
+    for (const reading of readings) this.#keep(reading);
+    if (readings.length > 0) this.#sleeper?.wake();
     this.#pump();
     onProduced();
     if (!this.#isPaused) this.#arm();
@@ -131,6 +158,9 @@ export class SimDevice {
   #die(): void {
     const { link, stats } = this.#options;
     this.#isPaused = true;
+    this.#isDead = true;
+    // A device that sleeps just never wakes again, so it stays `online`.
+    if (this.#sleeper !== undefined) return;
     if (link.isUp) stats.connected--;
     void link.stop();
   }
@@ -142,9 +172,10 @@ export class SimDevice {
     this.#declareGaps();
     while (this.#outbox.inFlight < windowMax) {
       const entry = this.#outbox.takeNext(clock.monotonicMs());
-      if (entry === undefined) return;
+      if (entry === undefined) break;
       this.#send(entry);
     }
+    this.#sleepIfDone();
   }
 
   #send(entry: OutboxEntry): void {
@@ -184,6 +215,7 @@ export class SimDevice {
       this.#isDeclaring = false;
       this.#outbox.declared(gap);
       this.#declareGaps();
+      this.#sleepIfDone();
     });
   }
 }
