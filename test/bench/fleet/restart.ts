@@ -10,7 +10,7 @@ import type { Target } from './logins.ts';
 import type { Site } from './site.ts';
 
 export interface Recovery {
-  /** From the start of the new process until the last returning device had a reading acknowledged. */
+  /** From the start of the new process until the last returning device had a reading acknowledged, or the wait ended. */
   backS: number;
   notBack: number;
   /** Failed attempts since the start of the new process, by reason. */
@@ -86,7 +86,8 @@ export async function measureRestart(target: Target): Promise<Recovery> {
     });
     // Devices that stay offline are a result, counted in `notBack`.
     await untilUp(retrying.size).catch(() => {});
-    const backS = rounded(Math.max(0, lastUpMs - startMs) / 1_000, 1);
+    const endMs = up.size < retrying.size ? clock.monotonicMs() : lastUpMs;
+    const backS = rounded((endMs - startMs) / 1_000, 1);
     if (site === undefined) return { backS, notBack: retrying.size - up.size, failures };
     await delay(clock, WATCH_MS);
     const alarms = sortAlarms(webhook.notifications, logins[0]?.username);
