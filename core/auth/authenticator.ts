@@ -1,4 +1,4 @@
-import { createHmac, randomBytes } from 'node:crypto';
+import { hash as digest, randomBytes } from 'node:crypto';
 import type { Clock } from '../time/index.ts';
 import { AccountDirectory } from './account-directory.ts';
 import { ADMIN_USERNAME } from './account-record.ts';
@@ -57,7 +57,7 @@ export class Authenticator {
   readonly #clock: Clock;
   readonly #throttle: LoginThrottle;
   readonly #dummyHash = unmatchableHash();
-  readonly #macKey = randomBytes(32);
+  readonly #macKey = randomBytes(32).toString('base64');
   /**
    * Results by a MAC of the credentials and the account's hash, since scrypt costs 50 ms and HTTP sends them each time.
    * Failures are cached too: a client that retries one outdated password has made one guess, and is counted once.
@@ -126,13 +126,15 @@ export class Authenticator {
   #verify(login: Login): Promise<LoginResult> | LoginResult {
     const { address, username, password } = login;
     const account = this.directory.users.get(username);
+    const machine = account === undefined ? this.#machine(username, password) : undefined;
+    if (machine !== undefined) return { outcome: 'known', identity: machine };
     const attempt = JSON.stringify([username, password, account?.passwordHash, account?.role, account?.scope]);
-    const mac = createHmac('sha256', this.#macKey).update(attempt).digest('base64');
+    // A keyed hash is enough, since it never leaves the process, and costs a third of an HMAC.
+    const mac = digest('sha256', this.#macKey + attempt, 'base64');
     const cached = this.#results.get(mac);
-    // Skip the machine password check if this user login is cached as valid, since a whole fleet may share it. Cached failures
-    // still run the check, so that timing reveals nothing.
-    const machine = cached?.outcome === 'known' ? undefined : this.#machine(username, password);
-    if (machine !== undefined && account === undefined) return { outcome: 'known', identity: machine };
+    // Run the machine password check for a user too, so that timing does not reveal which names exist. Skip it if this login is cached
+    // as valid, since a whole fleet may share it.
+    if (account !== undefined && cached?.outcome !== 'known') this.#machine(username, password);
     const waitMs = this.#throttle.waitMs(address, username);
     if (waitMs > 0) return throttled(waitMs);
     return cached ?? this.#inFlight.get(mac)?.result ?? this.#compute(login, mac);

@@ -1,4 +1,5 @@
-import { derivedPassword, equalSecrets } from './passwords.ts';
+import { timingSafeEqual } from 'node:crypto';
+import { derivedPassword } from './passwords.ts';
 
 /*
  * A password written to a device's card includes an issue number: its creation time in Unix seconds. Brokers revoke a lost card
@@ -15,7 +16,8 @@ export function issueOf(siteKey: string, device: string, password: string): numb
   const [, digits, mac] = FORM.exec(password) ?? [];
   if (digits === undefined || mac === undefined) return undefined;
   const issue = Number(digits);
-  return equalSecrets(mac, macOf(siteKey, device, issue)) ? issue : undefined;
+  // Both are 32 ASCII characters.
+  return timingSafeEqual(Buffer.from(mac), Buffer.from(macOf(siteKey, device, issue))) ? issue : undefined;
 }
 
 /**

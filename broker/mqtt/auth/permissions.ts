@@ -25,7 +25,7 @@ import { ScopedTopics } from './scoped-topics.ts';
 
 const OWN_DISCOVERY_TOPIC = /^homeassistant\/\w+\/lattice_[\w-]+\/(\w+\/)?config$/;
 /**
- * The ACL is cached only after being built this many times. Caching costs 700 bytes per connection, and a sensor rarely needs its
+ * An ACL that was built at most this many times is cached only until another client's is built. Caching costs 700 bytes per connection, and a sensor rarely needs its
  * ACL, because the fast path caches decisions.
  */
 const UNCACHED_BUILDS = 3;
@@ -41,6 +41,7 @@ type ScopedAcl = Acl & { scope?: ScopedTopics };
 
 /** One client's permissions, kept current as its account changes. */
 export class Permissions {
+  static #lastBuilt: Permissions | undefined;
   readonly #policy: AccessPolicy;
   readonly #identity: Identity;
   readonly #clientId: string;
@@ -182,7 +183,11 @@ export class Permissions {
     const acl: ScopedAcl = buildAcl({ site, rules, identity, clientId: this.#clientId, grants });
     const scope = this.#scope();
     if (scope !== undefined) acl.scope = scope;
-    if (++this.#builds > UNCACHED_BUILDS) this.#built = { version, acl };
+    const last = Permissions.#lastBuilt;
+    if (last !== undefined && last.#builds <= UNCACHED_BUILDS) last.#built = undefined;
+    Permissions.#lastBuilt = this;
+    this.#builds += 1;
+    this.#built = { version, acl };
     return acl;
   }
 }
