@@ -51,7 +51,13 @@ export class Outflow {
     this.#ages = new AgeMarks(options.limits.backlogAgeMsMax);
     const { clock, onFailed } = options;
     const { signal } = this.#aborter;
-    this.#pump = new Pump({ journal: this.#journal, clock, signal, onFailed });
+    this.#pump = new Pump({
+      journal: this.#journal,
+      clock,
+      signal,
+      onFailed,
+      hasDestinations: () => this.#destinations.size > 0,
+    });
     if (options.port.gate !== undefined) options.port.gate.onAdvanced = () => this.wake();
     this.#sender = new BatchSender(options, this.#destinations, signal);
   }

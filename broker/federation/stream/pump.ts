@@ -5,6 +5,8 @@ export interface PumpOptions {
   journal: DurableLog;
   clock: Clock;
   signal: AbortSignal;
+  /** While false, only wake() ends the sleep. */
+  hasDestinations: () => boolean;
   onFailed: (error: unknown) => void;
 }
 
@@ -44,7 +46,7 @@ export class Pump {
   }
 
   async #pause(): Promise<void> {
-    if (!this.#waitsForJournal) {
+    if (!this.#waitsForJournal && this.#options.hasDestinations()) {
       this.#waitsForJournal = true;
       const { clock, journal, signal, onFailed } = this.#options;
       void journal

@@ -1,6 +1,5 @@
 import type { Logger } from 'pino';
 import { codeOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
-import { volatileMessage } from '../../persistence/state/index.ts';
 import { clientIdOf } from '../../session-migration/index.ts';
 import { REASON } from '../validation/index.ts';
 import type { AedesClient, AedesInternals } from './aedes-types.ts';
@@ -32,7 +31,7 @@ export function replaceRouting(hooks: AedesHooks): void {
     // Ingress has already routed client messages; only Aedes's own `$SYS` client events remain.
     const done = rest.at(-1);
     if (packet.topic.startsWith('$SYS/') && typeof rest[0] !== 'object') {
-      messageRouter.routeVolatile(volatileMessage(packet.topic, Buffer.from(clientIdOf(packet.payload.toString()))));
+      messageRouter.routeEvent(packet.topic, () => clientIdOf(packet.payload.toString()));
     }
     if (typeof done === 'function') done(null);
   };

@@ -162,6 +162,12 @@ export class MessageRouter {
     this.routeToClean(message);
   }
 
+  /** Routes a `$SYS` event of a client. Each connection causes several, so the payload is built only for a subscriber. */
+  routeEvent(topic: string, payloadOf: () => string): void {
+    if (this.clean.match(topic).length + this.#store.state.index.match(topic).length > 0)
+      this.routeVolatile(volatileMessage(topic, Buffer.from(payloadOf())));
+  }
+
   routeVolatileToKept(message: Message): void {
     const { index } = this.#store.state;
     const { topic } = message;

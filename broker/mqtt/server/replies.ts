@@ -5,6 +5,7 @@ import { clientIdOf } from '../../session-migration/index.ts';
 import { encodeReply, REASON, type Reply } from '../validation/index.ts';
 import type { Connection } from './connection.ts';
 
+const CONNACK = 0x20;
 const REASON_OF_ERROR: Partial<Record<ErrorCode, number>> = {
   AUTH_THROTTLED: REASON.connectionRateExceeded,
   BROKER_CUT_OFF: REASON.useAnotherServer,
@@ -54,8 +55,9 @@ export function connackOf(
   serverReference: () => string,
 ): Buffer {
   const { client, mqtt5, refusal, expiryS = 0 } = connection;
-  const packet = { cmd: 'connack', sessionPresent: code === 0 && connection.isResumed } as const;
-  if (mqtt5 === undefined) return generate({ ...packet, returnCode: code });
+  const sessionPresent = code === 0 && connection.isResumed;
+  if (mqtt5 === undefined) return Buffer.from([CONNACK, 2, Number(sessionPresent), code]);
+  const packet = { cmd: 'connack', sessionPresent } as const;
   if (code !== 0) {
     const reasonCode = reasonCodeOf(refusal, code);
     const reference = reasonCode === REASON.useAnotherServer ? serverReference() : '';

@@ -225,7 +225,8 @@ class StrictDuplex extends Duplex implements StrictStream {
   };
 
   readonly #onClose = (): void => {
-    this.#writeDone(new LatticeError('UNREACHABLE', 'The client closed the connection.'));
+    if (this.#pendingWrite !== undefined)
+      this.#writeDone(new LatticeError('UNREACHABLE', 'The client closed the connection.'));
     // Let the broker read what the client sent before closing.
     if (this.#socketEnded && !this.#refused && !this.readableEnded) this.once('end', () => this.destroy());
     else this.destroy();

@@ -15,7 +15,7 @@ const NOBODY: readonly never[] = [];
 const CACHED_TOPICS_MAX = 10_000;
 
 /**
- * A trie of subscriptions, with lookups cached until a subscription changes.
+ * A trie of subscriptions, with lookups cached until a subscription that may match changes.
  *
  * Each shard and `$shard/+/` have their own trie, so that shards without subscribers cost nothing.
  */
@@ -66,7 +66,7 @@ export class SubscriptionIndex<S> {
       this.#filters.set(filter, count + 1);
       if (count === 0) this.onFilterChanged(filter, true);
     }
-    this.#cache.clear();
+    this.#invalidate(filter);
   }
 
   remove(filter: string, subscriber: S): void {
@@ -79,7 +79,7 @@ export class SubscriptionIndex<S> {
     this.version += 1;
     if (place.shard !== undefined && place.trie.isEmpty) this.#shards.delete(place.shard);
     this.#size -= 1;
-    this.#cache.clear();
+    this.#invalidate(filter);
     const count = this.#filters.get(filter) ?? 1;
     if (count > 1) {
       this.#filters.set(filter, count - 1);
@@ -112,6 +112,11 @@ export class SubscriptionIndex<S> {
     );
     this.#cache.set(key, found);
     return found;
+  }
+
+  #invalidate(filter: string): void {
+    if (/^\$|[+#]/.test(filter)) this.#cache.clear();
+    else this.#cache.delete(filter);
   }
 
   #place(filter: string): { trie: FilterTrie<S>; filter: string; shard?: number | '+' } {
