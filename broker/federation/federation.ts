@@ -218,6 +218,10 @@ class LinkedFederation implements LinkFederation {
     return this.#node.interestSettled(timeoutMs);
   }
 
+  linger(filter: string): void {
+    this.#node.linger(filter);
+  }
+
   caughtUp(node: string, timeoutMs: number): Promise<boolean> {
     return this.#node.caughtUp(node, timeoutMs);
   }

@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import { tryParseJson } from '../../core/bytes/index.ts';
-import type { Clock, Timer } from '../../core/time/index.ts';
+import { type Clock, MINUTE_MS, type Timer } from '../../core/time/index.ts';
 import { FilterCover, type InterestFrame, OwnInterest } from './interest/index.ts';
 import type { FederationPort } from './port.ts';
 
@@ -15,6 +15,8 @@ export interface InterestAnnouncerOptions {
 
 /** Changes within this time are batched. */
 const DELAY_MS = 1;
+/** Filters with wildcards never linger, since they could draw much traffic that nobody reads. */
+const LINGER = { msMax: 30 * MINUTE_MS, filtersMax: 10_000 };
 
 const appliedSchema = z.object({ boot: z.string(), version: z.int() });
 
@@ -36,7 +38,9 @@ export class InterestAnnouncer {
   readonly #own: OwnInterest;
   readonly #applied = new Map<string, number>();
   readonly #waiters = new Set<Waiter>();
+  readonly #lingering = new Set<string>();
   #timer: Timer | undefined;
+  #lingerTimer: Timer | undefined;
   #unsubscribe: () => void = () => {};
 
   constructor(options: InterestAnnouncerOptions) {
@@ -47,17 +51,32 @@ export class InterestAnnouncer {
   start(): void {
     const { port } = this.#options;
     for (const filter of port.localFilters()) this.#cover.add(filter);
-    this.#unsubscribe = port.onLocalFilter((filter, isWanted) => {
-      if (isWanted) this.#cover.add(filter);
-      else this.#cover.remove(filter);
-      this.#timer ??= this.#options.clock.setTimer(DELAY_MS, () => this.#announce());
-    });
+    this.#unsubscribe = port.onLocalFilter((filter, isWanted) => this.#change(filter, isWanted));
     this.#announce();
+  }
+
+  /** Keeps a filter announced after its subscribers have left, within the limits of LINGER. */
+  linger(filter: string): void {
+    if (this.#lingering.has(filter) || this.#lingering.size >= LINGER.filtersMax || /^\$|[+#]/.test(filter)) return;
+    this.#lingering.add(filter);
+    this.#change(filter, true);
+    this.#lingerTimer ??= this.#options.clock.setTimer(LINGER.msMax, () => {
+      this.#lingerTimer = undefined;
+      for (const each of this.#lingering) this.#change(each, false);
+      this.#lingering.clear();
+    });
+  }
+
+  #change(filter: string, isWanted: boolean): void {
+    if (isWanted) this.#cover.add(filter);
+    else this.#cover.remove(filter);
+    if (this.#cover.hasChanges) this.#timer ??= this.#options.clock.setTimer(DELAY_MS, () => this.#announce());
   }
 
   stop(): void {
     this.#unsubscribe();
     this.#timer?.cancel();
+    this.#lingerTimer?.cancel();
     for (const waiter of [...this.#waiters]) this.#finish(waiter, false);
   }
 

@@ -283,6 +283,10 @@ export class FederationNode {
     return this.#announcer.settled(timeoutMs);
   }
 
+  linger(filter: string): void {
+    this.#announcer.linger(filter);
+  }
+
   caughtUp(node: string, timeoutMs: number): Promise<boolean> {
     return this.#catchUp.caughtUp(node, timeoutMs);
   }

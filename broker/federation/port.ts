@@ -131,6 +131,8 @@ export interface Cluster {
   onDatagram(kind: string, handler: (from: string, body: Buffer) => void): () => void;
   /** Resolves true once every reachable broker has applied this broker's current subscriptions, or false on timeout. */
   interestSettled(timeoutMs: number): Promise<boolean>;
+  /** Keeps a filter announced for a while after its last subscriber leaves. Call it before that. */
+  linger(filter: string): void;
   /** Resolves true once `node` has received everything published for it so far at reachable brokers, or false on timeout. */
   caughtUp(node: string, timeoutMs: number): Promise<boolean>;
   /** The remote `$share/{group}/{filter}` subscriptions that match a topic, each with the brokers that have members. */

@@ -25,6 +25,10 @@ export class FilterCover {
     return this.#cover;
   }
 
+  get hasChanges(): boolean {
+    return this.#added.size + this.#removed.size > 0;
+  }
+
   add(filter: string): void {
     if (isPrivate(parseShareFilter(filter)?.filter ?? filter)) return;
     const count = this.#counts.get(filter) ?? 0;
