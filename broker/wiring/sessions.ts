@@ -45,6 +45,7 @@ export function createSessions(context: BrokerContext, options: SessionsOptions)
     hasAlternative,
     serverReference: () => balancer.serverReference(),
     interestSettled: () => federation.interestSettled(config.links.interestWaitMsMax),
+    linger: (filter) => federation.linger(filter),
     isDraining: () => balancer.isDraining,
     ...(hotPath && { openFastPath: (connection, stream) => hotPath.openFastPath(connection, stream) }),
   });

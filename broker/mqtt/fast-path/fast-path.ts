@@ -23,7 +23,7 @@ import {
 } from '../server/index.ts';
 import type { ShareRouter } from '../shared-subscriptions/index.ts';
 import type { StrictStream } from '../validation/index.ts';
-import { EarlyDelivery } from './early-delivery.ts';
+import { EarlyDelivery, type EarlySends } from './early-delivery.ts';
 import { FastPathConnection } from './fast-path-connection.ts';
 import { type Content, contentOf, PacketBatch } from './packet-batch.ts';
 import { type Route, RouteTable } from './route-table.ts';
@@ -67,6 +67,7 @@ const SPARE_BATCHES_MAX = 32;
  * waiting bytes would pause the publisher's connection.
  */
 const DEFERRED = { writesMax: 64, payloadBytesMax: 4_096 };
+const NO_SENDS: EarlySends = new Map();
 const PUBACK = 0x40;
 const PACKET_ID_BYTES = 2;
 
@@ -138,11 +139,15 @@ export class FastPath {
     handler.connection.pendingPublishes += 1;
     if (this.#pacer.add(handler.connection, route.shard !== NO_SHARD && this.#isWritable)) {
       this.routes.refresh(route);
+      const index = this.#batch.count - 1;
       // Skip early delivery if the topic has no subscribers, unless a record is still syncing: that record may add a subscriber.
-      if (route.clean.length === 0 && !route.hasPersistent && this.#options.store.queue.isIdle) return true;
+      if (route.clean.length === 0 && !route.hasPersistent && this.#options.store.queue.isIdle) {
+        // Count it as delivered, or a client that subscribes before the sync would get it after newer messages.
+        this.#batch.early[index] = NO_SENDS;
+        return true;
+      }
       const packet = Buffer.from(bytes.subarray(start, end));
       const content = contentOf(packet, 0, idAt - start + PACKET_ID_BYTES, packet.length, handler.receivedMs);
-      const index = this.#batch.count - 1;
       this.#batch.early[index] = this.#early.send(messageAt(-1, 0, route.topic, content, 1), index);
     } else if (!this.#isScheduled) {
       this.#isScheduled = true;

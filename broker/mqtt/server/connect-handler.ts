@@ -121,7 +121,10 @@ export class ConnectHandler {
     if (session?.username === undefined || isGateway !== (session.isGateway ?? false))
       records.push({ kind: 'session', clientId, username, isGateway });
     const expiry = expiryS === undefined ? undefined : { intervalS: expiryS };
-    if (expiry !== undefined || session?.expiry !== undefined) records.push({ kind: 'expiry', clientId, expiry });
+    // With the same interval, the record only clears the time of the last disconnection, and the client need not wait for that.
+    if (expiry !== undefined && expiry.intervalS === session?.expiry?.intervalS)
+      store.defer({ kind: 'expiry', clientId, expiry }, () => {});
+    else if (expiry !== undefined || session?.expiry !== undefined) records.push({ kind: 'expiry', clientId, expiry });
     let evicted: Promise<void> | undefined;
     if (session === undefined) {
       const abandoned = this.#checkSessions(clientId, identity);

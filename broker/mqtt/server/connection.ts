@@ -53,6 +53,10 @@ export interface Connection {
   hasBridgeBit: boolean;
   isIdGenerated: boolean;
   hasStoredWill: boolean;
+  /** Whether the client has connected with the same will topic before; see StoredWills. */
+  isReturning: boolean;
+  /** Whether the client's birth message, such as a retained `online`, is one of `pendingPublishes` and waits for another write. */
+  hasDeferredBirth: boolean;
   /** The client still receives messages, but its own are neither stored nor acknowledged. See SwitchConnections and HeldConnections. */
   isCommandOnly: boolean;
   /** Whether the client may still resend messages that the journal could not write on an earlier connection. */
@@ -96,6 +100,8 @@ export class Connections {
       refusal: undefined,
       isIdGenerated: false,
       hasStoredWill: false,
+      isReturning: false,
+      hasDeferredBirth: false,
       isCommandOnly: false,
       mayResend: false,
       isReported: false,

@@ -8,17 +8,17 @@ import { REASON } from '../validation/index.ts';
 import type { AedesClient, AedesInternals, ClientWill } from './aedes-types.ts';
 import type { ConnectHandler } from './connect-handler.ts';
 import type { Connection } from './connection.ts';
-import type { LivePersistence } from './live-persistence.ts';
 import type { OfflineSessions } from './offline-sessions.ts';
 import { type Presence, startSender } from './presence.ts';
 import { connackOf, disconnect } from './replies.ts';
+import type { StoredWills } from './stored-wills.ts';
 import { InboundAliases } from './topic-aliases.ts';
 
 export interface HandshakeOptions {
   config: BrokerConfig;
   aedes: AedesInternals;
   connectHandler: ConnectHandler;
-  persistence: LivePersistence;
+  wills: StoredWills;
   presence: Presence;
   offline: OfflineSessions;
   serverReference: () => string;
@@ -36,7 +36,7 @@ export class Handshake {
   }
 
   async run(connection: Connection, packet: IConnectPacket): Promise<void> {
-    const { aedes, connectHandler, persistence, presence } = this.#options;
+    const { aedes, connectHandler, wills, presence } = this.#options;
     const { client, mqtt5 } = this.#read(connection, packet);
     if (mqtt5?.authenticationMethod !== undefined)
       return this.#refuse(connection, REASON.badAuthenticationMethod, new Error('bad authentication method'));
@@ -55,7 +55,7 @@ export class Handshake {
     client._authorized = true;
     startKeepAlive(client, client._serverKeepAlive ?? packet.keepalive ?? 0);
     client.will = client._will;
-    if (client.will !== null) await persistence.putWill(client, client.will);
+    if (client.will !== null) await wills.add(connection, client.will);
     aedes.registerClient(client);
     if (client.closed) return;
     client.connecting = false;

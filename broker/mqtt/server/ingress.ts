@@ -5,6 +5,7 @@ import {
   deadLetter,
   FEED_REQUEST_TOPIC,
   FEED_RESPONSE_TOPIC,
+  filterMatches,
   isMeshName,
   meshTopic,
   parseMeshTopic,
@@ -107,11 +108,15 @@ export const HOLD_MS = 1_000;
 /** Refused topics are truncated in reports, because they may be very long. */
 const REFUSED_TOPIC_CHARS_MAX = 256;
 const REFUSAL_LOG_INTERVAL_MS = 5_000;
+/** Keeps the cost of a SUBSCRIBE linear in its size. */
+const RETAINING_CHECKED_MAX = 64;
 
 /** Handles client publishes: authorizes, persists, routes, and only then acknowledges. */
 export class Ingress {
   readonly #options: IngressOptions;
   readonly #commandTopic: string;
+  /** The clients' retained messages that await the journal. */
+  readonly #retaining = new Set<PublishRecord>();
   #refusalLoggedMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: IngressOptions) {
@@ -124,6 +129,13 @@ export class Ingress {
     const refusal = this.#refusalOf(connection, packet);
     if (refusal !== undefined) this.#refuse(connection, packet, refusal);
     return refusal;
+  }
+
+  /** Whether a client's retained message that awaits the journal may match a filter. */
+  mayBeRetaining(filter: string): boolean {
+    if (this.#retaining.size > RETAINING_CHECKED_MAX) return true;
+    for (const { topic } of this.#retaining) if (filterMatches(filter, topic)) return true;
+    return false;
   }
 
   /** Takes a PUBLISH that passed `check`, or a feed request. Calls `done` once it is durable (unless QoS 0) and routed. */
@@ -357,9 +369,16 @@ export class Ingress {
       record.connection = connection.number;
     }
     charge(connection, packet, record.receipt);
+    const isBirth = isRepeatedBirth(connection, packet) && record.receipt === undefined;
     connection.pendingPublishes += 1;
-    const committed = (): void => {
+    if (packet.retain) this.#retaining.add(record);
+    const settle = (): void => {
       connection.pendingPublishes -= 1;
+      if (isBirth) connection.hasDeferredBirth = false;
+      if (packet.retain) this.#retaining.delete(record);
+    };
+    const committed = (): void => {
+      settle();
       if (packet.qos > 0) connection.ackedMs = clock.monotonicMs();
       if (connection.isCommandOnly && record.receipt)
         held.resends.noteUnacknowledged(connection, packet, record.receipt.receivedMs);
@@ -369,15 +388,21 @@ export class Ingress {
       done();
     };
     const failed = (error: unknown): void => {
-      connection.pendingPublishes -= 1;
+      settle();
       if (packet.qos === 0) this.#options.recorder.noteLost(record.receipt?.shard ?? NO_SHARD, 1);
       observer.journalRefused(connection, error, packet.topic);
       this.#noteUnwritten(connection, packet, record);
       this.#hold(packet, error, done);
     };
+    if (isBirth) {
+      connection.hasDeferredBirth = true;
+      store.defer(record, failed, committed);
+      return;
+    }
     const isReading = (record.receipt?.shard ?? NO_SHARD) !== NO_SHARD;
     const mayWait = isReading ? packet.qos < 2 : packet.qos === 0 && !packet.retain && !isWantedElsewhere(packet.topic);
-    if (isWill || !mayWait || !sharedSync?.defer(connection, record, committed, failed))
+    // A message that waits for the shared sync is delivered early, and would overtake the birth message.
+    if (isWill || !mayWait || connection.hasDeferredBirth || !sharedSync?.defer(connection, record, committed, failed))
       store.commitWith(record, committed, failed);
   }
 
@@ -484,6 +509,12 @@ export class Ingress {
     if (remote.length > 0) onVolatile(message, remote);
     else if (isWantedElsewhere(topic)) onVolatile(message);
   }
+}
+
+/** Whether a message is the retained QoS 0 counterpart of a returning client's will, with no earlier message that it could overtake. */
+function isRepeatedBirth({ isReturning, pendingPublishes, client }: Connection, packet: IncomingPacket): boolean {
+  if (!isReturning || pendingPublishes > 0 || client.closed) return false;
+  return packet.qos === 0 && packet.retain && packet.topic === client.will?.topic;
 }
 
 function charge(

@@ -1,8 +1,6 @@
 import { Readable } from 'node:stream';
-import type { Logger } from 'pino';
-import { codeOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
+import { LatticeError } from '../../../core/errors/index.ts';
 import type { BrokerStore } from '../../persistence/journal/index.ts';
-import type { WillPacket } from '../../persistence/state/index.ts';
 import { clientIdOf } from '../../session-migration/index.ts';
 import type { Connections } from './connection.ts';
 import { DurablePersistence, type StoredPacket } from './persistence.ts';
@@ -12,7 +10,6 @@ type ClientRef = { id: string };
 export interface LivePersistenceOptions {
   store: BrokerStore;
   connections: Connections;
-  log: Logger;
 }
 
 /**
@@ -79,27 +76,8 @@ export class LivePersistence extends DurablePersistence {
     }
   }
 
-  override async putWill(client: ClientRef, packet: WillPacket & { payload?: Buffer | string }): Promise<void> {
-    try {
-      await super.putWill(client, packet);
-      const connection = this.#options.connections.of(client);
-      if (connection !== undefined) connection.hasStoredWill = true;
-    } catch (error) {
-      // Only warn: the will still fires while this process runs, so a full disk need not block the login.
-      this.#warn(error, client, 'failed to persist the will');
-    }
-  }
-
-  protected override connectionOf(client: ClientRef): number | undefined {
-    return this.#options.connections.of(client)?.number;
-  }
-
   /** A no-op: Aedes passes only the client id, which a newer connection may own by now. The server deletes wills itself. */
   override async delWill(): Promise<undefined> {
     return undefined;
-  }
-
-  #warn(error: unknown, client: ClientRef, what: string): void {
-    this.#options.log.warn({ code: codeOf(error), clientId: client.id, error: messageOf(error) }, what);
   }
 }

@@ -28,6 +28,7 @@ import { type FastPathHandler, type Intercept, PacketPump } from './packet-pump.
 import { Presence } from './presence.ts';
 import { disconnect } from './replies.ts';
 import type { Roaming } from './roaming.ts';
+import { StoredWills } from './stored-wills.ts';
 import { Subscriptions } from './subscriptions.ts';
 import { SwitchConnections } from './switch-connections.ts';
 import { throttle } from './throttle.ts';
@@ -55,6 +56,8 @@ export interface MqttServerOptions {
   log: Logger;
   /** Resolves when the other brokers route by the current subscriptions, or after a timeout. */
   interestSettled: () => Promise<unknown>;
+  /** Keeps a filter announced to the other brokers for a while after its last subscriber leaves. */
+  linger: (filter: string) => void;
   /** Without it, every packet goes through Aedes. */
   openFastPath?: (connection: Connection, stream: StrictStream) => FastPathHandler;
 }
@@ -109,11 +112,8 @@ export class MqttServer {
     this.#keyRotation = new KeyRotation(options);
     const subscriptions = new Subscriptions({ ...options, switches, log: throttled, keyRotation: this.#keyRotation });
     const handlers = new PacketHandlers({ ...options, switches, subscriptions });
-    const persistence = new LivePersistence({
-      store,
-      log,
-      connections: this.#connections,
-    });
+    const persistence = new LivePersistence({ store, connections: this.#connections });
+    const wills = new StoredWills(options);
     this.#aedes = new Aedes({
       id: config.id,
       persistence,
@@ -128,11 +128,12 @@ export class MqttServer {
       ...options,
       connections: this.#connections,
       throttled,
+      wills,
       clientOf: (clientId) => this.#aedes.clients[clientId],
       unregister: (client) => this.#aedes.unregisterClient(client),
     });
     const presence = this.#presence;
-    const handshake = new Handshake({ ...options, aedes: this.#aedes, connectHandler, persistence, presence });
+    const handshake = new Handshake({ ...options, aedes: this.#aedes, connectHandler, wills, presence });
     this.#intercept = (connection, packet, bytes) =>
       packet.cmd === 'connect' ? handshake.run(connection, packet) : handlers.intercept(connection, packet, bytes);
     this.#onClose = function () {

@@ -74,12 +74,13 @@ export class OfflineSessions {
   /** Call when the session's last connection ends. */
   disconnected(session: Session): void {
     if (session.offlineSinceMs !== undefined) return;
-    const { clock, isClockSynced } = this.#options;
+    const { store, ingress, clock, isClockSynced } = this.#options;
     const { clientId, expiry } = session;
     session.offlineSinceMs = clock.monotonicMs();
     if (expiry === undefined) return;
     const sinceMs = isClockSynced() ? Math.floor(clock.wallMs()) : undefined;
-    this.#commit({ kind: 'expiry', clientId, expiry: { intervalS: expiry.intervalS, sinceMs } });
+    const record: BrokerRecord = { kind: 'expiry', clientId, expiry: { intervalS: expiry.intervalS, sinceMs } };
+    store.defer(record, (error) => ingress.noteRefusal(error));
     this.#scheduleExpiry(session, 0);
   }
 

@@ -201,13 +201,8 @@ export class DurablePersistence {
     Object.assign(packet, { brokerId, clientId: client.id });
     const { topic, qos, retain, properties, delayS } = packet;
     const payload = Buffer.from((packet.payload ?? '') as string);
-    const connection = this.connectionOf(client);
     const will = { topic, qos, retain, properties, delayS };
-    await this.store.commit({ kind: 'will', clientId: client.id, brokerId, connection, will, payload });
-  }
-
-  protected connectionOf(_client: ClientRef): number | undefined {
-    return undefined;
+    await this.store.commit({ kind: 'will', clientId: client.id, brokerId, will, payload });
   }
 
   async getWill(client: ClientRef): Promise<WillOut | undefined> {

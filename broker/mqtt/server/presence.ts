@@ -13,6 +13,7 @@ import type { OfflineSessions } from './offline-sessions.ts';
 import { disconnect } from './replies.ts';
 import type { Roaming } from './roaming.ts';
 import { SessionSender } from './session-sender.ts';
+import type { StoredWills } from './stored-wills.ts';
 import type { ThrottledLog } from './throttled-log.ts';
 
 export interface PresenceOptions {
@@ -27,6 +28,9 @@ export interface PresenceOptions {
   log: Logger;
   throttled: ThrottledLog;
   offline: OfflineSessions;
+  wills: StoredWills;
+  /** Keeps a filter announced to the other brokers for a while after its last subscriber leaves. */
+  linger: (filter: string) => void;
   /** Looks up a connected client by session key. */
   clientOf: (clientId: string) => AedesClient | undefined;
   unregister: (client: AedesClient) => void;
@@ -81,13 +85,10 @@ export class Presence {
   }
 
   discardWill(client: AedesClient): void {
-    const { connections, store } = this.#options;
-    const connection = connections.get(client);
+    const { connections, wills } = this.#options;
     client.will = null;
     client._will = null;
-    if (!connection.hasStoredWill) return;
-    connection.hasStoredWill = false;
-    store.commit({ kind: 'willGone', clientId: client.id, connection: connection.number }).catch(() => {});
+    wills.remove(connections.get(client));
   }
 
   /** Call when a client is accepted. */
@@ -155,6 +156,9 @@ export class Presence {
     if (connection === undefined) return;
     const { sender } = connection;
     connection.sender = undefined;
+    // A device that sleeps subscribes again at each wake, which would otherwise cost two announcements to every broker.
+    if (connection.isReturning && sender?.isPersistent === false)
+      for (const filter of sender.session.subscriptions.keys()) this.#options.linger(filter);
     if (sender !== undefined) messageRouter.detach(sender);
     if (this.#claimed.delete(connection.number)) {
       roaming.gone(client.id, connection.number);
@@ -162,10 +166,7 @@ export class Presence {
       if (left === 0) this.#claims.delete(client.id);
       else this.#claims.set(client.id, left);
     }
-    if (connection.hasStoredWill && client._disconnected) {
-      connection.hasStoredWill = false;
-      store.commit({ kind: 'willGone', clientId: client.id, connection: connection.number }).catch(() => {});
-    }
+    if (client._disconnected) this.#options.wills.remove(connection);
     const session = store.state.sessions.get(client.id);
     if (session !== undefined && !this.#claims.has(client.id) && !messageRouter.isConnected(session))
       this.#options.offline.disconnected(session);

@@ -6,11 +6,18 @@ import type { BrokerConfig } from '../../config/config.ts';
 import type { Counters } from '../../counters.ts';
 import type { FeedRecorder } from '../../feed/index.ts';
 import type { BrokerStore } from '../../persistence/journal/index.ts';
-import { type StoredSubscription, volatileMessage, wantsRetained } from '../../persistence/state/index.ts';
+import {
+  type BrokerRecord,
+  type Session,
+  type StoredSubscription,
+  volatileMessage,
+  wantsRetained,
+} from '../../persistence/state/index.ts';
 import { accountOf, clientIdOf } from '../../session-migration/index.ts';
 import { topicFault } from '../auth/index.ts';
 import { REASON } from '../validation/index.ts';
 import type { Connection } from './connection.ts';
+import type { Ingress } from './ingress.ts';
 import type { KeyRotation } from './key-rotation.ts';
 import type { MessageRouter } from './message-router.ts';
 import { reply } from './replies.ts';
@@ -22,6 +29,7 @@ export interface SubscriptionsOptions {
   config: BrokerConfig;
   store: BrokerStore;
   messageRouter: MessageRouter;
+  ingress: Ingress;
   recorder: FeedRecorder;
   counters: Counters;
   clock: Clock;
@@ -54,6 +62,7 @@ interface Pending {
 
 /** The broker-wide limit on filters is this times `limits.connectionsMax`, and at least twice `limits.subscriptionsPerClientMax`. */
 const FILTERS_PER_CONNECTION = 50;
+const OPTIONS = ['qos', 'nl', 'rap', 'rh', 'subscriptionIdentifier'] as const;
 const RECOUNT_MS = 1_000;
 const REFUSED_FILTERS_LOGGED_MAX = 10;
 const FILTER_CHARS_LOGGED_MAX = 256;
@@ -62,6 +71,8 @@ const FILTER_CHARS_LOGGED_MAX = 256;
 export class Subscriptions {
   readonly #options: SubscriptionsOptions;
   readonly #pending = new WeakMap<SessionSender, Pending>();
+  /** Each session's last change that awaits the journal. It can outlast its connection. */
+  readonly #changing = new Map<Session, Promise<unknown>>();
   #countedMs: number | undefined;
 
   constructor(options: SubscriptionsOptions) {
@@ -147,8 +158,9 @@ export class Subscriptions {
   announce({ client }: Connection, event: 'subscribes' | 'unsubscribes', subs: readonly unknown[]): void {
     if (subs.length === 0) return;
     const { config, messageRouter } = this.#options;
-    const payload = Buffer.from(JSON.stringify({ clientId: clientIdOf(client.id), subs }));
-    messageRouter.routeVolatile(volatileMessage(`$SYS/${config.id}/new/${event}`, payload));
+    messageRouter.routeEvent(`$SYS/${config.id}/new/${event}`, () =>
+      JSON.stringify({ clientId: clientIdOf(client.id), subs }),
+    );
   }
 
   /**
@@ -160,41 +172,82 @@ export class Subscriptions {
     return willResume ? this.#options.store.state.sessions.get(client.id)?.subscriptions : undefined;
   }
 
-  #add(
-    connection: Connection,
-    { isPersistent, session }: SessionSender,
-    subscriptions: StoredSubscription[],
-  ): Promise<unknown> {
-    const { store, messageRouter } = this.#options;
-    if (isPersistent) return store.commit({ kind: 'subscribe', clientId: session.clientId, subscriptions });
-    return this.#inJournalOrder(connection, () => {
+  #add(connection: Connection, sender: SessionSender, subscriptions: StoredSubscription[]): Promise<unknown> {
+    const { messageRouter } = this.#options;
+    const { isPersistent, session } = sender;
+    const add = (): void => {
       for (const subscription of subscriptions) {
         session.subscriptions.set(subscription.topic, subscription);
         messageRouter.clean.add(session.indexedFilter(subscription.topic), session, subscription.qos);
       }
+    };
+    if (subscriptions.every((each) => this.#needsNoJournal(connection, sender, each))) {
+      if (!isPersistent) add();
+      return Promise.resolve();
+    }
+    if (isPersistent) return this.#commit(sender, { kind: 'subscribe', clientId: session.clientId, subscriptions });
+    return this.#inJournalOrder(connection, sender, add);
+  }
+
+  /**
+   * Whether a subscription can take effect at once: nothing that it must follow awaits the journal, and it changes nothing that is stored.
+   * A device that sleeps subscribes at every wake.
+   */
+  #needsNoJournal(
+    connection: Connection,
+    { isPersistent, session }: SessionSender,
+    wanted: StoredSubscription,
+  ): boolean {
+    const { store, ingress } = this.#options;
+    const { topic } = wanted;
+    if (connection.pendingPublishes > (connection.hasDeferredBirth ? 1 : 0) || this.#changing.has(session))
+      return false;
+    if (topic.startsWith('$share/') || topic.startsWith('$shard/') || ingress.mayBeRetaining(topic)) return false;
+    if (!isPersistent) return true;
+    const stored = session.subscriptions.get(topic);
+    if (stored === undefined || OPTIONS.some((option) => stored[option] !== wanted[option])) return false;
+    if (wanted.qos === 0 || !wantsRetained(wanted, false)) return true;
+    // The journal record is what queues retained messages of QoS 1 and 2.
+    for (const { retained } of store.state.retainedFor(session.indexedFilter(topic)))
+      if (retained.qos > 0) return false;
+    return true;
+  }
+
+  #remove(connection: Connection, sender: SessionSender, filters: string[]): Promise<unknown> {
+    const { isPersistent, session } = sender;
+    if (isPersistent) return this.#commit(sender, { kind: 'unsubscribe', clientId: session.clientId, filters });
+    return this.#inJournalOrder(connection, sender, () => {
+      for (const filter of filters)
+        if (session.subscriptions.delete(filter))
+          this.#options.messageRouter.clean.remove(session.indexedFilter(filter), session);
     });
   }
 
-  #remove(connection: Connection, { isPersistent, session }: SessionSender, filters: string[]): Promise<unknown> {
-    const { store, messageRouter } = this.#options;
-    if (isPersistent) return store.commit({ kind: 'unsubscribe', clientId: session.clientId, filters });
-    return this.#inJournalOrder(connection, () => {
-      for (const filter of filters)
-        if (session.subscriptions.delete(filter)) messageRouter.clean.remove(session.indexedFilter(filter), session);
-    });
+  #commit({ session }: SessionSender, record: BrokerRecord): Promise<unknown> {
+    return this.#track(session, this.#options.store.commit(record));
   }
 
   /**
    * Applies `change` after pending journal writes, or the subscriber would miss earlier retained messages or get them without the
    * flag.
    */
-  #inJournalOrder(connection: Connection, change: () => void): Promise<void> {
-    return new Promise((resolve) => {
+  #inJournalOrder(connection: Connection, { session }: SessionSender, change: () => void): Promise<unknown> {
+    const applied = new Promise<void>((resolve) => {
       this.#options.store.after(() => {
         if (connection.sender !== undefined) change();
         resolve();
       });
     });
+    return this.#track(session, applied);
+  }
+
+  #track(session: Session, change: Promise<unknown>): Promise<unknown> {
+    const forget = (): void => {
+      if (this.#changing.get(session) === change) this.#changing.delete(session);
+    };
+    this.#changing.set(session, change);
+    change.then(forget, forget);
+    return change;
   }
 
   #acknowledge(

@@ -18,6 +18,7 @@ import {
 } from '../state/index.ts';
 import { mirrorCheckpoint, writeCheckpoint } from './checkpoint-file.ts';
 import { CommitQueue } from './commit-queue.ts';
+import { DeferredWrites } from './deferred-writes.ts';
 import { checkpointLoss, journalLoss, loadCheckpoint, replayJournal } from './recovery.ts';
 
 export interface StoreOptions {
@@ -57,6 +58,8 @@ const MOVE_RETRY_MS = 5_000;
 const ACK_DELAY_MS = 50;
 /** How long a health report waits for others to share its sync. A site's brokers and gateways all report at the same time. */
 const HEALTH = { delayMs: 50, reportsMax: 16 };
+/** Limits of `defer`. The delay covers the time from a device's CONNACK to its first reading on Wi-Fi. */
+const DEFERRED = { delayMs: 100, recordsMax: 256 };
 /** Total id length per acknowledgement record, far below the record size limit. */
 const ACK_CHARS_MAX = 128 * 1_024;
 
@@ -71,7 +74,7 @@ export class BrokerStore {
   /** Client ids whose `end` record is not yet synced. */
   readonly #ending = new Set<string>();
   readonly #seenGaps = new Set<number>();
-  #health: { writes: (() => void)[]; timer: Timer } | undefined;
+  readonly #deferred: DeferredWrites;
   #ackTimer: Timer | undefined;
   #retryTimer: Timer | undefined;
   #moveTimer: Timer | undefined;
@@ -105,6 +108,7 @@ export class BrokerStore {
     this.#replayFrom = state.position + 1;
     this.log = options.log;
     this.queue = new CommitQueue(options.log, options.clock);
+    this.#deferred = new DeferredWrites(options.clock);
     this.hlc = options.hlc;
   }
 
@@ -170,30 +174,51 @@ export class BrokerStore {
     beforeRouting?: (position: number, applied: Applied) => void,
   ): void {
     this.beforeAppend();
+    const isHealthReport =
+      record.kind === 'batch'
+        ? record.link !== undefined && record.messages.every(isHealth)
+        : record.kind === 'publish' && isHealth(record);
+    const write = this.#writeOf(record, onCommitted, onFailed, beforeRouting);
+    if (isHealthReport && this.queue.isIdle && this.#deferred.size < HEALTH.reportsMax)
+      this.#deferred.add(write, HEALTH.delayMs);
+    else write();
+  }
+
+  /**
+   * Commits a record that no client waits for with the next write, or after DEFERRED.delayMs. No later record overtakes it, so a crash that
+   * loses it leaves the state of a slightly earlier crash. It can overtake the fast path's open batch.
+   */
+  defer(record: BrokerRecord, onFailed: (error: unknown) => void, onCommitted = (): void => {}): void {
+    const write = this.#writeOf(record, onCommitted, onFailed);
+    if (this.#deferred.size < DEFERRED.recordsMax) this.#deferred.add(write, DEFERRED.delayMs);
+    else write();
+  }
+
+  #writeOf(
+    record: BrokerRecord,
+    onCommitted: (position: number, applied: Applied) => void,
+    onFailed: (error: unknown) => void,
+    beforeRouting?: (position: number, applied: Applied) => void,
+  ): () => void {
     const encoded = encodeRecord(record);
     // Point the payload into the encoded record, so that the socket's buffer can be freed.
     const own =
       'payload' in record ? { ...record, payload: encoded.subarray(encoded.length - record.payload.length) } : record;
     if (own.kind === 'end') this.#ending.add(own.clientId);
-    this.#append(
-      encoded,
-      (position) => {
-        if (own.kind === 'end') this.#ending.delete(own.clientId);
-        if (own.kind === 'publish' && own.receipt !== undefined) this.state.feed.count(own.receipt.shard);
-        const applied = this.state.apply(position, own);
-        if ((own.kind === 'publish' || own.kind === 'batch') && own.link === undefined) this.onPublished(position, own);
-        beforeRouting?.(position, applied);
-        this.onApplied(applied);
-        onCommitted(position, applied);
-      },
-      (error) => {
-        if (own.kind === 'end') this.#ending.delete(own.clientId);
-        onFailed(error);
-      },
-      own.kind === 'batch'
-        ? own.link !== undefined && own.messages.every(isHealth)
-        : own.kind === 'publish' && isHealth(own),
-    );
+    const committed = (position: number): void => {
+      if (own.kind === 'end') this.#ending.delete(own.clientId);
+      if (own.kind === 'publish' && own.receipt !== undefined) this.state.feed.count(own.receipt.shard);
+      const applied = this.state.apply(position, own);
+      if ((own.kind === 'publish' || own.kind === 'batch') && own.link === undefined) this.onPublished(position, own);
+      beforeRouting?.(position, applied);
+      this.onApplied(applied);
+      onCommitted(position, applied);
+    };
+    const failed = (error: unknown): void => {
+      if (own.kind === 'end') this.#ending.delete(own.clientId);
+      onFailed(error);
+    };
+    return () => this.#append(encoded, committed, failed);
   }
 
   isEnding(clientId: string): boolean {
@@ -222,7 +247,7 @@ export class BrokerStore {
   /** Calls back once all earlier changes have taken effect; synchronously if none is pending. */
   after(callback: () => void): void {
     this.beforeAppend();
-    this.#writeHealth();
+    this.#deferred.flush();
     this.queue.after(callback);
   }
 
@@ -242,7 +267,7 @@ export class BrokerStore {
 
   async #close(): Promise<void> {
     this.beforeAppend();
-    this.#writeHealth();
+    this.#deferred.flush();
     this.#recordAcks();
     this.#retryTimer?.cancel();
     this.#moveTimer?.cancel();
@@ -254,26 +279,8 @@ export class BrokerStore {
     await this.log.close();
   }
 
-  #writeHealth(): void {
-    if (this.#health === undefined) return;
-    const { writes, timer } = this.#health;
-    this.#health = undefined;
-    timer.cancel();
-    for (const write of writes) write();
-  }
-
-  #append(
-    encoded: Buffer,
-    onCommitted: (position: number) => void,
-    onFailed: (error: unknown) => void,
-    mayWait = false,
-  ): void {
-    if (mayWait && this.queue.isIdle && (this.#health?.writes.length ?? 0) < HEALTH.reportsMax) {
-      this.#health ??= { writes: [], timer: this.#options.clock.setTimer(HEALTH.delayMs, () => this.#writeHealth()) };
-      this.#health.writes.push(() => this.#append(encoded, onCommitted, onFailed));
-      return;
-    }
-    this.#writeHealth();
+  #append(encoded: Buffer, onCommitted: (position: number) => void, onFailed: (error: unknown) => void): void {
+    this.#deferred.flush();
     this.flushDeferred();
     this.#recordAcks();
     const { refusal } = this;

@@ -75,7 +75,7 @@ describe('readings at sensor pace', () => {
     ['a retained setting', ({ second }) => second.publish('lamp/mode', 'kept', { retain: true })],
     ['QoS 2', ({ second }) => second.send(publishPacket(topicOf(1), 'once', { qos: 2 })).next('pubrec')],
     ['a backlog', ({ second }) => second.send(...Array(8).fill(publishPacket(topicOf(1), 'late'))).next('puback')],
-    ['a subscription', ({ second }) => second.subscribe(topicOf(1))],
+    ['a shared subscription', ({ second }) => second.subscribe(`$share/all/${topicOf(1)}`)],
     ['a shutdown', ({ stop }) => stop()],
   ])('neither delay nor stay behind %s', async (_name, act) => {
     const site = await fleet();
@@ -83,6 +83,18 @@ describe('readings at sensor pace', () => {
     await act(site);
     await site.first.next('puback');
     expect(site.recordsWith('paced')).toBe(1);
+  });
+
+  it('keep waiting when a client subscribes, which then gets only the later ones', async () => {
+    const { clock, first, second, recordsWith, gather } = await fleet();
+    await gather(first, 0);
+    await second.subscribe(topicOf(0), { qos: 0 });
+    await gather(first, 0, { payload: 'later', messageId: 2 });
+    expect((await second.message()).payload).toBe('later');
+    expect(recordsWith('paced')).toBe(0);
+    clock.advance(250);
+    await first.next('puback');
+    await second.expectIdle();
   });
 });
 
