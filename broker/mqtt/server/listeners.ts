@@ -11,6 +11,7 @@ import type { Clock } from '../../../core/time/index.ts';
 import { acceptTls, isTlsHello, TlsAcceptor, tcpSocketOf } from '../../../core/tls/index.ts';
 import type { BrokerConfig, BrokerLimits } from '../../config/config.ts';
 import type { Counters } from '../../counters.ts';
+import { loopBusyMeter } from '../../load-balancing/index.ts';
 import { type ClientCertificate, clientCertificateReader } from '../auth/index.ts';
 import {
   FlushScheduler,
@@ -19,6 +20,7 @@ import {
   strictDuplex,
   type ViolationContext,
 } from '../validation/index.ts';
+import { ACCEPT_BACKLOG, adaptBacklog } from './accept-backlog.ts';
 import { Admission } from './admission.ts';
 import type { Connection } from './connection.ts';
 import type { DeviceObserver } from './device-observer.ts';
@@ -197,6 +199,7 @@ export async function openListeners<C extends Served>(options: ListenersOptions<
       await Promise.all(servers.map(closeServer));
       throw error;
     });
+    adaptBacklog(server, clock, loopBusyMeter());
     servers.push(server);
     return portOf(server);
   };
@@ -233,11 +236,6 @@ export async function openListeners<C extends Served>(options: ListenersOptions<
 /** An HTTP method starts with a capital letter, and CONNECT with 0x10. */
 const isHttpMethod = ([byte = 0]: Buffer): boolean => byte >= 0x41 && byte <= 0x5a;
 
-/**
- * The TCP accept backlog. A fleet reconnects all at once after an outage; beyond Node's default of 511, clients would wait a
- * second or more to retry.
- */
-const ACCEPT_BACKLOG = 4_096;
 /** Maximum-size packets per WebSocket message. MQTT.js in a browser batches all of a turn's packets into one. */
 const PACKETS_IN_MESSAGE = 16;
 const MESSAGE_BYTES_MAX = 16 * 1_024 * 1_024;
@@ -292,7 +290,7 @@ function webSocketServer(
 }
 
 async function listen(server: net.Server, host: string, port: number, log: Logger): Promise<void> {
-  server.listen({ port, host, backlog: ACCEPT_BACKLOG });
+  server.listen({ port, host, backlog: ACCEPT_BACKLOG.max });
   try {
     await once(server, 'listening');
   } catch (error) {
