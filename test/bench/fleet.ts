@@ -54,7 +54,7 @@ const HELP = `npm run bench:fleet [-- OPTIONS]
 
 Devices publish three metrics at QoS 1 and a fixed rate. Measures the rate at which they are stored, CPU, memory (PSS) and the bytes
 written to the whole disk. Every run starts its system in an empty folder. Run npm run build first; needs Linux, a quiet machine, and
-a hard limit of more than 10,100 open files. The peers need mosquitto and influxd. It takes about 30 minutes, --quick about 17.
+a hard limit of more than 10,100 open files. The peers need mosquitto and influxd. It takes about 35 minutes, --quick about 22.
 It prints each goal beside its figure. Exits with 1 if one is missed, and with 2 if it cannot run.
 
 Loads
@@ -76,7 +76,7 @@ Loads with a login for each device, on serve and lean only
   wake-slow-disk       5 wakes a second, with each of Lattice's syncs delayed by 30 ms; needs cc
   restart              10,000 devices on TLS (--quick: 1,000) report every 10 s. The system is killed and stays down for 5 s, and
                        they retry every 1 to 5 s. One never returns. Lattice has a contact for its problems and a rule for 90 s of
-                       silence, and its notifications are collected until 160 s after the others are back
+                       silence, and its notifications are collected for 6 minutes from the start
 
 Systems
   serve      lattice serve with default settings

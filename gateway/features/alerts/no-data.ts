@@ -33,10 +33,11 @@ import { isSensorsFault, type Sensor } from './core/machine.ts';
 import type { Directory } from './directory.ts';
 import type { Mirror } from './mirror.ts';
 import { Recipients } from './recipients.ts';
+import { reconnectMsOf } from './reconnect-time.ts';
 import { isEstablished, isOverheard, NOT_REPORTED, type Reporting, type ReportingStore } from './reporting-log.ts';
 
-/** Silent devices are not reported until some gateway has been up for this long, which gives them time to reconnect. */
-const RECONNECT_MS = 120_000;
+/** Silent devices are not reported until some gateway has been up for at least this long, which gives them time to reconnect. */
+const RECONNECT_MS_MIN = 120_000;
 /**
  * When a device passes its limit, those that fell silent with it are reported too, once they have used this fraction of theirs. So one
  * message covers them all, and none has to wait.
@@ -159,7 +160,8 @@ export class NoData {
     // The site's own downtime is not the device's silence.
     const ageMs = (sinceMs: number): number =>
       Math.min(nowMs - sinceMs, upMs + Math.max(0, lastRanMs - sinceMs)) - site.seenLagMs;
-    if (upMs >= RECONNECT_MS) this.#ageMs = ageMs;
+    const isReconnecting = upMs < Math.max(RECONNECT_MS_MIN, reconnectMsOf(site.seenMs.size));
+    if (!isReconnecting) this.#ageMs = ageMs;
     const deviceOf = (name: string): Device | undefined => {
       const [entry, heardMs] = [directory.entryOf(name), site.seenMs.get(name)];
       if (entry === undefined || heardMs === undefined) return undefined;
@@ -233,7 +235,7 @@ export class NoData {
     }
     this.#silentAtMs = silentAtMs;
     const candidatesOf = (rule: Rule, alerts: Alerts): Candidate[] =>
-      upMs < RECONNECT_MS ? [] : this.#candidates(rule, alerts, silent.get(rule.id) ?? [], nowMs);
+      isReconnecting ? [] : this.#candidates(rule, alerts, silent.get(rule.id) ?? [], nowMs);
     // Silences count as having begun together if their lengths are within a factor of about two, whichever rules watch them.
     const scaleOf = ({ gap }: Candidate): number => Math.round(2 * Math.log2(gap.silentMs));
     const fresh = reading.flatMap((rule) =>

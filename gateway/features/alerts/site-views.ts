@@ -8,6 +8,7 @@ import type { Fallback } from './fallback.ts';
 import type { Mirror } from './mirror.ts';
 import type { Overflow } from './overflow.ts';
 import { Recipients } from './recipients.ts';
+import { reconnectMsOf } from './reconnect-time.ts';
 import type { Reports } from './reports.ts';
 import type { Role } from './role.ts';
 
@@ -99,9 +100,11 @@ export class SiteViews {
       this.#seenMs = new Map(names.map((name) => [name, this.#seenMs.get(name) ?? nowMs]));
     const reports = this.#options.reports.fresh();
     if (isWarm) this.#outage.note(reports, rules.values(), clock.wallMs());
+    const isReconnecting =
+      reports.length > 0 && reports.every(({ upMs = Infinity }) => upMs < reconnectMsOf(names.length));
     const isCovered = (rule: Rule): boolean =>
       rule.condition.kind === 'silent'
-        ? this.isCatchingUp || this.#outage.covers(rule, nowMs)
+        ? this.isCatchingUp || isReconnecting || this.#outage.covers(rule, nowMs)
         : this.#outage.coversStores(rule, { machines, reports }, [...rules.values()], nowMs);
     const lostForMs = clock.monotonicMs() - (fallback.failure?.sinceMs ?? Number.NEGATIVE_INFINITY);
     const downSinceMs = lostForMs < BACKDATE_MS ? nowMs - lostForMs : undefined;

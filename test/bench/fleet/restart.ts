@@ -23,11 +23,11 @@ export interface Recovery {
 
 const REPORT_MS = 10_000;
 const DOWN_MS = 5_000;
-const BACK_MS_MAX = 180_000;
+const BACK_MS_MAX = 300_000;
 const CONNECTS_AT_ONCE = 50;
 const SILENT_AFTER = '90s';
-/** Covers the silence limit plus a minute for grouping, and the two minutes before a problem of the site is reported. */
-const WATCH_MS = 160_000;
+/** From the start. Covers the five minutes that 10,000 devices get to reconnect, and a minute for grouping. */
+const WATCH_MS = 360_000;
 
 /**
  * Cuts the power of a system under connected devices, which then retry every 1 to 5 s. The first device never returns: its alarm
@@ -70,6 +70,7 @@ export async function measureRestart(target: Target): Promise<Recovery> {
     // The pattern excludes the probe that waited for the site to start, which is silent from then on.
     const rule = ['--when', 'silent', '--for', SILENT_AFTER, '--device', 'd*', '--contact', 'owner'];
     await site?.command('alert', 'add', 'silent', ...rule);
+    await site?.command('alert', 'add', 'frost', '--when', 'temperature < 2', '--device', 'd*', '--contact', 'owner');
     const waiting = devices.entries();
     const connectInTurn = async (): Promise<void> => {
       for (const [number, device] of waiting) await keepConnected(device, 1_000 * (1 + (number % 5)));
@@ -89,7 +90,7 @@ export async function measureRestart(target: Target): Promise<Recovery> {
     const endMs = up.size < retrying.size ? clock.monotonicMs() : lastUpMs;
     const backS = rounded((endMs - startMs) / 1_000, 1);
     if (site === undefined) return { backS, notBack: retrying.size - up.size, failures };
-    await delay(clock, WATCH_MS);
+    await delay(clock, startMs + WATCH_MS - clock.monotonicMs());
     const alarms = sortAlarms(webhook.notifications, logins[0]?.username);
     return { backS, notBack: retrying.size - up.size, failures, brokerRefused: await refusedTotal(site), alarms };
   } finally {

@@ -90,8 +90,8 @@ export interface SiteView extends SiteAlertsView {
   /** False just after a start, when gateways and devices have yet to connect. */
   isWarm: boolean;
   /**
-   * Whether to hold back new alerts of a `silent` or `store unreachable` rule, either because a `node down` rule already reports their
-   * cause, or because this gateway's last-seen times for devices are out of date.
+   * Whether to hold back new alerts of a `silent` or `store unreachable` rule, because a `node down` rule already reports their
+   * cause, this gateway's last-seen times for devices are out of date, or a large fleet is still reconnecting.
    */
   isCovered: (rule: Rule) => boolean;
   /** Whether the rule has reached its limit on alerts, and this device's breach was reported in the overflow alert instead. */

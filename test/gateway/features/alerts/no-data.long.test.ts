@@ -194,6 +194,31 @@ it("does not count a clock step, or the site's downtime, as silence", async () =
   expect(site.sent).toEqual([]);
 });
 
+it.each([{ when: WARM }, { when: 'silent', forMs: 90 * S }])(
+  'gives 8,000 devices four minutes to reconnect after a start, for the rule %j',
+  async (rule) => {
+    const fleet = Array.from({ length: 8_000 }, (_, number) => `d${number}`);
+    const send = (devices) => {
+      for (const device of devices) site.send(device, { temperature: -20 });
+    };
+    for (const device of fleet) site.silentAfterMs.set(device, 3 * MINUTE);
+    send(fleet);
+    await site.add({ ...rule, device: 'd*' });
+    const startMs = site.clock.wallMs();
+    site.report = {
+      lastRanMs: startMs,
+      get upMs() {
+        return site.clock.wallMs() - startMs;
+      },
+    };
+    await site.pass(234 * S, 100);
+    expect(site.sent).toEqual([]);
+    send(fleet.slice(1));
+    await site.pass(80 * S, 100);
+    expect(site.summaries).toEqual([expect.stringMatching(/^firing: .*\bd0\b/)]);
+  },
+);
+
 it('reports a door that sends on change only once it is offline', async () => {
   await site.add({ when: 'open == true', device: 'door' });
   site.send('door', { open: false });
