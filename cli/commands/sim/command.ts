@@ -78,6 +78,7 @@ Annotated scenarios:
   device-sim/scenarios/faults.yaml         stuck, spike, drift, drop-out, empty battery, duplicates, reordering, wrong clocks
   device-sim/scenarios/radio.yaml          burst loss, shared outages, probes that fail to a number
   device-sim/scenarios/network.yaml        phases: a slow, a stalled and a cut network, and an unreachable broker
+  device-sim/scenarios/battery.yaml        devices that sleep between readings
   device-sim/scenarios/updates.yaml        OTA updates, including a faulty release
   device-sim/scenarios/csv.yaml            a CSV file at any speed, sizes of payloads, QoS, commands
 
