@@ -41,6 +41,7 @@ export class InterestAnnouncer {
   readonly #lingering = new Set<string>();
   #timer: Timer | undefined;
   #lingerTimer: Timer | undefined;
+  #isStopped = false;
   #unsubscribe: () => void = () => {};
 
   constructor(options: InterestAnnouncerOptions) {
@@ -57,6 +58,7 @@ export class InterestAnnouncer {
 
   /** Keeps a filter announced after its subscribers have left, within the limits of LINGER. */
   linger(filter: string): void {
+    if (this.#isStopped) return;
     if (this.#lingering.has(filter) || this.#lingering.size >= LINGER.filtersMax || /^\$|[+#]/.test(filter)) return;
     this.#lingering.add(filter);
     this.#change(filter, true);
@@ -74,6 +76,7 @@ export class InterestAnnouncer {
   }
 
   stop(): void {
+    this.#isStopped = true;
     this.#unsubscribe();
     this.#timer?.cancel();
     this.#lingerTimer?.cancel();

@@ -118,7 +118,7 @@ export class InputRules {
     const begun = rules.filter((each) => !open.some(({ rule }) => isDeepStrictEqual(each, rule)));
     if (ended.length + begun.length === 0 && !mustSave) return;
     // Flush the messages routed by the old rules first, so that the new rules' journal range starts exactly after them.
-    store.beforeAppend();
+    store.appendWaiting();
     store.flushDeferred();
     const now = this.#nextSequence();
     const oldest = sequenceOf({ position: store.log.firstPosition });

@@ -78,7 +78,7 @@ export function createFeed(
       lastNtpSyncMs,
       nextPosition: () => {
         // Appends the messages that are still being batched, so that they get earlier positions.
-        store.beforeAppend();
+        store.appendWaiting();
         return store.log.nextPosition;
       },
       file: eraFile(dataDir, log),

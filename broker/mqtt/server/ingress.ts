@@ -5,7 +5,6 @@ import {
   deadLetter,
   FEED_REQUEST_TOPIC,
   FEED_RESPONSE_TOPIC,
-  filterMatches,
   isMeshName,
   meshTopic,
   parseMeshTopic,
@@ -37,6 +36,7 @@ import type { Connection } from './connection.ts';
 import type { DeviceObserver } from './device-observer.ts';
 import type { HeldConnections } from './held-connections.ts';
 import type { MessageRouter } from './message-router.ts';
+import { PendingRetained } from './pending-retained.ts';
 
 /** A PUBLISH or will, as passed by Aedes. */
 export interface IncomingPacket {
@@ -108,15 +108,12 @@ export const HOLD_MS = 1_000;
 /** Refused topics are truncated in reports, because they may be very long. */
 const REFUSED_TOPIC_CHARS_MAX = 256;
 const REFUSAL_LOG_INTERVAL_MS = 5_000;
-/** Keeps the cost of a SUBSCRIBE linear in its size. */
-const RETAINING_CHECKED_MAX = 64;
 
 /** Handles client publishes: authorizes, persists, routes, and only then acknowledges. */
 export class Ingress {
+  readonly retaining = new PendingRetained();
   readonly #options: IngressOptions;
   readonly #commandTopic: string;
-  /** The clients' retained messages that await the journal. */
-  readonly #retaining = new Set<PublishRecord>();
   #refusalLoggedMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: IngressOptions) {
@@ -129,13 +126,6 @@ export class Ingress {
     const refusal = this.#refusalOf(connection, packet);
     if (refusal !== undefined) this.#refuse(connection, packet, refusal);
     return refusal;
-  }
-
-  /** Whether a client's retained message that awaits the journal may match a filter. */
-  mayBeRetaining(filter: string): boolean {
-    if (this.#retaining.size > RETAINING_CHECKED_MAX) return true;
-    for (const { topic } of this.#retaining) if (filterMatches(filter, topic)) return true;
-    return false;
   }
 
   /** Takes a PUBLISH that passed `check`, or a feed request. Calls `done` once it is durable (unless QoS 0) and routed. */
@@ -343,7 +333,7 @@ export class Ingress {
       done();
     };
     // Append this client's earlier, still batched messages to the journal first, to keep their order.
-    if (connection.pendingPublishes > 0) this.#options.store.beforeAppend();
+    if (connection.pendingPublishes > 0) this.#options.store.appendWaiting();
     const receipt = this.#options.recorder.record(message, connection.permissions?.account ?? '');
     charge(connection, packet, receipt);
     this.#received(connection, packet, receipt);
@@ -369,13 +359,13 @@ export class Ingress {
       record.connection = connection.number;
     }
     charge(connection, packet, record.receipt);
-    const isBirth = isRepeatedBirth(connection, packet) && record.receipt === undefined;
+    const isBirth = isRepeatedBirth(connection, packet) && !this.retaining.earlyTopics().includes(packet.topic);
     connection.pendingPublishes += 1;
-    if (packet.retain) this.#retaining.add(record);
+    if (packet.retain) this.retaining.add(record);
     const settle = (): void => {
       connection.pendingPublishes -= 1;
       if (isBirth) connection.hasDeferredBirth = false;
-      if (packet.retain) this.#retaining.delete(record);
+      if (packet.retain) this.retaining.delete(record);
     };
     const committed = (): void => {
       settle();
@@ -404,6 +394,7 @@ export class Ingress {
     // A message that waits for the shared sync is delivered early, and would overtake the birth message.
     if (isWill || !mayWait || connection.hasDeferredBirth || !sharedSync?.defer(connection, record, committed, failed))
       store.commitWith(record, committed, failed);
+    else if (packet.retain) this.retaining.noteEarly(record);
   }
 
   #received({ identity, permissions }: Connection, packet: IncomingPacket, receipt: Receipt | undefined): void {

@@ -38,11 +38,15 @@ export class StoredWills {
     // Only warn: the will still fires while this process runs, so a full disk need not block the login.
     const warn = (error: unknown): void =>
       log.warn({ code: codeOf(error), clientId, error: messageOf(error) }, 'failed to persist the will');
+    // Hash no client id, which firmware often picks at random. The shift gives a small integer, which V8 stores without an allocation.
+    const hash = fnv1a(`${connection.identity?.username}/${topic}`) >> 1;
     connection.hasStoredWill = true;
     // With replicated acknowledgements, session failover needs the stored will as soon as a connection ends.
-    connection.isReturning = config.ack !== 'replicated' && this.#hasSeen(`${connection.identity?.username}/${topic}`);
-    if (connection.isReturning) store.defer(record, warn);
-    else await store.commit(record).catch(warn);
+    connection.isReturning = config.ack !== 'replicated' && this.#seen.has(hash);
+    if (connection.isReturning) return store.defer(record, warn);
+    if (this.#seen.size >= DEVICES_MAX) this.#seen.clear();
+    // Add the hash only after the sync, or the client's next connection could overtake this one, and then be taken over by it.
+    await store.commit(record).then(() => this.#seen.add(hash), warn);
   }
 
   /** Removes the connection's will, if it has one, without publishing it. */
@@ -54,15 +58,5 @@ export class StoredWills {
     const record: BrokerRecord = { kind: 'willGone', clientId: client.id, connection: number };
     if (isReturning && client._disconnected) store.defer(record, () => {});
     else store.commit(record).catch(() => {});
-  }
-
-  /** `name` omits the client id, which firmware often picks at random. */
-  #hasSeen(name: string): boolean {
-    // The shift makes the hash a small integer, which V8 stores without an allocation.
-    const hash = fnv1a(name) >> 1;
-    if (this.#seen.has(hash)) return true;
-    if (this.#seen.size >= DEVICES_MAX) this.#seen.clear();
-    this.#seen.add(hash);
-    return false;
   }
 }

@@ -121,6 +121,7 @@ export class Subscriptions {
       if (accepted.has(KEY_OFFER_TOPIC)) this.#options.keyRotation.sendOffer(connection);
       resume?.();
       this.#askForZigbeeNames(connection, accepted);
+      for (const topic of this.#options.ingress.retaining.earlyTopics()) existing.delete(topic);
       for (const subscription of withRetained.values()) messageRouter.sendRetained(sender, subscription, existing);
       this.announce(
         connection,
@@ -202,7 +203,7 @@ export class Subscriptions {
     const { topic } = wanted;
     if (connection.pendingPublishes > (connection.hasDeferredBirth ? 1 : 0) || this.#changing.has(session))
       return false;
-    if (topic.startsWith('$share/') || topic.startsWith('$shard/') || ingress.mayBeRetaining(topic)) return false;
+    if (topic.startsWith('$share/') || topic.startsWith('$shard/') || ingress.retaining.mayMatch(topic)) return false;
     if (!isPersistent) return true;
     const stored = session.subscriptions.get(topic);
     if (stored === undefined || OPTIONS.some((option) => stored[option] !== wanted[option])) return false;

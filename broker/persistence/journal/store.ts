@@ -185,7 +185,7 @@ export class BrokerStore {
   }
 
   /**
-   * Commits a record that no client waits for with the next write, or after DEFERRED.delayMs. No later record overtakes it, so a crash that
+   * Commits a record that no client waits for with the next write, or after DEFERRED.delayMs. No later record is synced before it, so a crash that
    * loses it leaves the state of a slightly earlier crash. It can overtake the fast path's open batch.
    */
   defer(record: BrokerRecord, onFailed: (error: unknown) => void, onCommitted = (): void => {}): void {
@@ -244,10 +244,15 @@ export class BrokerStore {
     this.state.feed.forgetMarksBelow(this.log.firstPosition);
   }
 
-  /** Calls back once all earlier changes have taken effect; synchronously if none is pending. */
-  after(callback: () => void): void {
+  /** Appends the open batch and the deferred records, so that they get earlier positions than anything that follows. */
+  appendWaiting(): void {
     this.beforeAppend();
     this.#deferred.flush();
+  }
+
+  /** Calls back once all earlier changes have taken effect; synchronously if none is pending. */
+  after(callback: () => void): void {
+    this.appendWaiting();
     this.queue.after(callback);
   }
 
@@ -266,8 +271,7 @@ export class BrokerStore {
   }
 
   async #close(): Promise<void> {
-    this.beforeAppend();
-    this.#deferred.flush();
+    this.appendWaiting();
     this.#recordAcks();
     this.#retryTimer?.cancel();
     this.#moveTimer?.cancel();

@@ -1,9 +1,11 @@
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { WRITE_DELAYS_MS } from '../../../../broker/config/ingest.ts';
+import { createFederation } from '../../../../broker/federation/index.ts';
 import { type Publisher, SyncPacer } from '../../../../broker/mqtt/fast-path/sync-pacer.ts';
 import { LatticeError } from '../../../../core/errors/index.ts';
 import { seededRandom } from '../../../../core/random/index.ts';
 import { VirtualClock } from '../../../../core/time/index.ts';
+import { eventually } from '../../../support/eventually.ts';
 import { Consumer } from '../../feed/consumer.ts';
 import { startBroker } from '../../support/harness.ts';
 import { MemoryLog } from '../../support/memory-log.ts';
@@ -14,10 +16,10 @@ const V4 = { protocolVersion: 4 } as const;
 const PERSISTENT = { clientId: 'home', clean: false };
 
 /** A broker on a frozen clock that has just synced its journal, with three sensors that published a second ago. */
-async function fleet() {
+async function fleet(deps = {}) {
   const clock = new VirtualClock();
   const journal = new MemoryLog();
-  const broker = await startBroker({ hotPath: true }, { clock, openJournal: async () => journal });
+  const broker = await startBroker({ hotPath: true }, { clock, openJournal: async () => journal, ...deps });
   const open = (parts = {}): Promise<PacketClient> => PacketClient.open(broker.port, { ...V4, ...parts });
   const [first, second, third] = [await open(), await open(), await open()];
   for (const [device, sensor] of [first, second, third].entries()) await sensor.publish(topicOf(device), 'old');
@@ -83,6 +85,24 @@ describe('readings at sensor pace', () => {
     await act(site);
     await site.first.next('puback');
     expect(site.recordsWith('paced')).toBe(1);
+  });
+
+  it('are not followed by an older retained one for a client whose SUBACK waits for other brokers', async () => {
+    const settled = Promise.withResolvers<boolean>();
+    const interestSettled = vi.fn(() => settled.promise);
+    const federate = (options) => Object.assign(createFederation(options), { interestSettled });
+    const { clock, first, second, gather } = await fleet({ federate });
+    clock.advance(1_000);
+    await first.publish(topicOf(0), 'stale', { retain: true });
+    clock.advance(1_000);
+    await second.publish(topicOf(1), 'starts the interval');
+    second.send({ cmd: 'subscribe', messageId: 1, subscriptions: [{ topic: topicOf(0), qos: 0 }] });
+    await eventually(() => expect(interestSettled).toHaveBeenCalled());
+    await gather(first, 0, { retain: true });
+    expect((await second.message()).payload).toBe('paced');
+    settled.resolve(true);
+    await second.next('suback');
+    await second.expectIdle();
   });
 
   it('keep waiting when a client subscribes, which then gets only the later ones', async () => {

@@ -1,7 +1,8 @@
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { createFederation } from '../../../../broker/federation/index.ts';
 import { InterestAnnouncer } from '../../../../broker/federation/interest-announcer.ts';
 import { decodeRecord } from '../../../../broker/persistence/state/index.ts';
+import { LatticeError } from '../../../../core/errors/index.ts';
 import { seededRandom } from '../../../../core/random/index.ts';
 import { VirtualClock } from '../../../../core/time/index.ts';
 import { openLog } from '../../../../core/wal/index.ts';
@@ -181,6 +182,49 @@ describe('a device that sleeps', () => {
     ]);
     clock.advance(30 * 60_000 + 1);
     expect(announced).toEqual([{ add: [], remove: [command] }]);
+    // The broker closes its clients after its links. A timer from then would keep the process alive.
+    announcer.stop();
+    const setTimer = vi.spyOn(clock, 'setTimer');
+    announcer.linger(command);
+    expect(setTimer).not.toHaveBeenCalled();
+  });
+
+  it('waits for one sync if its birth message is ingested, as ESPHome’s is, and keeps that ahead of its readings', async () => {
+    const { port, journal, flush, kindsFrom } = await site();
+    const will = { topic: 'porch/status', payload: Buffer.from('offline'), qos: 0, retain: true };
+    await (await PacketClient.open(port, { will })).disconnect();
+    await flush();
+    const start = journal.records.length;
+    const device = await PacketClient.open(port, { will });
+    await device.send(publishPacket('porch/status', 'online', { qos: 0, retain: true })).subscribe('porch/ota');
+    expect(kindsFrom(start)).toEqual([]);
+    await device.send(publishPacket('porch/sensor/temperature/state', '4', { qos: 0 })).publish('porch/debug', '');
+    const records = journal.records.slice(start).map(({ payload }) => Buffer.from(payload));
+    expect(decodeRecord(records[1])).toMatchObject({ topic: 'porch/status', receipt: expect.anything() });
+    expect(records.findIndex((record) => record.includes('temperature'))).toBe(2);
+  });
+
+  it('keeps its newer connection if it retries while its first will awaits the disk', async () => {
+    const { port, journal, kindsFrom } = await site();
+    const start = journal.records.length;
+    journal.hold();
+    const older = open(port, 'd2', { clientId: 'd2' });
+    await eventually(() => expect(kindsFrom(start)).toEqual(['will']));
+    const newer = open(port, 'd2', { clientId: 'd2' });
+    await eventually(() => expect(kindsFrom(start)).toEqual(['will', 'will']));
+    journal.release();
+    expect((await (await older).next('disconnect')).reasonCode).toBe(0x8e);
+    await (await newer).expectIdle();
+  });
+
+  it('is disconnected if the journal cannot record that its session is in use again', async () => {
+    const parts = SESSIONS['an MQTT 5 session that expires'];
+    const { port, clock, journal } = await site(parts);
+    const device = await open(port, 'd1', parts);
+    journal.failWith = new LatticeError('DISK_FULL', 'The disk is full.');
+    clock.advance(100);
+    expect((await device.next('disconnect')).reasonCode).toBe(0x97);
+    journal.failWith = undefined;
   });
 
   it.each([1, 2, 3])(
