@@ -6,6 +6,8 @@ export const ACCEPT_BACKLOG = { min: 128, max: 4_096 };
 /** How long a connection may wait in the backlog of a saturated broker. Firmware gives up after 5 to 15 s. */
 const WAIT_MS_MAX = 2_000;
 const WINDOW_MS = 1_000;
+/** With fewer connections than this in WAIT_MS_MAX, the broker is busy with something else, and the backlog stays as it is. */
+const WANTED_MIN = 20;
 /** The event loop utilization at which the broker counts as saturated. */
 const BUSY_SHARE_MIN = 0.8;
 
@@ -23,7 +25,7 @@ export function adaptBacklog(server: net.Server, clock: Clock, loopBusy: () => n
       loopBusy() < BUSY_SHARE_MIN ? ACCEPT_BACKLOG.max : Math.round((window.accepted * WAIT_MS_MAX) / elapsedMs);
     // Node has no API for this, but listen(2) on a listening socket changes its backlog.
     const { _handle: handle } = server as net.Server & { _handle?: { listen(backlog: number): number } | null };
-    handle?.listen(Math.min(ACCEPT_BACKLOG.max, Math.max(ACCEPT_BACKLOG.min, wanted)));
+    if (wanted >= WANTED_MIN) handle?.listen(Math.min(ACCEPT_BACKLOG.max, Math.max(ACCEPT_BACKLOG.min, wanted)));
     window = { startMs: clock.monotonicMs(), accepted: 0 };
   });
 }

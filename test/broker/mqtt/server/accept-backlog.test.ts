@@ -22,6 +22,7 @@ it('limits the backlog to two seconds of accepts while the broker is saturated, 
     }
   };
   await accept(100, 1);
+  await accept(1, 1);
   await accept(10, 1);
   await accept(10, 0.5);
   expect(listen.mock.calls).toEqual([[200], [128], [4_096]]);
