@@ -163,6 +163,8 @@ export class FeedRecorder {
   }
 
   #flush(): void {
+    // This calls back here before it appends. Otherwise a deferred birth message would overtake its client's earlier readings.
+    if (this.#writer.count > 0) this.#options.store.appendDeferred();
     const writer = this.#writer;
     if (writer.count === 0) return;
     const { store, clock, onRefused } = this.#options;

@@ -250,6 +250,11 @@ export class BrokerStore {
     this.#deferred.flush();
   }
 
+  /** Appends the deferred records, after what `flushDeferred` appends. */
+  appendDeferred(): void {
+    this.#deferred.flush();
+  }
+
   /** Calls back once all earlier changes have taken effect; synchronously if none is pending. */
   after(callback: () => void): void {
     this.appendWaiting();

@@ -204,6 +204,21 @@ describe('a device that sleeps', () => {
     expect(records.findIndex((record) => record.includes('temperature'))).toBe(2);
   });
 
+  it('has a QoS 0 reading journalled before the retained message with which it goes to sleep', async () => {
+    const { port, clock, journal, flush } = await site();
+    const will = { topic: 'porch/status', payload: Buffer.from('offline'), qos: 0, retain: true };
+    await (await PacketClient.open(port, { will })).disconnect();
+    const device = await PacketClient.open(port, { will });
+    await flush();
+    const start = journal.records.length;
+    await device.send(publishPacket('porch/sensor/temperature/state', '4', { qos: 0 })).expectIdle();
+    clock.advance(50);
+    await device.send(publishPacket('porch/status', 'offline', { qos: 0, retain: true })).expectIdle();
+    clock.advance(50);
+    const records = journal.records.slice(start).map(({ payload }) => Buffer.from(payload).toString('latin1'));
+    expect(records).toEqual([expect.stringContaining('temperature'), expect.stringContaining('porch/status')]);
+  });
+
   it('keeps its newer connection if it retries while its first will awaits the disk', async () => {
     const { port, journal, kindsFrom } = await site();
     const start = journal.records.length;
