@@ -83,8 +83,8 @@ export function encodeAccount(siteKey: string, topic: string, record: AccountRec
  * records, and would otherwise each verify the signature.
  */
 const verified = new Map<string, string>();
-/** Each component reads all records in order, so a cache smaller than the fleet would never hit. */
-const VERIFIED_MAX = 100_000;
+/** Each component reads all records in order, so a cache smaller than the largest fleet would never hit. */
+const VERIFIED_MAX = 300_000;
 
 /** Throws unless the payload was encoded for this topic with the site key that accountKey derives from. */
 export function decodeAccount(accountKey: string, topic: string, payload: Buffer): AccountRecord {
