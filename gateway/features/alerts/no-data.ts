@@ -36,8 +36,8 @@ import { Recipients } from './recipients.ts';
 import { reconnectMsOf } from './reconnect-time.ts';
 import { isEstablished, isOverheard, NOT_REPORTED, type Reporting, type ReportingStore } from './reporting-log.ts';
 
-/** Silent devices are not reported until some gateway has been up for at least this long, which gives them time to reconnect. */
-const RECONNECT_MS_MIN = 120_000;
+/** Silent devices are not reported until some gateway has been up for this long, which gives them time to reconnect. */
+const RECONNECT_MS = 120_000;
 /**
  * When a device passes its limit, those that fell silent with it are reported too, once they have used this fraction of theirs. So one
  * message covers them all, and none has to wait.
@@ -157,11 +157,11 @@ export class NoData {
     const rules = [...mirror.rules.values()].filter(({ condition }) => isAboutDevices(condition));
     const oldest = site.reports.toSorted((a, b) => (b.upMs ?? 0) - (a.upMs ?? 0))[0];
     const { upMs = Infinity, lastRanMs = 0 } = oldest ?? {};
-    // The site's own downtime is not the device's silence.
+    // The site's own downtime is not the device's silence, and nor is the time in which a large fleet is still reconnecting.
+    const listenedMs = upMs < reconnectMsOf(site.seenMs.size) ? 0 : upMs;
     const ageMs = (sinceMs: number): number =>
-      Math.min(nowMs - sinceMs, upMs + Math.max(0, lastRanMs - sinceMs)) - site.seenLagMs;
-    const isReconnecting = upMs < Math.max(RECONNECT_MS_MIN, reconnectMsOf(site.seenMs.size));
-    if (!isReconnecting) this.#ageMs = ageMs;
+      Math.min(nowMs - sinceMs, listenedMs + Math.max(0, lastRanMs - sinceMs)) - site.seenLagMs;
+    if (upMs >= RECONNECT_MS) this.#ageMs = ageMs;
     const deviceOf = (name: string): Device | undefined => {
       const [entry, heardMs] = [directory.entryOf(name), site.seenMs.get(name)];
       if (entry === undefined || heardMs === undefined) return undefined;
@@ -235,7 +235,7 @@ export class NoData {
     }
     this.#silentAtMs = silentAtMs;
     const candidatesOf = (rule: Rule, alerts: Alerts): Candidate[] =>
-      isReconnecting ? [] : this.#candidates(rule, alerts, silent.get(rule.id) ?? [], nowMs);
+      upMs < RECONNECT_MS ? [] : this.#candidates(rule, alerts, silent.get(rule.id) ?? [], nowMs);
     // Silences count as having begun together if their lengths are within a factor of about two, whichever rules watch them.
     const scaleOf = ({ gap }: Candidate): number => Math.round(2 * Math.log2(gap.silentMs));
     const fresh = reading.flatMap((rule) =>

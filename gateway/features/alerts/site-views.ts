@@ -100,11 +100,10 @@ export class SiteViews {
       this.#seenMs = new Map(names.map((name) => [name, this.#seenMs.get(name) ?? nowMs]));
     const reports = this.#options.reports.fresh();
     if (isWarm) this.#outage.note(reports, rules.values(), clock.wallMs());
-    const isReconnecting =
-      reports.length > 0 && reports.every(({ upMs = Infinity }) => upMs < reconnectMsOf(names.length));
+    const { upMs = Infinity, lastRanMs = 0 } = reports.toSorted((a, b) => (b.upMs ?? 0) - (a.upMs ?? 0))[0] ?? {};
     const isCovered = (rule: Rule): boolean =>
       rule.condition.kind === 'silent'
-        ? this.isCatchingUp || isReconnecting || this.#outage.covers(rule, nowMs)
+        ? this.isCatchingUp || this.#outage.covers(rule, nowMs)
         : this.#outage.coversStores(rule, { machines, reports }, [...rules.values()], nowMs);
     const lostForMs = clock.monotonicMs() - (fallback.failure?.sinceMs ?? Number.NEGATIVE_INFINITY);
     const downSinceMs = lostForMs < BACKDATE_MS ? nowMs - lostForMs : undefined;
@@ -120,6 +119,7 @@ export class SiteViews {
       seenLagMs: seenLagMs + Math.floor(clock.monotonicMs() - startMs),
       isUntracked: (rule, device) => mirror.isFull(rule) && overflow.rulesOf(device).includes(rule.name),
       isWarm,
+      listenedUntilMs: upMs < reconnectMsOf(names.length) ? lastRanMs : undefined,
       isAway: (device) => mirror.away.has(device),
       isCovered,
       alone,

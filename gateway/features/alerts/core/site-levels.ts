@@ -89,9 +89,11 @@ export interface SiteView extends SiteAlertsView {
   seenLagMs: number;
   /** False just after a start, when gateways and devices have yet to connect. */
   isWarm: boolean;
+  /** While a large fleet reconnects after a start: the end of the previous run. Only silence until then counts. */
+  listenedUntilMs?: number | undefined;
   /**
-   * Whether to hold back new alerts of a `silent` or `store unreachable` rule, because a `node down` rule already reports their
-   * cause, this gateway's last-seen times for devices are out of date, or a large fleet is still reconnecting.
+   * Whether to hold back new alerts of a `silent` or `store unreachable` rule, either because a `node down` rule already reports their
+   * cause, or because this gateway's last-seen times for devices are out of date.
    */
   isCovered: (rule: Rule) => boolean;
   /** Whether the rule has reached its limit on alerts, and this device's breach was reported in the overflow alert instead. */
@@ -189,9 +191,9 @@ function silentLevels(rule: Rule, alerts: Alerts, site: SiteView, nowMs: number,
     const seenMs = site.seenMs.get(device);
     if (seenMs === undefined || site.isAway?.(device)) continue;
     const alert = alerts.get(device);
-    const silentMs = nowMs - seenMs;
+    const silentMs = Math.min(nowMs, site.listenedUntilMs ?? nowMs) - seenMs;
     if (alert?.phase === 'firing' && alert.end === undefined) {
-      if (seenMs > alert.sinceMs && silentMs < limitMs) recovered.push({ device, level: 'clear', atMs: seenMs });
+      if (seenMs > alert.sinceMs && nowMs - seenMs < limitMs) recovered.push({ device, level: 'clear', atMs: seenMs });
     } else if (silentMs >= limitMs - gatherMs && !site.isUntracked?.(rule, device) && covers(rule, site, device)) {
       // Times the breach just after the previous alert's last observation, or the state machine would discard it as old.
       if (silentMs >= limitMs)

@@ -202,7 +202,8 @@ it.each([{ when: WARM }, { when: 'silent', forMs: 90 * S }])(
       for (const device of devices) site.send(device, { temperature: -20 });
     };
     for (const device of fleet) site.silentAfterMs.set(device, 3 * MINUTE);
-    send(fleet);
+    site.send('d1', { temperature: -20 }, { waitedMs: 10 * MINUTE });
+    send(fleet.filter((device) => device !== 'd1'));
     await site.add({ ...rule, device: 'd*' });
     const startMs = site.clock.wallMs();
     site.report = {
@@ -212,10 +213,11 @@ it.each([{ when: WARM }, { when: 'silent', forMs: 90 * S }])(
       },
     };
     await site.pass(234 * S, 100);
-    expect(site.sent).toEqual([]);
-    send(fleet.slice(1));
+    // Only the device that was overdue before the outage.
+    expect(site.sent).toMatchObject([{ state: 'firing', device: 'd1' }]);
+    send(fleet.slice(2));
     await site.pass(80 * S, 100);
-    expect(site.summaries).toEqual([expect.stringMatching(/^firing: .*\bd0\b/)]);
+    expect(site.sent.slice(1)).toMatchObject([{ state: 'firing', device: 'd0' }]);
   },
 );
 
