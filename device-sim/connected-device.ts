@@ -74,7 +74,10 @@ export function connectedDevice(plan: DevicePlan, index: number, shared: Shared)
       updates?.linkDown();
       onProblem?.(plan.id, error);
     },
-    refused: (error) => onProblem?.(plan.id, error),
+    refused: (error) => {
+      device.linkRefused();
+      onProblem?.(plan.id, error);
+    },
     heard: (kind, payload) => {
       if (kind === 'cmd') {
         void calls?.take(payload);

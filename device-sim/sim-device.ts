@@ -40,6 +40,7 @@ export class SimDevice {
   #isDeclaring = false;
   #isPaused = false;
   #isDead = false;
+  #isAsleep = false;
   #acknowledged = 0;
 
   constructor(options: SimDeviceOptions) {
@@ -89,6 +90,7 @@ export class SimDevice {
 
   linkUp(): void {
     const { stats } = this.#options;
+    this.#setAsleep(false);
     stats.connected++;
     stats.connects++;
     if (this.#wasLost) stats.reconnects++;
@@ -105,6 +107,16 @@ export class SimDevice {
 
   linkAsleep(): void {
     this.#options.stats.connected--;
+    this.#setAsleep(!this.#isDead);
+  }
+
+  linkRefused(): void {
+    this.#setAsleep(false);
+  }
+
+  #setAsleep(isAsleep: boolean): void {
+    this.#options.stats.asleep += Number(isAsleep) - Number(this.#isAsleep);
+    this.#isAsleep = isAsleep;
   }
 
   #drain(): void {
@@ -159,7 +171,8 @@ export class SimDevice {
     const { link, stats } = this.#options;
     this.#isPaused = true;
     this.#isDead = true;
-    // A device that sleeps just never wakes again, so it stays `online`.
+    this.#setAsleep(false);
+    // A device that sleeps sends nothing more, so it stays `online` until the run ends.
     if (this.#sleeper !== undefined) return;
     if (link.isUp) stats.connected--;
     void link.stop();

@@ -9,6 +9,8 @@ export interface Summary extends ReadingSummary {
   seed: string | number;
   devices: number;
   connected: number;
+  /** Devices that sleep, and whose last wake succeeded. Absent if there are none. */
+  asleep?: number;
   reconnects: number;
   durationS: number;
   /** Average over the whole run. */
@@ -17,7 +19,7 @@ export interface Summary extends ReadingSummary {
   phases: PhaseSummary[];
 }
 
-const CONNECTIONS = ['connected', 'connects', 'reconnects'] as const;
+const CONNECTIONS = ['connected', 'asleep', 'connects', 'reconnects'] as const;
 
 export interface StatsSnapshot extends Record<(typeof CONNECTIONS)[number], number> {
   isChecked: boolean;
@@ -35,6 +37,7 @@ export class FleetStats {
   /** The counters for readings produced now. */
   now: Counted = [this.total];
   connected = 0;
+  asleep = 0;
   /** Total connections by all devices. */
   connects = 0;
   reconnects = 0;
@@ -54,10 +57,10 @@ export class FleetStats {
   }
 
   snapshot(): StatsSnapshot {
-    const { connected, connects, reconnects } = this;
+    const { connected, asleep, connects, reconnects } = this;
     const phases = this.#phases.map(({ name, counts }) => ({ name, counts: counts.snapshot() }));
     const isChecked = this.arrivals !== undefined;
-    return { connected, connects, reconnects, isChecked, total: this.total.snapshot(), phases };
+    return { connected, asleep, connects, reconnects, isChecked, total: this.total.snapshot(), phases };
   }
 
   enterPhase(name: string): void {
@@ -73,6 +76,7 @@ export class FleetStats {
       seed: run.seed,
       devices: run.devices,
       connected: this.connected,
+      ...(this.asleep > 0 && { asleep: this.asleep }),
       reconnects: this.reconnects,
       ...this.total.summarise(isChecked),
       durationS,

@@ -4,10 +4,10 @@ import type { Summary } from './fleet-stats.ts';
 import type { Percentiles } from './latencies.ts';
 
 export function fillMetrics(registry: Registry, summary: Summary): void {
-  const { devices, connected, reconnects, received } = summary;
+  const { devices, connected, asleep = 0, reconnects, received } = summary;
   const gauge = addGauge(registry, 'lattice_sim_devices', 'Simulated devices', ['state']);
-  gauge.set({ state: 'up' }, connected);
-  gauge.set({ state: 'down' }, devices - connected);
+  gauge.set({ state: 'up' }, connected + asleep);
+  gauge.set({ state: 'down' }, devices - connected - asleep);
   addCounter(registry, 'lattice_sim_reconnects_total', 'Reconnections').inc(reconnects);
   const { sent, acknowledged, unconfirmed, dropped } = summary;
   const readings = addCounter(registry, 'lattice_sim_readings_total', 'Readings, by outcome', ['fate']);

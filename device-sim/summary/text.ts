@@ -46,11 +46,12 @@ function ms(value: number): string {
 
 /** `ratePerS` is the recent rate. */
 export function progressLine(summary: Summary, ratePerS: number, problem: string | undefined): string {
-  const { connected, devices, sent, acknowledged, outstanding, dropped, received, latencyMs, phases } = summary;
+  const { devices, sent, acknowledged, outstanding, dropped, received, latencyMs, phases } = summary;
+  const up = summary.connected + (summary.asleep ?? 0);
   const phase = phases.at(-1);
   const parts = [
     ...(phase === undefined ? [] : [phase.name]),
-    `${connected}/${devices} devices up`,
+    `${up}/${devices} devices up`,
     `${sent} sent (${ratePerS.toFixed(0)}/s)`,
     `${acknowledged} acknowledged`,
     `${outstanding} outstanding`,
@@ -59,5 +60,5 @@ export function progressLine(summary: Summary, ratePerS: number, problem: string
     `p99 ${latencyMs.p99.toFixed(0)} ms`,
   ];
   const line = parts.join(', ');
-  return connected < devices && problem !== undefined ? `${line}; ${problem}` : line;
+  return up < devices && problem !== undefined ? `${line}; ${problem}` : line;
 }

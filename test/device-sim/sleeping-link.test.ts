@@ -3,6 +3,7 @@ import { describe, expect, it } from 'vitest';
 import type { LatticeError } from '../../core/errors/index.ts';
 import { VirtualClock } from '../../core/time/index.ts';
 import { createFleet, dryRun, parseScenario } from '../../device-sim/index.ts';
+import { progressLine } from '../../device-sim/summary/text.ts';
 import { cleanup, connect, OPERATOR, SITE_KEY, startBroker } from '../broker/support/harness.ts';
 import { eventually } from '../support/eventually.ts';
 import { freePort } from '../support/free-port.ts';
@@ -50,6 +51,7 @@ describe('a device that sleeps', () => {
       for (const sent of [1, 2, 3]) {
         if (sent > 1) clock.advance(2_000);
         await asleep({ sent, outstanding: 0, reconnects: 0 });
+        expect(progressLine(fleet.summary(), 0, 'an old problem')).toMatch(/^1\/1 devices up.* ms$/);
       }
       await fleet.stop();
       expect(seqsOf(await heard(STATE, 3))).toEqual([1, 2, 3]);
