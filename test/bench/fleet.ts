@@ -76,7 +76,7 @@ Loads with a login for each device, on serve and lean only
   wake-slow-disk       5 wakes a second, with each of Lattice's syncs delayed by 30 ms; needs cc
   restart              10,000 devices on TLS (--quick: 1,000) report every 10 s. The system is killed and stays down for 5 s, and
                        they retry every 1 to 5 s. One never returns. Lattice has a contact for its problems and a rule for 90 s of
-                       silence, and its notifications are collected for 6 minutes from the start
+                       silence, and its notifications are collected until 20 s after the dead device's alarm
 
 Systems
   serve      lattice serve with default settings

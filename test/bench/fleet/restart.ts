@@ -17,6 +17,8 @@ export interface Recovery {
   failures: Record<string, number>;
   /** The broker's `refused_total`, which includes sockets closed at limits.strangersMax before any login. */
   brokerRefused?: number;
+  /** From the start of the new process until the dead device's alarm, or the end of the wait for it. */
+  alarmS?: number;
   /** The titles of all notifications, with their summaries. */
   alarms?: { false: string[]; dead: string[]; other: string[] };
 }
@@ -26,8 +28,8 @@ const DOWN_MS = 5_000;
 const BACK_MS_MAX = 300_000;
 const CONNECTS_AT_ONCE = 50;
 const SILENT_AFTER = '90s';
-/** From the start. Covers the five minutes that 10,000 devices get to reconnect, and a minute for grouping. */
-const WATCH_MS = 360_000;
+/** The dead device's alarm follows the five minutes that 10,000 devices get to reconnect. False ones would be due with it. */
+const WATCH = { deadMsMax: 420_000, afterMs: 20_000 };
 
 /**
  * Cuts the power of a system under connected devices, which then retry every 1 to 5 s. The first device never returns: its alarm
@@ -90,9 +92,20 @@ export async function measureRestart(target: Target): Promise<Recovery> {
     const endMs = up.size < retrying.size ? clock.monotonicMs() : lastUpMs;
     const backS = rounded((endMs - startMs) / 1_000, 1);
     if (site === undefined) return { backS, notBack: retrying.size - up.size, failures };
-    await delay(clock, startMs + WATCH_MS - clock.monotonicMs());
+    await eventually(() => {
+      if (sortAlarms(webhook.notifications, logins[0]?.username).dead.length === 0) throw new Error('No alarm yet.');
+    }, WATCH.deadMsMax).catch(() => {});
+    const alarmS = rounded((clock.monotonicMs() - startMs) / 1_000, 0);
+    await delay(clock, WATCH.afterMs);
     const alarms = sortAlarms(webhook.notifications, logins[0]?.username);
-    return { backS, notBack: retrying.size - up.size, failures, brokerRefused: await refusedTotal(site), alarms };
+    return {
+      backS,
+      notBack: retrying.size - up.size,
+      failures,
+      brokerRefused: await refusedTotal(site),
+      alarmS,
+      alarms,
+    };
   } finally {
     retrying.clear();
     for (const device of devices) device.destroy();
