@@ -163,7 +163,8 @@ export class FeedRecorder {
   }
 
   #flush(): void {
-    // This calls back here before it appends. Otherwise a deferred birth message would overtake its client's earlier readings.
+    // Let the store append its deferred records, which first flushes this batch through `flushDeferred`. In the other order, a deferred
+    // birth message would overtake its client's earlier readings.
     if (this.#writer.count > 0) this.#options.store.appendDeferred();
     const writer = this.#writer;
     if (writer.count === 0) return;

@@ -25,8 +25,8 @@ import { ScopedTopics } from './scoped-topics.ts';
 
 const OWN_DISCOVERY_TOPIC = /^homeassistant\/\w+\/lattice_[\w-]+\/(\w+\/)?config$/;
 /**
- * An ACL that was built at most this many times is cached only until another client's is built. Caching costs 700 bytes per connection, and a sensor rarely needs its
- * ACL, because the fast path caches decisions.
+ * An ACL that was built at most this many times is cached only until another client's is built. Caching costs 700 bytes per
+ * connection, and a sensor rarely needs its ACL, because the fast path caches decisions.
  */
 const UNCACHED_BUILDS = 3;
 

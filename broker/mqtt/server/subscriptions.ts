@@ -62,6 +62,7 @@ interface Pending {
 
 /** The broker-wide limit on filters is this times `limits.connectionsMax`, and at least twice `limits.subscriptionsPerClientMax`. */
 const FILTERS_PER_CONNECTION = 50;
+/** A repeated subscription is unchanged if these are equal. */
 const OPTIONS = ['qos', 'nl', 'rap', 'rh', 'subscriptionIdentifier'] as const;
 const RECOUNT_MS = 1_000;
 const REFUSED_FILTERS_LOGGED_MAX = 10;
@@ -121,6 +122,7 @@ export class Subscriptions {
       if (accepted.has(KEY_OFFER_TOPIC)) this.#options.keyRotation.sendOffer(connection);
       resume?.();
       this.#askForZigbeeNames(connection, accepted);
+      // The subscriber has had a newer message on these topics, which is not stored yet.
       for (const topic of this.#options.ingress.retaining.earlyTopics()) existing.delete(topic);
       for (const subscription of withRetained.values()) messageRouter.sendRetained(sender, subscription, existing);
       this.announce(

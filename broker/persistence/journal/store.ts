@@ -185,8 +185,8 @@ export class BrokerStore {
   }
 
   /**
-   * Commits a record that no client waits for with the next write, or after DEFERRED.delayMs. No later record is synced before it, so a crash that
-   * loses it leaves the state of a slightly earlier crash. It can overtake the fast path's open batch.
+   * Commits a record that no client waits for with the next write, or after DEFERRED.delayMs. No later record is synced before it,
+   * so a crash that loses it leaves the state of a slightly earlier crash. It can overtake the fast path's open batch.
    */
   defer(record: BrokerRecord, onFailed: (error: unknown) => void, onCommitted = (): void => {}): void {
     const write = this.#writeOf(record, onCommitted, onFailed);
