@@ -213,10 +213,12 @@ export class Ingress {
       return;
     }
     const record = this.#recordOf({ topic, payload, qos, retain }, '');
+    if (retain) this.retaining.add(record);
     this.#options.store.commitWith(
       record,
-      () => {},
+      () => this.retaining.delete(record),
       (error) => {
+        this.retaining.delete(record);
         this.noteRefusal(error);
         // Deliver a QoS 0 message without the journal, so that subscribers still get the broker's status when the disk is full.
         if (qos === 0) this.#routeVolatile(volatileMessage(topic, payload));

@@ -7,7 +7,7 @@ interface Pending {
   topic: string;
 }
 
-/** The local clients' retained messages that await the journal. */
+/** The retained messages of this broker and its clients that await the journal. */
 export class PendingRetained {
   readonly #all = new Set<Pending>();
   /** Those that subscribers get before the sync. The fast path limits their number. */

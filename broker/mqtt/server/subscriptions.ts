@@ -206,7 +206,8 @@ export class Subscriptions {
     if (connection.pendingPublishes > (connection.hasDeferredBirth ? 1 : 0) || this.#changing.has(session))
       return false;
     if (topic.startsWith('$share/') || topic.startsWith('$shard/') || ingress.retaining.mayMatch(topic)) return false;
-    if (!isPersistent) return true;
+    // Other clients can afford to wait, and so also follow the pending messages of bridges and other brokers.
+    if (!isPersistent) return connection.isReturning;
     const stored = session.subscriptions.get(topic);
     if (stored === undefined || OPTIONS.some((option) => stored[option] !== wanted[option])) return false;
     if (wanted.qos === 0 || !wantsRetained(wanted, false)) return true;

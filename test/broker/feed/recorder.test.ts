@@ -25,7 +25,7 @@ it("takes only zigbee2mqtt's topic, or its alias, for a list of devices", () => 
 it('journals QoS 0 messages sooner with low wear, on the shards that are urgent and while they are', () => {
   const clock = new VirtualClock();
   const writesMs: number[] = [];
-  const store = { commitPackets: () => writesMs.push(clock.monotonicMs()) };
+  const store = { appendDeferred() {}, commitPackets: () => writesMs.push(clock.monotonicMs()) };
   const options = { store, clock, delayMs: 1_000, isClockSynced: () => true };
   const recorder = new FeedRecorder(options as unknown as FeedRecorderOptions);
   const packet = Buffer.from([0x30, 4, 0, 1, 0x61, 0x31]);

@@ -77,7 +77,7 @@ describe('readings at sensor pace', () => {
     ['a retained setting', ({ second }) => second.publish('lamp/mode', 'kept', { retain: true })],
     ['QoS 2', ({ second }) => second.send(publishPacket(topicOf(1), 'once', { qos: 2 })).next('pubrec')],
     ['a backlog', ({ second }) => second.send(...Array(8).fill(publishPacket(topicOf(1), 'late'))).next('puback')],
-    ['a shared subscription', ({ second }) => second.subscribe(`$share/all/${topicOf(1)}`)],
+    ['a subscription', ({ second }) => second.subscribe(topicOf(1))],
     ['a shutdown', ({ stop }) => stop()],
   ])('neither delay nor stay behind %s', async (_name, act) => {
     const site = await fleet();
@@ -105,8 +105,13 @@ describe('readings at sensor pace', () => {
     await second.expectIdle();
   });
 
-  it('keep waiting when a client subscribes, which then gets only the later ones', async () => {
-    const { clock, first, second, recordsWith, gather } = await fleet();
+  it('keep waiting when a device that sleeps subscribes, which then gets only the later ones', async () => {
+    const { clock, open, first, third, recordsWith, gather } = await fleet();
+    const will = { topic: 'sleeper/status', payload: Buffer.from('offline') };
+    await (await open({ will })).disconnect();
+    const second = await open({ will });
+    clock.advance(1_000);
+    await third.publish(topicOf(2), 'starts the interval');
     await gather(first, 0);
     await second.subscribe(topicOf(0), { qos: 0 });
     await gather(first, 0, { payload: 'later', messageId: 2 });
