@@ -129,7 +129,7 @@ export class Authenticator {
     const machine = account === undefined ? this.#machine(username, password) : undefined;
     if (machine !== undefined) return { outcome: 'known', identity: machine };
     const attempt = JSON.stringify([username, password, account?.passwordHash, account?.role, account?.scope]);
-    // A keyed hash is enough, since it never leaves the process, and costs a third of an HMAC.
+    // A keyed hash is enough, since it never leaves the process.
     const mac = digest('sha256', this.#macKey + attempt, 'base64');
     const cached = this.#results.get(mac);
     // Run the machine password check for a user too, so that timing does not reveal which names exist. Skip it if this login is cached
