@@ -1,4 +1,4 @@
-import { Quotas, RecentPercentiles, RecentRefusals } from '../core/collections/index.ts';
+import { Quotas, RecentPercentiles, RecentRefusals } from '../core/structures/index.ts';
 import type { Clock } from '../core/time/index.ts';
 
 const US_PER_MS = 1_000;

@@ -1,9 +1,9 @@
 import { join } from 'node:path';
 import type { Logger } from 'pino';
-import { serial } from '../core/collections/index.ts';
 import type { Recorder } from '../core/device/uplink/index.ts';
 import { codeOf, messageOf } from '../core/errors/index.ts';
 import { type Declared, declaring, type Values } from '../core/protocol/index.ts';
+import { serial } from '../core/structures/index.ts';
 import { type Clock, repeat, type Timer } from '../core/time/index.ts';
 import type { ShimConfig } from './config.ts';
 import { GpioInputs } from './gpio/index.ts';

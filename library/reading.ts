@@ -24,7 +24,7 @@ export function checkReading(
   return { values: valuesOf(reading), tsMs: ts };
 }
 
-/** Reads a message of the readings stream; see core/protocol/stream.ts. */
+/** Reads a message of the readings stream; see core/protocol/mqtt/stream.ts. */
 export function streamedReading(topic: string, payload: Uint8Array | string): Reading {
   const [, site = '', device = ''] = topic.split('/');
   const json = JSON.parse(String(payload)) as Values;

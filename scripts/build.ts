@@ -26,6 +26,8 @@ const EXTERNAL = [...Object.keys(packageJson.dependencies), 'rolldown', 'bufferu
  * that Lattice does not use (log transports, forked tasks, gRPC servers).
  */
 const BUNDLED_ANYWAY = /\/node_modules\/(commander|pino|thread-stream|node-cron|@grpc\/grpc-js)\//;
+/** Released import paths of folders that now have another name. */
+const ALIASES = { 'core/collections/index': './core/structures/index.ts' };
 
 process.chdir(join(import.meta.dirname, '..'));
 const folders = [...new Set(globSync('*/**/*.ts', { exclude: NOT_SOURCE }).map((file) => file.split('/')[0]))];
@@ -38,7 +40,7 @@ const entries = globSync(['lattice.ts', '*/index.ts', 'core/*/index.ts', 'core/{
 
 rmSync('dist', { recursive: true, force: true });
 const { output } = await build({
-  input: Object.fromEntries(entries.map((file) => [file.replace(/\.ts$/, ''), `./${file}`])),
+  input: { ...Object.fromEntries(entries.map((file) => [file.replace(/\.ts$/, ''), `./${file}`])), ...ALIASES },
   platform: 'node',
   external: EXTERNAL,
   // modbus-serial's optional native add-on; core/serial opens ports without it.

@@ -1,4 +1,3 @@
-import { serial } from '../core/collections/serial.ts';
 import { LatticeError, messageOf } from '../core/errors/index.ts';
 import {
   COORDINATOR_DRIVERS,
@@ -13,6 +12,7 @@ import {
 import { hostOf, isLoopback } from '../core/net/index.ts';
 import { keyPinOf } from '../core/net/links/index.ts';
 import { withoutLogin } from '../core/store-client/index.ts';
+import { serial } from '../core/structures/serial.ts';
 import { systemClock } from '../core/time/index.ts';
 import { fingerprintOf, issueCertificate, readSiteAuthority } from '../core/tls/index.ts';
 import { nodeFile } from './folder.ts';

@@ -1,4 +1,3 @@
-import { serial } from '../core/collections/serial.ts';
 import {
   keyStateOf,
   type MeshKeys,
@@ -7,6 +6,7 @@ import {
   secretsVersion,
   updateKeys,
 } from '../core/local-mesh/index.ts';
+import { serial } from '../core/structures/serial.ts';
 import { systemClock } from '../core/time/index.ts';
 import type { NodeSetup } from './plan.ts';
 

@@ -1,7 +1,6 @@
 import { hostname } from 'node:os';
 import { isDeepStrictEqual } from 'node:util';
 import type { Logger } from 'pino';
-import { serial } from '../core/collections/serial.ts';
 import { codeOf, LatticeError, messageOf } from '../core/errors/index.ts';
 import {
   certificateRenewer,
@@ -14,6 +13,7 @@ import {
   tlsOf,
 } from '../core/local-mesh/index.ts';
 import { interfaceAddresses, ipv4Addresses } from '../core/net/index.ts';
+import { serial } from '../core/structures/serial.ts';
 import { systemClock as clock, delay, repeat, type Timer, waitAtMost } from '../core/time/index.ts';
 import { trustConfigured } from '../core/tls/index.ts';
 import { VERSION } from '../core/version.ts';

@@ -1,6 +1,4 @@
-import { getOrCreate } from '../../core/collections/index.ts';
 import { messageOf } from '../../core/errors/index.ts';
-import type { ClientList, ClientsQuery } from '../../core/protocol/clients.ts';
 import {
   type BrokerFindings,
   type FeedCursor,
@@ -12,7 +10,9 @@ import {
   type Runs,
   tipOf,
 } from '../../core/protocol/index.ts';
+import type { ClientList, ClientsQuery } from '../../core/protocol/mqtt/clients.ts';
 import type { Random } from '../../core/random/index.ts';
+import { getOrCreate } from '../../core/structures/index.ts';
 import type { Clock, Timer } from '../../core/time/index.ts';
 import type { ClockEras } from '../clock-eras/index.ts';
 import type { BrokerStore } from '../persistence/journal/index.ts';

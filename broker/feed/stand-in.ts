@@ -1,7 +1,6 @@
 import type { Logger } from 'pino';
 import { z } from 'zod';
 import { tryParseJson } from '../../core/bytes/index.ts';
-import { serial } from '../../core/collections/index.ts';
 import { codeOf, messageOf } from '../../core/errors/index.ts';
 import { stateFile } from '../../core/files/index.ts';
 import {
@@ -15,6 +14,7 @@ import {
   lineageSchema,
   runBefore,
 } from '../../core/protocol/index.ts';
+import { serial } from '../../core/structures/index.ts';
 import type { BrokerState } from '../persistence/state/index.ts';
 import type { Copy, HeldCopies } from '../replication/index.ts';
 import { savedSpans, spansVersion } from './input-rules.ts';

@@ -9,8 +9,8 @@ import {
   urlToken,
   urlTokenId,
 } from '../../core/auth/index.ts';
-import { getOrCreate } from '../../core/collections/index.ts';
 import { LatticeError } from '../../core/errors/index.ts';
+import { getOrCreate } from '../../core/structures/index.ts';
 
 /** Checks a URL's token by logging in with the password that it derives from, so that revocation and throttling are MQTT's. */
 export class TokenLogins {

@@ -1,6 +1,11 @@
 import { ADMIN_USERNAME, LOGIN_LINK_USER } from '../../core/auth/index.ts';
-import { type ClientList, type ClientsQuery, firstClients, type ListedClient } from '../../core/protocol/clients.ts';
 import { MESH_ROOT } from '../../core/protocol/index.ts';
+import {
+  type ClientList,
+  type ClientsQuery,
+  firstClients,
+  type ListedClient,
+} from '../../core/protocol/mqtt/clients.ts';
 import { clip } from '../../core/trace/index.ts';
 import { type AccessPolicy, permissionsOf } from '../mqtt/auth/index.ts';
 import type { Connection } from '../mqtt/server/index.ts';

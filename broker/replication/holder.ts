@@ -1,7 +1,7 @@
 import type { Logger } from 'pino';
-import { getOrCreate } from '../../core/collections/index.ts';
 import { LatticeError, messageOf } from '../../core/errors/index.ts';
 import { isForked } from '../../core/protocol/index.ts';
+import { getOrCreate } from '../../core/structures/index.ts';
 import type { PeerWatch } from './peer-watch.ts';
 import { ACK, type Beat, encode, type Network } from './protocol.ts';
 import { Receiver, type ReceiverOptions } from './receiver.ts';

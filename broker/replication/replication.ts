@@ -1,7 +1,7 @@
 import type { Logger } from 'pino';
-import { getOrCreate } from '../../core/collections/index.ts';
 import type { BrokerHealth } from '../../core/protocol/index.ts';
 import type { Random } from '../../core/random/index.ts';
+import { getOrCreate } from '../../core/structures/index.ts';
 import { type Clock, repeat, type Timer } from '../../core/time/index.ts';
 import { Holder } from './holder.ts';
 import { PeerWatch } from './peer-watch.ts';

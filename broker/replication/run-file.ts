@@ -7,7 +7,7 @@ import { type Random, randomDigits } from '../../core/random/index.ts';
 const UNNAMED: Runs = [['0', 0]];
 
 /**
- * Records that a new run (one start of the broker) writes the journal from position `end`; see core/protocol/lineage.ts. A failed write is
+ * Records that a new run (one start of the broker) writes the journal from position `end`; see core/protocol/feed/lineage.ts. A failed write is
  * not fatal, as a broker must start on a full disk. The returned `save` retries the write, and never rejects.
  */
 export async function beginRun(

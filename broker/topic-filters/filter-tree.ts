@@ -1,4 +1,4 @@
-import { getOrCreate } from '../../core/collections/index.ts';
+import { getOrCreate } from '../../core/structures/index.ts';
 
 /** Caches the last topic's split into levels, since one topic is matched against several trees in a row. */
 let last = { topic: '', levels: [''] };

@@ -1,5 +1,5 @@
 import { Option } from 'commander';
-import { NUMBER_KINDS } from '../../core/protocol/number-kinds.ts';
+import { NUMBER_KINDS } from '../../core/protocol/devices/number-kinds.ts';
 
 export const KINDS_HELP = `Kinds:
   total        a meter reading, which only rises

@@ -1,5 +1,5 @@
 import { InvalidArgumentError } from 'commander';
-import { WEEKDAYS } from '../../core/protocol/alert-selection.ts';
+import { WEEKDAYS } from '../../core/protocol/alerts/alert-selection.ts';
 
 export function daysOf(text: string): (typeof WEEKDAYS)[number][] {
   const ranges = text.split(',').flatMap((range) => range.trim().toLowerCase() || []);

@@ -1,5 +1,5 @@
 import { count, duration } from '../../core/command/output.ts';
-import type { HeartbeatView } from '../../core/protocol/heartbeat.ts';
+import type { HeartbeatView } from '../../core/protocol/alerts/heartbeat.ts';
 import type { AlertDeliveries, GatewayStatus } from '../../core/protocol/index.ts';
 
 export function deliveryLines({ delivered, queued, retried, failed, dropped, lastError }: AlertDeliveries): string[] {

@@ -2,7 +2,6 @@ import { existsSync, readdirSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import type { Logger } from 'pino';
 import { z } from 'zod';
-import { serial } from '../collections/index.ts';
 import { errnoOf, messageOf, unsupportedFormat } from '../errors/index.ts';
 import {
   isRefusedData,
@@ -14,6 +13,7 @@ import {
   versioned,
   writeMirrored,
 } from '../files/index.ts';
+import { serial } from '../structures/index.ts';
 import type { Clock, Timer } from '../time/index.ts';
 
 export const ACCOUNTS_FILE = versioned('accounts.json');

@@ -1,6 +1,6 @@
 import { z } from 'zod';
-import { getOrCreate } from '../collections/index.ts';
 import { deviceLabelSchema, locationKey, matchesPattern } from '../protocol/index.ts';
+import { getOrCreate } from '../structures/index.ts';
 
 /** Limit on each list in a scope, so that the scope fits in an HTTP header. */
 const ENTRIES_MAX = 20;

@@ -1,4 +1,4 @@
-import { getOrCreate } from '../collections/index.ts';
+import { getOrCreate } from '../structures/index.ts';
 
 /**
  * Unicode can write an accented letter as one character or as two. The returned function gives each name in the form in which it first

@@ -1,6 +1,6 @@
 import { messageOf } from '../errors/index.ts';
+import { guessedKindOf, type NumberKind, statedKindOf } from '../protocol/devices/number-kinds.ts';
 import { metricOf } from '../protocol/metrics.ts';
-import { guessedKindOf, type NumberKind, statedKindOf } from '../protocol/number-kinds.ts';
 
 /** `kind` is set if the file's values show it. */
 export type MetricUnit = { site: string; device: string; metric: string; unit: string; kind?: NumberKind };

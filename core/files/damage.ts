@@ -2,8 +2,8 @@ import { existsSync, rmSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { z } from 'zod';
 import { tryParseJson } from '../bytes/index.ts';
-import { serial } from '../collections/index.ts';
 import type { ErrorCode } from '../errors/index.ts';
+import { serial } from '../structures/index.ts';
 import { readProtectedFileSync, writeProtectedFile } from './protected-file.ts';
 
 /*

@@ -1,5 +1,4 @@
 import type { Sees } from '../auth/index.ts';
-import { nextTurn } from '../collections/index.ts';
 import { LatticeError } from '../errors/index.ts';
 import {
   counterKindOf,
@@ -12,6 +11,7 @@ import {
   type NumberKind,
   unitInName,
 } from '../protocol/index.ts';
+import { nextTurn } from '../structures/index.ts';
 import { type Calibration, type ConsumptionQuery, consumptionOf, risesLikeTotal } from './consumption/index.ts';
 import { type StoredMeter, storedSteps } from './consumption/stored.ts';
 import { type Billed, meterBillOf, type Price } from './costs/index.ts';

@@ -1,7 +1,7 @@
 import { hash } from 'node:crypto';
 import { z } from 'zod';
 import { siteFiguresSchema } from '../operations/sites.ts';
-import { ALERT_SEVERITIES } from '../protocol/alert-selection.ts';
+import { ALERT_SEVERITIES } from '../protocol/alerts/alert-selection.ts';
 import * as protocol from '../protocol/index.ts';
 import { UNIT_SYSTEMS } from '../units/index.ts';
 

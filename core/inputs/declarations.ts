@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
-import { getOrCreate } from '../collections/index.ts';
 import { type Basis, type ClockEra, countWork, type InputMessage, spend } from '../protocol/index.ts';
+import { getOrCreate } from '../structures/index.ts';
 
 /** Stores declarations: facts from earlier messages that later ones rely on, such as units and Sparkplug aliases. Values are JSON. */
 export interface DeclarationStore {

@@ -1,6 +1,6 @@
 import { z } from 'zod';
-import { getOrCreate } from '../collections/index.ts';
 import { filterMatches, MESH_ROOT } from '../protocol/index.ts';
+import { getOrCreate } from '../structures/index.ts';
 import type { Clock } from '../time/index.ts';
 import type { InputsConfig } from './config.ts';
 import { createInputRouter } from './router.ts';

@@ -1,4 +1,4 @@
-import { interned } from '../collections/index.ts';
+import { interned } from '../structures/index.ts';
 import { DAY_MS, HOUR_MS, MINUTE_MS } from '../time/units.ts';
 import { learnedLimitMs, NORMAL_GAP_MS_MAX, type Pace, UNKNOWN_PACE } from './limit.ts';
 

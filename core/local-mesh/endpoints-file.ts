@@ -1,4 +1,4 @@
-import { serial } from '../collections/index.ts';
+import { serial } from '../structures/index.ts';
 import { type Endpoints, saveEndpoints } from './endpoints.ts';
 
 export interface EndpointsFileOptions {

@@ -1,8 +1,8 @@
 import { z } from 'zod';
 import { operation } from '../gateway-client/index.ts';
-import * as rules from '../protocol/alert-rules.ts';
-import { contactAddressSchema, servicesChangeSchema, servicesViewSchema } from '../protocol/contact-services.ts';
-import { heartbeatRequestSchema, heartbeatSchema } from '../protocol/heartbeat.ts';
+import * as rules from '../protocol/alerts/alert-rules.ts';
+import { contactAddressSchema, servicesChangeSchema, servicesViewSchema } from '../protocol/alerts/contact-services.ts';
+import { heartbeatRequestSchema, heartbeatSchema } from '../protocol/alerts/heartbeat.ts';
 import { UNIT_SYSTEMS } from '../units/index.ts';
 
 const change = { console: true, isSelfAudited: true, response: rules.alertRuleSchema } as const;

@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { operation } from '../gateway-client/index.ts';
-import { alertNameSchema } from '../protocol/alert-rules.ts';
-import * as schemas from '../protocol/automations.ts';
+import { alertNameSchema } from '../protocol/alerts/alert-rules.ts';
+import * as schemas from '../protocol/automations/automations.ts';
 import { ofDevice } from './devices.ts';
 
 const change = { console: true, isSelfAudited: true, response: schemas.automationSchema } as const;

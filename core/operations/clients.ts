@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import { operation } from '../gateway-client/index.ts';
-import { clientsQuerySchema, listedClientSchema } from '../protocol/clients.ts';
+import { clientsQuerySchema, listedClientSchema } from '../protocol/mqtt/clients.ts';
 
 export const CLIENTS = {
   list: operation('GET /clients', "Up to 100 connected MQTT clients. Only operators see users' connections.", {

@@ -2,7 +2,7 @@ import { z } from 'zod';
 import { operation } from '../gateway-client/index.ts';
 import { QUANTITIES, SPOT_MINUTES, STANDING_PERIODS } from '../history/costs/prices.ts';
 import { faultOf, RATES_MAX } from '../history/costs/rates.ts';
-import { WEEKDAYS } from '../protocol/alert-selection.ts';
+import { WEEKDAYS } from '../protocol/alerts/alert-selection.ts';
 import { meshName } from './devices.ts';
 
 const amount = z.number().min(-1e9).max(1e9);

@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import { operation } from '../gateway-client/index.ts';
-import { alertNameSchema } from '../protocol/alert-rules.ts';
+import { alertNameSchema } from '../protocol/alerts/alert-rules.ts';
 import { isTimeZone } from '../protocol/index.ts';
 import { UNIT_SYSTEMS } from '../units/index.ts';
 

@@ -1,5 +1,5 @@
 import { spawn } from 'node:child_process';
-import { serial } from '../collections/index.ts';
+import { serial } from '../structures/index.ts';
 import { type Clock, repeat } from '../time/index.ts';
 
 export interface ServiceManagerOptions {

@@ -1,4 +1,3 @@
-export { type Alert, alertSchema } from './alert.ts';
 export {
   type ActiveAlert,
   ALERT_CONDITIONS,
@@ -23,63 +22,18 @@ export {
   alertSilenceRequestSchema,
   alertsViewSchema,
   alertTestResultSchema,
-} from './alert-rules.ts';
-export {
-  type BrokerCommand,
-  type BrokerReply,
-  brokerCommandSchema,
-  brokerReplySchema,
-  type SessionsLeft,
-} from './broker-command.ts';
-export {
-  BROKER_URLS_MAX,
-  BROKERS_LISTED_MAX,
-  BROKERS_TOPIC,
-  type BrokerEntry,
-  type BrokerList,
-  brokerListSchema,
-  parseBrokerList,
-} from './broker-list.ts';
-export { brokerUrlSchema } from './broker-url.ts';
-export { type ClockEra, clockEraSchema, nextEraTag, previousEraTag } from './clock-era.ts';
-export {
-  type ClockMemberStatus,
-  type ClockStatus,
-  clockMemberStatusSchema,
-  clockStatusSchema,
-} from './clock-status.ts';
-export {
-  type ClockFault,
-  type ClockRow,
-  clockFaults,
-  clockRows,
-  isMaster,
-  masterOf,
-  type NamedClock,
-} from './clock-table.ts';
-export { type ConsensusStatus, consensusStatusSchema } from './consensus-status.ts';
-export { DEAD_LETTER_PAYLOAD_BYTES_MAX, type DeadLetter, deadLetter, deadLetterSchema } from './dead-letter.ts';
-export { type CountedIssue, countedIssueSchema, type Decoded, decodedSchema } from './decoded.ts';
-export {
-  type DeliveryCounts,
-  type DeliveryGap,
-  type DeliveryStatus,
-  type DeviceOutcome,
-  deliveryGapSchema,
-  deviceOutcomeSchema,
-  type MeshDelivery,
-  meshDelivery,
-  type OriginDelivery,
-  sumDelivery,
-} from './delivery.ts';
-export { gapText } from './delivery-text.ts';
-export { type DeviceAccess, deviceAccessSchema } from './device-access.ts';
+} from './alerts/alert-rules.ts';
+export { type Alert, alertSchema } from './alerts/anomaly.ts';
+export { type DeviceMeta, deviceMetaSchema, type PollState, pollStateSchema, SIMULATOR } from './device-meta.ts';
+export { DEAD_LETTER_PAYLOAD_BYTES_MAX, type DeadLetter, deadLetter, deadLetterSchema } from './devices/dead-letter.ts';
+export { type CountedIssue, countedIssueSchema, type Decoded, decodedSchema } from './devices/decoded.ts';
+export { type DeviceAccess, deviceAccessSchema } from './devices/device-access.ts';
 export {
   type DeviceCommand,
   type DeviceReply,
   deviceCommandSchema,
   deviceReplySchema,
-} from './device-command.ts';
+} from './devices/device-command.ts';
 export {
   type DeviceLabel,
   type DeviceLabels,
@@ -88,9 +42,39 @@ export {
   deviceLabelsSchema,
   deviceSettingsSchema,
   lineOfText,
-} from './device-labels.ts';
-export { type DeviceMeta, deviceMetaSchema, type PollState, pollStateSchema, SIMULATOR } from './device-meta.ts';
-export { deviceKey, deviceName } from './device-names.ts';
+} from './devices/device-labels.ts';
+export { deviceKey, deviceName } from './devices/device-names.ts';
+export { issuesWithRanges, physicalRange, rolesOf } from './devices/field-kinds.ts';
+export {
+  DISCOVERY_FORMS,
+  type DiscoveryForm,
+  discoveryFilters,
+  discoveryMessages,
+  discoveryTopicLike,
+  entityDeviceFinder,
+  entityStateTopic,
+  HOME_ASSISTANT_STATUS_TOPIC,
+} from './devices/home-assistant.ts';
+export { KEY_OFFER_TOPIC, type KeyOffer, keyOfferSchema, releaseKeyStatement } from './devices/key-offer.ts';
+export {
+  isCorrecting,
+  isRescaled,
+  METRIC_OPTIONS,
+  type MetricChange,
+  type MetricOption,
+  type MetricSetting,
+  metricSettingSchema,
+} from './devices/metric-settings.ts';
+export {
+  counterKindOf,
+  guessedKindOf,
+  isNumberKind,
+  isRising,
+  NUMBER_KINDS,
+  type NumberKind,
+  statedKindOf,
+} from './devices/number-kinds.ts';
+export { type ClockEra, clockEraSchema, nextEraTag, previousEraTag } from './feed/clock-era.ts';
 export {
   decodeFeedRequest,
   decodeFeedResponse,
@@ -108,55 +92,9 @@ export {
   feedCursorSchema,
   feedRequestSchema,
   type InputsQuery,
-} from './feed.ts';
-export { type FeedMessage, FeedMessages } from './feed-messages.ts';
-export { FENCE_HEADER, type FencingToken, formatFence, parseFence } from './fence.ts';
-export { issuesWithRanges, physicalRange, rolesOf } from './field-kinds.ts';
-export { FIRST_RECEIVED, ReceiveTimeProperty } from './first-received.ts';
-export { fnv1a } from './fnv1a.ts';
-export { type Gap, gapSchema, type MemoryLoss, memoryLossSchema } from './gap.ts';
-export {
-  accountSchema,
-  type GatewayStatus,
-  gatewayStatusSchema,
-  isDeviceProblem,
-  meshAccount,
-  type ReadingAccount,
-  type ShardAccount,
-  type ShardsStatus,
-  shardsStatusSchema,
-  sumAccounts,
-} from './gateway-status.ts';
-export {
-  type BridgeState,
-  type BrokerHealth,
-  bridgeStateSchema,
-  brokerHealthSchema,
-  type GatewayHealth,
-  gatewayHealthSchema,
-  HEALTH_INTERVAL_MS,
-  type Health,
-  healthSchema,
-  type IntakeState,
-  type LinkState,
-  linkStateSchema,
-  type StreamState,
-  streamStateSchema,
-} from './health.ts';
-export { cachedHealth } from './health-cache.ts';
-export { HealthRetention } from './health-retention.ts';
-export {
-  DISCOVERY_FORMS,
-  type DiscoveryForm,
-  discoveryFilters,
-  discoveryMessages,
-  discoveryTopicLike,
-  entityDeviceFinder,
-  entityStateTopic,
-  HOME_ASSISTANT_STATUS_TOPIC,
-} from './home-assistant.ts';
-export { type JobRecord, type JobsView, jobRecordSchema, jobsViewSchema } from './jobs.ts';
-export { KEY_OFFER_TOPIC, type KeyOffer, keyOfferSchema, releaseKeyStatement } from './key-offer.ts';
+} from './feed/feed.ts';
+export { type FeedMessage, FeedMessages } from './feed/feed-messages.ts';
+export { type Gap, gapSchema, type MemoryLoss, memoryLossSchema } from './feed/gap.ts';
 export {
   appendRuns,
   extendLineage,
@@ -166,30 +104,63 @@ export {
   type Runs,
   runBefore,
   tipOf,
-} from './lineage.ts';
-export { type LinkGap, linkGapSchema } from './link-gap.ts';
+} from './feed/lineage.ts';
+export { type LinkGap, linkGapSchema } from './feed/link-gap.ts';
+export { fnv1a } from './fnv1a.ts';
 export { locationKey } from './locations.ts';
-export { type MembershipStatus, memberStateSchema, membershipStatusSchema } from './membership-status.ts';
-export {
-  isCorrecting,
-  isRescaled,
-  METRIC_OPTIONS,
-  type MetricChange,
-  type MetricOption,
-  type MetricSetting,
-  metricSettingSchema,
-} from './metric-settings.ts';
 export { isMetricName, isNumericMetric, METRICS, type Metric, type MetricName, metricIn, metricOf } from './metrics.ts';
-export { matchesPattern } from './name-pattern.ts';
 export {
-  counterKindOf,
-  guessedKindOf,
-  isNumberKind,
-  isRising,
-  NUMBER_KINDS,
-  type NumberKind,
-  statedKindOf,
-} from './number-kinds.ts';
+  type BrokerCommand,
+  type BrokerReply,
+  brokerCommandSchema,
+  brokerReplySchema,
+  type SessionsLeft,
+} from './mqtt/broker-command.ts';
+export {
+  BROKER_URLS_MAX,
+  BROKERS_LISTED_MAX,
+  BROKERS_TOPIC,
+  type BrokerEntry,
+  type BrokerList,
+  brokerListSchema,
+  parseBrokerList,
+} from './mqtt/broker-list.ts';
+export { brokerUrlSchema } from './mqtt/broker-url.ts';
+export { FIRST_RECEIVED, ReceiveTimeProperty } from './mqtt/first-received.ts';
+export { parseShareFilter } from './mqtt/share-filter.ts';
+export {
+  isStreamFilter,
+  isStreamTopic,
+  isVia,
+  originalTopic,
+  STREAM_ROOT,
+  type StreamVia,
+  streamSources,
+  streamTopic,
+} from './mqtt/stream.ts';
+export {
+  type BrokerFindings,
+  brokerFindingsSchema,
+  type DeviceLogin,
+  type DeviceRejections,
+  deviceRejectionsSchema,
+  INSPECT_TOPICS_MAX,
+  type Inquiry,
+  inquirySchema,
+  type Rejection,
+  rejectionSchema,
+  type Sighting,
+  sightingSchema,
+  TRACE_LIMITS,
+  type TracedMessage,
+  type TraceHop,
+  type TraceView,
+  traceHopSchema,
+  traceRequestSchema,
+  traceViewSchema,
+} from './mqtt/trace.ts';
+export { UserProperty } from './mqtt/user-property.ts';
+export { matchesPattern } from './name-pattern.ts';
 export {
   BRIDGED_NAMES_ACCOUNT,
   type BridgedName,
@@ -264,7 +235,6 @@ export {
   type Values,
   valuesOf,
 } from './reading.ts';
-export { rendezvousOrder, rendezvousPick, type Weights } from './rendezvous.ts';
 export {
   ROLLUP_BUCKET_MS,
   ROLLUP_LEVELS,
@@ -292,6 +262,8 @@ export {
   shadowDocumentSchema,
   shadowJson,
 } from './shadow/index.ts';
+export { FENCE_HEADER, type FencingToken, formatFence, parseFence } from './shards/fence.ts';
+export { rendezvousOrder, rendezvousPick, type Weights } from './shards/rendezvous.ts';
 export {
   decodeShardMap,
   encodeShardMap,
@@ -304,8 +276,8 @@ export {
   shardMapSchema,
   shardsViewSchema,
   shardWeightSchema,
-} from './shard-map.ts';
-export { SHARD_WEIGHT_MAX } from './shard-weight.ts';
+} from './shards/shard-map.ts';
+export { SHARD_WEIGHT_MAX } from './shards/shard-weight.ts';
 export {
   parseShardTopic,
   SHARD_COUNT,
@@ -314,21 +286,61 @@ export {
   shardPreference,
   shardsOwnedBy,
   shardTopic,
-} from './shards.ts';
-export { parseShareFilter } from './share-filter.ts';
-export { type StateStatus, stateStatusSchema } from './state-status.ts';
+} from './shards/shards.ts';
 export {
-  isStreamFilter,
-  isStreamTopic,
-  isVia,
-  originalTopic,
-  STREAM_ROOT,
-  type StreamVia,
-  streamSources,
-  streamTopic,
-} from './stream.ts';
-export { type TimeReferenceStatus, timeReferenceSchema } from './time-reference.ts';
-export { type TimeTarget, timeTargetSchema } from './time-target.ts';
+  type ClockMemberStatus,
+  type ClockStatus,
+  clockMemberStatusSchema,
+  clockStatusSchema,
+} from './status/clock-status.ts';
+export { type ConsensusStatus, consensusStatusSchema } from './status/consensus-status.ts';
+export {
+  type DeliveryCounts,
+  type DeliveryGap,
+  type DeliveryStatus,
+  type DeviceOutcome,
+  deliveryGapSchema,
+  deviceOutcomeSchema,
+  type MeshDelivery,
+  meshDelivery,
+  type OriginDelivery,
+  sumDelivery,
+} from './status/delivery.ts';
+export {
+  accountSchema,
+  type GatewayStatus,
+  gatewayStatusSchema,
+  isDeviceProblem,
+  meshAccount,
+  type ReadingAccount,
+  type ShardAccount,
+  type ShardsStatus,
+  shardsStatusSchema,
+  sumAccounts,
+} from './status/gateway-status.ts';
+export {
+  type BridgeState,
+  type BrokerHealth,
+  bridgeStateSchema,
+  brokerHealthSchema,
+  type GatewayHealth,
+  gatewayHealthSchema,
+  HEALTH_INTERVAL_MS,
+  type Health,
+  healthSchema,
+  type IntakeState,
+  type LinkState,
+  linkStateSchema,
+  type StreamState,
+  streamStateSchema,
+} from './status/health.ts';
+export { cachedHealth } from './status/health-cache.ts';
+export { HealthRetention } from './status/health-retention.ts';
+export { type JobRecord, type JobsView, jobRecordSchema, jobsViewSchema } from './status/jobs.ts';
+export { type MembershipStatus, memberStateSchema, membershipStatusSchema } from './status/membership-status.ts';
+export { type StateStatus, stateStatusSchema } from './status/state-status.ts';
+export { type TimeReferenceStatus, timeReferenceSchema } from './status/time-reference.ts';
+export { type TimeTarget, timeTargetSchema } from './status/time-target.ts';
 export {
   filterCovers,
   filterMatches,
@@ -345,28 +357,16 @@ export {
   TOPIC_KINDS,
   type TopicKind,
 } from './topics.ts';
-export {
-  type BrokerFindings,
-  brokerFindingsSchema,
-  type DeviceLogin,
-  type DeviceRejections,
-  deviceRejectionsSchema,
-  INSPECT_TOPICS_MAX,
-  type Inquiry,
-  inquirySchema,
-  type Rejection,
-  rejectionSchema,
-  type Sighting,
-  sightingSchema,
-  TRACE_LIMITS,
-  type TracedMessage,
-  type TraceHop,
-  type TraceView,
-  traceHopSchema,
-  traceRequestSchema,
-  traceViewSchema,
-} from './trace.ts';
 export { isUnitSymbol, unitInName } from './unit-names.ts';
-export { UserProperty } from './user-property.ts';
 export { negotiateVersion, type VersionRange, versionMismatch, versionTranscript } from './versions.ts';
-export { metricLabel, statesOfClass, stateWord, valueWord } from './words.ts';
+export {
+  type ClockFault,
+  type ClockRow,
+  clockFaults,
+  clockRows,
+  isMaster,
+  masterOf,
+  type NamedClock,
+} from './wording/clock-table.ts';
+export { gapText } from './wording/delivery-text.ts';
+export { metricLabel, statesOfClass, stateWord, valueWord } from './wording/words.ts';

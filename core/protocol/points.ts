@@ -1,6 +1,6 @@
 import type { NormalReading } from './payload/types.ts';
 import type { MetricValue, Reading, TimeQuality } from './reading.ts';
-import { shardOf } from './shards.ts';
+import { shardOf } from './shards/shards.ts';
 import { isProbe } from './topics.ts';
 
 /**

@@ -1,5 +1,5 @@
-import { Cache } from '../collections/index.ts';
 import { LatticeError } from '../errors/index.ts';
+import { Cache } from '../structures/index.ts';
 import { SHADOW_KINDS } from './shadow/topics.ts';
 
 /**

@@ -1,7 +1,7 @@
-import { clockFaults } from './clock-table.ts';
-import type { MeshDelivery } from './delivery.ts';
-import { type GatewayStatus, isDeviceProblem, type ReadingAccount } from './gateway-status.ts';
-import type { BrokerHealth } from './health.ts';
+import type { MeshDelivery } from './status/delivery.ts';
+import { type GatewayStatus, isDeviceProblem, type ReadingAccount } from './status/gateway-status.ts';
+import type { BrokerHealth } from './status/health.ts';
+import { clockFaults } from './wording/clock-table.ts';
 
 /** The observed state of a site. An absent field was not checked. */
 export interface SiteFacts {

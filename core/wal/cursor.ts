@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
-import { serial } from '../collections/index.ts';
+import { serial } from '../structures/index.ts';
 import type { Clock, Timer } from '../time/index.ts';
 import { diskError, type LogFile, type LogFs } from './fs.ts';
 import type { LogCursor } from './types.ts';

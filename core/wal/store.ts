@@ -1,6 +1,6 @@
-import { serial } from '../collections/index.ts';
 import { LatticeError } from '../errors/index.ts';
 import type { EncryptionKey } from '../files/index.ts';
+import { serial } from '../structures/index.ts';
 import { encodeFrame, FRAME_HEADER_BYTES, frameOverheadOf, SEGMENT_HEADER_BYTES } from './frame.ts';
 import { diskError, isDiskFull, type LogFile, type LogFs } from './fs.ts';
 import type { GroupSink } from './group-commit.ts';

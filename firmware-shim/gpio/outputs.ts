@@ -1,7 +1,7 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { getOrCreate, type Serial, serial } from '../../core/collections/index.ts';
 import { LatticeError, messageOf } from '../../core/errors/index.ts';
+import { getOrCreate, type Serial, serial } from '../../core/structures/index.ts';
 import { type Clock, delay } from '../../core/time/index.ts';
 import type { GpioLine } from './line.ts';
 import { setArguments, type ToolsVersion, toolsVersion } from './tools.ts';

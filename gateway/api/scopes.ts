@@ -1,7 +1,7 @@
 import type { FastifyInstance } from 'fastify';
 import { admitsScope, type ScopeFacts, type Sees, seesSite, visibility } from '../../core/auth/index.ts';
-import { filterRecords } from '../../core/collections/index.ts';
 import { LatticeError } from '../../core/errors/index.ts';
+import { filterRecords } from '../../core/structures/index.ts';
 import type { DeviceEntry } from '../devices/registry/index.ts';
 import { describeError } from './errors.ts';
 

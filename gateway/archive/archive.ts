@@ -1,4 +1,3 @@
-import { getOrCreate } from '../../core/collections/index.ts';
 import { messageOf } from '../../core/errors/index.ts';
 import { msOf } from '../../core/history/index.ts';
 import { MEASUREMENTS, type Point } from '../../core/protocol/index.ts';
@@ -10,6 +9,7 @@ import {
   type StoreConfig,
   type StoreDeps,
 } from '../../core/store-client/index.ts';
+import { getOrCreate } from '../../core/structures/index.ts';
 import { DAY_MS, HOUR_MS, type Span } from '../../core/time/index.ts';
 import { literal, sourceOf } from '../edits/index.ts';
 import { EmbeddedStoreClient, pointsOf } from '../outputs/index.ts';

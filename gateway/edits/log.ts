@@ -1,7 +1,7 @@
-import { serial } from '../../core/collections/serial.ts';
 import { LatticeError } from '../../core/errors/index.ts';
 import { ALL_TIME, type Erasure, matchesPattern } from '../../core/history/index.ts';
 import type { Retiming } from '../../core/operations/readings-back.ts';
+import { serial } from '../../core/structures/serial.ts';
 import type { Place, SharedState, StateValue } from '../cluster/crdt/index.ts';
 import type { EraTimes } from '../pipeline/edit-filter.ts';
 

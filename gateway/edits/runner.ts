@@ -1,5 +1,5 @@
-import { getOrCreate } from '../../core/collections/index.ts';
 import { messageOf } from '../../core/errors/index.ts';
+import { getOrCreate } from '../../core/structures/index.ts';
 import type { Clock } from '../../core/time/index.ts';
 import type { Edit, EditLog, Move } from './log.ts';
 import type { Work } from './move-history.ts';

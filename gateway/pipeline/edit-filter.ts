@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
-import { getOrCreate } from '../../core/collections/index.ts';
 import { applyEdits, covers, keepMarks, type PointEdit } from '../../core/history/index.ts';
 import { isProbe, type Point, ReadingPoint, type StampedReading } from '../../core/protocol/index.ts';
+import { getOrCreate } from '../../core/structures/index.ts';
 import type { TimeSeriesStore, WriteResult } from '../outputs/index.ts';
 
 /**

@@ -1,11 +1,11 @@
 import { existsSync, statSync } from 'node:fs';
 import { release } from '../../core/bytes/index.ts';
-import { getOrCreate } from '../../core/collections/index.ts';
 import { LatticeError } from '../../core/errors/index.ts';
 import type { EraseRequest, MoveStep, MoveStepRequest } from '../../core/history/index.ts';
 import { compareBytes } from '../../core/line-protocol/index.ts';
 import { MEASUREMENTS } from '../../core/protocol/index.ts';
 import type { RollupOutcome, RollupRequest, WatchRequest, WatchResponse } from '../../core/store-client/index.ts';
+import { getOrCreate } from '../../core/structures/index.ts';
 import type { Clock } from '../../core/time/index.ts';
 import type { SegmentedLog } from '../../core/wal/index.ts';
 import type { DatabaseRecord } from './catalogue/index.ts';

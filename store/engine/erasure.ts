@@ -1,4 +1,3 @@
-import { getOrCreate } from '../../core/collections/index.ts';
 import {
   ANY_EDIT,
   deletedFields,
@@ -19,6 +18,7 @@ import {
   textField,
 } from '../../core/protocol/index.ts';
 import { escapeName } from '../../core/store-client/index.ts';
+import { getOrCreate } from '../../core/structures/index.ts';
 import { bucketStart, HOUR_MS, type Span } from '../../core/time/index.ts';
 import { valueAt } from './columns.ts';
 import { linesOf } from './export.ts';

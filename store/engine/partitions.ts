@@ -1,4 +1,4 @@
-import { getOrCreate } from '../../core/collections/index.ts';
+import { getOrCreate } from '../../core/structures/index.ts';
 import { eraOfMonth } from './era.ts';
 import type { StoredFile } from './points.ts';
 

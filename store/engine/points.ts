@@ -1,4 +1,4 @@
-import { getOrCreate } from '../../core/collections/index.ts';
+import { getOrCreate } from '../../core/structures/index.ts';
 import type { CatalogueChange, MeasurementRecord } from './catalogue/index.ts';
 import { ChunkCache, ChunkFile, isMarkedDamaged, mayHaveField, removeChunkFile } from './chunks/index.ts';
 import type { Run } from './columns.ts';

@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto';
-import { getOrCreate } from '../../core/collections/index.ts';
 import { LatticeError } from '../../core/errors/index.ts';
+import { getOrCreate } from '../../core/structures/index.ts';
 import {
   type Column,
   ColumnBuilder,

@@ -1,5 +1,5 @@
 import type { FastifyReply, FastifyRequest } from 'fastify';
-import type { Quota } from '../../core/collections/index.ts';
+import type { Quota } from '../../core/structures/index.ts';
 import { sendError } from './errors.ts';
 import type { WriteAnswer } from './write.ts';
 

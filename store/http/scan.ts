@@ -1,7 +1,7 @@
 import type { FastifyInstance } from 'fastify';
 import { tryParseJson } from '../../core/bytes/index.ts';
-import { nextTurn } from '../../core/collections/index.ts';
 import { encodeFrame, SCAN_PATH, scanRequestSchema } from '../../core/store-client/index.ts';
+import { nextTurn } from '../../core/structures/index.ts';
 import { scan } from '../scan/index.ts';
 import { authenticate } from './auth.ts';
 import type { StoreAppDeps } from './deps.ts';

@@ -1,7 +1,7 @@
 import { RE2JS } from 're2js';
-import { getOrCreate } from '../../core/collections/index.ts';
 import { LatticeError } from '../../core/errors/index.ts';
 import { compareBytes } from '../../core/line-protocol/index.ts';
+import { getOrCreate } from '../../core/structures/index.ts';
 import type { Series } from '../engine/index.ts';
 import type { CardinalityStatement, Dimension, KeyMatch, MeasurementSource } from './ast.ts';
 import { databaseOf, policyOf, type QueryContext } from './context.ts';

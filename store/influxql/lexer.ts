@@ -1,6 +1,6 @@
 import { RE2JS } from 're2js';
-import { getOrCreate } from '../../core/collections/index.ts';
 import { LatticeError, messageOf } from '../../core/errors/index.ts';
+import { getOrCreate } from '../../core/structures/index.ts';
 import { durationAt } from './duration.ts';
 import { REGEX_SIZE_MAX, regexSize } from './limits.ts';
 

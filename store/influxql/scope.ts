@@ -1,7 +1,7 @@
 import type { ScopeView } from '../../core/auth/index.ts';
-import { getOrCreate } from '../../core/collections/index.ts';
 import { LatticeError } from '../../core/errors/index.ts';
 import { isView, MEASUREMENTS, ROLLUP_PARTS, rawFieldOf, rollupField } from '../../core/protocol/index.ts';
+import { getOrCreate } from '../../core/structures/index.ts';
 import type { Measurement, Series } from '../engine/index.ts';
 import type { Expr, Statement } from './ast.ts';
 import type { QueryContext } from './context.ts';

@@ -1,4 +1,4 @@
-import { getOrCreate } from '../../core/collections/index.ts';
+import { getOrCreate } from '../../core/structures/index.ts';
 import { DAY_MS } from '../../core/time/index.ts';
 
 const NS_PER_MS = 1_000_000n;

@@ -1,5 +1,5 @@
-import { getOrCreate } from '../../core/collections/index.ts';
 import { escapeName, quoteString, ROW_HEAD, type RowField, type RowWrite } from '../../core/store-client/index.ts';
+import { getOrCreate } from '../../core/structures/index.ts';
 import type { BodyRows, RowLayout, RowShape } from '../engine/index.ts';
 
 const NEWLINE = 0x0a;

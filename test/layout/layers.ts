@@ -6,7 +6,7 @@ import { type Import, siblingsOf } from './imports.ts';
  */
 const LAYERS: Record<string, readonly (readonly string[])[]> = {
   core: [
-    ['bytes', 'collections', 'errors', 'random', 'webhooks'],
+    ['bytes', 'errors', 'random', 'structures', 'webhooks'],
     ['expression', 'files', 'serial'],
     ['time'],
     ['command', 'config', 'liveness', 'protocol'],

@@ -1,4 +1,4 @@
-import { getOrCreate } from '../../../core/collections/index.ts';
+import { getOrCreate } from '../../../core/structures/index.ts';
 import { SetHash } from '../set-hash.ts';
 import { FILTERS_MAX, type InterestFrame, type InterestVersion, interestFrames } from './frame.ts';
 import { InterestRoutes, type TopicRoute } from './interest-routes.ts';

@@ -1,6 +1,5 @@
 import { accountFilters, keyUseFilter } from '../../../core/accounts/index.ts';
 import { ADMIN_USERNAME, accountTopic, type Grants, type Identity } from '../../../core/auth/index.ts';
-import { getOrCreate } from '../../../core/collections/index.ts';
 import {
   ALERT_TOPIC_PREFIX,
   BROKERS_TOPIC,
@@ -14,6 +13,7 @@ import {
   TOPIC_KINDS,
   type TopicKind,
 } from '../../../core/protocol/index.ts';
+import { getOrCreate } from '../../../core/structures/index.ts';
 import type { AclRule } from '../../config/acl.ts';
 
 /** Clients without a username share this identity. No account name begins with `$`. */

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import type net from 'node:net';
-import { type RecentRefusals, withReserve } from '../../../core/collections/index.ts';
+import { type RecentRefusals, withReserve } from '../../../core/structures/index.ts';
 import type { BrokerLimits } from '../../config/config.ts';
 import type { ThrottledLog } from './throttled-log.ts';
 

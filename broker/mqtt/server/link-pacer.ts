@@ -1,4 +1,4 @@
-import { getOrCreate } from '../../../core/collections/index.ts';
+import { getOrCreate } from '../../../core/structures/index.ts';
 import type { Clock, Timer } from '../../../core/time/index.ts';
 import type { BatchMessage, Session } from '../../persistence/state/index.ts';
 import type { MessageRouter } from './message-router.ts';

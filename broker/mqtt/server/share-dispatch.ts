@@ -1,6 +1,6 @@
 import type { Logger } from 'pino';
-import { getOrCreate } from '../../../core/collections/index.ts';
 import { codeOf, messageOf } from '../../../core/errors/index.ts';
+import { getOrCreate } from '../../../core/structures/index.ts';
 import type { Counters } from '../../counters.ts';
 import type { BrokerStore } from '../../persistence/journal/index.ts';
 import {

@@ -1,6 +1,6 @@
 import type { ISubscribePacket, IUnsubscribePacket } from 'mqtt-packet';
+import { SWITCHES_TOPIC } from '../../../core/protocol/automations/switch-list.ts';
 import { KEY_OFFER_TOPIC, parseShareFilter } from '../../../core/protocol/index.ts';
-import { SWITCHES_TOPIC } from '../../../core/protocol/switch-list.ts';
 import type { Clock } from '../../../core/time/index.ts';
 import type { BrokerConfig } from '../../config/config.ts';
 import type { Counters } from '../../counters.ts';

@@ -1,7 +1,11 @@
 import { ADMIN_USERNAME } from '../../../core/auth/index.ts';
 import { tryParseJson } from '../../../core/bytes/index.ts';
+import {
+  type ListedSwitch,
+  listedSwitchSchema,
+  SWITCHES_TOPIC,
+} from '../../../core/protocol/automations/switch-list.ts';
 import { filterMatches, MESH_ROOT } from '../../../core/protocol/index.ts';
-import { type ListedSwitch, listedSwitchSchema, SWITCHES_TOPIC } from '../../../core/protocol/switch-list.ts';
 import { type Clock, repeat, type Timer } from '../../../core/time/index.ts';
 import type { BrokerStore } from '../../persistence/journal/index.ts';
 import { volatileMessage } from '../../persistence/state/index.ts';

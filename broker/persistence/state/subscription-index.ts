@@ -1,5 +1,5 @@
-import { Cache, getOrCreate } from '../../../core/collections/index.ts';
 import { parseShardTopic, parseShareFilter } from '../../../core/protocol/index.ts';
+import { Cache, getOrCreate } from '../../../core/structures/index.ts';
 import { isIngestedMeshTopic, UNFED } from '../../topic-filters/index.ts';
 import { FilterTrie } from './filter-trie.ts';
 import type { Qos } from './message.ts';

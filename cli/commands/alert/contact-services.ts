@@ -2,7 +2,7 @@ import { printResult } from '../../../core/command/output.ts';
 import { readPassword } from '../../../core/command/prompter.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { ALERTS } from '../../../core/operations/alerts.ts';
-import type { ContactServices } from '../../../core/protocol/contact-services.ts';
+import type { ContactServices } from '../../../core/protocol/alerts/contact-services.ts';
 import { callSite } from '../../clients/gateway-api.ts';
 import type { Options } from './alerts.ts';
 import { trustedIn } from './destinations.ts';

@@ -1,8 +1,8 @@
 import { printResult, table } from '../../../core/command/output.ts';
 import { EXIT, LatticeError } from '../../../core/errors/index.ts';
 import { ALERTS } from '../../../core/operations/alerts.ts';
-import type { AlertContact } from '../../../core/protocol/alert-rules.ts';
-import type { ContactAddress } from '../../../core/protocol/contact-services.ts';
+import type { AlertContact } from '../../../core/protocol/alerts/alert-rules.ts';
+import type { ContactAddress } from '../../../core/protocol/alerts/contact-services.ts';
 import { newNtfyTopic } from '../../../core/webhooks/index.ts';
 import { warnOfUses } from '../../clients/device-names.ts';
 import { callSite } from '../../clients/gateway-api.ts';

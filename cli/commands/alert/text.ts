@@ -1,7 +1,7 @@
 import { count, oneLine, table } from '../../../core/command/output.ts';
-import { audienceOf, recurrenceText, selectionText } from '../../../core/protocol/alert-selection.ts';
-import { span } from '../../../core/protocol/automation-text.ts';
+import { audienceOf, recurrenceText, selectionText } from '../../../core/protocol/alerts/alert-selection.ts';
 import type { AlertEvent, AlertRule, AlertsView, AlertTestResult } from '../../../core/protocol/index.ts';
+import { span } from '../../../core/protocol/wording/automation-text.ts';
 import { deliveryLines } from '../../views/alert-lines.ts';
 
 const ACTIVE_SHOWN_MAX = 50;

@@ -4,7 +4,7 @@ import { printResult } from '../../../core/command/output.ts';
 import { EXIT, LatticeError } from '../../../core/errors/index.ts';
 import { loadEndpoints } from '../../../core/local-mesh/index.ts';
 import { AUTOMATIONS } from '../../../core/operations/automations.ts';
-import type { AutomationRequest, SwitchRequest } from '../../../core/protocol/automations.ts';
+import type { AutomationRequest, SwitchRequest } from '../../../core/protocol/automations/automations.ts';
 import { auditedOrDeferred } from '../../clients/audit-log.ts';
 import { callSite } from '../../clients/gateway-api.ts';
 import { addedText, changedText, historyText, listText, switchedText, testText } from './text.ts';

@@ -1,6 +1,6 @@
 import { oneLine, table } from '../../../core/command/output.ts';
-import { protectionText, span, triggerText } from '../../../core/protocol/automation-text.ts';
-import type * as api from '../../../core/protocol/automations.ts';
+import type * as api from '../../../core/protocol/automations/automations.ts';
+import { protectionText, span, triggerText } from '../../../core/protocol/wording/automation-text.ts';
 
 const time = (atMs: number): string => `${new Date(atMs).toISOString().slice(0, 19)}Z`;
 const lines = (...parts: (string | false | undefined)[]): string =>

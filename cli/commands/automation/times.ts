@@ -1,5 +1,5 @@
 import { LatticeError } from '../../../core/errors/index.ts';
-import { DAYS, dailyCron, type Runs } from '../../../core/protocol/automation-runs.ts';
+import { DAYS, dailyCron, type Runs } from '../../../core/protocol/automations/automation-runs.ts';
 
 export type TimeFlags = Partial<Record<'at' | 'days' | 'cron', string[]>> & { duration?: number[] };
 

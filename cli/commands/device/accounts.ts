@@ -3,7 +3,7 @@ import type { Grants } from '../../../core/auth/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { type Convention, type HttpKindName, isHttpKind } from '../../../core/inputs/index.ts';
 import { DEVICES } from '../../../core/operations/devices.ts';
-import { isLabel } from '../../../core/protocol/device-labels.ts';
+import { isLabel } from '../../../core/protocol/devices/device-labels.ts';
 import { kindGrants } from '../../../gateway/admin/device-kinds.ts';
 import { AccountAdmin, type AccountOptions, confirmRemoval, validGrants } from '../../clients/account-admin.ts';
 import { ownName, ownNameIn, renamedDevices, warnOfUses } from '../../clients/device-names.ts';

@@ -8,7 +8,7 @@ import { spanText } from '../../../core/liveness/words.ts';
 import { type Endpoints, loadEndpoints } from '../../../core/local-mesh/index.ts';
 import { ALERTS } from '../../../core/operations/alerts.ts';
 import { DEVICES } from '../../../core/operations/devices.ts';
-import { isLabel } from '../../../core/protocol/device-labels.ts';
+import { isLabel } from '../../../core/protocol/devices/device-labels.ts';
 import { type DeviceLabel, type DeviceSettings, deviceSettingsSchema } from '../../../core/protocol/index.ts';
 import { durationMs } from '../../arguments/duration.ts';
 import type { AccountOptions } from '../../clients/account-admin.ts';

@@ -8,7 +8,7 @@ import { LatticeError } from '../../../core/errors/index.ts';
 import { DEVICES } from '../../../core/operations/devices.ts';
 import { decodePoll, type Polling } from '../../../core/polling/index.ts';
 import { auditDetails, type PollOptions, pollingOf } from '../../../core/polling/settings.ts';
-import { isLabel } from '../../../core/protocol/device-labels.ts';
+import { isLabel } from '../../../core/protocol/devices/device-labels.ts';
 import {
   deviceMetaSchema,
   meshTopic,

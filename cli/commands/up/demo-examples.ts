@@ -1,7 +1,7 @@
 import { ALERTS } from '../../../core/operations/alerts.ts';
 import { BOARDS } from '../../../core/operations/boards.ts';
 import { PRICES } from '../../../core/operations/prices.ts';
-import type { AlertRuleRequest } from '../../../core/protocol/alert-rules.ts';
+import type { AlertRuleRequest } from '../../../core/protocol/alerts/alert-rules.ts';
 import type { BoardItem } from '../../../core/protocol/boards.ts';
 import { DEMO_PLUGS } from '../../../device-sim/demo/index.ts';
 import { eventually } from '../../clients/eventually.ts';

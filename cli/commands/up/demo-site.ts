@@ -6,7 +6,7 @@ import { DEMO_HISTORY_MARK } from '../../../core/local-mesh/index.ts';
 import { ALERTS } from '../../../core/operations/alerts.ts';
 import { AUTOMATIONS } from '../../../core/operations/automations.ts';
 import { DEVICES } from '../../../core/operations/devices.ts';
-import { automationRequestSchema } from '../../../core/protocol/automations.ts';
+import { automationRequestSchema } from '../../../core/protocol/automations/automations.ts';
 import { meshTopic } from '../../../core/protocol/index.ts';
 import { outputOf } from '../../../core/store-client/index.ts';
 import {

@@ -5,9 +5,9 @@ import {
   mergeGrants,
   parseMosquittoHash,
 } from '../../../core/auth/index.ts';
-import { getOrCreate } from '../../../core/collections/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { filterCovers } from '../../../core/protocol/index.ts';
+import { getOrCreate } from '../../../core/structures/index.ts';
 
 /* The `password_file` and `acl_file` formats of mosquitto.conf(5). Errors never quote a line, which may hold a password. */
 

@@ -1,4 +1,4 @@
-import { getOrCreate } from '../../collections/index.ts';
+import { getOrCreate } from '../../structures/index.ts';
 import type { FileReport } from '../report.ts';
 import { findColumn, HEADINGS, isAnnotation, isFluxHeader } from './headings.ts';
 import { COLUMNS_MAX, HEAD_LINES, type Layout } from './layout.ts';

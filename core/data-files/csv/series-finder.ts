@@ -1,5 +1,5 @@
-import { getOrCreate } from '../../collections/index.ts';
 import { converterOf } from '../../protocol/index.ts';
+import { getOrCreate } from '../../structures/index.ts';
 import { isQuantity, recognize, standardUnit } from '../quantities.ts';
 import type { FileReport } from '../report.ts';
 import type { Columns } from './columns.ts';

@@ -1,4 +1,3 @@
-import { serial } from '../../collections/index.ts';
 import { assertNesting, NESTING_MAX } from '../../errors/index.ts';
 import {
   isObject,
@@ -10,6 +9,7 @@ import {
   shadowDocumentSchema,
   type TopicKind,
 } from '../../protocol/index.ts';
+import { serial } from '../../structures/index.ts';
 import type { Link } from './device-link.ts';
 
 /** The topics that a shadow client subscribes to. */

@@ -1,8 +1,8 @@
 import { dirname, join } from 'node:path';
 import { z } from 'zod';
-import { serial } from '../../collections/index.ts';
 import { errnoOf, LatticeError } from '../../errors/index.ts';
 import { readProtectedFile, writeProtectedFile } from '../../files/index.ts';
+import { serial } from '../../structures/index.ts';
 import { type Clock, delay, repeat, type Timer } from '../../time/index.ts';
 import type { Link } from '../link/index.ts';
 import { LossMarker } from './loss-marker.ts';

@@ -1,9 +1,9 @@
 import { readFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import { serial } from '../../collections/index.ts';
 import { errnoOf } from '../../errors/index.ts';
 import { removeIfThere, syncDirectory, writeFileAtomic } from '../../files/index.ts';
 import { type MemoryLoss, memoryLossSchema } from '../../protocol/index.ts';
+import { serial } from '../../structures/index.ts';
 import type { Clock, Timer } from '../../time/index.ts';
 import type { Link } from '../link/index.ts';
 

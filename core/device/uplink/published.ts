@@ -1,7 +1,7 @@
 import { readFile } from 'node:fs/promises';
-import { serial } from '../../collections/index.ts';
 import { errnoOf, LatticeError, messageOf } from '../../errors/index.ts';
 import { writeFileAtomic } from '../../files/index.ts';
+import { serial } from '../../structures/index.ts';
 import type { Clock, Timer } from '../../time/index.ts';
 import { type Span, Spans } from './spans.ts';
 

@@ -1,4 +1,4 @@
-import { WEEKDAYS } from '../../protocol/alert-selection.ts';
+import { WEEKDAYS } from '../../protocol/alerts/alert-selection.ts';
 import { parseTimestamp, utcOffsetMs } from '../../protocol/payload/timestamps.ts';
 import { bucketStart, DAY_MS } from '../../time/index.ts';
 import { MINUTE_MS } from '../../time/units.ts';

@@ -1,5 +1,5 @@
 /* Decides when a time-of-use rate applies. The web console imports this file too, so it must run in a browser. */
-import { WEEKDAYS } from '../../protocol/alert-selection.ts';
+import { WEEKDAYS } from '../../protocol/alerts/alert-selection.ts';
 
 export const RATES_MAX = 24;
 export type Weekday = (typeof WEEKDAYS)[number];

@@ -1,4 +1,4 @@
-import { getOrCreate } from '../../collections/index.ts';
+import { getOrCreate } from '../../structures/index.ts';
 import { DAY_MS, inBuckets, minus, type Span, union } from '../../time/index.ts';
 import { HOUR_MS, MINUTE_MS } from '../../time/units.ts';
 import type { Summary } from '../aggregate.ts';

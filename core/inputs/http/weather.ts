@@ -5,7 +5,7 @@ import { payloadOf, stateMessage } from './messages.ts';
 
 /*
  * Reads Weather Underground's PWS upload protocol, and Ecowitt's extension of it. Ecowitt's keys and units are those of
- * https://github.com/home-assistant-libs/aioecowitt. The stored names give each field its role: see core/protocol/field-kinds.ts.
+ * https://github.com/home-assistant-libs/aioecowitt. The stored names give each field its role: see core/protocol/devices/field-kinds.ts.
  */
 
 /** A key, its stored name, the unit that is sent, and the metric to convert as if the name is not a known one. */

@@ -1,5 +1,5 @@
-import { getOrCreate } from '../../collections/index.ts';
 import { LatticeError } from '../../errors/index.ts';
+import { getOrCreate } from '../../structures/index.ts';
 import type { Clock } from '../../time/index.ts';
 import { encode } from '../codec.ts';
 import { pointsOf, type RegisterMap } from '../map.ts';

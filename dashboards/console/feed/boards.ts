@@ -4,7 +4,7 @@ import { LatticeError } from '../../../core/errors/index.ts';
 import { ALERTS } from '../../../core/operations/alerts.ts';
 import { AUTOMATIONS } from '../../../core/operations/automations.ts';
 import { BOARDS } from '../../../core/operations/boards.ts';
-import type { ActiveAlert } from '../../../core/protocol/alert-rules.ts';
+import type { ActiveAlert } from '../../../core/protocol/alerts/alert-rules.ts';
 import type { Board, BoardList } from '../../../core/protocol/boards.ts';
 import type { Clock } from '../../../core/time/index.ts';
 import type { TileData } from '../model/types.ts';

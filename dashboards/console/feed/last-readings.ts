@@ -1,8 +1,8 @@
 import type { AccountDirectory } from '../../../core/auth/index.ts';
 import { splitLines } from '../../../core/bytes/index.ts';
-import { nextTurn } from '../../../core/collections/index.ts';
 import { DEVICES } from '../../../core/operations/devices.ts';
 import { isProbe } from '../../../core/protocol/index.ts';
+import { nextTurn } from '../../../core/structures/index.ts';
 import { type Clock, repeat, type Timer } from '../../../core/time/index.ts';
 import type { DeviceTable } from '../model/devices.ts';
 import type { GatewayClient } from './gateways.ts';

@@ -1,7 +1,7 @@
 import { type Scope, seesSite } from '../../../core/auth/index.ts';
-import { getOrCreate } from '../../../core/collections/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { SITES, type SiteAlert } from '../../../core/operations/sites.ts';
+import { getOrCreate } from '../../../core/structures/index.ts';
 import { DeviceTable } from '../model/devices.ts';
 import { type TileSources, Tiles, type UnitChangeOf } from './tiles.ts';
 

@@ -1,4 +1,4 @@
-import type { ActiveAlert } from '../../../core/protocol/alert-rules.ts';
+import type { ActiveAlert } from '../../../core/protocol/alerts/alert-rules.ts';
 import type { Board } from '../../../core/protocol/boards.ts';
 import type { MetricKind } from './metric-order.ts';
 import type { DeviceRow, TileData } from './types.ts';

@@ -1,6 +1,5 @@
 import type { SilenceLimit } from '../../../core/liveness/index.ts';
-import type { SwitchView } from '../../../core/protocol/automations.ts';
-import type { ClockAverage } from '../../../core/protocol/clock-status.ts';
+import type { SwitchView } from '../../../core/protocol/automations/automations.ts';
 import type {
   ClockFault,
   ClockRow,
@@ -11,6 +10,7 @@ import type {
   ReadingAccount,
   TimeReferenceStatus,
 } from '../../../core/protocol/index.ts';
+import type { ClockAverage } from '../../../core/protocol/status/clock-status.ts';
 
 /** JSON types shared by the console's server and page. `atMs` and `lastSeenMs` are the server's wall time. */
 export type PartState = 'up' | 'down' | 'unknown';

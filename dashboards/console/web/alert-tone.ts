@@ -1,4 +1,4 @@
-import type { ActiveAlert } from '../../../core/protocol/alert-rules.ts';
+import type { ActiveAlert } from '../../../core/protocol/alerts/alert-rules.ts';
 
 export const missingText = (isFlapping?: boolean): string => (isFlapping ? 'Keeps dropping out' : 'No data');
 

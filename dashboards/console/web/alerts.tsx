@@ -1,7 +1,7 @@
 import { type ComponentChildren, createContext } from 'preact';
 import { useContext, useMemo } from 'preact/hooks';
 import { ALERTS } from '../../../core/operations/alerts.ts';
-import type { ActiveAlert, AlertsView } from '../../../core/protocol/alert-rules.ts';
+import type { ActiveAlert, AlertsView } from '../../../core/protocol/alerts/alert-rules.ts';
 import { metricLabel } from './format.ts';
 import { type Resource, useGateway } from './hooks.ts';
 import { useOverview } from './live.ts';

@@ -1,4 +1,4 @@
-import { metricLabel, valueWord } from '../../../core/protocol/words.ts';
+import { metricLabel, valueWord } from '../../../core/protocol/wording/words.ts';
 import { display } from './units.ts';
 
 export { metricLabel };

@@ -1,5 +1,5 @@
 import type { Exchange } from '../../../core/clock-sync/mesh-time/index.ts';
-import type { ClockAverage } from '../../../core/protocol/clock-status.ts';
+import type { ClockAverage } from '../../../core/protocol/status/clock-status.ts';
 import type { ClockStep } from '../../../core/time/index.ts';
 import type { ProbePath } from './member-view.ts';
 import type { ClockMessage } from './messages.ts';

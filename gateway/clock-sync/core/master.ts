@@ -8,7 +8,7 @@ import {
   type SlewedClock,
   shownAt,
 } from '../../../core/clock-sync/mesh-time/index.ts';
-import type { ClockAverage } from '../../../core/protocol/clock-status.ts';
+import type { ClockAverage } from '../../../core/protocol/status/clock-status.ts';
 import type { StepCause } from '../../../core/time/index.ts';
 import { type ClockReading, faultTolerantAverage, medianOf } from './average.ts';
 import { type MemberClock, MemberView } from './member-view.ts';

@@ -1,5 +1,5 @@
-import { interned } from '../../../core/collections/index.ts';
 import { type Pace, UNKNOWN_PACE } from '../../../core/liveness/index.ts';
+import { interned } from '../../../core/structures/index.ts';
 import { HOUR_MS, MINUTE_MS } from '../../../core/time/units.ts';
 import type { Arrival, LiveDevice } from '../registry/index.ts';
 

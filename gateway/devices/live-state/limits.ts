@@ -1,4 +1,3 @@
-import { getOrCreate } from '../../../core/collections/index.ts';
 import {
   learnedLimitMs,
   limitForGapMs,
@@ -8,6 +7,7 @@ import {
   sleepMs,
   UNKNOWN_PACE,
 } from '../../../core/liveness/index.ts';
+import { getOrCreate } from '../../../core/structures/index.ts';
 import type { Arrival, DeviceEntry } from '../registry/index.ts';
 import { isClimate, isSampled, maySleep, own, valueKindOf } from '../registry/quantity.ts';
 import { isLate } from './freshness.ts';

@@ -1,7 +1,7 @@
-import { type Quota, Quotas, RecentRefusals } from '../../../core/collections/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { DEVICES_MAX } from '../../../core/process/index.ts';
 import { countWork, isProbe, METRICS, PAYLOAD_LIMITS } from '../../../core/protocol/index.ts';
+import { type Quota, Quotas, RecentRefusals } from '../../../core/structures/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
 import type { SharedState } from '../../cluster/crdt/index.ts';
 import { type DeviceDoc, evictionOrder, type PasserBy, passerBy } from './passers-by.ts';

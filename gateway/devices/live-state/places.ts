@@ -9,7 +9,7 @@ export const AVAILABILITY_LEAF = '=availability';
 export const SEEN_LEAF = '=seen';
 /** How often the device's metrics arrive; see freshness.ts. */
 export const FRESHNESS_LEAF = '=fresh';
-/** What alert rules have seen of the device; see gateway/features/alerts/reporting-log.ts. */
+/** What alert rules have seen of the device; see gateway/features/alerts/no-data/reporting-log.ts. */
 export const REPORTING_LEAF = '=reporting';
 export const INPUT_LEAF = '=input';
 /** Where the device takes switch commands. */

@@ -1,8 +1,8 @@
-import { getOrCreate, interned } from '../../../core/collections/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { type Pace, PaceLearner } from '../../../core/liveness/index.ts';
 import type { DeviceSnapshot } from '../../../core/operations/devices.ts';
 import type { DeviceMeta, MetricValue, Values } from '../../../core/protocol/index.ts';
+import { getOrCreate, interned } from '../../../core/structures/index.ts';
 import {
   type BatteryScale,
   Column,

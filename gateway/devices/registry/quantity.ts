@@ -1,4 +1,3 @@
-import { getOrCreate } from '../../../core/collections/index.ts';
 import type { ValueKind } from '../../../core/liveness/index.ts';
 import type { DeviceSnapshot } from '../../../core/operations/devices.ts';
 import {
@@ -10,6 +9,7 @@ import {
   rolesOf,
   unitInName,
 } from '../../../core/protocol/index.ts';
+import { getOrCreate } from '../../../core/structures/index.ts';
 import { type BatteryScale, isBareBattery, nextScale } from '../../series/index.ts';
 
 /* Decides which of a device's fields measure a quantity, such as temperature, from their names, units and roles. */

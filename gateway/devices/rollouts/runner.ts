@@ -1,8 +1,8 @@
 import type { Logger } from 'pino';
-import { serial } from '../../../core/collections/index.ts';
 import { encodeWanted, RELEASE_SETTING } from '../../../core/device/updates/index.ts';
 import { codeOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
 import type { FencingToken, Json } from '../../../core/protocol/index.ts';
+import { serial } from '../../../core/structures/index.ts';
 import { type Clock, delay } from '../../../core/time/index.ts';
 import { claimFence, isHolder } from '../../cluster/coordination/index.ts';
 import type { DeviceChange } from '../desired-config/index.ts';

@@ -25,7 +25,7 @@ import {
   HEARTBEAT_KEY,
   ruleKey,
   SERVICES_KEY,
-} from './records.ts';
+} from './state/records.ts';
 
 /** A rule's record includes its silences. */
 export const ALERT_RULES: Declaration<RuleRecord> = {

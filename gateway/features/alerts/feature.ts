@@ -9,13 +9,13 @@ import { restartLagMs } from '../../devices/live-state/index.ts';
 import type { EditEvent } from '../../edits/index.ts';
 import { isCaughtUp } from '../../pipeline/accounting/index.ts';
 import type { Feature, Running, Site } from '../../wiring/index.ts';
-import { consoleLink } from './console-link.ts';
+import { consoleLink } from './delivery/console-link.ts';
 import { DowntimeWatch } from './downtime-file.ts';
-import { savedSchema } from './fallback.ts';
+import { savedSchema } from './engine/fallback.ts';
 import { AlertService, clockFindings, fillAlertMetrics } from './index.ts';
 import { EventArchive } from './past/archive.ts';
 import { alertRoutes } from './routes.ts';
-import { alarmAfterMs } from './silence-limits.ts';
+import { alarmAfterMs } from './setup/silence-limits.ts';
 
 const LOW_WEAR_FACTOR = 10;
 /** Extra lag allowed in devices' last-seen times, for the feed's fetch interval and CRDT replication. */

@@ -1,6 +1,6 @@
 import { count } from '../../../core/command/output.ts';
 import type { RestorePolicy } from '../../collections/index.ts';
-import { HEARTBEAT_KEY, PREFIX, ruleKey, withoutAcks } from './records.ts';
+import { HEARTBEAT_KEY, PREFIX, ruleKey, withoutAcks } from './state/records.ts';
 
 export const alertsRestore: RestorePolicy<{ alertRules: number }>[] = [
   {

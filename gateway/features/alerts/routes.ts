@@ -2,12 +2,12 @@ import type { FastifyInstance } from 'fastify';
 import type { z } from 'zod';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { ALERTS } from '../../../core/operations/alerts.ts';
-import type { AlertRule } from '../../../core/protocol/alert-rules.ts';
+import type { AlertRule } from '../../../core/protocol/alerts/alert-rules.ts';
 import { router } from '../../api/router.ts';
 import { openSource } from '../../history/index.ts';
 import type { Site } from '../../wiring/index.ts';
 import type { AlertService } from './index.ts';
-import { shortWaits } from './silence-limits.ts';
+import { shortWaits } from './setup/silence-limits.ts';
 
 export function alertRoutes(
   app: FastifyInstance,

@@ -1,7 +1,6 @@
 import { z } from 'zod';
 import type { Sees } from '../../../core/auth/index.ts';
 import { tryParseJson } from '../../../core/bytes/index.ts';
-import { inSlices } from '../../../core/collections/index.ts';
 import { LatticeError, messageOf } from '../../../core/errors/index.ts';
 import type { TimeRange } from '../../../core/history/index.ts';
 import {
@@ -10,8 +9,8 @@ import {
   type AlertPreviewRequest,
   type MetricAlerts,
 } from '../../../core/operations/alerts.ts';
-import type { AlertAckRequest, AlertUnsilence } from '../../../core/protocol/alert-rules.ts';
-import type { HeartbeatRequest, HeartbeatView } from '../../../core/protocol/heartbeat.ts';
+import type { AlertAckRequest, AlertUnsilence } from '../../../core/protocol/alerts/alert-rules.ts';
+import type { HeartbeatRequest, HeartbeatView } from '../../../core/protocol/alerts/heartbeat.ts';
 import {
   type AlertEvent,
   type AlertNotification,
@@ -24,6 +23,7 @@ import {
   storedName,
 } from '../../../core/protocol/index.ts';
 import { randomDigits } from '../../../core/random/index.ts';
+import { inSlices } from '../../../core/structures/index.ts';
 import { minus } from '../../../core/time/index.ts';
 import type { UnitSystem } from '../../../core/units/index.ts';
 import type { AuditAuthor } from '../../cluster/audit-log/index.ts';
@@ -33,8 +33,6 @@ import type { DeviceEntry } from '../../devices/registry/index.ts';
 import type { Edit } from '../../edits/index.ts';
 import { SETTING_KEYS } from '../../settings/index.ts';
 import { ALERT_RULES, AWAY, CONTACTS, HEARTBEAT } from './collection.ts';
-import { ContactSetup } from './contact-setup.ts';
-import { type Caller, Contacts } from './contacts.ts';
 import {
   type Alert,
   acknowledge,
@@ -50,21 +48,23 @@ import {
   withParts,
   writtenWhen,
 } from './core/index.ts';
-import { currentOf } from './current.ts';
-import { type Archived, completeSinceMs, eventsOf, isRecorded, versionAt } from './device-log.ts';
-import { Engine, type EngineOptions } from './engine.ts';
-import { metricAlerts } from './metric-alerts.ts';
-import { movedEvents, presentName } from './moves.ts';
+import { Engine, type EngineOptions } from './engine/engine.ts';
+import { silenceNotice, tallyOf } from './evaluation/silence-notice.ts';
 import { type PreviewOptions, preview } from './past/preview.ts';
 import type { Version } from './past/replay.ts';
 import { RuleLog } from './past/rule-log.ts';
-import { deviceLabel, plainWords } from './plain-words.ts';
-import { type EventRecord, HEAD_KEY, put, stateWrites, targetsOf } from './records.ts';
-import { existing, plain, RuleBook, type RuleChange, type RuleRequest } from './rule-book.ts';
-import { Scoped } from './scoped.ts';
-import { silenceNotice, tallyOf } from './silence-notice.ts';
-import { activeAlerts, activeText, deliveriesOf, type HistoryQuery, historyOf, ruleView } from './views.ts';
-import { ALIKE_MAX, checkRule, type RuleCheck, type WarningSources } from './warnings.ts';
+import { ContactSetup } from './setup/contact-setup.ts';
+import { type Caller, Contacts } from './setup/contacts.ts';
+import { existing, plain, RuleBook, type RuleChange, type RuleRequest } from './setup/rule-book.ts';
+import { ALIKE_MAX, checkRule, type RuleCheck, type WarningSources } from './setup/warnings.ts';
+import { type Archived, completeSinceMs, eventsOf, isRecorded, versionAt } from './state/device-log.ts';
+import { movedEvents, presentName } from './state/moves.ts';
+import { type EventRecord, HEAD_KEY, put, stateWrites, targetsOf } from './state/records.ts';
+import { currentOf } from './views/current.ts';
+import { metricAlerts } from './views/metric-alerts.ts';
+import { deviceLabel, plainWords } from './views/plain-words.ts';
+import { Scoped } from './views/scoped.ts';
+import { activeAlerts, activeText, deliveriesOf, type HistoryQuery, historyOf, ruleView } from './views/views.ts';
 
 /** Only this many active alerts in a response get a `text` and a `currentValue`, to limit the cost: every open console page polls them. */
 const WORDED_MAX = 200;

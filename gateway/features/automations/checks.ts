@@ -1,6 +1,6 @@
 import { LatticeError } from '../../../core/errors/index.ts';
-import { DAYS, dailyOf, runsOf } from '../../../core/protocol/automation-runs.ts';
-import { span } from '../../../core/protocol/automation-text.ts';
+import { DAYS, dailyOf, runsOf } from '../../../core/protocol/automations/automation-runs.ts';
+import { span } from '../../../core/protocol/wording/automation-text.ts';
 import { checkThreshold, readsField } from '../alerts/core/index.ts';
 import { refuse } from './actions.ts';
 import { type Directory, inputName, inputsFrom, thresholdOf } from './core/condition.ts';

@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { automationRequestSchema } from '../../../core/protocol/automations.ts';
+import { automationRequestSchema } from '../../../core/protocol/automations/automations.ts';
 import type { Declaration, NameChange, RestorePolicy } from '../../collections/index.ts';
 import { movedLocations, movedSelector, movedWhen, selectedRefs } from '../alerts/core/index.ts';
 import { conflictOf } from './checks.ts';

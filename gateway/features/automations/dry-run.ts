@@ -1,4 +1,4 @@
-import type { AutomationTest } from '../../../core/protocol/automations.ts';
+import type { AutomationTest } from '../../../core/protocol/automations/automations.ts';
 import { isSameText, parseValue } from '../../../core/protocol/index.ts';
 import { readsField } from '../alerts/core/index.ts';
 import { actionText, refuse } from './actions.ts';

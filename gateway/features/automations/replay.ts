@@ -1,6 +1,6 @@
-import { nextTurn } from '../../../core/collections/index.ts';
 import type { Source } from '../../../core/history/index.ts';
-import type { AutomationPreview } from '../../../core/protocol/automations.ts';
+import type { AutomationPreview } from '../../../core/protocol/automations/automations.ts';
+import { nextTurn } from '../../../core/structures/index.ts';
 import { DAY_MS } from '../../../core/time/units.ts';
 import type { DeviceEntry } from '../../devices/registry/index.ts';
 import { storedSamples } from '../alerts/index.ts';

@@ -2,7 +2,7 @@ import type { FastifyInstance } from 'fastify';
 import type { z } from 'zod';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { AUTOMATIONS } from '../../../core/operations/automations.ts';
-import type { SwitchView } from '../../../core/protocol/automations.ts';
+import type { SwitchView } from '../../../core/protocol/automations/automations.ts';
 import type { Clock } from '../../../core/time/index.ts';
 import { adminAccess } from '../../api/admin-access.ts';
 import { router } from '../../api/router.ts';

@@ -1,13 +1,13 @@
 import { randomUUID } from 'node:crypto';
 import type { SiteKeyRing } from '../../../core/auth/index.ts';
-import { getOrCreate } from '../../../core/collections/index.ts';
 import { LatticeError, messageOf } from '../../../core/errors/index.ts';
 import type { SilenceLimit } from '../../../core/liveness/index.ts';
 import { shortWaitWarning } from '../../../core/liveness/words.ts';
 import { AUTOMATIONS } from '../../../core/operations/automations.ts';
-import type * as api from '../../../core/protocol/automations.ts';
-import { AUTOMATIONS_MAX } from '../../../core/protocol/automations.ts';
+import type * as api from '../../../core/protocol/automations/automations.ts';
+import { AUTOMATIONS_MAX } from '../../../core/protocol/automations/automations.ts';
 import type { GatewayStatus } from '../../../core/protocol/index.ts';
+import { getOrCreate } from '../../../core/structures/index.ts';
 import { type Clock, delay, HOUR_MS } from '../../../core/time/index.ts';
 import type { DeviceEntry } from '../../devices/registry/index.ts';
 import {

@@ -1,7 +1,7 @@
-import { getOrCreate } from '../../../core/collections/index.ts';
 import { SILENCE_MS } from '../../../core/liveness/index.ts';
 import { DEVICES_MAX } from '../../../core/process/index.ts';
 import { isProbe, shardOf } from '../../../core/protocol/index.ts';
+import { getOrCreate } from '../../../core/structures/index.ts';
 import { type Clock, DAY_MS, type Timer } from '../../../core/time/index.ts';
 import { type DeviceEntry, type LiveDevice, liveValue } from '../../devices/registry/index.ts';
 import type { IsDeleted } from '../../edits/index.ts';

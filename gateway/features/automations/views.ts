@@ -1,7 +1,7 @@
-import { finalState } from '../../../core/protocol/automation-runs.ts';
-import { span } from '../../../core/protocol/automation-text.ts';
-import type { Automation, SwitchView } from '../../../core/protocol/automations.ts';
+import { finalState } from '../../../core/protocol/automations/automation-runs.ts';
+import type { Automation, SwitchView } from '../../../core/protocol/automations/automations.ts';
 import { fnv1a } from '../../../core/protocol/index.ts';
+import { span } from '../../../core/protocol/wording/automation-text.ts';
 import { actionText } from './actions.ts';
 import { unknownText } from './core/condition.ts';
 import { keyOf, onOff, type Rule, switchKey, switchName, type Target } from './core/rule.ts';

@@ -1,7 +1,7 @@
 import type { Identity } from '../../../core/auth/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { CLIENTS } from '../../../core/operations/clients.ts';
-import { type ClientsQuery, firstClients } from '../../../core/protocol/clients.ts';
+import { type ClientsQuery, firstClients } from '../../../core/protocol/mqtt/clients.ts';
 import { adminAccess, router } from '../../api/index.ts';
 import type { Feature, Site } from '../../wiring/index.ts';
 

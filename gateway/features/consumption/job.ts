@@ -1,4 +1,3 @@
-import { getOrCreate } from '../../../core/collections/index.ts';
 import { oneLine } from '../../../core/command/output.ts';
 import { codeOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
 import {
@@ -9,6 +8,7 @@ import {
   periodsOf,
 } from '../../../core/history/index.ts';
 import { guessedKindOf } from '../../../core/protocol/index.ts';
+import { getOrCreate } from '../../../core/structures/index.ts';
 import { type Clock, delay } from '../../../core/time/index.ts';
 import { followMeter, type Turns } from './follow.ts';
 import { type Survey, stopWatching, surveyOf } from './survey.ts';

@@ -4,7 +4,6 @@
  * update is repeated.
  */
 import { crc32 } from 'node:zlib';
-import { getOrCreate } from '../../../core/collections/index.ts';
 import {
   ALL_TIME,
   type ConsumptionQuery,
@@ -22,6 +21,7 @@ import {
   type TimeRange,
   widened,
 } from '../../../core/history/index.ts';
+import { getOrCreate } from '../../../core/structures/index.ts';
 import { bucketStart, MINUTE_MS, type Span, union } from '../../../core/time/index.ts';
 import { AMOUNTS, INPUTS, rounded, type Slots, type Tags, type Target } from './targets.ts';
 

@@ -1,5 +1,4 @@
 import type { Sees } from '../../../core/auth/index.ts';
-import type { Quota } from '../../../core/collections/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import {
   ancestorsOf,
@@ -13,6 +12,7 @@ import {
 import { quotasOf } from '../../../core/net/http/index.ts';
 import { METERS } from '../../../core/operations/energy.ts';
 import { storedName } from '../../../core/protocol/index.ts';
+import type { Quota } from '../../../core/structures/index.ts';
 import { actorOf, adminAccess, type Route, router } from '../../api/index.ts';
 import { factsOf, openSource, storedMetric } from '../../history/index.ts';
 import type { Feature, Site } from '../../wiring/index.ts';

@@ -1,5 +1,5 @@
-import { getOrCreate } from '../../../core/collections/index.ts';
 import { deviceKey, METRICS, matchesPattern } from '../../../core/protocol/index.ts';
+import { getOrCreate } from '../../../core/structures/index.ts';
 import type { Coordinator } from '../../cluster/coordination/index.ts';
 import { SHADOWS } from '../../devices/shadows/index.ts';
 import type { Site } from '../../wiring/index.ts';

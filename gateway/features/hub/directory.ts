@@ -2,7 +2,7 @@ import { CHECK_HEARTBEATS, type Item } from '../../../core/hub/state.ts';
 import { offsetText } from '../../../core/hub/state-clock.ts';
 import type { HubMember } from '../../../core/operations/hub.ts';
 import type { SiteContacts, SiteDetail, SiteFigures, SiteSummary } from '../../../core/operations/sites.ts';
-import { ALERT_SEVERITIES } from '../../../core/protocol/alert-selection.ts';
+import { ALERT_SEVERITIES } from '../../../core/protocol/alerts/alert-selection.ts';
 import { type Clock, DAY_MS } from '../../../core/time/index.ts';
 import type { UnitSystem } from '../../../core/units/index.ts';
 import type { Descriptions } from './eras.ts';

@@ -1,8 +1,8 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import type { Quota } from '../../../core/collections/index.ts';
 import { codeOf, LatticeError } from '../../../core/errors/index.ts';
 import { BODY_BYTES_MAX } from '../../../core/hub/envelope.ts';
 import { HEADER_BYTES } from '../../../core/hub/handshake.ts';
+import type { Quota } from '../../../core/structures/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
 import type { Outcome, Sessions } from './sessions.ts';
 

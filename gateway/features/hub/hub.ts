@@ -1,9 +1,9 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { allSiteKeys } from '../../../core/auth/index.ts';
-import type { Quotas } from '../../../core/collections/index.ts';
 import { codeOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
 import { hubKeyOf } from '../../../core/hub/cipher.ts';
 import { SECTION, type Section } from '../../../core/hub/sections.ts';
+import type { Quotas } from '../../../core/structures/index.ts';
 import { openNoisePins, type Site } from '../../wiring/index.ts';
 import { deletionsReceiver } from './deletions/deletions.ts';
 import { serveRequest } from './endpoint.ts';

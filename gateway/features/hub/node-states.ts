@@ -1,5 +1,4 @@
 import { tryParseJson } from '../../../core/bytes/index.ts';
-import { getOrCreate } from '../../../core/collections/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import {
   digestOf,
@@ -12,6 +11,7 @@ import {
 } from '../../../core/hub/state.ts';
 import type { SiteFigures } from '../../../core/operations/sites.ts';
 import { isMeshName, type Point } from '../../../core/protocol/index.ts';
+import { getOrCreate } from '../../../core/structures/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
 import type { SharedState, StateValue } from '../../cluster/crdt/index.ts';
 import { ClockEstimate } from './clock-estimate.ts';

@@ -1,5 +1,4 @@
 import { randomBytes } from 'node:crypto';
-import { getOrCreate } from '../../../core/collections/index.ts';
 import { codeOf, LatticeError } from '../../../core/errors/index.ts';
 import type { Channel, KeyPair } from '../../../core/hub/cipher.ts';
 import { BODY_BYTES_MAX, packResults, unpackSections } from '../../../core/hub/envelope.ts';
@@ -12,6 +11,7 @@ import {
   TICKET_BYTES,
 } from '../../../core/hub/handshake.ts';
 import type { Section } from '../../../core/hub/sections.ts';
+import { getOrCreate } from '../../../core/structures/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
 import { Allowance } from './allowance.ts';
 import type { Members } from './members.ts';

@@ -1,4 +1,3 @@
-import { getOrCreate } from '../../../core/collections/index.ts';
 import {
   ColumnChoices,
   type FileOptions,
@@ -22,6 +21,7 @@ import {
   textField,
 } from '../../../core/protocol/index.ts';
 import { escapeName, quoteString } from '../../../core/store-client/index.ts';
+import { getOrCreate } from '../../../core/structures/index.ts';
 import { encodeLine } from '../../outputs/line-protocol/index.ts';
 import type { ImportPiece } from './bodies.ts';
 import { withLiveTypes } from './sources.ts';

@@ -2,8 +2,13 @@ import type { FileReport } from '../../../core/data-files/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { HEADER_FIELDS } from '../../../core/history/index.ts';
 import { type ParsedLine, parseLines, parseSeriesKey } from '../../../core/line-protocol/index.ts';
+import {
+  guessedKindOf,
+  isNumberKind,
+  NUMBER_KINDS,
+  type NumberKind,
+} from '../../../core/protocol/devices/number-kinds.ts';
 import { isRawField, MEASUREMENTS, metricOf, ROLLUP_BUCKET_MS } from '../../../core/protocol/index.ts';
-import { guessedKindOf, isNumberKind, NUMBER_KINDS, type NumberKind } from '../../../core/protocol/number-kinds.ts';
 import type { ImportPiece } from './bodies.ts';
 import { underPresentNames } from './edited.ts';
 

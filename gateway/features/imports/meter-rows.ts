@@ -1,10 +1,11 @@
 /* Finds out whether a meter's column holds totals or amounts, and sees to it that no time is counted twice. */
-import { getOrCreate } from '../../../core/collections/index.ts';
+
 import type { FileReport, Table, TableRow } from '../../../core/data-files/index.ts';
 import { quantityOf } from '../../../core/data-files/quantities.ts';
 import { isMeterUnit, type MetricUnit } from '../../../core/data-files/units.ts';
+import { guessedKindOf, type NumberKind } from '../../../core/protocol/devices/number-kinds.ts';
 import { metricOf } from '../../../core/protocol/index.ts';
-import { guessedKindOf, type NumberKind } from '../../../core/protocol/number-kinds.ts';
+import { getOrCreate } from '../../../core/structures/index.ts';
 import { DAY_MS, HOUR_MS } from '../../../core/time/units.ts';
 import { type ImportKinds, METRICS_MAX } from './kinds.ts';
 import { type Bucket, compare, type Interval, runningSince, type StoredHistory } from './stored-history.ts';

@@ -1,10 +1,11 @@
 /* Converts Lattice's own exports to line protocol. Unlike in other files, no name is recognized and no value converted, unless the user asks. */
-import { getOrCreate } from '../../../core/collections/index.ts';
+
 import { ColumnChoices, type FileReport, parseNumber, standardUnit } from '../../../core/data-files/index.ts';
 import type { MetricUnit } from '../../../core/data-files/units.ts';
 import { converterOf, deviceId, fieldName, metricOf, textField } from '../../../core/protocol/index.ts';
 import { pathOf } from '../../../core/protocol/payload/fields.ts';
 import { escapeName, quoteString } from '../../../core/store-client/index.ts';
+import { getOrCreate } from '../../../core/structures/index.ts';
 import { MINUTE_MS } from '../../../core/time/index.ts';
 import type { ImportPiece } from './bodies.ts';
 import { type MappingOptions, RESERVED } from './influx-mapping.ts';

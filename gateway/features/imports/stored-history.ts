@@ -1,7 +1,8 @@
 /* Compares a file's rows with the history that the site already has, in readings or in rollups. */
-import { getOrCreate } from '../../../core/collections/index.ts';
+
 import { ROLLUP_BUCKET_MS, rollupField } from '../../../core/protocol/index.ts';
 import { quoteIdentifier } from '../../../core/store-client/index.ts';
+import { getOrCreate } from '../../../core/structures/index.ts';
 import { bucketStart } from '../../../core/time/index.ts';
 import type { lineEditor } from './edited.ts';
 import type { Select } from './stored-times.ts';

@@ -2,9 +2,10 @@
  * An export has milliseconds, but a stored timestamp also has a sub-millisecond part that keeps readings distinct. Written as they are, a
  * site's own readings would therefore be stored twice.
  */
-import { getOrCreate } from '../../../core/collections/index.ts';
+
 import { type FieldValue, type ParsedLine, parseLines } from '../../../core/line-protocol/index.ts';
 import { quoteIdentifier, type Series } from '../../../core/store-client/index.ts';
+import { getOrCreate } from '../../../core/structures/index.ts';
 import { encodeLine } from '../../outputs/line-protocol/index.ts';
 
 const PAGE_ROWS = 10_000;

@@ -1,12 +1,12 @@
 /* Converts an uploaded file. It posts each batch of lines and waits until that is stored, and then posts the result. */
 import { once } from 'node:events';
 import { parentPort, workerData } from 'node:worker_threads';
-import { getOrCreate } from '../../../core/collections/index.ts';
 import { inFormWords } from '../../../core/data-files/form.ts';
 import { openTextFile } from '../../../core/data-files/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { type ParsedLine, parseLines } from '../../../core/line-protocol/index.ts';
 import type { ImportResult } from '../../../core/operations/adding.ts';
+import { getOrCreate } from '../../../core/structures/index.ts';
 import { lineEditor, underPresentNames } from './edited.ts';
 import { readImport } from './read.ts';
 import { storedHistory } from './stored-history.ts';

@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { acknowledgedStoreGap } from '../../../core/local-mesh/index.ts';
-import { brokerHealthSchema } from '../../../core/protocol/health.ts';
 import { gatewayStatusSchema, meshAccount, meshDelivery } from '../../../core/protocol/index.ts';
+import { brokerHealthSchema } from '../../../core/protocol/status/health.ts';
 import type { SiteFacts } from '../../../core/protocol/verdict.ts';
 import type { Transport } from '../../cluster/transport/index.ts';
 import { defineMethod, Rpc } from '../../cluster/transport/rpc/index.ts';

@@ -13,7 +13,7 @@ import {
 } from '../../../core/history/index.ts';
 import type { ReportRequest } from '../../../core/operations/reports.ts';
 import { isRawField, rolesOf, storedName } from '../../../core/protocol/index.ts';
-import { metricLabel } from '../../../core/protocol/words.ts';
+import { metricLabel } from '../../../core/protocol/wording/words.ts';
 import { addMonths, type Limit, monthAt, type Report, sectionOf } from '../../../core/report/index.ts';
 import { union } from '../../../core/time/index.ts';
 import { displayUnit, markedUnit } from '../../../core/units/index.ts';

@@ -1,10 +1,10 @@
 import { hash } from 'node:crypto';
 import type { Logger } from 'pino';
-import { getOrCreate, inSlices } from '../../../core/collections/index.ts';
 import { messageOf } from '../../../core/errors/index.ts';
 import { ALL_TIME, type Calibration, type Source, type Tariff } from '../../../core/history/index.ts';
 import { type DeviceLabel, isFieldName, isMeshName } from '../../../core/protocol/index.ts';
 import type { OutputDescriptor } from '../../../core/store-client/index.ts';
+import { getOrCreate, inSlices } from '../../../core/structures/index.ts';
 import { type Clock, delay } from '../../../core/time/index.ts';
 import type { DeviceEntry } from '../../devices/registry/index.ts';
 import type { TimeSeriesStore } from '../../outputs/index.ts';

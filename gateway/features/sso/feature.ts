@@ -1,8 +1,8 @@
 import type { FastifyInstance, FastifyRequest } from 'fastify';
 import type { AccountEditor } from '../../../core/accounts/index.ts';
-import { serial } from '../../../core/collections/index.ts';
 import { codeOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
 import { SSO, SSO_CALLBACK_PATH, type SsoSettings, type SsoView } from '../../../core/operations/sso.ts';
+import { serial } from '../../../core/structures/index.ts';
 import { editDevices } from '../../admin/index.ts';
 import { actorOf, adminAccess, auditedRequest, router } from '../../api/index.ts';
 import type { Act } from '../../cluster/audit-log/index.ts';

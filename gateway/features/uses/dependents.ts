@@ -1,9 +1,9 @@
 import type { AccountDirectory } from '../../../core/auth/index.ts';
-import { getOrCreate } from '../../../core/collections/index.ts';
 import { referencesOf } from '../../../core/expression/index.ts';
 import type { Output } from '../../../core/gateway-client/index.ts';
 import type { USES } from '../../../core/operations/uses.ts';
 import { deviceKey, isProbe, isSameText, matchesPattern } from '../../../core/protocol/index.ts';
+import { getOrCreate } from '../../../core/structures/index.ts';
 import { type Ref, scopeRefs } from '../../collections/index.ts';
 import { importedAmong, type Site } from '../../wiring/index.ts';
 import { readsField, selects } from '../alerts/core/index.ts';

@@ -1,5 +1,5 @@
-import { serial } from '../../../core/collections/index.ts';
 import { USES } from '../../../core/operations/uses.ts';
+import { serial } from '../../../core/structures/index.ts';
 import { actorOf, adminAccess, type Route, router } from '../../api/index.ts';
 import { type Feature, importedAmong, type Site } from '../../wiring/index.ts';
 import { findUses, namesOf } from './dependents.ts';

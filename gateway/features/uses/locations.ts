@@ -1,10 +1,10 @@
 import { type AccountDirectory, changedRecord, scopeViewOf } from '../../../core/auth/index.ts';
-import { getOrCreate } from '../../../core/collections/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import type { Output } from '../../../core/gateway-client/index.ts';
 import { nearNames } from '../../../core/history/index.ts';
 import { renameSchema, USES } from '../../../core/operations/uses.ts';
 import { locationKey } from '../../../core/protocol/index.ts';
+import { getOrCreate } from '../../../core/structures/index.ts';
 import { delay } from '../../../core/time/index.ts';
 import { changeAccount, editDevices, LABELS } from '../../admin/index.ts';
 import { adminAccess } from '../../api/index.ts';

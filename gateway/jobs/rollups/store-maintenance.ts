@@ -1,6 +1,6 @@
-import { serial } from '../../../core/collections/index.ts';
 import { codeOf, messageOf } from '../../../core/errors/index.ts';
 import type { RollupOutcome } from '../../../core/store-client/index.ts';
+import { serial } from '../../../core/structures/index.ts';
 import { DAY_MS, delay, HOUR_MS, type Span, type TimeTrust } from '../../../core/time/index.ts';
 import { type Policy, type RollupMember, readPolicies, settlePolicy } from '../../outputs/index.ts';
 import type { Job, JobContext } from '../scheduler/index.ts';

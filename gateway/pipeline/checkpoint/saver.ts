@@ -1,6 +1,6 @@
 import type { Logger } from 'pino';
-import { inSlices, serial } from '../../../core/collections/index.ts';
 import { codeOf, messageOf } from '../../../core/errors/index.ts';
+import { inSlices, serial } from '../../../core/structures/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
 import type { RecordBuffer } from '../buffer/index.ts';
 import { type GatewayProgress, saveProgress } from './file.ts';

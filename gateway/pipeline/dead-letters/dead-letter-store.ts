@@ -1,8 +1,8 @@
 import { dirname } from 'node:path';
 import { z } from 'zod';
 import { tryParseJson } from '../../../core/bytes/index.ts';
-import { Quota } from '../../../core/collections/index.ts';
 import { jsonFields, recordDamage, unknownJsonKind } from '../../../core/files/index.ts';
+import { Quota } from '../../../core/structures/index.ts';
 import { type Clock, DAY_MS } from '../../../core/time/index.ts';
 import { type DurableLog, openLog } from '../../../core/wal/index.ts';
 import { IntervalSet } from '../accounting/index.ts';

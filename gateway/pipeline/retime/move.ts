@@ -1,4 +1,3 @@
-import { getOrCreate } from '../../../core/collections/index.ts';
 import {
   type ClockEra,
   deviceKey,
@@ -6,6 +5,7 @@ import {
   ReadingPoint,
   type StampedReading,
 } from '../../../core/protocol/index.ts';
+import { getOrCreate } from '../../../core/structures/index.ts';
 import { type Clock, PLAUSIBLE_SINCE_MS } from '../../../core/time/index.ts';
 import type { TimeSeriesStore } from '../../outputs/index.ts';
 import type { EditFilter } from '../edit-filter.ts';

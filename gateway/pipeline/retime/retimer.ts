@@ -1,7 +1,7 @@
 import type { Logger } from 'pino';
-import { getOrCreate } from '../../../core/collections/index.ts';
 import { codeOf, messageOf } from '../../../core/errors/index.ts';
 import { type ClockEra, type FeedResult, previousEraTag, type StampedReading } from '../../../core/protocol/index.ts';
+import { getOrCreate } from '../../../core/structures/index.ts';
 import { type Clock, delay, type Span } from '../../../core/time/index.ts';
 import type { Delivery } from '../accounting/index.ts';
 import type { RecordBuffer } from '../buffer/index.ts';

@@ -1,9 +1,9 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { Logger } from 'pino';
-import { serial } from '../../../core/collections/index.ts';
 import { codeOf, messageOf } from '../../../core/errors/index.ts';
 import type { ShardEntry, ShardMap, ShardsStatus, ShardsView } from '../../../core/protocol/index.ts';
 import type { Random } from '../../../core/random/index.ts';
+import { serial } from '../../../core/structures/index.ts';
 import { type Clock, delay } from '../../../core/time/index.ts';
 import { type Coordinator, follow } from '../../cluster/coordination/index.ts';
 import type { LoadReport } from './core/index.ts';

@@ -2,7 +2,6 @@ import { existsSync, readFileSync, renameSync, rmSync, statSync, writeFileSync }
 import { DatabaseSync, type SQLInputValue } from 'node:sqlite';
 import { crc32 } from 'node:zlib';
 import { correctBit } from '../../../core/bytes/index.ts';
-import { getOrCreate } from '../../../core/collections/index.ts';
 import { LatticeError, messageOf, unsupportedFormat } from '../../../core/errors/index.ts';
 import {
   checkFileFormat,
@@ -12,6 +11,7 @@ import {
   keyFor,
   unknownVersion,
 } from '../../../core/files/index.ts';
+import { getOrCreate } from '../../../core/structures/index.ts';
 import type { FieldType } from '../types.ts';
 import { type CatalogueCopy, readCopy, renewCopy, restoreCopy } from './copy.ts';
 import { hasImageCopy, openImage, readImage, writeImage } from './encrypted-image.ts';

@@ -1,7 +1,7 @@
-import { getOrCreate } from '../../../core/collections/index.ts';
 import { parseSeriesKey, type SeriesKey } from '../../../core/line-protocol/index.ts';
 import { MEASUREMENTS, ROLLUP_BUCKET_MS } from '../../../core/protocol/index.ts';
 import type { WatchRequest } from '../../../core/store-client/index.ts';
+import { getOrCreate } from '../../../core/structures/index.ts';
 import { DAY_MS, inBuckets, type Span, union } from '../../../core/time/index.ts';
 import { ERA_S } from '../era.ts';
 import type { Change } from '../journal/record.ts';

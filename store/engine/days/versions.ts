@@ -1,7 +1,7 @@
 import { randomInt } from 'node:crypto';
 import { statSync } from 'node:fs';
 import { crc32 } from 'node:zlib';
-import { getOrCreate } from '../../../core/collections/index.ts';
+import { getOrCreate } from '../../../core/structures/index.ts';
 import type { MeasurementRecord } from '../catalogue/index.ts';
 import type { ChunkFile } from '../chunks/index.ts';
 import { ERA_NS } from '../era.ts';

@@ -1,6 +1,6 @@
 import { Worker } from 'node:worker_threads';
-import { serial } from '../../../core/collections/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
+import { serial } from '../../../core/structures/index.ts';
 import type { Clock, Timer } from '../../../core/time/index.ts';
 import type { Job, JobResult } from './jobs.ts';
 import type { Answer } from './thread.ts';

@@ -1,4 +1,3 @@
-import { getOrCreate } from '../../../core/collections/index.ts';
 import { compareBytes } from '../../../core/line-protocol/index.ts';
 import {
   MEASUREMENTS,
@@ -9,6 +8,7 @@ import {
   rollupField,
 } from '../../../core/protocol/index.ts';
 import { escapeName } from '../../../core/store-client/index.ts';
+import { getOrCreate } from '../../../core/structures/index.ts';
 import { bucketStart, type Span } from '../../../core/time/index.ts';
 import type { Database, Measurement, Progress, Series } from '../types.ts';
 import {

@@ -1,5 +1,5 @@
-import { getOrCreate } from '../../../core/collections/index.ts';
 import { ROLLUP_PARTS } from '../../../core/protocol/index.ts';
+import { getOrCreate } from '../../../core/structures/index.ts';
 import type { Column, Run } from '../columns.ts';
 import { ERA_NS } from '../era.ts';
 import { between } from '../read/index.ts';

@@ -1,4 +1,4 @@
-import { getOrCreate } from '../../../core/collections/index.ts';
+import { getOrCreate } from '../../../core/structures/index.ts';
 import type { Span } from '../../../core/time/index.ts';
 import type { Column, Run } from '../columns.ts';
 import { toTimeNs } from '../era.ts';

@@ -1,5 +1,5 @@
-import { getOrCreate } from '../../../core/collections/index.ts';
 import type { ParsedLine } from '../../../core/line-protocol/index.ts';
+import { getOrCreate } from '../../../core/structures/index.ts';
 import { bucketStart, HOUR_MS, type Span } from '../../../core/time/index.ts';
 import type { Run } from '../columns.ts';
 import { toEraTime } from '../era.ts';

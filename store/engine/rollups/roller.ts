@@ -1,8 +1,8 @@
-import { getOrCreate } from '../../../core/collections/index.ts';
-import { serial } from '../../../core/collections/serial.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { MEASUREMENTS, ROLLUP_BUCKET_MS, ROLLUP_LEVELS } from '../../../core/protocol/index.ts';
 import type { RollupOutcome, RollupRequest } from '../../../core/store-client/index.ts';
+import { getOrCreate } from '../../../core/structures/index.ts';
+import { serial } from '../../../core/structures/serial.ts';
 import {
   bucketStart,
   type Clock,

@@ -1,5 +1,5 @@
-import { getOrCreate } from '../../../core/collections/index.ts';
 import { ROLLUP_PARTS, type RollupPart, rollupField } from '../../../core/protocol/index.ts';
+import { getOrCreate } from '../../../core/structures/index.ts';
 import type { Span } from '../../../core/time/index.ts';
 import type { Run } from '../columns.ts';
 import { ERA_S } from '../era.ts';

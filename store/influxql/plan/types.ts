@@ -1,5 +1,5 @@
-import { getOrCreate } from '../../../core/collections/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
+import { getOrCreate } from '../../../core/structures/index.ts';
 import type { Measurement } from '../../engine/index.ts';
 import type { BinaryExpr, CallExpr, DataType, Expr, MeasurementSource, RefExpr, Source } from '../ast.ts';
 import { isMath } from '../math.ts';

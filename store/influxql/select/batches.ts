@@ -1,5 +1,5 @@
-import { getOrCreate } from '../../../core/collections/index.ts';
 import { compareBytes } from '../../../core/line-protocol/index.ts';
+import { getOrCreate } from '../../../core/structures/index.ts';
 import type { Measurement, Series } from '../../engine/index.ts';
 import type { Expr, MeasurementSource, SelectStatement } from '../ast.ts';
 import { computedOf } from '../computed.ts';

@@ -1,4 +1,4 @@
-import { getOrCreate } from '../../../core/collections/index.ts';
+import { getOrCreate } from '../../../core/structures/index.ts';
 import type { CallExpr, Expr, RefExpr, Source } from '../ast.ts';
 import { accumulatorsFor, isTransform, type Step, type Transformer, transformerFor } from '../functions/index.ts';
 import type { Kind } from '../operators.ts';

@@ -1,4 +1,4 @@
-import { getOrCreate } from '../../../core/collections/index.ts';
+import { getOrCreate } from '../../../core/structures/index.ts';
 import type { Field, Measurement, ScanRow, Series } from '../../engine/index.ts';
 import type { RefExpr } from '../ast.ts';
 import { castTo, isNumericKind, type Kind } from '../operators.ts';

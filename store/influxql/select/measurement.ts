@@ -1,5 +1,5 @@
-import { getOrCreate } from '../../../core/collections/index.ts';
 import { compareBytes } from '../../../core/line-protocol/index.ts';
+import { getOrCreate } from '../../../core/structures/index.ts';
 import type { Field, Measurement, ScanRange, Series } from '../../engine/index.ts';
 import type { MeasurementSource, Page } from '../ast.ts';
 import { refsOf } from '../expression.ts';

@@ -1,4 +1,4 @@
-import { getOrCreate } from '../../../core/collections/index.ts';
+import { getOrCreate } from '../../../core/structures/index.ts';
 import type { Measurement, Series } from '../../engine/index.ts';
 import type { Expr, Fill, MeasurementSource, Page, RefExpr, SelectStatement } from '../ast.ts';
 import type { QueryContext } from '../context.ts';

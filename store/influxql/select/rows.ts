@@ -1,6 +1,6 @@
 import { RE2JS } from 're2js';
-import { getOrCreate } from '../../../core/collections/index.ts';
 import { compareBytes } from '../../../core/line-protocol/index.ts';
+import { getOrCreate } from '../../../core/structures/index.ts';
 import type { CallExpr, Expr, RefExpr, SelectStatement, Source } from '../ast.ts';
 import { type Compiled, compile } from '../expression.ts';
 import { castTo, type Kind } from '../operators.ts';

@@ -1,4 +1,4 @@
-import { getOrCreate } from '../../../core/collections/index.ts';
+import { getOrCreate } from '../../../core/structures/index.ts';
 import type { Expr, RefExpr, SelectStatement } from '../ast.ts';
 import { compile } from '../expression.ts';
 import { castTo, type Kind } from '../operators.ts';

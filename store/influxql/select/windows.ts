@@ -1,4 +1,4 @@
-import { getOrCreate } from '../../../core/collections/index.ts';
+import { getOrCreate } from '../../../core/structures/index.ts';
 import { TIME_MAX_NS, TIME_MIN_NS } from '../plan/index.ts';
 import { zoneOffsetNs } from '../time-zone.ts';
 import type { Options } from './options.ts';

@@ -1,4 +1,4 @@
-import { getOrCreate } from '../../../core/collections/index.ts';
+import { getOrCreate } from '../../../core/structures/index.ts';
 import { type FoldRange, type Grid, isExact } from '../vector/index.ts';
 import { offsetAt, windowOf } from './windows.ts';
 

@@ -1,5 +1,5 @@
-import { getOrCreate } from '../../../core/collections/index.ts';
 import { MEASUREMENTS, ROLLUP_LEVELS, type RollupLevel } from '../../../core/protocol/index.ts';
+import { getOrCreate } from '../../../core/structures/index.ts';
 import { type Database, inStoredOrder, type Measurement, type Series } from '../../engine/index.ts';
 import { type QueryContext, yieldTurn } from '../context.ts';
 import { TIME_MAX_NS, TIME_MIN_NS } from '../plan/index.ts';

@@ -1,8 +1,8 @@
 import { z } from 'zod';
 import { tryParseJson } from '../../../core/bytes/index.ts';
-import { getOrCreate } from '../../../core/collections/index.ts';
 import type { Tariff } from '../../../core/history/index.ts';
 import { metricOf } from '../../../core/protocol/index.ts';
+import { getOrCreate } from '../../../core/structures/index.ts';
 import type { Span } from '../../../core/time/index.ts';
 import type { Series } from '../../engine/index.ts';
 import { TIME_MAX_NS, TIME_MIN_NS } from '../plan/index.ts';

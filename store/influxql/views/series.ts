@@ -1,5 +1,5 @@
-import { inSlices } from '../../../core/collections/index.ts';
 import { formatSeriesKey } from '../../../core/line-protocol/index.ts';
+import { inSlices } from '../../../core/structures/index.ts';
 import type { Series } from '../../engine/index.ts';
 import type { Reader } from '../reader.ts';
 import { BYTES } from '../sizes.ts';

@@ -4,7 +4,7 @@ import { FairIntake, type IntakeShare } from '../../../broker/feed/fair-intake.t
 import { FeedState } from '../../../broker/persistence/state/feed-state.ts';
 import type { FeedMessage } from '../../../core/protocol/index.ts';
 import { VirtualClock } from '../../../core/time/index.ts';
-import { feedMessagesOf } from '../../core/protocol/feed-messages-of.ts';
+import { feedMessagesOf } from '../../core/protocol/feed/feed-messages-of.ts';
 
 const STEP_MS = 100;
 /** Rate of an unthrottled publish loop. */

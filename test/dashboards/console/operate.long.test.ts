@@ -5,7 +5,7 @@ import { json } from 'node:stream/consumers';
 import type { Locator, Page } from 'playwright-core';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { loadEndpoints } from '../../../core/local-mesh/index.ts';
-import type { AlertNotification, AlertsView } from '../../../core/protocol/alert-rules.ts';
+import type { AlertNotification, AlertsView } from '../../../core/protocol/alerts/alert-rules.ts';
 import { type ShardsView, shardOf } from '../../../core/protocol/index.ts';
 import { eventually } from '../../support/eventually.ts';
 import { run, TestMesh } from '../../support/mesh.ts';

@@ -8,7 +8,7 @@ import { DedupIndex } from '../../../gateway/pipeline/accounting/index.ts';
 import { Decoder } from '../../../gateway/pipeline/ingest/decoder.ts';
 import { keyOf, type ShardProgress } from '../../../gateway/pipeline/ingest/index.ts';
 import { SeriesTable, type Stage } from '../../../gateway/series/index.ts';
-import { feedMessagesOf } from '../../core/protocol/feed-messages-of.ts';
+import { feedMessagesOf } from '../../core/protocol/feed/feed-messages-of.ts';
 
 export const NOW_MS = Date.UTC(2026, 2, 8);
 

@@ -1,7 +1,6 @@
 import { rm } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { text } from 'node:stream/consumers';
-import { getOrCreate } from '../../../../core/collections/index.ts';
 import { count, printResult, table } from '../../../../core/command/output.ts';
 import { printWarning } from '../../../../core/data-files/index.ts';
 import { EXIT, LatticeError } from '../../../../core/errors/index.ts';
@@ -10,6 +9,7 @@ import { timeRangeOf } from '../../../../core/history/index.ts';
 import { guardSpace, loadEndpoints } from '../../../../core/local-mesh/index.ts';
 import { EDITS } from '../../../../core/operations/edits.ts';
 import { READINGS_BACK, type ReadingsBack } from '../../../../core/operations/readings-back.ts';
+import { getOrCreate } from '../../../../core/structures/index.ts';
 import { systemClock } from '../../../../core/time/index.ts';
 import type { Edit } from '../../../../gateway/edits/index.ts';
 import { EmbeddedStoreClient, type RepairSide, storeTargetSchema } from '../../../../gateway/outputs/index.ts';

@@ -1,7 +1,7 @@
-import { getOrCreate } from '../../../../core/collections/index.ts';
 import { msOf } from '../../../../core/history/index.ts';
 import type { Retiming } from '../../../../core/operations/readings-back.ts';
 import type { Point } from '../../../../core/protocol/index.ts';
+import { getOrCreate } from '../../../../core/structures/index.ts';
 
 const BATCH_READINGS = 100_000;
 const SAME_ID_MAX = 8;

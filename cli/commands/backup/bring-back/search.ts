@@ -1,6 +1,5 @@
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
-import { getOrCreate } from '../../../../core/collections/index.ts';
 import {
   ALL_TIME,
   applyEdits,
@@ -21,6 +20,7 @@ import {
   type RollupLevel,
   rollupField,
 } from '../../../../core/protocol/index.ts';
+import { getOrCreate } from '../../../../core/structures/index.ts';
 import { bucketStart, HOUR_MS } from '../../../../core/time/index.ts';
 import { DEFAULT_POLICY, type Hole } from '../../../../store/engine/index.ts';
 import type { Place as StorePlace } from '../../../../store/group/member.ts';

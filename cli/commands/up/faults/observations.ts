@@ -1,7 +1,7 @@
 /** Turns what the parts report about themselves into the lines of a fault's timeline. */
 import { count } from '../../../../core/command/output.ts';
-import type { ClockAverage } from '../../../../core/protocol/clock-status.ts';
 import { type GatewayStatus, SHARD_COUNT } from '../../../../core/protocol/index.ts';
+import type { ClockAverage } from '../../../../core/protocol/status/clock-status.ts';
 import { verdictOf } from '../../../../core/protocol/verdict.ts';
 import type { MeshStatus } from '../../status/status.ts';
 

@@ -1,5 +1,5 @@
-import { getOrCreate } from '../../../collections/index.ts';
 import { fnv1a, spend } from '../../../protocol/index.ts';
+import { getOrCreate } from '../../../structures/index.ts';
 import type { Declarations } from '../../declarations.ts';
 import { parseObject, type RoutedMessage } from '../../decoder.ts';
 import { entitiesOf, type Reader } from './config.ts';

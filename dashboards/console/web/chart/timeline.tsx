@@ -1,4 +1,4 @@
-import { stateWord } from '../../../../core/protocol/words.ts';
+import { stateWord } from '../../../../core/protocol/wording/words.ts';
 import { dateAndTime } from '../format.ts';
 import { Chart } from './chart.tsx';
 import { type PlotProps, useHistories } from './history.ts';

@@ -1,5 +1,5 @@
 import type { ComponentChildren } from 'preact';
-import type { ActiveAlert } from '../../../../core/protocol/alert-rules.ts';
+import type { ActiveAlert } from '../../../../core/protocol/alerts/alert-rules.ts';
 import { byTone, missingText, toneOf } from '../alert-tone.ts';
 import { alertText } from '../alerts.tsx';
 import { Ago, Badge, type Tone } from './index.ts';

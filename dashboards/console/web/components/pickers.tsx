@@ -1,4 +1,4 @@
-import { metricLabel } from '../../../../core/protocol/words.ts';
+import { metricLabel } from '../../../../core/protocol/wording/words.ts';
 import { orderMetrics } from '../../model/metric-order.ts';
 import type { DeviceList, DeviceRow } from '../../model/types.ts';
 import { useApi } from '../hooks.ts';

@@ -1,6 +1,6 @@
 import { join } from 'node:path';
-import { serial } from '../../../../core/collections/index.ts';
 import { LatticeError, messageOf } from '../../../../core/errors/index.ts';
+import { serial } from '../../../../core/structures/index.ts';
 import type { Clock } from '../../../../core/time/index.ts';
 import { type LogFs, nodeLogFs, openLog, type SegmentedLog } from '../../../../core/wal/index.ts';
 import type { Entry, HardState, NodeId, Snapshot } from '../raft/index.ts';

@@ -1,7 +1,7 @@
 import { ByteReader, ByteWriter } from '../../../../core/bytes/index.ts';
-import { getOrCreate } from '../../../../core/collections/index.ts';
 import { LatticeError, messageOf } from '../../../../core/errors/index.ts';
 import { unknownVersion } from '../../../../core/files/index.ts';
+import { getOrCreate } from '../../../../core/structures/index.ts';
 import { HLC_COUNTS } from '../../../../core/time/index.ts';
 import type { Delta, DeltaEntry } from '../core/delta.ts';
 import { isLeafName, NAME_BYTES_MAX } from '../core/path.ts';

@@ -1,4 +1,4 @@
-import { getOrCreate } from '../../../../core/collections/index.ts';
+import { getOrCreate } from '../../../../core/structures/index.ts';
 import { Doc } from './doc.ts';
 
 /** Maximum number of interned field and collection names; further names are not interned. */

@@ -1,4 +1,4 @@
-import { getOrCreate } from '../../../../core/collections/index.ts';
+import { getOrCreate } from '../../../../core/structures/index.ts';
 import type { DeltaEntry } from './delta.ts';
 import type { Doc } from './doc.ts';
 import { Documents } from './documents.ts';

@@ -1,7 +1,7 @@
 import type { z } from 'zod';
-import { getOrCreate } from '../../../../core/collections/index.ts';
 import { ERROR_CODES, type ErrorCode, LatticeError } from '../../../../core/errors/index.ts';
 import type { Random } from '../../../../core/random/index.ts';
+import { getOrCreate } from '../../../../core/structures/index.ts';
 import { backoffMs, type Clock, type Timer } from '../../../../core/time/index.ts';
 import type { PeerId } from '../types.ts';
 import type { RpcCounters } from './counters.ts';

@@ -1,7 +1,7 @@
 import type { Logger } from 'pino';
 import { z } from 'zod';
-import { getOrCreate } from '../../../../core/collections/index.ts';
 import { LatticeError } from '../../../../core/errors/index.ts';
+import { getOrCreate } from '../../../../core/structures/index.ts';
 import type { Clock } from '../../../../core/time/index.ts';
 import type { PeerId } from '../types.ts';
 import type { RpcCounters } from './counters.ts';

@@ -1,4 +1,4 @@
-import type { AlertAck } from '../../../../core/protocol/alert-rules.ts';
+import type { AlertAck } from '../../../../core/protocol/alerts/alert-rules.ts';
 import { type Alert, type Alerts, type Transition, transition } from './machine.ts';
 
 /**

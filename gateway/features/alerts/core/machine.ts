@@ -1,4 +1,4 @@
-import type { AlertAck } from '../../../../core/protocol/alert-rules.ts';
+import type { AlertAck } from '../../../../core/protocol/alerts/alert-rules.ts';
 import { fnv1a } from '../../../../core/protocol/index.ts';
 import type { ClockStep } from '../../../../core/time/index.ts';
 import type { Level } from './comparison.ts';

@@ -1,4 +1,4 @@
-import { getOrCreate } from '../../../../core/collections/index.ts';
+import { getOrCreate } from '../../../../core/structures/index.ts';
 import type { Rule } from './rule.ts';
 import { type Selector, selects } from './selector.ts';
 import type { Input } from './threshold.ts';

@@ -1,4 +1,4 @@
-import { matches, type Selector, selects } from '../../../../core/protocol/alert-selection.ts';
+import { matches, type Selector, selects } from '../../../../core/protocol/alerts/alert-selection.ts';
 import { locationKey } from '../../../../core/protocol/index.ts';
 import type { NameChange, Ref } from '../../../collections/index.ts';
 import type { Condition } from './condition.ts';

@@ -1,5 +1,5 @@
-import type { AlertSilence, RecurringSilence } from '../../../../core/protocol/alert-rules.ts';
-import { WEEKDAYS } from '../../../../core/protocol/alert-selection.ts';
+import type { AlertSilence, RecurringSilence } from '../../../../core/protocol/alerts/alert-rules.ts';
+import { WEEKDAYS } from '../../../../core/protocol/alerts/alert-selection.ts';
 import { utcOffsetMs } from '../../../../core/protocol/payload/timestamps.ts';
 import { MINUTE_MS } from '../../../../core/time/units.ts';
 import type { NameChange } from '../../../collections/index.ts';

@@ -1,5 +1,5 @@
 import type { SiteAlert, SiteContacts } from '../../../../core/operations/sites.ts';
-import { ALERT_SEVERITIES } from '../../../../core/protocol/alert-selection.ts';
+import { ALERT_SEVERITIES } from '../../../../core/protocol/alerts/alert-selection.ts';
 import type { Alerts, Observation } from './machine.ts';
 import { type Rule, severityOf } from './rule.ts';
 import { selects } from './selector.ts';

@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import { oneLine } from '../../../../core/command/output.ts';
-import { heartbeatCallsSchema } from '../../../../core/protocol/heartbeat.ts';
+import { heartbeatCallsSchema } from '../../../../core/protocol/alerts/heartbeat.ts';
 import type { GatewayStatus } from '../../../../core/protocol/index.ts';
 import type { DeviceEntry } from '../../../devices/registry/index.ts';
 import { isOptional } from '../../../devices/registry/quantity.ts';

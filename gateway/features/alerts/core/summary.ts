@@ -1,5 +1,5 @@
 import { duration, oneLine } from '../../../../core/command/output.ts';
-import { ALERT_SEVERITIES } from '../../../../core/protocol/alert-selection.ts';
+import { ALERT_SEVERITIES } from '../../../../core/protocol/alerts/alert-selection.ts';
 import type { AlertNotification, DeviceLabel } from '../../../../core/protocol/index.ts';
 import { silentSinceMs } from './flapping.ts';
 import type { Alert, NoDataCause, Transition } from './machine.ts';

@@ -1,5 +1,5 @@
-import { nextTurn } from '../../../../core/collections/index.ts';
 import type { AlertPreview, AlertPreviewRequest } from '../../../../core/operations/alerts.ts';
+import { nextTurn } from '../../../../core/structures/index.ts';
 import { DAY_MS } from '../../../../core/time/units.ts';
 import {
   type Alerts,

@@ -1,6 +1,6 @@
-import { getOrCreate } from '../../../../core/collections/index.ts';
 import { ALL_TIME, clipped } from '../../../../core/history/index.ts';
 import type { Past, Recorded } from '../../../../core/hub/records.ts';
+import { getOrCreate } from '../../../../core/structures/index.ts';
 import type { Span } from '../../../../core/time/index.ts';
 import type { Move } from '../../../edits/index.ts';
 import {
@@ -17,7 +17,7 @@ import {
   settingsOf,
 } from '../core/index.ts';
 import { followsMove } from '../core/silences.ts';
-import { limitChecks } from '../metric-alerts.ts';
+import { limitChecks } from '../views/metric-alerts.ts';
 
 /*
  * Rebuilds the earlier rules, silences and locations. Every release has committed each change together with its audit entry, so

@@ -1,6 +1,6 @@
 import { tryParseJson } from '../../../../core/bytes/index.ts';
-import { serial } from '../../../../core/collections/index.ts';
 import { ALL_TIME } from '../../../../core/history/index.ts';
+import { serial } from '../../../../core/structures/index.ts';
 import type { Span } from '../../../../core/time/index.ts';
 import { type AuditEntry, auditLogLines, lossesOf } from '../../../cluster/audit-log/index.ts';
 import type { Coordinator } from '../../../cluster/coordination/index.ts';

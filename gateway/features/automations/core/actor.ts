@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import { oneLine } from '../../../../core/command/output.ts';
-import type { AutomationEvent } from '../../../../core/protocol/automations.ts';
+import type { AutomationEvent } from '../../../../core/protocol/automations/automations.ts';
 import { isLeftOn, NEW_CONTROL, type Situation, step } from './controller.ts';
 import { Relay, type Report } from './relay.ts';
 import {

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
-import { finalState, runsOf } from '../../../../core/protocol/automation-runs.ts';
+import { finalState, runsOf } from '../../../../core/protocol/automations/automation-runs.ts';
 import { type Alert, type Observation, step as stepAlerts, type Threshold } from '../../alerts/core/index.ts';
 import { type Evaluation, thresholdOf, unknownText } from './condition.ts';
 import type { Action, Rule, Target } from './rule.ts';

@@ -1,5 +1,5 @@
-import { getOrCreate } from '../../../../core/collections/index.ts';
-import { STALE_MS_DEFAULT } from '../../../../core/protocol/automations.ts';
+import { STALE_MS_DEFAULT } from '../../../../core/protocol/automations/automations.ts';
+import { getOrCreate } from '../../../../core/structures/index.ts';
 import type { DeviceEntry } from '../../../devices/registry/index.ts';
 import { isHeldState, levelOf, own, readsField } from '../../alerts/core/index.ts';
 import {

@@ -1,5 +1,5 @@
 import type { z } from 'zod';
-import type { automationRequestSchema } from '../../../../core/protocol/automations.ts';
+import type { automationRequestSchema } from '../../../../core/protocol/automations/automations.ts';
 import type { MetricValue } from '../../../../core/protocol/index.ts';
 
 export type Request = z.output<typeof automationRequestSchema>;

@@ -1,6 +1,6 @@
 import { createTask, validate } from 'node-cron';
 import { LatticeError } from '../../../../core/errors/index.ts';
-import { type Runs, runsOf } from '../../../../core/protocol/automation-runs.ts';
+import { type Runs, runsOf } from '../../../../core/protocol/automations/automation-runs.ts';
 import { MINUTE_MS } from '../../../../core/time/units.ts';
 import type { Situation } from './controller.ts';
 import type { Rule } from './rule.ts';

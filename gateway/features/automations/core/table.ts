@@ -1,4 +1,4 @@
-import type { AutomationEvent } from '../../../../core/protocol/automations.ts';
+import type { AutomationEvent } from '../../../../core/protocol/automations/automations.ts';
 import { type Control, type Override, shifted } from './controller.ts';
 import type { Inputs } from './inputs.ts';
 import { type Message, type Sample, switchKey } from './rule.ts';

@@ -1,5 +1,4 @@
 import { hash as digest } from 'node:crypto';
-import { getOrCreate, type Serial, serial } from '../../../../core/collections/index.ts';
 import { codeOf, LatticeError, messageOf } from '../../../../core/errors/index.ts';
 import { assertRoom, freeBytesOf, keepBytesFor } from '../../../../core/files/index.ts';
 import { msOf } from '../../../../core/history/index.ts';
@@ -8,6 +7,7 @@ import { printable } from '../../../../core/hub/readings.ts';
 import { QUOTA_DEFAULTS } from '../../../../core/operations/hub.ts';
 import type { Point } from '../../../../core/protocol/index.ts';
 import { outputOf } from '../../../../core/store-client/index.ts';
+import { getOrCreate, type Serial, serial } from '../../../../core/structures/index.ts';
 import { DAY_MS, delay, HOUR_MS, inBuckets, type Span, union } from '../../../../core/time/index.ts';
 import { auditLogOf } from '../../../api/index.ts';
 import { auditedTransaction } from '../../../cluster/audit-log/index.ts';

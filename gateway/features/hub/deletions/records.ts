@@ -1,7 +1,7 @@
-import { getOrCreate } from '../../../../core/collections/index.ts';
 import { msOf } from '../../../../core/history/index.ts';
 import type { HubDeletion } from '../../../../core/operations/hub.ts';
 import type { Point } from '../../../../core/protocol/index.ts';
+import { getOrCreate } from '../../../../core/structures/index.ts';
 import { DAY_MS } from '../../../../core/time/units.ts';
 import type { Site } from '../../../wiring/index.ts';
 

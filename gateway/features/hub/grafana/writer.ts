@@ -1,9 +1,9 @@
-import { getOrCreate } from '../../../../core/collections/index.ts';
 import { oneLine } from '../../../../core/command/output.ts';
 import { messageOf } from '../../../../core/errors/index.ts';
 import type { HubMember } from '../../../../core/operations/hub.ts';
 import { QUOTA_DEFAULTS } from '../../../../core/operations/hub.ts';
 import { outputOf } from '../../../../core/store-client/index.ts';
+import { getOrCreate } from '../../../../core/structures/index.ts';
 import { delay } from '../../../../core/time/index.ts';
 import { keepMsOf } from '../../../jobs/rollups/index.ts';
 import type { Finding, Site } from '../../../wiring/index.ts';

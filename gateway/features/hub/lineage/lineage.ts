@@ -1,8 +1,8 @@
-import { getOrCreate } from '../../../../core/collections/index.ts';
 import { LatticeError } from '../../../../core/errors/index.ts';
 import { decodeClaim, encodeAdmission } from '../../../../core/hub/claim.ts';
 import { SECTION, type Section } from '../../../../core/hub/sections.ts';
 import { HUB_MEMBERS } from '../../../../core/operations/hub.ts';
+import { getOrCreate } from '../../../../core/structures/index.ts';
 import type { Span } from '../../../../core/time/index.ts';
 import { JsonDoc } from '../../../cluster/crdt/index.ts';
 import type { Finding, Site } from '../../../wiring/index.ts';

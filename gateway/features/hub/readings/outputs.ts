@@ -1,7 +1,7 @@
-import { serial } from '../../../../core/collections/index.ts';
 import { LatticeError } from '../../../../core/errors/index.ts';
 import type { Receipt } from '../../../../core/hub/readings.ts';
 import type { Point } from '../../../../core/protocol/index.ts';
+import { serial } from '../../../../core/structures/index.ts';
 import { type Clock, delay } from '../../../../core/time/index.ts';
 import type { TimeSeriesStore, WriteResult } from '../../../outputs/index.ts';
 

@@ -1,5 +1,4 @@
 import { join } from 'node:path';
-import { Cache, getOrCreate } from '../../../../core/collections/index.ts';
 import { assertRoom, freeBytesOf, keepBytesFor } from '../../../../core/files/index.ts';
 import { msOf } from '../../../../core/history/index.ts';
 import { decodeBatch } from '../../../../core/hub/points.ts';
@@ -8,6 +7,7 @@ import { SECTION } from '../../../../core/hub/sections.ts';
 import { DEVICES_MAX } from '../../../../core/process/index.ts';
 import { READING_LIMITS } from '../../../../core/protocol/index.ts';
 import { hasPolicies, outputOf } from '../../../../core/store-client/index.ts';
+import { Cache, getOrCreate } from '../../../../core/structures/index.ts';
 import { repeat } from '../../../../core/time/index.ts';
 import { type Finding, noteLateWrite, type Site } from '../../../wiring/index.ts';
 import type { Receiver } from '../receiver.ts';

@@ -1,9 +1,9 @@
 import { z } from 'zod';
-import { getOrCreate, Quota } from '../../../../core/collections/index.ts';
 import { LatticeError } from '../../../../core/errors/index.ts';
 import { HEADER_FIELDS, msOf } from '../../../../core/history/index.ts';
 import { QUOTA_DEFAULTS } from '../../../../core/operations/hub.ts';
 import type { Point } from '../../../../core/protocol/index.ts';
+import { getOrCreate, Quota } from '../../../../core/structures/index.ts';
 import { DAY_MS } from '../../../../core/time/units.ts';
 import type { Sender } from '../receiver.ts';
 

@@ -1,6 +1,6 @@
-import { getOrCreate } from '../../../../core/collections/index.ts';
 import { ALL_TIME, type Price, priceText, withDevices } from '../../../../core/history/index.ts';
 import type { Recorded } from '../../../../core/hub/records.ts';
+import { getOrCreate } from '../../../../core/structures/index.ts';
 import { minus, type Span } from '../../../../core/time/index.ts';
 import { DeviceNames, type Move } from '../../../edits/index.ts';
 import type { Head, RecordStore } from './store.ts';

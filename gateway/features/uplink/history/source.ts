@@ -1,4 +1,3 @@
-import { serial } from '../../../../core/collections/index.ts';
 import { messageOf } from '../../../../core/errors/index.ts';
 import { ALL_TIME } from '../../../../core/history/index.ts';
 import { DIFFERS } from '../../../../core/hub/history.ts';
@@ -6,6 +5,7 @@ import type { ReadingCounts } from '../../../../core/hub/readings.ts';
 import { SECTION } from '../../../../core/hub/sections.ts';
 import type { HistoryProgress } from '../../../../core/operations/hub-history.ts';
 import { outputOf } from '../../../../core/store-client/index.ts';
+import { serial } from '../../../../core/structures/index.ts';
 import { aborted, DAY_MS, delay, HOUR_MS, minus, type Span, union } from '../../../../core/time/index.ts';
 import { Archive } from '../../../archive/archive.ts';
 import type { JsonDoc } from '../../../cluster/crdt/index.ts';

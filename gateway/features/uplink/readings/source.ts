@@ -1,11 +1,11 @@
 import { tryParseJson } from '../../../../core/bytes/index.ts';
-import { serial } from '../../../../core/collections/index.ts';
 import { messageOf } from '../../../../core/errors/index.ts';
 import { readProtectedFile, writeProtectedFile } from '../../../../core/files/index.ts';
 import { pointForHub } from '../../../../core/hub/device-name.ts';
 import type { ReadingCounts } from '../../../../core/hub/readings.ts';
 import { SECTION } from '../../../../core/hub/sections.ts';
 import { MEASUREMENTS, type Point, type StampedReading } from '../../../../core/protocol/index.ts';
+import { serial } from '../../../../core/structures/index.ts';
 import { DAY_MS, type Span } from '../../../../core/time/index.ts';
 import type { ReadingBatch } from '../../../series/index.ts';
 import type { Finding, Site } from '../../../wiring/index.ts';

@@ -1,9 +1,9 @@
 import { hash } from 'node:crypto';
-import { inSlices } from '../../../../core/collections/index.ts';
 import { withoutUrls } from '../../../../core/errors/index.ts';
 import { deviceAtHub } from '../../../../core/hub/device-name.ts';
 import { ITEMS, TIME_MS_MAX } from '../../../../core/hub/state.ts';
 import { isProbe } from '../../../../core/protocol/index.ts';
+import { inSlices } from '../../../../core/structures/index.ts';
 import type { DeviceEntry } from '../../../devices/registry/index.ts';
 import { factsOf } from '../../../history/index.ts';
 import type { Site } from '../../../wiring/index.ts';

@@ -1,5 +1,5 @@
 import { afterEach, expect, it } from 'vitest';
-import { type Automation, automationRequestSchema } from '../../../../core/protocol/automations.ts';
+import { type Automation, automationRequestSchema } from '../../../../core/protocol/automations/automations.ts';
 import {
   editOf,
   type Form,

@@ -3,7 +3,7 @@ import { expect, test, vi } from 'vitest';
 import { systemClock } from '../../../../core/time/index.ts';
 import type { SharedState } from '../../../../gateway/cluster/crdt/index.ts';
 import { SharedStore } from '../../../../gateway/devices/live-state/index.ts';
-import { feedMessagesOf } from '../../../core/protocol/feed-messages-of.ts';
+import { feedMessagesOf } from '../../../core/protocol/feed/feed-messages-of.ts';
 import { folder, gateway, open } from '../../cluster/crdt/gateways.ts';
 
 function storeOf(shared: SharedState): SharedStore {

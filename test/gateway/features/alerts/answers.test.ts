@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import type { Sees } from '../../../../core/auth/index.ts';
-import { type AlertAckRequest, alertRuleChangeSchema } from '../../../../core/protocol/alert-rules.ts';
+import { type AlertAckRequest, alertRuleChangeSchema } from '../../../../core/protocol/alerts/alert-rules.ts';
 import { WebhookReceiver } from '../../../support/webhook.ts';
 import { Site } from './site.ts';
 

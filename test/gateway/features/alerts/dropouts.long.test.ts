@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
-import { NoData } from '../../../../gateway/features/alerts/no-data.ts';
+import { NoData } from '../../../../gateway/features/alerts/no-data/no-data.ts';
 import { WebhookReceiver } from '../../../support/webhook.ts';
 import { Site } from './site.ts';
 

@@ -1,5 +1,5 @@
 import { expect, it, onTestFinished } from 'vitest';
-import { alertRuleChangeSchema } from '../../../../core/protocol/alert-rules.ts';
+import { alertRuleChangeSchema } from '../../../../core/protocol/alerts/alert-rules.ts';
 import { Site } from './site.ts';
 
 it("raises one alert if a reading arrives before the leader has ended an edited rule's old one", async () => {

@@ -2,11 +2,11 @@ import { expect, it } from 'vitest';
 import { seededRandom } from '../../../../core/random/index.ts';
 import { systemClock as clock } from '../../../../core/time/index.ts';
 import { DeliveryError, PartialDelivery } from '../../../../gateway/features/alerts/channels/index.ts';
-import type { Change } from '../../../../gateway/features/alerts/committer.ts';
-import { Dispatcher } from '../../../../gateway/features/alerts/dispatcher.ts';
-import { Mirror } from '../../../../gateway/features/alerts/mirror.ts';
-import { eventKey, put } from '../../../../gateway/features/alerts/records.ts';
-import { problemEvent } from '../../../../gateway/features/alerts/site-notices.ts';
+import { Dispatcher } from '../../../../gateway/features/alerts/delivery/dispatcher.ts';
+import { problemEvent } from '../../../../gateway/features/alerts/evaluation/site-notices.ts';
+import type { Change } from '../../../../gateway/features/alerts/state/committer.ts';
+import { Mirror } from '../../../../gateway/features/alerts/state/mirror.ts';
+import { eventKey, put } from '../../../../gateway/features/alerts/state/records.ts';
 
 it.each([
   ['keeps', 'every recipient', DeliveryError, 1],

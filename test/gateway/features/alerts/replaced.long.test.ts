@@ -1,5 +1,5 @@
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { InboxWriter } from '../../../../gateway/features/alerts/inbox-writer.ts';
+import { InboxWriter } from '../../../../gateway/features/alerts/evaluation/inbox-writer.ts';
 import { startSite } from '../../../support/in-process/index.ts';
 import { WebhookReceiver } from '../../../support/webhook.ts';
 import { failReplaceEvents } from '../edits/failing-events.ts';

@@ -26,7 +26,7 @@ import { type DeviceEntry, DeviceRegistry, shiftLastSeenOnSteps } from '../../..
 import { DeviceNames, type Edit } from '../../../../gateway/edits/index.ts';
 import type { ProbeState, Report } from '../../../../gateway/features/alerts/core/index.ts';
 import { AlertService } from '../../../../gateway/features/alerts/index.ts';
-import type { Reporting } from '../../../../gateway/features/alerts/reporting-log.ts';
+import type { Reporting } from '../../../../gateway/features/alerts/no-data/reporting-log.ts';
 import { FLAGS, SeriesTable } from '../../../../gateway/series/index.ts';
 import { MemoryCoordinator, MemoryStore } from '../../../support/memory-coordinator.ts';
 import { batchOf } from '../../series/batch-of.ts';

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import type { FieldRow, Scan } from '../../../../core/history/source.ts';
-import { automationRequestSchema } from '../../../../core/protocol/automations.ts';
+import { automationRequestSchema } from '../../../../core/protocol/automations/automations.ts';
 import { followName } from '../../../../gateway/collections/index.ts';
 import { Site } from './site.ts';
 

@@ -1,6 +1,6 @@
 import { afterEach, describe, expect, test } from 'vitest';
 import { addedText, changedText, listText } from '../../../../cli/commands/automation/text.ts';
-import type { SwitchRequest } from '../../../../core/protocol/automations.ts';
+import type { SwitchRequest } from '../../../../core/protocol/automations/automations.ts';
 import { deviceMetaSchema } from '../../../../core/protocol/index.ts';
 import { Site } from './site.ts';
 

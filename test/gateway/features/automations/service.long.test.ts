@@ -1,6 +1,6 @@
 import { afterEach, describe, expect, test } from 'vitest';
 import { changedText } from '../../../../cli/commands/automation/text.ts';
-import type { SwitchRequest } from '../../../../core/protocol/automations.ts';
+import type { SwitchRequest } from '../../../../core/protocol/automations/automations.ts';
 import { FLAGS } from '../../../../gateway/series/index.ts';
 import { Site } from './site.ts';
 

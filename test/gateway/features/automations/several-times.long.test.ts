@@ -1,6 +1,6 @@
 import { afterEach, describe, expect, test } from 'vitest';
 import { runsFrom } from '../../../../cli/commands/automation/times.ts';
-import { DAYS } from '../../../../core/protocol/automation-runs.ts';
+import { DAYS } from '../../../../core/protocol/automations/automation-runs.ts';
 import { seededRandom } from '../../../../core/random/index.ts';
 import { MINUTE_MS } from '../../../../core/time/units.ts';
 import { AUTOMATION_RULES, fromStored } from '../../../../gateway/features/automations/collection.ts';

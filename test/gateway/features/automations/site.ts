@@ -1,7 +1,7 @@
 import { pino } from 'pino';
 import { createSigningKey } from '../../../../core/auth/index.ts';
 import { LatticeError } from '../../../../core/errors/index.ts';
-import { type AutomationRequest, automationRequestSchema } from '../../../../core/protocol/automations.ts';
+import { type AutomationRequest, automationRequestSchema } from '../../../../core/protocol/automations/automations.ts';
 import type { MetricValue } from '../../../../core/protocol/index.ts';
 import { type Clock, type Timer, VirtualClock } from '../../../../core/time/index.ts';
 import { beginAuditLog } from '../../../../gateway/cluster/audit-log/index.ts';

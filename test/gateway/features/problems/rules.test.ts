@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { encryptDestinations } from '../../../../gateway/features/alerts/channels/index.ts';
-import { Contacts } from '../../../../gateway/features/alerts/contacts.ts';
+import { Contacts } from '../../../../gateway/features/alerts/setup/contacts.ts';
 import { ruleCoverage } from '../../../../gateway/features/problems/rules.ts';
 
 const KEYS = { siteKey: 'k'.repeat(43), previousSiteKeys: [] };

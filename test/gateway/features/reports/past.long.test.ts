@@ -7,7 +7,7 @@ import { type Report, reportHtml } from '../../../../core/report/index.ts';
 import { isSilenced } from '../../../../gateway/features/alerts/core/index.ts';
 import { alerts } from '../../../../gateway/features/alerts/feature.ts';
 import { EventArchive } from '../../../../gateway/features/alerts/past/archive.ts';
-import { ARCHIVE_KEY, put } from '../../../../gateway/features/alerts/records.ts';
+import { ARCHIVE_KEY, put } from '../../../../gateway/features/alerts/state/records.ts';
 import { reportOf } from '../../../../gateway/features/reports/report.ts';
 import { connect } from '../../../server/served-node.ts';
 import { eventually } from '../../../support/eventually.ts';

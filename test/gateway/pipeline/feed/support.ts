@@ -25,7 +25,7 @@ import { DeadLetterStore } from '../../../../gateway/pipeline/dead-letters/index
 import { EditFilter } from '../../../../gateway/pipeline/edit-filter.ts';
 import { FeedClient } from '../../../../gateway/pipeline/feed/index.ts';
 import { Readings } from '../../../../gateway/wiring/index.ts';
-import { feedMessagesOf } from '../../../core/protocol/feed-messages-of.ts';
+import { feedMessagesOf } from '../../../core/protocol/feed/feed-messages-of.ts';
 import { scratchFolder } from '../../../core/wal/support.ts';
 import { PointStore } from '../overflow/buffered-gateway.ts';
 

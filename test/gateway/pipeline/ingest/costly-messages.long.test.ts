@@ -11,7 +11,7 @@ import { RecordBuffer } from '../../../../gateway/pipeline/buffer/index.ts';
 import { CrashGuard, Intake } from '../../../../gateway/pipeline/ingest/index.ts';
 import { SeriesTable, type Stage } from '../../../../gateway/series/index.ts';
 import { decoder, NOW_MS, summary } from '../../../core/inputs/support.ts';
-import { feedMessagesOf } from '../../../core/protocol/feed-messages-of.ts';
+import { feedMessagesOf } from '../../../core/protocol/feed/feed-messages-of.ts';
 import { allocatedBytes } from '../../../support/allocated.ts';
 import { type CostlyMessage, deviceList, sharedAvailability, times } from '../../../support/costly-messages.ts';
 import { MemoryLog } from '../../../support/memory-log.ts';

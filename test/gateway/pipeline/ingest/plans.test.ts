@@ -8,7 +8,7 @@ import { Decoder } from '../../../../gateway/pipeline/ingest/decoder.ts';
 import { keyOf, type ShardProgress } from '../../../../gateway/pipeline/ingest/index.ts';
 import { PLAN_LIMITS } from '../../../../gateway/pipeline/ingest/plans/plans.ts';
 import { type ReadingBatch, SeriesTable } from '../../../../gateway/series/index.ts';
-import { feedMessagesOf } from '../../../core/protocol/feed-messages-of.ts';
+import { feedMessagesOf } from '../../../core/protocol/feed/feed-messages-of.ts';
 import { sweep } from '../../../support/tier.ts';
 
 const NOW_MS = Date.UTC(2026, 2, 8, 6, 59);

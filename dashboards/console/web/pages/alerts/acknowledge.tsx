@@ -1,6 +1,6 @@
 import { useState } from 'preact/hooks';
 import { ALERTS } from '../../../../../core/operations/alerts.ts';
-import type { ActiveAlert, AlertAckRequest } from '../../../../../core/protocol/alert-rules.ts';
+import type { ActiveAlert, AlertAckRequest } from '../../../../../core/protocol/alerts/alert-rules.ts';
 import { useAlerts } from '../../alerts.tsx';
 import { gateway } from '../../api.ts';
 import { FormDialog, TextField } from '../../components/index.ts';

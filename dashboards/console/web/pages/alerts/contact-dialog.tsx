@@ -1,8 +1,8 @@
 import { useRef, useState } from 'preact/hooks';
 import { ALERTS } from '../../../../../core/operations/alerts.ts';
 import { SETTINGS } from '../../../../../core/operations/settings.ts';
-import type { AlertContact } from '../../../../../core/protocol/alert-rules.ts';
-import type { ContactAddress, ServicesView } from '../../../../../core/protocol/contact-services.ts';
+import type { AlertContact } from '../../../../../core/protocol/alerts/alert-rules.ts';
+import type { ContactAddress, ServicesView } from '../../../../../core/protocol/alerts/contact-services.ts';
 import { NTFY_SERVER, newNtfyTopic, shownServer } from '../../../../../core/webhooks/index.ts';
 import { useAlerts } from '../../alerts.tsx';
 import { gateway } from '../../api.ts';

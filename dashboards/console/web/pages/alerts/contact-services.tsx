@@ -1,6 +1,6 @@
 import { useState } from 'preact/hooks';
 import { ALERTS } from '../../../../../core/operations/alerts.ts';
-import type { ContactServices, ServicesView } from '../../../../../core/protocol/contact-services.ts';
+import type { ContactServices, ServicesView } from '../../../../../core/protocol/alerts/contact-services.ts';
 import { gateway } from '../../api.ts';
 import { FormDialog, SelectField, TextField } from '../../components/index.ts';
 import { numberOf } from '../../input.ts';

@@ -1,6 +1,6 @@
 import { useState } from 'preact/hooks';
 import { ALERTS } from '../../../../../core/operations/alerts.ts';
-import type { AlertContact } from '../../../../../core/protocol/alert-rules.ts';
+import type { AlertContact } from '../../../../../core/protocol/alerts/alert-rules.ts';
 import { gateway } from '../../api.ts';
 import { Card, Empty, FormDialog, Table, UsedBy } from '../../components/index.ts';
 import { useGateway } from '../../hooks.ts';

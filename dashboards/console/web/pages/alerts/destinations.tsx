@@ -1,4 +1,4 @@
-import type { AlertDestination } from '../../../../../core/protocol/alert-rules.ts';
+import type { AlertDestination } from '../../../../../core/protocol/alerts/alert-rules.ts';
 import { WEBHOOK_SERVICES, type WebhookFormat } from '../../../../../core/webhooks/index.ts';
 import { SelectField, TextField } from '../../components/index.ts';
 

@@ -1,5 +1,5 @@
 import { useState } from 'preact/hooks';
-import { selects } from '../../../../../core/protocol/alert-selection.ts';
+import { selects } from '../../../../../core/protocol/alerts/alert-selection.ts';
 import { COMPARISON, unquoted } from '../../../../../core/units/conditions.ts';
 import type { DeviceRow } from '../../../model/types.ts';
 import { useAlerts } from '../../alerts.tsx';

@@ -1,6 +1,6 @@
 import { useState } from 'preact/hooks';
 import { ALERTS } from '../../../../../core/operations/alerts.ts';
-import type { HeartbeatView } from '../../../../../core/protocol/heartbeat.ts';
+import type { HeartbeatView } from '../../../../../core/protocol/alerts/heartbeat.ts';
 import { gateway } from '../../api.ts';
 import { Ago, Badge, Card, ErrorMessage, FormDialog, TextField } from '../../components/index.ts';
 import { exactDuration } from '../../format.ts';

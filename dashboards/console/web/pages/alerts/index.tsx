@@ -1,6 +1,6 @@
 import { useState } from 'preact/hooks';
 import { ALERTS } from '../../../../../core/operations/alerts.ts';
-import type { AlertDeliveries, AlertsView } from '../../../../../core/protocol/alert-rules.ts';
+import type { AlertDeliveries, AlertsView } from '../../../../../core/protocol/alerts/alert-rules.ts';
 import { missingText, toneOf } from '../../alert-tone.ts';
 import { alertText, useAlerts } from '../../alerts.tsx';
 import { Ago, Badge, Card, Empty, Facts, Loaded, Page, Table, Time } from '../../components/index.ts';

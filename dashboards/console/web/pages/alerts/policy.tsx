@@ -1,6 +1,6 @@
 import { useState } from 'preact/hooks';
-import type { AlertRule } from '../../../../../core/protocol/alert-rules.ts';
-import { ACK_FOR_MS } from '../../../../../core/protocol/alert-selection.ts';
+import type { AlertRule } from '../../../../../core/protocol/alerts/alert-rules.ts';
+import { ACK_FOR_MS } from '../../../../../core/protocol/alerts/alert-selection.ts';
 import { useAlerts } from '../../alerts.tsx';
 import { SelectField, TextField } from '../../components/index.ts';
 import { exactDuration } from '../../format.ts';

@@ -1,8 +1,8 @@
 import { useRef, useState } from 'preact/hooks';
 import { shortWaitWarning, silenceText } from '../../../../../core/liveness/words.ts';
 import { ALERTS } from '../../../../../core/operations/alerts.ts';
-import type { ALERT_CONDITIONS, AlertRule } from '../../../../../core/protocol/alert-rules.ts';
-import { selectionText, selects } from '../../../../../core/protocol/alert-selection.ts';
+import type { ALERT_CONDITIONS, AlertRule } from '../../../../../core/protocol/alerts/alert-rules.ts';
+import { selectionText, selects } from '../../../../../core/protocol/alerts/alert-selection.ts';
 import { isSameText } from '../../../../../core/protocol/same-text.ts';
 import { asWritten, COMPARISON } from '../../../../../core/units/conditions.ts';
 import type { DeviceRow } from '../../../model/types.ts';

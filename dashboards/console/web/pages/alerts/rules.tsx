@@ -1,7 +1,7 @@
 import { useState } from 'preact/hooks';
 import { ALERTS } from '../../../../../core/operations/alerts.ts';
-import type { AlertRule, AlertsView, AlertUnsilence } from '../../../../../core/protocol/alert-rules.ts';
-import { audienceOf, recurrenceText, selectionText } from '../../../../../core/protocol/alert-selection.ts';
+import type { AlertRule, AlertsView, AlertUnsilence } from '../../../../../core/protocol/alerts/alert-rules.ts';
+import { audienceOf, recurrenceText, selectionText } from '../../../../../core/protocol/alerts/alert-selection.ts';
 import { amountIn, asWritten } from '../../../../../core/units/conditions.ts';
 import type { DeviceRow } from '../../../model/types.ts';
 import { missingText, toneOf } from '../../alert-tone.ts';

@@ -1,7 +1,7 @@
 import { useState } from 'preact/hooks';
 import { ALERTS } from '../../../../../core/operations/alerts.ts';
-import type { AlertSilenceRequest } from '../../../../../core/protocol/alert-rules.ts';
-import { WEEKDAYS } from '../../../../../core/protocol/alert-selection.ts';
+import type { AlertSilenceRequest } from '../../../../../core/protocol/alerts/alert-rules.ts';
+import { WEEKDAYS } from '../../../../../core/protocol/alerts/alert-selection.ts';
 import { gateway } from '../../api.ts';
 import { FormDialog, SelectField, TextField, useDeviceRows } from '../../components/index.ts';
 import { durationMsOf } from '../../input.ts';

@@ -1,4 +1,4 @@
-import { metricLabel, stateWord } from '../../../../../core/protocol/words.ts';
+import { metricLabel, stateWord } from '../../../../../core/protocol/wording/words.ts';
 import { COMPARISON, conditionText, unquoted, type Wording } from '../../../../../core/units/conditions.ts';
 import { CELSIUS } from '../../../../../core/units/display.ts';
 import type { DeviceRow } from '../../../model/types.ts';

@@ -1,6 +1,6 @@
 import { isKnownLimit } from '../../../../../core/liveness/words.ts';
-import { DAYS, dailyCron, dailyOf, runsOf } from '../../../../../core/protocol/automation-runs.ts';
-import type { Automation, AutomationRequest } from '../../../../../core/protocol/automations.ts';
+import { DAYS, dailyCron, dailyOf, runsOf } from '../../../../../core/protocol/automations/automation-runs.ts';
+import type { Automation, AutomationRequest } from '../../../../../core/protocol/automations/automations.ts';
 import type { DeviceRow } from '../../../model/types.ts';
 import { exactDuration } from '../../format.ts';
 import { durationMsOf, FieldError, numberOf, optional } from '../../input.ts';

@@ -1,8 +1,8 @@
 import { useState } from 'preact/hooks';
 import { AUTOMATIONS } from '../../../../../core/operations/automations.ts';
-import { finalState } from '../../../../../core/protocol/automation-runs.ts';
-import { protectionText } from '../../../../../core/protocol/automation-text.ts';
-import type { Automation } from '../../../../../core/protocol/automations.ts';
+import { finalState } from '../../../../../core/protocol/automations/automation-runs.ts';
+import type { Automation } from '../../../../../core/protocol/automations/automations.ts';
+import { protectionText } from '../../../../../core/protocol/wording/automation-text.ts';
 import { gateway } from '../../api.ts';
 import { Badge, Card, Empty, FormDialog, Loaded, Page, Table, Time, useDeviceRows } from '../../components/index.ts';
 import { useGateway } from '../../hooks.ts';

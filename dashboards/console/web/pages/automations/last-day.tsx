@@ -1,6 +1,6 @@
 import { useContext } from 'preact/hooks';
 import { AUTOMATIONS } from '../../../../../core/operations/automations.ts';
-import type { AutomationRequest } from '../../../../../core/protocol/automations.ts';
+import type { AutomationRequest } from '../../../../../core/protocol/automations/automations.ts';
 import { gateway } from '../../api.ts';
 import { FormContext } from '../../components/index.ts';
 import { explain } from '../../errors.ts';

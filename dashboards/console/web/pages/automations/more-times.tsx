@@ -1,4 +1,4 @@
-import { RUNS_MAX } from '../../../../../core/protocol/automation-runs.ts';
+import { RUNS_MAX } from '../../../../../core/protocol/automations/automation-runs.ts';
 import { TextField } from '../../components/index.ts';
 import type { Form } from './form.ts';
 

@@ -1,7 +1,11 @@
 import { useState } from 'preact/hooks';
 import { AUTOMATIONS } from '../../../../../core/operations/automations.ts';
-import { DAYS, finalState } from '../../../../../core/protocol/automation-runs.ts';
-import type { Automation, AutomationRequest, AutomationsView } from '../../../../../core/protocol/automations.ts';
+import { DAYS, finalState } from '../../../../../core/protocol/automations/automation-runs.ts';
+import type {
+  Automation,
+  AutomationRequest,
+  AutomationsView,
+} from '../../../../../core/protocol/automations/automations.ts';
 import { isSameText } from '../../../../../core/protocol/same-text.ts';
 import { orderMetrics } from '../../../model/metric-order.ts';
 import { gateway } from '../../api.ts';

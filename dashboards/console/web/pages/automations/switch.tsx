@@ -1,6 +1,6 @@
 import { useState } from 'preact/hooks';
 import { AUTOMATIONS } from '../../../../../core/operations/automations.ts';
-import type { SwitchRequest, SwitchView } from '../../../../../core/protocol/automations.ts';
+import type { SwitchRequest, SwitchView } from '../../../../../core/protocol/automations/automations.ts';
 import type { DeviceRow, TileData } from '../../../model/types.ts';
 import { type DeviceParams, gateway } from '../../api.ts';
 import { Badge, Card, FormDialog, labelIn, Table, TextField, Time } from '../../components/index.ts';

@@ -1,7 +1,7 @@
-import { DAYS } from '../../../../../core/protocol/automation-runs.ts';
-import { outputText, plainReason, triggerText } from '../../../../../core/protocol/automation-text.ts';
-import type { Automation } from '../../../../../core/protocol/automations.ts';
-import { stateWord } from '../../../../../core/protocol/words.ts';
+import { DAYS } from '../../../../../core/protocol/automations/automation-runs.ts';
+import type { Automation } from '../../../../../core/protocol/automations/automations.ts';
+import { outputText, plainReason, triggerText } from '../../../../../core/protocol/wording/automation-text.ts';
+import { stateWord } from '../../../../../core/protocol/wording/words.ts';
 import { amountIn, asWritten, RELATIONS } from '../../../../../core/units/conditions.ts';
 import type { DeviceList } from '../../../model/types.ts';
 import { labelIn } from '../../components/index.ts';

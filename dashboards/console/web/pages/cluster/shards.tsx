@@ -1,7 +1,7 @@
 import { useState } from 'preact/hooks';
 import { GATEWAY } from '../../../../../core/operations/gateway.ts';
 import type { ShardsView } from '../../../../../core/protocol/index.ts';
-import { SHARD_WEIGHT_MAX } from '../../../../../core/protocol/shard-weight.ts';
+import { SHARD_WEIGHT_MAX } from '../../../../../core/protocol/shards/shard-weight.ts';
 import { ApiError, gateway } from '../../api.ts';
 import { Card, Empty, FormDialog, Loaded, Table, TextField } from '../../components/index.ts';
 import { useGateway } from '../../hooks.ts';

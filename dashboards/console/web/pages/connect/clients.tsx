@@ -1,5 +1,5 @@
 import { CLIENTS } from '../../../../../core/operations/clients.ts';
-import type { ListedClient } from '../../../../../core/protocol/clients.ts';
+import type { ListedClient } from '../../../../../core/protocol/mqtt/clients.ts';
 import { Card, type Column, Empty, Loaded, Table } from '../../components/index.ts';
 import { count } from '../../format.ts';
 import { useGateway } from '../../hooks.ts';

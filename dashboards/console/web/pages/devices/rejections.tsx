@@ -1,5 +1,5 @@
 import { DEVICES } from '../../../../../core/operations/devices.ts';
-import type { Rejection } from '../../../../../core/protocol/trace.ts';
+import type { Rejection } from '../../../../../core/protocol/mqtt/trace.ts';
 import type { DeviceParams } from '../../api.ts';
 import { Ago, Card, Empty, Loaded, Table } from '../../components/index.ts';
 import { count } from '../../format.ts';

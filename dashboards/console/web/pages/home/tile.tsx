@@ -1,7 +1,7 @@
 import type { ComponentChildren } from 'preact';
 import { useMemo, useState } from 'preact/hooks';
 import { AUTOMATIONS } from '../../../../../core/operations/automations.ts';
-import type { ActiveAlert } from '../../../../../core/protocol/alert-rules.ts';
+import type { ActiveAlert } from '../../../../../core/protocol/alerts/alert-rules.ts';
 import { DAY_MS } from '../../../../../core/time/units.ts';
 import { type OrderedMetric, OUTPUT, orderMetrics } from '../../../model/metric-order.ts';
 import type { DeviceDay, DeviceRow, TileData } from '../../../model/types.ts';

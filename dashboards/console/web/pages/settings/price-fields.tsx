@@ -2,7 +2,7 @@
 import { SPOT_MINUTES, type Spot, targetId } from '../../../../../core/history/costs/prices.ts';
 import { MONTHS, type Rate } from '../../../../../core/history/costs/rates.ts';
 import { meterKeyOf } from '../../../../../core/history/meters.ts';
-import { WEEKDAYS } from '../../../../../core/protocol/alert-selection.ts';
+import { WEEKDAYS } from '../../../../../core/protocol/alerts/alert-selection.ts';
 import { Picker, TextField } from '../../components/index.ts';
 import { FieldError, numberOf, optional } from '../../input.ts';
 import { Checklist } from '../alerts/pickers.tsx';

@@ -1,7 +1,7 @@
 import { useState } from 'preact/hooks';
 import { type Price, priceId, priceText } from '../../../../../core/history/costs/prices.ts';
 import { PRICES } from '../../../../../core/operations/prices.ts';
-import { metricLabel } from '../../../../../core/protocol/words.ts';
+import { metricLabel } from '../../../../../core/protocol/wording/words.ts';
 import { gateway } from '../../api.ts';
 import { Card, ErrorMessage, FormDialog, labelIn, Table, useDeviceRows } from '../../components/index.ts';
 import { useGateway } from '../../hooks.ts';

@@ -1,0 +1,52 @@
+import type { AlertDestination, AlertNotification } from '../../../../core/protocol/index.ts';
+import { type Clock, OnDemandTimer } from '../../../../core/time/index.ts';
+import { cancellationOf, DeliveryError } from '../channels/index.ts';
+import type { Mirror } from '../state/mirror.ts';
+import { activeAlerts } from '../views/views.ts';
+import type { Sender } from './relay.ts';
+
+const CHECK_MS = 5_000;
+/** How long an emergency push notification is tracked so that it can be cancelled. No push service repeats one for longer. */
+const KEPT_MS = 3_600_000;
+const RINGING_MAX = 1_000;
+
+/**
+ * Cancels emergency push notifications, which repeat on the phone, once their alerts are resolved, acknowledged or silenced. At most
+ * RINGING_MAX are tracked, in memory only. An untracked one repeats until it is acknowledged on the phone or expires.
+ */
+export class Emergencies {
+  readonly #ringing = new Set<{ sent: AlertNotification; untilMs: number; cancel: () => Promise<void> }>();
+  readonly #timer: OnDemandTimer;
+  readonly #clock: Clock;
+  readonly #sender: Sender;
+  readonly #stopped: AbortSignal;
+
+  constructor({ mirror, clock, sender }: { mirror: Mirror; clock: Clock; sender: Sender }, stopped: AbortSignal) {
+    [this.#clock, this.#sender, this.#stopped] = [clock, sender, stopped];
+    this.#timer = new OnDemandTimer(clock, CHECK_MS, () => void this.#check(mirror));
+    stopped.addEventListener('abort', () => this.#timer.cancel());
+  }
+
+  note(destination: AlertDestination, sent: AlertNotification): void {
+    const isRepeated = destination.channel === 'webhook' && cancellationOf(destination, sent, this.#stopped);
+    if (!isRepeated || this.#ringing.size >= RINGING_MAX || this.#stopped.aborted) return;
+    const cancel = (): Promise<void> => this.#sender.cancel(destination, sent, this.#stopped);
+    this.#ringing.add({ sent, cancel, untilMs: this.#clock.monotonicMs() + KEPT_MS });
+    this.#timer.arm();
+  }
+
+  async #check(mirror: Mirror): Promise<void> {
+    for (const each of this.#ringing) if (this.#clock.monotonicMs() > each.untilMs) this.#ringing.delete(each);
+    const open = activeAlerts(mirror, this.#clock.wallMs()).filter(
+      ({ state, ack, isSilenced }) => state === 'firing' && !ack && !isSilenced,
+    );
+    // Also matches by `sinceMs`, so that an alert is still found after its device is renamed.
+    const isOpen = ({ rule, count, devices, sinceMs }: AlertNotification): boolean =>
+      open.some((it) => it.rule === rule && (count > 1 || devices.includes(it.device) || it.sinceMs === sinceMs));
+    for (const each of [...this.#ringing].filter(({ sent }) => !isOpen(sent))) {
+      if (!this.#ringing.delete(each)) continue;
+      await each.cancel().catch((error) => error instanceof DeliveryError && !error.isFinal && this.#ringing.add(each));
+    }
+    if (this.#ringing.size > 0 && !this.#stopped.aborted) this.#timer.arm();
+  }
+}

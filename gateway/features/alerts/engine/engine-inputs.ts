@@ -1,0 +1,57 @@
+import type { Logger } from 'pino';
+import type { SiteKeyRing } from '../../../../core/auth/index.ts';
+import type { GatewayStatus } from '../../../../core/protocol/index.ts';
+import type { Random } from '../../../../core/random/index.ts';
+import type { Clock, TimeTrust } from '../../../../core/time/index.ts';
+import type { LabelMirror } from '../../../admin/index.ts';
+import type { Detector } from '../../../analytics/anomalies/index.ts';
+import type { Consensus } from '../../../cluster/bootstrap/index.ts';
+import type { Transport } from '../../../cluster/transport/index.ts';
+import type { FleetState } from '../../../devices/live-state/index.ts';
+import type { DeviceEntry } from '../../../devices/registry/index.ts';
+import type { DeviceNames } from '../../../edits/index.ts';
+import type { Report, SiteView } from '../core/index.ts';
+import type { HeartbeatOptions } from '../delivery/heartbeat.ts';
+import type { TargetsOptions } from '../delivery/targets.ts';
+import type { WatcherOptions } from '../evaluation/watcher.ts';
+import type { NoDataOptions } from '../no-data/no-data.ts';
+import type { EventArchive } from '../past/archive.ts';
+import type { Directory } from '../state/directory.ts';
+import type { FallbackOptions } from './fallback.ts';
+import type { People } from './staff-contacts.ts';
+
+export interface EngineInputs
+  extends Pick<TargetsOptions, 'publish' | 'stores' | 'publicUrl' | 'units'>,
+    Pick<NoDataOptions, 'reporting' | 'hasLogin' | 'hasExternalKv' | 'limitsOf' | 'leastLimitMs'>,
+    Pick<WatcherOptions, 'probes'>,
+    Pick<FallbackOptions, 'disk' | 'isDiskUnwritable'> {
+  site: string;
+  gateway: string;
+  timeZone: () => string | undefined;
+  siteContact?: () => string | undefined;
+  people?: People;
+  machines?: SiteView['machines'];
+  sites?: SiteView['sites'];
+  storage: HeartbeatOptions['storage'];
+  /** Long-term alert history in the time-series store. Absent unless the store supports InfluxQL, which is needed to read text back. */
+  archive?: EventArchive | undefined;
+  keys: SiteKeyRing;
+  agreement: Pick<Consensus, 'coordinator' | 'onLeadership' | 'onMembers'> & {
+    transport: Pick<Transport, 'send' | 'onFrame' | 'onPeerUp' | 'isUp'>;
+  };
+  devices: Pick<FleetState['devices'], 'lastSeen'> & { entries(): Iterable<DeviceEntry | undefined> };
+  entryOf: Directory['entryOf'];
+  labels: LabelMirror;
+  names: DeviceNames;
+  bridgeOf: NonNullable<Directory['bridgeOf']>;
+  /** How far the devices' last-seen times may be behind. */
+  seenLagMs: number;
+  detector: () => Pick<Detector, 'anomalyOf' | 'monitors'> | undefined;
+  report: () => Promise<Omit<Report, 'gateway' | 'lagging'>>;
+  automationProblems: () => GatewayStatus['problems'];
+  /** A clock whose wallMs() returns mesh time. */
+  clock: Clock;
+  trust?: TimeTrust | undefined;
+  random: Random;
+  log: Logger;
+}

@@ -1,0 +1,74 @@
+import { shardOf } from '../../../../core/protocol/index.ts';
+import { isAboutDevices, type Report, type Rule, subjectOf } from '../core/index.ts';
+import type { EngineInputs } from './engine-inputs.ts';
+import type { Fallback } from './fallback.ts';
+import type { Reports } from './reports.ts';
+
+interface RoleOptions extends Pick<EngineInputs, 'site' | 'gateway' | 'names'> {
+  fallback: Pick<Fallback, 'mode' | 'failure'>;
+  reports: Pick<Reports, 'fresh'>;
+}
+
+/** Decides which alerts this gateway is responsible for, with or without a quorum. */
+export class Role {
+  gateways: readonly string[];
+  isLeader = false;
+  readonly #options: RoleOptions;
+
+  constructor(options: RoleOptions) {
+    this.#options = options;
+    this.gateways = [options.gateway];
+  }
+
+  /** Whether the KV store is unavailable to this gateway, for lack of a quorum or of disk space. */
+  get isAlone(): boolean {
+    return this.#options.fallback.mode !== 'shared';
+  }
+
+  /**
+   * Whether this gateway acts for the site: it is the leader, or no leader is reachable and it is the first by name of the gateways that
+   * cannot use the KV store.
+   */
+  get isActing(): boolean {
+    if (!this.isAlone) return this.isLeader;
+    const own = this.#options.gateway;
+    const yields = this.hasHandedOver();
+    return !this.peers().some(
+      ({ gateway, role, hasHandedOver }) =>
+        role === 'leader' || (role === 'alone' && !hasHandedOver && (yields || gateway < own)),
+    );
+  }
+
+  /** Why this gateway is on its own. */
+  cause(): string {
+    const { gateway } = this.#options;
+    const reports = this.#options.reports.fresh();
+    const full = reports.filter(({ isDiskFull }) => isDiskFull).map((report) => report.gateway);
+    const missing = this.gateways.filter((name) => !reports.some((report) => report.gateway === name));
+    if (full.length > 0) return `The disk of ${full.join(', ')} is full, so changes cannot be saved`;
+    if (missing.length > 0) return `The gateways have lost their quorum: ${gateway} cannot reach ${missing.join(', ')}`;
+    return `${gateway} cannot write to the KV store (${this.#options.fallback.failure?.reason ?? 'starting'})`;
+  }
+
+  /** The reports of the other gateways that are reachable. */
+  peers(): Report[] {
+    return this.#options.reports.fresh().filter(({ gateway }) => gateway !== this.#options.gateway);
+  }
+
+  /** Whether this gateway has given its shards to others, because its disk is failing. */
+  hasHandedOver(): boolean {
+    return this.#options.reports
+      .fresh()
+      .some(({ gateway, hasHandedOver }) => gateway === this.#options.gateway && hasHandedOver);
+  }
+
+  isMine({ condition }: Rule, device: string): boolean {
+    if (!this.isAlone) return true;
+    if (!isAboutDevices(condition) || condition.kind === 'silent') return this.isActing;
+    // Below, this gateway takes any device whose shard no peer is up to date with. It must not do so after handing its shards over, since
+    // it then gets no readings and would notify from outdated state.
+    if (this.hasHandedOver()) return false;
+    const shard = shardOf(this.#options.site, this.#options.names.ownName(subjectOf(device).device));
+    return !this.peers().some(({ currentShards }) => currentShards.includes(shard));
+  }
+}

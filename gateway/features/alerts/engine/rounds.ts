@@ -1,0 +1,98 @@
+import { codeOf } from '../../../../core/errors/index.ts';
+import type { Clock } from '../../../../core/time/index.ts';
+import { isAboutDevices } from '../core/index.ts';
+import type { Dispatcher } from '../delivery/dispatcher.ts';
+import type { Evaluator } from '../evaluation/evaluator.ts';
+import type { NoData } from '../no-data/no-data.ts';
+import type { Stall } from '../outages/stall.ts';
+import type { Committer } from '../state/committer.ts';
+import type { Mirror } from '../state/mirror.ts';
+import type { Reports } from './reports.ts';
+import type { Role } from './role.ts';
+import type { SiteViews } from './site-views.ts';
+
+/**
+ * How long the leader pauses evaluation for a gateway that may have sent alerts while cut off from the KV store. Once that gateway has
+ * merged its alert state back, the leader does not send the same notifications again.
+ */
+const MERGE_WAIT_MS = 8_000;
+const FULL_ROUND_MS = 1_000;
+/** The interval between full rounds, per device. A full round reads every device's last-seen time, so a large site runs it less often. */
+const ROUND_MS_PER_DEVICE = 0.1;
+/** The interval of the check for missing data. It runs less often than a full round, since it reads more of each device. */
+const SCAN = { intervalMs: 10_000, msPerDevice: 0.5 };
+
+interface RoundsOptions {
+  clock: Clock;
+  mirror: Mirror;
+  reports: Reports;
+  role: Role;
+  views: SiteViews;
+  noData: NoData;
+  evaluator: Evaluator;
+  dispatcher: Dispatcher;
+  stall: Stall;
+  committer: Committer;
+}
+
+/** The periodic work of the gateway that keeps the alert state: evaluate the rules, check for missing data, notify. */
+export class Rounds {
+  readonly #options: RoundsOptions;
+  #mergeWaitMs: number | undefined;
+  #startedMs = 0;
+  #fullRoundMs = Number.NEGATIVE_INFINITY;
+  #scanMs = Number.NEGATIVE_INFINITY;
+
+  constructor(options: RoundsOptions) {
+    this.#options = options;
+  }
+
+  start(): void {
+    this.#startedMs = this.#options.clock.monotonicMs();
+  }
+
+  /** Runs one round. Evaluates nothing without `signal`, which is given only while this gateway leads or is cut off from the KV store. */
+  async run(signal: AbortSignal | undefined): Promise<void> {
+    const { clock, mirror, reports, views, noData, evaluator, dispatcher, stall, committer } = this.#options;
+    const isSettled = reports.isSettled();
+    views.noteRole();
+    if (signal === undefined || mirror.revision === 0 || this.#awaitsMerge()) return;
+    const isFull =
+      clock.monotonicMs() - this.#fullRoundMs >= Math.max(FULL_ROUND_MS, views.deviceCount * ROUND_MS_PER_DEVICE);
+    if (isFull) this.#fullRoundMs = clock.monotonicMs();
+    const isScan = isFull && isSettled && views.isWarm && !views.isCatchingUp && clock.monotonicMs() >= this.#scanMs;
+    const view = isFull ? await views.read(isScan) : undefined;
+    const scan = isScan && view?.isWarm && this.#hasDeviceRules() ? await noData.scan(view, clock.wallMs()) : undefined;
+    if (view !== undefined) view.noData = scan?.levels;
+    const { sequence } = mirror.head;
+    await evaluator
+      .round(view, isSettled && reports.isSettled(), signal)
+      .finally(() => {
+        if (isFull) dispatcher.gatheredSequence = sequence;
+      })
+      .catch((error: unknown) => {
+        // Still sends notifications if the KV store only rejected the write. After any other error this gateway may no longer lead.
+        if (codeOf(error) === 'COORDINATION_REJECTED') dispatcher.poll(signal);
+        throw error;
+      });
+    dispatcher.poll(signal);
+    if (isFull) stall.noteRound();
+    if (scan === undefined) return;
+    this.#scanMs = clock.monotonicMs() + Math.max(SCAN.intervalMs, views.deviceCount * SCAN.msPerDevice);
+    await committer.commit(scan.writes, signal);
+  }
+
+  #hasDeviceRules(): boolean {
+    return [...this.#options.mirror.rules.values()].some(({ condition }) => isAboutDevices(condition));
+  }
+
+  #awaitsMerge(): boolean {
+    const { clock, role } = this.#options;
+    const nowMs = clock.monotonicMs();
+    const peers = role.peers();
+    const isStarting = nowMs - this.#startedMs < MERGE_WAIT_MS && peers.length < role.gateways.length - 1;
+    const isExpected = !role.isAlone && (isStarting || peers.some((peer) => peer.role === 'alone'));
+    this.#mergeWaitMs = isExpected ? (this.#mergeWaitMs ?? nowMs) : undefined;
+    return this.#mergeWaitMs !== undefined && nowMs - this.#mergeWaitMs < MERGE_WAIT_MS;
+  }
+}

@@ -1,0 +1,40 @@
+import { duration, oneLine } from '../../../../core/command/output.ts';
+import { recurrenceText } from '../../../../core/protocol/alerts/alert-selection.ts';
+import type { AlertSilenceRequest } from '../../../../core/protocol/index.ts';
+import { DAY_MS } from '../../../../core/time/units.ts';
+import { contactsOf, type RuleRecord } from '../core/index.ts';
+import { contactTarget } from '../state/records.ts';
+import type { NewEvent } from './evaluator.ts';
+import { problemEvent } from './site-notices.ts';
+
+/** Adds a silence to the rule's running total of staff silences, which restarts after a day without one. Overlapping time counts once. */
+export function tallyOf({ staffSilences: before }: RuleRecord, forMs: number, atMs: number) {
+  const isChained = before !== undefined && Math.abs(atMs - before.untilMs) < DAY_MS;
+  const [totalMs, fromMs] = isChained ? [before.totalMs, Math.max(before.untilMs, atMs)] : [0, atMs];
+  const untilMs = Math.max(fromMs, atMs + forMs);
+  return { totalMs: totalMs + untilMs - fromMs, untilMs };
+}
+
+/**
+ * The notice that staff have silenced a rule, if the silence recurs or brings the total to a day. It goes to the site's contact, or without
+ * one, to the rule's contacts.
+ */
+export function silenceNotice(
+  rule: RuleRecord,
+  { forMs = 0, between, days, device = '*', reason }: AlertSilenceRequest,
+  { site, contact, by, atMs }: { site: string; contact: string | undefined; by: string; atMs: number },
+): NewEvent | undefined {
+  const contacts = contact === undefined ? contactsOf(rule) : [contact];
+  if (contacts.length === 0 || (between === undefined && tallyOf(rule, forMs, atMs).totalMs < DAY_MS)) return undefined;
+  const again =
+    between === undefined && forMs < DAY_MS ? ' With earlier silences by staff, that makes a day or more.' : '';
+  const time = between ? `at ${recurrenceText({ between, days, device, by })}` : `for ${duration(forMs)}`;
+  const [where, why] = [device === '*' ? '' : ` on ${oneLine(device, 200)}`, reason ? `: ${oneLine(reason, 200)}` : ''];
+  const summary = `${by} silenced the alarm “${rule.label ?? rule.name}”${where} ${time}${why}.${again} You can end this under Alerts.`;
+  const event = problemEvent('', { site, state: 'firing', severity: 'warning', summary, sinceMs: atMs, atMs }, [
+    summary,
+  ]);
+  const notification = { ...event.notification, silencedRule: rule.name };
+  // Marks the notice as a reminder to keep it out of the history, where it would appear as an alert that never ends.
+  return { ...event, notification, isReminder: true, targets: contacts.map(contactTarget) };
+}

@@ -1,0 +1,575 @@
+import { oneLine } from '../../../../core/command/output.ts';
+import { DEVICES_MAX } from '../../../../core/process/index.ts';
+import { isProbe, isSameText, type MetricValue, TIME_QUALITIES } from '../../../../core/protocol/index.ts';
+import { getOrCreate } from '../../../../core/structures/index.ts';
+import type { Detector } from '../../../analytics/anomalies/index.ts';
+import type { DeviceLimits } from '../../../devices/live-state/index.ts';
+import type { DeviceEntry } from '../../../devices/registry/index.ts';
+import type { IsDeleted } from '../../../edits/index.ts';
+import {
+  correctedMsOf,
+  type DeviceRow,
+  FLAGS,
+  type ReadingBatch,
+  type Shape,
+  takenMsOf,
+} from '../../../series/index.ts';
+import { refersTo } from '../core/coverage.ts';
+import { crossesLimit, isFarBreach } from '../core/flapping.ts';
+import {
+  alertVerdictOf,
+  causeText,
+  doubtedSamplesIn,
+  hysteresisOf,
+  type Input,
+  isBatteryLow,
+  isOptional,
+  keyOf,
+  type Latest,
+  type Observation,
+  own,
+  type Rule,
+  RuleIndex,
+  readsField,
+  type Sample,
+  samplesIn,
+  selects,
+  type Threshold,
+} from '../core/index.ts';
+import { isBackFailed } from '../core/machine.ts';
+import { ReportingLog, type ReportingStore } from '../no-data/reporting-log.ts';
+import type { Directory } from '../state/directory.ts';
+import type { Mirror } from '../state/mirror.ts';
+import type { InboxWriter } from './inbox-writer.ts';
+import type { Overflow } from './overflow.ts';
+import { type Field, metricsOf, Watched, type WatchedOptions } from './watched.ts';
+
+/**
+ * Age limits for readings. An older backfilled reading is not evaluated; an older live reading is evaluated only if no other follows it. A
+ * known offset of the device's clock does not count as age.
+ */
+const AGE_MS_MAX = { live: 300_000, backfill: 60_000 };
+/** A reading older than `afterMs` is held back until no newer one follows, so that only the device's newest is evaluated. */
+const LATE = { afterMs: 60_000, holdMs: 2_000, holdMsMax: 60_000 };
+/**
+ * Size limit of two per-device maps. When `#devices` (cached values) is full, it is cleared. When `#held` (late readings that wait for a
+ * newer one) is full, other devices' late readings are evaluated at once.
+ */
+const WATCHED_MAX = Math.max(100_000, 2 * DEVICES_MAX);
+const RELEASED_PER_TICK = 2_000;
+const RECHECK_MS_PER_DEVICE = 2;
+const LAGGING_MAX = 20;
+const DETAIL_LENGTH_MAX = { value: 40, causes: 200 };
+/** For this long after taking over a device, a stored value of a probe that has not reported yet can keep an alert firing. */
+const STORED_MS_MAX = 3_600_000;
+/** A new rule is checked against a device's latest values only if the device was last seen within this time. */
+const LATEST_AGE_MS_MAX = 300_000;
+/** Delay before a new field is checked again, since its label and unit arrive after its first reading and may identify it as a battery. */
+const DESCRIBED_MS = 15_000;
+const SWEEP_MS = 60_000;
+
+type Metrics = Record<string, MetricValue>;
+
+type Moment = Pick<Observation, 'atMs' | 'isLate'>;
+
+interface Held {
+  metrics: Metrics;
+  atMs: number;
+  heldMs: number;
+  /** How old the reading was on arrival, as of `heldMs`. */
+  lagMs: number;
+  shard: number;
+}
+
+export interface WatcherOptions extends Pick<WatchedOptions, 'probes'> {
+  site: string;
+  mirror: Mirror;
+  writer: InboxWriter;
+  directory: Pick<Directory, 'entryOf' | 'locationOf'>;
+  /** Whether a 0.2.0 gateway is up. As the leader, it would take a field's alert for that of a removed device. */
+  hasOldPeer: () => boolean;
+  /** Whether the leader runs 0.5.0 or earlier. */
+  hasOldLeader: () => boolean;
+  overflow: Overflow;
+  limitsOf: (entry: DeviceEntry) => DeviceLimits;
+  reporting: ReportingStore;
+  detector: () => Pick<Detector, 'anomalyOf'> | undefined;
+}
+
+/** Evaluates the readings that this gateway ingests, and reports each breach or recovery that the site's alert state lacks. */
+export class Watcher {
+  /** Devices whose latest live reading was too old to be evaluated. */
+  readonly lagging = new Set<string>();
+  readonly #options: WatcherOptions;
+  readonly #devices = new Map<string, Watched>();
+  readonly #held = new Map<string, Held>();
+  readonly #watchedOptions: WatchedOptions;
+  /**
+   * By device, when it sent new fields. They are checked again after DESCRIBED_MS, since their labels arrive later and may identify them as
+   * batteries. At most one entry for each of `#devices`.
+   */
+  readonly #undescribed = new Map<string, number>();
+  /** Live state, cached until the next tick. */
+  readonly #entries = new Map<string, DeviceEntry | undefined>();
+  /** The other devices' values with which each rule was last evaluated. */
+  readonly #remoteValues = new WeakMap<Rule, string>();
+  readonly #reporting: ReportingLog;
+  #index = new RuleIndex([]);
+  #rulesVersion = 0;
+  /** The time at the last tick, cached to avoid a clock call for each reading. */
+  #nowMs = 0;
+  #sweptMs = 0;
+
+  constructor(options: WatcherOptions) {
+    this.#options = options;
+    this.#reporting = new ReportingLog(options.reporting, options.directory.entryOf);
+    this.#watchedOptions = {
+      entryOf: options.directory.entryOf,
+      probes: options.probes,
+      recheckMs: () => this.#devices.size * RECHECK_MS_PER_DEVICE,
+      onNewFields: (device) => this.#undescribed.set(device, this.#nowMs),
+    };
+  }
+
+  get hasAnomalyRules(): boolean {
+    return this.#index.hasAnomalies;
+  }
+
+  get isHolding(): boolean {
+    return this.#held.size > 0;
+  }
+
+  /** Call with each reading that is its device's newest. */
+  note(batch: ReadingBatch, index: number): void {
+    const { site, mirror } = this.#options;
+    const isLoaded = mirror.revision > 0;
+    if (isLoaded && this.#currentIndex().isEmpty) return;
+    const row = (batch.shapes[index] as Shape).device;
+    if (row.site !== site) return;
+    const { device } = row;
+    const tsMs = takenMsOf(batch, index);
+    // Ignores the receive time of backfilled readings and replayed dead letters.
+    const isReceived = !batch.has(index, FLAGS.history) && batch.has(index, FLAGS.live | FLAGS.fed);
+    const receivedMs = isReceived ? batch.receivedMs[index] : undefined;
+    const ageMs = (receivedMs ?? this.#nowMs) - tsMs;
+    const isOld = ageMs > (receivedMs === undefined ? AGE_MS_MAX.backfill : AGE_MS_MAX.live);
+    if (isOld && receivedMs !== undefined && this.lagging.size < LAGGING_MAX) this.lagging.add(device);
+    if (!isOld && this.lagging.size > 0) this.lagging.delete(device);
+    const watched = this.#watched(device);
+    const atMs = receivedMs ?? Math.min(tsMs, this.#nowMs);
+    const takenMs = Math.min(tsMs, atMs);
+    // Readings without a timestamp count in order of arrival, since those from a bridge's backlog are dated by another site's clock.
+    const isUntimed =
+      batch.has(index, FLAGS.receiveTimed) && TIME_QUALITIES[batch.timeQuality[index] as number] === 'none';
+    const isOutdated = (isUntimed ? atMs : takenMs) < watched.newestMs && watched.newestMs < this.#nowMs + LATE.afterMs;
+    const hasNews = isOutdated && isReceived && watched.hasNewestOf(batch.shapes[index] as Shape, takenMs);
+    if ((isOutdated && !hasNews) || (isOld && receivedMs === undefined)) {
+      // Does not count a repeated old reading as a report, since a hub republishes each device's last reading whenever it starts.
+      if (receivedMs !== undefined || takenMs > watched.newestMs) this.#reporting.note(watched, batch, index, false);
+      watched.newestMs = Math.max(watched.newestMs, takenMs);
+      return;
+    }
+    if (watched.shard < 0) watched.firstMs = this.#nowMs;
+    else if (watched.shard !== batch.shard[index]) watched.hasSeveralShards = true;
+    watched.shard = batch.shard[index] as number;
+    if (!hasNews) watched.newestMs = takenMs;
+    const isNormal = watched.track(batch, index, takenMs);
+    this.#reporting.note(watched, batch, index, !isOld);
+    const held = this.#held.size === 0 ? undefined : this.#held.get(device);
+    const lagMs = atMs - takenMs;
+    const isLate = this.#nowMs - takenMs > LATE.afterMs || (held !== undefined && lagMs > LATE.holdMs);
+    const mustWait = !isLoaded || receivedMs === undefined || isLate;
+    if (!mustWait && held === undefined && isNormal && !this.#hasAlert(watched)) return;
+    const merged = { ...held?.metrics, ...metricsOf(batch, index) };
+    if (mustWait && (held !== undefined || this.#held.size < WATCHED_MAX)) {
+      // Restarts the wait while the lag shrinks (the device is sending its backlog), but not for a constant lag (a slow clock).
+      const wait = held !== undefined && held.lagMs - lagMs < LATE.holdMs ? held : { heldMs: this.#nowMs, lagMs };
+      this.#held.set(device, { ...wait, metrics: merged, atMs, shard: batch.shard[index] as number });
+      return;
+    }
+    if (held !== undefined) this.#held.delete(device);
+    this.#evaluate(watched, merged, { atMs, ...((mustWait || held !== undefined) && { isLate: true }) });
+  }
+
+  /** Checks a rule that has just come to cover a device against its latest values, since its next reading may be far off. */
+  seed(rule: Rule, entry: DeviceEntry, isMoved = false): void {
+    const { mirror, directory, hasOldPeer } = this.#options;
+    const { condition, selector } = rule;
+    const { device, lastSeenMs = 0 } = entry;
+    if (condition.kind !== 'threshold' || this.#nowMs - lastSeenMs >= LATEST_AGE_MS_MAX || this.lagging.has(device))
+      return;
+    if (!selects(selector, device, directory.locationOf(device))) return;
+    const check = (key: string, latest: Latest): void => {
+      const known = mirror.alertsOf(rule).get(key);
+      // Skips a device that already has an alert, unless it has moved back into the rule's location and that alert has ended.
+      if (known !== undefined && !(isMoved && known.phase === 'over')) return;
+      const atMs = Math.max(lastSeenMs, (known?.lastMs ?? 0) + 0.001);
+      this.#check(rule, device, key, latest, { atMs });
+    };
+    const stored: Latest = (input) =>
+      samplesIn(input.device === undefined ? entry : directory.entryOf(input.device), input);
+    if (!condition.isPerField || hasOldPeer()) check(device, stored);
+    else
+      for (const sample of stored(condition.inputs[0] as Input))
+        check(keyOf({ device, metric: sample.metric }), () => [sample]);
+  }
+
+  /** Call when a device's location has changed. */
+  moved(device: string): void {
+    const { mirror, directory } = this.#options;
+    const watched = this.#devices.get(device);
+    if (watched !== undefined) watched.index = undefined;
+    const rules = [...mirror.rules.values()].filter(({ selector }) => selector.locations.length > 0);
+    const entry = rules.length === 0 ? undefined : directory.entryOf(device);
+    if (entry !== undefined) for (const rule of rules) this.seed(rule, entry, true);
+  }
+
+  /** Forgets the values that were seen under a name, after its device was renamed or removed. */
+  drop(device: string): void {
+    for (const each of [this.#devices, this.#held, this.lagging]) each.delete(device);
+  }
+
+  /** Forgets a device's deleted values, and ends the alerts that they caused. `entry` has the values that remain. */
+  correct(entry: DeviceEntry, isDeleted: IsDeleted): void {
+    const { device, metrics, lastSeenMs = 0 } = entry;
+    const watched = this.#devices.get(device) ?? new Watched(device, this.#watchedOptions);
+    for (const field of watched.fields) {
+      const left = own(metrics, field.name) ?? undefined;
+      if (field.value === undefined || field.value === left || !isDeleted(field.name, field.value)) continue;
+      field.value = left;
+      delete this.#held.get(device)?.metrics[field.name];
+    }
+    const end = (key: string, left: DeviceEntry): void => {
+      const latest: Latest = (input) => doubtedSamplesIn(input.device ? this.#entryOf(input.device) : left, input);
+      for (const rule of this.#openRules(key)) {
+        const [{ condition }, alert] = [rule, this.#options.mirror.alertsOf(rule).get(key)];
+        if (alert === undefined) continue;
+        const wasCause = (name: string): boolean => isDeleted(name, alert.value ?? alert.detail ?? null, alert.sinceMs);
+        let isOver = condition.kind === 'anomaly' && wasCause(alert.detail ?? '');
+        // Re-evaluates only if the device's stored values are as recent as the alert. Values replicated from another gateway may lag.
+        if (condition.kind === 'threshold' && alert.lastMs <= Math.max(lastSeenMs, watched.observedMs) + 1) {
+          const isRead = (name: string): boolean => condition.inputs.some((input) => readsField(input, name, entry));
+          const { level } = alertVerdictOf(condition, hysteresisOf(rule), latest);
+          // If the reading that triggered the alert was deleted, the alert ends unless the remaining values breach the threshold. Otherwise
+          // the values must also be past the hysteresis band (`clear`).
+          isOver = Object.keys(left.metrics).filter(isRead).some(wasCause) ? level !== 'breach' : level === 'clear';
+        }
+        const [atMs, detail] = [Math.max(this.#nowMs, alert.lastMs + 1), 'had a reading that was deleted'];
+        if (isOver) this.#report(rule, watched, { device: key, level: 'gone', atMs, detail });
+      }
+    };
+    end(device, entry);
+    for (const [metric, value] of Object.entries(metrics))
+      end(keyOf({ device, metric }), { ...entry, metrics: { [metric]: value } });
+  }
+
+  /** Call when a user has changed a metric's unit. */
+  reindex(): void {
+    this.#rulesVersion = -1;
+  }
+
+  /** Passes the readings to the anomaly detector one at a time, so that the rules see an anomaly that ends within the batch. */
+  noteAnomalies(batch: ReadingBatch, from: number, to: number, detector: Pick<Detector, 'noteBatch'>): void {
+    for (let index = from; index < to; index++) {
+      if (batch.has(index, FLAGS.known)) continue;
+      detector.noteBatch(batch, index, index + 1);
+      this.#noteDetected((batch.shapes[index] as Shape).device, correctedMsOf(batch, index));
+    }
+  }
+
+  #noteDetected({ site, device }: DeviceRow, tsMs: number): void {
+    if (site !== this.#options.site || this.#nowMs - tsMs > LATE.afterMs) return;
+    const watched = this.#watched(device);
+    for (const rule of watched.rules.anomalies) {
+      const typed = 'metric' in rule.condition ? rule.condition.metric : undefined;
+      const metric = typed && (watched.fields.find(({ name }) => isSameText(typed, name))?.name ?? typed);
+      const found = this.#options.detector()?.anomalyOf(site, device, metric);
+      if (found === undefined) continue;
+      const seen =
+        found === 'normal' ? {} : { value: found.value, detail: oneLine(found.metric, DETAIL_LENGTH_MAX.value) };
+      this.#report(rule, watched, {
+        device,
+        level: found === 'normal' ? 'clear' : 'breach',
+        atMs: this.#nowMs,
+        ...seen,
+      });
+    }
+  }
+
+  /** `isCaughtUp`: no backlog waits at the brokers. */
+  tick(nowMs: number, isCaughtUp: boolean): void {
+    this.#nowMs = nowMs;
+    this.#entries.clear();
+    if (this.#options.mirror.revision === 0) return;
+    let released = 0;
+    for (const [device, { metrics, atMs, heldMs, lagMs }] of this.#held) {
+      if (Math.abs(nowMs - heldMs) < (isCaughtUp && lagMs <= AGE_MS_MAX.live ? LATE.holdMs : LATE.holdMsMax)) continue;
+      if (++released > RELEASED_PER_TICK) break;
+      this.#held.delete(device);
+      const watched = this.#watched(device);
+      // The reading may have arrived before the rules were loaded.
+      watched.assign(Object.keys(metrics));
+      for (const field of watched.fields.filter(({ value }) => value === undefined)) {
+        field.value = own(metrics, field.name);
+        if (typeof field.value !== 'number') continue;
+        if (field.probe.note(field.value, own(this.#entryOf(device)?.raw, field.name), atMs)) field.isExpected = true;
+      }
+      this.#evaluate(watched, metrics, { atMs, isLate: true });
+    }
+    if (isCaughtUp) for (const rule of this.#currentIndex().remote) this.#followRemote(rule);
+    if (isCaughtUp) this.#checkNewBatteries();
+    if (isCaughtUp && Math.abs(nowMs - this.#sweptMs) >= SWEEP_MS) this.#sweep();
+  }
+
+  /** During an upgrade, reports the metrics that have stopped to a leader that does not look for them itself. */
+  #sweep(): void {
+    const { hasOldLeader, hasOldPeer, directory, limitsOf } = this.#options;
+    this.#sweptMs = this.#nowMs;
+    for (const device of hasOldLeader() && !hasOldPeer() ? this.#devices.keys() : []) {
+      const watched = this.#watched(device);
+      const entry = watched.rules.thresholds.length > 0 ? directory.entryOf(device) : undefined;
+      if (entry === undefined) continue;
+      const limits = limitsOf(entry);
+      const overdue = Object.keys(entry.metrics).filter((name) => limits.isOverdue(name) && !isOptional(entry, name));
+      if (overdue.length > 0) watched.assign(overdue);
+      for (const { name, groups, missingKey, isOnlyGauge } of watched.fields)
+        for (const rule of overdue.includes(name) && !isOnlyGauge ? groups.flatMap(({ rules }) => rules) : [])
+          this.#report(rule, watched, { device: missingKey, level: 'breach', atMs: entry.lastSeenMs ?? 0 });
+    }
+  }
+
+  /**
+   * Evaluates `battery low` on the stored values of new fields once their labels are known, since only a label may identify a battery.
+   * Waiting for another reading is not enough: a device may send its low-battery flag only when it changes.
+   */
+  #checkNewBatteries(): void {
+    for (const [device, sinceMs] of this.#undescribed) {
+      if (Math.abs(this.#nowMs - sinceMs) < DESCRIBED_MS) continue;
+      this.#undescribed.delete(device);
+      const entry = this.#entryOf(device);
+      if (entry?.labels === undefined) continue;
+      for (const { input, rules } of this.#devices.get(device)?.rules.thresholds ?? [])
+        if (isBatteryLow(input)) for (const rule of rules) this.seed(rule, entry);
+    }
+  }
+
+  /** Drops the held readings of shards that moved to other gateways, which may have newer readings. */
+  forget(shards: ReadonlySet<number>): void {
+    for (const [device, { shard }] of this.#held) if (shards.has(shard)) this.#held.delete(device);
+    for (const [device, { shard, hasSeveralShards }] of this.#devices)
+      if (shards.has(shard) || (hasSeveralShards && shards.size > 0)) this.#devices.delete(device);
+    this.lagging.clear();
+  }
+
+  /** Whether the rule no longer covers a device, or the device has sent a reading since `sinceMs` that was not checked here. */
+  isOver({ selector, condition }: Rule, device: string, sinceMs: number): boolean {
+    const { directory } = this.#options;
+    if (!selects(selector, device, directory.locationOf(device))) return true;
+    if (condition.kind !== 'silent' && (this.#devices.get(device)?.shard ?? -1) >= 0) return false;
+    return (directory.entryOf(device)?.lastSeenMs ?? Number.POSITIVE_INFINITY) > sinceMs + 1;
+  }
+
+  #hasAlert({ device, fields }: Watched): boolean {
+    const { mirror, writer, overflow } = this.#options;
+    if (mirror.open.size + writer.inFlight.size + overflow.rules.size === 0) return false;
+    return this.#isOpen(device) || fields.some(({ key, missingKey }) => this.#isOpen(key) || this.#isOpen(missingKey));
+  }
+
+  #isOpen(key: string): boolean {
+    const { mirror, writer, overflow } = this.#options;
+    return (
+      mirror.open.has(key) || writer.inFlight.has(key) || (overflow.rules.size > 0 && overflow.rulesOf(key).length > 0)
+    );
+  }
+
+  /** Whether the alert is the present rule's. After an edit, the old rule's stays open until the leader has ended it. */
+  #isOwnAlert(rule: Rule, key: string): boolean {
+    const { mirror, writer, overflow } = this.#options;
+    const isSent = writer.levelInFlight(rule, key) !== undefined;
+    return isSent || mirror.alertsOf(rule).has(key) || overflow.rulesOf(key).includes(rule.name);
+  }
+
+  /** The rules that have an alert with this key. */
+  #openRules(key: string): Rule[] {
+    const { mirror, writer } = this.#options;
+    const names = [...(mirror.open.get(key) ?? []), ...(writer.inFlight.get(key)?.keys() ?? [])];
+    return names.concat(this.#options.overflow.rulesOf(key)).flatMap((name) => mirror.rules.get(name) ?? []);
+  }
+
+  /** `metrics` has the values that have just arrived. */
+  #evaluate(watched: Watched, metrics: Metrics, moment: Moment): void {
+    const { device } = watched;
+    const ofDevice = new Set<Rule>();
+    for (const field of watched.fields) {
+      const isFresh = Object.hasOwn(metrics, field.name) && !field.isUnavailable;
+      const reads = (rule: Rule): boolean =>
+        field.groups.some(({ rules, isRemote }) => !isRemote && rules.includes(rule));
+      if (field.isMissing && !this.#options.hasOldPeer() && !isOptional(this.#entryOf(device), field.name)) {
+        const missing = {
+          device: field.missingKey,
+          level: 'breach',
+          detail: field.isUnavailable ? 'unavailable' : field.probe.fault,
+          ...moment,
+        } as const;
+        for (const { rules } of field.groups) for (const rule of rules) this.#report(rule, watched, missing);
+      }
+      if (!isFresh) continue;
+      const isSound = field.probe.fault === undefined || isOptional(this.#entryOf(device), field.name);
+      if (isSound && watched.tally?.reporting.skippedMs === undefined) this.#endMissing(watched, field, moment);
+      // A value in the normal range is checked only against the rules that have an alert, since it can only resolve those.
+      const openOnDevice = this.#openRules(device).filter((rule) => reads(rule) && this.#isOwnAlert(rule, device));
+      const openOnField = this.#openRules(field.key).filter((rule) => this.#isOwnAlert(rule, field.key));
+      const breached = field.groups.flatMap((group) => (group.isRemote || field.isNormal(group) ? [] : group.rules));
+      for (const rule of new Set([...breached, ...openOnDevice, ...openOnField])) {
+        const isPerField =
+          (rule.condition as Threshold).isPerField && !openOnDevice.includes(rule) && !this.#options.hasOldPeer();
+        if (isPerField || openOnField.includes(rule)) this.#checkField(rule, watched, field, moment);
+        else ofDevice.add(rule);
+      }
+    }
+    for (const rule of ofDevice) this.#check(rule, device, device, (input) => this.#latest(watched, input), moment);
+  }
+
+  #endMissing(watched: Watched, { missingKey }: Field, moment: Moment): void {
+    const location = this.#options.directory.locationOf(watched.device);
+    for (const rule of this.#openRules(missingKey))
+      if (selects(rule.selector, watched.device, location) || refersTo(rule, watched.device))
+        this.#report(rule, watched, { device: missingKey, level: 'clear', ...moment });
+  }
+
+  #checkField(rule: Rule, watched: Watched, field: Field, moment: Moment): void {
+    const [input] = (rule.condition as Threshold).inputs as [Input];
+    if (field.isReadBy(input)) this.#check(rule, watched.device, field.key, () => field.samples(input), moment);
+    else if (watched.rules.thresholds.some(({ rules }) => rules.includes(rule)))
+      this.#report(rule, watched, { device: field.key, level: 'gone', detail: 'is no longer watched', ...moment });
+  }
+
+  /** Evaluates a rule again if the other devices' values that it reads have changed. */
+  #followRemote(rule: Rule): void {
+    const inputs = (rule.condition as Threshold).inputs.filter(({ device }) => device !== undefined);
+    const values = JSON.stringify(inputs.map((input) => this.#stored(input.device as string, input)));
+    if (values === this.#remoteValues.get(rule)) return;
+    this.#remoteValues.set(rule, values);
+    for (const watched of this.#devices.values()) {
+      const { device, shard } = watched;
+      if (shard < 0 || isProbe(device) || this.#held.has(device)) continue;
+      if (selects(rule.selector, device, this.#options.directory.locationOf(device)))
+        this.#check(rule, device, device, (input) => this.#latest(watched, input), { atMs: this.#nowMs });
+    }
+  }
+
+  /** Completes what this gateway has seen with the live state, which survives a restart or a failover. */
+  #latest(watched: Watched, input: Input): Sample[] {
+    if (input.device !== undefined) return this.#stored(input.device, input);
+    const fields = watched.fields.filter(
+      (field) => (field.value !== undefined || field.isUnavailable) && field.isReadBy(input),
+    );
+    const seen = fields.flatMap((field) => {
+      const entry = field.isAbsent && !isBatteryLow(input) ? this.#entryOf(watched.device) : undefined;
+      const isOverdue = entry && this.#options.limitsOf(entry).isOverdue(field.name);
+      return field.samples(input).map((sample) => (isOverdue ? { ...sample, isStale: true } : sample));
+    });
+    const isUsable = ({ metric, isStale }: Sample): boolean =>
+      !isStale || !isOptional(this.#entryOf(watched.device), metric);
+    if (fields.length > 0 && (!input.isQuantity || this.#nowMs - watched.firstMs > STORED_MS_MAX))
+      return seen.filter(isUsable);
+    const stored = this.#stored(watched.device, input).filter(
+      (sample) => !fields.some(({ name }) => name === sample.metric),
+    );
+    return [...seen, ...stored.map((sample) => ({ ...sample, isStale: sample.isStale || fields.length > 0 }))].filter(
+      isUsable,
+    );
+  }
+
+  /** An input's values in the live state. Whichever gateway receives them has saved whether their probe has failed. */
+  #stored(device: string, input: Input): Sample[] {
+    return doubtedSamplesIn(this.#entryOf(device), input).map((sample) => {
+      const { value, hasFailed } = this.#options.probes?.get(device, sample.metric) ?? {};
+      if (hasFailed) return { ...sample, isDoubtful: true };
+      return value === sample.value && !sample.isStale ? { ...sample, isDoubtful: false } : sample;
+    });
+  }
+
+  #entryOf(device: string): DeviceEntry | undefined {
+    return getOrCreate(this.#entries, device, () => this.#options.directory.entryOf(device));
+  }
+
+  #check(rule: Rule, subject: string, key: string, latest: Latest, moment: Moment): void {
+    const condition = rule.condition as Threshold;
+    // A metric that the device lacks must not keep `a or b` from recovering.
+    const { level, causes } = alertVerdictOf(
+      condition,
+      hysteresisOf(rule),
+      latest,
+      condition.isSimple ? undefined : 'clear',
+    );
+    if (level === undefined) return;
+    if (level !== 'breach') this.#options.overflow.note(rule, { device: key, level, ...moment }, this.#nowMs);
+    if (!this.#isNews(rule, key, level, causes[0]?.samples[0]?.value)) return;
+    // A simple condition reports its own metric's value, since on a recovery `causes` may hold another metric, from the `until` condition.
+    const sample = condition.isSimple ? latest(condition.inputs[0] as Input)[0] : causes[0]?.samples[0];
+    const value = sample?.reported ?? sample?.value;
+    const entryOf = (device = subject): DeviceEntry | undefined => this.#entryOf(device);
+    // For a single comparison, sends only the value and lets the leader write the text, which keeps the replicated state small.
+    const isPlain =
+      condition.isSimple ||
+      (key !== subject &&
+        sample?.reported === undefined &&
+        condition.checks.length === 1 &&
+        causes[0]?.check.limit !== undefined);
+    const texts =
+      isPlain || level !== 'breach' ? [] : causes.map(({ check, samples }) => causeText(check, samples, entryOf));
+    const detail = isPlain
+      ? oneLine(String(value), DETAIL_LENGTH_MAX.value)
+      : oneLine([...new Set(texts)].join('; '), DETAIL_LENGTH_MAX.causes);
+    const seen = typeof value === 'number' ? { value, ...(texts.length > 0 && { detail }) } : { detail };
+    this.#report(rule, this.#watched(subject), { device: key, level, ...seen, ...moment });
+  }
+
+  #isNews(rule: Rule, device: string, level: Observation['level'], value: unknown): boolean {
+    const { mirror, writer } = this.#options;
+    const sent = writer.levelInFlight(rule, device);
+    if (sent !== undefined) return level !== sent && !(sent === 'clear' && level === 'band');
+    if (!mirror.open.get(device)?.has(rule.name)) return level === 'breach';
+    const { phase, flap } = mirror.alertsOf(rule).get(device) ?? {};
+    if (crossesLimit(flap, level) || isFarBreach(rule, flap, { level, value })) return true;
+    if (phase === undefined) return level === 'breach';
+    return level === 'band' ? phase === 'pending' : level !== 'breach';
+  }
+
+  #report(rule: Rule, watched: Watched, observation: Observation): void {
+    const { mirror, writer, overflow } = this.#options;
+    const { device, level, atMs } = observation;
+    if (level !== 'breach') overflow.note(rule, observation, this.#nowMs);
+    const isBack = !writer.levelInFlight(rule, device) && isBackFailed(mirror.alertsOf(rule).get(device), observation);
+    if (!isBack && !this.#isNews(rule, device, level, observation.value)) return;
+    const hasRoom = level !== 'breach' || !mirror.isFull(rule) || mirror.alertsOf(rule).has(device);
+    // Breaks ties by adding 1 µs: the leader orders observations by time, and several readings may arrive in one millisecond.
+    const isTied = atMs <= watched.observedMs && watched.observedMs - atMs < 1;
+    watched.observedMs = isTied ? watched.observedMs + 0.001 : atMs;
+    const isQueued = hasRoom && writer.add(rule, { ...observation, atMs: watched.observedMs });
+    if (!isQueued && level === 'breach') overflow.note(rule, observation, this.#nowMs);
+  }
+
+  #currentIndex(): RuleIndex {
+    const { rules, rulesVersion } = this.#options.mirror;
+    if (rulesVersion !== this.#rulesVersion)
+      [this.#index, this.#rulesVersion] = [new RuleIndex(rules.values()), rulesVersion];
+    return this.#index;
+  }
+
+  #watched(device: string): Watched {
+    const index = this.#currentIndex();
+    const known = this.#devices.get(device);
+    if (known?.index === index) return known;
+    if (known === undefined && this.#devices.size >= WATCHED_MAX) this.#devices.clear();
+    const { directory } = this.#options;
+    const watched = known ?? new Watched(device, this.#watchedOptions);
+    watched.setRules(
+      index,
+      isProbe(device) ? { thresholds: [], anomalies: [] } : index.of(device, directory.locationOf(device)),
+    );
+    this.#devices.set(device, watched);
+    return watched;
+  }
+}

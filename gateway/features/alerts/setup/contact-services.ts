@@ -1,0 +1,61 @@
+import { LatticeError } from '../../../../core/errors/index.ts';
+import type {
+  ContactAddress,
+  ContactServices,
+  ServicesView,
+} from '../../../../core/protocol/alerts/contact-services.ts';
+import type { AlertDestination } from '../../../../core/protocol/index.ts';
+import { NTFY_SERVER, shownServer } from '../../../../core/webhooks/index.ts';
+
+const PUSHOVER_SERVER = 'https://api.pushover.net';
+/**
+ * A default priority and message for a Pushover URL. A gateway on release 0.4.0 posts JSON without the `message` that Pushover requires, so
+ * the URL supplies one. Later releases override both parameters.
+ */
+const PUSHOVER_FALLBACK = 'priority=1&message=An+alarm+has+started+or+ended.+Open+Lattice.';
+
+export const ntfyServerOf = ({ ntfy }: ContactServices): string => shownServer(ntfy ?? NTFY_SERVER);
+
+export function servicesView(services: ContactServices, isOperator: boolean): ServicesView {
+  const { mail, pushover, allowsStaff = false } = services;
+  const view = { ntfy: ntfyServerOf(services), hasMail: !!mail, hasPushover: !!pushover, allowsStaff };
+  if (!mail || !isOperator) return view;
+  const { password: _password, ...shown } = mail;
+  return { ...view, mail: shown };
+}
+
+/**
+ * Applies a change to the settings of the notification services, such as mail. The saved mail password is not reused for another server,
+ * which could steal it. Throws USAGE.
+ */
+export function changedServices(known: ContactServices, change: ContactServices): ContactServices {
+  const { mail } = change;
+  if (mail?.password && !mail.username) throw new LatticeError('USAGE', 'The username is missing.');
+  if (!mail?.username || mail.password) return { ...known, ...change };
+  if ((['host', 'port', 'username', 'ca'] as const).some((key) => mail[key] !== known.mail?.[key]))
+    throw new LatticeError('USAGE', 'The password is needed for a new mail server or username.');
+  return { ...known, ...change, mail: { ...mail, password: known.mail?.password } };
+}
+
+/** Throws USAGE if the site has not set up the service. */
+export function destinationAt(address: ContactAddress, services: ContactServices): AlertDestination {
+  if (address.service === 'ntfy') {
+    const own = address.server === ntfyServerOf(services) ? undefined : address.server;
+    const url = new URL(own ?? services.ntfy ?? NTFY_SERVER);
+    url.pathname = `${url.pathname.replace(/\/+$/, '')}/${address.topic}`;
+    return { channel: 'webhook', format: 'ntfy', url: url.href };
+  }
+  if (address.service === 'pushover') {
+    const { token, server = PUSHOVER_SERVER } = services.pushover ?? missing('Pushover token');
+    const url = `${shownServer(server)}/1/messages.json?token=${token}&user=${address.userKey}&${PUSHOVER_FALLBACK}`;
+    return { channel: 'webhook', format: 'pushover', url };
+  }
+  const { host, port, security, username, password = '', from, ca } = services.mail ?? missing('mail server');
+  const login = username ? `${encodeURIComponent(username)}:${encodeURIComponent(password)}@` : '';
+  const smtp = `${security === 'tls' ? 'smtps' : 'smtp'}://${login}${host}:${port}`;
+  return { channel: 'email', to: address.to, smtp, from, ca };
+}
+
+function missing(what: string): never {
+  throw new LatticeError('USAGE', `The site has no ${what}. Set one with \`lattice alert contact services\`.`);
+}

@@ -1,0 +1,175 @@
+import { decryptSecret, encryptSecret } from '../../../../core/auth/index.ts';
+import { LatticeError, messageOf } from '../../../../core/errors/index.ts';
+import { ALERTS } from '../../../../core/operations/alerts.ts';
+import type {
+  AlertContact,
+  AlertContactRequest,
+  AlertTestResult,
+} from '../../../../core/protocol/alerts/alert-rules.ts';
+import type {
+  ContactAddress,
+  ContactServices,
+  ServicesView,
+} from '../../../../core/protocol/alerts/contact-services.ts';
+import { type Collections, recordIn } from '../../../collections/index.ts';
+import { describeDestinations, encryptDestinations } from '../channels/index.ts';
+import { CONTACT_SERVICES, CONTACTS } from '../collection.ts';
+import type { Engine, EngineOptions } from '../engine/engine.ts';
+import { hasLeft, removalOf } from '../engine/staff-contacts.ts';
+import { type ContactRecord, SERVICES_KEY } from '../state/records.ts';
+import { changedServices, destinationAt, ntfyServerOf, servicesView } from './contact-services.ts';
+import { type Caller, type Contacts, conflict } from './contacts.ts';
+
+const CONTACTS_MAX = 200;
+/** The rate limit on test notifications, so that a staff member cannot use up the site's quota at a notification service. */
+const TESTS = { max: 10, perMs: 3_600_000 };
+const PURPOSE = 'alert-destinations';
+
+type Reach = Pick<AlertContactRequest, 'address' | 'destination'>;
+type Options = EngineOptions & { engine: Engine; collections: Collections; contacts: Contacts };
+
+/**
+ * Saves and tests contacts and the site's notification services (mail, ntfy, Pushover). Each contact stores a copy of its service's server
+ * and credentials, since a gateway on release 0.4.0 reads only the contact when it delivers.
+ */
+export class ContactSetup {
+  readonly #options: Options;
+  #tests: { username: string; untilMs: number }[] = [];
+
+  constructor(options: Options) {
+    this.#options = options;
+  }
+
+  async services({ role }: Caller): Promise<ServicesView> {
+    return servicesView(await this.#saved(), role === 'operator');
+  }
+
+  /** Whether staff may set up their own contacts. It reads this gateway's cached copy, so use it only for display. */
+  get allowsStaff(): boolean {
+    return this.#servicesIn(this.#options.engine.mirror.records.get(SERVICES_KEY)).allowsStaff === true;
+  }
+
+  /**
+   * Saves the services' settings, then updates each contact's copy of them. Each contact gets its own transaction, since a single one could
+   * exceed the size limit. Throws USAGE, ALERT_CONTACT_CONFLICT.
+   */
+  async setServices(change: ContactServices, by: string): Promise<ServicesView> {
+    const { collections, keys, engine } = this.#options;
+    for (const { name, service } of engine.mirror.contacts.values())
+      if (service && service !== 'ntfy' && change[service === 'email' ? 'mail' : service] === null)
+        conflict(`The contact ${name} still uses this service.`);
+    const details = { changed: Object.keys(change), allowsStaff: change.allowsStaff ?? null, by };
+    const saved = await collections
+      .of(CONTACT_SERVICES)
+      .change('', { act: ALERTS.setServices.audit, details }, (known) => ({
+        secret: encryptSecret(PURPOSE, changedServices(this.#decrypted(known), change), keys),
+      }));
+    for (const name of [...engine.mirror.contacts.keys()])
+      await collections.of(CONTACTS).transact(async (draft, entryOf) => {
+        const [known, services] = [await draft.get(name), this.#servicesIn(await entryOf(SERVICES_KEY))];
+        const address = decryptSecret(PURPOSE, known?.address ?? '', keys) as ContactAddress | undefined;
+        // Skips an ntfy contact on a different server, since its phone stays subscribed to the server that it was set up with.
+        if (!known || !address || (address.service === 'ntfy' && address.server !== ntfyServerOf(services))) return;
+        draft.set(name, { ...known, ...this.#stored({ address }, services, !!known.staffSecret) });
+      });
+    return servicesView(this.#decrypted(saved), true);
+  }
+
+  /** Throws USAGE, ALERT_CONTACT_CONFLICT, and for staff OPERATOR_REQUIRED. */
+  async add(request: AlertContactRequest, caller: Caller): Promise<AlertContact> {
+    const { collections, contacts, engine, people } = this.#options;
+    const [{ name, replace, isMine }, by, isStaff] = [request, caller.username, caller.role !== 'operator'];
+    const record = await collections.of(CONTACTS).transact(async (draft, entryOf) => {
+      const [known, services] = [await draft.get(name), this.#servicesIn(await entryOf(SERVICES_KEY))];
+      assertAllowed(request, services, caller);
+      if (known && (!replace || (isStaff && !contacts.isOf(known, caller)))) conflict(`The contact ${name} exists.`);
+      if (!known && engine.mirror.contacts.size >= CONTACTS_MAX)
+        conflict(`A site can have at most ${CONTACTS_MAX} contacts.`);
+      const kept = isMine || (known && hasLeft(known, people)) ? undefined : known;
+      const user = isMine ? by : kept?.user;
+      const stored = this.#stored(request, services, isStaff || !!kept?.staffSecret);
+      const userRemovedMs = isMine ? removalOf(by, people) : kept?.userRemovedMs;
+      const next = { name, ...stored, user, userRemovedMs };
+      draft.act = { act: ALERTS.addContact.audit, details: { name, label: stored.label, by } };
+      draft.set(name, next);
+      return next;
+    });
+    return contacts.viewOf(record);
+  }
+
+  /** Creates or replaces the caller's own contact. The result omits the rules that notify it, as the caller may lack access to them. */
+  async setOwn(address: ContactAddress, caller: Caller): Promise<AlertContact> {
+    const { records } = await this.#options.collections.of(CONTACTS).read();
+    const own = [...records.values()].find((each) => this.#options.contacts.isOf(each, caller));
+    const stem =
+      caller.username
+        .match(/[a-z\d]+/gi)
+        ?.join('-')
+        .slice(0, 56) ?? 'user';
+    let name = own?.name ?? stem;
+    for (let copy = 2; !own && records.has(name); copy++) name = `${stem}-${copy}`;
+    return { ...(await this.add({ name, address, isMine: true, replace: !!own }, caller)), rules: [] };
+  }
+
+  /** Sends a test notification to the saved contact `name` or, without a name, to the destination given in the request. */
+  async test({ name, ...reach }: Reach & { name?: string | undefined }, caller: Caller): Promise<AlertTestResult> {
+    const { collections, contacts, engine, site, clock } = this.#options;
+    const services = await this.#saved();
+    assertAllowed(reach, services, caller);
+    if (caller.role !== 'operator') this.#countTest(caller);
+    const to = name === undefined ? destinationOf(reach, services) : await contacts.testable(name, caller);
+    const destination = name ?? describeDestinations([to])[0]?.label ?? '';
+    const act = { act: ALERTS.testContact.audit, details: { destination, by: caller.username } };
+    await collections.of(CONTACT_SERVICES).change('', act, (known) => known);
+    const atMs = Math.floor(clock.wallMs());
+    const about = { site, rule: 'Lattice', when: 'test', device: site, devices: [], count: 0, atMs, sinceMs: atMs };
+    const summary = `This is a test. Alarms from ${site} will arrive here.`;
+    const sent = engine.relay.send(to, { ...about, id: `test-${atMs}`, state: 'test', summary }, engine.signal);
+    const reason = await sent.then(() => undefined, messageOf);
+    return { results: [{ destination, ok: reason === undefined, reason }] };
+  }
+
+  #countTest({ username }: Caller): void {
+    const nowMs = this.#options.clock.monotonicMs();
+    this.#tests = this.#tests.filter(({ untilMs }) => nowMs < untilMs);
+    if (this.#tests.filter((each) => each.username === username).length >= TESTS.max)
+      throw new LatticeError('QUOTA_EXCEEDED', `You can send ${TESTS.max} tests an hour.`);
+    this.#tests.push({ username, untilMs: nowMs + TESTS.perMs });
+  }
+
+  #stored(reach: Reach, services: ContactServices, isStaff: boolean): Omit<ContactRecord, 'name'> {
+    const [{ keys }, { address }, destinations] = [this.#options, reach, [destinationOf(reach, services)]];
+    const secret = encryptDestinations(destinations, keys);
+    const pinned = address?.service === 'ntfy' ? { server: ntfyServerOf(services), ...address } : address;
+    return {
+      label: describeDestinations(destinations)[0]?.label ?? '',
+      ...(isStaff ? { secret: '', staffSecret: secret } : { secret }),
+      ...(pinned && { service: pinned.service, address: encryptSecret(PURPOSE, pinned, keys) }),
+    };
+  }
+
+  async #saved(): Promise<ContactServices> {
+    return this.#decrypted(await this.#options.collections.of(CONTACT_SERVICES).get());
+  }
+
+  #servicesIn(entry: { value: string } | undefined): ContactServices {
+    return this.#decrypted(entry && recordIn(CONTACT_SERVICES, entry.value));
+  }
+
+  #decrypted(record: { secret: string } | undefined): ContactServices {
+    return (record && decryptSecret(PURPOSE, record.secret, this.#options.keys)) ?? {};
+  }
+}
+
+function destinationOf({ address, destination }: Reach, services: ContactServices) {
+  if (address && !destination) return destinationAt(address, services);
+  if (destination && !address) return destination;
+  throw new LatticeError('ALERT_RULE_INVALID', 'destination: give either this or an address.');
+}
+
+function assertAllowed({ address, destination }: Reach, services: ContactServices, { role }: Caller): void {
+  if (role === 'operator') return;
+  if (!services.allowsStaff) throw new LatticeError('OPERATOR_REQUIRED', 'Only operators set contacts at this site.');
+  if (destination || (address?.service === 'ntfy' && address.server && address.server !== ntfyServerOf(services)))
+    throw new LatticeError('OPERATOR_REQUIRED', "Staff can use only the site's services.");
+}

@@ -1,0 +1,140 @@
+import { isDeepStrictEqual } from 'node:util';
+import { LatticeError } from '../../../../core/errors/index.ts';
+import { ALERTS } from '../../../../core/operations/alerts.ts';
+import type { AlertContact, AlertDestination } from '../../../../core/protocol/alerts/alert-rules.ts';
+import type { Collection } from '../../../collections/index.ts';
+import { SETTING_KEYS } from '../../../settings/index.ts';
+import { decryptDestinations } from '../channels/index.ts';
+import { contactsOf, type Rule } from '../core/index.ts';
+import type { EngineInputs } from '../engine/engine-inputs.ts';
+import { accountOf, hasLeft } from '../engine/staff-contacts.ts';
+import type { Mirror } from '../state/mirror.ts';
+import { type ContactRecord, contactTarget, type Target } from '../state/records.ts';
+
+export interface Caller {
+  username: string;
+  role: string;
+}
+
+/** Named destinations. Rules refer to them by name, so a replaced one applies to all rules, and to queued notifications. */
+export class Contacts {
+  readonly #records: Collection<ContactRecord>;
+  readonly #mirror: Mirror;
+  readonly #site: EngineInputs;
+
+  constructor(records: Collection<ContactRecord>, mirror: Mirror, site: EngineInputs) {
+    [this.#records, this.#mirror, this.#site] = [records, mirror, site];
+  }
+
+  list(caller?: Caller): AlertContact[] {
+    const all = [...this.#mirror.contacts.values()].sort((a, b) => (a.name < b.name ? -1 : 1));
+    const mine = caller && all.find((each) => this.isOf(each, caller));
+    const shared = all.filter((each) => !each.staffSecret && !hasLeft(each, this.#site.people));
+    const offered = mine ?? shared.find(({ name }) => name === this.#site.siteContact?.()) ?? shared[0];
+    return all.map((each) => ({
+      ...this.viewOf(each),
+      ...(each === mine && { isMine: true }),
+      ...(caller && each === offered && { isDefault: true }),
+    }));
+  }
+
+  /**
+   * Whether a contact belongs to the caller. A user who is demoted from operator to staff loses a contact made as an operator, since only a
+   * staff contact (one with `staffSecret`) has its notifications filtered by the user's permissions.
+   */
+  isOf(contact: ContactRecord, { username, role }: Caller): boolean {
+    return (
+      contact.user === username &&
+      (role === 'operator' || !!contact.staffSecret) &&
+      !hasLeft(contact, this.#site.people)
+    );
+  }
+
+  /**
+   * A contact's destination for notices about the whole site. Undefined for an unknown contact, and for a staff contact whose user no
+   * longer exists or may see only part of the site (has a `scope`).
+   */
+  destinationOf(name: string): AlertDestination | undefined {
+    const contact = this.#mirror.contacts.get(name);
+    const account = contact && accountOf(contact, this.#site.people);
+    if (!contact || (contact.staffSecret && (!account || account.scope))) return undefined;
+    return decryptDestinations(contact.staffSecret ?? contact.secret, this.#site.keys)[0];
+  }
+
+  /**
+   * The destination for a test notification to a contact. Throws ALERT_CONTACT_UNKNOWN if the contact does not exist or a staff caller does
+   * not own it, and ALERT_CONTACT_CONFLICT if its user was removed.
+   */
+  async testable(name: string, caller: Caller): Promise<AlertDestination> {
+    const contact = await this.#records.get(name);
+    if (!contact || (caller.role !== 'operator' && !this.isOf(contact, caller)))
+      throw new LatticeError('ALERT_CONTACT_UNKNOWN', `There is no contact ${name}.`);
+    if (this.viewOf(contact).hasLeft) conflict(`The user of ${name} was removed.`);
+    return decryptDestinations(contact.staffSecret ?? contact.secret, this.#site.keys)[0]!;
+  }
+
+  findings() {
+    return [...this.#mirror.contacts.values()]
+      .filter((each) => each.staffSecret && hasLeft(each, this.#site.people))
+      .filter(({ name }) => name === this.#site.siteContact?.() || this.#rulesOf(name).length > 0)
+      .map(({ name }) => ({
+        code: 'ALERT_CONTACT_UNKNOWN' as const,
+        reason: `The contact ${name} gets no alerts, because its user was removed. Change it, or notify somebody else.`,
+      }));
+  }
+
+  /**
+   * Finds a rule's recipients, among its own destinations (`to/N`) and its contacts, that have the same destination as the contact `name`.
+   * The rule's escalation contacts are not searched.
+   */
+  targetsTo(name: string, { secret, contacts = [] }: Rule): Target[] {
+    try {
+      const wanted = this.destinationOf(name);
+      if (wanted === undefined) return [];
+      const own = decryptDestinations(secret, this.#site.keys).flatMap((each, at): Target[] =>
+        isDeepStrictEqual(each, wanted) ? [`to/${at}`] : [],
+      );
+      return [
+        ...own,
+        ...contacts.filter((each) => isDeepStrictEqual(this.destinationOf(each), wanted)).map(contactTarget),
+      ];
+    } catch {
+      // A destination that cannot be decrypted reaches nobody.
+      return [];
+    }
+  }
+
+  /** Throws ALERT_CONTACT_UNKNOWN. */
+  async check(...names: string[]): Promise<void> {
+    for (const name of names)
+      if ((await this.#records.get(name)) === undefined)
+        throw new LatticeError('ALERT_CONTACT_UNKNOWN', `There is no contact ${name}.`);
+  }
+
+  /** Throws ALERT_CONTACT_UNKNOWN, ALERT_CONTACT_CONFLICT. */
+  async remove(name: string, by: string): Promise<void> {
+    await this.check(name);
+    if ((await this.#site.agreement.coordinator.get(SETTING_KEYS.value('notify')))?.value === JSON.stringify(name))
+      conflict(`${name} hears of the site's problems. Choose another contact in the site's settings first.`);
+    await this.#records.change(name, { act: ALERTS.removeContact.audit, details: { name, by } }, () => {
+      const rules = this.#rulesOf(name);
+      if (rules.length > 0) conflict(`These rules still notify ${name}: ${rules.join(', ')}.`);
+      return undefined;
+    });
+  }
+
+  viewOf(contact: ContactRecord): AlertContact {
+    const { name, label, service, user, staffSecret } = contact;
+    const isGone = hasLeft(contact, this.#site.people);
+    const limits = staffSecret ? { staff: user, hasLeft: isGone } : isGone && { removedUser: user };
+    return { name, label, service, rules: this.#rulesOf(name), ...limits };
+  }
+
+  #rulesOf(contact: string): string[] {
+    return [...this.#mirror.rules.values()].flatMap((rule) => (contactsOf(rule).includes(contact) ? rule.name : []));
+  }
+}
+
+export function conflict(detail: string): never {
+  throw new LatticeError('ALERT_CONTACT_CONFLICT', detail);
+}

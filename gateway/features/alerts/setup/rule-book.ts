@@ -1,0 +1,273 @@
+import type { z } from 'zod';
+import type { SiteKeyRing } from '../../../../core/auth/index.ts';
+import { LatticeError, messageOf } from '../../../../core/errors/index.ts';
+import { ALERTS } from '../../../../core/operations/alerts.ts';
+import {
+  ALERT_RULES_MAX,
+  type AlertSilence,
+  type AlertSilenceRequest,
+  type AlertUnsilence,
+  type alertRuleChangeSchema,
+  type alertRuleRequestSchema,
+  type RecurringSilence,
+} from '../../../../core/protocol/alerts/alert-rules.ts';
+import { ACK_FOR_MS } from '../../../../core/protocol/alerts/alert-selection.ts';
+import type { Clock } from '../../../../core/time/index.ts';
+import type { Act } from '../../../cluster/audit-log/index.ts';
+import type { Collection } from '../../../collections/index.ts';
+import { decryptDestinations, describeDestinations, encryptDestinations } from '../channels/index.ts';
+import {
+  type Audience,
+  isAboutDevices,
+  isAboutSites,
+  isInForce,
+  type Machines,
+  type RuleRecord,
+  ruleOf,
+  settingsOf,
+  storedWhen,
+  withParts,
+  writtenWhen,
+} from '../core/index.ts';
+import type { Mirror } from '../state/mirror.ts';
+
+const SILENCES_MAX = 100;
+const DESTINATIONS_MAX = 8;
+
+export type RuleRequest = z.output<typeof alertRuleRequestSchema>;
+export type RuleChange = z.output<typeof alertRuleChangeSchema>;
+
+type Policy = Audience & Pick<RuleRecord, 'label' | 'severity' | 'repeatMs' | 'ackForMs'>;
+type Draft = Parameters<Parameters<Collection<RuleRecord>['change']>[2]>[1];
+type Silence = { device: string; between?: string };
+
+export interface RuleBookOptions {
+  rules: Collection<RuleRecord>;
+  mirror: Mirror;
+  keys: SiteKeyRing;
+  clock: Clock;
+  machines?: Machines | undefined;
+  newId: () => string;
+}
+
+/** Changes alert rules. Each change commits in one transaction with its audit log entry; `by` is the user who made it. */
+export class RuleBook {
+  readonly #options: RuleBookOptions;
+
+  constructor(options: RuleBookOptions) {
+    this.#options = options;
+  }
+
+  /** Throws ALERT_RULE_INVALID, ALERT_RULE_EXISTS. */
+  add(request: RuleRequest, by: string): Promise<RuleRecord> {
+    const { mirror } = this.#options;
+    const { name } = request;
+    const { hasDefaultHysteresis: _, until, ...settings } = settingsOf(request);
+    const destinations = describeDestinations(request.destinations);
+    return this.#change(
+      name,
+      {
+        act: ALERTS.add.audit,
+        details: plain({
+          ...settings,
+          ...policyOf(request),
+          until,
+          when: writtenWhen(settings.when),
+          destinations,
+          by,
+        }),
+      },
+      (known) => {
+        if (known !== undefined && !request.replace)
+          throw new LatticeError('ALERT_RULE_EXISTS', `The rule ${name} exists.`);
+        if (known === undefined && mirror.rules.size >= ALERT_RULES_MAX)
+          throw new LatticeError('ALERT_RULE_INVALID', `A site can have at most ${ALERT_RULES_MAX} rules.`);
+        return this.#record(request, known, by);
+      },
+    );
+  }
+
+  /** Throws ALERT_RULE_INVALID, ALERT_RULE_UNKNOWN. */
+  edit(
+    name: string,
+    { destinations: added, removeDestinations, ...change }: RuleChange,
+    by: string,
+  ): Promise<RuleRecord> {
+    const details = { ...change, destinations: describeDestinations(added), removeDestinations, by };
+    return this.#change(name, { act: ALERTS.edit.audit, details: plain(details) }, (known) => {
+      const old = ruleOf(existing(name, known));
+      const labels = old.destinations.map(({ label }) => label);
+      const unknown = removeDestinations.find((label) => !labels.includes(label));
+      if (unknown !== undefined)
+        throw new LatticeError(
+          'ALERT_RULE_INVALID',
+          `${name} has no such destination. It has: ${labels.join('; ') || 'none'}.`,
+        );
+      const kept = this.#destinationsOf(old).filter((_, at) => !removeDestinations.includes(labels[at] as string));
+      const destinations = [...new Map([...kept, ...added].map((each) => [JSON.stringify(each), each])).values()];
+      if (destinations.length > DESTINATIONS_MAX)
+        throw new LatticeError('ALERT_RULE_INVALID', `A rule can have at most ${DESTINATIONS_MAX} destinations.`);
+      // A setting that had the old condition's default gets the new condition's default.
+      const defaults = settingsOf({ when: old.when });
+      const isDefault =
+        old.hasDefaultHysteresis ?? (old.hysteresis === defaults.hysteresis && storedWhen(old.when) === old.when);
+      const {
+        when = old.when,
+        forMs = old.forMs === defaults.forMs ? null : old.forMs,
+        // `until` and `hysteresis` exclude each other, so setting one clears the other.
+        until = typeof change.hysteresis === 'number' ? null : old.until,
+        hysteresis = isDefault || until ? null : old.hysteresis,
+        devices = old.selector.devices,
+        exclude = old.selector.exclude,
+        locations = old.selector.locations,
+        label = old.label,
+        severity = old.severity,
+        contacts = old.contacts,
+        repeatMs = old.repeatMs,
+        ackForMs = old.ackForMs,
+        escalations = old.escalations,
+      } = change;
+      const request = {
+        name,
+        when,
+        until: until ?? undefined,
+        forMs: forMs ?? undefined,
+        hysteresis: hysteresis ?? undefined,
+        devices,
+        exclude,
+        locations,
+        destinations,
+        label,
+        severity,
+        contacts,
+        repeatMs: repeatMs ?? undefined,
+        ackForMs,
+        escalations,
+      };
+      const record = this.#record(request, known, by);
+      // Alerts belong to a rule id, so keeping the id keeps them open. The leader ends the alerts of devices that are no longer covered.
+      const isContinued = record.when === known?.when && (isAboutDevices(old.condition) || isAboutSites(old.when));
+      return isContinued ? { ...record, id: old.id, createdAtMs: old.createdAtMs } : record;
+    });
+  }
+
+  /** Throws ALERT_RULE_UNKNOWN, as do the methods below. */
+  async remove(name: string, by: string): Promise<void> {
+    const act = { act: ALERTS.remove.audit, details: { by } };
+    // Checks for existence by the revision, so that a damaged rule can be removed too.
+    await this.#change(name, act, (_, { revision }) => void existing(name, revision || undefined));
+  }
+
+  /** `devices` replaces the request's pattern. `alongside` may change the record, and add writes to the transaction. */
+  silence(
+    name: string,
+    request: AlertSilenceRequest,
+    by: string,
+    devices?: string[],
+    alongside: (rule: RuleRecord, draft: Draft) => Promise<RuleRecord> = async (rule) => rule,
+  ): Promise<RuleRecord> {
+    const { forMs, between, days, device = '*', reason } = request;
+    if ((forMs === undefined) === (between === undefined) || (days && !between))
+      throw new LatticeError(
+        'ALERT_RULE_INVALID',
+        'A silence needs either a duration, or times of day with optional days.',
+      );
+    const nowMs = Math.floor(this.#options.clock.wallMs());
+    const note = { device, by, ...(reason !== undefined && { reason }) };
+    const once = { ...note, sinceMs: nowMs, untilMs: nowMs + (forMs ?? 0) };
+    const recurring = between && { ...note, between, ...(days && { days }) };
+    const details = { ...(recurring || once), ...(devices && { devices }) };
+    return this.#change(name, { act: ALERTS.silence.audit, details }, async (known, draft) => {
+      const rule = await alongside(existing(name, known), draft);
+      const patterns = devices ?? this.#patternsOf(rule, device);
+      const added = <T extends Silence>(silence: T, list: T[] = []): T[] => {
+        const others = list.filter((each) => each.between !== between || !patterns.includes(each.device));
+        if (others.length + patterns.length > SILENCES_MAX)
+          throw new LatticeError('ALERT_RULE_INVALID', `A rule can have at most ${SILENCES_MAX} silences.`);
+        return [...others, ...patterns.map((each) => ({ ...silence, device: each }))];
+      };
+      if (recurring) return { ...rule, recurringSilences: added<RecurringSilence>(recurring, rule.recurringSilences) };
+      const inForce = rule.silences.filter((each) => isInForce(each, nowMs));
+      return { ...rule, silences: added<AlertSilence>(once, inForce) };
+    });
+  }
+
+  /** With `devices`, ends only the silences that name one of them. */
+  unsilence(name: string, which: AlertUnsilence, by: string, devices?: string[]): Promise<RuleRecord> {
+    return this.#change(name, { act: ALERTS.unsilence.audit, details: plain({ ...which, devices, by }) }, (known) => {
+      const rule = existing(name, known);
+      const patterns = devices ?? (which.device === undefined ? undefined : this.#patternsOf(rule, which.device));
+      const isKept = ({ between, device }: Silence): boolean =>
+        between !== which.between || patterns?.includes(device) === false;
+      if (which.between !== undefined && (rule.recurringSilences ?? []).every(isKept))
+        throw new LatticeError('ALERT_RULE_INVALID', `${name} has no silence at ${which.between} that you can end.`);
+      return {
+        ...rule,
+        silences: rule.silences.filter(isKept),
+        recurringSilences: rule.recurringSilences?.filter(isKept),
+      };
+    });
+  }
+
+  #patternsOf(rule: RuleRecord, device: string): string[] {
+    const { condition } = ruleOf(rule);
+    const isAboutNodes =
+      !isAboutDevices(condition) && !isAboutSites(condition.kind) && condition.kind !== 'automation fault';
+    return isAboutNodes ? withParts(device, this.#options.machines) : [device];
+  }
+
+  noteTest(name: string, by: string): Promise<RuleRecord> {
+    return this.#change(name, { act: ALERTS.test.audit, details: { by } }, (known) => existing(name, known));
+  }
+
+  #record(request: Omit<RuleRequest, 'replace'>, known: RuleRecord | undefined, by: string): RuleRecord {
+    const { keys, clock, newId } = this.#options;
+    const settings = settingsOf(request, known);
+    const isSame = known?.when === settings.when && known.device === settings.device;
+    const { id, createdAtMs } = isSame ? known : { id: newId(), createdAtMs: Math.floor(clock.wallMs()) };
+    return {
+      name: request.name,
+      id,
+      ...settings,
+      selection: known?.device === settings.device ? known.selection : undefined,
+      destinations: describeDestinations(request.destinations),
+      secret: encryptDestinations(request.destinations, keys),
+      silences: known?.silences ?? [],
+      recurringSilences: known?.recurringSilences,
+      ...policyOf(request),
+      ackForMs: request.ackForMs ?? (known === undefined ? ACK_FOR_MS : known.ackForMs),
+      createdBy: by,
+      createdAtMs,
+    };
+  }
+
+  #destinationsOf({ secret }: RuleRecord): RuleRequest['destinations'] {
+    try {
+      return decryptDestinations(secret, this.#options.keys);
+    } catch (error) {
+      throw new LatticeError('ALERT_RULE_INVALID', `The rule cannot be edited: ${messageOf(error)}.`);
+    }
+  }
+
+  #change<T extends RuleRecord | undefined>(
+    name: string,
+    { act, details }: Act,
+    next: (known: RuleRecord | undefined, draft: Draft) => T | Promise<T>,
+  ): Promise<T> {
+    return this.#options.rules.change(name, { act, details: { name, ...details } }, next);
+  }
+}
+
+/** Drops undefined fields, which the audit log refuses. */
+export function plain(details: object): Act['details'] {
+  return JSON.parse(JSON.stringify(details));
+}
+
+function policyOf({ label, severity, contacts, repeatMs, ackForMs, escalations }: Policy): Policy {
+  return { label: label || undefined, severity, contacts, repeatMs, ackForMs, escalations };
+}
+
+export function existing<T>(name: string, known: T | undefined): T {
+  if (known === undefined) throw new LatticeError('ALERT_RULE_UNKNOWN', `There is no rule ${name}.`);
+  return known;
+}

@@ -1,0 +1,249 @@
+import { duration, oneLine } from '../../../../core/command/output.ts';
+import { selectionText } from '../../../../core/protocol/alerts/alert-selection.ts';
+import { isSameText, storedName } from '../../../../core/protocol/index.ts';
+import type { Detector } from '../../../analytics/anomalies/index.ts';
+import type { DeviceEntry } from '../../../devices/registry/index.ts';
+import { fieldsRead, namesIn } from '../core/coverage.ts';
+import {
+  gaugeOf,
+  hysteresisOf,
+  hysteresisWarnings,
+  type Input,
+  isAboutDevices,
+  isAboutSites,
+  isBatteryLow,
+  isInVolts,
+  isLithiumIon,
+  isOld,
+  isUnknownTo030,
+  nodeLevels,
+  quantityOf,
+  type Report,
+  type Rule,
+  readsField,
+  type SiteView,
+  samplesIn,
+  selects,
+  type Threshold,
+  verdictOf,
+} from '../core/index.ts';
+
+const NAMED_MAX = { names: 8, missed: 50 };
+/** Warnings are computed from at most this many devices with the same fields and rules, since more would only repeat the findings. */
+export const ALIKE_MAX = 1_000;
+
+export interface WarningSources extends Pick<SiteView, 'gateways' | 'reports' | 'sites'> {
+  devices: { keys(): Iterable<string>; get(device: string): DeviceEntry | undefined };
+  locationOf: (device: string) => string | undefined;
+  detector: Pick<Detector, 'monitors'> | undefined;
+}
+
+export interface RuleCheck {
+  warnings: string[];
+  isUnmatched?: boolean;
+}
+
+export function checkRule(rule: Rule, sources: WarningSources): RuleCheck {
+  const { devices, locationOf } = sources;
+  const warnings = warningsOf(rule, sources);
+  if (warnings.length === 0 || !isAboutDevices(rule.condition)) return { warnings };
+  const entries = [...namesIn(rule), ...devices.keys()].flatMap((name) => devices.get(name) ?? []);
+  const isRead = (entry: DeviceEntry): boolean =>
+    fieldsRead(rule, entry, locationOf(entry.device), () => true).length > 0;
+  return { warnings, isUnmatched: !entries.some(isRead) };
+}
+
+/** Why a rule cannot fire as its author expects. */
+function warningsOf(rule: Rule, sources: WarningSources): string[] {
+  const { condition } = rule;
+  const isNewStyle = rule.device.includes(',') || (condition.kind === 'threshold' && !condition.isSimple);
+  const older = (isOlder: (report: Report) => boolean, what: string): string[] => {
+    const names = sources.reports.filter(isOlder).map(({ gateway }) => gateway);
+    return names.length === 0 ? [] : [`Upgrade ${listed(names)}: an older gateway does not evaluate ${what}.`];
+  };
+  const hasPolicy = Boolean(
+    rule.contacts?.length || rule.escalations?.length || rule.repeatMs || rule.recurringSilences?.length,
+  );
+  const upgrade = [
+    ...older((report) => (isUnknownTo030(condition) ? !report.automations : isNewStyle && isOld(report)), 'this rule'),
+    ...older((report) => condition.kind === 'site alert' && report.isEvaluating === undefined, 'this rule'),
+    ...older((report) => rule.until !== undefined && !report.automations, 'its until'),
+    ...older((report) => hasPolicy && !report.automations, 'its contacts, reminders and recurring silences'),
+  ];
+  const hysteresis = condition.kind === 'threshold' ? hysteresisWarnings(condition, hysteresisOf(rule)) : [];
+  if (isAboutDevices(condition)) return [...upgrade, ...hysteresis, ...deviceWarnings(rule, sources)];
+  if (condition.kind === 'automation fault') return upgrade;
+  if (isAboutSites(rule.when)) {
+    const limits = [...(sources.sites?.() ?? [])].flatMap(([name, { limitMs }]) =>
+      selects(rule.selector, name) ? limitMs : [],
+    );
+    if (limits.length === 0) return [...upgrade, 'No connected site matches. See `lattice hub sites`.'];
+    const limitMs = Math.max(...limits);
+    if (rule.forMs >= limitMs || condition.kind === 'site alert') return upgrade;
+    return [...upgrade, `An idle site calls rarely, so this rule fires only after ${duration(limitMs)}.`];
+  }
+  const nodes = [...nodeLevels(rule, sources, 0).keys()];
+  if (nodes.some((node) => selects(rule.selector, node))) return upgrade;
+  return [`No broker or gateway matches ${selectionText({ ...rule, ...rule.selector })}. Names: ${listed(nodes)}.`];
+}
+
+export function deviceWarnings(
+  rule: Pick<Rule, 'name' | 'when' | 'device' | 'selector' | 'condition'>,
+  { devices, locationOf, detector, reports }: Omit<WarningSources, 'gateways'>,
+): string[] {
+  const { condition, selector } = rule;
+  if (condition.kind === 'anomaly' && detector === undefined)
+    return ['Anomaly detection is disabled (anomalies.enabled).'];
+  const entries = (rule.device.includes('*') ? [...devices.keys()] : selector.devices)
+    .filter((name) => selects(selector, name, locationOf(name)))
+    .flatMap((name) => devices.get(name) ?? []);
+  if (entries.length === 0) {
+    if (rule.device === '*') return ['No device has reported yet.'];
+    const known =
+      selector.locations.length === 0
+        ? ''
+        : listed([...new Set([...devices.keys()].flatMap((name) => locationOf(name) ?? []))]);
+    return [
+      `No device that has reported matches ${selectionText({ ...rule, ...selector })}.${known && ` Locations: ${known}.`}`,
+    ];
+  }
+  if (condition.kind !== 'threshold' && condition.kind !== 'anomaly') return [];
+  const inputs: Input[] =
+    condition.kind === 'threshold'
+      ? condition.inputs
+      : condition.metric === undefined
+        ? []
+        : [{ metric: condition.metric }];
+  const lagging = reports
+    .flatMap((report) => report.lagging)
+    .filter(
+      (name) =>
+        selects(selector, name, locationOf(name)) &&
+        (inputs.length === 0 || inputs.some((input) => has(devices.get(name), input))),
+    );
+  const warnings =
+    lagging.length === 0
+      ? []
+      : [`Readings of ${listed(lagging)} arrive over 5 min old, so alerts may be late; check their clocks.`];
+  const lacking = inputs.flatMap((input) => {
+    const sources = input.device === undefined ? entries : [devices.get(input.device) ?? []].flat();
+    if (sources.some((entry) => has(entry, input))) return [];
+    const start = input.metric.slice(0, 3).toLowerCase();
+    const similar = reportedBy(sources).filter((name) => name.toLowerCase().includes(start));
+    const hint = listed(similar.length > 0 ? similar : reportedBy(sources));
+    const subject = input.device === undefined ? 'No matching device reports' : `${input.device} does not report`;
+    const what = isBatteryLow(input) ? 'a battery' : `${input.isQuantity ? 'any ' : ''}${input.metric}`;
+    return `${subject} ${what}.${hint && ` They report: ${hint}.`}`;
+  });
+  if (condition.kind === 'anomaly') {
+    const { metric } = condition;
+    if (
+      lacking.length === 0 &&
+      !(metric === undefined ? reportedBy(entries) : [metric]).some((name) => detector?.monitors(name))
+    )
+      warnings.push(`The anomaly detector does not monitor ${metric ?? 'their metrics'}; see anomalies.metrics.`);
+    return [...warnings, ...lacking];
+  }
+  const { until: _, ...when } = condition;
+  const isKnown = (test: Threshold['test']): boolean =>
+    entries.some(
+      (entry) =>
+        verdictOf({ ...when, test }, 0, (input) =>
+          samplesIn(input.device === undefined ? entry : devices.get(input.device), input),
+        ).level !== undefined,
+    );
+  const names = inputs.map(({ metric }) => metric).join(', ');
+  if (lacking.length === 0 && !when.checks.every(isKnown))
+    warnings.push(`The latest values of ${names} are text or unavailable.`);
+  for (const { limit, inputs: read } of when.checks) {
+    if (typeof limit === 'string' && entries.some(({ metrics }) => typeof metrics[read[0]!.metric] === 'boolean'))
+      warnings.push(`${read[0]?.metric} is true or false, and never equals ${limit}.`);
+  }
+  if (
+    inputs.length > 1 &&
+    lacking.length === 0 &&
+    !entries.some((entry) => inputs.every((input) => input.device !== undefined || has(entry, input))) &&
+    'join' in condition.test &&
+    condition.test.join === 'and'
+  )
+    warnings.push(`No device reports all of ${names}. Write METRIC@DEVICE for another device's metric.`);
+  return [...warnings, ...lacking, ...missedFields(rule, condition, entries), ...batteryWarnings(condition, entries)];
+}
+
+/** Warns of the batteries that `any battery` cannot read, or for which `battery low` has to guess which voltage is low. */
+function batteryWarnings({ inputs }: Threshold, entries: readonly DeviceEntry[]): string[] {
+  const input = inputs.find(({ metric, isQuantity, device }) => isQuantity && !device && metric.startsWith('battery'));
+  if (input === undefined) return [];
+  const isDoubtful = (entry: DeviceEntry): boolean =>
+    Object.entries(entry.metrics).some(([field, value]) => {
+      const kind = isInVolts(field, value, entry) ? 'voltage' : gaugeOf(field, entry)?.kind;
+      if (kind === undefined || value === null) return false;
+      return (
+        samplesIn(entry, input).length === 0 ||
+        (kind === 'voltage' && isBatteryLow(input) && !isLithiumIon(field, entry))
+      );
+    });
+  const names = listed(entries.filter(isDoubtful).map(({ device }) => device));
+  if (names === '') return [];
+  return isBatteryLow(input)
+    ? [
+        `The type of battery in ${names} is a guess: low is 1.2 V, 2.5 V or 11.8 V. Label a lithium-ion cell's field "Li-ion battery"; for another type, add a rule on its voltage.`,
+      ]
+    : [`The rule does not watch ${names}, whose battery is a flag, a level or a voltage. Use \`battery low\`.`];
+}
+
+/** Warns of the fields that measure the same quantity as one of the rule's metrics, but that the rule does not read. */
+function missedFields(
+  { name, when }: Pick<Rule, 'name' | 'when'>,
+  { inputs, isSimple }: Threshold,
+  entries: readonly DeviceEntry[],
+): string[] {
+  const local = inputs.filter(({ device }) => device === undefined);
+  const isRead = (field: string, quantity: string): boolean =>
+    local.some((input) => isSameText(input.metric, input.isQuantity ? quantity : field));
+  const byQuantity = Map.groupBy(local, ({ metric, isQuantity }) =>
+    isQuantity ? undefined : quantityOf(metric)?.name,
+  );
+  return [...byQuantity].flatMap(([quantity, [input]]) => {
+    if (quantity === undefined) return [];
+    const missed = entries.flatMap((entry) => {
+      const fields = fieldsOf(entry, quantity).filter((field) => !isRead(field, quantity));
+      return fields.length === 0 ? [] : `${entry.device} (${listed(fields)})`;
+    });
+    if (missed.length === 0) return [];
+    const more =
+      missed.length > NAMED_MAX.missed
+        ? ` and ${missed.length < ALIKE_MAX ? '' : 'at least '}${missed.length - NAMED_MAX.missed} more devices`
+        : '';
+    const fix = isSimple
+      ? `run: lattice alert edit ${name} --when 'any ${quantity} ${/[<>=!][^<>]*$/.exec(when.replaceAll("'", '"'))?.[0]}'`
+      : `write \`any ${quantity}\` for ${input?.metric}.`;
+    return `The rule does not watch ${missed.slice(0, NAMED_MAX.missed).join(', ')}${more}. To watch every ${quantity}, ${fix}`;
+  });
+}
+
+function fieldsOf(entry: DeviceEntry, quantity: string): string[] {
+  const { metrics } = entry;
+  return Object.keys(metrics).filter(
+    (field) =>
+      (metrics[field] === null || typeof metrics[field] === 'number') && quantityOf(field, entry)?.name === quantity,
+  );
+}
+
+function has(entry: DeviceEntry | undefined, input: Input): boolean {
+  const { metric, isQuantity } = input;
+  if (isBatteryLow(input)) return Object.keys(entry?.metrics ?? {}).some((field) => readsField(input, field, entry));
+  return (
+    entry !== undefined &&
+    (isQuantity ? fieldsOf(entry, metric).length > 0 : Object.hasOwn(entry.metrics, storedName(metric, entry.metrics)))
+  );
+}
+
+function reportedBy(entries: readonly DeviceEntry[]): string[] {
+  return [...new Set(entries.flatMap(({ metrics }) => Object.keys(metrics)))].sort();
+}
+
+function listed(names: readonly string[]): string {
+  const shown = names.slice(0, NAMED_MAX.names).map((name) => oneLine(name, 64));
+  return `${shown.join(', ')}${names.length > NAMED_MAX.names ? ', …' : ''}`;
+}

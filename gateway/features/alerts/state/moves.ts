@@ -1,0 +1,53 @@
+import type { DeviceNames, Move } from '../../../edits/index.ts';
+import { type Alerts, isAboutSites, type Observation, subjectOf } from '../core/index.ts';
+import type { Mirror } from './mirror.ts';
+import type { EventRecord } from './records.ts';
+
+/** Returns the rename or merge unless a wrong clock has dated it in the future, where it would apply to every new alert until then. */
+export const past = (move: Move | undefined, nowMs: number): Move | undefined =>
+  move && move.atMs <= nowMs + 1_000 ? move : undefined;
+
+/** Re-keys a rule's alerts by their devices' current names. Also returns `gone` observations that end the alerts of replaced sensors. */
+export function movedAlerts(before: Alerts, names: DeviceNames, nowMs: number): [Alerts, Observation[]] {
+  if (names.revision === 0) return [before, []];
+  const ended: Observation[] = [];
+  const end = (device: string, { atMs }: Move): unknown =>
+    ended.push({ device, level: 'gone', atMs: atMs + 1, detail: 'has a new sensor' });
+  const alerts = new Map(before);
+  for (const [key, alert] of before) {
+    const { device } = subjectOf(key);
+    // Looks for renames and merges since the alert last changed. If the clock was set back, `lastMs` is left in the future, so this uses
+    // `alert.sinceMs`, which the state machine clamps to the present.
+    const sinceMs = Math.max(alert.lastMs > nowMs + 1_000 ? alert.sinceMs : alert.lastMs, alert.firedAtMs ?? 0);
+    const [move, onto] = [names.moveSince(device, sinceMs), names.moveOnto(device, sinceMs)].map((each) =>
+      past(each, nowMs),
+    );
+    // Replacing a sensor does not end an unacknowledged alert that the device left the rule's location (`moved`) or lost a metric in an
+    // earlier replacement (`replaced`), since the new sensor may have the same problem.
+    const isKept = !alert.ack && ['moved', 'replaced'].includes(alert.noData?.cause ?? '');
+    if (!isKept && move === undefined && onto?.kind === 'merge' && onto.untilMs === undefined) end(key, onto);
+    if (move === undefined || alert.phase === 'over') continue;
+    const movedKey = move.to + key.slice(device.length);
+    if ((alerts.get(movedKey)?.phase ?? 'over') !== 'over') continue;
+    alerts.set(movedKey, { ...alert, lastMs: move.atMs }).delete(key);
+    if (!isKept && move.untilMs !== undefined) end(movedKey, move);
+  }
+  return [alerts, ended];
+}
+
+/** The present name of the device that had a name at a time. */
+export const presentName = (names: DeviceNames, name: string, atMs: number): string =>
+  // `moveSince` misses a rename that a wrong clock dated before `atMs`. So this falls back to `nameOf`, which maps a device's first name to
+  // its current one regardless of time, unless a renamed device is using `name`.
+  names.moveSince(name, atMs)?.to ?? (names.isRenamed(name) ? undefined : names.nameOf(name)) ?? name;
+
+/** The alert history with the devices' present names. The stored events stay as they were sent. */
+export function movedEvents({ events }: Mirror, names: DeviceNames): EventRecord[] {
+  return Array.from(events.values(), ({ notification: sent, ...event }) => {
+    if (isAboutSites(sent.when)) return { ...event, notification: sent };
+    const devices = sent.devices.map((name) => presentName(names, name, sent.atMs));
+    const device = devices[sent.devices.indexOf(sent.device)] ?? sent.device;
+    const summary = sent.summary.replace(/^[\w.-]+/, (word) => (word === sent.device ? device : word));
+    return { ...event, notification: { ...sent, device, devices, summary } };
+  });
+}

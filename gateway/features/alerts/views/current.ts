@@ -1,0 +1,76 @@
+import type { AlertNotification } from '../../../../core/protocol/index.ts';
+import {
+  type Alert,
+  alertVerdictOf,
+  causeText,
+  doubtedSamplesIn,
+  hysteresisOf,
+  keyOf,
+  notificationOf,
+  type Rule,
+  subjectOf,
+  transition,
+} from '../core/index.ts';
+import type { Mirror } from '../state/mirror.ts';
+import type { Naming } from './plain-words.ts';
+
+/* A stored alert has only the value that fired it. These functions look up the device's latest value, to show to users instead. */
+
+type Current = Pick<AlertNotification, 'summary' | 'currentValue'>;
+
+/** Matches the remark about acknowledgement or flapping at the end of a summary, which is kept when the summary's values are updated. */
+const REMARK = /\. (?:Not acknowledged after|The alert (?:is|has stopped) flapping|The acknowledgement has expired).*$/;
+
+/** An open threshold alert's summary and value, recomputed from the live state. Undefined for other alerts, or without a newer reading. */
+export function currentOf(rule: Rule, key: string, mirror: Mirror, names: Naming): Current | undefined {
+  const [{ condition }, { device, metric, isMissing }] = [rule, subjectOf(key)];
+  const [alerts, entry] = [mirror.alertsOf(rule), names.entryOf(device)];
+  const alert = alerts.get(key);
+  if (condition.kind !== 'threshold' || isMissing || alert === undefined) return undefined;
+  if ((entry?.lastSeenMs ?? 0) < Math.floor(alert.lastMs)) return undefined;
+  const entryOf = (name?: string): typeof entry => (name === undefined ? entry : names.entryOf(name));
+  const { until: _, ...when } = condition;
+  const { level, causes } = alertVerdictOf(
+    when,
+    hysteresisOf(rule),
+    (input) =>
+      doubtedSamplesIn(entryOf(input.device), input).filter((sample) => sample.metric === (metric ?? sample.metric)),
+    'clear',
+  );
+  const sample = causes[0]?.samples[0];
+  if (sample === undefined) return undefined;
+  // Omits the limit from the text unless it is breached, since an alert stays open while its value is within the hysteresis.
+  const texts = causes.map(({ check, samples }) =>
+    causeText(level === 'breach' ? check : { ...check, limit: undefined }, samples, entryOf),
+  );
+  const missing = alerts.get(keyOf({ device, metric: sample.metric, isMissing: true }));
+  const isLast = missing?.phase === 'firing' && missing.end === undefined;
+  const values = `${[...new Set(texts)].join('; ')}${isLast ? ' (its last reading)' : ''}`;
+  const { summary } = notificationOf(rule, transition('firing', 0, [[key, alert]]), {
+    id: '',
+    site: '',
+    names,
+    values,
+  });
+  const value = sample.reported ?? sample.value;
+  return { summary, ...(typeof value === 'number' && !isLast && { currentValue: value }) };
+}
+
+/** The alerts that a firing notification reported, and that are still firing. */
+export function stillFiring(sent: AlertNotification, rule: Rule, mirror: Mirror): string[] {
+  const alerts = mirror.alertsOf(rule);
+  const isFiring = (alert: Alert | undefined): boolean => alert?.phase === 'firing' && alert.sinceMs < sent.atMs + 1;
+  const keys = sent.devices.includes(sent.device)
+    ? [keyOf(sent), keyOf({ ...sent, metric: undefined })]
+    : [...alerts.keys()].filter(
+        (key) => sent.count > sent.devices.length || sent.devices.includes(subjectOf(key).device),
+      );
+  return keys.filter((key) => isFiring(alerts.get(key)));
+}
+
+/** Updates a delayed firing notification with the device's latest value. Returns it unchanged if there is no newer value. */
+export function refreshed(sent: AlertNotification, rule: Rule, mirror: Mirror, names: Naming): AlertNotification {
+  const [key] = sent.state === 'firing' && sent.devices.includes(sent.device) ? stillFiring(sent, rule, mirror) : [];
+  const current = key === undefined ? undefined : currentOf(rule, key, mirror, names);
+  return current ? { ...sent, ...current, summary: current.summary + (REMARK.exec(sent.summary)?.[0] ?? '') } : sent;
+}

@@ -1,0 +1,148 @@
+import type {
+  ActiveAlert,
+  AlertDeliveries,
+  AlertEvent,
+  AlertNotification,
+  AlertRule,
+} from '../../../../core/protocol/index.ts';
+import type { UnitSystem } from '../../../../core/units/index.ts';
+import {
+  type Alert,
+  isAboutSites,
+  isInForce,
+  isSilenced,
+  keyOf,
+  matches,
+  notificationOf,
+  type Rule,
+  severityOf,
+  subjectOf,
+} from '../core/index.ts';
+import type { Mirror } from '../state/mirror.ts';
+import type { EventRecord } from '../state/records.ts';
+import { currentOf } from './current.ts';
+import { type Naming, plainWords } from './plain-words.ts';
+
+/* Converts the alert state to API responses. Fields are copied by name, so that a rule's secret cannot leak. */
+
+export interface HistoryQuery {
+  rule?: string | undefined;
+  /** A device name pattern, in which `*` matches any characters. */
+  device?: string | undefined;
+  limit: number;
+  units?: UnitSystem | undefined;
+}
+
+export function ruleView(rule: Rule, warnings: string[], nowMs: number): AlertRule {
+  const {
+    name,
+    when,
+    forMs,
+    device,
+    selector,
+    hysteresis,
+    hasDefaultHysteresis,
+    destinations,
+    createdBy,
+    createdAtMs,
+  } = rule;
+  const silences = rule.silences.filter((silence) => isInForce(silence, nowMs));
+  return {
+    name,
+    when,
+    label: rule.label,
+    until: rule.until,
+    forMs,
+    device,
+    ...selector,
+    hysteresis,
+    hasDefaultHysteresis,
+    destinations,
+    silences,
+    ...(rule.recurringSilences?.length && { recurringSilences: rule.recurringSilences, timeZone: rule.timeZone?.() }),
+    severity: severityOf(rule),
+    contacts: rule.contacts,
+    repeatMs: rule.repeatMs,
+    ackForMs: rule.ackForMs,
+    escalations: rule.escalations,
+    createdBy,
+    createdAtMs,
+    warnings,
+  };
+}
+
+export function activeAlerts(mirror: Mirror, nowMs: number): ActiveAlert[] {
+  const active: ActiveAlert[] = [];
+  for (const rule of mirror.rules.values()) {
+    for (const [key, { phase, end, sinceMs, firedAtMs, value, flap, ack, severity }] of mirror.alertsOf(rule)) {
+      const isFlapping = flap?.state !== undefined;
+      if (phase === 'over' || (end !== undefined && !isFlapping)) continue;
+      active.push({
+        rule: rule.name,
+        ruleLabel: rule.label,
+        ...subjectOf(key),
+        ...(isFlapping && { isFlapping }),
+        ...(isAboutSites(rule.when) && { isSite: true }),
+        state: phase,
+        sinceMs: Math.floor(sinceMs),
+        value,
+        firedAtMs: firedAtMs && Math.floor(firedAtMs),
+        isSilenced: isSilenced(rule, key, nowMs),
+        severity: severity ?? severityOf(rule),
+        ack,
+      });
+    }
+  }
+  return active.sort((a, b) => a.state.localeCompare(b.state) || b.sinceMs - a.sinceMs);
+}
+
+/** Describes an active alert in plain words, with the current value, or with the value that fired it if `atMs` is the alert's start. */
+export function activeText(
+  active: ActiveAlert,
+  mirror: Mirror,
+  names: Naming,
+  units: UnitSystem,
+  atMs: number,
+): string {
+  const [rule, key] = [mirror.rules.get(active.rule) as Rule, keyOf(active)];
+  const members: [string, Alert][] = [[key, mirror.alertsOf(rule).get(key) as Alert]];
+  const flags = { isGroup: false, isSilenced: false, isReminder: false, remaining: 0 };
+  const sent = notificationOf(rule, { state: 'firing', atMs, members, ...flags }, { id: '', site: '', names });
+  const current = atMs === active.sinceMs ? undefined : currentOf(rule, key, mirror, names);
+  return plainWords({ ...sent, ...current }, names, units).text;
+}
+
+export function deliveriesOf({ head, queue }: Mirror): AlertDeliveries {
+  const { sequence: _sequence, unarchived: _unarchived, remindersFullAtMs: _reminders, ...counters } = head;
+  return { queued: [...queue.values()].reduce((sum, { targets }) => sum + targets.length, 0), ...counters };
+}
+
+export function historyOf(
+  events: EventRecord[],
+  query: HistoryQuery,
+  wordsOf?: (sent: AlertNotification) => Partial<AlertEvent>,
+): AlertEvent[] {
+  return events
+    .filter(({ isReminder, notification: { rule, device, devices, ack, escalatedTo } }) => {
+      const isAbout = [device, ...devices].some((name) => matches(query.device ?? '*', name));
+      return (!isReminder || ack || escalatedTo) && isAbout && (query.rule ?? rule) === rule;
+    })
+    .sort((a, b) => b.sequence - a.sequence)
+    .slice(0, query.limit)
+    .map(({ notification: sent, isSilenced }) => {
+      const { rule, device, atMs, value, metric, isMissing, isFlapping, count, summary, ack, escalatedTo } = sent;
+      const head = { rule, device, state: sent.state === 'firing' ? 'firing' : 'resolved', atMs, value } as const;
+      return {
+        ...head,
+        metric,
+        isMissing,
+        isFlapping,
+        count,
+        summary,
+        ack,
+        escalatedTo,
+        isSilenced,
+        ...wordsOf?.(sent),
+      };
+    });
+}

@@ -1,0 +1,31 @@
+import { expect, it } from 'vitest';
+import { type ByteEntry, ByteTable, keyOf } from '../../../core/bytes/index.ts';
+import { Cache, interned } from '../../../core/structures/index.ts';
+
+interface Entry extends ByteEntry<Entry> {}
+const [cache, table] = [new Cache<string, true>(1_000), new ByteTable<Entry>(1_000)];
+
+it.each([
+  { name: 'Cache', find: (key: string) => cache.get(key), add: (key: string) => cache.set(key, true) },
+  {
+    name: 'ByteTable',
+    find: (key: string) => table.find(Buffer.from(key), 0, Buffer.byteLength(key)),
+    add: (key: string) => table.add({ bytes: keyOf(key), next: undefined }),
+  },
+])('$name mostly hits when too many keys come in turn, and adapts to new keys', ({ find, add }) => {
+  const misses = (prefix: string, keys: number, rounds: number): number => {
+    let count = 0;
+    for (let at = 0; at < keys * rounds; at++) if (!find(prefix + (at % keys)) && add(prefix + (at % keys))) count++;
+    return count;
+  };
+  const share = misses('d', 1_100, 20) / 22_000;
+  expect(share).toBeGreaterThan(0.09);
+  expect(share).toBeLessThan(0.25);
+  misses('küche', 500, 20);
+  expect(misses('küche', 500, 1)).toBe(0);
+});
+
+it('shares equal values only', () => {
+  expect(interned([0, 1])).toBe(interned([0, 1]));
+  expect(interned(['0', '1'])).toEqual(['0', '1']);
+});

@@ -1,0 +1,104 @@
+import { afterEach, beforeEach, expect, it } from 'vitest';
+import { alertRuleChangeSchema } from '../../../../../core/protocol/alerts/alert-rules.ts';
+import type { AlertNotification, MetricValue } from '../../../../../core/protocol/index.ts';
+import { plainWords } from '../../../../../gateway/features/alerts/views/plain-words.ts';
+import { Site } from '../site.ts';
+
+let site: Site;
+beforeEach(async () => {
+  site = await Site.start();
+  await site.label('barn', { label: 'barn (5 °C)' });
+});
+afterEach(() => site.stop());
+
+const texts = async () =>
+  (await site.settle(site.service.history({ limit: 9, units: 'us' }))).map(({ text }) => text).reverse();
+
+async function report(values: Record<string, MetricValue>, device = 'barn'): Promise<void> {
+  site.send(device, values);
+  await site.pass(2_000);
+}
+
+it.each<[string, Record<string, MetricValue>[], string[]]>([
+  [
+    'any temperature < 0',
+    [{ 'air.temperature': -5 }, { 'air.temperature': 5 }],
+    ['Air temperature is 23 °F, below 32 °F', 'Air temperature is back at 41 °F'],
+  ],
+  ['delta.temperature > 5', [{ 'delta.temperature': 10 }], ['Delta temperature is 18 °F, above 9 °F']],
+  ['contact == 0', [{ contact: false }, { contact: true }], ['Contact is open', 'Contact is no longer open']],
+  ['battery low', [{ battery: 12 }], ['battery 12%']],
+  [
+    'temperature > 5 and leak == true',
+    [{ temperature: 10, leak: true }, { leak: false }],
+    [
+      'Temperature is 50 °F, above 41 °F; Leak is wet',
+      'no longer the case: Temperature is above 41 °F and Leak is wet',
+    ],
+  ],
+  ['mode != eco', [{ mode: '5 °C $&' }, { mode: 'eco' }], ['Mode is 5 °C $&, not eco', 'Mode is again eco']],
+])('words %s for people, and not for programs', async (when, readings, expected) => {
+  await site.add({ when, label: 'My rule' });
+  for (const values of readings) await report(values);
+  expect(await texts()).toEqual(expected.map((text) => `barn (5 °C): ${text}`));
+  expect(JSON.stringify(site.sent)).not.toMatch(/°F|My rule/);
+});
+
+it.each([
+  ...['>= 10', '<= 10', '== 10', '!= 0'].map((test) => `temperature ${test}`),
+  'any temperature > 5 or any temperature < -5',
+  'not any temperature < 5',
+  'temperature - dew_point > 2',
+  'temperature > temperature@shed',
+])('leaves no °C in any text of %s', async (when) => {
+  await report({ temperature: 5 }, 'shed');
+  await site.add({ when, device: 'room' });
+  for (const temperature of [10, 0, 20]) await report({ temperature, dew_point: 1 }, 'room');
+  expect((await texts()).join()).toContain('is 50 °F');
+  expect((await texts()).join()).not.toContain('°C');
+});
+
+it("uses each device's own label and polarity", async () => {
+  await site.label('d1', { label: 'Back door' });
+  await report({ contact: true }, 'd1');
+  site.devices.get('d1')!.states = { contact: 'open/closed' };
+  await site.add({ when: 'contact == true and contact@d1 == true', device: 'barn' });
+  await report({ contact: true });
+  expect(await texts()).toEqual(['barn (5 °C): Contact is closed; Contact of Back door is open']);
+});
+
+it('keeps an alert through a new label, and the label through other edits', async () => {
+  await site.add({ when: 'temperature > 5' });
+  await report({ temperature: 10 });
+  for (const change of [{ label: 'Too warm' }, { severity: 'info' }])
+    await site.settle(site.service.edit('rule', alertRuleChangeSchema.parse(change), 'ada'));
+  expect((await site.settle(site.service.view(undefined, 'metric'))).active).toMatchObject([
+    { rule: 'rule', ruleLabel: 'Too warm', text: 'barn (5 °C): Temperature is 10 °C, above 5 °C' },
+  ]);
+  expect(site.sent).toHaveLength(1);
+});
+
+it('warns about a state word in a condition', async () => {
+  await report({ contact: false });
+  expect((await site.add({ when: 'contact == open' })).warnings).toEqual([
+    'contact is true or false, and never equals open.',
+  ]);
+});
+
+it('omits a location that the label already has', async () => {
+  await site.label('gh2_door', { label: 'Greenhouse 2 door', location: 'Greenhouse 2' });
+  await site.add({ when: 'battery low' });
+  await report({ battery: 12 }, 'gh2_door');
+  expect(await texts()).toEqual(['Greenhouse 2 door: battery 12%']);
+});
+
+it("words an automation's fault without names or commands", async () => {
+  await site.label('p1', { label: 'Fan 1' });
+  await site.add({ when: 'automation fault' });
+  await report({ relay: true }, 'p1');
+  const summary = 'p1:relay does not obey; no fresh reading of power@p1, then run `lattice automation resume a`.';
+  const sent = { when: 'automation fault', devices: ['a'], summary } as AlertNotification;
+  expect(plainWords(sent, site.service.engine.directory, 'us').text).toBe(
+    'Fan 1 does not obey; no fresh reading of Power at Fan 1, then press Resume on the Automations page.',
+  );
+});
