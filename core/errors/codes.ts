@@ -431,7 +431,7 @@ export const ERROR_CODES = {
   },
   ETCD_UNAVAILABLE: {
     what: 'The etcd cluster given with --etcd is unreachable or refused the login.',
-    remedy: 'Check its URLs, certificates and credentials; see docs/external-stores.md.',
+    remedy: 'Check its URLs, certificates and credentials; see docs/coordination.md.',
   },
   ZOOKEEPER_UNAVAILABLE: {
     what: 'The ZooKeeper ensemble given with --zookeeper is unreachable or refused access.',

@@ -37,7 +37,7 @@ Actions:
   'shadow DEVICE JSON'          desired settings
   'webhook URL'                 one POST, without retries
 
-This is no safety system. Use --device-timer, or set a timeout in the device; see docs/automations.md.
+This is no safety system. Use --device-timer, or set a timeout in the device; see docs/automation-safety.md.
 ${examples(
   FAN,
   "automation add vent --when 'temperature > 30' --until 'temperature < 27' --device greenhouse --switch vent --device-timer 5m",

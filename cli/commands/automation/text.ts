@@ -31,7 +31,7 @@ function timerText({ deviceTimerMs, canUseDeviceTimer, isTimerUncertain, safe }:
   const advice =
     canUseDeviceTimer && !isTimerUncertain
       ? ' To have it go off, repeat this command with --replace --device-timer 5m.'
-      : ' Give the device a timeout of its own (docs/automations.md).';
+      : ' Give the device a timeout of its own (docs/automation-safety.md).';
   return `If Lattice fails, the switch stays as it is.${safe === 'off' ? advice : ''}`;
 }
 

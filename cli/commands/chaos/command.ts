@@ -60,7 +60,7 @@ a wipe excuses nothing. With --json, progress goes to standard error.
 With --model, exit code 1 if a stored value, login, alert or switch differs from the model.
 
 --show takes under a minute. Lines marked >>> are the drill's actions; the others come from the nodes' logs and APIs.
-Exit code 1 if the nodes do not recover. docs/concepts.md explains each timeline.
+Exit code 1 if the nodes do not recover. docs/drills.md explains each timeline.
 
 Examples:
   $ lattice chaos
