@@ -109,7 +109,7 @@ export class Parts {
     // A broker with a disk fault stops learning of its peers' health, so ask the other nodes directly in that case.
     const hasAlternative = broker.hasDiskFault() ? await this.isPeerHealthy() : broker.hasAlternative();
     if (hasAlternative || broker !== this.broker) return false;
-    this.#running.get('gateway')?.switches?.suspend('no node can accept devices');
+    this.#running.get('gateway')?.switches?.suspend();
     this.#resumeLater();
     return true;
   }

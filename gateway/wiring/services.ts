@@ -30,6 +30,6 @@ export interface Switches {
    * Pauses the automations and commands each switch to its configured safe state. Call it when devices are about to lose their connection
    * to every node.
    */
-  suspend(reason: string): unknown;
+  suspend(): unknown;
   resume(): void;
 }

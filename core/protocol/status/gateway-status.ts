@@ -1,5 +1,6 @@
 import { z } from 'zod';
 import { alertsStatusSchema } from '../alerts/alert-rules.ts';
+import { optionalFaults } from '../automations/automation-facts.ts';
 import { SHARD_COUNT } from '../shards/shards.ts';
 import { clockStatusSchema } from './clock-status.ts';
 import { consensusStatusSchema } from './consensus-status.ts';
@@ -98,6 +99,8 @@ export const gatewayStatusSchema = z.object({
         code: z.string(),
         reason: z.string(),
         automation: z.string().optional(),
+        /** The facts behind the `reason` of an automation's problem. */
+        automationFaults: optionalFaults,
         job: z.string().optional(),
         rule: z.string().optional(),
       }),

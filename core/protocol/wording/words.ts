@@ -81,3 +81,7 @@ export function valueWord(metric: string, value: unknown, states?: string): stri
   const isState = typeof value === 'boolean' || (states !== undefined && (value === 0 || value === 1));
   return isState ? stateWord(metric, Boolean(value), states) : undefined;
 }
+
+/** Names a switch by its device, and by its output's label unless that is the usual one for a plug's only output. */
+export const outputText = (name: string, label: string): string =>
+  /^(Relay|State|)$/.test(label) ? name : `${name} (${label})`;

@@ -1,8 +1,9 @@
 import type { AutomationTest } from '../../../core/protocol/automations/automations.ts';
 import { isSameText, parseValue } from '../../../core/protocol/index.ts';
+import { factText, readingText } from '../../../core/protocol/wording/automation-text.ts';
 import { readsField } from '../alerts/core/index.ts';
 import { actionText, refuse } from './actions.ts';
-import { Actor, sampleText } from './core/actor.ts';
+import { Actor } from './core/actor.ts';
 import { type Directory, evaluate, inputName, inputsFrom, type Samples, thresholdOf } from './core/condition.ts';
 import { NEW_CONTROL, step } from './core/controller.ts';
 import { type Action, keyOf, onOff, type Rule, type Sample, type Target } from './core/rule.ts';
@@ -21,7 +22,7 @@ export function dryRun(
   const evaluation = evaluate(rule, samples, directory);
   // Within the hysteresis, the result depends on whether the condition holds at present.
   const { breaches = [] } = engine.table.outputs.get(keyOf(rule)) ?? {};
-  const { isOn = false, reason } = step(
+  const { isOn = false, reasonFact = { kind: 'notStarted' } } = step(
     { ...NEW_CONTROL, rule, breaches },
     {
       ...evaluation,
@@ -34,11 +35,11 @@ export function dryRun(
     },
   ).control;
   const levels = [...evaluation.levels.values()];
-  const isInBand = reason.startsWith('the condition') && levels.includes('band') && !levels.includes('breach');
+  const isInBand = reasonFact.kind === 'condition' && levels.includes('band') && !levels.includes('breach');
   return {
     state: onOff(isOn),
-    reason: isInBand ? 'between its on and off points, where it stays as it is' : reason,
-    inputs: samples.fresh.map(sampleText),
+    reason: factText(isInBand ? { kind: 'inBand' } : reasonFact),
+    inputs: samples.fresh.map((sample) => readingText(sample)),
     commands: [...commandsOf(rule.target, isOn), ...(isOn ? rule.onEnter : rule.onLeave)].map(actionText),
   };
 }

@@ -1,6 +1,8 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { Logger } from 'pino';
 import { messageOf } from '../../../core/errors/index.ts';
+import type { AutomationFault, Obstacle } from '../../../core/protocol/automations/automation-facts.ts';
+import { factText } from '../../../core/protocol/wording/automation-text.ts';
 import { type Clock, type ClockStep, delay, type Span, type Timer } from '../../../core/time/index.ts';
 import type { Transport } from '../../cluster/transport/index.ts';
 import { fromStored } from './collection.ts';
@@ -11,11 +13,10 @@ import { type Beat, Election, READY_MS, SILENCE_MS } from './core/election.ts';
 import { Inputs } from './core/inputs.ts';
 import { routedAction } from './core/route.ts';
 import { type Action, keyOf, type Now, type Rule, type Sample, type Target } from './core/rule.ts';
-import { type Output, type Snapshot, Table } from './core/table.ts';
+import { type Output, revised, type Snapshot, Table } from './core/table.ts';
 import type { Outages } from './outages.ts';
 
 const CHANNEL = 'automations';
-const STOPPED = 'Lattice was stopped';
 const TICK_MS = { regular: 500, soon: 20 };
 /** Inputs and running timers are saved at least this often. */
 const SAVE_MS_MAX = 60_000;
@@ -96,7 +97,7 @@ export class Engine {
   readonly #startedMs: number;
   /** When the rules were last read from the KV store. */
   #confirmedMs: number | undefined;
-  #suspension: string | undefined;
+  #suspension: Obstacle | undefined;
   #addedMs = Number.NEGATIVE_INFINITY;
   /** When this gateway or a peer was last known to be running the automations. */
   #attendedMs = Number.NEGATIVE_INFINITY;
@@ -140,9 +141,9 @@ export class Engine {
   }
 
   /** Why no automation can follow its condition at present; undefined if they can. */
-  get obstacle(): string | undefined {
+  get obstacle(): Obstacle | undefined {
     const isUnattended = this.nowMs() - Math.max(this.#attendedMs, this.election.wokenMs) >= REPORT_MS;
-    if (isUnattended) return 'no gateway can send commands';
+    if (isUnattended) return 'noGateway';
     return this.election.isActing && !this.#isStopping ? this.#suspension : undefined;
   }
 
@@ -175,7 +176,7 @@ export class Engine {
    * Puts the switches in their safe state until `resume` is called, except those for which `mayRunUnattended` is true. Only the gateway
    * elected to run the automations (the acting gateway) sends commands. Resolves when the switches have confirmed, or after SAFE_MS_MAX.
    */
-  async suspend(cause: string): Promise<void> {
+  async suspend(cause: Obstacle): Promise<void> {
     this.#suspension = cause;
     // The acting gateway waits for its switches to confirm. Any other gateway waits until a peer is ready to act, since the acting peer may
     // be stopping too, and may need this node's broker to deliver its last commands.
@@ -201,7 +202,7 @@ export class Engine {
     // Watches the heartbeats for READY_MS before relying on a peer. One that has died, or is stopping too, ceases to be ready in that time.
     const isLast = (): boolean => !this.election.hasReadyPeer(this.nowMs());
     await this.#tickUntil(isLast, READY_MS);
-    if (isLast()) await this.suspend(STOPPED);
+    if (isLast()) await this.suspend('shutdown');
     this.#unlisten?.();
     this.#unlisten = undefined;
     if (this.#tickedMs !== undefined) void this.#save();
@@ -349,7 +350,7 @@ export class Engine {
     if (this.#isStopping) election.retire(canAct, nowMs);
     else election.update(canAct, this.#peers(), nowMs);
     // Suspends before acting, so that a gateway that takes over while it is stopping does not send `on` ahead of the safe state.
-    if (this.#isStopping && !election.hasReadyPeer(nowMs)) this.#suspension = STOPPED;
+    if (this.#isStopping && !election.hasReadyPeer(nowMs)) this.#suspension = 'shutdown';
     const isAwaitingInputs = nowMs - this.#addedMs < INPUTS_MS_MAX && this.#peers().length > 0;
     const isCutOff = nowMs - (this.#confirmedMs ?? Number.NEGATIVE_INFINITY) >= CUT_OFF_MS;
     this.#actor = election.isActing ? (this.#actor ?? new Actor(table, timeZone)) : undefined;
@@ -395,17 +396,19 @@ export class Engine {
           if (this.nowMs() - nowMs > ACTION_MS_MAX) throw new Error('it expired');
           return effects.run(routedAction(action, this.#options.directory), output);
         })
-        .catch((error: unknown) => this.#noteFailure(key, `the ${action.kind} action failed: ${messageOf(error)}`))
+        .catch((error: unknown) =>
+          this.#noteFailure(key, { kind: 'actionFailed', action: action.kind, error: messageOf(error) }),
+        )
         .finally(() => this.#actionsInFlight--);
     }
   }
 
-  #noteFailure(key: string, reason: string): void {
+  #noteFailure(key: string, fault: AutomationFault): void {
     const { outputs } = this.table;
     const output = outputs.get(key);
     if (output === undefined || this.#unlisten === undefined) return;
-    this.#options.log.warn({ automation: output.rule?.name }, reason);
-    const next = { ...logged(output, 'fault', reason, this.#options.clock.wallMs()), version: output.version + 1 };
+    this.#options.log.warn({ automation: output.rule?.name }, factText(fault));
+    const next = revised(logged(output, 'fault', fault, this.#options.clock.wallMs()));
     this.#share({ nowMs: this.nowMs(), outputs: [[key, next]] });
     void this.#save();
   }

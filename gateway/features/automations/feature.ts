@@ -117,7 +117,7 @@ async function start(site: Site): Promise<Running> {
     isConnected: () => effects.isConnected,
     problems: () => service.problems(),
     urgentShards: () => tap.urgentShards(),
-    suspend: (reason) => engine.suspend(reason),
+    suspend: () => engine.suspend('noBroker'),
     resume: () => engine.resume(),
   };
   return {

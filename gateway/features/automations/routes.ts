@@ -2,13 +2,13 @@ import type { FastifyInstance } from 'fastify';
 import type { z } from 'zod';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { AUTOMATIONS } from '../../../core/operations/automations.ts';
-import type { SwitchView } from '../../../core/protocol/automations/automations.ts';
 import type { Clock } from '../../../core/time/index.ts';
 import { adminAccess } from '../../api/admin-access.ts';
 import { router } from '../../api/router.ts';
 import type { GatewayConfig } from '../../config.ts';
 import { openSource } from '../../history/index.ts';
 import type { AutomationService } from './index.ts';
+import { scopedView } from './views.ts';
 
 export function automationRoutes(
   app: FastifyInstance,
@@ -40,26 +40,12 @@ export function automationRoutes(
   route(AUTOMATIONS.outputs, ({ params, sees }) =>
     service(params.site)
       .outputs(params.device)
-      .map((view) => (sees ? withoutOtherDevices(view) : view)),
+      .map((view) => (sees ? scopedView(view) : view)),
   );
   route(AUTOMATIONS.switch, async ({ params, body, user, sees }) => {
     const view = await service(params.site).switch(params.device, body, user);
-    // `sees` is set for a user who is limited to some devices. That user may see this `problem`, since it is about the command and names no
-    // other device.
-    return sees ? { ...withoutOtherDevices(view), problem: view.problem } : view;
+    return sees ? scopedView(view) : view;
   });
-}
-
-/**
- * Hides other devices' names from a user who is limited to some devices. `reason` may name an automation's inputs, as METRIC@DEVICE, and
- * `problem` may also name the devices that its actions command.
- */
-function withoutOtherDevices({ reason, problem, ...view }: SwitchView): SwitchView {
-  return {
-    ...view,
-    reason: /@.*: safe state$/s.test(reason) ? 'a sensor has no fresh reading: safe state' : reason,
-    problem: problem && 'This switch or its automation needs attention. An operator can see why',
-  };
 }
 
 function invalid({ issues }: z.ZodError): LatticeError {

@@ -66,7 +66,7 @@ export function holdSafeStates(
   });
   engine.start(saved && { ...saved, samples: [] });
   engine.setRules();
-  void engine.suspend('the disk cannot be written');
+  void engine.suspend('diskFailed');
   return {
     current: () => [
       ...[...latest.values()].flatMap(({ message, atMs }) => (clock.monotonicMs() - atMs < CURRENT_MS ? message : [])),

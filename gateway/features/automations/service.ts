@@ -4,9 +4,11 @@ import { LatticeError, messageOf } from '../../../core/errors/index.ts';
 import type { SilenceLimit } from '../../../core/liveness/index.ts';
 import { shortWaitWarning } from '../../../core/liveness/words.ts';
 import { AUTOMATIONS } from '../../../core/operations/automations.ts';
+import type { AutomationFault } from '../../../core/protocol/automations/automation-facts.ts';
 import type * as api from '../../../core/protocol/automations/automations.ts';
 import { AUTOMATIONS_MAX } from '../../../core/protocol/automations/automations.ts';
 import type { GatewayStatus } from '../../../core/protocol/index.ts';
+import { factText, faultsText } from '../../../core/protocol/wording/automation-text.ts';
 import { getOrCreate } from '../../../core/structures/index.ts';
 import { type Clock, delay, HOUR_MS } from '../../../core/time/index.ts';
 import type { DeviceEntry } from '../../devices/registry/index.ts';
@@ -32,13 +34,12 @@ import { type ReplayOptions, replay } from './replay.ts';
 import type { RuleBook } from './rule-book.ts';
 import { outputsOf, switchOf } from './switches.ts';
 import { AGE_MS_MAX, type Tap } from './tap.ts';
-import { problemOf, revisionOf, ruleView, switchView } from './views.ts';
+import { faultsOf, problemFields, revisionOf, ruleView, subjectOf, switchView } from './views.ts';
 
 const OVERRIDE_MS = { once: 10_000, default: HOUR_MS };
 /** How long a request waits for its effect. */
 const SETTLE_MS = { poll: 25, confirm: 2_000, max: 5_000 };
 const SWITCHES_LISTED_MAX = 1_000;
-const UNCONFIRMED = 'This node has no quorum, and uses its saved copy, which may have been changed or removed.';
 
 export interface AutomationServiceOptions {
   engine: Engine;
@@ -102,22 +103,19 @@ export class AutomationService {
     const { engine } = this.#options;
     const { election, table, rules } = engine;
     const now = engine.now();
-    const faults = [...(election.isActing || engine.obstacle ? table.outputs : [])].flatMap(
-      ([key, { rule, target }]) => {
-        const reason = problemOf(engine, key, now);
-        return reason
-          ? { code: 'AUTOMATION_FAULT', reason: `${reason}.`, automation: rule?.name ?? target?.device }
-          : [];
-      },
+    const problem = (code: string, automation: string | undefined, automationFaults: AutomationFault[]) =>
+      automationFaults.length === 0
+        ? []
+        : { code, reason: `${faultsText(automationFaults)}.`, automation, automationFaults };
+    const faults = [...(election.isActing || engine.obstacle ? table.outputs : [])].flatMap(([key, { rule, target }]) =>
+      problem('AUTOMATION_FAULT', rule?.name ?? target?.device, faultsOf(engine, key, now)),
     );
-    const unconfirmed = [...(engine.isUnconfirmed ? rules.values() : [])].map(({ name }) => ({
-      code: 'AUTOMATION_UNCONFIRMED',
-      reason: `The automation ${name} is unconfirmed. ${UNCONFIRMED}`,
-      automation: name,
-    }));
+    const unconfirmed = [...(engine.isUnconfirmed ? rules.values() : [])].flatMap((rule) =>
+      problem('AUTOMATION_UNCONFIRMED', rule.name, [{ kind: 'unconfirmed', ...subjectOf(rule) }]),
+    );
     const untimed = [...(election.isActing ? rules.values() : [])].flatMap((rule) => {
-      const reason = !rule.isPaused && this.#timerProblem(rule);
-      return reason ? { code: 'AUTOMATION_FAULT', reason, automation: rule.name } : [];
+      const fault = !rule.isPaused && this.#timerProblem(rule);
+      return fault ? problem('AUTOMATION_FAULT', rule.name, [fault]) : [];
     });
     return [...untimed, ...faults, ...unconfirmed];
   }
@@ -167,11 +165,8 @@ export class AutomationService {
   async add(request: Request, by: string): Promise<api.Automation> {
     const { book, directory, engine } = this.#options;
     const rule = await this.#ruleOf(request, by);
-    const { state, sinceMs, reason, reported, problem, warnings, createdBy, isUnconfirmed, ...settings } = ruleView(
-      engine,
-      rule,
-      [],
-    );
+    const { state, sinceMs, reason, reasonFact, reported, problem, problemFacts, ...rest } = ruleView(engine, rule, []);
+    const { warnings, warningFacts, createdBy, isUnconfirmed, ...settings } = rest;
     await book.change(
       rule.name,
       { act: AUTOMATIONS.add.audit, details: JSON.parse(JSON.stringify({ ...settings, by })) },
@@ -193,9 +188,9 @@ export class AutomationService {
           : refuse(`A site can have at most ${AUTOMATIONS_MAX} automations.`);
       },
     );
-    const view = await this.#applied(rule);
-    if (rule.target?.timer?.caveat) view.warnings.push(rule.target.timer.caveat);
-    return { ...view, warnings: [...view.warnings, ...this.#shortWaits(rule)] };
+    await this.#applied(rule);
+    const notes = [rule.target?.timer?.caveat ?? [], this.#shortWaits(rule)].flat().map(note);
+    return this.#viewOf(rule, this.#entries(), [...this.#offlineWarnings(), ...notes]);
   }
 
   /** Warns of up to three sensors whose measurements may go stale while they work. */
@@ -230,7 +225,9 @@ export class AutomationService {
     const { book } = this.#options;
     const act = { act: (isPaused ? AUTOMATIONS.pause : AUTOMATIONS.resume).audit, details: { by } };
     await book.change(name, act, (rules) => ({ ...existing(rules, name), id: randomUUID(), isPaused }));
-    return this.#applied(existing(await book.rules(), name));
+    const rule = existing(await book.rules(), name);
+    await this.#applied(rule);
+    return this.#viewOf(rule, this.#entries(), this.#offlineWarnings());
   }
 
   async test(
@@ -242,10 +239,12 @@ export class AutomationService {
     const rule = existing([...engine.rules.values()], name);
     const outcome = dryRun(rule, values, this.#options);
     const results = (run === undefined ? [] : run === 'enter' ? rule.onEnter : rule.onLeave).map((action) =>
-      effects.run(routedAction(action, directory), { rule, isEntered: run === 'enter', reason: 'this is a test' }).then(
-        () => ({ action: actionText(action) }),
-        (error: unknown) => ({ action: actionText(action), error: messageOf(error) }),
-      ),
+      effects
+        .run(routedAction(action, directory), { rule, isEntered: run === 'enter', reason: factText({ kind: 'test' }) })
+        .then(
+          () => ({ action: actionText(action) }),
+          (error: unknown) => ({ action: actionText(action), error: messageOf(error) }),
+        ),
     );
     return { ...outcome, results: await Promise.all(results) };
   }
@@ -291,12 +290,11 @@ export class AutomationService {
       return isApplied() && (isOn === undefined || (report.isOn === isOn && report.atMs >= sinceMs));
     });
     const view = switchView(engine, target);
-    if (!isApplied()) return { ...view, problem: 'No gateway has sent the command yet' };
-    return {
-      ...view,
-      problem:
-        isOn === undefined || view.reported === state ? undefined : `${view.switch} has not confirmed the command`,
-    };
+    const faults: AutomationFault[] = [];
+    if (!isApplied()) faults.push({ kind: 'commandUnsent' });
+    else if (isOn !== undefined && view.reported !== state)
+      faults.push({ kind: 'commandUnconfirmed', device, output: target.output });
+    return { ...view, ...problemFields(faults) };
   }
 
   /** Ends the overrides that hold a device's switches on. A manual `off` stays, since someone may be working on the load. */
@@ -341,19 +339,14 @@ export class AutomationService {
       throw new LatticeError('TOPIC_FORBIDDEN', `${by} may not publish on ${topic}.`);
   }
 
-  async #applied(rule: Rule): Promise<api.Automation> {
+  async #applied(rule: Rule): Promise<void> {
     const { outputs } = this.#options.engine.table;
     await this.#until(() => outputs.get(keyOf(rule))?.rule?.id === rule.id);
     if (rule.isPaused) await this.#confirmed(rule);
-    const view = this.#viewOf(rule, this.#entries());
-    return { ...view, warnings: [...view.warnings, ...this.#offlineWarnings()] };
   }
 
-  #offlineWarnings(): string[] {
-    return this.#options.engine.offlinePeers.map(
-      (peer) =>
-        `${peer} is offline, and has missed this change. If it runs while the other nodes are down, it acts on its old automations.`,
-    );
+  #offlineWarnings(): AutomationFault[] {
+    return this.#options.engine.offlinePeers.map((gateway) => ({ kind: 'peerOffline', gateway }));
   }
 
   /** Waits briefly for the switch, so that the answer can say whether it reached its safe state. */
@@ -376,40 +369,37 @@ export class AutomationService {
     return { keys, get: (device) => getOrCreate(built, device, () => directory.entry(device)) };
   }
 
-  #viewOf(rule: Rule, devices: Devices = new Map()): api.Automation {
+  #viewOf(rule: Rule, devices: Devices = new Map(), more: AutomationFault[] = []): api.Automation {
     const { engine, tap, directory } = this.#options;
     const { name, when = '', target } = rule;
     const threshold = thresholdOf(rule);
     const device = selectorText(rule);
     // Sets `isSimple` to false, since the warnings for a simple condition suggest a command that is for alerts, not automations.
-    const warnings = threshold
+    const notes = threshold
       ? deviceWarnings(
           { name, when, device, selector: parseSelector(device), condition: { ...threshold, isSimple: false } },
           { devices, locationOf: directory.locationOf, detector: undefined, reports: [] },
         )
       : [];
-    if (threshold) warnings.push(...hysteresisWarnings(threshold, rule.hysteresis));
-    if (engine.isUnconfirmed) warnings.push(`It is unconfirmed. ${UNCONFIRMED}`);
+    if (threshold) notes.push(...hysteresisWarnings(threshold, rule.hysteresis));
+    const warnings = notes.map(note);
+    if (engine.isUnconfirmed) warnings.push({ kind: 'savedCopy' });
     const timerProblem = this.#timerProblem(rule);
     const timer = this.#timerOf(target);
     const isTimerUncertain = timer ? timer.isUncertain : timerProblem || (target?.timer && !isProtected(target));
     if (timerProblem) warnings.push(timerProblem);
-    else if (target?.timer && isTimerUncertain)
-      warnings.push(`${target.device} may ignore its timer, and stay on if Lattice fails.`);
+    else if (target?.timer && isTimerUncertain) warnings.push({ kind: 'timerUncertain', device: target.device });
     for (const late of tap.lagging)
       if (inputsFrom(rule, late, directory).length > 0)
-        warnings.push(
-          `The readings of ${late} are over ${AGE_MS_MAX / 1_000} s old when they arrive, and are ignored; check its clock.`,
-        );
+        warnings.push({ kind: 'lateReadings', device: late, ageMs: AGE_MS_MAX });
     if (target && directory.nameOf(target.ownName) !== target.device)
-      warnings.push(`It still drives the switch that ${target.device} replaced. Add it again with --replace.`);
+      warnings.push({ kind: 'switchReplaced', device: target.device });
     else if (target && devices.get(target.device)?.availability === 'offline')
-      warnings.push(`${target.device} is offline.`);
-    if (engine.table.inputs.evicted > 0)
-      warnings.push(`Automations watch over ${INPUT_DEVICES_MAX} devices, so values are being dropped.`);
-    if (engine.election.actor(engine.nowMs()) === undefined) warnings.push('No gateway is acting at present.');
+      warnings.push({ kind: 'switchOffline', device: target.device });
+    if (engine.table.inputs.evicted > 0) warnings.push({ kind: 'inputsDropped', devicesMax: INPUT_DEVICES_MAX });
+    if (engine.election.actor(engine.nowMs()) === undefined) warnings.push({ kind: 'noActor' });
     return {
-      ...ruleView(engine, rule, warnings),
+      ...ruleView(engine, rule, [...warnings, ...more]),
       canUseDeviceTimer: rule.safe === 'off' && timer !== undefined,
       ...(isTimerUncertain && { isTimerUncertain: true }),
     };
@@ -419,10 +409,11 @@ export class AutomationService {
    * Returns a warning if the rule asks for a device's auto-off timer, but its switch has no reliable one. That happens if an earlier
    * release accepted the rule, or the switch was replaced. Any timer command stored in the rule is still sent, in case it works.
    */
-  #timerProblem({ name, label = name, deviceTimerMs, target }: Rule): string | undefined {
+  #timerProblem(rule: Rule): AutomationFault | undefined {
+    const { deviceTimerMs, target } = rule;
     if (deviceTimerMs === undefined || target === undefined) return undefined;
     if (target.timer && (this.#timerOf(target) || !this.#options.directory.entry(target.device))) return undefined;
-    return `${target.device} has no timer that Lattice can rely on, so it may stay on if Lattice fails. ${label} still runs. Save it again without the timer, or use another plug.`;
+    return { kind: 'noTimer', ...subjectOf(rule), device: target.device };
   }
 
   /** The built-in auto-off timer that the switch supports, according to its device's current state; undefined if there is none. */
@@ -441,6 +432,8 @@ export class AutomationService {
     while (!isDone() && clock.monotonicMs() < endMs) await delay(clock, SETTLE_MS.poll);
   }
 }
+
+const note = (text: string): AutomationFault => ({ kind: 'note', text });
 
 function existing(rules: readonly Rule[], name: string): Rule {
   const rule = rules.find((each) => each.name === name);

@@ -1,33 +1,78 @@
+import type {
+  AutomationFact,
+  AutomationFault,
+  AutomationReason,
+} from '../../../core/protocol/automations/automation-facts.ts';
 import { finalState } from '../../../core/protocol/automations/automation-runs.ts';
 import type { Automation, SwitchView } from '../../../core/protocol/automations/automations.ts';
 import { fnv1a } from '../../../core/protocol/index.ts';
-import { span } from '../../../core/protocol/wording/automation-text.ts';
+import { factText, faultsText, warningText } from '../../../core/protocol/wording/automation-text.ts';
 import { actionText } from './actions.ts';
-import { unknownText } from './core/condition.ts';
+import { fewInputs } from './core/condition.ts';
 import { keyOf, onOff, type Rule, switchKey, switchName, type Target } from './core/rule.ts';
 import type { Engine } from './engine.ts';
 
 /** Why the output under `key` needs attention. */
-export function problemOf(engine: Engine, key: string, now = engine.now()): string | undefined {
+export function faultsOf(engine: Engine, key: string, now = engine.now()): AutomationFault[] {
   const { outputs, inputs } = engine.table;
-  const { fault, isStopped, isLockedOut } = outputs.get(key) ?? {};
+  const { fault, faultFact, isStopped, isLockedOut } = outputs.get(key) ?? {};
+  const faults: AutomationFault[] = fault === undefined ? [] : [faultFact ?? { kind: 'released', text: fault }];
   const rule = engine.rules.get(key);
-  if (rule === undefined || rule.isPaused) return fault;
-  const { label: name = rule.name, maxRunMs = 0 } = rule;
-  const missing = inputs.missing(rule, now);
-  const resume = `then run \`lattice automation resume ${rule.name}\``;
-  const problems = [
-    fault,
-    engine.obstacle && `${name} is not running: ${engine.obstacle}`,
-    !now.isTimeKnown &&
-      (rule.cron ?? rule.between[0]) &&
-      `${name} cannot follow its schedule, since the time is not known`,
-    missing.length > 0 && `${name} has ${unknownText(missing)}`,
-    isStopped &&
-      `${name} was stopped, because it switched too often, perhaps in a loop with another. Fix that, ${resume}`,
-    isLockedOut && `${name} is locked out after its maximum run time of ${span(maxRunMs)}. Check why, ${resume}`,
-  ];
-  return problems.filter(Boolean).join('; ') || undefined;
+  if (rule === undefined || rule.isPaused) return faults;
+  const [subject, missing, { obstacle }] = [subjectOf(rule), inputs.missing(rule, now), engine];
+  if (obstacle) faults.push({ kind: 'notRunning', ...subject, obstacle });
+  if (!now.isTimeKnown && (rule.cron ?? rule.between[0])) faults.push({ kind: 'scheduleUnknown', ...subject });
+  if (missing.length > 0) faults.push({ kind: 'staleInput', ...subject, ...fewInputs(missing) });
+  if (isStopped) faults.push({ kind: 'stopped', ...subject });
+  if (isLockedOut) faults.push({ kind: 'lockedOut', ...subject, maxRunMs: rule.maxRunMs ?? 0 });
+  return faults;
+}
+
+export const subjectOf = ({ name, label }: Rule): { automation: string; label?: string } => ({
+  automation: name,
+  ...(label && { label }),
+});
+
+const reasonFields = (reasonFact: AutomationReason): Pick<SwitchView, 'reason' | 'reasonFact'> => ({
+  reason: factText(reasonFact),
+  reasonFact,
+});
+
+export function problemFields(faults: AutomationFault[]): Pick<SwitchView, 'problem' | 'problemFacts'> {
+  return faults.length > 0
+    ? { problem: faultsText(faults), problemFacts: faults }
+    : { problem: undefined, problemFacts: undefined };
+}
+
+/** The kinds of fact in a switch's view that cannot name another device. */
+const SCOPED: AutomationFact['kind'][] = [
+  'notStarted',
+  'onSchedule',
+  'offSchedule',
+  'condition',
+  'minOn',
+  'minOff',
+  'maxRun',
+  'noTime',
+  'loop',
+  'suspended',
+  'paused',
+  'removed',
+  'manual',
+  'overrideEnded',
+  'commandUnsent',
+  'commandUnconfirmed',
+];
+
+/** The view for a user who is limited to some devices. A reason without a fact is hidden, since it may name any device. */
+export function scopedView({ reasonFact: fact, problemFacts = [], ...view }: SwitchView): SwitchView {
+  const isShown = ({ kind }: AutomationFact): boolean => SCOPED.includes(kind);
+  const hidden = fact?.kind === 'noInput' ? 'hiddenInput' : 'hiddenReason';
+  return {
+    ...view,
+    ...reasonFields(fact && isShown(fact) ? fact : { kind: hidden }),
+    ...problemFields(problemFacts.every(isShown) ? problemFacts : [{ kind: 'hiddenFault' }]),
+  };
 }
 
 function stateView(engine: Engine, key: string, target: Target | undefined): Omit<SwitchView, 'switch'> {
@@ -38,9 +83,9 @@ function stateView(engine: Engine, key: string, target: Target | undefined): Omi
   const reported = target && inputs.reportOf(target, nowMs).isOn;
   return {
     ...(output?.isOn !== undefined && { state: onOff(output.isOn), sinceMs: wallOf(output.changedMs) }),
-    reason: output?.reason ?? 'not started',
+    ...(output ? { reason: output.reason, reasonFact: output.reasonFact } : reasonFields({ kind: 'notStarted' })),
     ...(reported !== undefined && { reported: onOff(reported) }),
-    problem: problemOf(engine, key),
+    ...problemFields(faultsOf(engine, key)),
     ...(output?.mode === 'override' && override !== undefined && { overrideUntilMs: wallOf(override.untilMs) }),
   };
 }
@@ -63,7 +108,7 @@ export function switchView(engine: Engine, target: Target): SwitchView {
 export const revisionOf = ({ id, formerNames = [], locations }: Rule): string =>
   `${id}.${formerNames.length}${locations.length > 0 ? `.${fnv1a(locations.join())}` : ''}`;
 
-export function ruleView(engine: Engine, rule: Rule, warnings: string[]): Automation {
+export function ruleView(engine: Engine, rule: Rule, warnings: AutomationFault[]): Automation {
   const { id, moved, formerNames, holdsStates, target, onEnter, onLeave, ...settings } = rule;
   return {
     ...settings,
@@ -74,6 +119,7 @@ export function ruleView(engine: Engine, rule: Rule, warnings: string[]): Automa
     ...stateView(engine, keyOf(rule), target),
     deviceTimerMs: target?.timer?.ms,
     ...(engine.isUnconfirmed && { isUnconfirmed: true }),
-    warnings,
+    warnings: warnings.map((fact) => warningText(fact)),
+    warningFacts: warnings,
   };
 }

@@ -2,7 +2,7 @@ import { oneLine } from '../../../core/command/output.ts';
 import { ERROR_CODES, type ErrorCode, withoutUrls } from '../../../core/errors/index.ts';
 import { isDeviceProblem, metricLabel } from '../../../core/protocol/index.ts';
 import type { Problem } from '../../../core/protocol/verdict.ts';
-import { plainReason } from '../../../core/protocol/wording/automation-text.ts';
+import { plainReason } from '../../../core/protocol/wording/released-sentences.ts';
 import type { Sighting } from './tracker.ts';
 
 const LENGTH_MAX = 400;

@@ -1,6 +1,6 @@
 import { oneLine } from '../../../../core/command/output.ts';
 import { type AlertNotification, metricLabel, stateWord, storedName } from '../../../../core/protocol/index.ts';
-import { plainReason } from '../../../../core/protocol/wording/automation-text.ts';
+import { plainReason } from '../../../../core/protocol/wording/released-sentences.ts';
 import {
   amountIn,
   asWritten,

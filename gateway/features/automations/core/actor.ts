@@ -1,6 +1,12 @@
 import { isDeepStrictEqual } from 'node:util';
 import { oneLine } from '../../../../core/command/output.ts';
+import type {
+  AutomationFact,
+  AutomationReason,
+  Obstacle,
+} from '../../../../core/protocol/automations/automation-facts.ts';
 import type { AutomationEvent } from '../../../../core/protocol/automations/automations.ts';
+import { factText } from '../../../../core/protocol/wording/automation-text.ts';
 import { isLeftOn, NEW_CONTROL, type Situation, step } from './controller.ts';
 import { Relay, type Report } from './relay.ts';
 import {
@@ -15,11 +21,13 @@ import {
   type Target,
 } from './rule.ts';
 import { Schedule } from './schedule.ts';
-import type { Output, Table } from './table.ts';
+import { type Output, revised, type Table } from './table.ts';
 
 const HISTORY_MAX = 100;
-/** Matches the reasons for an output's state that can change with every reading. The history logs them only when the output switches. */
-const PASSING = /^(the condition|minimum)/;
+/** A history entry's fact has at most this many readings, since every snapshot includes the whole history. */
+const READINGS_MAX = 4;
+/** The reasons for an output's state that can change with every reading. The history logs them only when the output switches. */
+const PASSING: AutomationReason['kind'][] = ['condition', 'minOn', 'minOff'];
 const REPEAT_MS = 60_000;
 /** Added to an output's version so that it wins the merge after a partition. It exceeds the changes that peers can make meanwhile. */
 const VERSION_LEAD = 1_000_000;
@@ -36,8 +44,8 @@ export interface Context {
   isAwaitingInputs: boolean;
   /** The rules may have changed without this gateway's knowledge. */
   isCutOff: boolean;
-  /** Set if this gateway is about to lose control of the switches, which must then go to their safe states. The text says why. */
-  suspension: string | undefined;
+  /** Set if this gateway is about to lose control of the switches, which must then go to their safe states. */
+  suspension: Obstacle | undefined;
 }
 
 export interface Round {
@@ -83,7 +91,7 @@ export class Actor {
     // run before its `onEnter` actions for the new one, and cannot undo them.
     const unruled = [...outputs.keys(), ...overrides.keys()].filter((key) => !rules.has(key));
     for (const key of new Set([...unruled, ...rules.keys()])) {
-      const before = outputs.get(key) ?? { ...NEW_CONTROL, version: 0, history: [] };
+      const before: Output = outputs.get(key) ?? { ...NEW_CONTROL, reason: '', version: 0, history: [] };
       const [rule, override] = [rules.get(key), overrides.get(key)];
       if (!rule && before.mode === 'idle' && (override?.serial ?? 0) <= before.serial) continue;
       const target = inputs.named(rule?.target ?? override?.target ?? before.target, before.target);
@@ -101,14 +109,16 @@ export class Actor {
         isSettled: this.#relays.get(key)?.relay.isSettled ?? false,
         suspension: rule && mayRunUnattended(rule, before) ? undefined : suspension,
       });
-      let output: Output = { ...before, ...control, target };
-      const { isOn, reason, mode } = output;
-      if (isOn !== undefined && (isOn !== before.isOn || (reason !== before.reason && !PASSING.test(reason)))) {
-        const values = PASSING.test(reason) ? ` (${oneLine(fresh.map(sampleText).join(', '))})` : '';
-        output = logged(output, onOff(isOn), reason + values, wallMs);
+      const { isOn, reasonFact: fact, mode } = control;
+      let output: Output = { ...before, ...control, target, reason: fact ? factText(fact) : before.reason };
+      if (isOn !== undefined && fact !== undefined) {
+        const isPassing = PASSING.includes(fact.kind);
+        const isSame = before.reasonFact ? isDeepStrictEqual(fact, before.reasonFact) : output.reason === before.reason;
+        if (isOn !== before.isOn || !(isSame || isPassing))
+          output = logged(output, onOff(isOn), fact, wallMs, isPassing ? fresh : undefined);
       }
       // Clears the fault when the command changes or ends, since it applied only to the previous command.
-      if (mode === 'idle' || isOn !== before.isOn) output.fault &&= undefined;
+      if (mode === 'idle' || isOn !== before.isOn) output = withoutFault(output);
       output = this.#drive(key, output, report, now, round.commands);
       // While this gateway is cut off, its peers may have removed the rule and marked the output idle. Raises the version so that this
       // gateway's record wins when they reconnect. Otherwise no gateway would know of this command, and none would undo it.
@@ -117,7 +127,7 @@ export class Actor {
         this.#claimed.add(key);
       }
       if (isDeepStrictEqual(defined(output), defined(before))) continue;
-      output.version++;
+      output = revised(output);
       outputs.set(key, output);
       round.changed.push([key, output]);
       round.actions.push(...actions.map((action) => ({ key, output, action })));
@@ -153,13 +163,16 @@ export class Actor {
       commands.push({ target, isOn, messages: timer?.on ?? released });
     }
     const output = { ...given, release: timer?.release ?? (relay.isSettled ? undefined : release) };
-    const state = report?.isOn === undefined ? 'reports no state' : `reports ${onOff(report.isOn)}`;
-    const fault = `${switchName(target)} does not obey: it was switched ${onOff(isOn)}, but ${report?.isOffline ? 'is offline' : state}`;
     // A replaced switch is usually unplugged, and then cannot confirm its last command.
-    if (mode === 'leaving' && this.#table.inputs.isRetired(target)) return { ...output, fault: undefined };
-    if (relay.isFaulty && !output.fault) return logged({ ...output, fault }, 'fault', fault, wallMs);
-    if (relay.isFaulty === false && output.fault)
-      return logged({ ...output, fault: undefined }, 'recovered', 'the switch obeys again', wallMs);
+    if (mode === 'leaving' && this.#table.inputs.isRetired(target)) return withoutFault(output);
+    if (relay.isFaulty && output.fault === undefined) {
+      const reported = report?.isOffline ? 'offline' : report?.isOn === undefined ? 'nothing' : onOff(report.isOn);
+      const { device, output: name } = target;
+      const faultFact = { kind: 'notObeying', device, output: name, state: onOff(isOn), reported } as const;
+      return logged({ ...output, fault: factText(faultFact), faultFact }, 'fault', faultFact, wallMs);
+    }
+    if (relay.isFaulty === false && output.fault !== undefined)
+      return logged(withoutFault(output), 'recovered', { kind: 'recovered' }, wallMs);
     return output;
   }
 }
@@ -178,21 +191,34 @@ export function mayRunUnattended(
   );
 }
 
-export function logged(output: Output, event: AutomationEvent['event'], reason: string, wallMs: number): Output {
+/** Adds an entry to the output's history. `samples` are the inputs that led to it. */
+export function logged(
+  output: Output,
+  event: AutomationEvent['event'],
+  fact: AutomationFact,
+  wallMs: number,
+  samples?: Sample[],
+): Output {
+  const readings = samples
+    ?.slice(0, READINGS_MAX)
+    .map(({ device, metric, value }) => ({
+      device,
+      metric,
+      value: typeof value === 'string' ? oneLine(value) : value,
+    }));
   const { rule, target, history } = output;
   const entry = {
     atMs: Math.floor(wallMs),
     automation: rule?.name,
     switch: target && switchName(target),
     event,
-    reason,
+    reason: factText({ ...fact, ...(samples && { readings: samples }) }),
+    reasonFact: { ...fact, ...(samples && { readings, more: Math.max(0, samples.length - READINGS_MAX) }) },
   };
   return { ...output, history: [...history.slice(1 - HISTORY_MAX), entry] };
 }
 
-export function sampleText({ device, metric, value }: Sample): string {
-  return `${metric}@${device} is ${value}`;
-}
+const withoutFault = (output: Output): Output => ({ ...output, fault: undefined, faultFact: undefined });
 
 /** Drops undefined fields, so that an output compares equal to a copy that has lost them in JSON serialization. */
 function defined(output: Output): object {

@@ -1,4 +1,5 @@
 import { LatticeError } from '../../../../core/errors/index.ts';
+import type { AutomationInput } from '../../../../core/protocol/automations/automation-facts.ts';
 import type { DeviceEntry } from '../../../devices/registry/index.ts';
 import {
   defaultHysteresis,
@@ -36,8 +37,8 @@ export interface Samples {
 export interface Evaluation {
   /** By device, the condition's result: `breach`, `clear`, or `band` (within the hysteresis). Omits devices with too little fresh data. */
   levels: ReadonlyMap<string, Level>;
-  /** The inputs without a usable value, as METRIC@DEVICE. */
-  unknown: string[];
+  /** The inputs without a usable value. */
+  unknown: AutomationInput[];
 }
 
 const THRESHOLDS = new WeakMap<Described, Threshold>();
@@ -71,9 +72,9 @@ export function inputName({ metric, device }: Input): string {
   return device === undefined ? metric : `${metric}@${device}`;
 }
 
-export function unknownText(names: readonly string[]): string {
-  const more = names.length > NAMED_MAX ? ` and ${names.length - NAMED_MAX} more` : '';
-  return `no fresh reading of ${names.slice(0, NAMED_MAX).join(', ')}${more}`;
+/** The first few inputs and the number of the others, for a fact. */
+export function fewInputs(all: readonly AutomationInput[]): { inputs: AutomationInput[]; more: number } {
+  return { inputs: all.slice(0, NAMED_MAX), more: Math.max(0, all.length - NAMED_MAX) };
 }
 
 /** Of two fresh samples of one metric, the last counts. */
@@ -87,8 +88,8 @@ export function evaluate(rule: Rule, { fresh, stale }: Samples, directory: Direc
     readsField(input, metric, (input.isQuantity && directory.entry(device)) || {});
   const isOwn = (device: string): boolean => inputsFrom(rule, device, directory).some((each) => !each.device);
   const subjects = [...byDevice.keys()].filter(isOwn);
-  const nameOf = ({ metric, device }: Input): string => `${metric}@${device ?? rule.devices.join(',')}`;
-  const unusable: string[] = [];
+  const located = ({ metric, device = rule.devices.join(',') }: Input): AutomationInput => ({ device, metric });
+  const unusable: Input[] = [];
   // If no selected device has a fresh sample, evaluates once anyway: the METRIC@DEVICE inputs alone may determine the result.
   for (const subject of subjects.length > 0 ? subjects : ['']) {
     const verdict = verdictOf(threshold, rule.hysteresis, (input) => {
@@ -100,11 +101,13 @@ export function evaluate(rule: Rule, { fresh, stale }: Samples, directory: Direc
       return samplesIn({ ...notes, metrics }, input);
     });
     if (verdict.level !== undefined) levels.set(subject, verdict.level);
-    else unusable.push(...verdict.unknown.map(nameOf));
+    else unusable.push(...verdict.unknown);
   }
   const unseen = threshold.inputs.filter((input) => ![...fresh, ...stale].some((sample) => reads(input, sample)));
-  const missing = [...stale.map(inputName), ...unseen.map(nameOf)];
-  return { levels, unknown: [...new Set(missing.length === 0 && levels.size === 0 ? unusable : missing)].sort() };
+  const missing = [...stale, ...unseen];
+  const unknown = (missing.length === 0 && levels.size === 0 ? unusable : missing).map(located);
+  const byName = new Map(unknown.map((input) => [inputName(input), input]));
+  return { levels, unknown: [...byName].sort(([a], [b]) => (a < b ? -1 : 1)).map(([, input]) => input) };
 }
 
 /**

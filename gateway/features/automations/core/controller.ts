@@ -1,7 +1,8 @@
 import { isDeepStrictEqual } from 'node:util';
+import type { AutomationReason, Obstacle } from '../../../../core/protocol/automations/automation-facts.ts';
 import { finalState, runsOf } from '../../../../core/protocol/automations/automation-runs.ts';
 import { type Alert, type Observation, step as stepAlerts, type Threshold } from '../../alerts/core/index.ts';
-import { type Evaluation, thresholdOf, unknownText } from './condition.ts';
+import { type Evaluation, fewInputs, thresholdOf } from './condition.ts';
 import type { Action, Rule, Target } from './rule.ts';
 
 /*
@@ -35,7 +36,8 @@ export interface Control {
   serial: number;
   isOn?: boolean | undefined;
   changedMs: number;
-  reason: string;
+  /** Absent if a gateway up to 0.5.0 made the last change. */
+  reasonFact?: AutomationReason | undefined;
   /** True if the enter actions ran more recently than the exit actions. */
   isEntered: boolean;
   /** The devices for which the condition holds: pending until `forMs` has passed, then firing until it clears. */
@@ -60,12 +62,12 @@ export interface Situation extends Evaluation {
   /** Whether the switch has taken the last command. */
   isSettled: boolean;
   /** Why the gateway is about to lose control of the switch, which must therefore be in its safe state. */
-  suspension?: string | undefined;
+  suspension?: Obstacle | undefined;
 }
 
 interface Demand {
   isOn: boolean;
-  reason: string;
+  reason: AutomationReason;
   /** True if the demand is the rule's safe state, because an input is missing or the gateway is losing control of the switch. */
   isSafe?: boolean;
 }
@@ -75,7 +77,7 @@ export const NEW_CONTROL: Control = {
   leaveMs: 0,
   serial: 0,
   changedMs: 0,
-  reason: 'not started',
+  reasonFact: { kind: 'notStarted' },
   isEntered: false,
   breaches: [],
   isLockedOut: false,
@@ -99,13 +101,13 @@ export function step(before: Control, situation: Situation): { control: Control;
   if (active === undefined) control.ranMs = undefined;
   control.breaches = keptBreaches(before, active);
   const demand = active && demandOf(control, active, situation);
-  const command = (isOn: boolean, reason: string): void => {
+  const command = (isOn: boolean, reason: AutomationReason): void => {
     // The first `off` command does not start the minimum off time, unless the switch has reported that it is on.
     const isNoChange = control.isOn === undefined && !isOn && situation.reported !== true;
     if (isOn !== control.isOn) control.changedMs = nowMs - (isNoChange ? (rule?.minOffMs ?? 0) : 0);
-    [control.isOn, control.reason] = [isOn, reason];
+    [control.isOn, control.reasonFact] = [isOn, reason];
   };
-  const leave = (isOn: boolean, reason: string, leaveMs = nowMs + LEAVE_MS[isOn ? 'on' : 'off']): void => {
+  const leave = (isOn: boolean, reason: AutomationReason, leaveMs = nowMs + LEAVE_MS[isOn ? 'on' : 'off']): void => {
     command(isOn, reason);
     [control.mode, control.leaveMs] = ['leaving', leaveMs];
   };
@@ -115,8 +117,8 @@ export function step(before: Control, situation: Situation): { control: Control;
     control.mode = 'override';
     // If the gateway is about to lose control of the switch (`suspension`), it overrules a manual `on`, since it could not turn the switch
     // off when the override expires. A manual `off` stays, since someone may be working on the machine.
-    if (suspension && manual.isOn && !isLeftOn(rule)) command(false, `${suspension}: safe state`);
-    else command(manual.isOn, `switched by ${manual.by}`);
+    if (suspension && manual.isOn && !isLeftOn(rule)) command(false, { kind: 'suspended', obstacle: suspension });
+    else command(manual.isOn, { kind: 'manual', by: manual.by });
   } else if (active !== undefined && demand !== undefined) {
     // The switch's state while no rule controlled it is unknown, so its run time counts from now.
     if (before.mode === 'idle' && control.isOn) control.isOn = undefined;
@@ -127,11 +129,11 @@ export function step(before: Control, situation: Situation): { control: Control;
     control.isStopped ||= control.changesMs.length >= LOOP.changes;
     command(isOn, reason);
   } else if (manual?.isOn !== undefined && manual.serial !== before.serial) {
-    leave(manual.isOn, `switched by ${manual.by}`, manual.untilMs);
+    leave(manual.isOn, { kind: 'manual', by: manual.by }, manual.untilMs);
   } else if (before.mode === 'rule') {
-    leave(isLeftOn(control.rule), rule === undefined ? 'removed: safe state' : 'paused: safe state');
+    leave(isLeftOn(control.rule), { kind: rule === undefined ? 'removed' : 'paused' });
   } else if (before.mode === 'override') {
-    leave(isLeftOn(rule), 'the override ended');
+    leave(isLeftOn(rule), { kind: 'overrideEnded' });
   } else if (situation.isSettled || control.target === undefined || nowMs >= control.leaveMs) {
     [control.mode, control.rule] = ['idle', rule];
   }
@@ -155,27 +157,24 @@ const isWithinLoop = (nowMs: number) => (atMs: number) => nowMs - atMs < LOOP.wi
 /** What the schedule and the condition ask for. Advances `control.breaches` and `control.run`. */
 function demandOf(control: Control, rule: Rule, { levels, unknown, time, nowMs, suspension }: Situation): Demand {
   control.breaches = breachesOf(control, rule, levels, nowMs);
-  const safe = (cause: string, isOn = isLeftOn(rule)): Demand => ({
-    isOn,
-    reason: `${cause}: safe state`,
-    isSafe: true,
-  });
-  if (control.isStopped) return safe(`stopped after ${LOOP.changes} changes in a minute`);
+  const safe = (reason: AutomationReason, isOn = isLeftOn(rule)): Demand => ({ isOn, reason, isSafe: true });
+  if (control.isStopped) return safe({ kind: 'loop', changes: LOOP.changes });
   if (rule.cron !== undefined || rule.between.length > 0) {
-    if (time === undefined) return safe('the time is not known');
+    if (time === undefined) return safe({ kind: 'noTime' });
     const { wallMs, startWallMs, endWallMs, isInWindow } = time;
     const lastMs = control.run?.startWallMs ?? 0;
     if (startWallMs !== undefined && (startWallMs > lastMs || lastMs - startWallMs > SET_BACK_MS_MAX))
       control.run = { startWallMs, untilMs: nowMs + endWallMs - wallMs };
     const isRunning = rule.cron === undefined || (control.run !== undefined && nowMs < control.run.untilMs);
     if (!isInWindow || !isRunning)
-      return { isOn: false, reason: 'outside its schedule', isSafe: suspension !== undefined };
+      return { isOn: false, reason: { kind: 'offSchedule' }, isSafe: suspension !== undefined };
   }
-  if (suspension !== undefined) return safe(suspension);
-  if (rule.when === undefined) return { isOn: true, reason: 'on schedule' };
-  if (levels.size === 0) return safe(unknownText(unknown), rule.safe === 'on');
-  if (control.breaches.some(({ isFiring }) => isFiring)) return { isOn: true, reason: 'the condition holds' };
-  return { isOn: false, reason: `the condition ${control.breaches.length > 0 ? 'is pending' : 'does not hold'}` };
+  if (suspension !== undefined) return safe({ kind: 'suspended', obstacle: suspension });
+  if (rule.when === undefined) return { isOn: true, reason: { kind: 'onSchedule' } };
+  if (levels.size === 0) return safe({ kind: 'noInput', ...fewInputs(unknown) }, rule.safe === 'on');
+  const isOn = control.breaches.some(({ isFiring }) => isFiring);
+  const state = isOn ? 'holds' : control.breaches.length > 0 ? 'pending' : 'clear';
+  return { isOn, reason: { kind: 'condition', state } };
 }
 
 /** Updates the devices' breaches, reusing the state machine of alert rules. A device without fresh inputs counts as removed. */
@@ -210,16 +209,16 @@ function limited(control: Control, rule: Rule, demand: Demand, nowMs: number): D
   const maxRunMs = rule.maxRunMs ?? Number.POSITIVE_INFINITY;
   if (control.isOn && demand.isOn && heldMs + (control.ranMs ?? 0) >= maxRunMs) control.isLockedOut = true;
   // Neither a stale input nor a pending condition ends the lockout, or an unreliable sensor would restart the run.
-  const isPending = control.breaches.length > 0 && demand.reason !== 'outside its schedule';
+  const isPending = control.breaches.length > 0 && demand.reason.kind !== 'offSchedule';
   const hasEnded = !demand.isOn && !demand.isSafe && !isPending;
   if (hasEnded) control.isLockedOut = false;
   // Forgets an interrupted run's time when the run is over, or once the switch has been off for `maxRunMs`, which counts as a full rest.
   if (hasEnded || control.isLockedOut || (!control.isOn && heldMs >= maxRunMs)) control.ranMs = undefined;
-  if (control.isLockedOut) return { isOn: false, reason: 'locked out after the maximum run time' };
+  if (control.isLockedOut) return { isOn: false, reason: { kind: 'maxRun' } };
   if (control.isOn === false && demand.isOn && heldMs < rule.minOffMs)
-    return { isOn: false, reason: 'minimum off time' };
+    return { isOn: false, reason: { kind: 'minOff' } };
   if (control.isOn && !demand.isOn && !demand.isSafe && heldMs < rule.minOnMs)
-    return { isOn: true, reason: 'minimum on time' };
+    return { isOn: true, reason: { kind: 'minOn' } };
   return demand;
 }
 

@@ -113,12 +113,12 @@ export class Inputs {
   }
 
   /** The inputs without a usable value, except those that the user has marked optional. */
-  missing(rule: Rule, now: Now): string[] {
+  missing(rule: Rule, now: Now): Evaluation['unknown'] {
     const { stale, unknown } = this.evaluate(rule, now);
     const optional = stale.filter(
       ({ device, metric }) => own(this.#directory.entry(device)?.settings, metric)?.optional,
     );
-    return unknown.filter((name) => !optional.some((sample) => inputName(sample) === name));
+    return unknown.filter((input) => !optional.some((sample) => inputName(sample) === inputName(input)));
   }
 
   /**

@@ -1,3 +1,4 @@
+import type { AutomationFault } from '../../../../core/protocol/automations/automation-facts.ts';
 import type { AutomationEvent } from '../../../../core/protocol/automations/automations.ts';
 import { type Control, type Override, shifted } from './controller.ts';
 import type { Inputs } from './inputs.ts';
@@ -11,10 +12,20 @@ const COPY_MARGIN_MS = 1_000;
 export interface Output extends Control {
   /** Grows with every change. The highest wins. */
   version: number;
+  /** `reasonFact` and `faultFact` in words, which gateways up to 0.5.0 need. */
+  reason: string;
   fault?: string | undefined;
+  faultFact?: AutomationFault | undefined;
+  /** The version that the facts describe. A gateway up to 0.5.0 copies them unchanged into its later versions. */
+  factsVersion?: number;
   /** Cancels the device's timer, which may be armed. Sent with the next command that does not arm it. */
   release?: Message[] | undefined;
   history: AutomationEvent[];
+}
+
+/** The next version of an output that this gateway has changed. */
+export function revised(output: Output): Output {
+  return { ...output, version: output.version + 1, factsVersion: output.version + 1 };
 }
 
 /** All or part of a table, as sent to peers or saved. Its times are on the monotonic clock that showed `nowMs`. */
@@ -51,7 +62,9 @@ export class Table {
     for (const sample of samples)
       this.inputs.note({ ...sample, atMs: sample.atMs + byMs }, outputs === undefined ? 0 : COPY_MARGIN_MS);
     for (const [key, output] of outputs ?? []) {
-      if (output.version > (this.outputs.get(key)?.version ?? 0)) this.outputs.set(key, shifted(output, byMs));
+      if (output.version <= (this.outputs.get(key)?.version ?? 0)) continue;
+      const outdated = output.factsVersion !== output.version && { reasonFact: undefined, faultFact: undefined };
+      this.outputs.set(key, { ...shifted(output, byMs), ...outdated });
     }
     for (const override of overrides) {
       const key = switchKey(override.target);

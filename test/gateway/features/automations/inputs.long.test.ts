@@ -136,7 +136,14 @@ describe('a dead sensor', () => {
     await site.hold(15.2, 2_000);
     expect([site.isOn, fan()?.reason]).toEqual([false, 'no fresh reading of temperature@room: safe state']);
     expect(site.service.problems()).toEqual([
-      { code: 'AUTOMATION_FAULT', automation: 'fan', reason: 'fan has no fresh reading of temperature@room.' },
+      {
+        code: 'AUTOMATION_FAULT',
+        automation: 'fan',
+        reason: 'fan has no fresh reading of temperature@room.',
+        automationFaults: [
+          { kind: 'staleInput', automation: 'fan', inputs: [{ device: 'room', metric: 'temperature' }], more: 0 },
+        ],
+      },
     ]);
   });
 

@@ -308,7 +308,7 @@ describe.each(['remove', 'pause'] as const)('a node that missed a %s', (verb) =>
 });
 
 test.each([
-  [/not running: the disk is full/, () => void site.nodes.get(A)?.engine.suspend('the disk is full')],
+  [/not running: the disk cannot be written/, () => void site.nodes.get(A)?.engine.suspend('diskFailed')],
   [/not running: no gateway can send/, () => Object.assign(site, { hasBroker: false })],
   [/the time is not known/, () => Object.assign(site, { isTimeKnown: false })],
 ])('an automation that cannot act is a problem: %s', async (reason, fail) => {

@@ -1,7 +1,8 @@
 import { DAYS } from '../../../../../core/protocol/automations/automation-runs.ts';
 import type { Automation } from '../../../../../core/protocol/automations/automations.ts';
-import { outputText, plainReason, triggerText } from '../../../../../core/protocol/wording/automation-text.ts';
-import { stateWord } from '../../../../../core/protocol/wording/words.ts';
+import { triggerText } from '../../../../../core/protocol/wording/automation-text.ts';
+import { plainReason } from '../../../../../core/protocol/wording/released-sentences.ts';
+import { outputText, stateWord } from '../../../../../core/protocol/wording/words.ts';
 import { amountIn, asWritten, RELATIONS } from '../../../../../core/units/conditions.ts';
 import type { DeviceList } from '../../../model/types.ts';
 import { labelIn } from '../../components/index.ts';
