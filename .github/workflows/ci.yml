@@ -55,11 +55,47 @@ jobs:
       - run: npm ci
       - run: npm run package:deb
       - run: npm pack --pack-destination .artifacts
+      - name: Add the SBOM and the checksums
+        working-directory: .artifacts
+        run: |
+          cp ../dist/sbom.cdx.json .
+          sha256sum -- *_amd64.deb *_arm64.deb *.tgz sbom.cdx.json >SHA256SUMS
       - uses: actions/upload-artifact@v6
         with:
           name: packages
-          path: |
-            .artifacts/*.deb
-            .artifacts/*.tgz
+          path: .artifacts
           include-hidden-files: true
           if-no-files-found: error
+
+  # Only this job may write to the repository, so it runs no npm package.
+  release:
+    if: github.ref_type == 'tag'
+    needs: [test, packages]
+    runs-on: ubuntu-24.04
+    timeout-minutes: 15
+    permissions:
+      contents: write
+    env:
+      TAG: ${{ github.ref_name }}
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - name: Check that the tag is the package's version
+        run: |
+          version=$(jq -r .version package.json)
+          [ "$TAG" = "v$version" ] || { echo "The tag is $TAG, but package.json has $version."; exit 1; }
+      - name: Take the notes from the changelog, with links to this tag's manual
+        run: |
+          awk -v heading="## ${TAG#v}" '/^## / { inside = $0 == heading; next } inside' CHANGELOG.md |
+            sed -E "s,\]\(([^):]+)\),]($GITHUB_SERVER_URL/$GITHUB_REPOSITORY/blob/$TAG/\1),g" >notes.md
+          grep -q . notes.md || { echo "CHANGELOG.md has no section for ${TAG#v}."; exit 1; }
+      - uses: actions/download-artifact@v7
+        with:
+          name: packages
+          path: packages
+      - name: Publish the release
+        run: gh release create "$TAG" packages/* --verify-tag --title "Lattice ${TAG#v}" --notes-file notes.md
+        env:
+          GH_TOKEN: ${{ github.token }}
+          GH_REPO: ${{ github.repository }}
