@@ -35,10 +35,11 @@ step_build() { npm run --silent package:deb; }
 
 step_lintian() { lintian --allow-root --display-level '>=error' --fail-on error "$deb"_{amd64,arm64}.deb; }
 
-# Runs the step's scenario under systemd.
+# Runs the step's scenario under systemd. Any arguments are further files for /check.
 boot() {
   new_root
   cp "${deb}_amd64.deb" "$root/check/lattice.deb"
+  [ $# = 0 ] || cp "$@" "$root/check"
   cat >"$root/etc/systemd/system/check.service" <<UNIT
 [Unit]
 Wants=multi-user.target
@@ -54,6 +55,16 @@ UNIT
 }
 
 step_systemd() { boot; }
+
+# Builds the latest release's package from the git history, with that release's own scripts and libraries.
+step_downgrade() {
+  echo "import { RELEASES } from '$PWD/test/compatibility/releases.ts'; console.log(Object.values(RELEASES).at(-1))" >"$work/commit.mjs"
+  mkdir "$work/release"
+  git archive "$(node bin/run.js "$work/commit.mjs")" | tar -xC "$work/release"
+  (cd "$work/release" && npm ci --silent --ignore-scripts --prefer-offline && npm run --silent package:deb -- amd64)
+  mv "$work"/release/.artifacts/*.deb "$work/OLD.deb"
+  boot "$work/OLD.deb" docs/upgrade.md
+}
 
 step_pi() { boot; }
 
@@ -87,7 +98,7 @@ step_docker() {
   container "${image[@]}" --private-network --user node --chdir /data bash /check/docker.sh
 }
 
-for step in ${*:-build lintian systemd pi chroot arm64 docker}; do
+for step in ${*:-build lintian systemd downgrade pi chroot arm64 docker}; do
   echo "== $step"
   "step_$step"
   echo "== $step passed ($SECONDS s so far)"
