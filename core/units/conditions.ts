@@ -30,7 +30,11 @@ export const amountIn = ({ field, symbol }: DisplayUnit['difference'], stored: n
   `${field(stored)} ${symbol}`.trimEnd();
 
 /** Such as "Temperature is above 46.4 °F and Door is open". Undefined for a formula, which is shown as written. */
-export function conditionText(when: string, wordingOf: (subject: string) => Wording): string | undefined {
+export function conditionText(
+  when: string,
+  wordingOf: (subject: string) => Wording,
+  withVerb = (relation: string): string => `is ${relation}`,
+): string | undefined {
   const parts = when.split(/( and | or )/).map((part, at, all) => {
     if (at % 2 === 1) return part;
     const [, subject, operator = '', value = ''] = COMPARISON.exec(part) ?? [];
@@ -40,7 +44,7 @@ export function conditionText(when: string, wordingOf: (subject: string) => Word
     const word = words?.[stateIndex(value)] ?? (Number.isFinite(+value) ? amountIn(unit, +value) : undefined);
     if (word === undefined && /[<>@]/.test(operator + value)) return undefined;
     const relation = RELATIONS[operator as keyof typeof RELATIONS];
-    return `${label} is ${relation && `${relation} `}${word ?? unquoted(value)}`;
+    return `${label} ${withVerb(relation).trimEnd()} ${word ?? unquoted(value)}`;
   });
   return parts.includes(undefined) ? undefined : parts.join('');
 }

@@ -1,3 +1,4 @@
+import type { AlertNotification } from '../alerts/alert-rules.ts';
 import type { Lookup } from './automation-text.ts';
 import { outputText } from './words.ts';
 
@@ -32,4 +33,39 @@ export function plainReason(text: string, lookup: Lookup): string {
       const shown = value ? ` is ${found?.text?.(JSON.parse(value)) ?? value}` : '';
       return found ? `${found.label} at ${found.name}${shown}` : all;
     });
+}
+
+/** The facts in a `node down` alert's detail, such as "pi-2 is down (broker-2 is unreachable). The gateways have lost their quorum". */
+export function nodeDownFacts(
+  detail: string,
+  isSite: boolean,
+): { machine?: string; faults: ('quorum' | 'unsaved' | 'single copy')[] } {
+  const causes = detail.split('. ').slice(isSite ? 0 : 1);
+  const faults = causes.map((cause) =>
+    cause.includes('lost their quorum') ? 'quorum' : cause.includes(' with one copy') ? 'single copy' : 'unsaved',
+  );
+  return isSite ? { faults } : { machine: detail.split(' ')[0] as string, faults };
+}
+
+type Summarized = Pick<AlertNotification, 'summary' | 'device' | 'label' | 'unit'>;
+
+/** Whether a group's recovery says that others of the group are still firing. */
+export const isPartlyOver = ({ summary }: Summarized): boolean => /; \d+ still firing$/.test(summary);
+
+/** An alert's summary with another name for its device. */
+export const withSubject = ({ summary, device, label }: Summarized, name: string): string =>
+  label === undefined ? summary.replace(/^[\w.-]+/, (word) => (word === device ? name : word)) : summary;
+
+/**
+ * Rewords the summary of an alert about one metric, such as "barn: Temperature is 9 °C, above 8 °C". `shown` formats a value of that
+ * metric. Other values keep their stored units.
+ */
+export function plainSummary(sent: Summarized, name: string, shown: (value: number | boolean) => string): string {
+  const [summary, unit] = [withSubject(sent, name), sent.unit ? ` ${sent.unit}` : ''];
+  const start = summary.indexOf(': ', (sent.label ?? name).length) + 1;
+  const value = /(?<= (?:is|at|above|below|not) )(-?\d+(?:\.\d+)?|true|false)( [^\s,;)]*[^\s,;).])?(?=$|[,;.)]| \()/g;
+  const values = summary
+    .slice(start)
+    .replace(value, (all, raw, symbol = '') => (symbol === unit ? shown(/\d/.test(raw) ? +raw : raw === 'true') : all));
+  return summary.slice(0, start) + values;
 }

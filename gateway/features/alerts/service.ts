@@ -45,6 +45,7 @@ import {
   ruleOf,
   selects,
   subjectOf,
+  withFacts,
   withParts,
   writtenWhen,
 } from './core/index.ts';
@@ -308,7 +309,7 @@ export class AlertService {
     const rule = await this.#book.noteTest(name, by);
     const when = writtenWhen(rule.when);
     const atMs = Math.floor(clock.wallMs());
-    const notification: AlertNotification = {
+    const about: Omit<AlertNotification, 'summary'> = {
       id: `test-${this.#newId()}`,
       site,
       rule: name,
@@ -319,8 +320,8 @@ export class AlertService {
       device: 'site',
       devices: [],
       count: 0,
-      summary: `This is a test of the rule ${rule.label ?? name} (${when})`,
     };
+    const notification = withFacts(about, { kind: 'test', label: rule.label ?? name });
     const results = targetsOf(rule).map((target) => {
       const destination = targets.labelOf(target, name);
       return targets.send(target, { notification, sequence: 0 }, signal).then(
@@ -382,7 +383,9 @@ export class AlertService {
 
   async #events(scoped: Scoped | undefined): Promise<EventRecord[]> {
     await this.#loaded();
-    return movedEvents(this.engine.mirror, this.#options.names).flatMap((event) => scoped?.event(event) ?? event);
+    return movedEvents(this.engine.mirror, this.#options.names, this.engine.directory).flatMap(
+      (event) => scoped?.event(event) ?? event,
+    );
   }
 
   async #heartbeatHost(): Promise<string> {

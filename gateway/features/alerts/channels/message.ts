@@ -1,5 +1,5 @@
 import { unescape as decode } from 'node:querystring';
-import type { AlertNotification } from '../../../../core/protocol/index.ts';
+import type { Notification } from '../core/index.ts';
 
 export const TIMEOUT_MS = 10_000;
 /** Marks a notification about a problem of the site itself. It goes in the `when` field, which otherwise holds a rule's condition. */
@@ -31,8 +31,8 @@ export class NoResponse extends DeliveryError {
   }
 }
 
-/** A notification with optional human-readable versions of its fields in `words`. Webhooks omit `words` from their JSON payload. */
-export type Worded = AlertNotification & {
+/** A notification with optional human-readable versions of its fields in `words`. Webhooks omit `words` and `facts` from their JSON payload. */
+export type Worded = Notification & {
   words?: Record<'rule' | 'device' | 'when' | 'text' | 'since', string> & { isStillFiring?: boolean };
   /** Set for an automation's report, which is no alarm. Also omitted from JSON. */
   isRoutine?: boolean;

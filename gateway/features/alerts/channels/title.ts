@@ -1,22 +1,24 @@
+import { duration } from '../../../../core/command/output.ts';
+import { isPartlyOver } from '../../../../core/protocol/wording/released-sentences.ts';
 import { SITE_PROBLEM, type Worded } from './message.ts';
 
 const LEVELS = { critical: 'Alarm', warning: 'Warning', info: 'Note' };
-/** Matches the "is" in a label that the console generated, such as "Cold room is too warm", so that a title can change its tense. */
-const IS = / is (?=(?:too \w+|open|closed|wet|not reporting)(?: \(\d+\))?$)/;
+/** The states in the labels that the console suggests, such as "Cold room is too warm". */
+const STATES = ['too warm', 'too cold', 'too high', 'too low', 'open', 'closed', 'wet', 'not reporting'];
 
 /**
  * A notification's one-line title. What happened comes first, since a phone shows only the start. The title includes users' names for rules
  * and devices, so it may need encoding before use in an HTTP or mail header.
  */
 export function titleOf(notification: Worded): string {
-  const { state, severity = 'critical', site, summary, count, devices, isMissing, isPast } = notification;
+  const { state, severity = 'critical', site, facts, count, devices, isMissing, isPast } = notification;
   const { rule, device } = notification.words ?? notification;
   const isGroup = notification.device === 'site';
   if (state === 'test') return `Test: ${rule}`;
-  if (notification.silencedRule) return /^.*?”/.exec(summary)?.[0] ?? summary;
+  if (facts?.kind === 'silence') return `${facts.by} silenced the alarm “${facts.label}”`;
   // A notice about the whole site may be sent to a rule's destinations, but is not about that rule, so the title omits the rule's name.
   if (notification.when === SITE_PROBLEM || (isGroup && devices.length === 0 && count === 1)) {
-    if (isPast) return outageTitle(summary);
+    if (isPast) return outageTitle(facts);
     return `Lattice at ${site}${state === 'firing' ? ' needs attention' : ': a problem is over'}`;
   }
   // A notification without any devices comes from an automation's action.
@@ -29,22 +31,32 @@ export function titleOf(notification: Worded): string {
   if (isMissing && notification.isFlapping && subject) return `${subject} keep${count > 1 ? '' : 's'} dropping out`;
   if (isMissing)
     return `${again}${state === 'firing' ? 'No data' : 'Data again'}${subject && ` from ${subject}`}${rule && ` for the alarm "${rule}"`}`;
-  if (isPast) return `During an outage: ${topic(rule.replace(IS, ' was '))}`;
+  const tenses = isGroup ? undefined : tensesOf(rule, device, facts?.label);
+  if (isPast) return `During an outage: ${topic(tenses?.past)}`;
   if (state === 'firing')
-    return (again || (severity === 'critical' && IS.test(rule) ? '' : `${LEVELS[severity]}: `)) + topic();
+    return (again || (severity === 'critical' && tenses ? '' : `${LEVELS[severity]}: `)) + topic();
   // This alert has ended, but the rule may still be firing for other devices of the group, or for another sensor of the same device.
-  if (isGroup ? /; \d+ still firing$/.test(summary) : notification.words?.isStillFiring)
-    return `Partly over: ${topic()}`;
+  const isPartly = isGroup && (facts ? facts.remaining : isPartlyOver(notification));
+  if (isPartly || (!isGroup && notification.words?.isStillFiring)) return `Partly over: ${topic()}`;
   // Avoids "is no longer ..." if no normal reading ended the alert, as when the sensor was replaced or the reading was deleted.
-  if (!IS.test(rule) || isGroup || count === 0 || /(?:new sensor|was deleted)$/.test(summary))
-    return `Over: ${topic()}`;
-  return topic(rule.replace(IS, ' is no longer ').replace('no longer not reporting', 'reporting again'));
+  return tenses && facts && !facts.end ? topic(tenses.over) : `Over: ${topic()}`;
 }
 
-/** The title for an outage. It parses the summary, since no field says how long the outage was or whether the whole site was down. */
-function outageTitle(summary: string): string {
-  const length = /was down( for (?:up to )?\d.*?), /.exec(summary)?.[1] ?? '';
-  return summary.startsWith('The site ')
+/** A rule's label in other tenses, if it is one that the console suggests for this device and metric. Any other label is the user's text. */
+function tensesOf(label: string, device: string, metric = ''): { past: string; over: string } | undefined {
+  const copy = / \(\d+\)$/.exec(label)?.[0] ?? '';
+  for (const subject of [device, `${device}: ${metric}`, metric]) {
+    const state = STATES.find((each) => label === `${subject} is ${each}${copy}`);
+    const over = state === 'not reporting' ? 'reporting again' : `no longer ${state}`;
+    if (state) return { past: `${subject} was ${state}${copy}`, over: `${subject} is ${over}${copy}` };
+  }
+  return undefined;
+}
+
+function outageTitle(facts: Worded['facts']): string {
+  const { durationMs, downtime } = facts ?? {};
+  const length = durationMs === undefined ? '' : ` for ${downtime?.isExact ? '' : 'up to '}${duration(durationMs)}`;
+  return downtime?.isWholeSite
     ? `Lattice was off${length}, so nothing was watched`
     : `Lattice may have been off${length}`;
 }

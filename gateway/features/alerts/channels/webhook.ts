@@ -15,7 +15,7 @@ export function sendWebhook(
   timeoutMs?: number,
 ): Promise<void> {
   const { request, hints, statusIn } = serviceOf(webhook);
-  const { words, isRoutine = notification.isPast, ...json } = notification;
+  const { words, facts: _, isRoutine = notification.isPast, ...json } = notification;
   const { id, isPast, isUnwatched, url: link } = json;
   const text = (words?.text ?? json.summary) + (link === undefined || isLoopback(hostOf(link)) ? '' : `\n${link}`);
   // Styles two cases as firing, so that they do not look like a recovery: a problem that is reported only after it ended (`isPast`), and an

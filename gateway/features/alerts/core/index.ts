@@ -12,6 +12,7 @@ export { BATTERY_LOW, type Gauge, gaugeOf, isFlaggedGood, isLithiumIon, mayBeBar
 export { comparable, type Level, levelOf } from './comparison.ts';
 export { type Condition, clarifiedWhen, isUnknownTo030, parseCondition, storedWhen, writtenWhen } from './condition.ts';
 export { isErrorValue, type Measured, measuredBy } from './error-values.ts';
+export { ENDS, type Facts, type NoDataCause, type Notification, type SiteFault, type Value } from './facts.ts';
 export { hysteresisWarnings } from './hysteresis.ts';
 export {
   ALERTS_PER_RULE_MAX,
@@ -19,7 +20,6 @@ export {
   type Alerts,
   endAll,
   joins,
-  type NoDataCause,
   type Observation,
   step,
   type Transition,
@@ -53,6 +53,7 @@ export {
   selectorText,
   selects,
 } from './selector.ts';
+export { sentenceOf, storedWords, valuesText, type Words } from './sentences.ts';
 export { isInForce, isSilenced, isSilencedThroughout } from './silences.ts';
 export { isAboutSites } from './silent-sites.ts';
 export {
@@ -65,7 +66,7 @@ export {
   siteLevels,
 } from './site-levels.ts';
 export { keyOf, NO_DEVICE, subjectOf } from './subject.ts';
-export { combined, type Names, notificationOf } from './summary.ts';
+export { combined, type Names, notificationOf, withFacts } from './summary.ts';
 export { defaultHysteresis, type Input, isBatteryLow, parseThreshold, refuse, type Threshold } from './threshold.ts';
 export { checkThreshold, withUntil } from './until.ts';
 export {
@@ -78,4 +79,4 @@ export {
   type Verdict,
   verdictOf,
 } from './verdict.ts';
-export { amount, causeText, metricLabel, unitOf } from './wording.ts';
+export { amount, breachesOf, metricLabel, unitOf, valuesOf } from './wording.ts';

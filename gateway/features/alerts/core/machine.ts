@@ -2,6 +2,7 @@ import type { AlertAck } from '../../../../core/protocol/alerts/alert-rules.ts';
 import { fnv1a } from '../../../../core/protocol/index.ts';
 import type { ClockStep } from '../../../../core/time/index.ts';
 import type { Level } from './comparison.ts';
+import type { Cause, NoDataCause } from './facts.ts';
 import {
   crossesLimit,
   dropoutAt,
@@ -30,18 +31,6 @@ import { subjectOf } from './subject.ts';
 type Rule = Pick<AlertRule, 'condition' | 'forMs' | 'createdAtMs' | 'flapWindowMs' | 'repeatMs' | 'escalations'> &
   Silences;
 
-export type NoDataCause =
-  | 'unknown'
-  | 'offline'
-  | 'battery'
-  | 'late'
-  | 'broker'
-  | 'stalled'
-  | 'moved'
-  | 'replaced'
-  | 'absent'
-  | 'unmatched';
-
 /** Marks an alert about a metric, a device or a whole rule that has no data. */
 interface NoData {
   cause: NoDataCause;
@@ -68,8 +57,9 @@ export interface Observation {
   level: Level | 'gone';
   atMs: number;
   value?: number | undefined;
-  /** Replaces the default wording in the notification. */
+  /** Replaces the default wording in the notification. With `gone`, it is one of ENDS. */
   detail?: string | undefined;
+  cause?: Cause | undefined;
   /** Earlier readings were skipped, so it is unknown how long the condition held. */
   isLate?: boolean | undefined;
   noData?: NoData;
@@ -92,11 +82,12 @@ export interface Alert {
   lastMs: number;
   value?: number | undefined;
   detail?: string | undefined;
+  cause?: Cause | undefined;
   noData?: NoData | undefined;
   severity?: AlertRule['severity'];
   episode?: string;
   firedAtMs?: number;
-  /** No firing notification was sent, because of a silence. */
+  /** The firing notification is still owed: a silence withheld it, or NOTIFY_AGAIN asked for another. */
   isMuted?: boolean;
   /** Identifies the group of alerts that fired together: its firing time, negated if the group was muted. */
   group?: number | undefined;
@@ -184,6 +175,8 @@ const MISSING_MS_MIN = 20_000;
 
 /** The delay of a no-data alert that a user's edit can cause. A user who moves a device has this long to update its rule to match. */
 const EDIT_MS = 60_000;
+/** Makes `remind` drop a firing alert's acknowledgement and notify again, as soon as no silence covers the alert. */
+const NOTIFY_AGAIN = { isMuted: true };
 
 /**
  * Applies observations and elapsed time to a rule's alerts. Unchanged alerts keep their object identity. `untracked` lists the observations
@@ -290,7 +283,7 @@ function heldMs({ condition }: Rule, sinceMs: number, atMs: number, step: ClockS
 
 function observe(rule: Rule, known: Alert | undefined, seen: Observation, input: Step): Alert | undefined {
   const { nowMs, clockStep } = input;
-  const { level, atMs, value, detail, noData, episode } = seen;
+  const { level, atMs, value, detail, cause, noData, episode } = seen;
   if (known !== undefined && atMs <= known.lastMs && known.lastMs < nowMs + CLOCK_STEP_MS) return undefined;
   const isBetweenDropouts = known?.flap?.isDropout && known.end?.isGone === false;
   if (known === undefined || known.phase === 'over' || (isBetweenDropouts && !isSensorsFault(noData))) {
@@ -303,6 +296,7 @@ function observe(rule: Rule, known: Alert | undefined, seen: Observation, input:
       lastMs: atMs,
       value,
       detail,
+      cause,
       noData,
       ...(seen.severity && { severity: seen.severity }),
       ...(episode && { episode }),
@@ -311,29 +305,36 @@ function observe(rule: Rule, known: Alert | undefined, seen: Observation, input:
   }
   const { end, ...open } = known;
   if (known.flap && isFarBreach(rule, known.flap, seen))
-    return { ...open, lastMs: atMs, value, detail, flap: { ...known.flap, atMs, isInBand: false, holdMs: rule.forMs } };
+    return {
+      ...open,
+      lastMs: atMs,
+      value,
+      detail,
+      cause,
+      flap: { ...known.flap, atMs, isInBand: false, holdMs: rule.forMs },
+    };
   if (end === undefined && known.flap && crossesLimit(known.flap, level))
     return { ...open, lastMs: atMs, flap: { ...known.flap, atMs, isInBand: level === 'band' } };
   if (level === 'breach') {
-    // A connected site's alert has fired again. If it was acknowledged, `isMuted` makes `remind` drop the acknowledgement and notify.
+    // A connected site's alert has fired again. An earlier acknowledgement does not cover that.
     if (episode && episode !== known.episode)
-      return { ...open, lastMs: atMs, detail, severity: seen.severity, episode, ...(known.ack && { isMuted: true }) };
-    // The sensor was replaced by one that lacks a metric which this alert does not name. Setting `isMuted` makes `remind` notify again.
+      return { ...open, lastMs: atMs, detail, severity: seen.severity, episode, ...(known.ack && NOTIFY_AGAIN) };
+    // The sensor was replaced by one that lacks a metric which this alert does not name.
     if (
       end === undefined &&
       known.noData &&
       noData?.metrics?.some((metric) => !known.noData?.metrics?.includes(metric))
     )
-      return { ...open, lastMs: atMs, noData, isMuted: known.phase === 'firing' };
+      return { ...open, lastMs: atMs, noData, ...(known.phase === 'firing' && NOTIFY_AGAIN) };
     // The sensor is back, but its probe has failed. That is news unless it failed earlier in this alert.
     if (end === undefined && !noData && isBackFailed(known, seen)) {
       const isNews = known.phase === 'firing' && known.detail === undefined;
-      return { ...open, lastMs: atMs, detail, noData, ...(isNews && { isMuted: true }) };
+      return { ...open, lastMs: atMs, detail, noData, ...(isNews && NOTIFY_AGAIN) };
     }
     // `skipped` is a bit mask of the recipients that were left out because another rule notified them. If a bit has been cleared, that
-    // recipient needs a notification. Setting `isMuted` triggers one, since `remind` notifies about muted alerts that no silence covers.
+    // recipient needs a notification.
     const hasUntold = noData !== undefined && ((known.noData?.skipped ?? 0) & ~(noData.skipped ?? 0)) !== 0;
-    const again = { ...open, lastMs: atMs, noData, ...(hasUntold && known.phase === 'firing' && { isMuted: true }) };
+    const again = { ...open, lastMs: atMs, noData, ...(hasUntold && known.phase === 'firing' && NOTIFY_AGAIN) };
     const isReworded = noData && known.noData && noData.isPartial !== known.noData.isPartial;
     if (end === undefined) return hasUntold || isReworded ? again : undefined;
     const flap = swung(known.flap, seen.sinceMs ?? atMs, rule.flapWindowMs);
@@ -342,10 +343,10 @@ function observe(rule: Rule, known: Alert | undefined, seen: Observation, input:
       return {
         ...again,
         flap,
-        ...(detail !== undefined && { detail, ...(known.detail === undefined && { isMuted: true }) }),
+        ...(detail !== undefined && { detail, ...(known.detail === undefined && NOTIFY_AGAIN) }),
       };
     if (flap === undefined) return { ...unacknowledged(again, nowMs), flap };
-    return { ...again, value, detail, flap: { ...flap, state: flap.state ?? 'due' } };
+    return { ...again, value, detail, cause, flap: { ...flap, state: flap.state ?? 'due' } };
   }
   // Between dropouts, `band` is a long gap within the sensor's limit, after which the steady day starts again.
   if (isBetweenDropouts && level === 'band') return { ...known, flap: swung(known.flap, atMs) };

@@ -1,16 +1,22 @@
-import type { Alerts, Observation } from './machine.ts';
+import { nodeDownFacts } from '../../../../core/protocol/wording/released-sentences.ts';
+import type { Cause } from './facts.ts';
+import type { Alert, Alerts, Observation } from './machine.ts';
 import { matches } from './selector.ts';
 
-type Reading = Pick<Observation, 'value' | 'detail'> & { level: Observation['level'] | undefined };
+type Reading = Pick<Observation, 'value' | 'detail' | 'cause'> & { level: Observation['level'] | undefined };
 
 /** The name of the node that runs each broker, gateway and store, by the part's id. */
 export type Machines = Readonly<Record<string, string>>;
 
-const CAUSE_SEPARATOR = '. ';
 /** The key of a separate alert for a lost quorum. It is used when the usual key, `site`, is taken by an alert about another failure. */
 const QUORUM = 'site/quorum';
 
-const namesQuorum = (text = ''): boolean => text.includes('lost their quorum');
+const namesQuorum = (cause: Cause | undefined): boolean => cause?.faults?.includes('quorum') ?? false;
+
+/** The facts of a `node down` alert about a part, or about `site`. */
+export function causeOf(part: string, alert: Alert | undefined): Cause | undefined {
+  return alert?.cause ?? (alert?.detail === undefined ? undefined : nodeDownFacts(alert.detail, part === 'site'));
+}
 
 export function machineOf(machines: Machines | undefined, part: string): string | undefined {
   return machines !== undefined && Object.hasOwn(machines, part) ? machines[part] : undefined;
@@ -38,25 +44,25 @@ export function byMachine(
   isMuted: (part: string) => boolean,
 ): Map<string, Reading> {
   const isOpen = (part: string): boolean => (alerts.get(part)?.phase ?? 'over') !== 'over';
-  const cause = levels.get('site')?.detail;
+  const { detail: text, cause } = levels.get('site') ?? {};
   const reduced = new Map(levels);
-  const open: { notified: string | undefined; isMuted: boolean }[] = [];
+  const open: { notified: Cause | undefined; isMuted: boolean }[] = [];
   for (const [machine, members] of Map.groupBy(levels.keys(), (part) => machineOf(machines, part))) {
     const down = members.filter((part) => levels.get(part)?.level === 'breach');
     const chosen = members.find(isOpen) ?? down[0];
     if (machine === undefined || chosen === undefined || down.length === 0) continue;
     for (const part of members) if (!isOpen(part)) reduced.delete(part);
-    const detail = `${machine} is down (${chosen} is unreachable)${cause === undefined ? '' : CAUSE_SEPARATOR + cause}`;
-    reduced.set(chosen, { level: 'breach', detail });
-    const notified = isOpen(chosen) ? alerts.get(chosen)?.detail : detail;
+    const detail = `${machine} is down (${chosen} is unreachable)${text === undefined ? '' : `. ${text}`}`;
+    reduced.set(chosen, { level: 'breach', detail, cause: { ...cause, machine } });
+    const notified = isOpen(chosen) ? causeOf(chosen, alerts.get(chosen)) : cause;
     open.push({ notified, isMuted: isMuted(chosen) });
   }
   const isCovered = namesQuorum(cause)
     ? open.some(({ notified }) => namesQuorum(notified)) && !open.some((each) => each.isMuted)
-    : open.some((each) => each.notified?.includes(CAUSE_SEPARATOR) && !each.isMuted);
+    : open.some((each) => each.notified?.faults?.length && !each.isMuted);
   if (isCovered && !isOpen('site')) reduced.delete('site');
   if (!namesQuorum(cause)) reduced.set(QUORUM, { level: 'clear' });
-  else if (!isCovered && isOpen('site') && !namesQuorum(alerts.get('site')?.detail))
-    reduced.set(QUORUM, { level: 'breach', detail: cause });
+  else if (!isCovered && isOpen('site') && !namesQuorum(causeOf('site', alerts.get('site'))))
+    reduced.set(QUORUM, { level: 'breach', detail: text, cause });
   return reduced;
 }

@@ -1,11 +1,13 @@
 import { z } from 'zod';
 import { oneLine } from '../../../../core/command/output.ts';
 import { heartbeatCallsSchema } from '../../../../core/protocol/alerts/heartbeat.ts';
+import { optionalFaults } from '../../../../core/protocol/automations/automation-facts.ts';
 import type { GatewayStatus } from '../../../../core/protocol/index.ts';
 import type { DeviceEntry } from '../../../devices/registry/index.ts';
 import { isOptional } from '../../../devices/registry/quantity.ts';
 import { type Level, levelOf } from './comparison.ts';
 import { refersTo } from './coverage.ts';
+import { ENDS, type SiteFault } from './facts.ts';
 import type { Alerts, Observation } from './machine.ts';
 import { byMachine, type Machines } from './machines.ts';
 import { isAboutDevices, type Rule } from './rule.ts';
@@ -54,7 +56,12 @@ export const reportSchema = z.object({
   lastRanMs: z.number().optional(),
   /** Problems with the gateway's automations. Each fault is `[automation name, reason for the fault]`. Release 0.3.0 omits this field. */
   automations: z
-    .object({ faults: z.array(z.tuple([z.string(), z.string()])), unconfirmed: z.string().optional() })
+    .object({
+      faults: z.array(z.tuple([z.string(), z.string()])),
+      unconfirmed: z.string().optional(),
+      /** The facts of each fault, in the same order. Absent up to 0.5.0. */
+      facts: z.array(optionalFaults).optional(),
+    })
     .optional(),
 });
 export type Report = z.infer<typeof reportSchema>;
@@ -65,12 +72,18 @@ export const isOld = ({ role }: Report): boolean => role === undefined;
 const REASON_LENGTH_MAX = 500;
 
 export function automationFaults(problems: GatewayStatus['problems'] = []): NonNullable<Report['automations']> {
-  const faults = problems.flatMap(({ code, automation, reason }): [string, string][] =>
-    code === 'AUTOMATION_FAULT' ? [[automation ?? 'site', oneLine(reason, REASON_LENGTH_MAX)]] : [],
-  );
+  const found = problems.filter(({ code }) => code === 'AUTOMATION_FAULT');
+  const faults = found.map(({ automation = 'site', reason }): [string, string] => [
+    automation,
+    oneLine(reason, REASON_LENGTH_MAX),
+  ]);
   const [first, ...others] = problems.filter(({ code }) => code === 'AUTOMATION_UNCONFIRMED');
   const more = others.length === 0 ? '' : ` Also unconfirmed: ${others.map((each) => each.automation).join(', ')}.`;
-  return { faults, unconfirmed: first && oneLine(first.reason + more, REASON_LENGTH_MAX) };
+  return {
+    faults,
+    facts: found.map((each) => each.automationFaults ?? []),
+    unconfirmed: first && oneLine(first.reason + more, REASON_LENGTH_MAX),
+  };
 }
 
 export interface SiteView extends SiteAlertsView {
@@ -102,10 +115,10 @@ export interface SiteView extends SiteAlertsView {
   noData?: ((rule: Rule, alerts: Alerts) => Observation[]) | undefined;
   isAway?: (device: string) => boolean;
   /** Present while this gateway is on its own. Noticing that takes time, so nodes count as down since `downSinceMs`. */
-  alone?: { cause: string; downSinceMs: number | undefined } | undefined;
+  alone?: { fault: SiteFault; text: string; downSinceMs: number | undefined } | undefined;
 }
 
-type Reading = Pick<Observation, 'value' | 'detail'> & { level: Level | undefined };
+type Reading = Pick<Observation, 'value' | 'detail' | 'cause'> & { level: Level | undefined };
 
 const LOSS_RECENT_MS = 300_000;
 const SYNC_MS = 5_000;
@@ -124,9 +137,10 @@ export function siteLevels(
   const nodes = isAboutDevices(rule.condition) ? undefined : nodeLevels(rule, site, nowMs);
   const isNodeDown = rule.condition.kind === 'node down';
   if (isNodeDown) {
-    const causes = [site.alone?.cause ?? [], ...site.reports.map(({ singleCopy = [] }) => singleCopy)].flat();
-    const detail = [...new Set(causes)].join('. ');
-    nodes?.set('site', detail === '' ? { level: 'clear' } : { level: 'breach', detail });
+    const singleCopy = site.reports.flatMap((report) => report.singleCopy ?? []);
+    const detail = [...new Set([site.alone?.text ?? [], singleCopy].flat())].join('. ');
+    const faults = [site.alone?.fault ?? [], singleCopy.length > 0 ? (['single copy'] as const) : []].flat();
+    nodes?.set('site', faults.length === 0 ? { level: 'clear' } : { level: 'breach', detail, cause: { faults } });
   }
   // Clears an unreported automation fault only once `isSettled`, since no gateway reports these faults during a failover.
   for (const name of rule.condition.kind === 'automation fault' ? alerts.keys() : [])
@@ -157,7 +171,7 @@ export function siteLevels(
         !(isMissing && refersTo(rule, device))) ||
       isGivenUp(device, metric)
     )
-      observations.push({ device: key, level: 'gone', atMs: nowMs, detail: 'is no longer watched' });
+      observations.push({ device: key, level: 'gone', atMs: nowMs, detail: ENDS.unwatched });
   }
   if (rule.condition.kind === 'store unreachable' && alerts.get('store')?.phase !== 'firing' && site.isCovered(rule))
     nodes?.set('store', { level: 'clear' });
@@ -233,11 +247,11 @@ export function nodeLevels(
     return each(nodes, (name) => ({ level: isUp(name) ? 'clear' : 'breach' }));
   }
   if (condition.kind === 'automation fault') {
-    const faults = reports.flatMap(({ automations }) => [
-      ...(automations?.faults ?? []),
-      ...(automations?.unconfirmed ? [['site', automations.unconfirmed] as const] : []),
+    const faults = reports.flatMap(({ automations: { faults = [], facts, unconfirmed } = {} }) => [
+      ...faults.map(([name, detail], at) => ({ name, detail, cause: { automation: facts?.[at] } })),
+      ...(unconfirmed ? [{ name: 'site', detail: unconfirmed }] : []),
     ]);
-    return new Map(faults.toReversed().map(([name, detail]) => [name, { level: 'breach', detail }]));
+    return new Map(faults.toReversed().map(({ name, ...fault }) => [name, { level: 'breach', ...fault }]));
   }
   if (condition.kind === 'readings dropped') {
     const losses = reports.flatMap((report) => report.losses);

@@ -1,48 +1,20 @@
-import { duration, oneLine } from '../../../../core/command/output.ts';
 import { ALERT_SEVERITIES } from '../../../../core/protocol/alerts/alert-selection.ts';
 import type { AlertNotification, DeviceLabel } from '../../../../core/protocol/index.ts';
+import { endOf, type Facts, type Notification } from './facts.ts';
 import { silentSinceMs } from './flapping.ts';
-import type { Alert, NoDataCause, Transition } from './machine.ts';
+import type { Alert, Transition } from './machine.ts';
+import { causeOf } from './machines.ts';
 import { ANY_METRIC } from './replacement.ts';
 import { isAboutDevices, type Rule } from './rule.ts';
+import { LISTED_MAX, type Subject, sentenceOf, storedWords } from './sentences.ts';
 import { isAboutSites } from './silent-sites.ts';
 import { subjectOf } from './subject.ts';
 import { type Check, isBatteryLow, type Threshold } from './threshold.ts';
-import { amount, causeText, type FieldTexts, metricLabel, unitOf } from './wording.ts';
+import { breachedValues, type FieldTexts, metricLabel, unitOf, valuesOf } from './wording.ts';
 
-const NAMED_MAX = { summary: 5, payload: 20 };
+/* Turns an alert's change of state into a notification with facts. */
 
-const FLAPPING = {
-  begun: '. The alert is flapping; the next notification comes when it has settled',
-  over: '. The alert has stopped flapping and is still firing',
-};
-const DROPOUTS = {
-  one: '. It keeps dropping out; you hear again if it stays silent for a day, or once it has been steady for a day',
-  many: '. They keep dropping out; you hear again if they stay silent for a day, or once they have been steady for a day',
-  long: '. That has lasted for a day or more; you hear again after a steady day, or if a later silence lasts a week',
-  over: '. That has been steady for a day',
-};
-
-const AFTER_REPLACEMENT = 'Correct the sensor or the rule, or acknowledge to accept that';
-const CAUSES: Record<NoDataCause, string> = {
-  unknown: '',
-  offline: 'the connection is offline',
-  battery: 'the battery was low',
-  late: 'readings arrive, but too late to be checked',
-  broker: 'Lattice cannot receive readings',
-  stalled: 'Lattice is not processing readings',
-  moved: 'the location has changed. Correct the location or the rule; acknowledging accepts the move',
-  replaced: `the new sensor does not report a value that the rule needs. ${AFTER_REPLACEMENT}`,
-  absent: 'no device of that name reports the values that the rule needs',
-  unmatched: '',
-};
-
-interface Field {
-  metric: string;
-  entry: FieldTexts;
-  unit: string;
-  isMissing: boolean | undefined;
-}
+const DEVICES_MAX = 20;
 
 type Described = Pick<Rule, 'name' | 'when' | 'condition'>;
 
@@ -53,51 +25,30 @@ export interface Names {
   bridgeOf?(device: string): string | undefined;
 }
 
-/**
- * Builds the notification for an alert's change of state. Pass `reason` if the alert ended without a recovery, as when its rule was
- * removed; it replaces the recovery text. `values` is a ready-made description of the readings, used in place of the generated one.
- */
+/** Gives a notification these facts, and the `summary` that states them. */
+export function withFacts(sent: Subject, facts: Facts, names?: Pick<Names, 'labelOf'>): Notification {
+  const labelOf = (device: string): DeviceLabel | undefined =>
+    device === sent.device && sent.label !== undefined ? sent : names?.labelOf(device);
+  return { ...sent, summary: sentenceOf(sent, facts, storedWords(sent.when, labelOf)) ?? '', facts };
+}
+
+/** Pass `reason` if the alert ended without a recovery, as when its rule was removed; it replaces the recovery text. */
 export function notificationOf(
   rule: Described,
   transition: Transition,
-  {
-    id,
-    site,
-    reason,
-    names,
-    values,
-  }: { values?: string; id: string; site: string; reason?: string | undefined; names: Names },
-): AlertNotification {
+  { id, site, reason, names }: { id: string; site: string; reason?: string | undefined; names: Names },
+): Notification {
   const { condition } = rule;
   const { state, atMs, members, isGroup, flapping, followUp, ack } = transition;
   const devices = [...new Set(members.map(([key]) => subjectOf(key).device))].sort();
   const [key, alert] = members[0] as [string, Alert];
-  const { device, isMissing, metric = isMissing ? undefined : soleMetric(condition) } = subjectOf(key);
+  const { device, isMissing, metric } = fieldOf(condition, key);
   const value = isGroup ? undefined : state === 'firing' ? alert.value : alert.end?.value;
-  const labelOf = (name: string): DeviceLabel | undefined =>
-    isAboutDevices(condition) ? names.labelOf(name) : undefined;
-  const titleOf = (name: string): string => {
-    const { label = name, location } = labelOf(name) ?? {};
-    return location === undefined ? label : `${label} (${location})`;
-  };
-  const entry = isGroup || metric === undefined ? undefined : names.entryOf(device);
   const input = condition.kind === 'threshold' && !isMissing ? condition.inputs[0] : undefined;
-  const field = metric === undefined || isGroup ? undefined : { metric, entry, unit: unitOf(input, metric, entry) };
-  const subject = isGroup ? `${devices.length} ${nounOf(condition)}s` : titleOf(device);
-  const isOutage =
-    state === 'firing' && isAboutDevices(condition) && ['unknown', 'offline'].includes(alert.noData?.cause ?? '');
-  const text = isGroup
-    ? groupText(rule, transition, devices.map(titleOf), isMissing) + (isOutage ? bridgeText(devices, names) : '')
-    : values
-      ? `${subject}: ${values}`
-      : singleText(rule, transition, subject, alert, field && { ...field, isMissing });
-  const note = isMissing ? dropoutNote(transition) : flapping ? FLAPPING[flapping.isOver ? 'over' : 'begun'] : '';
-  const asOf = condition.kind.endsWith('silent') || isGroup || isMissing ? '' : ' (when the alert fired)';
-  const expired = transition.hasAckExpired ? `${asOf}. The acknowledgement has expired` : '';
-  const waiting = followUp === undefined ? expired : `${asOf}. Not acknowledged after ${waitText(followUp.afterMs)}`;
-  const outcome = ack ? `acknowledged by ${ack.by}${ack.comment ? `: ${oneLine(ack.comment, 200)}` : ''}` : reason;
+  const hasField = !isGroup && metric !== undefined;
+  const unit = hasField && unitOf(input, metric, names.entryOf(device));
   const severity = ALERT_SEVERITIES.find((level) => members.some(([, each]) => each.severity === level));
-  return {
+  const sent: Subject = {
     id,
     site,
     rule: rule.name,
@@ -105,11 +56,11 @@ export function notificationOf(
     state,
     device: isGroup ? 'site' : device,
     count: devices.length,
-    devices: devices.slice(0, NAMED_MAX.payload),
+    devices: devices.slice(0, DEVICES_MAX),
     ...(value !== undefined && { value }),
-    ...(!isGroup && labelOf(device)),
-    ...(field && { metric }),
-    ...(field?.unit && { unit: field.unit }),
+    ...(!isGroup && isAboutDevices(condition) && names.labelOf(device)),
+    ...(hasField && { metric }),
+    ...(unit && { unit }),
     ...(isMissing && { isMissing }),
     ...(isUnwatched(condition, transition) && { isUnwatched: true }),
     ...(transition.hasAckExpired && { hasAckExpired: true }),
@@ -120,8 +71,22 @@ export function notificationOf(
     ...(followUp?.reminder && { reminder: followUp.reminder }),
     atMs: Math.floor(atMs),
     sinceMs: Math.floor(members.reduce((first, [, { sinceMs }]) => Math.min(first, sinceMs), atMs)),
-    summary: outcome === undefined ? text + note + waiting : `${subject}: ${outcome}`,
   };
+  const about = { noun: nounOf(condition), isGroup };
+  if (ack) return withFacts(sent, { kind: 'acknowledged', ...about }, names);
+  if (reason !== undefined) return withFacts(sent, { kind: 'closed', text: reason, ...about }, names);
+  const isOutage =
+    state === 'firing' && isAboutDevices(condition) && ['unknown', 'offline'].includes(alert.noData?.cause ?? '');
+  const isLate = followUp !== undefined || transition.hasAckExpired;
+  const facts: Facts = {
+    ...(isGroup ? groupFacts(condition, transition, names) : singleFacts(condition, transition, key, alert, names)),
+    ...about,
+    bridge: isOutage ? bridgeOf(devices, names) : undefined,
+    flap: isMissing ? dropoutOf(transition) : flapping && (flapping.isOver ? 'settled' : 'begun'),
+    waitedMs: followUp?.afterMs,
+    ...(isLate && !condition.kind.endsWith('silent') && !isGroup && !isMissing && { isAsFired: true }),
+  };
+  return withFacts(sent, facts, names);
 }
 
 /** One notification in place of those of several rules about the same outage. It has the rule and id of the first. */
@@ -129,198 +94,144 @@ export function combined(
   parts: readonly [AlertNotification, ...AlertNotification[]],
   names: Names,
   remaining: number,
-): AlertNotification {
+): Notification {
   const [{ id, site, rule, when, state, atMs, sinceMs }] = parts;
   const devices = [...new Set(parts.flatMap((each) => each.devices))].sort();
   const count = parts.reduce((sum, each) => sum + each.count - each.devices.length, devices.length);
-  const listed = listOf(
-    devices.map((device) => names.labelOf(device)?.label ?? device),
-    count,
-  );
-  const repeated = parts.flatMap((each) => (each.isFlapping ? each.devices : []));
   const isFlapping = parts.every((each) => each.isFlapping);
-  const note = isFlapping ? DROPOUTS.many : repeated.length > 0 ? `. Keeps dropping out: ${listOf(repeated)}` : '';
-  const summary =
-    state === 'firing'
-      ? `No data from ${count} devices: ${listed}${bridgeText(devices, names)}${note}`
-      : `${count} devices watched again: ${listed}${remaining > 0 ? `; ${remaining} still without data` : ''}`;
-  return {
-    id,
-    site,
-    rule,
-    when,
-    state,
-    atMs,
-    sinceMs,
-    device: 'site',
-    devices,
-    count,
-    isMissing: true,
-    isFlapping,
-    summary,
-  };
+  const firing = {
+    bridge: bridgeOf(devices, names),
+    flap: isFlapping ? 'many' : undefined,
+    names: parts.flatMap((each) => (each.isFlapping ? each.devices : [])),
+  } as const;
+  return withFacts(
+    { id, site, rule, when, state, atMs, sinceMs, device: 'site', devices, count, isMissing: true, isFlapping },
+    { kind: 'outage', ...(state === 'firing' ? firing : { remaining }) },
+    names,
+  );
 }
 
-function listOf(names: readonly string[], count = names.length): string {
-  const more = count - NAMED_MAX.summary;
-  return `${names.slice(0, NAMED_MAX.summary).join(', ')}${more > 0 ? ` and ${more} more` : ''}`;
+function dropoutOf({ state, flapping, members, isGroup }: Transition): Facts['flap'] {
+  if (flapping) return flapping.isOver ? 'long' : isGroup ? 'many' : 'one';
+  return state === 'resolved' && members.every(([, { flap }]) => flap?.isDropout) ? 'steady' : undefined;
 }
 
-function dropoutNote({ state, flapping, members, isGroup }: Transition): string {
-  if (flapping) return DROPOUTS[flapping.isOver ? 'long' : isGroup ? 'many' : 'one'];
-  return state === 'resolved' && members.every(([, { flap }]) => flap?.isDropout) ? DROPOUTS.over : '';
-}
-
-/** Names the bridge that all the devices are behind, if there is one. */
-function bridgeText(devices: readonly string[], names: Names): string {
+/** The bridge that several devices are all behind, if there is one. */
+function bridgeOf(devices: readonly string[], names: Names): string | undefined {
   const [bridge, ...others] = new Set(devices.map((device) => names.bridgeOf?.(device) ?? device));
-  if (bridge === undefined || others.length > 0 || devices.length < 2) return '';
-  return `. They all report through ${names.labelOf(bridge)?.label ?? bridge}, so check that first`;
+  return others.length > 0 || devices.length < 2 ? undefined : bridge;
 }
 
 function isUnwatched(condition: Rule['condition'], { state, members }: Transition): boolean {
   if (condition.kind === 'site alert') return state === 'resolved' && members.every(([, { end }]) => end?.isGone);
-  const hasLeft = ({ end }: Alert) =>
-    end?.isGone && [undefined, 'was put away', 'is no longer watched'].includes(end.detail);
+  const hasLeft = ({ end }: Alert) => end?.isGone && ['removed', 'away', 'unwatched'].includes(endOf(end.detail));
   return state === 'resolved' && isAboutDevices(condition) && members.every(([, alert]) => hasLeft(alert));
 }
 
-function nounOf(condition: Rule['condition']): string {
+function nounOf(condition: Rule['condition']): Facts['noun'] {
   if (isAboutSites(condition.kind)) return 'site';
-  return isAboutDevices(condition) ? 'device' : condition.kind === 'automation fault' ? 'automation' : 'component';
+  return isAboutDevices(condition) ? undefined : condition.kind === 'automation fault' ? 'automation' : 'component';
 }
 
-function soleMetric(condition: Rule['condition']): string | undefined {
-  return condition.kind === 'threshold' && condition.isSimple ? condition.inputs[0]?.metric : undefined;
+function fieldOf(condition: Rule['condition'], key: string): ReturnType<typeof subjectOf> {
+  const subject = subjectOf(key);
+  const isSole = condition.kind === 'threshold' && condition.isSimple && !subject.isMissing;
+  return isSole ? { metric: condition.inputs[0]?.metric as string, ...subject } : subject;
 }
 
-function thresholdTexts(
-  { checks, inputs, isSimple }: Threshold,
-  when: string,
-  alert: Alert,
-  field: Field | undefined,
-): [string, string] {
-  const [{ value, end }, detail] = [alert, alert.noData ? undefined : alert.detail];
-  if (field === undefined) return [`${detail ?? value} (${when})`, `no longer ${when}`];
-  const { metric, entry, unit, isMissing } = field;
-  const label = metricLabel(metric, entry);
-  if (isMissing && detail === 'stuck')
-    return [`${label} has not changed for days, so its sensor may be stuck`, `${label} is changing again`];
-  if (isMissing && detail === 'failed')
-    return [`${label} shows an error value, so its probe has probably failed`, `${label} is measured again`];
-  if (isMissing)
-    return [
-      `${label} ${detail === undefined ? 'has stopped arriving' : 'is unavailable or out of range'}, although the device still reports${detail === undefined ? '' : '; its probe may have failed'}`,
-      `${label} is arriving again`,
-    ];
-  if (inputs.every(isBatteryLow) && detail !== undefined) return [detail, `the battery is no longer low (${label})`];
-  const sample = { metric, value: detail ?? (value as number) };
-  const firing = isSimple || detail === undefined ? causeText(checks[0] as Check, [sample], () => entry) : detail;
-  return [firing, end?.value === undefined ? `no longer ${when}` : `${label} is back at ${amount(end.value, unit)}`];
-}
-
-function singleText(
-  { condition, when }: Described,
+function singleFacts(
+  condition: Rule['condition'],
   { state, atMs }: Transition,
-  name: string,
+  key: string,
   alert: Alert,
-  field: Field | undefined,
-): string {
-  const { end, detail, value, sinceMs } = alert;
-  // For `node down`, takes the machine's name from the first word of `detail`, as in "pi-2 is down (broker-2 is unreachable)".
-  const subject = (condition.kind === 'node down' && name !== 'site' && detail?.split(' ')[0]) || name;
-  if (end?.isGone && state === 'resolved' && condition.kind !== 'site alert')
-    return `${subject}${field && end.detail && (!alert.noData || alert.noData.isPartial) && end.detail !== 'was put away' ? `: ${metricLabel(field.metric, field.entry)}` : ''} ${end.detail ?? 'was removed'}`;
-  const pick = (firing: string, resolved: string): string => (state === 'firing' ? firing : resolved);
-  if (end && alert.flap?.isDropout && state === 'firing' && atMs > (alert.firedAtMs ?? 0))
-    return `${name} keeps dropping out, and is reporting now`;
-  if (alert.noData && !alert.noData.isPartial && condition.kind !== 'site alert')
-    return pick(...noDataTexts(alert.noData, name, atMs - silentSinceMs(alert)));
+  names: Names,
+): Facts {
+  const [{ device, metric }, { detail: text, sinceMs, noData }] = [fieldOf(condition, key), alert];
+  const end = alert.end?.isGone ? endOf(alert.end.detail) : undefined;
+  if (condition.kind === 'site alert')
+    return noData ? { kind: 'site unwatched', end } : { kind: 'site alert', end, text };
+  const cause = condition.kind === 'node down' ? causeOf(device, alert) : undefined;
+  if (end && state === 'resolved') {
+    const isOfField = metric !== undefined && end !== 'removed' && end !== 'away' && (!noData || noData.isPartial);
+    return { kind: 'ended', end, ...cause, label: isOfField ? metricLabel(metric, names.entryOf(device)) : undefined };
+  }
+  if (alert.end && alert.flap?.isDropout && state === 'firing' && atMs > (alert.firedAtMs ?? 0))
+    return { kind: 'dropping out' };
+  if (noData && !noData.isPartial) {
+    const { cause, metrics = [] } = noData;
+    if (cause === 'unmatched') return { kind: 'unmatched' };
+    if (cause === 'moved' || cause === 'replaced')
+      return { kind: 'uncovered', noData: cause, names: metrics.filter((each) => each !== ANY_METRIC) };
+    const durationMs = cause === 'absent' ? undefined : Math.max(0, atMs - silentSinceMs(alert));
+    return { kind: 'no data', noData: cause, durationMs };
+  }
   switch (condition.kind) {
     case 'threshold':
-      return `${name}: ${pick(...thresholdTexts(condition, when, alert, field))}`;
-    case 'anomaly':
-      return pick(`${name}: anomaly in ${detail} (${value})`, `${name}: the anomaly in ${detail} is over`);
+      return thresholdFacts(condition, state, key, alert, names);
     case 'silent':
-      return pick(`${name} has been silent for ${duration(atMs - sinceMs)}`, `${name} is reporting again`);
+      return { kind: 'silent', durationMs: atMs - sinceMs };
     case 'site silent':
-      return `The site ${name} ${pick(`has been silent for ${duration(atMs - sinceMs + Number(detail))}`, 'is reporting again')}`;
-    case 'site alert':
-      if (alert.noData)
-        return `The site ${name} ${end?.detail ?? pick('is not watched: its alerts do not reach the hub', 'is watched again')}`;
-      if (end?.isGone) return `The site ${name} ${end.detail}, so it is unknown whether this has ended: ${detail}`;
-      return `${pick('At', 'No longer firing at')} ${name}: ${detail}`;
+      return { kind: 'site silent', durationMs: atMs - sinceMs + Number(text) };
     case 'node down':
-      if (name === 'site' && /^\S+ acknowledges with one copy/.test(detail ?? ''))
-        return pick(`${detail}`, 'Messages are no longer acknowledged with one copy');
-      if (name === 'site')
-        return pick(
-          `${detail}`,
-          detail?.includes('quorum') ? 'The gateways have a quorum again' : 'Changes can be saved again',
-        );
-      return pick(detail ?? `${name} is down`, `${subject} is up again`);
-    case 'automation fault':
-      if (name === 'site') return pick(`${detail}`, 'The automations are confirmed again');
-      return pick(`${detail}`, `The automation ${name} no longer has a fault`);
-    case 'disk':
-      return pick(`${name}: the disk is ${value}% full`, `${name}: the disk is back at ${end?.value}%`);
-    case 'readings dropped':
-      return pick(
-        `${name} dropped readings (${detail}); see lattice gap list`,
-        `${name} has stopped dropping readings`,
-      );
-    case 'store unreachable':
-      return pick(`A store is unreachable from ${detail}`, 'The stores are reachable again');
+      return { kind: device === 'site' ? 'site fault' : 'node down', text, ...cause };
+    default:
+      return { kind: condition.kind, text, automation: alert.cause?.automation };
   }
 }
 
-function noDataTexts(
-  { cause, metrics = [] }: NonNullable<Alert['noData']>,
-  name: string,
-  silentMs: number,
-): [firing: string, resolved: string] {
-  if (cause === 'unmatched')
-    return [
-      'The rule watches nothing: no device matches it and reports its values',
-      'The rule has a device to watch again',
-    ];
-  if (cause === 'moved' || cause === 'replaced') {
-    const missing = metrics.filter((metric) => metric !== ANY_METRIC).join(', ');
-    const why = missing ? `the new sensor does not report ${missing}. ${AFTER_REPLACEMENT}` : CAUSES[cause];
-    return [`${name} is no longer watched by this rule: ${why}`, `${name} is watched again`];
+function thresholdFacts(
+  condition: Threshold,
+  state: Transition['state'],
+  key: string,
+  alert: Alert,
+  names: Names,
+): Facts {
+  const [{ checks, inputs, isSimple }, { device, metric, isMissing }] = [condition, fieldOf(condition, key)];
+  const [{ value, end, cause }, detail] = [alert, alert.noData ? undefined : alert.detail];
+  const entryOf = (name = device): FieldTexts => names.entryOf(name);
+  const label = metric === undefined ? undefined : metricLabel(metric, entryOf());
+  if (isMissing && label !== undefined) {
+    const fault = detail === 'stuck' || detail === 'failed' ? detail : detail ? 'unavailable' : 'stopped';
+    return { kind: `probe ${fault}`, label };
   }
-  const time = silentMs > 0 && cause !== 'absent' ? ` for ${duration(silentMs)}` : '';
-  return [
-    `${name}: no data${time}, so it is not watched${CAUSES[cause] && `; ${CAUSES[cause]}`}`,
-    `${name} is reporting again`,
-  ];
+  const first = checks[0] as Check;
+  if (state !== 'firing') {
+    if (metric !== undefined && inputs.every(isBatteryLow) && detail !== undefined) return { kind: 'battery', label };
+    if (metric === undefined || end?.value === undefined) return { kind: 'condition', label };
+    const back = valuesOf({ ...first, limit: undefined }, [{ metric, value: end.value }], entryOf);
+    return { kind: 'values', label, values: [back] };
+  }
+  const isImplied = checks.every(({ limit }) => limit !== undefined);
+  const quotes = metric !== undefined ? undefined : isImplied ? 'implied' : 'needed';
+  if (cause?.breaches)
+    return { kind: 'values', label, quotes, values: breachedValues(checks, cause.breaches, entryOf) };
+  // The owner was an older gateway, or the values were too many to store.
+  if (metric === undefined || (!isSimple && detail !== undefined))
+    return { kind: 'condition', label, quotes, text: `${detail ?? value}` };
+  return {
+    kind: 'values',
+    label,
+    values: [valuesOf(first, [{ metric, value: detail ?? (value as number) }], entryOf)],
+  };
 }
 
-function groupText(rule: Described, transition: Transition, devices: string[], isMissing = false): string {
-  const [{ condition, when }, { state, remaining, members }] = [rule, transition];
+function groupFacts(condition: Rule['condition'], transition: Transition, names: Names): Facts {
+  const { state, remaining, members } = transition;
+  const [key, alert] = members[0] as [string, Alert];
   if (condition.kind === 'site alert') {
-    const named = members.slice(0, NAMED_MAX.summary);
-    const texts = named.map(([key, alert]) => singleText(rule, transition, subjectOf(key).device, alert, undefined));
-    if (members.length > named.length) texts.push(`and ${members.length - named.length} more`);
-    return [...texts, ...(remaining > 0 ? [`${remaining} still firing`] : [])].join('; ');
+    const listed = members
+      .slice(0, LISTED_MAX)
+      .map(([key, alert]): [string, Facts] => [
+        subjectOf(key).device,
+        singleFacts(condition, transition, key, alert, names),
+      ]);
+    return { kind: 'site alerts', members: listed, unlisted: members.length - listed.length, remaining };
   }
-  const names = listOf(devices);
-  const subject = `${devices.length} ${nounOf(condition)}${devices.length === 1 ? '' : 's'}`;
-  const [over, open] = isMissing
-    ? ['watched again', members[0]?.[1].flap?.isDropout ? 'dropping out' : 'without data']
-    : ['recovered', 'firing'];
-  if (state === 'resolved')
-    return `${subject} ${isUnwatched(condition, transition) ? 'no longer watched' : over}: ${names}${remaining > 0 ? `; ${remaining} still ${open}` : ''}`;
-  const [cause, ...others] = new Set(members.map(([, { noData }]) => noData && CAUSES[noData.cause]));
+  if (state === 'resolved') return { kind: 'group over', remaining, isDropout: alert.flap?.isDropout };
+  const [cause, ...others] = new Set(members.map(([, { noData }]) => noData?.cause));
   if (cause !== undefined && !members.every(([, { noData }]) => noData?.isPartial))
-    return `No data from ${subject}: ${names}${cause && others.length === 0 ? `; ${cause}` : ''}`;
-  if (isMissing && members.every(([, { detail }]) => detail === 'stuck' || detail === 'failed'))
-    return `A probe has failed or is stuck on ${subject}: ${names}`;
-  if (isMissing) return `A metric of ${when} has stopped arriving from ${subject}: ${names}`;
-  return condition.kind.endsWith('silent') ? `${subject} are silent: ${names}` : `${when} on ${subject}: ${names}`;
-}
-
-/** Formats a wait in exact hours or minutes where possible, since `duration` would round 90 minutes to 2 h. */
-function waitText(ms: number): string {
-  return ms % 3_600_000 === 0 ? `${ms / 3_600_000} h` : ms % 60_000 === 0 ? `${ms / 60_000} min` : duration(ms);
+    return { kind: 'group no data', noData: others.length === 0 ? cause : undefined };
+  if (!subjectOf(key).isMissing) return { kind: condition.kind.endsWith('silent') ? 'group silent' : 'group' };
+  const haveFailed = members.every(([, { detail }]) => detail === 'stuck' || detail === 'failed');
+  return { kind: haveFailed ? 'group probes failed' : 'group probes stopped' };
 }

@@ -1,11 +1,11 @@
 import { oneLine } from '../../../../core/command/output.ts';
 import { METRICS, type Metric, type MetricValue, metricOf } from '../../../../core/protocol/index.ts';
-import { RELATIONS } from '../../../../core/units/index.ts';
 import type { DeviceEntry } from '../../../devices/registry/index.ts';
 import { isInVolts, own } from '../../../devices/registry/quantity.ts';
 import { countsBars } from './battery.ts';
+import type { Breach, Value } from './facts.ts';
 import { type Check, type Input, isBatteryLow } from './threshold.ts';
-import type { Sample } from './verdict.ts';
+import type { Sample, Verdict } from './verdict.ts';
 
 export type FieldTexts = Pick<DeviceEntry, 'labels' | 'units'> | undefined;
 
@@ -30,23 +30,40 @@ export function amount(value: MetricValue, unit: string): string {
   return typeof value === 'number' ? `${Number(value.toPrecision(10))} ${unit}`.trim() : oneLine(String(value), 40);
 }
 
-/** Such as "Air temperature is -3 °C, below 2 °C". */
-export function causeText(check: Check, samples: Sample[], entryOf: (device?: string) => FieldTexts): string {
-  const parts = samples.map(({ metric, value, reported }, at) => {
-    const input = check.inputs[at] as Input;
+type EntryOf = (device?: string) => FieldTexts;
+
+/** The values of a comparison's inputs. */
+export function valuesOf(check: Check, samples: Sample[], entryOf: EntryOf): Value[] {
+  return samples.map(({ metric, value, reported }, at) => {
+    const [input, { operator, limit }] = [check.inputs[at] as Input, check];
     const entry = entryOf(input.device);
-    const unit = isInVolts(metric, reported, entry)
-      ? Number(reported) > 500
-        ? 'mV'
-        : 'V'
-      : unitOf(input, metric, entry);
-    const text = `${metricLabel(metric, entry)}${input.device ? ` of ${input.device}` : ''} is ${amount(reported ?? value, unit)}`;
-    if (reported !== undefined) return `the battery is ${check.isForAll ? 'not ' : ''}low (${text})`;
+    const volts = Number(reported) > 500 ? 'mV' : 'V';
+    const unit = isInVolts(metric, reported, entry) ? volts : unitOf(input, metric, entry);
+    const field = { metric, label: metricLabel(metric, entry), unit, device: input.device };
+    if (reported !== undefined) return { ...field, value: reported, isBatteryLow: !check.isForAll };
     const hasLimit =
-      check.limit !== undefined &&
-      check.operator !== '==' &&
-      (typeof value === 'number' || typeof check.limit === 'string');
-    return hasLimit ? `${text}, ${RELATIONS[check.operator]} ${amount(check.limit as MetricValue, unit)}` : text;
+      limit !== undefined && operator !== '==' && (typeof value === 'number' || typeof limit === 'string');
+    const quantity = input.isQuantity && input.metric;
+    return { ...field, value, quantity, limit: hasLimit ? [operator, limit] : undefined };
   });
-  return parts.join(', ');
+}
+
+export function breachesOf(checks: Check[], causes: Verdict['causes']): Breach[] {
+  return causes.map(({ check, samples }) => [
+    checks.indexOf(check),
+    ...samples.map(({ metric, value, reported }): Breach[1] =>
+      reported === undefined ? [metric, value] : [metric, value, reported],
+    ),
+  ]);
+}
+
+export function breachedValues(checks: Check[], breaches: Breach[], entryOf: EntryOf): Value[][] {
+  return breaches.flatMap(([at, ...inputs]) => {
+    const samples = inputs.map(([metric, value, reported]) => ({
+      metric,
+      value,
+      ...(reported !== undefined && { reported }),
+    }));
+    return checks[at] ? [valuesOf(checks[at], samples, entryOf)] : [];
+  });
 }

@@ -85,7 +85,7 @@ export class Targets {
     if (target === 'mqtt') {
       await publish(
         `${ALERT_TOPIC_PREFIX}${notification.site}/${notification.rule}`,
-        JSON.stringify(notification),
+        JSON.stringify({ ...notification, facts: undefined }),
       ).catch(() => {
         throw new DeliveryError('the broker is unreachable');
       });

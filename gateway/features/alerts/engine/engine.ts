@@ -224,7 +224,7 @@ export class Engine {
   }
 
   cause(): string {
-    return this.#role.cause();
+    return this.#role.cause().text;
   }
 
   peers(): Report[] {

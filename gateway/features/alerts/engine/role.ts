@@ -1,5 +1,5 @@
 import { shardOf } from '../../../../core/protocol/index.ts';
-import { isAboutDevices, type Report, type Rule, subjectOf } from '../core/index.ts';
+import { isAboutDevices, type Report, type Rule, type SiteFault, subjectOf } from '../core/index.ts';
 import type { EngineInputs } from './engine-inputs.ts';
 import type { Fallback } from './fallback.ts';
 import type { Reports } from './reports.ts';
@@ -40,14 +40,20 @@ export class Role {
   }
 
   /** Why this gateway is on its own. */
-  cause(): string {
+  cause(): { fault: SiteFault; text: string } {
     const { gateway } = this.#options;
     const reports = this.#options.reports.fresh();
     const full = reports.filter(({ isDiskFull }) => isDiskFull).map((report) => report.gateway);
     const missing = this.gateways.filter((name) => !reports.some((report) => report.gateway === name));
-    if (full.length > 0) return `The disk of ${full.join(', ')} is full, so changes cannot be saved`;
-    if (missing.length > 0) return `The gateways have lost their quorum: ${gateway} cannot reach ${missing.join(', ')}`;
-    return `${gateway} cannot write to the KV store (${this.#options.fallback.failure?.reason ?? 'starting'})`;
+    if (full.length > 0)
+      return { fault: 'unsaved', text: `The disk of ${full.join(', ')} is full, so changes cannot be saved` };
+    if (missing.length > 0)
+      return {
+        fault: 'quorum',
+        text: `The gateways have lost their quorum: ${gateway} cannot reach ${missing.join(', ')}`,
+      };
+    const reason = this.#options.fallback.failure?.reason ?? 'starting';
+    return { fault: 'unsaved', text: `${gateway} cannot write to the KV store (${reason})` };
   }
 
   /** The reports of the other gateways that are reachable. */

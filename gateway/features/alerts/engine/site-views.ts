@@ -107,7 +107,7 @@ export class SiteViews {
         : this.#outage.coversStores(rule, { machines, reports }, [...rules.values()], nowMs);
     const lostForMs = clock.monotonicMs() - (fallback.failure?.sinceMs ?? Number.NEGATIVE_INFINITY);
     const downSinceMs = lostForMs < BACKDATE_MS ? nowMs - lostForMs : undefined;
-    const alone = role.isAlone ? { cause: role.cause(), downSinceMs } : undefined;
+    const alone = role.isAlone ? { ...role.cause(), downSinceMs } : undefined;
     const recipients = new Recipients(this.#options, nowMs);
     return {
       gateways: role.gateways,

@@ -6,8 +6,10 @@ import {
   visibility,
 } from '../../../../core/auth/index.ts';
 import type { AlertNotification } from '../../../../core/protocol/index.ts';
+import { isPartlyOver } from '../../../../core/protocol/wording/released-sentences.ts';
 import { DeliveryError, SITE_PROBLEM } from '../channels/index.ts';
-import { contactsOf, isAboutSites, subjectOf } from '../core/index.ts';
+import { contactsOf, isAboutSites, subjectOf, withFacts } from '../core/index.ts';
+import { NOTICE } from '../evaluation/site-notices.ts';
 import type { Directory } from '../state/directory.ts';
 import type { Mirror } from '../state/mirror.ts';
 import type { ContactRecord, EventRecord } from '../state/records.ts';
@@ -52,7 +54,7 @@ export function generalNotice(
   { id, site, state, atMs, sinceMs }: AlertNotification,
   kind: keyof typeof NOTICES,
 ): AlertNotification {
-  const about = { rule: 'site', when: SITE_PROBLEM, device: 'site', devices: [], count: 1 };
+  const about = { rule: 'site', when: SITE_PROBLEM, ...NOTICE };
   return { ...about, id, site, state: kind === 'group' ? 'firing' : state, atMs, sinceMs, summary: NOTICES[kind] };
 }
 
@@ -87,12 +89,12 @@ export async function visiblePart(
     notification: { ...sent, devices: [...new Set([...present, ...firing.map(({ device }) => device)])] },
   };
   const shown = scoped.event(whole)[0]?.notification;
-  if (shown && state === 'resolved' && sent.summary.endsWith(' still firing')) {
+  if (shown && state === 'resolved' && !sent.isMissing && (sent.facts ? sent.facts.remaining : isPartlyOver(sent))) {
     // Appends the number of visible alerts that are still firing. Without it, the title would say that all of them are over.
     const left = activeAlerts(mirror, sent.atMs).filter(
       (each) => each.rule === sent.rule && each.state === 'firing' && !each.isMissing && scoped.shows(each),
     );
-    if (left.length > 0) return { ...shown, summary: `${shown.summary}; ${left.length} still firing` };
+    if (left.length > 0) return withFacts(shown, { kind: 'visible part', remaining: left.length });
   }
   if (shown) return isJoin && knowsGroup(shown, scoped, mirror) ? undefined : shown;
   if (isCut && scoped.devicesOf(sent.rule).length > 0)

@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { DEVICES_MAX } from '../../../../core/process/index.ts';
 import { getOrCreate, inSlices } from '../../../../core/structures/index.ts';
 import type { Operation } from '../../../cluster/coordination/index.ts';
-import { ALERTS_PER_RULE_MAX, isSilenced, type Observation, type Rule, subjectOf, writtenWhen } from '../core/index.ts';
+import { isSilenced, type Observation, type Rule, subjectOf, withFacts, writtenWhen } from '../core/index.ts';
 import type { Mirror } from '../state/mirror.ts';
 import { type OverflowRecord, overflowKey, put, targetsOf } from '../state/records.ts';
 import { eventId, type NewEvent } from './evaluator.ts';
@@ -10,7 +10,7 @@ import { eventId, type NewEvent } from './evaluator.ts';
 const GATHER_MS = 60_000;
 const SCAN_MS = 1_000;
 const PER_COMMIT = 25;
-const NAMED_MAX = { summary: 5, payload: 20 };
+const NAMED_MAX = 20;
 
 interface Breach {
   sinceMs: number;
@@ -167,20 +167,16 @@ export class Overflow {
   }
 
   #recordOf({ rule: { id, name, when }, due, firedMs: sinceMs = 0 }: Untracked): OverflowRecord {
-    const [{ gateway }, devices] = [this.#options, [...due].slice(0, NAMED_MAX.payload)];
+    const [{ gateway }, devices] = [this.#options, [...due].slice(0, NAMED_MAX)];
     return { ruleId: id, gateway, rule: name, when: writtenWhen(when), count: due.size, devices, sinceMs };
   }
 
   #eventOf({ ruleId, gateway, ...record }: OverflowRecord, state: 'firing' | 'resolved', atMs: number): NewEvent {
     const { site, mirror } = this.#options;
-    const { when, count, devices } = record;
-    const summary =
-      state === 'firing'
-        ? `${when} on ${count} more, such as ${devices.slice(0, NAMED_MAX.summary).join(', ')}. A rule lists only ${ALERTS_PER_RULE_MAX} alerts`
-        : `${when}: the devices beyond the rule's limit have recovered, or ${gateway} no longer watches them`;
-    const facts = { ...record, site, state, device: gateway, atMs, summary };
+    const about = { ...record, site, state, device: gateway, atMs };
+    const notification = withFacts({ id: eventId(ruleId, about), ...about }, { kind: 'overflow' });
     const rule = mirror.rules.get(record.rule);
     const targets = targetsOf(rule?.id === ruleId ? rule : { destinations: [] });
-    return { notification: { id: eventId(ruleId, facts), ...facts }, isSilenced: false, isReminder: false, targets };
+    return { notification, isSilenced: false, isReminder: false, targets };
   }
 }

@@ -32,9 +32,10 @@ export function silenceNotice(
   const [where, why] = [device === '*' ? '' : ` on ${oneLine(device, 200)}`, reason ? `: ${oneLine(reason, 200)}` : ''];
   const summary = `${by} silenced the alarm “${rule.label ?? rule.name}”${where} ${time}${why}.${again} You can end this under Alerts.`;
   const event = problemEvent('', { site, state: 'firing', severity: 'warning', summary, sinceMs: atMs, atMs }, [
-    summary,
+    JSON.stringify([rule.id, by, forMs, between, days, device, reason]),
   ]);
-  const notification = { ...event.notification, silencedRule: rule.name };
+  const facts = { kind: 'silence', by, label: rule.label ?? rule.name } as const;
+  const notification = { ...event.notification, silencedRule: rule.name, facts };
   // Marks the notice as a reminder to keep it out of the history, where it would appear as an alert that never ends.
   return { ...event, notification, isReminder: true, targets: contacts.map(contactTarget) };
 }

@@ -20,6 +20,9 @@ type Named = Pick<Rule, 'id' | 'name' | 'when'>;
 /** The prefix of the KV keys of gateway/features/problems. If both sides of a partition changed a value, the later `atMs` wins. */
 export const PROBLEMS_PREFIX = `${PREFIX}problems/`;
 
+/** The subject of a notice about the whole site. */
+export const NOTICE = { device: 'site', devices: [] as string[], count: 1, facts: { kind: 'notice' } as const };
+
 /** Reports the start or the end of the problems with these ids to the site's contact. */
 export function problemEvent(
   contact: string,
@@ -27,7 +30,7 @@ export function problemEvent(
   ids: string[],
 ): NewEvent {
   const id = eventId('problems', [contact, facts.state, facts.sinceMs, ids]);
-  const notification = { ...facts, id, rule: 'site', when: SITE_PROBLEM, device: 'site', devices: [], count: 1 };
+  const notification = { ...facts, ...NOTICE, id, rule: 'site', when: SITE_PROBLEM };
   return { notification, isSilenced: false, isReminder: false, targets: [contactTarget(contact)] };
 }
 
@@ -113,7 +116,7 @@ export class UnconfirmedNotice {
     if (this.#open?.rules === undefined) return [];
     const { site, gateway, keys, clock } = this.#options;
     const { rules, sinceMs } = this.#open;
-    const facts = { site, state, summary, sinceMs, device: 'site', devices: [], count: 1, when: 'automation fault' };
+    const facts = { site, state, summary, sinceMs, ...NOTICE, when: 'automation fault' };
     const notificationOf = ({ id, name }: Omit<Named, 'when'>): AlertNotification => ({
       ...facts,
       id: eventId(id, [gateway, state, sinceMs]),

@@ -18,8 +18,9 @@ import { refersTo } from '../core/coverage.ts';
 import { crossesLimit, isFarBreach } from '../core/flapping.ts';
 import {
   alertVerdictOf,
-  causeText,
+  breachesOf,
   doubtedSamplesIn,
+  ENDS,
   hysteresisOf,
   type Input,
   isBatteryLow,
@@ -34,7 +35,11 @@ import {
   type Sample,
   samplesIn,
   selects,
+  storedWords,
   type Threshold,
+  type Verdict,
+  valuesOf,
+  valuesText,
 } from '../core/index.ts';
 import { isBackFailed } from '../core/machine.ts';
 import { ReportingLog, type ReportingStore } from '../no-data/reporting-log.ts';
@@ -254,7 +259,7 @@ export class Watcher {
           // the values must also be past the hysteresis band (`clear`).
           isOver = Object.keys(left.metrics).filter(isRead).some(wasCause) ? level !== 'breach' : level === 'clear';
         }
-        const [atMs, detail] = [Math.max(this.#nowMs, alert.lastMs + 1), 'had a reading that was deleted'];
+        const [atMs, detail] = [Math.max(this.#nowMs, alert.lastMs + 1), ENDS.deleted];
         if (isOver) this.#report(rule, watched, { device: key, level: 'gone', atMs, detail });
       }
     };
@@ -441,7 +446,7 @@ export class Watcher {
     const [input] = (rule.condition as Threshold).inputs as [Input];
     if (field.isReadBy(input)) this.#check(rule, watched.device, field.key, () => field.samples(input), moment);
     else if (watched.rules.thresholds.some(({ rules }) => rules.includes(rule)))
-      this.#report(rule, watched, { device: field.key, level: 'gone', detail: 'is no longer watched', ...moment });
+      this.#report(rule, watched, { device: field.key, level: 'gone', detail: ENDS.unwatched, ...moment });
   }
 
   /** Evaluates a rule again if the other devices' values that it reads have changed. */
@@ -517,12 +522,9 @@ export class Watcher {
         sample?.reported === undefined &&
         condition.checks.length === 1 &&
         causes[0]?.check.limit !== undefined);
-    const texts =
-      isPlain || level !== 'breach' ? [] : causes.map(({ check, samples }) => causeText(check, samples, entryOf));
-    const detail = isPlain
-      ? oneLine(String(value), DETAIL_LENGTH_MAX.value)
-      : oneLine([...new Set(texts)].join('; '), DETAIL_LENGTH_MAX.causes);
-    const seen = typeof value === 'number' ? { value, ...(texts.length > 0 && { detail }) } : { detail };
+    const plain = typeof value === 'number' ? {} : { detail: oneLine(String(value), DETAIL_LENGTH_MAX.value) };
+    const described = level === 'breach' && !isPlain ? describe(condition, causes, entryOf) : plain;
+    const seen = { ...(typeof value === 'number' && { value }), ...described };
     this.#report(rule, this.#watched(subject), { device: key, level, ...seen, ...moment });
   }
 
@@ -572,4 +574,21 @@ export class Watcher {
     this.#devices.set(device, watched);
     return watched;
   }
+}
+
+/** A breach's facts, and its text for a leader of release 0.5.0 or older. They share one size limit, which the facts use first. */
+function describe(
+  { checks }: Threshold,
+  causes: Verdict['causes'],
+  entryOf: (device?: string) => DeviceEntry | undefined,
+): Pick<Observation, 'detail' | 'cause'> {
+  const breaches = breachesOf(checks, causes);
+  const size = (): number => JSON.stringify({ cause: { breaches } }).length;
+  while (breaches.length > 0 && size() > DETAIL_LENGTH_MAX.causes - DETAIL_LENGTH_MAX.value) breaches.pop();
+  const text = valuesText(
+    causes.map(({ check, samples }) => valuesOf(check, samples, entryOf)),
+    storedWords(''),
+  );
+  if (breaches.length === 0) return { detail: oneLine(text, DETAIL_LENGTH_MAX.causes) };
+  return { detail: oneLine(text, DETAIL_LENGTH_MAX.causes - size()), cause: { breaches } };
 }

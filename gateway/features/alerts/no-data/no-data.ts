@@ -13,6 +13,7 @@ import {
   type Alert,
   type Alerts,
   BATTERY_LOW,
+  ENDS,
   isAboutDevices,
   isBatteryLow,
   keyOf,
@@ -363,9 +364,9 @@ export class NoData {
     // Keeps a recent alert, since it may come from the first reading of a device that is back in use.
     const isOver = (): boolean => scan.isOff(name) && Math.abs(scan.nowMs - lastMs) > SILENCE_MS.least;
     if (away !== undefined && (noData || end || rule.condition.kind === 'silent' || isOver()))
-      return { level: 'gone', detail: 'was put away' };
+      return { level: 'gone', detail: ENDS.away };
     const device = noData && scan.deviceOf(name);
-    const dropped = { level: 'gone', detail: 'is no longer watched' } as const;
+    const dropped = { level: 'gone', detail: ENDS.unwatched } as const;
     if (noData?.cause === 'absent') {
       if (!isNamed(rule, name)) return dropped;
       return this.#isAbsent(rule, name) ? undefined : { level: 'clear' };
@@ -395,7 +396,7 @@ export class NoData {
       // The outages were none if the owner has since allowed gaps that long, or the sensor was set to such an interval.
       const isSet = device.limits.whole.source === 'set';
       const normalMs = isSet ? NEARLY * gap.limitMs : noData.cause === 'offline' ? 0 : 1.5 * gap.intervalMs;
-      if ((alert.flap?.swingMs ?? 0) < normalMs) return { level: 'gone', detail: 'is reporting within its new limit' };
+      if ((alert.flap?.swingMs ?? 0) < normalMs) return { level: 'gone', detail: ENDS.newLimit };
       // The site's downtime is no part of a steady day.
       if (scan.nowMs - sinceMs - device.ageMs(sinceMs) > SILENCE_MS.continuous) return { level: 'band' };
       const isDue = !isSet && !sendsOnChange(device.entry.input) && scan.nowMs - sinceMs > UNSTEADY_WRITE_MS;

@@ -1,8 +1,7 @@
 import type { SiteKeyRing } from '../../../../core/auth/index.ts';
 import { duration } from '../../../../core/command/output.ts';
-import type { AlertNotification } from '../../../../core/protocol/index.ts';
 import { PLAUSIBLE_SINCE_MS, type TimeDoubt } from '../../../../core/time/index.ts';
-import { isSilenced, type Report, type Rule, writtenWhen } from '../core/index.ts';
+import { type Facts, isSilenced, type Notification, type Report, type Rule, writtenWhen } from '../core/index.ts';
 import { eventId, type NewEvent } from '../evaluation/evaluator.ts';
 import { toEachDestination } from '../evaluation/site-notices.ts';
 
@@ -35,6 +34,7 @@ export interface Downtime {
   /** Undefined if the clock is wrong. */
   downMs: number | undefined;
   summary: string;
+  facts: Facts;
 }
 
 /** The site's outage that ended with this gateway's start. `none` if another gateway ran meanwhile, or started first and reports it. */
@@ -52,33 +52,38 @@ export function downtimeOf(restart: Restart): Downtime | 'wait' | 'none' {
   const fromMs = Math.floor(Math.max(restart.lastRanMs, ...peers.map(({ lastRanMs = 0 }) => lastRanMs)));
   const toMs = Math.floor(nowMs - upMs);
   if (fromMs >= toMs && fromMs > restart.lastRanMs) return 'none';
-  const subject = unreachable.length === 0 ? 'The site' : gateway;
-  const others =
-    unreachable.length === 0 ? '' : `. It cannot reach ${unreachable.join(', ')}, so the whole site may have been down`;
+  const [isWholeSite, isExact] = [
+    unreachable.length === 0,
+    restart.isExact && fromMs === Math.floor(restart.lastRanMs),
+  ];
+  const facts: Facts = { kind: 'downtime', downtime: { isWholeSite, isExact } };
+  const subject = isWholeSite ? 'The site' : gateway;
+  const others = isWholeSite ? '' : `. It cannot reach ${unreachable.join(', ')}, so the whole site may have been down`;
   if (isDoubted || fromMs > toMs || fromMs < PLAUSIBLE_SINCE_MS) {
     const summary = `${subject} was down for an unknown time, because its clock is or was wrong${others}`;
-    return { fromMs: Math.min(fromMs, toMs), toMs, downMs: undefined, summary };
+    return { fromMs: Math.min(fromMs, toMs), toMs, downMs: undefined, summary, facts };
   }
   const [span, from, to] = [duration(toMs - fromMs), localTime(fromMs, timeZone), localTime(toMs, timeZone)];
-  const isExact = restart.isExact && fromMs === Math.floor(restart.lastRanMs);
   const known = isExact ? `for ${span}, from ${from} to ${to}` : `for up to ${span}, between ${from} and ${to}`;
   const length = isClockConfirmed
     ? known
     : `after ${from}, for an unknown time: its clock says ${span}, but no time server has confirmed it`;
+  const downMs = isClockConfirmed ? toMs - fromMs : undefined;
   return {
     fromMs,
     toMs,
-    downMs: isClockConfirmed ? toMs - fromMs : undefined,
+    downMs,
     summary: `${subject} was down ${length}${others}`,
+    facts: { ...facts, durationMs: downMs },
   };
 }
 
 /** One entry for the history, and one notification for each distinct destination of the rules that the outage outlasted. */
 export function downtimeEvents(
-  { fromMs, toMs, downMs = Number.POSITIVE_INFINITY, summary }: Downtime,
+  { fromMs, toMs, downMs = Number.POSITIVE_INFINITY, summary, facts }: Downtime,
   { site, rules, keys }: { site: string; rules: Iterable<Rule>; keys: SiteKeyRing },
 ): NewEvent[] {
-  const notificationOf = ({ id, name, when }: Pick<Rule, 'id' | 'name' | 'when'>): AlertNotification => ({
+  const notificationOf = ({ id, name, when }: Pick<Rule, 'id' | 'name' | 'when'>): Notification => ({
     id: eventId(id, fromMs),
     site,
     rule: name,
@@ -91,6 +96,7 @@ export function downtimeEvents(
     sinceMs: fromMs,
     atMs: toMs,
     summary,
+    facts,
   });
   const outlasted = [...rules].filter((rule) => {
     const limitMs = ['node down', 'silent'].includes(rule.condition.kind) ? rule.forMs : UNWATCHED_MS;

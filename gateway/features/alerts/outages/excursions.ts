@@ -1,4 +1,3 @@
-import { duration } from '../../../../core/command/output.ts';
 import { DEVICES_MAX } from '../../../../core/process/index.ts';
 import { isProbe, type MetricValue } from '../../../../core/protocol/index.ts';
 import { getOrCreate } from '../../../../core/structures/index.ts';
@@ -7,18 +6,19 @@ import { correctedMsOf, FLAGS, type ReadingBatch, type Shape } from '../../../se
 import {
   type Alert,
   alertVerdictOf,
-  amount,
   doubtedSamplesIn,
+  type Facts,
   hysteresisOf,
   isSilenced,
   isSilencedThroughout,
-  metricLabel,
   type Rule,
   selects,
   subjectOf,
   type Threshold,
-  unitOf,
+  type Value,
   type Verdict,
+  valuesOf,
+  withFacts,
   writtenWhen,
 } from '../core/index.ts';
 import { eventId, type NewEvent } from '../evaluation/evaluator.ts';
@@ -48,7 +48,7 @@ interface Excursion {
   hasHeld: boolean;
   /** Set if no normal reading followed. */
   isOpen?: boolean;
-  peak?: { value: number; excess: number; text: string };
+  peak?: { value: number; excess: number; values: Value[] };
 }
 
 interface Reading {
@@ -256,14 +256,16 @@ export class Excursions {
     const atMs = Math.floor(Math.max(...excursions.map(({ toMs }) => toMs)));
     const isGroup = devices.length > 1;
     const when = writtenWhen(rule.when);
-    const name = directory.labelOf(device)?.label ?? device;
-    const others =
-      excursions.length > 1
-        ? `, the worst of ${excursions.length} times${isGroup ? ` on ${devices.length} devices` : ''}`
-        : '';
-    const span = `${duration(worst.toMs - worst.fromMs)}, from ${localTime(worst.fromMs, timeZone())} to ${localTime(worst.toMs, timeZone())}`;
-    const caveat = excursions.some(({ isOpen }) => isOpen) ? ' It still held at the last reading.' : '';
-    const notification = {
+    const [from, to] = [localTime(worst.fromMs, timeZone()), localTime(worst.toMs, timeZone())];
+    const facts: Facts = {
+      kind: 'excursion',
+      device,
+      label: peak?.values[0]?.label,
+      values: peak && [peak.values],
+      durationMs: worst.toMs - worst.fromMs,
+      excursion: { times: excursions.length, from, to, isOpen: excursions.some(({ isOpen }) => isOpen) },
+    };
+    const about = {
       id: eventId(rule.id, [devices, sinceMs]),
       site,
       rule: rule.name,
@@ -276,8 +278,8 @@ export class Excursions {
       value: peak?.value,
       sinceMs,
       atMs,
-      summary: `${name}: ${when} held during an outage, for ${span}${others}.${peak === undefined ? '' : ` ${peak.text}.`}${caveat}`,
     } as const;
+    const notification = withFacts(about, facts, directory);
     const firingMs = Math.max(...excursions.map(({ fromMs, toMs }) => toMs - fromMs)) - rule.forMs;
     const targets = isSilenced ? [] : targetsOf(rule, firingMs);
     return { notification, isSilenced, isReminder: false, targets, unnamed: devices.slice(LIMITS.named) };
@@ -287,11 +289,10 @@ export class Excursions {
 /** Keeps the value that is furthest past a fixed limit. */
 function notePeak(excursion: Excursion, { causes }: Verdict, entry: DeviceEntry | undefined): void {
   for (const { check, samples } of causes) {
-    const { metric = '', value, reported } = samples[0] ?? {};
+    const { value, reported } = samples[0] ?? {};
     if (reported !== undefined || typeof value !== 'number' || typeof check.limit !== 'number') continue;
     const excess = Math.abs(value - check.limit);
     if (excess <= (excursion.peak?.excess ?? -1)) continue;
-    const text = `${metricLabel(metric, entry)} reached ${amount(value, unitOf(check.inputs[0], metric, entry))}`;
-    excursion.peak = { value, excess, text };
+    excursion.peak = { value, excess, values: valuesOf({ ...check, limit: undefined }, samples, () => entry) };
   }
 }

@@ -1,5 +1,6 @@
+import { withSubject } from '../../../../core/protocol/wording/released-sentences.ts';
 import type { DeviceNames, Move } from '../../../edits/index.ts';
-import { type Alerts, isAboutSites, type Observation, subjectOf } from '../core/index.ts';
+import { type Alerts, ENDS, isAboutSites, type Names, type Observation, subjectOf, withFacts } from '../core/index.ts';
 import type { Mirror } from './mirror.ts';
 import type { EventRecord } from './records.ts';
 
@@ -12,7 +13,7 @@ export function movedAlerts(before: Alerts, names: DeviceNames, nowMs: number): 
   if (names.revision === 0) return [before, []];
   const ended: Observation[] = [];
   const end = (device: string, { atMs }: Move): unknown =>
-    ended.push({ device, level: 'gone', atMs: atMs + 1, detail: 'has a new sensor' });
+    ended.push({ device, level: 'gone', atMs: atMs + 1, detail: ENDS.replaced });
   const alerts = new Map(before);
   for (const [key, alert] of before) {
     const { device } = subjectOf(key);
@@ -42,12 +43,15 @@ export const presentName = (names: DeviceNames, name: string, atMs: number): str
   names.moveSince(name, atMs)?.to ?? (names.isRenamed(name) ? undefined : names.nameOf(name)) ?? name;
 
 /** The alert history with the devices' present names. The stored events stay as they were sent. */
-export function movedEvents({ events }: Mirror, names: DeviceNames): EventRecord[] {
+export function movedEvents({ events }: Mirror, names: DeviceNames, labels: Names): EventRecord[] {
   return Array.from(events.values(), ({ notification: sent, ...event }) => {
     if (isAboutSites(sent.when)) return { ...event, notification: sent };
     const devices = sent.devices.map((name) => presentName(names, name, sent.atMs));
     const device = devices[sent.devices.indexOf(sent.device)] ?? sent.device;
-    const summary = sent.summary.replace(/^[\w.-]+/, (word) => (word === sent.device ? device : word));
-    return { ...event, notification: { ...sent, device, devices, summary } };
+    if (devices.every((name, at) => name === sent.devices[at])) return { ...event, notification: sent };
+    const moved = { ...sent, device, devices };
+    if (!sent.facts) return { ...event, notification: { ...moved, summary: withSubject(sent, device) } };
+    const worst = sent.facts.device && { device: presentName(names, sent.facts.device, sent.atMs) };
+    return { ...event, notification: withFacts(moved, { ...sent.facts, ...worst }, labels) };
   });
 }

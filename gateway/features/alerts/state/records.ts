@@ -6,6 +6,7 @@ import {
   type Alerts,
   type Audience,
   contactsOf,
+  type Notification,
   type Observation,
   type Rule,
   storedWhen,
@@ -98,7 +99,7 @@ export interface EventRecord {
   incident?: number;
   sequence: number;
   queuedMs: number;
-  notification: AlertNotification;
+  notification: Notification;
   isSilenced: boolean;
   isReminder: boolean;
   targets: Target[];

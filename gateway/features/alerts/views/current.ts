@@ -2,26 +2,24 @@ import type { AlertNotification } from '../../../../core/protocol/index.ts';
 import {
   type Alert,
   alertVerdictOf,
-  causeText,
   doubtedSamplesIn,
+  type Facts,
   hysteresisOf,
   keyOf,
-  notificationOf,
+  type Notification,
   type Rule,
   subjectOf,
-  transition,
+  valuesOf,
+  withFacts,
 } from '../core/index.ts';
 import type { Mirror } from '../state/mirror.ts';
 import type { Naming } from './plain-words.ts';
 
 /* A stored alert has only the value that fired it. These functions look up the device's latest value, to show to users instead. */
 
-type Current = Pick<AlertNotification, 'summary' | 'currentValue'>;
+type Current = Pick<Facts, 'values' | 'isLast'> & { currentValue?: number };
 
-/** Matches the remark about acknowledgement or flapping at the end of a summary, which is kept when the summary's values are updated. */
-const REMARK = /\. (?:Not acknowledged after|The alert (?:is|has stopped) flapping|The acknowledgement has expired).*$/;
-
-/** An open threshold alert's summary and value, recomputed from the live state. Undefined for other alerts, or without a newer reading. */
+/** An open threshold alert's values in the live state. Undefined for other alerts, or without a newer reading. */
 export function currentOf(rule: Rule, key: string, mirror: Mirror, names: Naming): Current | undefined {
   const [{ condition }, { device, metric, isMissing }] = [rule, subjectOf(key)];
   const [alerts, entry] = [mirror.alertsOf(rule), names.entryOf(device)];
@@ -40,20 +38,19 @@ export function currentOf(rule: Rule, key: string, mirror: Mirror, names: Naming
   const sample = causes[0]?.samples[0];
   if (sample === undefined) return undefined;
   // Omits the limit from the text unless it is breached, since an alert stays open while its value is within the hysteresis.
-  const texts = causes.map(({ check, samples }) =>
-    causeText(level === 'breach' ? check : { ...check, limit: undefined }, samples, entryOf),
+  const values = causes.map(({ check, samples }) =>
+    valuesOf(level === 'breach' ? check : { ...check, limit: undefined }, samples, entryOf),
   );
   const missing = alerts.get(keyOf({ device, metric: sample.metric, isMissing: true }));
   const isLast = missing?.phase === 'firing' && missing.end === undefined;
-  const values = `${[...new Set(texts)].join('; ')}${isLast ? ' (its last reading)' : ''}`;
-  const { summary } = notificationOf(rule, transition('firing', 0, [[key, alert]]), {
-    id: '',
-    site: '',
-    names,
-    values,
-  });
   const value = sample.reported ?? sample.value;
-  return { summary, ...(typeof value === 'number' && !isLast && { currentValue: value }) };
+  return { values, isLast, ...(typeof value === 'number' && !isLast && { currentValue: value }) };
+}
+
+export function withCurrent(sent: Notification, current: Current | undefined, names: Naming): Notification {
+  if (current === undefined) return sent;
+  const [{ values, isLast, ...latest }, { label, flap, waitedMs }] = [current, { ...sent.facts }];
+  return withFacts({ ...sent, ...latest }, { kind: 'values', values, isLast, label, flap, waitedMs }, names);
 }
 
 /** The alerts that a firing notification reported, and that are still firing. */
@@ -69,8 +66,7 @@ export function stillFiring(sent: AlertNotification, rule: Rule, mirror: Mirror)
 }
 
 /** Updates a delayed firing notification with the device's latest value. Returns it unchanged if there is no newer value. */
-export function refreshed(sent: AlertNotification, rule: Rule, mirror: Mirror, names: Naming): AlertNotification {
+export function refreshed(sent: Notification, rule: Rule, mirror: Mirror, names: Naming): Notification {
   const [key] = sent.state === 'firing' && sent.devices.includes(sent.device) ? stillFiring(sent, rule, mirror) : [];
-  const current = key === undefined ? undefined : currentOf(rule, key, mirror, names);
-  return current ? { ...sent, ...current, summary: current.summary + (REMARK.exec(sent.summary)?.[0] ?? '') } : sent;
+  return key === undefined ? sent : withCurrent(sent, currentOf(rule, key, mirror, names), names);
 }

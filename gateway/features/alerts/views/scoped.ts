@@ -1,6 +1,6 @@
 import type { Sees } from '../../../../core/auth/index.ts';
 import type { SiteContacts } from '../../../../core/operations/sites.ts';
-import { type AlertNotification, type AlertRule, isSameText } from '../../../../core/protocol/index.ts';
+import { type AlertRule, isSameText } from '../../../../core/protocol/index.ts';
 import {
   type Condition,
   isAboutSites,
@@ -9,6 +9,7 @@ import {
   type Rule,
   readsField,
   selects,
+  withFacts,
 } from '../core/index.ts';
 import type { Directory } from '../state/directory.ts';
 import type { Mirror } from '../state/mirror.ts';
@@ -16,14 +17,6 @@ import type { EventRecord } from '../state/records.ts';
 
 /** `site` says whether the user may see one of a hub's connected sites. Without it, all connected sites are hidden. */
 type SeesSites = Sees & { site?: (name: string) => boolean };
-
-function outcomeOf({ ack, state, when, isPast, isUnwatched, isMissing, isFlapping }: AlertNotification): string {
-  if (ack) return `acknowledged by ${ack.by}`;
-  if (isPast) return `${when} held during an outage`;
-  if (isUnwatched) return 'no longer watched';
-  if (state === 'resolved') return isMissing ? 'watched again' : 'the alert is over';
-  return isMissing ? `no data${isFlapping ? '; keeps dropping out' : ''}` : when;
-}
 
 /** The alerts as a user with a scope sees them: none about nodes, and none whose condition reads a hidden value. */
 export class Scoped {
@@ -84,13 +77,8 @@ export class Scoped {
     const devices = sent.devices.filter((device) => this.shows({ ...sent, device }, sent.when));
     if (devices.length === 0) return [];
     if (sent.count === 1 && sent.device === devices[0]) return [event];
-    const summary = `${devices.join(', ')}: ${outcomeOf(sent)}`;
-    return [
-      {
-        ...event,
-        notification: { ...sent, device: 'site', devices, count: devices.length, value: undefined, summary },
-      },
-    ];
+    const part = { ...sent, device: 'site', devices, count: devices.length, value: undefined };
+    return [{ ...event, notification: withFacts(part, { kind: 'visible part' }) }];
   }
 
   /**

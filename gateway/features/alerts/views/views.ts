@@ -20,7 +20,7 @@ import {
 } from '../core/index.ts';
 import type { Mirror } from '../state/mirror.ts';
 import type { EventRecord } from '../state/records.ts';
-import { currentOf } from './current.ts';
+import { currentOf, withCurrent } from './current.ts';
 import { type Naming, plainWords } from './plain-words.ts';
 
 /* Converts the alert state to API responses. Fields are copied by name, so that a rule's secret cannot leak. */
@@ -109,7 +109,7 @@ export function activeText(
   const flags = { isGroup: false, isSilenced: false, isReminder: false, remaining: 0 };
   const sent = notificationOf(rule, { state: 'firing', atMs, members, ...flags }, { id: '', site: '', names });
   const current = atMs === active.sinceMs ? undefined : currentOf(rule, key, mirror, names);
-  return plainWords({ ...sent, ...current }, names, units).text;
+  return plainWords(withCurrent(sent, current, names), names, units).text;
 }
 
 export function deliveriesOf({ head, queue }: Mirror): AlertDeliveries {

@@ -11,6 +11,7 @@ const FIRING = {
   devices: ['a'],
   count: 1,
   summary: '',
+  facts: { kind: 'values', label: 'Humidity' },
 };
 const OVER = { state: 'resolved' };
 const GROUP = { rule: 'Frost', device: 'site', count: 12 };
@@ -19,17 +20,24 @@ const title = (facts: object) => titleOf({ ...FIRING, ...facts } as Worded);
 
 it.each([
   ['Cold room is too warm', {}],
-  ['Cold room is too warm (Cold)', { device: 'Cold' }],
+  ['Alarm: Cold room is too warm (Cold)', { device: 'Cold' }],
+  ['Over: Call Ann if the door is open (Cold room)', { ...OVER, rule: 'Call Ann if the door is open' }],
+  ['Cold room: Humidity is no longer too high (2)', { ...OVER, rule: 'Cold room: Humidity is too high (2)' }],
+  ['Humidity is no longer too high (Cold room)', { ...OVER, rule: 'Humidity is too high' }],
+  ['Door is open is no longer wet', { ...OVER, device: 'Door is open', rule: 'Door is open is wet' }],
+  ['ada silenced the alarm “a” b”', { ...NOTICE, facts: { kind: 'silence', by: 'ada', label: 'a” b' } }],
   ['Warning: Cold room is too warm', { severity: 'warning' }],
   ['Reminder: Cold room is too warm', { reminder: 1 }],
   ['Nobody has answered: Cold room is too warm', { escalatedTo: ['ada'] }],
   ['Cold room is no longer too warm', OVER],
   ['Cold room is reporting again', { ...OVER, rule: 'Cold room is not reporting' }],
-  ['Over: Cold room is too warm', { ...OVER, summary: 'Cold room: Temperature has a new sensor' }],
+  ['Over: Cold room is too warm', { ...OVER, facts: { kind: 'ended', end: 'replaced' } }],
   ['During an outage: Cold room was too warm', { ...OVER, isPast: true }],
   ['Alarm: Frost (12 alerts)', GROUP],
   ['Over: Frost (12 alerts)', { ...GROUP, ...OVER }],
-  ['Partly over: Frost (12 alerts)', { ...GROUP, ...OVER, summary: '12 devices recovered: a; 2 still firing' }],
+  ['Over: Frost (12 alerts)', { ...GROUP, ...OVER, summary: '12 devices recovered: a; 2 still firing' }],
+  ['Partly over: Frost (12 alerts)', { ...GROUP, ...OVER, facts: { kind: 'group over', remaining: 2 } }],
+  ['Partly over: Frost (12 alerts)', { ...GROUP, ...OVER, facts: undefined, summary: 'a; 2 still firing' }],
   ['No data from 12 devices for the alarm "Frost"', { ...GROUP, isMissing: true }],
   ['No data for the alarm "Frost"', { ...GROUP, count: 1, isMissing: true }],
   ['Lattice at home needs attention', NOTICE],

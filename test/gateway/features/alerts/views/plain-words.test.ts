@@ -92,7 +92,34 @@ it('omits a location that the label already has', async () => {
   expect(await texts()).toEqual(['Greenhouse 2 door: battery 12%']);
 });
 
-it("words an automation's fault without names or commands", async () => {
+it.each(['Temperature is 9 °C, above 8 °C', 'a: Contact is false; 2 still firing', 'temperature > 5', 'shed'])(
+  'leaves the label %j as it is',
+  async (label) => {
+    await site.label('barn', { label });
+    await site.label('shed', { label: 'Other' });
+    await report({ temperature: 5 }, 'shed');
+    await site.add({ when: 'temperature > temperature@shed', device: 'barn' });
+    await report({ temperature: 10 });
+    expect(await texts()).toEqual([
+      `${label}: Temperature is 50 °F, Temperature of Other is 41 °F (temperature > temperature@shed)`,
+    ]);
+  },
+);
+
+it.each([
+  ['p1: Temperature is 10 °C, above 5 °C', 'temperature', '°C', 'Fan 1: Temperature is 50 °F, above 41 °F'],
+  ['p1: Temperature is back at -5.5 °C. x', 'temperature', '°C', 'Fan 1: Temperature is back at 22.1 °F. x'],
+  ['p1: Contact is false', 'contact', undefined, 'Fan 1: Contact is open'],
+  ['p1: A is 10 °C; B is 3 (a > 5 and b > 2)', undefined, undefined, 'Fan 1: A is 10 °C; B is 3 (a > 5 and b > 2)'],
+])('rewords %j, as an older release stored it', async (summary, metric, unit, expected) => {
+  await site.label('p1', { label: 'Fan 1' });
+  await site.add({ when: 'battery low' });
+  await report({ temperature: 1, contact: true }, 'p1');
+  const sent = { when: 'x > 1', device: 'p1', devices: ['p1'], summary, metric, unit } as AlertNotification;
+  expect(plainWords(sent, site.service.engine.directory, 'us').text).toBe(expected);
+});
+
+it("words an older release's automation fault without names or commands", async () => {
   await site.label('p1', { label: 'Fan 1' });
   await site.add({ when: 'automation fault' });
   await report({ relay: true }, 'p1');
