@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { fnv1a, MEASUREMENTS, type Point, rawFieldOf, textField } from '../protocol/index.ts';
+import { fnv1a, MEASUREMENTS, type Point, rawFieldOf, rollupField, textField } from '../protocol/index.ts';
 import { erasureSchema, HEADER_FIELDS, isWholeReading, selectsField, selectsValue } from './erasure.ts';
 import { matchesPattern } from './selection.ts';
 
@@ -96,4 +96,24 @@ export const ANY_EDIT = { atMs: 0 };
  */
 export function arrivalMark(point: Point, receivedMs: number): Point {
   return markOf(point, ANY_EDIT, { kept: Object.keys(point.fields).join(), receivedMs });
+}
+
+/**
+ * Adapts a deletion of raw readings to a rollup point. If the point's bucket overlaps the deleted time range, the result deletes all rollup
+ * fields of each metric whose minimum or maximum the deletion matches, or that `isStale`.
+ */
+export function ofRollup(
+  edit: PointEdit,
+  { fields }: Point,
+  bucketMs: number,
+  isStale?: (metric: string) => boolean,
+): PointEdit {
+  if (edit.kind !== 'delete') return edit;
+  const metrics = Object.keys(fields).filter((name) => {
+    const metric = name.slice(0, name.lastIndexOf('_'));
+    const extremes = [fields[rollupField(metric, 'min')], fields[rollupField(metric, 'max')]];
+    return selectsField(edit, metric) && (isStale?.(metric) || extremes.some((value) => selectsValue(edit, value)));
+  });
+  const { kind, devices, atMs, fromMs, toMs } = edit;
+  return { kind, devices, atMs, metrics, fromMs: fromMs - bucketMs + 1, toMs };
 }

@@ -43,6 +43,7 @@ export {
   keepMarks,
   markOf,
   msOf,
+  ofRollup,
   type PointEdit,
   pointEditSchema,
 } from './edits.ts';

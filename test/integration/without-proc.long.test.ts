@@ -15,8 +15,8 @@ const canHide = spawnSync('unshare', ['--mount', 'sh', '-c', HIDE]).status === 0
 const LOCKER = `
 import { hasLock, lockDirectory } from './core/files/index.ts';
 import { VirtualClock } from './core/time/index.ts';
-import { withLock } from './cli/commands/backup/snapshots/lock.ts';
-import { folderTarget } from './cli/commands/backup/snapshots/target.ts';
+import { withLock } from './server/backup/snapshots/lock.ts';
+import { folderTarget } from './server/backup/snapshots/target.ts';
 const [, folder, aheadMs] = process.argv;
 const isLive = hasLock(folder, { isLive: true });
 const data = await lockDirectory(folder).then(() => 'taken', ({ code }) => code);

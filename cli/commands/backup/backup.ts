@@ -3,16 +3,16 @@ import { dirname, resolve } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { io } from '../../../core/command/io.ts';
 import { bytes } from '../../../core/command/output.ts';
+import { progressOf } from '../../../core/command/progress.ts';
 import { EXIT, LatticeError, messageOf } from '../../../core/errors/index.ts';
 import { findKeyNote } from '../../../core/files/index.ts';
 import { type Endpoints, guardSpace, loadEndpoints } from '../../../core/local-mesh/index.ts';
+import { archiveOf, type BackupRecord, whileRoom, writeArchive } from '../../../server/backup/archive.ts';
+import { betweenEdits } from '../../../server/backup/between-edits.ts';
+import { externalStoreOf, fileRecords } from '../../../server/backup/site-records.ts';
+import { Summary } from '../../../server/backup/summary.ts';
 import { type StoreRemote, withStores } from '../store/remote.ts';
-import { archiveOf, type BackupRecord, whileRoom, writeArchive } from './archive.ts';
-import { betweenEdits } from './between-edits.ts';
-import { progressOf } from './progress.ts';
-import { exportStore } from './readings.ts';
-import { adviceFor, externalStoreOf, type KeyOptions, keyToWrite, siteRecords } from './site-records.ts';
-import { Summary } from './summary.ts';
+import { adviceFor, type KeyOptions, keyToWrite } from './keys.ts';
 
 interface BackupOptions extends KeyOptions {
   json: boolean;
@@ -74,21 +74,8 @@ async function exportSite(
     const [[store], total, progress] = [stores, await linesIn(stores), progressOf('Backing up', options)];
     if (total >= LARGE_SITE_LINES && !options.json)
       io().stderr.write('On a site this large, `lattice backup --snapshot FOLDER` is much faster and smaller.\n');
-    async function* records(): AsyncGenerator<BackupRecord> {
-      let site: Extract<BackupRecord, { type: 'site' }> | undefined;
-      for await (const record of siteRecords(endpoints, missing)) {
-        if (record.type !== 'site') yield record;
-        else {
-          site = { ...record, wasEncrypted, missing: [...missing] };
-          yield site;
-        }
-      }
-      if (store !== undefined) yield* exportStore(endpoints, store);
-      await verify();
-      // Repeats the site record with the final list of missing parts. A reader uses the last site record.
-      if (site && missing.size !== site.missing?.length) yield { ...site, missing: [...missing] };
-    }
-    await save(summary.track(records(), (lines) => progress(lines, total)));
+    const records = fileRecords(endpoints, { store, wasEncrypted, missing, verify });
+    await save(summary.track(records, (lines) => progress(lines, total)));
   };
   await (externalStoreOf(endpoints) ? write([]) : withStores(resolve(options.data), 'backup', write));
   for (const what of missing) io().stderr.write(`Warning: the backup lacks ${what}.\n`);

@@ -1,43 +1,34 @@
-import { existsSync, readdirSync, statSync } from 'node:fs';
-import { mkdir, rename, rm, rmdir } from 'node:fs/promises';
+import { existsSync, statSync } from 'node:fs';
 import { basename, join, resolve } from 'node:path';
 import { io } from '../../../core/command/io.ts';
-import { count, printResult } from '../../../core/command/output.ts';
+import { bytes, count, printResult, table } from '../../../core/command/output.ts';
 import { shellQuote } from '../../../core/command/pasteable-command.ts';
+import { progressOf } from '../../../core/command/progress.ts';
 import { readPassword } from '../../../core/command/prompter.ts';
 import { replaceLine } from '../../../core/command/terminal.ts';
 import { useEncryption } from '../../../core/encryption/index.ts';
 import { LatticeError, messageOf } from '../../../core/errors/index.ts';
-import {
-  type EncryptionKey,
-  lockDirectory,
-  makePrivateDirectory,
-  readKeyFile,
-  serviceFolder,
-  syncDirectory,
-} from '../../../core/files/index.ts';
-import { guardSpace, RESTORE_FOLDER, readCounts } from '../../../core/local-mesh/index.ts';
+import { type EncryptionKey, readKeyFile, serviceFolder } from '../../../core/files/index.ts';
+import { guardSpace, readCounts } from '../../../core/local-mesh/index.ts';
 import { isRemoteAddress } from '../../../core/operations/backup-remote.ts';
 import { isTrialFolder, TRIAL_NOTICE, trialRefusal } from '../../../core/trial/index.ts';
 import { RESTORE_POLICIES } from '../../../gateway/features/restore.ts';
 import { DRIVE_FOLDER, readRecoveryKey, remoteFolderOf } from '../../../gateway/jobs/backups/index.ts';
+import { readArchive, whileRoom } from '../../../server/backup/archive.ts';
+import { fillEmptyFolder } from '../../../server/backup/restore/data-folder.ts';
+import { rebuildFolder } from '../../../server/backup/restore/rebuild.ts';
+import { restoreStore } from '../../../server/backup/restore/store.ts';
+import { chooseSnapshot, openRepository } from '../../../server/backup/snapshots/choose.ts';
+import { bytesOf, refsOf } from '../../../server/backup/snapshots/manifest.ts';
+import { type ReadOptions, SnapshotReader } from '../../../server/backup/snapshots/reader.ts';
+import { keysIn, prefixOf, type Repository } from '../../../server/backup/snapshots/repository.ts';
+import { tarReader } from '../../../server/backup/snapshots/tar.ts';
+import { folderTarget, type Target } from '../../../server/backup/snapshots/target.ts';
+import { Summary } from '../../../server/backup/summary.ts';
 import { keyToRead } from '../encryption/encryption.ts';
 import { replacingEmptySite } from '../serve/replace-site.ts';
-import { belongsToSite } from '../up/staged-site.ts';
-import { readArchive, whileRoom } from './archive.ts';
-import type { ReadingsOptions } from './bring-back/command.ts';
-import { progressOf } from './progress.ts';
-import { rebuildFolder } from './rebuild.ts';
-import { restoreStore } from './restore-store.ts';
-import { chooseSnapshot, listSnapshots, openRepository } from './snapshots/choose.ts';
-import { bytesOf, refsOf } from './snapshots/manifest.ts';
-import { type ReadOptions, SnapshotReader } from './snapshots/reader.ts';
-import { withRemote } from './snapshots/remote.ts';
-import { keysIn, prefixOf } from './snapshots/repository.ts';
-import { tarReader } from './snapshots/tar.ts';
-import { folderTarget, type Target } from './snapshots/target.ts';
-import { Summary } from './summary.ts';
-import { asksForTrial } from './trial.ts';
+import { asksForTrial, withRemote } from './prompts.ts';
+import type { ReadingsOptions } from './restore-readings.ts';
 
 /** The options of `lattice restore`. Feature-specific restore hooks (RESTORE_POLICIES) read further options from the same object. */
 export interface RestoreOptions extends ReadOptions, ReadingsOptions {
@@ -121,7 +112,7 @@ export async function restoreSnapshot(
 ): Promise<number> {
   const repository = await openRepository(target, key).catch(failed(options));
   if (options.list) return listSnapshots(repository, options.json);
-  if (options.readings) return (await import('./bring-back/command.ts')).restoreReadings(repository, options);
+  if (options.readings) return (await import('./restore-readings.ts')).restoreReadings(repository, options);
   const manifest = chooseSnapshot(repository, options.snapshot);
   const [reader, summary] = [new SnapshotReader(repository, manifest, options), new Summary()];
   try {
@@ -140,6 +131,24 @@ export async function restoreSnapshot(
     replaceLine(io().stderr);
     return failed(options)(error);
   }
+}
+
+function listSnapshots(repository: Repository, json: boolean): number {
+  const snapshots = repository.snapshots.map((one) => ({
+    snapshot: one.number,
+    site: one.site,
+    host: one.host,
+    createdAt: new Date(one.createdMs).toISOString(),
+    bytes: bytesOf(refsOf(one)),
+    state: repository.stateOf(one),
+  }));
+  const rows = snapshots.map((one) => Object.values({ ...one, bytes: bytes(one.bytes) }).map(String));
+  const detailed = repository.snapshots.map(({ siteId, readings }, at) => ({ ...snapshots[at], siteId, readings }));
+  return printResult(
+    json,
+    { snapshots: detailed },
+    table(['SNAPSHOT', 'SITE', 'HOST', 'TAKEN', 'SIZE', 'STATE'], rows),
+  );
 }
 
 const isFolder = (path: string): boolean => existsSync(path) && statSync(path).isDirectory();
@@ -195,33 +204,3 @@ async function restoreSite(
 
 const fillFolder: typeof fillEmptyFolder = (dataDir, fill) =>
   replacingEmptySite(dataDir, () => fillEmptyFolder(dataDir, fill));
-
-/** Builds the data in a temporary subfolder, since `dataDir` may be a mount point. No mesh starts while that subfolder exists. */
-async function fillEmptyFolder(dataDir: string, fill: (staging: string) => Promise<void>): Promise<void> {
-  assertEmpty(dataDir);
-  await makePrivateDirectory(dataDir);
-  const unlock = await lockDirectory(dataDir);
-  const staging = join(dataDir, RESTORE_FOLDER);
-  const discard = (): Promise<void> => rm(staging, { recursive: true, force: true });
-  try {
-    await discard();
-    await mkdir(staging, 0o700);
-    await fill(staging).catch(async (error: unknown) => {
-      await discard();
-      throw error;
-    });
-    for (const name of readdirSync(staging)) await rename(join(staging, name), join(dataDir, name));
-    await rmdir(staging);
-    await syncDirectory(dataDir);
-  } finally {
-    await unlock();
-  }
-}
-
-function assertEmpty(dataDir: string): void {
-  if (!existsSync(dataDir) || (statSync(dataDir).isDirectory() && !readdirSync(dataDir).some(belongsToSite))) return;
-  throw new LatticeError(
-    'REFUSED_FOR_SAFETY',
-    `${dataDir} is not an empty folder. Move it aside, or choose another with --data.`,
-  );
-}

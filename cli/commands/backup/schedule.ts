@@ -9,9 +9,10 @@ import { loadEndpoints } from '../../../core/local-mesh/index.ts';
 import { isRemoteAddress, parseAddress } from '../../../core/operations/backup-remote.ts';
 import { BACKUPS, type BackupsChange, type BackupsView, type RecoverySheet } from '../../../core/operations/backups.ts';
 import { DRIVE_FOLDER, lacksDrive } from '../../../gateway/jobs/backups/index.ts';
+import { handOver } from '../../../server/backup/snapshots/owner.ts';
 import { isContext } from '../../clients/contexts.ts';
-import { keyToWrite } from './site-records.ts';
-import { handOver, siteFiles, siteUser } from './snapshots/owner.ts';
+import { keyToWrite } from './keys.ts';
+import { siteFiles, siteUser } from './site-owner.ts';
 
 /** Shows the backup schedule, after any change. Without a change, exits with 1 if backups are failing or overdue. */
 export async function backups(

@@ -1,7 +1,7 @@
 import { mkdtemp, readdir, rename, rmdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { lockDirectory, syncDirectory } from '../../../core/files/index.ts';
-import { belongsToSite } from '../up/staged-site.ts';
+import { belongsToSite } from '../../../server/backup/restore/data-folder.ts';
 
 /**
  * Moves a stopped site's files, except those in `keep`, into a new subfolder of `dataDir`: the systemd service can write nowhere else. The

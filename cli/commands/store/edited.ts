@@ -1,15 +1,9 @@
 import { printWarning } from '../../../core/data-files/index.ts';
 import { callGateways } from '../../../core/gateway-client/index.ts';
-import { applyEdits, msOf, type PointEdit, selectsField, selectsValue } from '../../../core/history/index.ts';
+import { applyEdits, msOf, ofRollup } from '../../../core/history/index.ts';
 import type { Endpoints } from '../../../core/local-mesh/index.ts';
 import { EDITS } from '../../../core/operations/edits.ts';
-import {
-  MEASUREMENTS,
-  type Point,
-  ROLLUP_BUCKET_MS,
-  ROLLUP_LEVELS,
-  rollupField,
-} from '../../../core/protocol/index.ts';
+import { MEASUREMENTS, type Point, ROLLUP_BUCKET_MS, ROLLUP_LEVELS } from '../../../core/protocol/index.ts';
 import { bucketStart, systemClock as clock, delay } from '../../../core/time/index.ts';
 import { lineEditor, parseEditLog } from '../../../gateway/features/imports/edited.ts';
 import { listedEdits } from '../../clients/device-names.ts';
@@ -88,26 +82,6 @@ export async function awaitEdits(endpoints: Endpoints): Promise<void> {
     if (isFirst) printWarning(`waiting for an edit to finish: ${running.summary}`);
     await delay(clock, REFRESH_MS);
   }
-}
-
-/**
- * Adapts a deletion of raw readings to a rollup point. If the point's bucket overlaps the deleted time range, the result deletes all rollup
- * fields of each metric whose minimum or maximum the deletion matches, or that `isStale`.
- */
-export function ofRollup(
-  edit: PointEdit,
-  { fields }: Point,
-  bucketMs: number,
-  isStale?: (metric: string) => boolean,
-): PointEdit {
-  if (edit.kind !== 'delete') return edit;
-  const metrics = Object.keys(fields).filter((name) => {
-    const metric = name.slice(0, name.lastIndexOf('_'));
-    const extremes = [fields[rollupField(metric, 'min')], fields[rollupField(metric, 'max')]];
-    return selectsField(edit, metric) && (isStale?.(metric) || extremes.some((value) => selectsValue(edit, value)));
-  });
-  const { kind, devices, atMs, fromMs, toMs } = edit;
-  return { kind, devices, atMs, metrics, fromMs: fromMs - bucketMs + 1, toMs };
 }
 
 export async function importEditor(endpoints: Endpoints, moved = new Map<string, Set<string>>()) {

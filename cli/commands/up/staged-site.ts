@@ -4,15 +4,12 @@
  * moves its contents into the data folder. So after a power cut, the data folder's files belong to the replaced site if `ready` exists, and
  * to the restored site if `moving` exists.
  */
+
 import { existsSync } from 'node:fs';
 import { mkdtemp, readdir, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { syncDirectory } from '../../../core/files/index.ts';
-import { RESTORE_FOLDER } from '../../../core/local-mesh/index.ts';
-
-/** Whether an entry of a data folder is site data, as opposed to a lock file, `lost+found`, or a restore or set-aside folder. */
-export const belongsToSite = (name: string): boolean =>
-  name !== RESTORE_FOLDER && !/^(lost\+found$|lock-\d|set-aside-)/.test(name);
+import { belongsToSite } from '../../../server/backup/restore/data-folder.ts';
 
 export const STAGING_FOLDER = 'restore.console';
 

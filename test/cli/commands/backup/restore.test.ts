@@ -5,12 +5,12 @@ import { Readable } from 'node:stream';
 import { gunzipSync, gzipSync } from 'node:zlib';
 import fc from 'fast-check';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { type BackupRecord, readArchive, writeArchive } from '../../../../cli/commands/backup/archive.ts';
 import { restore } from '../../../../cli/commands/backup/restore.ts';
 import { codeOf } from '../../../../core/errors/index.ts';
 import { loadSecrets, RESTORE_FOLDER } from '../../../../core/local-mesh/index.ts';
 import { HUB_KEYS } from '../../../../core/operations/hub.ts';
 import { readSeed } from '../../../../gateway/cluster/bootstrap/seed.ts';
+import { type BackupRecord, readArchive, writeArchive } from '../../../../server/backup/archive.ts';
 import { cases } from '../../../support/tier.ts';
 
 const RECORDS: BackupRecord[] = [

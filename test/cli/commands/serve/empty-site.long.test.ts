@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { whyNotEmpty } from '../../../../cli/commands/serve/empty-site.ts';
 import { setAside } from '../../../../cli/commands/serve/set-aside.ts';
-import { belongsToSite } from '../../../../cli/commands/up/staged-site.ts';
+import { belongsToSite } from '../../../../server/backup/restore/data-folder.ts';
 import { startSite } from '../../../support/in-process/index.ts';
 
 it('takes a site with one operator and its settings for empty, and puts it back whole', async () => {

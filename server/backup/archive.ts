@@ -1,0 +1,127 @@
+import { createHash } from 'node:crypto';
+import { createReadStream, statSync } from 'node:fs';
+import { pipeline } from 'node:stream';
+import { setFlagsFromString } from 'node:v8';
+import { createGunzip, createGzip } from 'node:zlib';
+import { z } from 'zod';
+import { splitLines, tryParseJson } from '../../core/bytes/index.ts';
+import { codeOf, errnoOf, LatticeError, messageOf } from '../../core/errors/index.ts';
+import {
+  decryptStream,
+  type EncryptionKey,
+  encryptStream,
+  isRefusedData,
+  writeFileAtomic,
+} from '../../core/files/index.ts';
+import type { SpaceGuard } from '../../core/local-mesh/index.ts';
+import { snapshotRecordSchema } from '../../gateway/admin/index.ts';
+import { readMedium } from './medium.ts';
+
+/* A backup is gzipped NDJSON: a format line, the records, and a line with the SHA-256 of all lines before it. It may be encrypted as a whole. */
+const FORMAT = { format: 'lattice-backup', version: 1 } as const;
+/** Chunks are large, because each one costs a round trip to zlib's thread. */
+const CHUNKS = { chunkSize: 256 * 1024 };
+
+export const recordSchema = z.discriminatedUnion('type', [
+  z.object({
+    type: z.literal('site'),
+    site: z.string(),
+    createdAt: z.string(),
+    externalStore: z.string().optional(),
+    hasNodes: z.boolean().optional(),
+    /** Whether the original data folder was encrypted. A snapshot stores this field and `missing` in its manifest instead. */
+    wasEncrypted: z.boolean().optional(),
+    missing: z.array(z.string()).optional(),
+  }),
+  ...snapshotRecordSchema.options,
+  z.object({
+    type: z.literal('database'),
+    name: z.string(),
+    policies: z.array(z.object({ name: z.string(), durationS: z.int().min(0), isDefault: z.boolean() })),
+  }),
+  /** `text` holds the points in InfluxDB line protocol. */
+  z.object({ type: z.literal('points'), database: z.string(), policy: z.string().optional(), text: z.string() }),
+]);
+export type BackupRecord = z.infer<typeof recordSchema>;
+
+/** Passes the records on while the disk has room. */
+export async function* whileRoom(
+  records: AsyncIterable<BackupRecord>,
+  guard: SpaceGuard,
+): AsyncGenerator<BackupRecord> {
+  for await (const record of records) {
+    await guard(record.type === 'points' ? record.text.length : 0);
+    yield record;
+  }
+}
+
+/** The file appears only when it is complete and durable. */
+export function writeArchive(file: string, records: AsyncIterable<BackupRecord>, key?: EncryptionKey): Promise<void> {
+  const compressed = archiveOf(records);
+  return writeFileAtomic(file, key === undefined ? compressed : encryptStream(key, compressed));
+}
+
+export function archiveOf(records: AsyncIterable<BackupRecord>): AsyncIterable<Buffer> {
+  async function* lines(): AsyncGenerator<string> {
+    const hash = createHash('sha256');
+    const line = (value: object): string => {
+      const text = `${JSON.stringify(value)}\n`;
+      hash.update(text);
+      return text;
+    };
+    yield line(FORMAT);
+    for await (const record of records) yield line(record);
+    yield `${JSON.stringify({ sha256: hash.digest('hex') })}\n`;
+  }
+  // The callback can ignore errors, because pipeline() also passes them to the returned stream.
+  return pipeline(lines, createGzip(CHUNKS), () => {});
+}
+
+/** The records are verified only once the iteration ends. Throws BACKUP_DAMAGED, FORMAT_UNSUPPORTED, USAGE for an unreadable file, and for a wrong or missing key. */
+export async function* readArchive(
+  file: string,
+  keyOf: () => EncryptionKey | undefined = () => undefined,
+): AsyncGenerator<BackupRecord> {
+  // Lets the heap grow faster. With the launcher's small heap, every few records would cause a full garbage collection.
+  setFlagsFromString('--heap-growing-percent=200');
+  const hash = createHash('sha256');
+  let version: number | undefined;
+  let isComplete = false;
+  for await (const line of linesOf(file, keyOf)) {
+    if (version === undefined) {
+      version = tryParseJson(line, z.object({ format: z.literal(FORMAT.format), version: z.number() }))?.version;
+      if (version === undefined) throw damaged(file, 'it has no backup header');
+    } else if (version === FORMAT.version) {
+      const record = tryParseJson(line, recordSchema);
+      isComplete = record === undefined && line === JSON.stringify({ sha256: hash.copy().digest('hex') });
+      if (record !== undefined) yield record;
+      else if (!isComplete) throw damaged(file, 'a record or the checksum is invalid');
+    }
+    hash.update(`${line}\n`);
+  }
+  // Reported after gzip's checksum, so that corruption is not mistaken for a later version.
+  if (version !== undefined && version !== FORMAT.version) {
+    throw new LatticeError('FORMAT_UNSUPPORTED', `${file} has version ${version} (supported: ${FORMAT.version}).`);
+  }
+  if (!isComplete) throw damaged(file, 'it is truncated');
+}
+
+async function* linesOf(file: string, keyOf: () => EncryptionKey | undefined): AsyncGenerator<string> {
+  try {
+    const bytes = statSync(file).isFile() ? readMedium(file) : createReadStream(file);
+    yield* splitLines(pipeline(decryptStream(bytes, keyOf, file), createGunzip(CHUNKS), () => {}));
+  } catch (cause) {
+    if (isRefusedData(cause)) throw cause;
+    if (codeOf(cause) === 'DATA_DAMAGED')
+      throw damaged(file, 'it failed authentication, so it was truncated or changed');
+    if (errnoOf(cause)?.startsWith('Z_')) throw damaged(file, messageOf(cause));
+    throw new LatticeError('USAGE', `Cannot read the backup file ${file}: ${messageOf(cause)}.`, { cause });
+  }
+}
+
+function damaged(file: string, reason: string): LatticeError {
+  return new LatticeError(
+    'BACKUP_DAMAGED',
+    `${file} is damaged or is not a Lattice backup: ${reason}. Nothing was changed.`,
+  );
+}

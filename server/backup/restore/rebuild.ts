@@ -1,0 +1,105 @@
+import { randomUUID } from 'node:crypto';
+import { dirname, join } from 'node:path';
+import { pino } from 'pino';
+import { brokerConfigSchema } from '../../../broker/config/config.ts';
+import { decodeRecord } from '../../../broker/persistence/state/index.ts';
+import { openBrokerData } from '../../../broker/wiring/broker-data.ts';
+import { makePrivateDirectory, writeFileAtomic, writeProtectedFile } from '../../../core/files/index.ts';
+import {
+  coordinatorIn,
+  planMesh,
+  readCounts,
+  readEngines,
+  readSecrets,
+  readSiteName,
+  saveCounts,
+  saveEngines,
+  withNewNamespace,
+} from '../../../core/local-mesh/index.ts';
+import { systemRandom } from '../../../core/random/index.ts';
+import { systemClock } from '../../../core/time/index.ts';
+import { lossMark } from '../../../gateway/cluster/audit-log/index.ts';
+import { writeSeed } from '../../../gateway/cluster/bootstrap/index.ts';
+import type { KeyValue } from '../../../gateway/cluster/coordination/index.ts';
+import { restored } from '../../../gateway/features/restore.ts';
+import type { BackupRecord } from '../archive.ts';
+import { restoreSequences } from './sequences.ts';
+import { markTrial } from './trial.ts';
+
+const ONE_NODE = { brokers: 1, gateways: 1, stores: 1 };
+/** Files that stay unencrypted even in an encrypted data folder. */
+const READABLE_FILE = /^(settings\.yaml|layout\.json|network\.json|.*\.crt)$/;
+const COMMITS_IN_FLIGHT = 200;
+const decoded = (data: string): Buffer => Buffer.from(data, 'base64');
+
+/**
+ * Builds a data folder, except for its store, from a backup's records. The first gateway gets the shared state and the
+ * artifacts; further ones replicate them after the start.
+ */
+export async function rebuildFolder(
+  dataDir: string,
+  records: AsyncIterable<BackupRecord>,
+  options: { singleNode: boolean; trial?: boolean },
+): Promise<void> {
+  const write = async (name: string, data: Buffer): Promise<void> => {
+    await makePrivateDirectory(dirname(join(dataDir, name)));
+    await (READABLE_FILE.test(name) ? writeFileAtomic : writeProtectedFile)(join(dataDir, name), data);
+  };
+  const retained: Buffer[] = [];
+  const state: Buffer[] = [];
+  const keys: KeyValue[] = [];
+  let revision = 0;
+  let hasExternalStore = false;
+  for await (const record of records) {
+    if (record.type === 'site') hasExternalStore = record.externalStore !== undefined;
+    if (record.type === 'file') await write(record.name, decoded(record.data));
+    if (record.type === 'chunk' && record.data !== undefined)
+      await write(`gateway-1/artifacts/${record.hash}`, decoded(record.data));
+    if (record.type === 'retained') retained.push(decoded(record.data));
+    if (record.type === 'state') state.push(decoded(record.data));
+    if (record.type === 'key') keys.push(...restored({ ...record, leaseId: '' }, options));
+    if (record.type === 'revision') revision = record.revision;
+  }
+  await write('gateway-1/state/checkpoint', Buffer.concat(state));
+  if (options.trial) await markTrial(dataDir);
+  // Uses a new etcd prefix or ZooKeeper path, so that the backup's keys stay apart from the original site's.
+  const engines = readEngines(dataDir);
+  if (coordinatorIn(engines)) await saveEngines(dataDir, withNewNamespace(engines, randomUUID()));
+  const counts = options.singleNode ? ONE_NODE : (readCounts(dataDir) ?? ONE_NODE);
+  await saveCounts(dataDir, counts);
+  const { brokers, gateways } = planMesh({ ...counts, devices: 0, demo: false });
+  for (const { id } of gateways) {
+    await makePrivateDirectory(join(dataDir, id));
+    await writeSeed(join(dataDir, id), keys.concat(lossMark(keys)), revision);
+    // Saves the time of the restore. Automations treat all earlier time as an outage, since the backup's device states may be outdated.
+    await writeFileAtomic(join(dataDir, id, 'restored'), String(Math.round(systemClock.wallMs())));
+  }
+  await restoreSequences(dataDir, gateways, hasExternalStore && !options.trial);
+  // Restores the retained messages to every broker, so that each knows the revoked passwords before it accepts a client.
+  for (const { id } of brokers) await restoreRetained(dataDir, id, retained);
+}
+
+async function restoreRetained(dataDir: string, id: string, records: readonly Buffer[]): Promise<void> {
+  const config = brokerConfigSchema.parse({
+    id,
+    site: readSiteName(dataDir),
+    siteKey: readSecrets(dataDir)?.siteKey,
+    dataDir: join(dataDir, id),
+    listen: { port: 0 },
+    limits: { retainedMessagesMax: records.length + 1, retainedBytesMax: Number.MAX_SAFE_INTEGER },
+  });
+  const { store } = await openBrokerData(config, {
+    clock: systemClock,
+    random: systemRandom(),
+    log: pino({ level: 'silent' }),
+  });
+  try {
+    for (let from = 0; from < records.length; from += COMMITS_IN_FLIGHT) {
+      await Promise.all(
+        records.slice(from, from + COMMITS_IN_FLIGHT).map((record) => store.commit(decodeRecord(record))),
+      );
+    }
+  } finally {
+    await store.close();
+  }
+}

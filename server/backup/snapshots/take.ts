@@ -1,0 +1,71 @@
+import { readFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { LatticeError, messageOf } from '../../../core/errors/index.ts';
+import { type EncryptionKey, findKeyNote } from '../../../core/files/index.ts';
+import type { Endpoints } from '../../../core/local-mesh/index.ts';
+import { systemClock } from '../../../core/time/index.ts';
+import type { StoreRemote } from '../../../gateway/features/imports/store-remote.ts';
+import type { StoreListing } from '../../../store/http/snapshot.ts';
+import { betweenEdits } from '../between-edits.ts';
+import { siteRecords } from '../site-records.ts';
+import { Summary } from '../summary.ts';
+import type { SourceStore } from './copy.ts';
+import { machineId } from './lock.ts';
+import { type RunOptions, runSnapshot } from './run.ts';
+import type { Target } from './target.ts';
+
+export interface RunningSite {
+  dataDir: string;
+  endpoints: Endpoints;
+  /** Empty if the store is external. */
+  stores: readonly StoreRemote[];
+}
+
+/** Writes a snapshot of the site to `target`. `attempts` limits the restarts that overlapping edits cause. */
+export async function snapshotSite(
+  { dataDir, endpoints, stores: remotes }: RunningSite,
+  target: Target,
+  key: EncryptionKey | undefined,
+  options: RunOptions,
+  attempts?: number,
+) {
+  const source = {
+    site: endpoints.site,
+    place: `${machineId()}:${dataDir}`,
+    isEncrypted: findKeyNote(dataDir) !== undefined,
+    clock: systemClock,
+    restoredMs: await readFile(join(dataDir, 'gateway-1', 'restored'), 'utf8').then(Number, () => 0),
+  };
+  return betweenEdits(
+    endpoints,
+    async (missing, verify) => {
+      const summary = new Summary();
+      const records = summary.track(siteRecords(endpoints, missing));
+      const stores = remotes.filter(({ isOffline }) => !isOffline).map(sourceOf);
+      return {
+        summary,
+        ...(await runSnapshot(target, key, { ...source, records, missing, verify, stores }, options)),
+      };
+    },
+    attempts,
+  );
+}
+
+function sourceOf(store: StoreRemote): SourceStore {
+  return {
+    name: store.id,
+    list: () =>
+      store.ask('POST', '/store/snapshot').catch((error: unknown) => {
+        if (!messageOf(error).includes('HTTP 404')) throw error;
+        throw new LatticeError(
+          'BACKUP_FAILED',
+          `${store.id} runs a release without snapshots. Upgrade it, or back up to a file.`,
+        );
+      }) as Promise<StoreListing>,
+    async read(id, version) {
+      const response = await store.open('GET', '/store/snapshot', { file: String(id), version });
+      const piece = Buffer.concat(await response.toArray());
+      return piece.length > 0 ? piece : undefined;
+    },
+  };
+}
