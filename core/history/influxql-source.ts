@@ -1,12 +1,10 @@
 import { messageOf } from '../errors/index.ts';
-import { quoteIdentifier, type ReadScan, type Series } from '../store-client/index.ts';
+import { quoteIdentifier, quoteLiteral, type ReadScan, type Series } from '../store-client/index.ts';
 import { bucketStart, DAY_MS } from '../time/index.ts';
 import { columnSource, type PlainSource } from './column-source.ts';
 import { type FieldRow, PAGE_STEPS, PAGE_VALUES, READING, type Scan, type SurveySource } from './source.ts';
 
 const DAYS_MAX = 40;
-
-const quoted = (text: string): string => `'${text.replace(/['\\]/g, '\\$&').replace(/\n/g, '\\n')}'`;
 
 /** Reads the embedded store or InfluxDB in short queries, so that a slow client holds nothing in the store. */
 export function influxQlSource(
@@ -24,7 +22,7 @@ export function influxQlSource(
   const levels = hasRollups ? (['1h', undefined] as const) : [undefined];
   const table = (level: Scan['level']): string => `FROM ${level ? `"${level}".` : ''}"${READING}"`;
   const from = ({ device, level }: Pick<Scan, 'device' | 'level'>): string =>
-    `${table(level)} WHERE "site" = ${quoted(site)} AND "device" = ${quoted(device)}`;
+    `${table(level)} WHERE "site" = ${quoteLiteral(site)} AND "device" = ${quoteLiteral(device)}`;
   const select = async (scan: Scan, rest: string, columns = scan.fields.map(quoteIdentifier)): Promise<FieldRow[]> => {
     if (scan.fromMs >= scan.toMs || columns.length === 0) return [];
     const times = `time >= ${BigInt(scan.fromMs) * 1_000_000n} AND time < ${BigInt(scan.toMs) * 1_000_000n}`;
@@ -47,12 +45,14 @@ export function influxQlSource(
     only?: readonly string[],
   ): Promise<Map<string, Map<string, boolean>>> {
     const found = new Map(devices.map((device) => [device, new Map<string, boolean>()]));
-    const anyOf = devices.map((device) => `"device" = ${quoted(device)}`).join(' OR ');
+    const anyOf = devices.map((device) => `"device" = ${quoteLiteral(device)}`).join(' OR ');
     const selected = devices.length === 1 ? anyOf : `(${anyOf}) GROUP BY "device"`;
     for (const level of levels) {
       const pattern = (only && hasRollups ? `^(${only.join('|')})` : '') + (level ? '_last' : '');
       const last = `SELECT last(${pattern ? `/${pattern}$/` : '*'}) ${table(level)}`;
-      for (const { tags, columns, values } of await all(`${last} WHERE "site" = ${quoted(site)} AND ${selected}`)) {
+      for (const { tags, columns, values } of await all(
+        `${last} WHERE "site" = ${quoteLiteral(site)} AND ${selected}`,
+      )) {
         const fields = found.get(tags?.['device'] ?? (devices[0] as string));
         for (const [at, value] of (values[0] ?? []).entries()) {
           const name = columns[at]?.slice('last_'.length, level && -'_last'.length);
@@ -80,14 +80,16 @@ export function influxQlSource(
       const devices = new Set<string>();
       for (const level of levels) {
         const last = `SELECT last(${quoteIdentifier(level ? `${field}_last` : field)}) ${table(level)}`;
-        for (const { tags, values } of await all(`${last} WHERE "site" = ${quoted(site)}${times} GROUP BY "device"`))
+        for (const { tags, values } of await all(
+          `${last} WHERE "site" = ${quoteLiteral(site)}${times} GROUP BY "device"`,
+        ))
           if (tags?.['device'] && typeof values[0]?.[1] === 'number') devices.add(tags['device']);
       }
       return [...devices];
     },
     async devices() {
       // Without a time condition, InfluxDB 3 lists only the devices of the last day.
-      const where = `WHERE "site" = ${quoted(site)} AND time > 0`;
+      const where = `WHERE "site" = ${quoteLiteral(site)} AND time > 0`;
       const tags = await run(`SHOW TAG VALUES FROM "${READING}" WITH KEY = "device" ${where}`);
       return (tags?.values ?? []).map(([, name]) => String(name));
     },

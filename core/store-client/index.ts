@@ -15,7 +15,6 @@ export { DRIVERS, type Driver, driverAt, type OutputDescriptor, outputOf, type S
 export {
   escapeMeasurement,
   escapeName,
-  quoteIdentifier,
   quoteString,
   unescapeFieldName,
   unescapeMeasurement,
@@ -34,6 +33,7 @@ export {
   unreachableAt,
 } from './http-client.ts';
 export { type ImportedDevice, importedDevices } from './imported-devices.ts';
+export { quoteIdentifier, quoteLiteral, regexOfAny } from './influxql-quoting.ts';
 export { COUNT_DELETED, countReadings, policyDurationMs } from './influxql-reader.ts';
 export { type LocalRequest, type LocalResponse, LocalStore, localStoreAt } from './local-store.ts';
 export { MetricsQlReader } from './metricsql-reader.ts';

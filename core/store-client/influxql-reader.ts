@@ -5,8 +5,8 @@ import { isMeshName, MEASUREMENTS, ROLLUP_PARTS, type RollupLevel, rollupField }
 import { HOUR_MS, minus } from '../time/index.ts';
 import { agreedDays, type Days, type DaysQuery, readDays } from './days.ts';
 import { outputOf } from './descriptors.ts';
-import { quoteIdentifier } from './escape.ts';
 import { type Answer, HttpClient, unreachableAt } from './http-client.ts';
+import { quoteIdentifier, quoteLiteral } from './influxql-quoting.ts';
 import { responseSchema, type Series } from './query.ts';
 import {
   type Bucket,
@@ -235,6 +235,5 @@ export function policyDurationMs(text: string): number {
 }
 
 export function whereOf({ site, device, fromMs, toMs }: MetricRange): string {
-  const text = (value: string): string => `'${value.replace(/['\\]/g, '\\$&').replace(/\n/g, '\\n')}'`;
-  return `WHERE "site" = ${text(site)} AND "device" = ${text(device)} AND time >= ${fromMs}ms AND time <= ${toMs}ms`;
+  return `WHERE "site" = ${quoteLiteral(site)} AND "device" = ${quoteLiteral(device)} AND time >= ${fromMs}ms AND time <= ${toMs}ms`;
 }

@@ -1,5 +1,5 @@
 import { textField } from '../protocol/index.ts';
-import { quoteIdentifier } from './escape.ts';
+import { quoteIdentifier } from './influxql-quoting.ts';
 import { whereOf } from './influxql-reader.ts';
 import type { EngineReader, MetricRange } from './reader.ts';
 

@@ -5,13 +5,15 @@ import {
   createReader,
   type EngineReader,
   MetricsQlReader,
+  quoteIdentifier,
+  quoteLiteral,
   type SettledLosses,
   type StoreConfig,
   type StoreDeps,
 } from '../../core/store-client/index.ts';
 import { getOrCreate } from '../../core/structures/index.ts';
 import { DAY_MS, HOUR_MS, type Span } from '../../core/time/index.ts';
-import { literal, sourceOf } from '../edits/index.ts';
+import { sourceOf } from '../edits/index.ts';
 import { EmbeddedStoreClient, pointsOf } from '../outputs/index.ts';
 
 export const PAGE_VALUES = 50_000;
@@ -26,7 +28,9 @@ export interface Series {
 }
 
 export function clauseOf({ tags, measurement, policy }: Series, [fromMs, toMs]: Span): string {
-  const anyOf = Object.entries(tags).map(([tag, all]) => all.map((one) => `"${tag}" = ${literal(one)}`).join(' OR '));
+  const anyOf = Object.entries(tags).map(([tag, all]) =>
+    all.map((one) => `"${tag}" = ${quoteLiteral(one)}`).join(' OR '),
+  );
   return `FROM ${sourceOf(policy, measurement)} WHERE (${anyOf.join(') AND (')}) AND time >= ${fromMs}ms AND time < ${toMs}ms`;
 }
 
@@ -138,14 +142,14 @@ export class Archive {
   async devices(site: string): Promise<string[]> {
     if (this.victoria) return this.victoria.labelValues('device', MEASUREMENTS.reading, { site });
     const from = `"${MEASUREMENTS.reading}", "${MEASUREMENTS.deletion}"`;
-    const statement = `SHOW TAG VALUES FROM ${from} WITH KEY = "device" WHERE "site" = ${literal(site)}`;
+    const statement = `SHOW TAG VALUES FROM ${from} WITH KEY = "device" WHERE "site" = ${quoteLiteral(site)}`;
     const found = await this.#any(({ client }) => client.query(statement));
     return found.flatMap(({ values }) => values.map(([, device]) => String(device)));
   }
 
   async has(series: Series, span: Span, field: string, value: number): Promise<boolean> {
     if (this.victoria) return (await this.read(series, span)).some(({ fields }) => fields[field] === value);
-    const statement = `SELECT "${field}" ${clauseOf(series, span)} AND "${field}" = ${value} ORDER BY time DESC LIMIT 1`;
+    const statement = `SELECT ${quoteIdentifier(field)} ${clauseOf(series, span)} AND ${quoteIdentifier(field)} = ${value} ORDER BY time DESC LIMIT 1`;
     return (await this.#any(({ client }) => client.query(statement))).length > 0;
   }
 

@@ -10,7 +10,7 @@ export {
   type Replacement,
 } from './log.ts';
 export { DeviceNames, type NameUse } from './names.ts';
-export { devicesIn, levelsIn, literal, sourceOf } from './queries.ts';
+export { devicesIn, levelsIn, sourceOf } from './queries.ts';
 export { EditRunner } from './runner.ts';
 export { type AddMove, type Requester, SiteEdits } from './site-edits.ts';
 export { editedStores } from './stores.ts';

@@ -8,10 +8,10 @@ import {
 } from '../../core/history/index.ts';
 import type { DeleteMatch } from '../../core/operations/edits.ts';
 import { isRawField, rollupField, textField, unicodeForms } from '../../core/protocol/index.ts';
-import { quoteIdentifier } from '../../core/store-client/index.ts';
+import { quoteIdentifier, quoteLiteral, regexOfAny } from '../../core/store-client/index.ts';
 import { bucketStart, HOUR_MS, type Span } from '../../core/time/index.ts';
 import type { Deletion } from './log.ts';
-import { devicesIn, endMsOf, fieldsIn, levelsIn, literal, type Reader, sourceOf } from './queries.ts';
+import { devicesIn, endMsOf, fieldsIn, levelsIn, type Reader, sourceOf } from './queries.ts';
 
 const SAMPLES = 3;
 const WINDOWS = 400;
@@ -30,8 +30,7 @@ export async function previewDeletion(store: Reader, site: string, deletion: Omi
   const devices = known.devices.filter((name) => deletion.devices.some((pattern) => matchesPattern(pattern, name)));
   const matches: DeleteMatch[] = [];
   if (devices.length === 0) return { matches, known };
-  const named = devices.map((name) => name.replace(/[^\w-]/gu, (sign) => `\\x{${sign.codePointAt(0)?.toString(16)}}`));
-  const ofDevices = `"site" = ${literal(site)} AND "device" =~ /^(${named.join('|')})$/`;
+  const ofDevices = `"site" = ${quoteLiteral(site)} AND "device" =~ ${regexOfAny(devices)}`;
   const oldestMs = Math.min(toMs, (await endMsOf(store, ofDevices, 'ASC')) ?? toMs);
   const expiredMs = bucketStart(oldestMs, HOUR_MS);
   // A companion goes with its metric, and is not listed beside it.

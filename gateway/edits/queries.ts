@@ -1,13 +1,12 @@
 import type { Erasure } from '../../core/history/index.ts';
 import { MEASUREMENTS, ROLLUP_LEVELS, type RollupLevel } from '../../core/protocol/index.ts';
-import { quoteIdentifier } from '../../core/store-client/index.ts';
+import { quoteIdentifier, quoteLiteral } from '../../core/store-client/index.ts';
 import { type RepairSide, readPolicies } from '../outputs/index.ts';
 
 export type Reader = Pick<RepairSide, 'query' | 'database'>;
 
-export const literal = (text: string): string => `'${text.replace(/['\\]/g, '\\$&').replace(/\n/g, '\\n')}'`;
 export const ofDevice = (site: string, device: string): string =>
-  `"site" = ${literal(site)} AND "device" = ${literal(device)}`;
+  `"site" = ${quoteLiteral(site)} AND "device" = ${quoteLiteral(device)}`;
 
 /** The raw readings, or those of a retention policy. */
 export const sourceOf = (policy?: string, measurement: string = MEASUREMENTS.reading): string =>
@@ -30,7 +29,7 @@ export async function fieldsIn(
 
 /** The devices with readings or rollups. */
 export async function devicesIn(store: Pick<Reader, 'query'>, site: string): Promise<string[]> {
-  const statement = `SHOW TAG VALUES FROM ${sourceOf()} WITH KEY = "device" WHERE "site" = ${literal(site)}`;
+  const statement = `SHOW TAG VALUES FROM ${sourceOf()} WITH KEY = "device" WHERE "site" = ${quoteLiteral(site)}`;
   return ((await store.query(statement))[0]?.values ?? []).map(([, device]) => String(device));
 }
 

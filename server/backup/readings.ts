@@ -7,6 +7,7 @@ import type { Endpoints } from '../../core/local-mesh/index.ts';
 import { queryStore } from '../../core/local-mesh/store-query.ts';
 import { GATEWAY } from '../../core/operations/gateway.ts';
 import { type GatewayStatus, meshDelivery } from '../../core/protocol/index.ts';
+import { quoteIdentifier } from '../../core/store-client/index.ts';
 import { type Clock, delay } from '../../core/time/index.ts';
 import { bodiesOf } from '../../gateway/features/imports/bodies.ts';
 import type { StoreRemote } from '../../gateway/features/imports/store-remote.ts';
@@ -69,7 +70,7 @@ function shardViews(statuses: Views) {
 export async function* exportStore(endpoints: Endpoints, store: StoreRemote): AsyncGenerator<BackupRecord> {
   const rows = async (statement: string) => (await queryStore(endpoints, statement))[0]?.values ?? [];
   for (const database of (await rows('SHOW DATABASES')).map(([name]) => String(name))) {
-    const policies = (await rows(`SHOW RETENTION POLICIES ON ${JSON.stringify(database)}`)).map((row) => ({
+    const policies = (await rows(`SHOW RETENTION POLICIES ON ${quoteIdentifier(database)}`)).map((row) => ({
       name: String(row[0]),
       durationS: secondsOf(String(row[1])),
       isDefault: row.at(-1) === true,

@@ -1,4 +1,4 @@
-import { escapeName, quoteString } from '../../core/store-client/index.ts';
+import { escapeName, quoteIdentifier, quoteString } from '../../core/store-client/index.ts';
 import type { Database, Engine, Field, FieldValue, RetentionPolicy, ScanRow } from './types.ts';
 
 const PAGE_ROWS = 4_096;
@@ -9,11 +9,11 @@ const NS_PER_HOUR = 3_600_000_000_000n;
  * https://docs.influxdata.com/influxdb/v1/tools/influx-cli/use-influx-cli/#import-data
  */
 export async function* exportDatabase(database: Database): AsyncGenerator<string> {
-  const name = quoted(database.name);
+  const name = quoteIdentifier(database.name);
   yield `# DDL\nCREATE DATABASE ${name}\n`;
   for (const policy of database.policies) {
     const duration = policy.durationNs === 0n ? 'INF' : `${policy.durationNs / NS_PER_HOUR || 1n}h`;
-    yield `CREATE RETENTION POLICY ${quoted(policy.name)} ON ${name} DURATION ${duration} REPLICATION 1${
+    yield `CREATE RETENTION POLICY ${quoteIdentifier(policy.name)} ON ${name} DURATION ${duration} REPLICATION 1${
       policy.isDefault ? ' DEFAULT' : ''
     }\n`;
   }
@@ -73,8 +73,4 @@ export function linesOf(key: string, fields: readonly Field[], rows: readonly Sc
 function valueText(value: FieldValue, { type }: Field): string {
   if (type === 'string') return quoteString(String(value));
   return type === 'integer' ? `${value}i` : String(value);
-}
-
-function quoted(name: string): string {
-  return `"${name.replace(/["\\]/g, '\\$&')}"`;
 }

@@ -10,6 +10,7 @@ import {
   type HttpRequest,
   outputOf,
   quoteIdentifier,
+  quoteLiteral,
   resultSchema,
   unreachableAt,
 } from '../../../core/store-client/index.ts';
@@ -121,8 +122,8 @@ async function influxAccounts({ store }: Endpoints, dataDir: string): Promise<Ac
       const user = quoteIdentifier(username);
       for (const statement of [
         isSuitable(username)
-          ? `SET PASSWORD FOR ${user} = '${password}'`
-          : `CREATE USER ${user} WITH PASSWORD '${password}'`,
+          ? `SET PASSWORD FOR ${user} = ${quoteLiteral(password)}`
+          : `CREATE USER ${user} WITH PASSWORD ${quoteLiteral(password)}`,
         `GRANT READ ON ${quoteIdentifier(store.db)} TO ${user}`,
       ]) {
         const { error } = await execute(statement);

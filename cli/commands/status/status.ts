@@ -28,7 +28,13 @@ import {
   type ReadingAccount,
 } from '../../../core/protocol/index.ts';
 import { movesShards, storeShortfall, verdictOf } from '../../../core/protocol/verdict.ts';
-import { COUNT_DELETED, countReadings, outputOf, type Series } from '../../../core/store-client/index.ts';
+import {
+  COUNT_DELETED,
+  countReadings,
+  outputOf,
+  quoteIdentifier,
+  type Series,
+} from '../../../core/store-client/index.ts';
 import { type Clock, delay, systemClock } from '../../../core/time/index.ts';
 import { TRIAL_NOTICE } from '../../../core/trial/index.ts';
 import { floatingFault } from '../../clients/floating-address.ts';
@@ -274,7 +280,7 @@ async function askStore(endpoints: Endpoints): Promise<StoreAnswer> {
   try {
     const [counts, policies] = await Promise.all([
       countStored(endpoints),
-      queryStore(endpoints, `SHOW RETENTION POLICIES ON "${endpoints.store.db}"`),
+      queryStore(endpoints, `SHOW RETENTION POLICIES ON ${quoteIdentifier(endpoints.store.db)}`),
     ]);
     // Asked after the count, so that a deletion in between does not show as a loss.
     const [, numbered, points] = (await queryStore(endpoints, COUNT_DELETED))[0]?.values[0] ?? [];

@@ -1,8 +1,12 @@
-import { type Bucket, type EngineReader, type MetricRange, quoteIdentifier } from '../../../core/store-client/index.ts';
+import {
+  type Bucket,
+  type EngineReader,
+  type MetricRange,
+  quoteIdentifier,
+  quoteLiteral,
+} from '../../../core/store-client/index.ts';
 
 export type Extremes = Map<string, Pick<Bucket, 'startMs' | 'mean' | 'min' | 'max'>[]>;
-
-const quoted = (text: string): string => `'${text.replace(/['\\]/g, '\\$&')}'`;
 
 /** The buckets of one metric's raw readings, by device. One query, except on a store without InfluxQL. */
 export async function readExtremes(
@@ -18,8 +22,8 @@ export async function readExtremes(
   }
   const parts = ['mean', 'min', 'max'].map((part) => `${part}(${quoteIdentifier(range.metric)})`);
   const series = await reader.query(
-    `SELECT ${parts.join(', ')} FROM ${quoteIdentifier(range.measurement)} WHERE "site" = ${quoted(range.site)} ` +
-      `AND (${devices.map((device) => `"device" = ${quoted(device)}`).join(' OR ')}) ` +
+    `SELECT ${parts.join(', ')} FROM ${quoteIdentifier(range.measurement)} WHERE "site" = ${quoteLiteral(range.site)} ` +
+      `AND (${devices.map((device) => `"device" = ${quoteLiteral(device)}`).join(' OR ')}) ` +
       `AND time >= ${range.fromMs}ms AND time <= ${range.toMs}ms GROUP BY time(${bucketMs}ms), "device" fill(none)`,
   );
   for (const { tags, values } of series) {

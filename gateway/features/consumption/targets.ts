@@ -6,6 +6,7 @@ import {
   MetricsQlReader,
   outputOf,
   PEEKS_MAX,
+  quoteLiteral,
   type StoreConfig,
   type StoreDeps,
   type WatchRequest,
@@ -13,7 +14,7 @@ import {
 } from '../../../core/store-client/index.ts';
 import { bucketStart, DAY_MS, delay } from '../../../core/time/index.ts';
 import { tagOf } from '../../admin/index.ts';
-import { literal, sourceOf } from '../../edits/index.ts';
+import { sourceOf } from '../../edits/index.ts';
 import {
   createStore,
   readPolicies,
@@ -108,7 +109,8 @@ function overwritingTarget(config: StoreConfig, context: Context, member: string
   const { site, signal, rollupKeepMs } = context;
   const [store, side] = [createStore(config, context), repairSide(config, context, member)];
   const query = (statement: string) => (side ?? store).query(statement, signal);
-  const equal = (tags: Partial<Tags>) => Object.entries(tags).map(([key, value]) => `"${key}" = ${literal(value)}`);
+  const equal = (tags: Partial<Tags>) =>
+    Object.entries(tags).map(([key, value]) => `"${key}" = ${quoteLiteral(value)}`);
   const where = (tags: Partial<Tags>, range?: TimeRange): string => {
     const times = range ? [`time >= ${nsOf(range.fromMs)}`, `time < ${nsOf(range.toMs)}`] : [];
     return `WHERE ${[...equal(tags), ...times].join(' AND ')}`;
@@ -156,7 +158,7 @@ function overwritingTarget(config: StoreConfig, context: Context, member: string
     readSteps,
     async readSums(tags, range, timeZone) {
       const columns = `count("amount"), ${AMOUNTS.fields.map((field) => `sum("${field}")`).join()}`;
-      const grouping = `, time(1d) fill(none) tz(${literal(timeZone)})`;
+      const grouping = `, time(1d) fill(none) tz(${quoteLiteral(timeZone)})`;
       return (await rowsOf({ columns, table: AMOUNTS, tags, range, grouping })).map((row) => row.map(Number));
     },
     peek: batched<Tags, WatchResponse>(PEEKS_MAX, async ([tags, ...rest]) => {

@@ -1,5 +1,5 @@
 import { isView, type Point, ROLLUP_LEVELS, rollupField } from '../../../core/protocol/index.ts';
-import { quoteIdentifier } from '../../../core/store-client/index.ts';
+import { quoteIdentifier, quoteLiteral } from '../../../core/store-client/index.ts';
 import type { ExactSeries } from './side.ts';
 
 export interface RepairField {
@@ -124,7 +124,7 @@ export function pointsStatement(
   [fromMs, toMs]: Stretch,
   devices: readonly string[],
 ): string {
-  const quoted = devices.map((device) => `"${GROUP}" = '${device.replace(/['\\]/g, '\\$&')}'`);
+  const quoted = devices.map((device) => `"${GROUP}" = ${quoteLiteral(device)}`);
   return (
     `SELECT * FROM ${sourceOf(policy, measurement)} ` +
     `WHERE time >= ${fromMs}ms AND time < ${toMs}ms${quoted.length === 0 ? '' : ` AND (${quoted.join(' OR ')})`} GROUP BY *`

@@ -1,3 +1,4 @@
+import { quoteLiteral } from '../../../core/store-client/index.ts';
 import type { RepairSide } from '../../outputs/index.ts';
 
 export type Deleter = Pick<RepairSide, 'readExact' | 'query' | 'close'>;
@@ -7,8 +8,6 @@ const PAGE_POINTS = 2_000;
 const STATEMENTS_PER_REQUEST = 50;
 /** A DELETE's time range must stay this far from the present, or it could remove a point written between the query and the delete. */
 const PRESENT_NS = 60_000_000_000n;
-
-const literal = (text: string): string => `'${text.replace(/['\\]/g, '\\$&')}'`;
 
 /**
  * Deletes exactly the given points of a device, which may lie between others. Each unbroken run of them takes one DELETE.
@@ -20,7 +19,7 @@ export async function removePoints(
   nowMs: number,
   signal: AbortSignal,
 ): Promise<number> {
-  const series = `FROM "${measurement}" WHERE "site" = ${literal(site)} AND "device" = ${literal(device)}`;
+  const series = `FROM "${measurement}" WHERE "site" = ${quoteLiteral(site)} AND "device" = ${quoteLiteral(device)}`;
   const within = (fromNs: bigint, toNs: bigint): string => `${series} AND time >= ${fromNs} AND time <= ${toNs}`;
   const wanted = new Set(timesNs);
   const lastNs = timesNs.reduce((one, other) => (one > other ? one : other));

@@ -1,8 +1,7 @@
 import { LatticeError } from '../../../core/errors/index.ts';
 import { compareBytes, formatSeriesKey } from '../../../core/line-protocol/index.ts';
 import type { Point } from '../../../core/protocol/index.ts';
-import { quoteIdentifier as quoted } from '../../../core/store-client/index.ts';
-import { literal } from '../../../gateway/edits/index.ts';
+import { quoteIdentifier as quoted, quoteLiteral } from '../../../core/store-client/index.ts';
 import { encodePoint, pointsOf, type RepairSide, readPolicies } from '../../../gateway/outputs/index.ts';
 import type { Engine } from '../../../store/engine/index.ts';
 import type { Place } from '../../../store/group/member.ts';
@@ -81,7 +80,7 @@ export function remoteStore(clientOf: (database: string) => RepairSide): PointSt
   return {
     async read(stretch) {
       const { database, policy, measurement, tags, fromNs, toNs } = stretch;
-      const ofTags = Object.entries(tags).map(([name, value]) => `${quoted(name)}::tag = ${literal(value)} AND `);
+      const ofTags = Object.entries(tags).map(([name, value]) => `${quoted(name)}::tag = ${quoteLiteral(value)} AND `);
       const found = await clientOf(database).readExact(
         `SELECT *::field FROM ${quoted(policy)}.${quoted(measurement)} WHERE ${ofTags.join('')}time >= ${fromNs} AND time <= ${toNs} GROUP BY * LIMIT ${PAGE_ROWS}`,
       );

@@ -1,4 +1,5 @@
 import { MEASUREMENTS } from '../../../core/protocol/index.ts';
+import { systemRandom } from '../../../core/random/index.ts';
 import {
   createReader,
   type EngineReader,
@@ -7,7 +8,6 @@ import {
   type StoreConfig,
 } from '../../../core/store-client/index.ts';
 import { DAY_MS, systemClock } from '../../../core/time/index.ts';
-import { literal } from '../../../gateway/edits/index.ts';
 import { type Restored, UNKNOWN_BOOT } from '../../../gateway/pipeline/accounting/index.ts';
 
 /** Only a device's newest rows are read, so that the cost does not grow with its history. */
@@ -36,12 +36,12 @@ export async function* externalSequences(store: StoreConfig, site: string): Asyn
 async function* fromInflux(reader: EngineReader, site: string): AsyncGenerator<Sequences> {
   const rows = async (statement: string) => (await reader.query?.(statement))?.[0]?.values ?? [];
   // Without a time condition, InfluxDB 3 lists only the last day's values.
-  const where = `WHERE time > 0 AND "site" = ${literal(site)}`;
+  const where = `WHERE time > 0 AND "site" = ${quoteLiteral(site)}`;
   const devicesIn = async (from: string) =>
     (await rows(`SHOW TAG VALUES FROM "${from}" WITH KEY = "device" ${where}`)).map(([, name]) => String(name));
   const edited = await devicesIn(MEASUREMENTS.deletion);
   for (const device of await devicesIn(MEASUREMENTS.reading)) {
-    const newest = `${where} AND "device" = ${literal(device)} ORDER BY time DESC LIMIT ${ROWS_MAX}`;
+    const newest = `${where} AND "device" = ${quoteLiteral(device)} ORDER BY time DESC LIMIT ${ROWS_MAX}`;
     const ranges = async (fields: string, measurement: string) =>
       (await rows(`SELECT "boot", ${fields} FROM "${measurement}" ${newest}`)).flatMap(
         ([atMs, boot, from, to = from]): Range[] =>

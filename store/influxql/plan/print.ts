@@ -1,3 +1,4 @@
+import { quoteIdentifier, quoteLiteral } from '../../../core/store-client/index.ts';
 import type { CallExpr, Expr } from '../ast.ts';
 import { isReserved } from '../cursor.ts';
 
@@ -18,7 +19,7 @@ export function print(expr: Expr): string {
     case 'boolean':
       return String(expr.value);
     case 'string':
-      return `'${expr.value.replaceAll('\\', '\\\\').replaceAll('\n', '\\n').replaceAll("'", "\\'")}'`;
+      return quoteLiteral(expr.value);
     case 'duration':
       return printDuration(expr.ns);
     case 'regex':
@@ -33,8 +34,7 @@ function printCall(call: CallExpr): string {
 }
 
 function printName(name: string): string {
-  if (/^[A-Za-z_][A-Za-z0-9_]*$/.test(name) && !isReserved(name)) return name;
-  return `"${name.replaceAll('\\', '\\\\').replaceAll('\n', '\\n').replaceAll('"', '\\"')}"`;
+  return /^[A-Za-z_][A-Za-z0-9_]*$/.test(name) && !isReserved(name) ? name : quoteIdentifier(name);
 }
 
 const UNITS = [
