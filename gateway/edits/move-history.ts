@@ -2,7 +2,13 @@ import { isDeepStrictEqual } from 'node:util';
 import { LatticeError } from '../../core/errors/index.ts';
 import { ALL_TIME, msOf } from '../../core/history/index.ts';
 import { MEASUREMENTS, type Point, ROLLUP_LEVELS, ROLLUP_PARTS, rollupField } from '../../core/protocol/index.ts';
-import { type EmbeddedStoreClient, pointsOf, type RepairSide, readPolicies } from '../outputs/index.ts';
+import {
+  type EmbeddedStoreClient,
+  isBeyondRetention,
+  pointsOf,
+  type RepairSide,
+  readPolicies,
+} from '../outputs/index.ts';
 import type { Move } from './log.ts';
 import { fieldsIn, ofDevice, sourceOf } from './queries.ts';
 
@@ -103,7 +109,7 @@ async function copy({ to }: Move, where: string, policy: string | undefined, opt
     if (sharedMs.length > 0) await options.onStaleRollups?.(sharedMs);
     const left = written.filter(({ fields }) => Object.keys(fields).length > 0);
     const { rejected } = await target.writeTo(left, { signal, ...(policy && { policy }) });
-    const refusal = rejected.find(({ reason }) => !reason.includes('beyond retention'));
+    const refusal = rejected.find(({ reason }) => !isBeyondRetention(reason));
     if (refusal !== undefined) throw new LatticeError('STORE_REJECTED', `${target.name}: ${refusal.reason}`);
     const reached = dayOf(msOf({ timeNs: lastNs }));
     onProgress(`${policy === undefined ? `${measurement}s` : `${policy} rollups`} copied up to ${reached}`);

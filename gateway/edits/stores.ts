@@ -3,7 +3,7 @@ import { ALL_TIME, deletedFields, isWholeReading, markOf, matchesPattern } from 
 import { MEASUREMENTS, ROLLUP_BUCKET_MS } from '../../core/protocol/index.ts';
 import { outputOf, Placement, partOf, type StoreConfig, type StoreDeps } from '../../core/store-client/index.ts';
 import { bucketStart } from '../../core/time/index.ts';
-import { EmbeddedStoreClient, pointsOf } from '../outputs/index.ts';
+import { EmbeddedStoreClient, isBeyondRetention, pointsOf } from '../outputs/index.ts';
 import { EditedCopy } from './edited-copy.ts';
 import type { Deletion, Edit } from './log.ts';
 import { dayOf, moveHistory, type Work } from './move-history.ts';
@@ -89,7 +89,7 @@ export class EditedStore {
         if (page === undefined) break;
         const points = pointsOf(place, { ...page, tags: { device, site } });
         const marks = points.map((point) => markOf(point, edit, deletedFields(point.fields)));
-        const refusal = (await client.write(marks, signal)).rejected.find(({ reason }) => !/retention/.test(reason));
+        const refusal = (await client.write(marks, signal)).rejected.find(({ reason }) => !isBeyondRetention(reason));
         if (refusal !== undefined) throw new LatticeError('STORE_REJECTED', refusal.reason);
         after = ` AND time > ${points.at(-1)?.timeNs}`;
       }

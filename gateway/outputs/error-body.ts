@@ -35,9 +35,12 @@ export function cleanReason(text: string): string {
 
 export const codeIn = (body: string): unknown => parse(body).code;
 
+/** Whether a store rejected a point for being older than its retention. Each engine and version has its own words for it. */
+export const isBeyondRetention = (reason: string): boolean => /(beyond|outside)\b.{0,20}\bretention/i.test(reason);
+
 /** How InfluxDB 2 and 3, QuestDB and GreptimeDB describe a fault in the lines. "Column 7" is a position in some parser's input. */
 const POINT_FAULT =
-  /unable to parse '|partial write|line protocol|write_lp|field type|schema conflict|series key|\bcolumns?\b(?! \d)|number of (tables|fields)|outside (of )?(the )?retention|beyond retention/i;
+  /unable to parse '|partial write|line protocol|write_lp|field type|schema conflict|series key|\bcolumns?\b(?! \d)|number of (tables|fields)/i;
 /** InfluxDB 3 reports its database limit as an error in each line, but the points are not at fault. */
 const DATABASE_LIMIT = /Adding a new database would exceed/;
 
@@ -55,6 +58,7 @@ export function rejectsPoints({ status, body, isFromInflux }: Answer): boolean {
   if (status === 413) return isFromInflux || code === 'request too large' || reason.startsWith('max request size (');
   if (DATABASE_LIMIT.test(reason)) return false;
   if (status === 422 && code === 'unprocessable entity') return true;
-  if (code === 'invalid' || data !== undefined) return POINT_FAULT.test(reason);
-  return isFromInflux || (error !== undefined && POINT_FAULT.test(reason));
+  const isPointFault = POINT_FAULT.test(reason) || isBeyondRetention(reason);
+  if (code === 'invalid' || data !== undefined) return isPointFault;
+  return isFromInflux || (error !== undefined && isPointFault);
 }

@@ -16,6 +16,7 @@ export {
   rollupMembers,
 } from './create.ts';
 export { EmbeddedStoreClient } from './embedded-client/store.ts';
+export { isBeyondRetention } from './error-body.ts';
 export { encodePoint } from './line-protocol/index.ts';
 export { type Policy, readPolicies, settlePolicy } from './policies.ts';
 export { absentFrom, pointsOf, type RepairCounts, type RepairSide, repair } from './repair/index.ts';

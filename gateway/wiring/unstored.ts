@@ -2,6 +2,7 @@ import { codeOf, ERROR_CODES, LatticeError, messageOf } from '../../core/errors/
 import { type DeviceOutcome, deviceKey, type StampedReading, sourceOfTopic } from '../../core/protocol/index.ts';
 import type { Clock } from '../../core/time/index.ts';
 import type { GatewayConfig } from '../config.ts';
+import { isBeyondRetention } from '../outputs/index.ts';
 import { isCounted, type Readable } from '../pipeline/buffer/index.ts';
 import type { Recovered } from '../pipeline/checkpoint/index.ts';
 import {
@@ -160,5 +161,5 @@ export class Unstored {
  * 1970. It could never be replayed, so it is only counted, among the store's rejections.
  */
 function isExpiredHealth({ record, reason }: RejectedRecord): boolean {
-  return record.type === 'health' && /(beyond|outside)\b.{0,20}\bretention/i.test(reason);
+  return record.type === 'health' && isBeyondRetention(reason);
 }

@@ -17,6 +17,7 @@ import { tagOf } from '../../admin/index.ts';
 import { sourceOf } from '../../edits/index.ts';
 import {
   createStore,
+  isBeyondRetention,
   readPolicies,
   repairSide,
   settlePolicy,
@@ -297,6 +298,6 @@ function pointsOf({ measurement }: Table, tags: Tags, slots: Slots, timeOf: (slo
 
 /** Throws if the store rejected a point, unless the point is older than the retention, as the start of the oldest day may be. */
 function checkWritten({ rejected }: WriteResult): void {
-  const refusal = rejected.find(({ reason }) => !/beyond .*retention/.test(reason));
+  const refusal = rejected.find(({ reason }) => !isBeyondRetention(reason));
   if (refusal !== undefined) throw new LatticeError('STORE_REJECTED', refusal.reason);
 }

@@ -2,7 +2,7 @@ import { LatticeError } from '../../../../core/errors/index.ts';
 import { ALL_TIME, type PointEdit } from '../../../../core/history/index.ts';
 import type { Point } from '../../../../core/protocol/index.ts';
 import type { Span } from '../../../../core/time/index.ts';
-import type { WriteResult } from '../../../outputs/index.ts';
+import { isBeyondRetention, type WriteResult } from '../../../outputs/index.ts';
 
 /**
  * A temporary measurement for stores that can delete only whole points or series. It holds the readings that must survive such a deletion.
@@ -27,6 +27,6 @@ export type InEach = (change: (editor: Editor) => Promise<void>) => Promise<void
 export type Rewrite = (inEach: InEach, signal: AbortSignal) => Promise<void>;
 
 export function assertStored({ rejected }: WriteResult): void {
-  const refusal = rejected.find(({ reason }) => !reason.includes('retention'));
+  const refusal = rejected.find(({ reason }) => !isBeyondRetention(reason));
   if (refusal !== undefined) throw new LatticeError('STORE_REJECTED', refusal.reason);
 }

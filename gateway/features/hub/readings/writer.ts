@@ -4,6 +4,7 @@ import { printable, type Receipt } from '../../../../core/hub/readings.ts';
 import type { Point } from '../../../../core/protocol/index.ts';
 import { Quota } from '../../../../core/structures/index.ts';
 import { type Clock, HOUR_MS } from '../../../../core/time/index.ts';
+import { isBeyondRetention } from '../../../outputs/index.ts';
 import type { Sender } from '../receiver.ts';
 import type { Guard } from './guard.ts';
 import type { HubOutputs } from './outputs.ts';
@@ -77,7 +78,7 @@ export class HubWriter {
       });
       await checkSpace?.(false);
       const written = await outputs.write(part);
-      const refusal = written.rejected.find(({ reason }) => !reason.includes('retention'));
+      const refusal = written.rejected.find(({ reason }) => !isBeyondRetention(reason));
       if (refusal) throw new LatticeError('STORE_REJECTED', refusal.reason);
       flushes.push(written.flush);
       for (const listener of this.#listeners) await listener(from, part);
