@@ -7,6 +7,7 @@ import { bundleScript, loadAssets } from '../dashboards/console/http/assets.ts';
 import { motesFile } from '../device-sim/replay/motes.ts';
 import { buildShim } from '../firmware-shim/flash/shim-bundle.ts';
 import packageJson from '../package.json' with { type: 'json' };
+import { importPaths } from './import-paths.ts';
 import { sbomOf } from './sbom.ts';
 
 /*
@@ -26,21 +27,19 @@ const EXTERNAL = [...Object.keys(packageJson.dependencies), 'rolldown', 'bufferu
  * that Lattice does not use (log transports, forked tasks, gRPC servers).
  */
 const BUNDLED_ANYWAY = /\/node_modules\/(commander|pino|thread-stream|node-cron|@grpc\/grpc-js)\//;
-/** Released import paths of folders that now have another name. */
-const ALIASES = { 'core/collections/index': './core/structures/index.ts' };
 
 process.chdir(join(import.meta.dirname, '..'));
 const folders = [...new Set(globSync('*/**/*.ts', { exclude: NOT_SOURCE }).map((file) => file.split('/')[0]))];
 // Sources are fingerprinted before the build, so that an edit made during it marks the build as stale.
 const sources = globSync(['lattice.ts', 'package{,-lock}.json', ...folders.map((folder) => `${folder}/**`)]);
 const fingerprints = Object.fromEntries(sources.map((path) => [path, fingerprint(path)]));
-const entries = globSync(['lattice.ts', '*/index.ts', 'core/*/index.ts', 'core/{clock-sync,device,net}/*/index.ts'], {
-  exclude: [...NOT_SOURCE, 'library'],
-});
 
 rmSync('dist', { recursive: true, force: true });
 const { output } = await build({
-  input: { ...Object.fromEntries(entries.map((file) => [file.replace(/\.ts$/, ''), `./${file}`])), ...ALIASES },
+  input: {
+    lattice: './lattice.ts',
+    ...Object.fromEntries(importPaths().map(([path, file]) => [`${path}/index`, file])),
+  },
   platform: 'node',
   external: EXTERNAL,
   // modbus-serial's optional native add-on; core/serial opens ports without it.
