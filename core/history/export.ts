@@ -254,13 +254,16 @@ async function select(kind: string, patterns: readonly string[] = [], candidates
   return { selected, warnings: unmatched(kind, [...unused], selected, known) };
 }
 
+/** No stored device or metric matches the selection. */
+export class NoMatchError extends LatticeError {}
+
 function unmatched(kind: string, missing: string[], found: string[], known: string[]): string[] {
   if (missing.length === 0) return [];
   const names = `${known.slice(0, 20).join(', ') || 'none'}${known.length > 20 ? ', …' : ''}`;
   const advice = kind === 'counter' ? COUNTER_ADVICE : '';
   const near = nearNames(missing[0] as string, known, false);
   const text = `No stored ${kind} matches ${missing.map((each) => JSON.stringify(each)).join(' or ')}. Stored: ${names}.${near}`;
-  if (found.length === 0) throw new LatticeError('USAGE', text + advice);
+  if (found.length === 0) throw new NoMatchError('USAGE', text + advice);
   return [text + advice];
 }
 

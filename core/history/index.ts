@@ -78,6 +78,7 @@ export {
   exportEvents,
   meaningOf,
   meterMeaningOf,
+  NoMatchError,
 } from './export.ts';
 export { influxQlSource } from './influxql-source.ts';
 export { chartMeans, eachStretch, exportMeans } from './means/index.ts';

@@ -22,6 +22,9 @@ export interface EditRunnerOptions extends Pick<Work, 'onStaleRollups'> {
   clock: Pick<Clock, 'monotonicMs'>;
 }
 
+/** Something that an edit waits for. Those of a `kind` usually pass within moments. */
+type Wait = { text: string; kind?: 'turn' | 'catchUp' };
+
 interface Attempts {
   firstMs: number;
   /** By store: the gateways whose buffered readings it had when the edit was last applied, or why that failed. */
@@ -44,7 +47,7 @@ export class EditRunner {
   /** Does what can be done now. Rejects only if the signal aborts or the log cannot be written. */
   async round(signal: AbortSignal): Promise<void> {
     /** Why a store does not get an edit, and therefore none of the later ones. */
-    const blocked = new Map<number, string>();
+    const blocked = new Map<number, Wait>();
     let isFirst = true;
     for (const edit of this.#options.log.unfinished) {
       isFirst = (await this.#advance(edit, blocked, isFirst, signal)) && isFirst;
@@ -52,38 +55,39 @@ export class EditRunner {
   }
 
   /** Resolves with whether the edit is finished. */
-  async #advance(edit: Edit, blocked: Map<number, string>, isFirst: boolean, signal: AbortSignal): Promise<boolean> {
+  async #advance(edit: Edit, blocked: Map<number, Wait>, isFirst: boolean, signal: AbortSignal): Promise<boolean> {
     const { site, log, follow, onStaleRollups, clock } = this.#options;
     const { id } = edit;
     const attempts = getOrCreate(this.#attempts, id, () => ({ firstMs: clock.monotonicMs(), stores: new Map() }));
-    const waitingFor: string[] = [];
+    const waits: Wait[] = [];
     if (edit.kind !== 'delete' && !log.statusOf(id).isFollowed) {
       await follow(edit).then(
         () => log.setStatus(id, { isFollowed: true }),
-        (error) => waitingFor.push(`settings and rules: ${messageOf(error)}`),
+        (error) => waits.push({ text: `settings and rules: ${messageOf(error)}` }),
       );
     }
     const gateways = this.#options.gateways().map((one) => ({ ...one, lacking: log.reportOf(one.name)[id] }));
     const isEarly = clock.monotonicMs() - attempts.firstMs < REPORT_WAIT_MS;
     const stores = [...this.#options.stores.entries()].filter(([, { config }]) => limitOf(config, edit) === undefined);
     if (isEarly && gateways.some(({ isUp, lacking }) => isUp && lacking === undefined)) {
-      for (const [at, { client }] of stores) blocked.set(at, `${client.name}: an earlier edit comes first`);
+      for (const [at, { client }] of stores)
+        blocked.set(at, { text: `${client.name}: an earlier edit comes first`, kind: 'turn' });
       return false;
     }
     const probes = stores.map(async ([at, store]) => {
       const hasHints = await store
         .probe(signal)
-        .catch((error) => void blocked.set(at, `${store.client.name}: ${messageOf(error)}`));
+        .catch((error) => void blocked.set(at, { text: `${store.client.name}: ${messageOf(error)}` }));
       if (!blocked.has(at) && gateways.some(({ isUp, lacking }) => isUp && lacking?.includes(at)))
-        blocked.set(at, `${store.client.name}: it is catching up`);
+        blocked.set(at, { text: `${store.client.name}: it is catching up`, kind: 'catchUp' });
       return hasHints;
     });
     const hasHints = (await Promise.all(probes)).includes(true);
     for (const { name, lacking, isUp } of gateways) {
       if (lacking === undefined || (!isUp && stores.some(([at]) => lacking.includes(at))))
-        waitingFor.push(`${name}: it is offline or not yet upgraded`);
+        waits.push({ text: `${name}: it is offline or not yet upgraded` });
     }
-    const isFinal = isFirst && !hasHints && waitingFor.length === 0 && stores.every(([at]) => !blocked.has(at));
+    const isFinal = isFirst && !hasHints && waits.length === 0 && stores.every(([at]) => !blocked.has(at));
     const ready = stores.map(([at]) => at).filter((at) => !blocked.has(at));
     if (edit.kind !== 'delete') await log.markStarted(id, ready);
     let hasApplied = false;
@@ -91,7 +95,7 @@ export class EditRunner {
       const covers = isFinal ? 'all' : gateways.map(({ lacking }) => lacking?.includes(at) === false).join();
       const known = attempts.stores.get(at);
       const startMs = clock.monotonicMs();
-      if (known?.fault !== undefined && startMs < (known.retryMs ?? 0)) blocked.set(at, known.fault);
+      if (known?.fault !== undefined && startMs < (known.retryMs ?? 0)) blocked.set(at, { text: known.fault });
       if (blocked.has(at) || known?.covers === covers) continue;
       let reportedMs = startMs;
       const onProgress = (text: string): void => {
@@ -114,19 +118,21 @@ export class EditRunner {
       } catch (error) {
         const [fault, nowMs] = [`${store.client.name}: ${messageOf(error)}`, clock.monotonicMs()];
         attempts.stores.set(at, { fault, retryMs: nowMs + Math.max(RETRY_MS, 10 * (nowMs - startMs)) });
-        blocked.set(at, fault);
+        blocked.set(at, { text: fault });
       }
     }
     signal.throwIfAborted();
-    waitingFor.push(...stores.flatMap(([at]) => blocked.get(at) ?? []));
-    const isDone = isFinal && waitingFor.length === 0;
-    if (!isDone && waitingFor.length === 0) waitingFor.push(isFirst ? 'writes between the stores' : 'an earlier edit');
+    waits.push(...stores.flatMap(([at]) => blocked.get(at) ?? []));
+    const isDone = isFinal && waits.length === 0;
+    if (!isDone && waits.length === 0)
+      waits.push({ text: isFirst ? 'writes between the stores' : 'an earlier edit', kind: 'turn' });
     // A store that is reachable catches up within moments, so the edit does not count as stuck yet.
     const isBusy =
-      (isEarly && waitingFor.every((text) => /^writes|earlier edit/.test(text))) ||
-      (clock.monotonicMs() - attempts.firstMs < CATCH_UP_MS && waitingFor.some((text) => text.endsWith('catching up')));
+      (isEarly && waits.every(({ kind }) => kind === 'turn')) ||
+      (clock.monotonicMs() - attempts.firstMs < CATCH_UP_MS && waits.some(({ kind }) => kind === 'catchUp'));
     const passes = log.statusOf(id).passes + Number(hasApplied);
     const state = isDone ? 'done' : isBusy ? 'running' : 'waiting';
+    const waitingFor = waits.map(({ text }) => text);
     log.setStatus(id, { state, passes, waitingFor, progress: '', driver: this.#options.stores[0]?.config.driver });
     if (isDone) this.#attempts.delete(id);
     return isDone;

@@ -1,5 +1,6 @@
 import type { AccountDirectory } from '../../../core/auth/index.ts';
 import type { LatticeError } from '../../../core/errors/index.ts';
+import { WrongPasswordError } from '../../mqtt/auth/index.ts';
 
 const UNKNOWN_ACCOUNT =
   'Unknown account, or wrong password for a device that was never added; `lattice device add` creates the account.';
@@ -9,7 +10,7 @@ export const OTHER_USERNAME = 'A client with this client id sent an unknown user
 export function loginReason(error: LatticeError, name: string, directory: AccountDirectory): string {
   if (error.code !== 'AUTH_FAILED') return error.message;
   if (directory.records.get(name)?.isRemoved) return 'The account was removed.';
-  if (!error.message.startsWith('Wrong username or password')) return error.message;
+  if (!(error instanceof WrongPasswordError)) return error.message;
   if (directory.lockOuts.has(name)) return 'Wrong password, or one that `lattice device lock-out` revoked.';
   return 'Wrong password, or one that has been replaced.';
 }

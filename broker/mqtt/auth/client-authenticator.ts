@@ -72,7 +72,9 @@ export class ClientAuthenticator {
           const cause = `The password of "${username}" from ${address} belongs to a replaced site key`;
           throw new LatticeError('AUTH_FAILED', `${cause}; \`lattice device rotate ${username}\` prints a new one.`);
         }
-        throw new LatticeError('AUTH_FAILED', `Wrong username or password for "${username}" from ${address}.`);
+        throw new WrongPasswordError('AUTH_FAILED', `Wrong username or password for "${username}" from ${address}.`);
     }
   }
 }
+
+export class WrongPasswordError extends LatticeError {}

@@ -1,7 +1,7 @@
 export { isReserved } from './acl.ts';
 export { announcerTest } from './announcers.ts';
 export { looksLikeBridge, separatedTopic } from './bridged-topics.ts';
-export { ClientAuthenticator, connackCodeOf } from './client-authenticator.ts';
+export { ClientAuthenticator, connackCodeOf, WrongPasswordError } from './client-authenticator.ts';
 export { type ClientCertificate, clientCertificateReader } from './client-certificate.ts';
 export { type AccessPolicy, mayPublish, maySubscribe, Permissions, permissionsOf } from './permissions.ts';
 export { followRetainedAccounts } from './retained-accounts.ts';

@@ -47,8 +47,6 @@ export interface RolloutRequest {
 
 const DEVICES_MAX = 5_000;
 const FAILURES_MAX = 20;
-/** Extracts the first failed device's name from the text that explains a halt. */
-const FIRST_FAILED = /(?<=failed\. )[^ :]+/;
 /** The retry interval while a multi-site change locks the rollout's progress record, which can last some seconds. */
 const HELD_RETRY_MS = 100;
 
@@ -217,6 +215,8 @@ export class Rollouts {
     const failures = told.flatMap((standing, place) =>
       standing.is === 'failed' ? [{ device: nameOf(plan.devices[place] as string), reason: standing.reason }] : [],
     );
+    // The reason for a halt names the first failed device, which may have been renamed since.
+    const firstFailed = plan.devices[progress.silent[0] ?? -1];
     return {
       id,
       name,
@@ -226,7 +226,9 @@ export class Rollouts {
       startedAtMs,
       phase: progress.phase,
       wave: progress.wave + 1,
-      ...(progress.reason === undefined ? {} : { reason: progress.reason.replace(FIRST_FAILED, nameOf) }),
+      ...(progress.reason === undefined
+        ? {}
+        : { reason: firstFailed ? progress.reason.replace(firstFailed, nameOf) : progress.reason }),
       waves: plan.waves.map((_, wave) => {
         const { from, to } = waveOf(plan, wave);
         return countsOf(to - from, told.slice(from, to));

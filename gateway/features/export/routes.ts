@@ -1,13 +1,14 @@
 import { Readable } from 'node:stream';
 import type { FastifyInstance } from 'fastify';
 import type { Scope } from '../../../core/auth/index.ts';
-import { codeOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
+import { LatticeError } from '../../../core/errors/index.ts';
 import {
   type ExportEvent,
   type ExportRequest,
   type ExportSite,
   eventLine,
   exportEvents,
+  NoMatchError,
   timeRangeOf,
 } from '../../../core/history/index.ts';
 import { quotasOf } from '../../../core/net/http/index.ts';
@@ -62,9 +63,9 @@ export async function* eventsOf(request: ExportRequest, api: SiteView): AsyncGen
       yield event;
     }
   } catch (cause) {
-    // Adds the site's warnings to a "No stored ..." error, since the cause may be that its readings have not arrived yet.
-    if (!api.warnings?.length || !messageOf(cause).startsWith('No stored ')) throw cause;
-    throw new LatticeError(codeOf(cause), [messageOf(cause), ...api.warnings].join(' '), { cause });
+    // Adds the site's warnings to this error, since the cause may be that its readings have not arrived yet.
+    if (!api.warnings?.length || !(cause instanceof NoMatchError)) throw cause;
+    throw new LatticeError(cause.code, [cause.message, ...api.warnings].join(' '), { cause });
   } finally {
     close();
     for (const reader of readers) reader.close();
