@@ -47,8 +47,8 @@ export class Lexer {
 
   /** A regular expression, if one starts here. Throws QUERY_SYNTAX. */
   regex(): RE2JS | undefined {
-    const { start, text } = this.peek();
-    if (text !== '/') return undefined;
+    const { type, start, text } = this.peek();
+    if (type !== 'symbol' || text !== '/') return undefined;
     let end = start + 1;
     while (end < this.#text.length && this.#text[end] !== '/') end += this.#text[end] === '\\' ? 2 : 1;
     if (end >= this.#text.length) throw this.fault('found EOF, expected regex', start);

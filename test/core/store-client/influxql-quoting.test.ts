@@ -20,14 +20,14 @@ test('the parser reads back every quoted identifier and literal', () => {
         right: { type: 'string', value },
       });
     }),
-    { numRuns: 2_000 },
+    { numRuns: 2_000, examples: [['/', '/']] },
   );
 });
 
 test('a regular expression matches the given texts and no others', () => {
   fc.assert(
     fc.property(fc.array(text, { minLength: 1, maxLength: 3 }), text, (texts, other) => {
-      const { regex } = conditionOf(`tag =~ ${regexOfAny(texts)}`).right;
+      const { regex } = conditionOf(`device =~ ${regexOfAny(texts)}`).right;
       const near = texts.flatMap((one) => [`${one}\n`, `x${one}`, one.replace(/\W/u, 'x')]);
       for (const one of [...texts, ...near, other]) expect(regex.test(one)).toBe(texts.includes(one));
     }),
