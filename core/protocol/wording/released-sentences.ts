@@ -69,3 +69,9 @@ export function plainSummary(sent: Summarized, name: string, shown: (value: numb
     .replace(value, (all, raw, symbol = '') => (symbol === unit ? shown(/\d/.test(raw) ? +raw : raw === 'true') : all));
   return summary.slice(0, start) + values;
 }
+
+/** The days of retention in the `detail` of a retention job that 0.2.0 ran. */
+export function retentionDaysIn(detail: string): number | undefined {
+  const days = /^readings are kept for ([\d.]+) days/.exec(detail)?.[1];
+  return days === undefined ? undefined : Number(days);
+}

@@ -1,5 +1,6 @@
 import { z } from 'zod';
 import { tryParseJson } from '../../../core/bytes/index.ts';
+import { retentionDaysIn } from '../../../core/protocol/wording/released-sentences.ts';
 import { DAY_MS } from '../../../core/time/units.ts';
 import { type Coordinator, fencedTransaction } from '../../cluster/coordination/index.ts';
 import { type JobContext, readJobRecords } from '../scheduler/index.ts';
@@ -35,6 +36,6 @@ export async function saveDurations(group: Group, durationsS: number[], { fence,
 /** The retention that version 0.2.0 set, parsed from the retention job's last result, which is the only record that it left. */
 async function setByVersion02(group: Group, { signal }: JobContext): Promise<number[]> {
   const detail = (await readJobRecords(group, { signal })).get('retention')?.last?.detail ?? '';
-  const days = /^readings are kept for ([\d.]+) days/.exec(detail)?.[1];
-  return days === undefined ? [] : [secondsOf(Number(days) * DAY_MS)];
+  const days = retentionDaysIn(detail);
+  return days === undefined ? [] : [secondsOf(days * DAY_MS)];
 }
