@@ -1,4 +1,5 @@
 import { pasteableCommand } from '../../../core/command/pasteable-command.ts';
+import { shellQuote } from '../../../core/command/shell-quote.ts';
 import { type Convention, type HttpKindName, isHttpKind } from '../../../core/inputs/index.ts';
 import type { Endpoints } from '../../../core/local-mesh/index.ts';
 import { isLoopback } from '../../../core/net/index.ts';
@@ -45,7 +46,8 @@ export function describeCredentials(
     Topic: setup ? undefined : topic,
   };
   const login =
-    files && `--cafile ${quoted(files.caFile)} --cert ${quoted(files.certFile)} --key ${quoted(files.keyFile)}`;
+    files &&
+    `--cafile ${shellQuote(files.caFile)} --cert ${shellQuote(files.certFile)} --key ${shellQuote(files.keyFile)}`;
   const paragraphs = [
     headline,
     Object.entries(rows)
@@ -85,8 +87,4 @@ function describeUpload(
 function addressNotes({ dhcp }: Endpoints, host: string): string[] {
   if (isLoopback(host)) return [LOOPBACK_NOTE];
   return dhcp ? [reservationAdvice(dhcp)] : [];
-}
-
-function quoted(path: string): string {
-  return /^[\w./-]+$/.test(path) ? path : `'${path.replaceAll("'", "'\\''")}'`;
 }
