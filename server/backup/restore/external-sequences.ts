@@ -1,5 +1,4 @@
 import { MEASUREMENTS } from '../../../core/protocol/index.ts';
-import { systemRandom } from '../../../core/random/index.ts';
 import {
   createReader,
   type EngineReader,
