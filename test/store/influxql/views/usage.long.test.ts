@@ -30,6 +30,7 @@ it('gives the consumption and costs of an export, at a site and at its hub', asy
   await shop.cli('hub connect --history', (await hub.json('hub invite shop')).token);
 
   const RANGE = "time >= '2054-03-27' AND time < '2054-03-31'";
+  // Each attempt advances the clock by `waitMs`, so a long wait needs a timeout that allows for several.
   const costsAt = (node: TestNode, sensor: string, waitMs = 2_000) =>
     eventually(async () => {
       await clock.advance(waitMs, { stepMs: 1_000 });
@@ -52,7 +53,7 @@ it('gives the consumption and costs of an export, at a site and at its hub', asy
         ]),
       );
       return days.map(({ currency }) => currency ?? '-').join(' ');
-    });
+    }, 30 * waitMs);
 
   await shop.cli('price set electricity 0.30 --currency EUR --from 2054-03-28 --rate 22:30-06:00=0.10');
   await shop.cli('jobs run consumption --wait');
