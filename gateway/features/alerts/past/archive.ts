@@ -2,11 +2,11 @@ import { tryParseJson } from '../../../../core/bytes/index.ts';
 import { messageOf } from '../../../../core/errors/index.ts';
 import type { TimeRange } from '../../../../core/history/index.ts';
 import { ALERT_HISTORY_MAX, MEASUREMENTS, type Point } from '../../../../core/protocol/index.ts';
-import { hasPolicies } from '../../../../core/store-client/index.ts';
+import { hasPolicies, quoteLiteral } from '../../../../core/store-client/index.ts';
 import { minus, type Span } from '../../../../core/time/index.ts';
 import { DAY_MS } from '../../../../core/time/units.ts';
 import type { Operation } from '../../../cluster/coordination/index.ts';
-import { asFencedStore, influxRollupStore, type QuerySeries } from '../../../outputs/index.ts';
+import { asFencedStore, influxRollupStore, isBeyondRetention, type QuerySeries } from '../../../outputs/index.ts';
 import type { Site } from '../../../wiring/index.ts';
 import { type Archived, completeSinceMs, isRecorded } from '../state/device-log.ts';
 import type { Mirror } from '../state/mirror.ts';
@@ -49,7 +49,7 @@ export class EventArchive {
         this.#point({ event: JSON.stringify(one) }, one.notification.atMs, one.sequence),
       );
       const { rejected } = await this.#write(points, signal);
-      const refused = rejected.filter(({ reason }) => !reason.includes('beyond retention'));
+      const refused = rejected.filter(({ reason }) => !isBeyondRetention(reason));
       // Throws in order to retry: a store that refuses every point, as at its series limit, may accept them later.
       if (refused[0] && refused.length === points.length) throw new Error(refused[0].reason);
       return refused.length === 0;
@@ -97,7 +97,7 @@ export class EventArchive {
   }
 
   async *#pages(columns: string, tables: string[], { fromMs, toMs }: TimeRange, signal?: AbortSignal) {
-    const where = `"site" = '${this.#site.config.site}' AND time >= ${fromMs}000000 AND time < ${toMs}000000`;
+    const where = `"site" = ${quoteLiteral(this.#site.config.site)} AND time >= ${fromMs}000000 AND time < ${toMs}000000`;
     const orNone = (error: unknown): QuerySeries[] | Promise<never> =>
       /retention policy not found/.test(messageOf(error)) ? [] : Promise.reject(error);
     for (const table of fromMs < toMs ? tables : [])
