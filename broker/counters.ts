@@ -1,3 +1,4 @@
+import { findingOf } from '../core/protocol/wording/problem-text.ts';
 import { Quotas, RecentPercentiles, RecentRefusals } from '../core/structures/index.ts';
 import type { Clock } from '../core/time/index.ts';
 
@@ -31,7 +32,7 @@ export class Counters {
   noteRefused(account: string | undefined, { code, message }: { code: string; message: string }): void {
     this.refused += 1;
     if (account !== undefined && (code === 'SESSIONS_EXHAUSTED' || code === 'CONNECTIONS_EXHAUSTED'))
-      this.refusedClients.note(account, { code, reason: `"${account}" cannot connect. ${message}` });
+      this.refusedClients.note(account, findingOf(code, { aspect: 'login', account }, { cause: message }));
   }
 
   committed(tookMs: number): void {

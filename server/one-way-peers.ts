@@ -1,3 +1,6 @@
+import type { Finding } from '../core/protocol/status/finding.ts';
+import { findingOf } from '../core/protocol/wording/problem-text.ts';
+
 /** A starting node calls its peers shortly before it accepts their calls. */
 const CONFIRM_MS = 10_000;
 /** A running node calls about every 30 s, or more often. */
@@ -24,5 +27,5 @@ export class OneWayPeers {
   }
 }
 
-export const unreachableText = (name: string, host: string, from: readonly string[]): string =>
-  `${name} is running, but ${from.join(' and ')} cannot reach it at ${host}. Check that address and the firewalls.`;
+export const unreachableFinding = (node: string, host: string, from: readonly string[]): Finding =>
+  findingOf('NODE_UNREACHABLE', { aspect: 'one-way', node }, { host, peers: from.join(' and ') });

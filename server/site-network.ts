@@ -1,6 +1,7 @@
+import { findingOf } from '../core/protocol/wording/problem-text.ts';
 import type { Finding, SiteNetwork } from '../gateway/wiring/index.ts';
 import type { Sync } from './messages.ts';
-import { unreachableText } from './one-way-peers.ts';
+import { unreachableFinding } from './one-way-peers.ts';
 import { type NodeRecord, nodeName } from './roster.ts';
 
 /** An active node and what it last reported; undefined if it is unreachable. */
@@ -20,11 +21,11 @@ export function siteNetwork(floating: string | undefined, all: readonly Reported
   const given = [...new Set([...shared, ...brokers.map(([{ host }]) => host)])].filter((host) => served.includes(host));
   const findings = all.flatMap(([node]): Finding[] => {
     const from = unreachableFrom(node, all);
-    return from[0] ? [{ code: 'NODE_UNREACHABLE', reason: unreachableText(nodeName(node), node.host, from) }] : [];
+    return from[0] ? [unreachableFinding(nodeName(node), node.host, from)] : [];
   });
-  if (usable !== floating) {
-    const reason = `The site's shared address ${floating} is no longer on its network, so devices cannot use it. Choose another, or none, with \`lattice serve --floating-address\`.`;
-    findings.push({ code: 'FLOATING_ADDRESS', reason });
+  if (floating !== undefined && usable !== floating) {
+    const advice = ' Choose another, or none, with `lattice serve --floating-address`.';
+    findings.push(findingOf('FLOATING_ADDRESS', { address: floating }, undefined, advice));
   }
   return { given, served, findings };
 }

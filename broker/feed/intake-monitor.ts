@@ -2,6 +2,7 @@ import type { Logger } from 'pino';
 import { count, duration } from '../../core/command/output.ts';
 import type { InputRouter } from '../../core/inputs/index.ts';
 import { type BrokerHealth, deviceId, type IntakeState, parseMeshTopic } from '../../core/protocol/index.ts';
+import { findingOf } from '../../core/protocol/wording/problem-text.ts';
 import { type Clock, repeat, type Timer } from '../../core/time/index.ts';
 import type { FairIntake } from './fair-intake.ts';
 
@@ -66,9 +67,8 @@ export class IntakeMonitor {
   problems(): NonNullable<BrokerHealth['problems']> {
     const { messages = 0, ageMs = 0, topic } = this.#options.intake.backlog.summary() ?? {};
     if (ageMs < BACKLOG_AGE_MS_MAX) return [];
-    const sender = topic === undefined ? '' : `; the busiest device is ${this.#deviceOf(topic)}`;
-    const reason = `${count(messages)} messages wait for a gateway, the oldest for ${duration(ageMs)}${sender}. Their alerts are delayed.`;
-    return [{ code: 'FEED_BACKLOG', reason }];
+    const sender = topic === undefined ? undefined : { device: this.#deviceOf(topic) };
+    return [findingOf('FEED_BACKLOG', {}, { count: count(messages), age: duration(ageMs), ...sender })];
   }
 
   #deviceOf(topic: string): string {

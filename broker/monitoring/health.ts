@@ -1,5 +1,6 @@
 import { residentBytes } from '../../core/process/index.ts';
 import { type BrokerHealth, HEALTH_INTERVAL_MS } from '../../core/protocol/index.ts';
+import { ofPart } from '../../core/protocol/status/finding.ts';
 import type { Clock } from '../../core/time/index.ts';
 import type { BrokerConfig } from '../config/config.ts';
 import type { Counters } from '../counters.ts';
@@ -29,7 +30,13 @@ export function healthMeter(sources: HealthSources, reports: () => Partial<Broke
   return () => {
     const parts = reports();
     const reported: BrokerHealth = Object.assign({}, ...parts);
-    const problems = [...parts.flatMap((part) => part.problems ?? []), ...counters.refusedClients.problems()];
+    const problems = [
+      ...ofPart(
+        config.id,
+        parts.flatMap((part) => part.problems ?? []),
+      ),
+      ...counters.refusedClients.problems(),
+    ];
     const refusals = [...counters.quotas.refusals(), ...store.state.retained.quotas.refusals()];
     let queued = 0;
     for (const { queue } of store.state.sessions.values()) queued += queue.size;

@@ -2,11 +2,14 @@
 export function diskStateOf({
   code,
   reason,
+  values,
 }: {
   code: string;
   reason: string;
+  values?: { errno?: string | number } | undefined;
 }): 'full' | 'read-only' | 'failing' | undefined {
   if (code === 'DISK_FULL') return 'full';
   if (code !== 'DISK_FAILED') return undefined;
-  return reason.includes('EROFS') ? 'read-only' : 'failing';
+  // A report without the system's error code as a value may still quote it.
+  return String(values?.errno ?? reason).includes('EROFS') ? 'read-only' : 'failing';
 }

@@ -3,6 +3,7 @@ import { join, resolve } from 'node:path';
 import { z } from 'zod';
 import { tryParseJson } from '../bytes/index.ts';
 import type { ErrorCode } from '../errors/index.ts';
+import type { Finding } from '../protocol/status/finding.ts';
 import { serial } from '../structures/index.ts';
 import { readProtectedFileSync, writeProtectedFile } from './protected-file.ts';
 
@@ -40,12 +41,13 @@ export function recordDamage(dataDir: string, damage: Damage): Promise<void> {
 }
 
 /** Lists the unacknowledged data losses in a process's folder, as status problems. */
-export function damageProblems(dataDir: string): { code: string; reason: string }[] {
+export function damageProblems(dataDir: string): Finding[] {
   const folder = resolve(dataDir);
   if (unsaved.has(folder)) void save(folder);
   return noticesOf(folder).map(({ code, file, lost }) => ({
     code,
     reason: `${file && `${file} was damaged. `}${lost.replace(/\.?$/, '.')} To accept the loss, run on that node: lattice gap ack damage`,
+    ...(file === '' && { values: { aspect: 'loss', lost } }),
   }));
 }
 

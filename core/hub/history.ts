@@ -8,11 +8,6 @@ import { HOUR_MS } from '../time/units.ts';
 
 export const SUSPECTS_MAX = 5_000;
 /**
- * The start of the message that a site reports when its readings differ from the hub's copy. The hub recognizes the message by this prefix,
- * and includes it in its warnings about that site's data.
- */
-export const DIFFERS = 'The site and its hub have different readings';
-/**
  * The measurement in which the hub stores an id (token) for each request and edit that it has run. Tokens share the store with the
  * readings, so a missing token shows that readings were lost too.
  */

@@ -1,7 +1,10 @@
+import type { AutomationFault } from './automations/automation-facts.ts';
 import type { MeshDelivery } from './status/delivery.ts';
+import type { Finding } from './status/finding.ts';
 import { type GatewayStatus, isDeviceProblem, type ReadingAccount } from './status/gateway-status.ts';
 import type { BrokerHealth } from './status/health.ts';
 import { clockFaults } from './wording/clock-table.ts';
+import { findingOf } from './wording/problem-text.ts';
 
 /** The observed state of a site. An absent field was not checked. */
 export interface SiteFacts {
@@ -19,15 +22,14 @@ export interface SiteFacts {
   floatingFault?: string | undefined;
 }
 
-export interface Problem {
-  code: string;
-  /** The problem in words for the site's owner. */
-  reason: string;
+export interface Problem extends Finding {
   /** The problem in words for an operator, with the next step. Absent if the tables of `status` show the problem. */
   line?: string;
   /** The broker or gateway that reported it, or that is down. */
   part?: string;
   automation?: string | undefined;
+  automationFaults?: AutomationFault[] | undefined;
+  job?: string | undefined;
   rule?: string | undefined;
 }
 
@@ -55,16 +57,18 @@ export function movesShards(gateways: readonly GatewayStatus[]): boolean {
 function* outages(site: SiteFacts): Generator<Problem> {
   const { brokersDown = [], gatewaysDown = [] } = site;
   for (const { id } of [...brokersDown, ...(movesShards(site.gateways) ? [] : gatewaysDown)])
-    yield { code: 'NODE_DOWN', part: id, reason: `${id} is off or cannot be reached.` };
-  if (site.unownedShards) yield { code: 'NO_SHARD_OWNER', reason: 'Some devices are neither recorded nor watched.' };
-  if (site.storeError !== undefined)
-    yield { code: 'STORE_DOWN', reason: 'The database is unavailable, so new readings are missing from the history.' };
+    yield { ...findingOf('NODE_DOWN', { part: id }), part: id };
+  if (site.unownedShards) yield findingOf('NO_SHARD_OWNER');
+  if (site.storeError !== undefined) yield findingOf('STORE_DOWN');
 }
 
 function* journalFaults({ brokers }: SiteFacts): Generator<Problem> {
   for (const { id, journalFault: code } of brokers) {
+    if (code === undefined) continue;
     const line = `${id} cannot write its journal (${code}); check its disk.`;
-    if (code !== undefined) yield { code, part: id, reason: `${id} cannot save readings. Check its disk.`, line };
+    const finding = findingOf(code, { part: id }, { aspect: 'journal' });
+    // The node's gateway reports a fault of the disk too, so the owner reads the wording of the code.
+    yield { ...finding, ...(code.startsWith('DISK_') && { values: {} }), part: id, line };
   }
 }
 
@@ -80,64 +84,50 @@ export function* reportedProblems(site: SiteFacts): Generator<Problem> {
       yield { ...problem, part: id, line };
     }
   }
-  for (const line of storeProblems)
-    yield { code: 'HISTORY_LOST', reason: 'A damaged file has cost a part of the history. Check the disk.', line };
+  for (const line of storeProblems) yield { ...findingOf('HISTORY_LOST'), line };
   if (brokers.length > 0 && brokers.every(({ isDraining }) => isDraining)) {
     const line = `Every reachable broker is drained, so devices cannot connect: run \`lattice drain ${brokers[0]?.id} --undo\`.`;
-    yield { code: 'BROKER_DRAINING', reason: 'Devices cannot connect: every node is drained for maintenance.', line };
+    yield { ...findingOf('BROKER_DRAINING'), line };
   }
-  if (floatingFault)
-    yield {
-      code: 'FLOATING_ADDRESS',
-      reason: "Devices cannot rely on the site's shared address.",
-      line: floatingFault,
-    };
+  if (floatingFault) yield { ...findingOf('FLOATING_ADDRESS'), line: floatingFault };
 }
 
 function* gatewayFaults({ gateways }: SiteFacts): Generator<Problem> {
   for (const { id, agreement } of gateways) {
     if (agreement?.role !== 'client' || agreement.reason === undefined) continue;
     const line = `${id} cannot use its coordination engine (${agreement.driver}); changes to the site fail until it can.`;
-    yield {
-      code: 'COORDINATION_UNAVAILABLE',
-      reason: `Changes cannot be saved: ${agreement.driver} is unavailable.`,
-      line,
-    };
+    yield { ...findingOf('COORDINATION_UNAVAILABLE', { aspect: 'coordination' }, { driver: agreement.driver }), line };
   }
   // Reports only a store's login and configuration errors, which need a person to fix them. An unreachable store may recover by itself, and
   // its readings are buffered meanwhile.
   for (const { name, fault } of gateways.flatMap(({ stores = [] }) => stores)) {
     if (fault?.code !== 'STORE_AUTH' && fault?.code !== 'STORE_MISCONFIGURED') continue;
     const line = `${name} refuses writes (${fault.code}); readings for it are buffered until you fix the cause.`;
-    yield { code: fault.code, reason: `The database ${name} refuses readings. Check its login and settings.`, line };
+    yield { ...findingOf(fault.code, { aspect: 'store-writes', store: name }), line };
   }
-  for (const { id, fault, text } of clockFaults(gateways)) {
-    const reason = `The clock of ${id} seems wrong, so readings may get wrong times.`;
-    if (fault === 'wrong') yield { code: 'CLOCK_WRONG', part: id, reason, line: `${text}.` };
-  }
+  for (const { id, fault, text } of clockFaults(gateways))
+    if (fault === 'wrong') yield { ...findingOf('CLOCK_WRONG', { part: id }), part: id, line: `${text}.` };
 }
 
 function* losses(site: SiteFacts): Generator<Problem> {
   const { brokers, gateways, delivery, account, storeLacks = 0, storeLacksAcknowledged = 0 } = site;
-  if (account && !isClosed(account))
-    yield { code: 'READINGS_MISSING', reason: 'Some readings that devices sent have not arrived.' };
-  if (storeLacks > storeLacksAcknowledged)
-    yield { code: 'STORE_LACKS', reason: 'Readings that were recorded are missing from the history.' };
+  if (account && !isClosed(account)) yield findingOf('READINGS_MISSING');
+  if (storeLacks > storeLacksAcknowledged) yield findingOf('STORE_LACKS');
   if (delivery === undefined) return;
   const { origins, gaps, counts } = delivery;
   for (const { id } of brokers) {
     if (origins.some(({ broker, state }) => broker === id && state === 'up')) continue;
     const line = `No gateway can read the journal of ${id}; check its links.`;
-    yield { code: 'JOURNAL_UNREAD', part: id, reason: `Readings that arrive at ${id} are not being processed.`, line };
+    yield { ...findingOf('JOURNAL_UNREAD', { part: id }), part: id, line };
   }
   for (const { broker, state, recovered } of origins) {
     if (state !== 'lost' || recovered !== false) continue;
     const line = `The copies of the journal that ${broker} lost may be incomplete; start any broker that is down.`;
-    yield { code: 'FEED_JOURNAL_LOST', reason: `Readings that ${broker} held may be lost.`, line };
+    yield { ...findingOf('FEED_JOURNAL_LOST', { part: broker }), line };
   }
   if (gaps.some(({ acknowledged }) => !acknowledged)) {
     const line = 'A loss is not acknowledged: see `lattice gap list`, then run `lattice gap ack --all`.';
-    yield { code: 'READINGS_LOST', reason: 'Some readings were lost.', line };
+    yield { ...findingOf('READINGS_LOST'), line };
   }
   const letters = gateways.reduce((sum, { deadLetters = 0 }) => sum + deadLetters, 0);
   if (counts.rejected > 0 && letters > 0) {
@@ -145,9 +135,7 @@ function* losses(site: SiteFacts): Generator<Problem> {
     const [latest] = delivery.devices
       .filter(({ outcome }) => outcome === 'rejected')
       .sort((a, b) => b.lastMs - a.lastMs);
-    const cause = latest?.code === 'READING_STAMP_FUTURE' ? ', because its clock is ahead' : '';
-    const reason = `${latest?.device ?? 'A device'} sent readings that could not be recorded${cause}.`;
-    yield { code: 'READINGS_REJECTED', reason, line };
+    yield { ...findingOf('READINGS_REJECTED', {}, latest && { device: latest.device, cause: latest.code }), line };
   }
 }
 
@@ -167,9 +155,8 @@ function* copyProblems(brokers: SiteFacts['brokers']): Generator<Problem> {
     const [part, line] = [broker.id, copyFault(broker)];
     // A broker without links is the site's only one. It has nowhere to replicate readings to, so the lack of a second copy is no problem.
     if (line === undefined || broker.links.length === 0) continue;
-    yield broker.replication?.state === 'single'
-      ? { code: 'SINGLE_COPY', part, reason: `${part} has no second copy of new readings.`, line }
-      : { code: 'COPY_AWAITED', part, reason: `${part} refuses devices until a second node can keep a copy.`, line };
+    const code = broker.replication?.state === 'single' ? 'SINGLE_COPY' : 'COPY_AWAITED';
+    yield { ...findingOf(code, { part }), part, line };
   }
 }
 

@@ -3,6 +3,7 @@ import type { Endpoints } from '../../core/local-mesh/index.ts';
 import type { NodeAdmin } from '../../core/operations/nodes.ts';
 import type { PiInstaller } from '../../core/operations/pi.ts';
 import type { Restorer } from '../../core/operations/recovery.ts';
+import type { Finding } from '../../core/protocol/status/finding.ts';
 import type { Random } from '../../core/random/index.ts';
 import type { Clock } from '../../core/time/index.ts';
 
@@ -13,7 +14,7 @@ export interface SiteNetwork {
   /** All hosts at which devices can connect. A node that is down counts with its last address. */
   served: string[];
   dhcp?: Endpoints['dhcp'];
-  findings: { code: string; reason: string }[];
+  findings: Finding[];
 }
 
 export interface GatewayDeps {

@@ -21,7 +21,7 @@ export interface OnDemand<T> extends Running {
 
 /** Runs a feature only while a KV key exists, and restarts it when the value changes. Until then, its code need not be loaded. */
 export function onDemand<T extends Loaded>(
-  { cluster, clock, log }: Site,
+  { config, cluster, clock, log }: Site,
   key: string,
   load: (value: string) => Promise<T | undefined>,
 ): OnDemand<T> {
@@ -50,7 +50,7 @@ export function onDemand<T extends Loaded>(
       [current, applied] = [loaded, value];
     } catch (error) {
       await unload(loaded);
-      failure = [{ code: codeOf(error), reason: messageOf(error) }];
+      failure = [{ code: codeOf(error), reason: messageOf(error), subject: { part: config.id, feature: key } }];
       throw error;
     }
   }

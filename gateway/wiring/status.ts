@@ -1,6 +1,7 @@
-import { codeOf, messageOf } from '../../core/errors/index.ts';
+import { codeOf, errnoOf, messageOf } from '../../core/errors/index.ts';
 import { damageProblems } from '../../core/files/index.ts';
 import { type GatewayStatus, sumAccounts } from '../../core/protocol/index.ts';
+import { ofPart } from '../../core/protocol/status/finding.ts';
 import type { DurableLog } from '../../core/wal/index.ts';
 import { withMembership } from '../cluster/membership/index.ts';
 import { type Finding, joinedStatus } from './feature.ts';
@@ -9,7 +10,10 @@ import type { Site } from './site.ts';
 /** The problems that a restart may fix, which are the only ones that fail `/health`. */
 export function faultsOf({ readings, cluster }: Site): Finding[] {
   const errors = [readings.fault, cluster.agreement?.failure].filter((error) => error !== undefined);
-  return errors.map((error) => ({ code: codeOf(error), reason: messageOf(error) }));
+  return errors.map((error) => {
+    const errno = error instanceof Error ? errnoOf(error.cause) : undefined;
+    return { code: codeOf(error), reason: messageOf(error), ...(errno && { values: { errno } }) };
+  });
 }
 
 /**
@@ -24,11 +28,13 @@ export async function wholeStatus(site: Site, { syncs = true } = {}): Promise<Ga
     delivery: readings.delivery.status(),
     refusals: [...site.state.budget.quotas.refusals(), ...readings.delivery.letters.quota.refusals()],
     problems: [
-      ...faultsOf(site),
-      ...(site.shards?.settings.problems() ?? []),
-      ...readings.retimer.problems(),
+      ...ofPart(config.id, [
+        ...faultsOf(site),
+        ...(site.shards?.settings.problems() ?? []),
+        ...readings.retimer.problems(),
+      ]),
       ...features.with('findings').flatMap((each) => each.findings()),
-      ...damageProblems(config.dataDir),
+      ...ofPart(config.id, damageProblems(config.dataDir)),
       ...(cluster.agreement?.problems ?? []),
       ...(cluster.sites?.problems() ?? []),
       ...(cluster.leaderTasks?.problems ?? []),

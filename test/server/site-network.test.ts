@@ -19,7 +19,12 @@ it('gives out the floating address while any reachable node is on its subnet', (
 it('reports a running node that a peer cannot reach', () => {
   for (const own of [{}, undefined]) {
     expect(siteNetwork(undefined, nodes(own, { cannotReach: ['node-1'] })).findings).toEqual([
-      { code: 'NODE_UNREACHABLE', reason: expect.stringContaining('node-2 cannot reach it at 10.0.0.1.') },
+      {
+        code: 'NODE_UNREACHABLE',
+        reason: expect.stringContaining('node-2 cannot reach it at 10.0.0.1.'),
+        subject: { aspect: 'one-way', node: 'node-1' },
+        values: { host: '10.0.0.1', peers: 'node-2' },
+      },
     ]);
   }
 });

@@ -7,7 +7,7 @@ import { type Endpoints, loadEndpoints } from '../../../core/local-mesh/index.ts
 import { hostOf } from '../../../core/net/index.ts';
 import { askNodes } from '../../../server/client.ts';
 import { nodeListSchema, removeResponseSchema, tokenResponseSchema } from '../../../server/messages.ts';
-import { unreachableText } from '../../../server/one-way-peers.ts';
+import { unreachableFinding } from '../../../server/one-way-peers.ts';
 import { refuse } from '../../../server/refuse.ts';
 import { decodeToken, isLocalToken } from '../../../server/tokens.ts';
 import { auditedOrDeferred } from '../../clients/audit-log.ts';
@@ -51,7 +51,7 @@ export async function listNodes({ data, json }: Options): Promise<number> {
     io().stderr.write('The nodes run with different settings.yaml files, so they may treat a device differently.\n');
   }
   for (const { name, address, unreachableFrom: from } of nodes)
-    if (from) io().stderr.write(`${unreachableText(name, hostOf(`https://${address}`), from)}\n`);
+    if (from) io().stderr.write(`${unreachableFinding(name, hostOf(`https://${address}`), from).reason}\n`);
   const holders = nodes.filter(({ holdsFloatingAddress }) => holdsFloatingAddress).map(({ name }) => name);
   if (json) printJson({ nodes, floatingAddress });
   else

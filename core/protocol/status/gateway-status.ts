@@ -5,6 +5,7 @@ import { SHARD_COUNT } from '../shards/shards.ts';
 import { clockStatusSchema } from './clock-status.ts';
 import { consensusStatusSchema } from './consensus-status.ts';
 import { deliveryStatusSchema } from './delivery.ts';
+import { findingSchema } from './finding.ts';
 import { refusalsSchema } from './health.ts';
 import { membershipStatusSchema } from './membership-status.ts';
 import { stateStatusSchema } from './state-status.ts';
@@ -95,9 +96,7 @@ export const gatewayStatusSchema = z.object({
   /** Why this gateway is unhealthy, beyond `brokerUp` and `storeUp`, and the faults of its devices; see `isDeviceProblem`. */
   problems: z
     .array(
-      z.object({
-        code: z.string(),
-        reason: z.string(),
+      findingSchema.extend({
         automation: z.string().optional(),
         /** The facts behind the `reason` of an automation's problem. */
         automationFaults: optionalFaults,

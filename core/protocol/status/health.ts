@@ -3,6 +3,7 @@ import { BROKER_URLS_MAX } from '../mqtt/broker-list.ts';
 import { brokerUrlSchema } from '../mqtt/broker-url.ts';
 import { isMeshName } from '../topics.ts';
 import { clockStatusSchema } from './clock-status.ts';
+import { findingSchema } from './finding.ts';
 
 /**
  * Brokers and gateways publish their health to `mesh/v1/{site}/{node}/health` every 5 s. Gateways store it as the measurements
@@ -154,7 +155,7 @@ export const brokerHealthSchema = z.object({
     })
     .optional(),
   /** Other faults that need an operator, such as a loss from a damaged file. */
-  problems: z.array(z.object({ code: z.string(), reason: z.string() })).optional(),
+  problems: z.array(findingSchema).optional(),
   /** Omitted by older brokers, and by one whose feed no gateway has used. */
   intake: intakeStateSchema.optional(),
   /** p99 of the last minute, ms from arrival to sync. */

@@ -301,6 +301,11 @@ export class MeshModel {
         problems: (status.problems ?? []).flatMap((problem) => (isDeviceProblem(problem) ? [] : problem.reason)),
         symptoms: status.problems?.flatMap(({ job, reason }) => (job === 'repair' ? reason : [])),
         deviceProblems: (status.problems ?? []).filter(isDeviceProblem).map(({ reason }) => reason),
+        automationFaults: Object.fromEntries(
+          (status.problems ?? []).flatMap(({ automation, reason, automationFaults }) =>
+            automation === undefined ? [] : [[reason, automationFaults ?? [{ kind: 'released', text: reason }]]],
+          ),
+        ),
         latencyP50Ms: status.latencyMs.p50,
         latencyP99Ms: status.latencyMs.p99,
         account: status.account,

@@ -93,9 +93,11 @@ export function stateInWords(parts: Parts): Pick<Overview, 'tone' | 'words' | 'p
       return count ? [{ tone, subject: 'sites', text: `${counted(count, 'site')} ${words}` }] : [];
     }),
     ...warn.map((text) => ({ tone: 'warn', subject: 'cluster', text }) as const),
-    ...parts.gateways
-      .flatMap(({ state, status }) => (state === 'up' ? (status?.deviceProblems ?? []) : []))
-      .map((text) => ({ tone: 'warn', subject: 'devices', text }) as const),
+    ...parts.gateways.flatMap(({ state, status }) =>
+      (state === 'up' ? (status?.deviceProblems ?? []) : []).map(
+        (text): Problem => ({ tone: 'warn', subject: 'devices', text, faults: status?.automationFaults?.[text] }),
+      ),
+    ),
     ...(parts.delivery?.hasDeadLetters
       ? [{ tone: 'warn', subject: 'delivery', text: 'Rejected readings need review' } as const]
       : []),

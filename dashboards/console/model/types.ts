@@ -1,4 +1,5 @@
 import type { SilenceLimit } from '../../../core/liveness/index.ts';
+import type { AutomationFault } from '../../../core/protocol/automations/automation-facts.ts';
 import type { SwitchView } from '../../../core/protocol/automations/automations.ts';
 import type {
   ClockFault,
@@ -72,6 +73,8 @@ export interface GatewayRow {
     symptoms?: string[] | undefined;
     /** Faults of the devices that it polls or switches. */
     deviceProblems: string[];
+    /** The facts of those `deviceProblems` that concern an automation, by their text. */
+    automationFaults?: Record<string, AutomationFault[]>;
     latencyP50Ms: number;
     latencyP99Ms: number;
     account: ReadingAccount;
@@ -159,6 +162,8 @@ export interface Problem {
   /** Only for a machine that is down: its node's name, and what to do. */
   node?: string;
   remedy?: string;
+  /** Only for an automation's problem: the facts from which the page words it, with labels. */
+  faults?: AutomationFault[] | undefined;
 }
 
 export interface Overview {

@@ -139,11 +139,12 @@ function Brand() {
 
 function MeshState() {
   const { tone, words } = useMeshState();
+  const faults = useOverview()?.problems.find(({ text }) => text === words[0])?.faults;
   return (
     <p class="state" id="state" data-tone={tone} role="status" title={words.join('\n')}>
       <span class="dot" aria-hidden="true" />
       <a class="words" href={useIsScoped() ? '/' : `${OVERVIEW_URL}?attention`}>
-        <ProblemText text={words[0] ?? ''} />
+        <ProblemText text={words[0] ?? ''} faults={faults} />
       </a>
       {words.length > 1 && <span class="others"> +{words.length - 1}</span>}
     </p>

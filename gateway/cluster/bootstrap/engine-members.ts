@@ -1,3 +1,5 @@
+import type { Finding } from '../../../core/protocol/status/finding.ts';
+import { findingOf } from '../../../core/protocol/wording/problem-text.ts';
 import { delay } from '../../../core/time/index.ts';
 import { openEtcdCoordinator, pingZooKeeper } from '../coordination/index.ts';
 import type { ExternalConsensusConfig } from './config.ts';
@@ -11,7 +13,7 @@ const FAILURES_MIN = 3;
 export async function watchMembers(
   config: ExternalConsensusConfig,
   options: Pick<ConsensusOptions, 'clock' | 'random'> & { signal: AbortSignal },
-  report: (problems: { code: string; reason: string }[]) => void,
+  report: (problems: Finding[]) => void,
 ): Promise<void> {
   const { clock, signal } = options;
   const probe = async (endpoint: string): Promise<unknown> => {
@@ -30,10 +32,10 @@ export async function watchMembers(
     if (hasFailed.every(Boolean)) continue;
     failures = hasFailed.map((isFailure, at) => (isFailure ? (failures[at] ?? 0) + 1 : 0));
     const down = config.endpoints.filter((_, at) => (failures[at] as number) >= FAILURES_MIN);
-    const nameOf = (endpoint: string): string =>
-      config.driver === 'etcd' ? `etcd member ${new URL(endpoint).host}` : `ZooKeeper member ${endpoint}`;
-    report(
-      down.map((each) => ({ code: 'COORDINATION_MEMBER_DOWN', reason: `The ${nameOf(each)} is down or cut off.` })),
-    );
+    const memberOf = (endpoint: string) =>
+      config.driver === 'etcd'
+        ? { driver: 'etcd', member: new URL(endpoint).host }
+        : { driver: 'ZooKeeper', member: endpoint };
+    report(down.map((each) => findingOf('COORDINATION_MEMBER_DOWN', memberOf(each))));
   }
 }

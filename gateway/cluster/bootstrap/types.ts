@@ -1,5 +1,6 @@
 import type { Logger } from 'pino';
 import type { ConsensusStatus } from '../../../core/protocol/index.ts';
+import type { Finding } from '../../../core/protocol/status/finding.ts';
 import type { Random } from '../../../core/random/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
 import type { MemberChange } from '../consensus/index.ts';
@@ -35,7 +36,7 @@ export interface Consensus {
   /** The error that keeps this gateway out of the group, if any. */
   readonly failure?: unknown;
   /** One problem for each etcd or ZooKeeper server that is down. */
-  readonly problems?: { code: string; reason: string }[];
+  readonly problems?: Finding[];
   status(): Promise<ConsensusStatus>;
   /**
    * Calls the listener with a fencing token (the term, which grows with each leader) when this gateway becomes leader, and with

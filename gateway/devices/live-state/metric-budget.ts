@@ -1,6 +1,7 @@
 import { LatticeError } from '../../../core/errors/index.ts';
 import { DEVICES_MAX } from '../../../core/process/index.ts';
 import { countWork, isProbe, METRICS, PAYLOAD_LIMITS } from '../../../core/protocol/index.ts';
+import { findingOf } from '../../../core/protocol/wording/problem-text.ts';
 import { type Quota, Quotas, RecentRefusals } from '../../../core/structures/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
 import type { SharedState } from '../../cluster/crdt/index.ts';
@@ -66,8 +67,8 @@ export class MetricBudget {
   }
 
   noteRefused(key: string, effect: 'is refused' | 'is not listed'): void {
-    const reason = `The new device ${deviceOf(key)} ${effect}, because the site has too many devices. Remove unused ones.`;
-    if (!isProbe(deviceOf(key))) this.refused.note(key, { code: 'DEVICE_REFUSED', reason });
+    const name = deviceOf(key);
+    if (!isProbe(name)) this.refused.note(key, findingOf('DEVICE_REFUSED', { key }, { name, effect }));
   }
 
   /** Marks the cached counts of devices and metric names as due for a recount. Call it after devices were removed. */

@@ -1,5 +1,7 @@
 import type { Logger } from 'pino';
 import { codeOf, LatticeError, messageOf, otherSiteAdvice } from '../../../core/errors/index.ts';
+import type { Finding } from '../../../core/protocol/status/finding.ts';
+import { findingOf } from '../../../core/protocol/wording/problem-text.ts';
 import type { Random } from '../../../core/random/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
 import type { AuditAuthor } from '../../cluster/audit-log/index.ts';
@@ -129,11 +131,12 @@ export class Sites {
   }
 
   /** Reports the transactions that are stuck in the prepared state. Only the leader knows of them. */
-  problems(): { code: string; reason: string }[] {
-    return (this.#recovery?.overdue ?? []).slice(0, PROBLEMS_MAX).map(({ id, sites }) => ({
-      code: 'TRANSACTION_IN_DOUBT',
-      reason: `Transaction ${id} across ${sites.join(', ') || 'sites'} is still in doubt, so its devices' settings are locked.`,
-    }));
+  problems(): Finding[] {
+    return (this.#recovery?.overdue ?? [])
+      .slice(0, PROBLEMS_MAX)
+      .map(({ id, sites }) =>
+        findingOf('TRANSACTION_IN_DOUBT', { transaction: id }, { sites: sites.join(', ') || 'sites' }),
+      );
   }
 
   async status(): Promise<FleetStatus> {

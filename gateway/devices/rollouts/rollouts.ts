@@ -1,6 +1,8 @@
 import { LatticeError, otherSiteAdvice } from '../../../core/errors/index.ts';
 import { matchesPattern } from '../../../core/history/index.ts';
 import type { RolloutView } from '../../../core/operations/updates.ts';
+import type { Finding } from '../../../core/protocol/status/finding.ts';
+import { findingOf } from '../../../core/protocol/wording/problem-text.ts';
 import { delay } from '../../../core/time/index.ts';
 import type { SiteChange } from '../../cluster/transactions/index.ts';
 import { type Artifacts, gatewayAddresses, planPublish } from '../artifacts/index.ts';
@@ -68,12 +70,12 @@ export class Rollouts {
   }
 
   /** On the leader, each artifact's latest rollout if it is halted and its release still exists. */
-  findings(): { code: string; reason: string }[] {
+  findings(): Finding[] {
     return this.#halted.map((rollout) => {
       const { id, waves, reason } = this.#view(rollout);
       const sum = (key: keyof (typeof waves)[0]): number => waves.reduce((total, wave) => total + wave[key], 0);
-      const counts = `${sum('updated')} of ${sum('devices')} updated, ${sum('failed')} failed`;
-      return { code: 'ROLLOUT_HALTED', reason: `The rollout ${id} is halted (${counts}). ${reason}` };
+      const counts = { updated: sum('updated'), devices: sum('devices'), failed: sum('failed') };
+      return findingOf('ROLLOUT_HALTED', { rollout: id }, { ...counts, cause: reason ?? '' });
     });
   }
 

@@ -13,7 +13,7 @@ import {
   hasOnlyShrunk,
   type Loss,
   type Move,
-  moveText,
+  moveFinding,
   stateAfter,
   wasLastHeardAt,
   withNetwork,
@@ -45,8 +45,8 @@ function start(site: Site): Running | undefined {
     const { open, from, missing } = leftBehind(site, next.moves, nowMs);
     const advice = all.includes(LOOPBACK) ? ' Open it to the network with `lattice serve --listen 0.0.0.0`.' : '';
     next.moves = open;
-    const reason = moveText(from, given, missing, hasOnlyShrunk(next)) + advice;
-    own.found = missing.length > 0 ? [{ code: 'SITE_MOVED', reason }] : [];
+    const finding = moveFinding(from, given, missing, hasOnlyShrunk(next));
+    own.found = missing.length > 0 ? [{ ...finding, reason: finding.reason + advice }] : [];
     if (own !== term || isDeepStrictEqual(next, saved)) return;
     await coordinator.put(ADDRESSES_KEY, JSON.stringify(next));
     own.stored.value = next;

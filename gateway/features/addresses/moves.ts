@@ -1,5 +1,7 @@
 import { z } from 'zod';
 import { SILENCE_MS } from '../../../core/liveness/index.ts';
+import type { Finding } from '../../../core/protocol/status/finding.ts';
+import { findingOf } from '../../../core/protocol/wording/problem-text.ts';
 import { DAY_MS } from '../../../core/time/units.ts';
 import type { SiteNetwork } from '../../wiring/index.ts';
 
@@ -71,18 +73,15 @@ export const hasOnlyShrunk = ({ hosts, moves }: Addresses): boolean =>
   moves.every(({ atMs }) => Object.values(hosts).every((sinceMs) => sinceMs < atMs - SAME_CHECK_MS));
 
 /** The devices come last, since a notification cuts a long text. */
-export function moveText(
+export function moveFinding(
   from: readonly string[],
   to: readonly string[],
   devices: readonly string[],
   hasShrunk = false,
-): string {
-  const [old, more] = [from.join(' and '), devices.length - NAMED_MAX];
-  const left = `${devices.length} ${devices.length === 1 ? 'device has' : 'devices have'} not come back`;
-  const names = `${devices.toSorted().slice(0, NAMED_MAX).join(', ')}${more > 0 ? ` and ${more} more` : ''}`;
-  if (hasShrunk && to[0])
-    return `The site no longer has the address ${old}, and ${left}. Enter ${to[0]} in any that used it: ${names}.`;
-  return to.length === 0
-    ? `The site has lost its address ${old}, and ${left}. Check its network connection, and give it that address in the router. Missing: ${names}.`
-    : `The site's address changed from ${old} to ${to.join(' and ')}, and ${left}. Give the site its old address in the router, or enter ${to[0]} in: ${names}.`;
+): Finding {
+  const more = devices.length - NAMED_MAX;
+  const labels = `${devices.toSorted().slice(0, NAMED_MAX).join(', ')}${more > 0 ? ` and ${more} more` : ''}`;
+  const aspect = to.length === 0 ? 'address-lost' : hasShrunk ? 'address-removed' : 'address-changed';
+  const addresses = { from: from.join(' and '), to: to.join(' and '), preferred: to[0] ?? '' };
+  return findingOf('SITE_MOVED', {}, { aspect, ...addresses, count: devices.length, labels });
 }

@@ -9,6 +9,7 @@ import {
   separateName,
   sourceName,
 } from '../../../core/protocol/index.ts';
+import { findingOf } from '../../../core/protocol/wording/problem-text.ts';
 import { OnDemandTimer } from '../../../core/time/index.ts';
 import { changeAccount } from '../../admin/index.ts';
 import { brokersOf } from '../../config.ts';
@@ -86,15 +87,20 @@ function start(own: Site): Running {
     const open = separate.filter(
       ({ site, name }) => devices.nameOf(name, site) === name && devices.entryIn(site, name),
     );
-    const reasons = open.slice(0, LISTED_MAX).map(({ source, device, name, heldUntilMs }) => {
-      const from = source === LOCAL_SOURCE ? 'a local client' : `the bridge ${sourceName(source)}`;
-      const earlier = heldUntilMs ? ` Those before ${new Date(heldUntilMs).toISOString()} are under ${device}.` : '';
-      return `Two devices are named ${device}. The readings from ${from} are stored as ${name}.${earlier} Name it with \`lattice device rename ${name} NAME\`; if both are one device, run \`lattice device merge ${device} ${name} --keep old\`.`;
+    const code = 'DEVICE_NAME_SHARED';
+    const found = open.slice(0, LISTED_MAX).map(({ site, source, device, name, heldUntilMs }) => {
+      const values = {
+        name: device,
+        source: source === LOCAL_SOURCE ? 'a local client' : `the bridge ${sourceName(source)}`,
+        until: heldUntilMs ? new Date(heldUntilMs).toISOString() : '',
+      };
+      const advice = ` Name it with \`lattice device rename ${name} NAME\`; if both are one device, run \`lattice device merge ${device} ${name} --keep old\`.`;
+      return findingOf(code, { site, storedAs: name }, values, advice);
     });
-    if (open.length > LISTED_MAX) reasons.push(`${open.length - LISTED_MAX} more devices share a name with another.`);
-    if (failures >= FAILURES_MAX)
-      reasons.push(`Live views may mix devices of one name, since the brokers were not sent their names. ${cause}`);
-    return reasons.map((reason) => ({ code: 'DEVICE_NAME_SHARED', reason }));
+    if (open.length > LISTED_MAX)
+      found.push(findingOf(code, { aspect: 'more-names' }, { count: open.length - LISTED_MAX }));
+    if (failures >= FAILURES_MAX) found.push(findingOf(code, { aspect: 'names-unsent' }, { cause }));
+    return found;
   };
   return { findings, stop: () => [send.cancel(), retry.cancel(), restore.cancel()] };
 }

@@ -1,6 +1,6 @@
-import { DIFFERS } from '../../../core/hub/history.ts';
 import type { Item } from '../../../core/hub/state.ts';
 import type { SiteSummary } from '../../../core/operations/sites.ts';
+import { DIFFERS } from '../../../core/protocol/wording/problem-text.ts';
 import { minuteAt } from '../../../core/report/index.ts';
 import type { DeviceEntry } from '../../devices/registry/index.ts';
 import type { SiteView } from '../../history/index.ts';

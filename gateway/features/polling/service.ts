@@ -2,6 +2,7 @@ import type { AccountDirectory } from '../../../core/auth/index.ts';
 import { messageOf } from '../../../core/errors/index.ts';
 import { type Poll, type Polling, parsePolling, Scheduler } from '../../../core/polling/index.ts';
 import type { GatewayStatus } from '../../../core/protocol/index.ts';
+import { findingOf } from '../../../core/protocol/wording/problem-text.ts';
 import { repeat, type Timer } from '../../../core/time/index.ts';
 import type { Transport } from '../../cluster/transport/index.ts';
 import { type Beat, Election, SILENCE_MS } from '../automations/index.ts';
@@ -77,7 +78,8 @@ export class PollingService {
   problems(): NonNullable<GatewayStatus['problems']> {
     return [...this.#assignments].flatMap(([name, assignment]) => {
       const reason = typeof assignment === 'string' ? assignment : this.#devices.get(name)?.problem;
-      return reason === undefined ? [] : { code: 'POLL_FAILED', reason: `${this.#options.nameOf(name)}: ${reason}` };
+      if (reason === undefined) return [];
+      return findingOf('POLL_FAILED', { device: name }, { device: this.#options.nameOf(name), cause: reason });
     });
   }
 

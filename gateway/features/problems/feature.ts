@@ -1,4 +1,5 @@
 import { messageOf } from '../../../core/errors/index.ts';
+import { findingOf } from '../../../core/protocol/wording/problem-text.ts';
 import { OnDemandTimer } from '../../../core/time/index.ts';
 import type { Feature, Running } from '../../wiring/index.ts';
 import { alerts } from '../alerts/feature.ts';
@@ -38,9 +39,7 @@ export const problems: Feature<Running & { disk: DiskWatch }> = {
       findings() {
         const { notify } = settings.current;
         if (notify === undefined || mirror.revision === 0 || mirror.contacts.has(notify)) return [];
-        return [
-          { code: 'ALERT_CONTACT_UNKNOWN', reason: `Nobody hears of problems: the contact ${notify} does not exist.` },
-        ];
+        return [findingOf('ALERT_CONTACT_UNKNOWN', { aspect: 'site-contact', contact: notify })];
       },
       stop() {
         isStopped = true;

@@ -1,6 +1,7 @@
 import { tryParseJson } from '../../../core/bytes/index.ts';
 import { fullText } from '../../../core/operations/settings.text.ts';
 import { type Problem, verdictOf } from '../../../core/protocol/verdict.ts';
+import { findingOf } from '../../../core/protocol/wording/problem-text.ts';
 import type { Operation } from '../../cluster/coordination/index.ts';
 import type { Site } from '../../wiring/index.ts';
 import {
@@ -12,9 +13,9 @@ import {
   SITE_PROBLEM,
 } from '../alerts/index.ts';
 import { ruleCoverage } from './rules.ts';
+import { sightingsOf } from './sightings.ts';
 import type { Survey, Surveyed } from './survey.ts';
-import { type Sighting, type Told, Tracker, toldSchema } from './tracker.ts';
-import { sightingOf } from './wording.ts';
+import { codeIn, type News, type Sighting, type Told, Tracker, toldSchema } from './tracker.ts';
 
 /**
  * The key that names the contact who was notified of the problems stored under TOLD_PREFIX. That contact is also used while the site's
@@ -74,9 +75,6 @@ export class Notifier {
     const surveyed = await this.#survey.run(engine.peers().map(({ gateway }) => gateway));
     const [told, nowMs] = [this.#told(), Math.floor(clock.wallMs())];
     const seen = this.#sightings(surveyed, told, contact);
-    // Add the silenced "no data" alerts (selected by `true`) as `pending`, so that they are announced neither as new nor as solved.
-    for (const { code, rule, reason } of noDataFindings(engine.mirror, engine.directory, nowMs, true))
-      seen.push({ key: `${code}/${rule}`, text: reason, cover: 'pending' });
     const { begun, ended, writes } = this.#tracker.step({ seen, told, unheard: surveyed.unheard, nowMs });
     // While the contact is unreachable, no further message is queued, so that outdated messages cannot pile up.
     const isBehind = [...engine.mirror.queue.values()].some(
@@ -87,7 +85,7 @@ export class Notifier {
       if (problems.length === 0) return [];
       const state = problems === begun ? 'firing' : 'resolved';
       const sinceMs = Math.min(...problems.map((each) => each.sinceMs));
-      const severity = problems.every(({ key }) => key.startsWith('DISK_FILLING/')) ? 'warning' : 'critical';
+      const severity = problems.every(({ id }) => codeIn(id) === 'DISK_FILLING') ? 'warning' : 'critical';
       const facts = {
         site: config.site,
         state,
@@ -114,29 +112,29 @@ export class Notifier {
   }
 
   #sightings({ facts, nodes }: Surveyed, told: Map<string, Told>, contact: string): Sighting[] {
-    const [{ config, clock, devices }, { directory }] = [this.#site, this.#alerts.engine];
+    const [{ config, clock, devices }, { directory, mirror }] = [this.#site, this.#alerts.engine];
     const nodeOf = (part: string): string => config.machines?.[part] ?? part;
-    const labelOf = (device: string): string | undefined =>
-      directory.entryOf(device) || directory.labelOf(device) ? deviceLabel(device, directory) : undefined;
+    const labelOf = (device: string): string => deviceLabel(device, directory);
     const filling = nodes.flatMap(({ status: { id: part }, fullInDays: days }): Problem[] => {
-      const isTold = [...told.values()].some(
-        ({ key, state }) => key === `DISK_FILLING/${nodeOf(part)}` && state === 'open',
+      const isTold = [...told].some(
+        ([id, each]) =>
+          codeIn(id) === 'DISK_FILLING' && nodeOf(each.part ?? '') === nodeOf(part) && each.state === 'open',
       );
       if (days === undefined || (isTold ? days > FULL_IN_DAYS.clear : days === 0 || days > FULL_IN_DAYS.warn))
         return [];
-      const reason = `The disk of ${part} will be ${fullText(days)}. Shorten the retention under Settings, or free some space.`;
-      return [{ code: 'DISK_FILLING', part, reason }];
+      return [{ ...findingOf('DISK_FILLING', { part }, { forecast: fullText(days) }), part }];
     });
     const problems = [...verdictOf(facts), ...filling];
-    if (problems.length === 0) return [];
+    const silenced: Problem[] = noDataFindings(mirror, directory, clock.wallMs(), true);
+    if (problems.length + silenced.length === 0) return [];
     void devices.labels.load();
     const cover = ruleCoverage(this.#alerts, contact, { nodeOf, nowMs: clock.wallMs() });
     const isEffect = ({ code }: Problem): boolean =>
       code in CAUSES && problems.some((each) => CAUSES[code]?.test(each.code));
-    return problems.map((problem) => ({
-      ...sightingOf(problem, { nodeOf, labelOf }),
-      cover: isEffect(problem) ? 'pending' : cover(problem),
-    }));
+    // A silenced "no data" alert is `pending`, so that it is announced neither as new nor as solved.
+    return sightingsOf([...problems, ...silenced], { nodeOf, labelOf }, (problem) =>
+      silenced.includes(problem) || isEffect(problem) ? 'pending' : cover(problem),
+    );
   }
 }
 
@@ -144,15 +142,11 @@ function write(key: string, value: unknown): Operation {
   return value ? { op: 'put', key, value: JSON.stringify(value) } : { op: 'delete', range: { key } };
 }
 
-function summaryOf(problems: Told[], state: 'firing' | 'resolved'): string {
-  const lineOf = ({ text, returns }: Told): string =>
-    state === 'resolved'
-      ? `Resolved: ${text.split(/(?<=(?:\w{3}|\d)\.) /)[0]}`
-      : returns > 0
-        ? `${text} ${RETURNED}`
-        : text;
+function summaryOf(problems: News['begun'], state: 'firing' | 'resolved'): string {
+  const lineOf = ({ text, headline = text, returns }: Told): string =>
+    state === 'resolved' ? `Resolved: ${headline}` : returns > 0 ? `${text} ${RETURNED}` : text;
   // Lists one problem of each code first, in case the message is truncated.
-  const kinds = [...Map.groupBy(problems, ({ key }) => key.split('/')[0]).values()];
+  const kinds = [...Map.groupBy(problems, ({ id }) => codeIn(id)).values()];
   const lines = [...new Set([...kinds.flatMap((kind) => kind.slice(0, 1)), ...problems].map(lineOf))];
   const shown = lines.filter((_, at) => lines.slice(0, at + 1).join().length <= LENGTH_MAX);
   return [...shown, ...(shown.length < lines.length ? ['And more: see System in the console.'] : [])].join('\n');

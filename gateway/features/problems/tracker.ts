@@ -28,20 +28,30 @@ const REMEMBER_MS = 48 * HOUR_MS;
 /** Limit on the problems tracked separately for one code. Any further ones are tracked as a single problem. */
 const PER_CODE_MAX = 20;
 const WRITES_MAX = 100;
-/**
- * Matches a number with a unit, such as `5 min` or `80%`. Deduplication ignores these, since gateways report one problem with different
- * figures. Numbers without a unit are kept, since they may be part of a name.
- */
-const AMOUNT = /\d[\d.]* ?(?:%|m?s|min|h|d|[KMG]i?B|(?:second|minute|hour|day)s?)(?!\w)/g;
 
-const sightingSchema = z.object({ key: z.string(), text: z.string(), part: z.string().optional() });
+const sightingSchema = z.object({
+  text: z.string(),
+  /** The start of `text`, without details or advice. */
+  headline: z.string().optional(),
+  part: z.string().optional(),
+  /**
+   * Whether the id is derived from the problem's subject. Release 0.5.0 neither reports nor stores subjects, so its problems cannot be
+   * distinguished from others of the same code.
+   */
+  isIdentified: z.boolean().optional(),
+});
 /**
- * A problem seen in one check. `key` is CODE/SUBJECT. `cover` suppresses its notification: it is `told` if an alert rule has already
+ * A problem seen in one check. `id` is CODE/SUBJECT. `cover` suppresses its notification: it is `told` if an alert rule has already
  * reported the problem, and `pending` if the problem is silenced or an alert may yet report it.
  */
-export type Sighting = z.infer<typeof sightingSchema> & { cover?: 'told' | 'pending' | undefined };
+export type Sighting = z.infer<typeof sightingSchema> & { id: string; cover?: 'told' | 'pending' | undefined };
 
-/** A problem that has been announced to the recipient of the site's problem notifications. `atMs` is when this record last changed. */
+export const codeIn = (id: string): string => id.slice(0, id.indexOf('/'));
+
+/**
+ * A problem that has been announced to the site's contact. `atMs` is when this record last changed. It must have no field `key`: release
+ * 0.5.0 would then accept the record, fail to match it, and announce the problem as resolved.
+ */
 export const toldSchema = sightingSchema.extend({
   state: z.enum(['open', 'absent', 'over']),
   sinceMs: z.number(),
@@ -64,8 +74,8 @@ export interface Check {
  * notifications; until then, each check returns them again.
  */
 export interface News {
-  begun: Told[];
-  ended: Told[];
+  begun: (Told & { id: string })[];
+  ended: (Told & { id: string })[];
   writes: Map<string, Told | undefined>;
 }
 
@@ -76,7 +86,7 @@ export class Tracker {
   #absences = new Map<string, number>();
 
   step(check: Check): News {
-    const seen = identify(check.seen, new Map<string, Sighting>([...check.told, ...this.#pending]));
+    const seen = limited(check.seen, (id) => check.told.has(id) || this.#pending.has(id));
     const news: News = { begun: [], ended: [], writes: new Map() };
     this.#begin(seen, check, news);
     this.#end(seen, check, news);
@@ -95,12 +105,11 @@ export class Tracker {
       if (pending.checks <= 0 || (told.get(id)?.state ?? 'over') !== 'over') this.#pending.delete(id);
     }
     const present = [...this.#pending].filter(([id]) => seen.has(id));
-    for (const [id, { key, text, part, sinceMs, cover }] of dueOf(present, ([, each]) => each.needed - each.checks)) {
+    for (const [id, pending] of dueOf(present, ([, each]) => each.needed - each.checks)) {
+      const { sinceMs, cover } = pending;
       const returns = Math.min((told.get(id)?.returns ?? -1) + 1, QUIET_MS.length - 1);
       const record: Told = {
-        key,
-        text,
-        part,
+        ...sightingSchema.parse(pending),
         state: 'open',
         sinceMs,
         atMs: nowMs,
@@ -108,20 +117,33 @@ export class Tracker {
         isByRule: cover === 'told',
       };
       writes.set(id, record);
-      if (!record.isByRule) begun.push(record);
+      if (!record.isByRule) begun.push({ ...record, id });
     }
   }
 
   #end(seen: Map<string, Sighting>, { told, unheard, nowMs }: Check, { ended, writes }: News): void {
     const isKnown = ({ part }: Told): boolean => (part === undefined ? unheard.length === 0 : !unheard.includes(part));
-    const absent = [...told].filter(([id, record]) => !seen.has(id) && record.state !== 'over' && isKnown(record));
+    const codesOf = (sightings: Sighting[]): Set<string> => new Set(sightings.map(({ id }) => codeIn(id)));
+    const codes = codesOf([...seen.values()]);
+    const unidentified = codesOf([...seen.values()].filter(({ isIdentified }) => !isIdentified));
+    // An identified problem may have moved to a node that reports no subjects.
+    const maybeSeen = (id: string, { isIdentified }: Told): boolean =>
+      seen.has(id) || (isIdentified === true && unidentified.has(codeIn(id)));
+    const absent = [...told].filter(([id, each]) => !maybeSeen(id, each) && each.state !== 'over' && isKnown(each));
     this.#absences = new Map(absent.map(([id]) => [id, (this.#absences.get(id) ?? 0) + 1]));
     const ageMs = ({ atMs }: Told): number => Math.abs(nowMs - atMs);
-    const ready = absent.filter(([, each]) => each.state === 'open' || ageMs(each) >= (QUIET_MS[each.returns] ?? 0));
+    // An unidentified problem may persist under another id, which is announced separately.
+    const isReplaced = (id: string, { isIdentified }: Told): boolean => !isIdentified && codes.has(codeIn(id));
+    const ready = absent.filter(
+      ([id, each]) => each.state === 'open' || isReplaced(id, each) || ageMs(each) >= (QUIET_MS[each.returns] ?? 0),
+    );
     for (const [id, record] of dueOf(ready, ([id]) => CHECKS.over - (this.#absences.get(id) ?? 0))) {
       const state = record.state === 'open' && record.returns > 0 ? 'absent' : 'over';
-      writes.set(id, record.isByRule ? undefined : { ...record, state, atMs: nowMs });
-      if (state === 'over' && !record.isByRule) ended.push(record);
+      const isSilent = record.isByRule || isReplaced(id, record);
+      // The end of an unidentified problem is not remembered, since the next one with its id may be another problem.
+      const isForgotten = isSilent || (state === 'over' && !record.isIdentified);
+      writes.set(id, isForgotten ? undefined : { ...record, state, atMs: nowMs });
+      if (state === 'over' && !isSilent) ended.push({ ...record, id });
     }
     for (const [id, record] of told) {
       if (writes.size >= WRITES_MAX) break;
@@ -139,36 +161,17 @@ function dueOf<T>(items: T[], checksLeft: (item: T) => number): T[] {
   return items.filter((item) => isAnyDue && checksLeft(item) <= CHECKS.slack).slice(0, WRITES_MAX / 2);
 }
 
-/**
- * Assigns a stable id to each problem seen in this check (`sightings`). A problem's text can change between checks, so each takes the id of
- * the `known` problem with the same key and the most similar text. One without a match gets a new id.
- */
-function identify(sightings: readonly Sighting[], known: ReadonlyMap<string, Sighting>): Map<string, Sighting> {
-  const left = new Set(new Map(sightings.map((each) => [each.key + each.text.replace(AMOUNT, ''), each])).values());
-  const byKey = Map.groupBy(left, ({ key }) => key);
-  const pairs = [...known].flatMap(([id, { key, text }]) =>
-    (byKey.get(key) ?? []).map((sighting) => ({ id, sighting, score: similarity(text, sighting.text) })),
-  );
-  const named = new Map<string, Sighting>();
-  for (const { id, sighting } of pairs.sort((a, b) => b.score - a.score))
-    if (!named.has(id) && left.delete(sighting)) named.set(id, sighting);
-  for (const [code, fresh] of Map.groupBy(left, ({ key }) => key.split('/')[0])) {
-    const more = `${code}/*`;
-    const room = Math.max(0, PER_CODE_MAX - [...named.keys()].filter((id) => id.startsWith(`${code}/`)).length);
-    for (const sighting of fresh.splice(0, room)) {
-      let slot = 0;
-      while (named.has(`${sighting.key}/${slot}`)) slot++;
-      named.set(`${sighting.key}/${slot}`, sighting);
-    }
-    const example = fresh.find(({ cover }) => cover === undefined);
-    if (example) named.set(more, { ...example, key: more, text: `${fresh.length} more like this: ${example.text}` });
+/** Deduplicates the sightings by id, and applies PER_CODE_MAX to those that are not tracked yet. */
+function limited(sightings: readonly Sighting[], isTracked: (id: string) => boolean): Map<string, Sighting> {
+  const seen = new Map(sightings.map((each) => [each.id, each]));
+  for (const [code, all] of Map.groupBy(seen.values(), ({ id }) => codeIn(id))) {
+    const fresh = all.filter(({ id }) => !isTracked(id));
+    const excess = fresh.slice(Math.max(0, PER_CODE_MAX - (all.length - fresh.length)));
+    for (const { id } of excess) seen.delete(id);
+    const example = excess.find(({ cover }) => cover === undefined);
+    if (example === undefined) continue;
+    const [id, more] = [`${code}/*`, `${excess.length} more like this: `];
+    seen.set(id, { ...example, id, text: more + example.text, headline: more + (example.headline ?? example.text) });
   }
-  return named;
-}
-
-/** The Jaccard index of the words. */
-function similarity(one: string, other: string): number {
-  const [words, others] = [new Set(one.split(' ')), new Set(other.split(' '))];
-  const shared = [...words].filter((word) => others.has(word)).length;
-  return shared / (words.size + others.size - shared);
+  return seen;
 }

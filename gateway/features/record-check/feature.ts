@@ -1,3 +1,4 @@
+import { findingOf } from '../../../core/protocol/wording/problem-text.ts';
 import { repeat } from '../../../core/time/index.ts';
 import type { Collection } from '../../collections/index.ts';
 import type { Feature, Finding } from '../../wiring/index.ts';
@@ -19,10 +20,9 @@ export const recordCheck: Feature = {
         // Ignores a failed read, since an unreachable KV store is reported elsewhere.
         const read = await each.read({ consistency: 'serializable' }).catch(() => undefined);
         if (read === undefined) return;
-        const findings = read.damaged.slice(0, NAMED_MAX).map((id) => ({
-          code: 'RECORD_UNREADABLE',
-          reason: `A saved ${each.declaration.name} cannot be read${id && `: ${id}`}.`,
-        }));
+        const findings = read.damaged
+          .slice(0, NAMED_MAX)
+          .map((id) => findingOf('RECORD_UNREADABLE', { aspect: 'record', collection: each.declaration.name, id }));
         found.set(each, findings);
       }
     });

@@ -1,6 +1,7 @@
 import { LatticeError } from '../../../core/errors/index.ts';
 import { quotasOf } from '../../../core/net/http/index.ts';
 import { REPORTS, type ReportMail } from '../../../core/operations/reports.ts';
+import { findingOf } from '../../../core/protocol/wording/problem-text.ts';
 import { reportFileName, reportHtml, reportSummary, reportTitle } from '../../../core/report/index.ts';
 import { actorOf, adminAccess, auditLogOf, router } from '../../api/index.ts';
 import { follow } from '../../cluster/coordination/index.ts';
@@ -78,14 +79,10 @@ function start(site: Site): Running {
     },
     findings: () => [
       ...(runner?.problems ?? []),
-      ...known.flatMap(({ subject, contact, error }) =>
-        error
-          ? {
-              code: 'REPORT_NOT_SENT' as const,
-              reason: `The record of ${subject.site ? `${subject.site}/` : ''}${subject.device} did not reach ${contact}: ${error}`,
-            }
-          : [],
-      ),
+      ...known.flatMap(({ id, subject: { site: name, device }, contact, error }) => {
+        const record = name ? `${name}/${device}` : device;
+        return error ? findingOf('REPORT_NOT_SENT', { mail: id }, { record, contact, cause: error }) : [];
+      }),
     ],
     stop() {
       stopping.abort();

@@ -2,6 +2,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { FACTS_ACCOUNT, type ScopeFacts } from '../../../core/auth/index.ts';
 import { codeOf, messageOf } from '../../../core/errors/index.ts';
 import { HUB_MEMBERS } from '../../../core/operations/hub.ts';
+import { findingOf } from '../../../core/protocol/wording/problem-text.ts';
 import { OnDemandTimer } from '../../../core/time/index.ts';
 import { changeAccount } from '../../admin/index.ts';
 import { brokersOf } from '../../config.ts';
@@ -78,10 +79,9 @@ function start({ config, clock, authenticator: { directory }, cluster, devices, 
     update();
   });
   update();
-  const reason = (): string => `The brokers were not sent which devices the users with a scope may see. ${cause}`;
   return {
     onEdit: ({ kind }) => kind === 'moveSeen' && update(),
-    findings: () => (failures < FAILURES_MAX ? [] : [{ code: 'PUBLISH_REFUSED', reason: reason() }]),
+    findings: () => (failures < FAILURES_MAX ? [] : [findingOf('PUBLISH_REFUSED', { aspect: 'scopes' }, { cause })]),
     stop: () => [timer.cancel(), retry.cancel(), unwatch?.()],
   };
 }

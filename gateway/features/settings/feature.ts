@@ -3,6 +3,7 @@ import type { ZodError } from 'zod';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { SETTING_LABELS } from '../../../core/operations/settings.text.ts';
 import { type NodeUsage, SETTINGS, type SettingName, type SettingsChange } from '../../../core/operations/settings.ts';
+import { findingOf } from '../../../core/protocol/wording/problem-text.ts';
 import { createReader, hasPolicies, outputOf } from '../../../core/store-client/index.ts';
 import { DAY_MS, OnDemandTimer } from '../../../core/time/index.ts';
 import { VERSION } from '../../../core/version.ts';
@@ -30,10 +31,14 @@ function start(site: Site): Running {
   return {
     routes: (app) => serve(router(app, { ...adminAccess(config), invalid }), site),
     findings: () =>
-      settings.record.unreadable.map((name) => ({
-        code: 'CONFIG_INVALID',
-        reason: `The saved setting ${name} is invalid and is ignored. Set it again with \`lattice site set\`.`,
-      })),
+      settings.record.unreadable.map((setting) =>
+        findingOf(
+          'CONFIG_INVALID',
+          { aspect: 'setting', setting },
+          undefined,
+          ' Set it again with `lattice site set`.',
+        ),
+      ),
     stop: () => apply.cancel(),
   };
 }

@@ -75,7 +75,7 @@ export class SendLoop {
   findings(): Finding[] {
     const link = this.#failures.get('link');
     const failures = link && isReported(link) ? [link] : [...this.#failures.values()].filter(isReported);
-    return [...new Map(failures.map(({ code, reason }) => [code, { code, reason }])).values()];
+    return [...new Map(failures.map(({ code, reason }) => [code, { code, reason, subject: {} }])).values()];
   }
 
   describe(): Pick<UplinkStatus, 'state' | 'reason' | 'lastContactMs'> {

@@ -1,6 +1,8 @@
 import { z } from 'zod';
 import { tryParseJson } from '../../../core/bytes/index.ts';
 import type { SnapshotReport } from '../../../core/operations/backups.ts';
+import type { Finding } from '../../../core/protocol/status/finding.ts';
+import { findingOf } from '../../../core/protocol/wording/problem-text.ts';
 import type { KeyValue } from '../../cluster/coordination/index.ts';
 import { KEY } from './setting.ts';
 
@@ -70,8 +72,8 @@ export const acknowledged = (folder: Inventory[number]): Inventory[number] => ({
   acknowledged: [...folder.acknowledged, ...folder.faults],
 });
 
-export function damageIn(inventory: Inventory): string | undefined {
+export function damageIn(inventory: Inventory): Finding | undefined {
   const places = new Set(inventory.filter(({ faults }) => faults.length > 0).map(({ place }) => place));
   if (places.size === 0) return undefined;
-  return `Earlier backups in ${[...places].join(' and ')} are damaged, unreadable or gone. Check or replace that drive or server, then acknowledge this under Backups in the console.`;
+  return findingOf('BACKUP_FAILED', { aspect: 'backup-damage' }, { places: [...places].join(' and ') });
 }

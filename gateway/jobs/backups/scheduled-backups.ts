@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import type { Logger } from 'pino';
 import type { SiteKeyRing } from '../../../core/auth/index.ts';
-import { type ErrorCode, LatticeError, messageOf } from '../../../core/errors/index.ts';
+import { LatticeError, messageOf } from '../../../core/errors/index.ts';
 import { addressOf, isRemoteAddress, parseAddress } from '../../../core/operations/backup-remote.ts';
 import type {
   Backups,
@@ -11,6 +11,8 @@ import type {
   RecoverySheet,
   SnapshotReport,
 } from '../../../core/operations/backups.ts';
+import type { Finding } from '../../../core/protocol/status/finding.ts';
+import { findingOf } from '../../../core/protocol/wording/problem-text.ts';
 import { type Random, randomDigits } from '../../../core/random/index.ts';
 import { type Clock, DAY_MS, HOUR_MS, type Timer } from '../../../core/time/index.ts';
 import { type Coordinator, type Followed, follow } from '../../cluster/coordination/index.ts';
@@ -42,8 +44,18 @@ const OVERDUE_MS = 15 * 60_000;
 /** An older backup no longer counts as a copy of the site. The limit allows for a monthly schedule. */
 const COPY_AGE_MS_MAX = 32 * DAY_MS;
 const LARGE_FILE_BYTES = 50_000_000;
-const ROTATED =
-  'Backups are paused since the site key was rotated, because the old recovery key would reveal the new site key. Run `lattice backups --new-key` and print a new sheet. If no key has leaked, `lattice backups --resume` keeps your sheet.';
+const ROTATED = findingOf(
+  'BACKUP_FAILED',
+  { aspect: 'backup-key' },
+  undefined,
+  ' Run `lattice backups --new-key` and print a new sheet. If no key has leaked, `lattice backups --resume` keeps your sheet.',
+);
+const RESTORED = findingOf(
+  'BACKUP_FAILED',
+  { aspect: 'backup-restored' },
+  undefined,
+  ' or with `lattice backups --resume`.',
+);
 
 export interface ScheduledBackupsOptions {
   site: string;
@@ -71,7 +83,7 @@ export class ScheduledBackups {
   readonly #options: ScheduledBackupsOptions;
   readonly #stopped = new AbortController();
   #backups: Setting | undefined;
-  #damage: string | undefined;
+  #damage: Finding | undefined;
   #progress: { shown: BackupsView['progress']; atMs: number } | undefined;
   #schedule: Schedule | undefined;
   #retry: Timer | undefined;
@@ -102,21 +114,21 @@ export class ScheduledBackups {
   }
 
   /** A failure is reported by the gateway that makes the backups, and their absence by all. */
-  get problems(): { code: ErrorCode; reason: string }[] {
+  get problems(): Finding[] {
     const backups = this.#backups;
     const isOwn = !backups || backups.schedule === 'off' || backups.gateway === this.#options.gateway;
-    const own = isOwn
-      ? [this.#damage && `${this.#damage} Or run \`lattice backups --ack\`.`, this.#sheetProblem(backups)]
-      : [];
-    return [backups && this.#problemOf(backups, isOwn), ...own].flatMap((reason) =>
-      reason ? { code: 'BACKUP_FAILED' as const, reason } : [],
-    );
+    const damage = this.#damage && {
+      ...this.#damage,
+      reason: `${this.#damage.reason} Or run \`lattice backups --ack\`.`,
+    };
+    const own = isOwn ? [damage, this.#sheetProblem(backups)] : [];
+    return [backups && this.#problemOf(backups, isOwn), ...own].filter((finding) => finding !== undefined);
   }
 
   async view(): Promise<BackupsView> {
     const { clock, needsCopy } = this.#options;
     const { keyValues } = await this.#options.group.range({ prefix: KEY });
-    const [setting, damage] = [settingIn(keyValues), damageIn(inventoryIn(keyValues))];
+    const [setting, damage] = [settingIn(keyValues), damageIn(inventoryIn(keyValues))?.reason];
     const hasDamage = damage !== undefined || undefined;
     const last = setting?.last;
     const hasCopy = last && (last.isOffDisk ?? setting.isMounted) && clock.wallMs() - last.atMs < COPY_AGE_MS_MAX;
@@ -125,7 +137,7 @@ export class ScheduledBackups {
     const [{ snapshots, ...backups }, kind] = [setting, kindOf(setting)];
     return {
       backups,
-      problem: this.#problemOf(setting, true) ?? damage,
+      problem: this.#problemOf(setting, true)?.reason ?? damage,
       hasDamage,
       kind,
       ...(isRemoteAddress(backups.folder) && {
@@ -238,25 +250,27 @@ export class ScheduledBackups {
     );
   }
 
-  #sheetProblem(setting: Setting | undefined): string | undefined {
+  #sheetProblem(setting: Setting | undefined): Finding | undefined {
     if (!setting?.snapshots.needsSheet || setting.schedule === 'off' || !isRemoteAddress(setting.folder))
       return undefined;
     if (this.#options.clock.wallMs() < (setting.snapshots.sheetDueMs ?? Infinity)) return undefined;
-    return 'The recovery sheet is out of date or was never printed, and no new backup can be restored without it. Print it under Backups in the console.';
+    return findingOf('BACKUP_FAILED', { aspect: 'backup-sheet' });
   }
 
-  #problemOf(setting: Setting, withError: boolean): string | undefined {
+  #problemOf(setting: Setting, withError: boolean): Finding | undefined {
     const { schedule, error, dueMs, last, gateway, host } = setting;
     if (schedule === 'off') return undefined;
-    if (this.#isPaused(setting))
-      return 'Backups are paused since the restore. Unless the original still runs, resume them in the console or with `lattice backups --resume`.';
+    if (this.#isPaused(setting)) return RESTORED;
     if ((withError || setting.snapshots.isRestored) && this.#predatesRotation(setting)) return ROTATED;
-    if (error !== undefined && withError) return `The scheduled backup failed, and is retried: ${error}`;
+    // A failure and the delay that other gateways see are one problem, so the aspect is not part of the subject.
+    if (error !== undefined && withError)
+      return findingOf('BACKUP_FAILED', {}, { aspect: 'backup-failed', cause: error });
     // A backup that is making progress is not overdue, since a first upload can take hours.
     if (this.#progress && this.#options.clock.monotonicMs() - this.#progress.atMs < OVERDUE_MS) return undefined;
     const lateMs = this.#options.clock.wallMs() - dueMs;
     if (lateMs <= OVERDUE_MS + 2 * (last?.durationMs ?? 0)) return undefined;
-    return `The backup on ${gateway} (${host}) is ${Math.floor(lateMs / 60_000)} minutes overdue; see \`lattice backups\`.`;
+    const values = { aspect: 'backup-overdue', part: gateway, host, minutes: Math.floor(lateMs / 60_000) } as const;
+    return findingOf('BACKUP_FAILED', {}, values, '; see `lattice backups`.');
   }
 
   #follow(backups: Setting | undefined, waitMs = 0): void {

@@ -1,6 +1,7 @@
 import type { Logger } from 'pino';
-import { codeOf, type ErrorCode, LatticeError, messageOf } from '../../../core/errors/index.ts';
+import { codeOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
 import type { FencingToken } from '../../../core/protocol/index.ts';
+import type { Finding } from '../../../core/protocol/status/finding.ts';
 import type { Random } from '../../../core/random/index.ts';
 import { aborted, type Clock, delay } from '../../../core/time/index.ts';
 import { type Coordinator, claimFence, retrying } from '../../cluster/coordination/index.ts';
@@ -75,8 +76,10 @@ export class JobRunner {
   }
 
   /** The jobs that keep failing, while this gateway runs them. */
-  get problems(): { code: ErrorCode; reason: string; job: string }[] {
-    return this.#running.flatMap(({ name: job, fault }) => (fault ? { code: 'JOB_FAILING', reason: fault, job } : []));
+  get problems(): (Finding & { job: string })[] {
+    return this.#running.flatMap(({ name: job, fault }) =>
+      fault ? { code: 'JOB_FAILING', reason: fault, subject: { job }, job } : [],
+    );
   }
 
   /** Must be called before `start`. */

@@ -1,6 +1,8 @@
 import type { Logger } from 'pino';
 import { codeOf, messageOf } from '../../../core/errors/index.ts';
 import { type ClockEra, type FeedResult, previousEraTag, type StampedReading } from '../../../core/protocol/index.ts';
+import type { Finding } from '../../../core/protocol/status/finding.ts';
+import { findingOf } from '../../../core/protocol/wording/problem-text.ts';
 import { getOrCreate } from '../../../core/structures/index.ts';
 import { type Clock, delay, type Span } from '../../../core/time/index.ts';
 import type { Delivery } from '../accounting/index.ts';
@@ -199,15 +201,14 @@ export class Retimer {
   }
 
   /** Reports a problem while some store has readings at a time that is known to be wrong. */
-  problems(): { code: string; reason: string }[] {
+  problems(): Finding[] {
     const due = [...this.#options.provisional.eras.values()].filter(
       (held) => this.#correctionDue(held) !== undefined && !isAt(this.#progressOf(held).done, markOf(held)),
     );
     if (due.length === 0) return [];
     const readings = due.reduce((sum, held) => sum + held.readings, 0).toLocaleString('en');
     const fault = due.map((held) => this.#progressOf(held).fault).find(Boolean);
-    const reason = `The clock was corrected; up to ${readings} readings are still being moved to their true time.`;
-    return [{ code: CAUSE, reason: fault === undefined ? reason : `${reason} ${fault}` }];
+    return [findingOf(CAUSE, {}, { count: readings, cause: fault ?? '' })];
   }
 
   /** Starts the correction loop, which runs only while some readings have unconfirmed timestamps. */

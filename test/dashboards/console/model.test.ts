@@ -269,6 +269,23 @@ describe('the overview', () => {
     ]);
   });
 
+  it("passes an automation's faults to the page, and no other problem's text", () => {
+    const { apply, overview } = modelWithClock();
+    const automationFaults = [{ kind: 'stopped' as const, automation: 'fan' }];
+    const problems = [
+      { code: 'AUTOMATION_FAULT', reason: 'New.', automation: 'fan', automationFaults },
+      { code: 'AUTOMATION_FAULT', reason: 'Old.', automation: 'pump' },
+      { code: 'POLL_FAILED', reason: 'meter: the condition holds' },
+    ];
+    apply({ type: 'gatewayStatus', id: 'g1', status: { ...status('g1'), problems } });
+    const listed = overview().problems.filter(({ subject }) => subject === 'devices');
+    expect(listed.map(({ faults }) => faults)).toEqual([
+      automationFaults,
+      [{ kind: 'released', text: 'Old.' }],
+      undefined,
+    ]);
+  });
+
   it('puts the worst first, and says so when healthy', () => {
     const { apply, say, overview } = modelWithClock();
     for (const id of ['b1', 'b2']) apply({ type: 'brokerConnection', id, up: true });

@@ -79,7 +79,12 @@ it('halts a release that fails after a restart at the first device, with launche
     expect(await site.ended(id)).toMatchObject(halted);
     const reason = isStranded ? 'The device' : 'was started 3 times';
     await eventually(async () => expect((await site.rollout(id)).failures[0]?.reason).toContain(reason));
-    const problem = { code: 'ROLLOUT_HALTED', reason: expect.stringContaining('0 of 2 updated, 1 failed') };
+    const problem = {
+      code: 'ROLLOUT_HALTED',
+      reason: expect.stringContaining('0 of 2 updated, 1 failed'),
+      subject: { rollout: id },
+      values: expect.objectContaining({ updated: 0, devices: 2, failed: 1 }),
+    };
     await eventually(async () => expect(await problems()).toEqual([problem]));
     if (isStranded) return;
 

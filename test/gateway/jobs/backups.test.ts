@@ -80,6 +80,11 @@ async function bench() {
   return { clock, group, meshDir, folder, disk, start, run, files };
 }
 
+function failure(text: string) {
+  const cause = expect.stringContaining(text);
+  return { code: 'BACKUP_FAILED', reason: cause, subject: {}, values: { aspect: 'backup-failed', cause } };
+}
+
 it("follows the site's time zone, without putting off a backup that is due", async () => {
   const { clock, folder, start } = await bench();
   const own = start('g1');
@@ -105,7 +110,7 @@ it('backs up on the chosen gateway, and rotates only its own files after a succe
   await run(own, HOUR_MS);
   await run(own, 10_000);
   expect(files()).toEqual([...two, 'incomplete.backup', 'notes.backup']);
-  expect(own.problems).toEqual([{ code: 'BACKUP_FAILED', reason: expect.stringContaining('no space left') }]);
+  expect(own.problems).toEqual([failure('no space left')]);
   disk.isFull = false;
   await run(own, 20_000);
   expect(files()).toEqual([two[0], two[2], '20260101T020030Z.backup', 'notes.backup']);
@@ -124,7 +129,7 @@ it('deletes only the surplus backups when a new one does not fit', async () => {
   disk.fill(100 * 1024 * 1024);
   await run(own, HOUR_MS).finally(() => disk.detach());
   expect(files()).toEqual(['20260101T010000Z.backup']);
-  expect(own.problems).toEqual([{ code: 'BACKUP_FAILED', reason: expect.stringContaining('too little space') }]);
+  expect(own.problems).toEqual([failure('too little space')]);
 });
 
 it('reports an overdue backup elsewhere, and makes it up after a restart', async () => {

@@ -1,5 +1,6 @@
 import { duration, oneLine } from '../../../../core/command/output.ts';
 import type { GatewayStatus } from '../../../../core/protocol/index.ts';
+import { findingOf } from '../../../../core/protocol/wording/problem-text.ts';
 import { type DeviceRow, deviceClockOf } from '../../../series/index.ts';
 import type { Mirror } from '../state/mirror.ts';
 import { deviceLabel, type Naming } from '../views/plain-words.ts';
@@ -25,15 +26,14 @@ export function noDataFindings(mirror: Mirror, names: Naming, nowMs: number, isS
     .slice(0, LISTED_MAX)
     .flatMap((alerts) => [...Map.groupBy(alerts, ({ firedAtMs }) => firedAtMs).values()].slice(0, LISTED_MAX));
   return firings.map((alerts) => {
-    const { rule, ruleLabel = rule, device } = alerts[0]!;
-    const more = alerts.length > 1 ? ` and ${alerts.length - 1} more` : '';
-    const from = device === 'site' ? '' : ` from ${deviceLabel(device, names)}${more}`;
-    const text = activeText(alerts[0]!, mirror, names, 'metric', nowMs);
-    return {
-      code: 'ALERT_NO_DATA',
-      rule,
-      reason: `The alert rule ${ruleLabel} ${alerts[0]?.isFlapping ? 'has gaps in the data' : 'has no data'}${from}. ${text}.`,
+    const { rule, ruleLabel: label = rule, device, firedAtMs, isFlapping } = alerts[0]!;
+    const values = {
+      label,
+      state: isFlapping ? 'flapping' : 'silent',
+      ...(device !== 'site' && { from: deviceLabel(device, names), others: alerts.length - 1 }),
+      alert: activeText(alerts[0]!, mirror, names, 'metric', nowMs),
     };
+    return { ...findingOf('ALERT_NO_DATA', { rule, firedAtMs: String(firedAtMs) }, values), rule };
   });
 }
 
@@ -49,8 +49,9 @@ export function undeliveredFindings(
       if (/^(?:to|contact)\//.test(target)) labels.add(targets.labelOf(target, event.notification.rule));
   }
   return [...labels].slice(0, LISTED_MAX).map((label) => {
-    const cause = head.lastError?.destination === label ? `: ${head.lastError.reason}` : '';
-    return { code: 'ALERT_UNDELIVERED', reason: oneLine(`Notifications do not reach ${label}${cause}.`, 300) };
+    const cause = head.lastError?.destination === label ? oneLine(head.lastError.reason, 300) : '';
+    const finding = findingOf('ALERT_UNDELIVERED', { recipient: label }, { cause });
+    return { ...finding, reason: oneLine(finding.reason, 300) };
   });
 }
 
@@ -64,8 +65,8 @@ export function clockFindings(
     const clock = deviceClockOf(row);
     if (clock === undefined || clock.offsetMs <= CLOCK.offsetMsMax) continue;
     if (Math.abs(nowMs - lastSeenMs) > Math.max(CLOCK.recentMs, 10 * clock.spanMs)) continue;
-    const reason = `The clock of ${deviceLabel(row.device, names)} is ${duration(clock.offsetMs)} slow, so its readings are stored at the wrong time.`;
-    if (findings.push({ code: 'DEVICE_CLOCK_WRONG', reason }) >= LISTED_MAX) break;
+    const values = { label: deviceLabel(row.device, names), offset: duration(clock.offsetMs) };
+    if (findings.push(findingOf('DEVICE_CLOCK_WRONG', { device: row.device }, values)) >= LISTED_MAX) break;
   }
   return findings;
 }

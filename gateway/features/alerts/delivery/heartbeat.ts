@@ -2,6 +2,8 @@ import type { Logger } from 'pino';
 import type { SiteKeyRing } from '../../../../core/auth/index.ts';
 import { LatticeError, messageOf } from '../../../../core/errors/index.ts';
 import type { HeartbeatCalls, HeartbeatRequest, HeartbeatView } from '../../../../core/protocol/alerts/heartbeat.ts';
+import type { Finding } from '../../../../core/protocol/status/finding.ts';
+import { findingOf } from '../../../../core/protocol/wording/problem-text.ts';
 import type { Clock } from '../../../../core/time/index.ts';
 import { callUrl, decryptDestinations, describeDestinations, encryptDestinations } from '../channels/index.ts';
 import type { HeartbeatSetting } from '../collection.ts';
@@ -68,9 +70,9 @@ export class Heartbeat {
   }
 
   /** Reports a heartbeat that the monitor refuses. A deleted or paused monitor raises no alarm itself, so only the site can notice. */
-  findings(): { code: string; reason: string }[] {
-    const reason = `Nobody would notice if the site went down. The heartbeat is refused: ${HINTS[404]}.`;
-    return this.view()?.failure?.startsWith('HTTP 404') ? [{ code: 'ALERT_UNDELIVERED', reason }] : [];
+  findings(): Finding[] {
+    const isRefused = this.view()?.failure?.startsWith('HTTP 404');
+    return isRefused ? [findingOf('ALERT_UNDELIVERED', { aspect: 'heartbeat' }, { cause: HINTS[404] })] : [];
   }
 
   /** Call about once a second while the URL is set. */

@@ -1,5 +1,6 @@
 import { LatticeError } from '../../../../core/errors/index.ts';
 import type { AlertsStatus, GatewayStatus } from '../../../../core/protocol/index.ts';
+import { findingOf } from '../../../../core/protocol/wording/problem-text.ts';
 import { randomDigits } from '../../../../core/random/index.ts';
 import { type ClockStep, delay } from '../../../../core/time/index.ts';
 import type { Operation } from '../../../cluster/coordination/index.ts';
@@ -403,7 +404,7 @@ export class Engine {
       ...noDataFindings(this.mirror, this.directory, nowMs),
       ...undeliveredFindings(this.mirror, this.targets, nowMs),
       ...this.heartbeat.findings(),
-      ...(stall === undefined ? [] : [{ code: 'ALERT_NO_DATA', reason: `Alerts may be missed: ${stall}.` }]),
+      ...(stall === undefined ? [] : [findingOf('ALERT_NO_DATA', { aspect: 'evaluation' }, { cause: stall })]),
     ];
   }
 

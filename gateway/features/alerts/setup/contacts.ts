@@ -2,6 +2,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { LatticeError } from '../../../../core/errors/index.ts';
 import { ALERTS } from '../../../../core/operations/alerts.ts';
 import type { AlertContact, AlertDestination } from '../../../../core/protocol/alerts/alert-rules.ts';
+import { findingOf } from '../../../../core/protocol/wording/problem-text.ts';
 import type { Collection } from '../../../collections/index.ts';
 import { SETTING_KEYS } from '../../../settings/index.ts';
 import { decryptDestinations } from '../channels/index.ts';
@@ -77,10 +78,7 @@ export class Contacts {
     return [...this.#mirror.contacts.values()]
       .filter((each) => each.staffSecret && hasLeft(each, this.#site.people))
       .filter(({ name }) => name === this.#site.siteContact?.() || this.#rulesOf(name).length > 0)
-      .map(({ name }) => ({
-        code: 'ALERT_CONTACT_UNKNOWN' as const,
-        reason: `The contact ${name} gets no alerts, because its user was removed. Change it, or notify somebody else.`,
-      }));
+      .map(({ name }) => findingOf('ALERT_CONTACT_UNKNOWN', { aspect: 'contact-user', contact: name }));
   }
 
   /**

@@ -1,6 +1,7 @@
 import { LatticeError, messageOf } from '../../../../core/errors/index.ts';
 import { SECTION } from '../../../../core/hub/sections.ts';
 import { type HubDeletion, hubDeletionSchema } from '../../../../core/operations/hub.ts';
+import { findingOf } from '../../../../core/protocol/wording/problem-text.ts';
 import { outputOf } from '../../../../core/store-client/index.ts';
 import { HOUR_MS, repeat, type Timer } from '../../../../core/time/index.ts';
 import type { Finding, Site } from '../../../wiring/index.ts';
@@ -127,10 +128,10 @@ export class Deletions implements Receiver {
     const unfinished = this.list()
       .filter(({ state }) => state === 'undoing')
       .map(({ id }) => ({
-        code: 'HUB_DIFFERS',
+        ...findingOf('HUB_DIFFERS', { aspect: 'hub-undo', deletion: id }),
         reason: `\`lattice hub undo ${id}\` has not finished. If it was interrupted, run it again.`,
       }));
-    return [...waiting.map(({ code, reason }) => ({ code, reason })), ...unfinished].slice(0, 10);
+    return [...waiting.map(({ finding }) => finding), ...unfinished].slice(0, 10);
   }
 
   stop(): Promise<unknown> {

@@ -6,6 +6,7 @@ import { byKey, hashOf, keyOf } from '../../../../core/hub/history.ts';
 import { printable } from '../../../../core/hub/readings.ts';
 import { QUOTA_DEFAULTS } from '../../../../core/operations/hub.ts';
 import type { Point } from '../../../../core/protocol/index.ts';
+import { findingOf } from '../../../../core/protocol/wording/problem-text.ts';
 import { outputOf } from '../../../../core/store-client/index.ts';
 import { getOrCreate, type Serial, serial } from '../../../../core/structures/index.ts';
 import { DAY_MS, delay, HOUR_MS, inBuckets, type Span, union } from '../../../../core/time/index.ts';
@@ -40,7 +41,7 @@ const BYTES_PER_VALUE = 100;
  */
 export class Keeper {
   /** By site: the error that prevented the last undo copy. The site's deletion or overwrite waits until the copy succeeds. */
-  readonly faults = new Map<string, Finding & { atMs: number }>();
+  readonly faults = new Map<string, { finding: Finding; atMs: number }>();
   readonly #site: Site;
   readonly #records: Records;
   readonly #vault: Vault;
@@ -289,8 +290,12 @@ export class Keeper {
   #inTurn<T>({ site }: Sender, work: () => Promise<T>): Promise<T> {
     const done = getOrCreate(this.#queues, site, serial)(work);
     const note = (error: unknown) => {
-      const reason = `A deletion by ${site} waits until the hub can keep a copy: ${printable(messageOf(error))}`;
-      this.faults.set(site, { code: codeOf(error), reason, atMs: this.#site.clock.monotonicMs() });
+      const finding = findingOf(
+        codeOf(error),
+        { aspect: 'hub-deletion', site },
+        { cause: printable(messageOf(error)) },
+      );
+      this.faults.set(site, { finding, atMs: this.#site.clock.monotonicMs() });
     };
     done.then(() => this.faults.delete(site), note);
     return done;

@@ -2,6 +2,7 @@ import { oneLine } from '../../../../core/command/output.ts';
 import { messageOf } from '../../../../core/errors/index.ts';
 import type { HubMember } from '../../../../core/operations/hub.ts';
 import { QUOTA_DEFAULTS } from '../../../../core/operations/hub.ts';
+import { findingOf } from '../../../../core/protocol/wording/problem-text.ts';
 import { outputOf } from '../../../../core/store-client/index.ts';
 import { getOrCreate } from '../../../../core/structures/index.ts';
 import { delay } from '../../../../core/time/index.ts';
@@ -25,7 +26,7 @@ export class GrafanaWriter {
   readonly parts = [this];
   readonly #site: Site;
   readonly #sites: Sites;
-  #failures = new Map<SiteTask, string>();
+  #failures = new Map<SiteTask, Finding>();
 
   constructor(site: Site, sites: Sites) {
     this.#site = site;
@@ -43,7 +44,7 @@ export class GrafanaWriter {
   }
 
   findings(): Finding[] {
-    return [...this.#failures.values()].slice(0, 3).map((reason) => ({ code: 'JOB_FAILING', reason }));
+    return [...this.#failures.values()].slice(0, 3);
   }
 
   #lead(tenure: AbortSignal): void {
@@ -75,7 +76,15 @@ export class GrafanaWriter {
         const task = getOrCreate(tasks, member.name, () => create(member.name));
         await task.update(described, signal).then(
           () => failures.delete(task),
-          (error) => failures.set(task, `Grafana is behind for the site ${member.name}: ${oneLine(messageOf(error))}`),
+          (error) =>
+            failures.set(
+              task,
+              findingOf(
+                'JOB_FAILING',
+                { aspect: 'hub-grafana', site: member.name },
+                { cause: oneLine(messageOf(error)) },
+              ),
+            ),
         );
         const workedMs = clock.monotonicMs() - startMs;
         if (workedMs >= 1) await delay(clock, PAUSE_FACTOR * workedMs, signal);

@@ -8,6 +8,7 @@ import { decodePoints } from '../../../../core/hub/points.ts';
 import { printable } from '../../../../core/hub/readings.ts';
 import { SECTION } from '../../../../core/hub/sections.ts';
 import { MEASUREMENTS } from '../../../../core/protocol/index.ts';
+import { findingOf } from '../../../../core/protocol/wording/problem-text.ts';
 import { outputOf } from '../../../../core/store-client/index.ts';
 import { bucketStart, MINUTE_MS, waitAtMost } from '../../../../core/time/index.ts';
 import { Lock, Session } from '../../../cluster/coordination/index.ts';
@@ -124,10 +125,7 @@ export function historyReceivers(site: Site, context: ReceiverContext): [EditsRe
     [...faults]
       .filter(([name]) => context.members.get(name)?.state === 'connected')
       .slice(0, 10)
-      .map(([name, fault]) => ({
-        code: 'HUB_DIFFERS',
-        reason: `The history of ${name} is not being updated: ${fault}`,
-      }));
+      .map(([name, cause]) => findingOf('HUB_DIFFERS', { aspect: 'hub-history', site: name }, { cause }));
   return [
     { kind: SECTION.edits, receive, rewrite: (from, work) => tasks?.rewrite(callerOf(from), work) },
     { kind: SECTION.digests, receive, findings, stop: () => tasks?.close() },

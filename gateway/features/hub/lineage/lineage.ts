@@ -2,6 +2,7 @@ import { LatticeError } from '../../../../core/errors/index.ts';
 import { decodeClaim, encodeAdmission } from '../../../../core/hub/claim.ts';
 import { SECTION, type Section } from '../../../../core/hub/sections.ts';
 import { HUB_MEMBERS } from '../../../../core/operations/hub.ts';
+import { findingOf } from '../../../../core/protocol/wording/problem-text.ts';
 import { getOrCreate } from '../../../../core/structures/index.ts';
 import type { Span } from '../../../../core/time/index.ts';
 import { JsonDoc } from '../../../cluster/crdt/index.ts';
@@ -84,16 +85,12 @@ export class Lineage implements Receiver {
   problemsOf(site: string): string[] {
     const { rival } = this.#claimsOf(site);
     if (rival === 'waiting') return [`A restored, moved or copied machine calls as ${site}, and is being checked.`];
-    return rival
-      ? [`A second copy of ${site} has called, and was refused. Stop it, and run \`lattice site separate\` there.`]
-      : [];
+    return rival ? [copyFinding(site).reason] : [];
   }
 
   findings(): Finding[] {
-    const reasons = this.#members
-      .list()
-      .flatMap(({ name }) => (this.#claimsOf(name).rival === 'copy' ? this.problemsOf(name) : []));
-    return reasons.slice(0, 10).map((reason) => ({ code: 'HUB_COPY', reason }));
+    const copied = this.#members.list().filter(({ name }) => this.#claimsOf(name).rival === 'copy');
+    return copied.slice(0, 10).map(({ name }) => copyFinding(name));
   }
 
   #flush(): Promise<void> {
@@ -107,4 +104,9 @@ export class Lineage implements Receiver {
   #docOf(site: string): JsonDoc {
     return new JsonDoc(this.#site.state.shared, HUB_MEMBERS, site);
   }
+}
+
+function copyFinding(site: string): Finding {
+  const advice = ' Stop it, and run `lattice site separate` there.';
+  return findingOf('HUB_COPY', { aspect: 'hub-copy', site }, undefined, advice);
 }

@@ -3,6 +3,7 @@ import { statfs } from 'node:fs/promises';
 import { LatticeError, messageOf } from '../../../../core/errors/index.ts';
 import { decodePoints, encodePoints } from '../../../../core/hub/points.ts';
 import type { Point } from '../../../../core/protocol/index.ts';
+import { findingOf } from '../../../../core/protocol/wording/problem-text.ts';
 import { type Clock, delay } from '../../../../core/time/index.ts';
 import { type DurableLog, type LogCursor, type LogRecord, openLog } from '../../../../core/wal/index.ts';
 import type { TimeSeriesStore } from '../../../outputs/index.ts';
@@ -26,7 +27,7 @@ export class CopyQueue {
   readonly #log: DurableLog;
   readonly #options: Options;
   readonly #readers: { cursor: LogCursor; done: Promise<void> }[] = [];
-  readonly #faults = new Map<Copy, string>();
+  readonly #faults = new Map<Copy, Finding>();
   readonly #stopping = new AbortController();
   #rejected = 0;
 
@@ -76,20 +77,18 @@ export class CopyQueue {
     const [end, { signal }] = [this.#log.durablePosition, this.#stopping];
     while (this.#readers.some(({ cursor }) => cursor.position < end)) {
       signal.throwIfAborted();
-      for (const fault of this.#faults.values()) throw new LatticeError('STORE_UNREACHABLE', fault);
+      for (const fault of this.#faults.values()) throw new LatticeError('STORE_UNREACHABLE', fault.reason);
       await delay(this.#options.clock, RETRY_MS, signal);
     }
     await Promise.all(this.#readers.map(({ cursor }) => cursor.flush()));
   }
 
   findings(): Finding[] {
-    const losses = [
-      this.#rejected > 0 ? `Extra outputs rejected ${this.#rejected} readings of connected sites.` : [],
-      this.#log.gaps.length > 0 ? 'Extra outputs may lack readings of connected sites: their queue is damaged.' : [],
-    ];
+    const [code, count] = ['HUB_LACKS_READINGS', this.#rejected];
     return [
-      ...[...this.#faults.values()].map((reason) => ({ code: 'STORE_UNREACHABLE', reason })),
-      ...losses.flat().map((reason) => ({ code: 'HUB_LACKS_READINGS', reason })),
+      ...this.#faults.values(),
+      ...(count > 0 ? [findingOf(code, { aspect: 'hub-output-rejected' }, { count })] : []),
+      ...(this.#log.gaps.length > 0 ? [findingOf(code, { aspect: 'hub-output-queue' })] : []),
     ];
   }
 
@@ -107,7 +106,8 @@ export class CopyQueue {
         await this.#deliver(copy, cursor, signal);
         await this.#log.trim(cursor.position);
       } catch (error) {
-        this.#faults.set(copy, `Readings of connected sites wait for ${copy.name}: ${messageOf(error)}`);
+        const subject = { aspect: 'hub-output', store: copy.name } as const;
+        this.#faults.set(copy, findingOf('STORE_UNREACHABLE', subject, { cause: messageOf(error) }));
       }
       await delay(this.#options.clock, RETRY_MS, signal);
     }

@@ -6,6 +6,7 @@ import { encodeReceipt, LAYOUT_BYTES_MAX, readSection } from '../../../../core/h
 import { SECTION } from '../../../../core/hub/sections.ts';
 import { DEVICES_MAX } from '../../../../core/process/index.ts';
 import { READING_LIMITS } from '../../../../core/protocol/index.ts';
+import { findingOf } from '../../../../core/protocol/wording/problem-text.ts';
 import { hasPolicies, outputOf } from '../../../../core/store-client/index.ts';
 import { Cache, getOrCreate } from '../../../../core/structures/index.ts';
 import { repeat } from '../../../../core/time/index.ts';
@@ -75,11 +76,11 @@ export async function readingsReceivers(site: Site): Promise<[ReadingsReceiver, 
     }),
     findings() {
       const found: Finding[] = copies?.findings() ?? [];
-      const note = (reason: string, code = 'HUB_LACKS_READINGS') => found.push({ code, reason });
-      if (writer.fault) note(`Connected sites are keeping their readings: ${writer.fault}`, 'STORE_UNREACHABLE');
+      if (writer.fault) found.push(findingOf('STORE_UNREACHABLE', { aspect: 'hub-store' }, { cause: writer.fault }));
       for (const name of usage.days.keys()) {
-        const { rejected, reason } = usage.today(name, clock.wallMs());
-        if (rejected > 0 && found.length < 10) note(`${rejected} readings of ${name} were rejected today: ${reason}.`);
+        const { rejected: count, reason: cause = '' } = usage.today(name, clock.wallMs());
+        if (count > 0 && found.length < 10)
+          found.push(findingOf('HUB_LACKS_READINGS', { aspect: 'hub-rejected', site: name }, { count, cause }));
       }
       return found;
     },

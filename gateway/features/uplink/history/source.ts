@@ -1,9 +1,9 @@
 import { messageOf } from '../../../../core/errors/index.ts';
 import { ALL_TIME } from '../../../../core/history/index.ts';
-import { DIFFERS } from '../../../../core/hub/history.ts';
 import type { ReadingCounts } from '../../../../core/hub/readings.ts';
 import { SECTION } from '../../../../core/hub/sections.ts';
 import type { HistoryProgress } from '../../../../core/operations/hub-history.ts';
+import { findingOf } from '../../../../core/protocol/wording/problem-text.ts';
 import { outputOf } from '../../../../core/store-client/index.ts';
 import { serial } from '../../../../core/structures/index.ts';
 import { aborted, DAY_MS, delay, HOUR_MS, minus, type Span, union } from '../../../../core/time/index.ts';
@@ -187,15 +187,14 @@ export class HistorySource implements Source {
 
   findings(): Finding[] {
     const { differing, fault } = this.progress;
-    const [from, to] = [differing[0]?.[0], differing.at(-1)?.[1]].map((ms) =>
+    const [from = '', to = ''] = [differing[0]?.[0], differing.at(-1)?.[1]].map((ms) =>
       new Date(ms ?? 0).toISOString().slice(0, 16),
     );
     const hours = Math.ceil(differing.reduce((sum, [fromMs, toMs]) => sum + toMs - fromMs, 0) / HOUR_MS);
-    const reasons = [
-      hours > 0 && `${DIFFERS} in ${hours} h between ${from}Z and ${to}Z.`,
-      fault && `The site cannot compare its readings with the hub's: ${fault}`,
+    return [
+      ...(hours > 0 ? [findingOf('HUB_DIFFERS', { aspect: 'uplink-differs' }, { hours, from, to })] : []),
+      ...(fault ? [findingOf('HUB_DIFFERS', { aspect: 'uplink-comparison' }, { cause: fault })] : []),
     ];
-    return reasons.flatMap((reason) => (reason ? { code: 'HUB_DIFFERS', reason } : []));
   }
 
   /**

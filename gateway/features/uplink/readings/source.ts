@@ -5,6 +5,7 @@ import { pointForHub } from '../../../../core/hub/device-name.ts';
 import type { ReadingCounts } from '../../../../core/hub/readings.ts';
 import { SECTION } from '../../../../core/hub/sections.ts';
 import { MEASUREMENTS, type Point, type StampedReading } from '../../../../core/protocol/index.ts';
+import { findingOf } from '../../../../core/protocol/wording/problem-text.ts';
 import { serial } from '../../../../core/structures/index.ts';
 import { DAY_MS, type Span } from '../../../../core/time/index.ts';
 import type { ReadingBatch } from '../../../series/index.ts';
@@ -115,11 +116,11 @@ export class ReadingsSource implements Source {
     const { missed, rejected, reason } = this.#backlog.progress;
     const nowMs = this.#site.clock.monotonicMs();
     if (rejected > this.#rejected.count) this.#rejected = { count: rejected, shownUntilMs: nowMs + REJECTION_SHOWN_MS };
+    const [code, isShown] = ['HUB_LACKS_READINGS', nowMs < this.#rejected.shownUntilMs];
     return [
-      missed > 0 &&
-        `${missed} readings left the buffer before the hub had them, and have yet to be sent from the store.`,
-      nowMs < this.#rejected.shownUntilMs && `The hub has rejected ${rejected} readings, the last because ${reason}.`,
-    ].flatMap((text) => (text ? { code: 'HUB_LACKS_READINGS', reason: text } : []));
+      ...(missed > 0 ? [findingOf(code, { aspect: 'uplink-missed' }, { count: missed })] : []),
+      ...(isShown ? [findingOf(code, { aspect: 'uplink-rejected' }, { count: rejected, cause: reason ?? '' })] : []),
+    ];
   }
 
   async #scan(): Promise<void> {

@@ -4,6 +4,7 @@ import { HubClock } from '../../../../core/hub/state-clock.ts';
 import { StateSender } from '../../../../core/hub/state-sender.ts';
 import type { SiteFigures } from '../../../../core/operations/sites.ts';
 import type { GatewayStatus } from '../../../../core/protocol/index.ts';
+import { findingOf } from '../../../../core/protocol/wording/problem-text.ts';
 import { repeat, type Timer } from '../../../../core/time/index.ts';
 import { VERSION } from '../../../../core/version.ts';
 import { type Finding, holdsFloatingAddress, type Site, wholeStatus } from '../../../wiring/index.ts';
@@ -76,11 +77,12 @@ export class StateSource implements Source {
   }
 
   findings(): Finding[] {
-    const reason = `The hub does not list ${this.#omitted} devices or alerts, which exceed a size limit.`;
     const { problem } = this.#hubClock;
     return [
-      ...(problem ? [{ code: 'HUB_CLOCK_DIFFERS', reason: problem }] : []),
-      ...(this.#omitted > 0 ? [{ code: 'HUB_OVER_QUOTA', reason }] : []),
+      ...(problem ? [{ code: 'HUB_CLOCK_DIFFERS', reason: problem, subject: {} }] : []),
+      ...(this.#omitted > 0
+        ? [findingOf('HUB_OVER_QUOTA', { aspect: 'uplink-omitted' }, { count: this.#omitted })]
+        : []),
     ];
   }
 

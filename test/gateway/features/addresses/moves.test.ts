@@ -4,7 +4,7 @@ import {
   type Addresses,
   hasOnlyShrunk,
   type Move,
-  moveText,
+  moveFinding,
   stateAfter,
   wasLastHeardAt,
   withNetwork,
@@ -42,13 +42,13 @@ it('does not take old readings for new ones after a boot with an earlier time', 
 it('limits the moves and the names', () => {
   const names = Array.from({ length: 50 }, (_, number) => `n${number}`);
   expect(names.reduce((saved, host) => at(saved, [host], 1), first).moves).toHaveLength(20);
-  expect(moveText(['a'], [], names)).toMatch(/lost its address a, and 50 devices .* and 30 more\.$/);
+  expect(moveFinding(['a'], [], names).reason).toMatch(/lost its address a, and 50 devices .* and 30 more\.$/);
 });
 
 it("does not ask for a removed node's address back", () => {
   const removed = at({ ...first, hosts: { a: 0, b: 0 } }, ['a'], HOUR_MS);
   expect([removed, at(first, ['b'], HOUR_MS)].map(hasOnlyShrunk)).toEqual([true, false]);
-  expect(moveText(['b'], ['a'], ['fan'], true)).toMatch(
+  expect(moveFinding(['b'], ['a'], ['fan'], true).reason).toMatch(
     /no longer has the address b.* Enter a in any that used it: fan/,
   );
 });

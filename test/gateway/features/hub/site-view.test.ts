@@ -1,9 +1,9 @@
 import { expect, it, vi } from 'vitest';
 import { HubClient } from '../../../../core/hub/client.ts';
-import { DIFFERS } from '../../../../core/hub/history.ts';
 import { SECTION } from '../../../../core/hub/sections.ts';
 import { LAST_KEY } from '../../../../core/hub/state.ts';
 import { credentialOf, parseToken } from '../../../../core/hub/token.ts';
+import { DIFFERS } from '../../../../core/protocol/wording/problem-text.ts';
 import { reportFileName, reportHtml } from '../../../../core/report/index.ts';
 import { systemClock } from '../../../../core/time/index.ts';
 import { alerts } from '../../../../gateway/features/alerts/feature.ts';

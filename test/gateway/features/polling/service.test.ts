@@ -35,6 +35,11 @@ it('has a timer only while a device is to be polled, and reports settings that i
   expect(hasTimer()).toBe(false);
   accounts.setRecord('plug', { ...record, updatedMs: 2, poll: { kind: 'snmp' } });
   expect(service.problems()).toEqual([
-    { code: 'POLL_FAILED', reason: expect.stringMatching(/^plug: .*later release/) },
+    {
+      code: 'POLL_FAILED',
+      reason: expect.stringMatching(/^plug: .*later release/),
+      subject: { device: 'plug' },
+      values: { device: 'plug', cause: expect.stringContaining('later release') },
+    },
   ]);
 });

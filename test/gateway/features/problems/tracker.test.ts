@@ -1,7 +1,13 @@
 import { expect, it } from 'vitest';
 import { CHECK_MS, type Sighting, type Told, Tracker } from '../../../../gateway/features/problems/tracker.ts';
 
-const problem = (text: string, more?: Partial<Sighting>): Sighting => ({ key: 'CODE/', text, part: 'g1', ...more });
+const problem = (text: string, more?: Partial<Sighting>): Sighting => ({
+  id: `CODE/${text}`,
+  text,
+  part: 'g1',
+  isIdentified: true,
+  ...more,
+});
 const METER = problem('meter');
 
 function site() {
@@ -36,19 +42,24 @@ it('reports no blip and no reboot', () => {
 it('reports a problem once while its text and gateway change, and then forgets it', () => {
   const { pass, restart, messages, told } = site();
   for (let hours = 1; hours < 9; hours++) {
-    pass(3, [hours, hours + 0.1].map((late) => problem(`late by ${late} h`, { part: `g${late}` })).reverse());
+    pass(
+      3,
+      [hours, hours + 0.1].map((late) => problem(`late by ${late} h`, { id: 'CODE/late', part: `g${late}` })).reverse(),
+    );
     restart();
   }
-  pass(3, [problem('another cause')]);
+  pass(3, [problem('another cause', { id: 'CODE/late' })]);
   pass(49 * 60);
   expect([messages, told.size]).toEqual([['+late by 1 h', '-late by 1 h'], 0]);
 });
 
 it('distinguishes devices whose names differ in a number', () => {
   const { pass, messages } = site();
-  pass(3, [problem('Room 1 is 6 min slow')]);
-  pass(3, [problem('Room 2 is 9 min slow'), problem('Room 1 is 7 min slow')]);
-  pass(3, [problem('Room 2 is 8 min slow')]);
+  const slow = (room: number, minutes: number) =>
+    problem(`Room ${room} is ${minutes} min slow`, { id: `CODE/${room}` });
+  pass(3, [slow(1, 6)]);
+  pass(3, [slow(2, 9), slow(1, 7)]);
+  pass(3, [slow(2, 8)]);
   expect(messages).toEqual(['+Room 1 is 6 min slow', '+Room 2 is 9 min slow', '-Room 1 is 6 min slow']);
 });
 
@@ -84,6 +95,6 @@ it('leaves a problem and its end to the rule that reports them', () => {
 it('sends one message and keeps few records for a thousand problems', () => {
   const { pass, messages, told } = site();
   pass(1, [METER]);
-  pass(10, [METER, ...Array.from({ length: 999 }, (_, at) => problem(`m${at}`, { key: `CODE/m${at}` }))]);
+  pass(10, [METER, ...Array.from({ length: 999 }, (_, at) => problem(`m${at}`))]);
   expect([messages, told.size]).toEqual([[expect.stringContaining('980 more like this')], 21]);
 });

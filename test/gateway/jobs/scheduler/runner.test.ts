@@ -65,7 +65,12 @@ describe('the jobs of a site', () => {
       await settled();
     }
     const problems = [
-      { code: 'JOB_FAILING', job: 'tidy', reason: 'The job tidy has failed 3 times in a row: no room' },
+      {
+        code: 'JOB_FAILING',
+        job: 'tidy',
+        subject: { job: 'tidy' },
+        reason: 'The job tidy has failed 3 times in a row: no room',
+      },
     ];
     expect(a.runner.problems).toEqual(problems);
     await a.lead(undefined);

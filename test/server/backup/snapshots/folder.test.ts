@@ -97,7 +97,7 @@ it('reports a newest snapshot that has vanished', async () => {
   const repository = await target.load();
   await repository.prune(repository.snapshots.filter(({ number }) => number === manifest.number));
   await backUp(target);
-  expect(damageIn(memory.inventory)).toContain('usb');
+  expect(damageIn(memory.inventory)?.reason).toContain('usb');
 });
 
 it('reports unreadable snapshots until they are readable again', async () => {
@@ -106,7 +106,7 @@ it('reports unreadable snapshots until they are readable again', async () => {
   const [{ read }, closed] = [target, [...target.files.keys()]];
   target.read = async (name) => (closed.includes(name) ? undefined : read(name));
   await backUp(target);
-  expect(damageIn(memory.inventory)).toContain('usb');
+  expect(damageIn(memory.inventory)?.reason).toContain('usb');
   target.read = read;
   expect(await backUp(target, ONLY_ONE)).toMatchObject({ removed: 2, manifest: { number: 3 } });
   expect(damageIn(memory.inventory)).toBeUndefined();

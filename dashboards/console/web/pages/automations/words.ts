@@ -1,10 +1,10 @@
 import { DAYS } from '../../../../../core/protocol/automations/automation-runs.ts';
 import type { Automation } from '../../../../../core/protocol/automations/automations.ts';
-import { triggerText } from '../../../../../core/protocol/wording/automation-text.ts';
+import { faultsText, type Lookup, triggerText } from '../../../../../core/protocol/wording/automation-text.ts';
 import { plainReason } from '../../../../../core/protocol/wording/released-sentences.ts';
 import { outputText, stateWord } from '../../../../../core/protocol/wording/words.ts';
 import { amountIn, asWritten, RELATIONS } from '../../../../../core/units/conditions.ts';
-import type { DeviceList } from '../../../model/types.ts';
+import type { DeviceList, Problem } from '../../../model/types.ts';
 import { labelIn } from '../../components/index.ts';
 import { plainText } from '../../errors.ts';
 import { withUnit } from '../../format.ts';
@@ -27,20 +27,24 @@ export function switchText(name: string, rows: Rows): string {
 }
 
 /** Rewrites a gateway message about an automation for display, with labels in place of names and values in the viewer's units. */
-export const reworded = (text: string, rows: Rows): string => plainText(labelled(text, rows));
+export const reworded = (text: string, rows: Rows): string => plainText(plainReason(text, lookupIn(rows)));
 
-/** Shows the text of a site problem with labels in place of device names. It loads only the devices that the text names. */
-export function ProblemText({ text }: { text: string }) {
-  const ids = text.match(/(?<=@)[\w.-]*\w|[\w.-]+(?=:[a-z])/gi)?.join();
-  return labelled(text, useApi<DeviceList>(ids && `/api/devices?ids=${ids}`).data?.rows ?? []);
+/** Shows a site problem. An automation's faults are worded with labels, for which it loads only the devices that they name. */
+export function ProblemText({ text, faults = [] }: Pick<Problem, 'text' | 'faults'>) {
+  const ids = new Set<string>();
+  faultsText(faults, (device) => void ids.add(device));
+  const rows =
+    useApi<DeviceList>(ids.size > 0 ? `/api/devices?ids=${encodeURIComponent([...ids].join())}` : undefined).data
+      ?.rows ?? [];
+  return faults.length > 0 ? faultsText(faults, lookupIn(rows)).replace(/\.?$/, '.') : text;
 }
 
-function labelled(text: string, rows: Rows): string {
-  return plainReason(text, (sensor, metric) => {
+function lookupIn(rows: Rows): Lookup {
+  return (sensor, metric) => {
     const { row, states } = sensorOf({ sensor, metric }, rows);
     const text = (value: number | boolean) => withUnit(metric, value, unitIn(row, metric), states);
     return row && { name: row.name, label: labelIn(row, metric), text };
-  });
+  };
 }
 
 /**

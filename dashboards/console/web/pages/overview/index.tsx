@@ -92,10 +92,16 @@ export function Attention({ overview }: { overview: Overview }) {
     add('bad', '/cluster/backups?readings', 'A damaged file has lost readings. Look for them in your backups.');
   // A warning about the mesh concerns every sensor, so it precedes the sensors' own warnings.
   const first: AttentionItem[] = [];
-  for (const { tone, text, subject, node, remedy } of overview.problems) {
+  for (const { tone, text, subject, node, remedy, faults } of overview.problems) {
     const href = isScoped && subject === 'cluster' ? undefined : node ? '/cluster/nodes' : LINKS[subject];
     const list = tone === 'warn' && subject === 'cluster' ? first : items;
-    list.push({ key: text, tone, href, hint: remedy, text: href && !node ? <ProblemText text={text} /> : text });
+    list.push({
+      key: text,
+      tone,
+      href,
+      hint: remedy,
+      text: href && !node ? <ProblemText text={text} faults={faults} /> : text,
+    });
   }
   items.unshift(...first);
   if (backup) add('warn', '/cluster/backups', backup, 'Backup');

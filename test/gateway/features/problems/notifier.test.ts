@@ -1,0 +1,191 @@
+import { describe, expect, it } from 'vitest';
+import type { AutomationFault } from '../../../../core/protocol/automations/automation-facts.ts';
+import { ofPart } from '../../../../core/protocol/status/finding.ts';
+import { findingOf } from '../../../../core/protocol/wording/problem-text.ts';
+import { seededRandom } from '../../../../core/random/index.ts';
+import { undeliveredFindings } from '../../../../gateway/features/alerts/delivery/findings.ts';
+import { bench, type Reported } from './bench.ts';
+
+const DAY = 24 * 60;
+
+function undelivered(...contacts: string[]): Reported[] {
+  const event = { queuedMs: 0, targets: contacts.map((name) => `contact/${name}`), notification: {} };
+  const targets = { labelOf: (target: string) => target.slice('contact/'.length) };
+  return undeliveredFindings({ queue: new Map([[1, event]]), head: {} } as never, targets, 3_600_000);
+}
+const poll = (device: string, cause = 'No response') => findingOf('POLL_FAILED', { device }, { cause });
+const diskFull = (part: string) => ofPart(part, [{ code: 'DISK_FULL', reason: `Writing /${part}: ENOSPC.` }]);
+const automation = (name: string, ...automationFaults: AutomationFault[]): Reported => ({
+  code: 'AUTOMATION_FAULT',
+  reason: 'A fault.',
+  automation: name,
+  automationFaults,
+});
+const stale = (name: string): AutomationFault => ({
+  kind: 'staleInput',
+  automation: name,
+  inputs: [{ device: 'bed', metric: 'temperature' }],
+  more: 0,
+});
+const LOCKED: AutomationFault = { kind: 'lockedOut', automation: 'fan', maxRunMs: 3_600_000 };
+const asReleased = (findings: Reported[]): Reported[] => findings.map(({ code, reason }) => ({ code, reason }));
+
+it.each([
+  ['this release', (findings: Reported[]) => findings, ['Resolved: Notifications do not reach ann.']],
+  ['release 0.5.0', asReleased, []],
+])("announces bob's problem after ann's came twice, from a node of %s", async (_release, as, later) => {
+  const { pass } = bench();
+  for (const _ of [1, 2]) {
+    expect(await pass(10, as(undelivered('ann')))).toEqual([expect.stringContaining('do not reach ann.')]);
+    await pass(10);
+  }
+  expect(await pass(DAY, as(undelivered('bob')))).toEqual(['Notifications do not reach bob.', ...later]);
+});
+
+it('announces one problem once, whoever reports it and with whichever figures', async () => {
+  const { pass } = bench();
+  const backup = (values: Parameters<typeof findingOf>[2]) => [findingOf('BACKUP_FAILED', {}, values)];
+  const failed = backup({ aspect: 'backup-failed', cause: 'No space' });
+  const overdue = backup({ aspect: 'backup-overdue', part: 'gateway-1', host: 'pi', minutes: 61 });
+  expect(await pass(5, failed)).toEqual(['The scheduled backup failed, and is retried: No space.']);
+  expect(await pass(5, { 'gateway-1': failed, 'gateway-2': overdue })).toEqual([]);
+  expect(await pass(5, { 'gateway-2': overdue })).toEqual([]);
+});
+
+it("merges the reports of a node's broker and gateway, but not those of two nodes", async () => {
+  const { pass } = bench();
+  const first = { 'gateway-1': diskFull('gateway-1'), 'broker-1': diskFull('broker-1') };
+  expect(await pass(5, first)).toEqual(['The disk of node-1 is full, so it cannot save readings. Free some space.']);
+  expect(await pass(5, { 'broker-1': first['broker-1'] })).toEqual([]);
+  expect(await pass(5, { 'broker-2': diskFull('broker-2') })).toEqual([
+    'Resolved: The disk of node-1 is full, so it cannot save readings.',
+    'The disk of node-2 is full, so it cannot save readings. Free some space.',
+  ]);
+});
+
+it("treats each of an automation's faults as a problem", async () => {
+  const { pass } = bench({ labels: { bed: 'Bed 1' } });
+  expect(await pass(5, [automation('fan', stale('fan'))])).toEqual([
+    'fan has no fresh reading of Temperature at Bed 1.',
+  ]);
+  expect(await pass(5, [automation('fan', stale('fan'), LOCKED)])).toEqual([
+    'fan is locked out after its maximum run time of 1h. Check why, then press Resume on the Automations page.',
+  ]);
+  expect(await pass(5, [automation('fan', stale('fan'))])).toEqual([
+    'Resolved: fan is locked out after its maximum run time.',
+  ]);
+});
+
+it.each([
+  [poll('meter1', 'http://ann:secret@meter/x did not respond'), 'Barn $& meter: (URL) did not respond.'],
+  [
+    { code: 'JOB_FAILING', reason: 'The job repair has failed 3 times in a row: EIO.', subject: { job: 'repair' } },
+    'Routine maintenance (repair) keeps failing. See System in the console.',
+  ],
+  [
+    { code: 'STATE_DAMAGED', reason: '/var/lib/x was damaged.', subject: { part: 'gateway-2' } },
+    'A file on node-2 was damaged, and some data is lost. Check its disk.',
+  ],
+  [
+    findingOf('HUB_COPY', { aspect: 'hub-copy', site: 'shop' }, undefined, ' Run `lattice site separate`.'),
+    'A second copy of shop has called, and was refused.',
+  ],
+  [{ code: 'FUTURE', reason: 'No amqp://a:b@c', subject: { part: 'gateway-2' } }, 'node-2: No (URL).'],
+  [{ code: 'POLL_FAILED', reason: 'meter1: http://ann:secret@meter/x failed' }, 'meter1: (URL) failed.'],
+])('words $code for the owner, case %#', async (finding, text) => {
+  expect(await bench({ labels: { meter1: 'Barn $& meter' } }).pass(5, [finding])).toEqual([text]);
+});
+
+it.each(['wording-1', 'wording-2'])('sends the same messages if every reason is nonsense, seed %s', async (seed) => {
+  async function run(reword?: () => string) {
+    const { pass, sent, records } = bench(reword && { reword });
+    const covered = automation('covered', stale('covered'));
+    for (const _ of [1, 2, 3]) {
+      await pass(10, [...undelivered('ann'), covered]);
+      await pass(10, [poll('meter')]);
+    }
+    await pass(10, { 'gateway-2': [poll('meter', 'Refused'), poll('plug'), automation('fan', stale('fan'), LOCKED)] });
+    await pass(10, {
+      'gateway-1': [...undelivered('bob'), ...diskFull('gateway-1')],
+      'broker-1': diskFull('broker-1'),
+    });
+    await pass(27 * 60);
+    return { sent, records };
+  }
+  const random = seededRandom(seed);
+  const word = (): string => random.below(2 ** 30).toString(36);
+  const expected = await run();
+  expect(await run(() => `${word()} ${word()}. ${word()}`)).toEqual(expected);
+  const all = expected.sent.map(({ summary }) => summary).join('\n');
+  for (const name of ['ann', 'bob', 'meter', 'plug', 'fan', 'node-1'])
+    expect(all).toMatch(RegExp(`Resolved: .*${name}`));
+  expect(all).not.toContain('covered');
+});
+
+it.each([
+  'gateway-2',
+  'DISK_FULL',
+  'Hall. East wing; run `lattice status` --now',
+  'The job repair has failed 3 times',
+  'the condition holds',
+  'temperature@other other:relay',
+  'other',
+])('shows the label "%s" as it is', async (label) => {
+  const { pass } = bench({ labels: { meter: label, bed: label, other: 'Wrong' } });
+  const clock = findingOf('DEVICE_CLOCK_WRONG', { device: 'meter' }, { label, offset: '6 min' });
+  const lines = [
+    `${label}: No response.`,
+    `The clock of ${label} is 6 min slow, so its readings are stored at the wrong time.`,
+    `Notifications do not reach ${label}.`,
+    `fan has no fresh reading of Temperature at ${label}.`,
+  ];
+  const findings = [poll('meter'), clock, ...undelivered(label), automation('fan', stale('fan'))];
+  expect(await pass(5, findings)).toEqual([lines.join('\n')]);
+  expect(await pass(5)).toEqual([lines.map((line) => `Resolved: ${line}`).join('\n')]);
+});
+
+describe('after an upgrade from 0.5.0', () => {
+  const ANN = 'Notifications do not reach ann.';
+
+  it.each([{}, { state: 'absent', returns: 1 }])('repeats a lasting problem once, with a record %j', async (more) => {
+    const { pass, storeReleased } = bench();
+    storeReleased('ALERT_UNDELIVERED/', ANN, more);
+    expect(await pass(120, undelivered('ann'))).toEqual([ANN]);
+    expect(await pass(120)).toEqual([`Resolved: ${ANN}`]);
+  });
+
+  it('announces the end of a stored problem', async () => {
+    const { pass, storeReleased } = bench();
+    storeReleased('ALERT_UNDELIVERED/', ANN);
+    expect(await pass(120)).toEqual([`Resolved: ${ANN}`]);
+  });
+
+  it('keeps a disk warning that is between its two thresholds', async () => {
+    const { pass, storeReleased, state } = bench();
+    storeReleased('DISK_FILLING/node-1', 'The disk of node-1 will be full in about 20 days.');
+    state.fullInDays = 40;
+    expect(await pass(120)).toEqual([expect.stringMatching(/^The disk of node-1 will be full/)]);
+  });
+
+  it('follows a problem between an older and a newer node', async () => {
+    const { pass } = bench();
+    const [older, newer] = [{ 'gateway-2': asReleased(undelivered('ann')) }, undelivered('ann')];
+    expect(await pass(10, newer)).toEqual([ANN]);
+    expect(await pass(10, older)).toEqual([ANN]);
+    expect(await pass(10, newer)).toEqual([]);
+    expect(await pass(10)).toEqual([`Resolved: ${ANN}`]);
+  });
+
+  it("announces an older node's second problem of one code, and no end while either lasts", async () => {
+    const { pass } = bench();
+    expect(await pass(10, asReleased(undelivered('ann')))).toEqual([ANN]);
+    expect(await pass(10, asReleased(undelivered('bob', 'ann')))).toEqual([expect.stringContaining('bob')]);
+    expect(await pass(10, asReleased(undelivered('bob')))).toEqual([]);
+  });
+
+  it('stores no record that 0.5.0 would accept and announce as resolved', async () => {
+    const { pass, records } = bench();
+    await pass(10, [poll('meter'), ...asReleased(undelivered('ann'))]);
+    expect([...records.values()].map(({ value }) => 'key' in JSON.parse(value))).toEqual([false, false, false]);
+  });
+});
