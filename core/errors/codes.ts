@@ -533,6 +533,10 @@ export const ERROR_CODES = {
     what: 'A node without a quorum acts on its saved automations, which may have been changed or removed.',
     remedy: 'Start the other nodes. Until then, `lattice device switch DEVICE off --for 1d` overrides an automation.',
   },
+  AUTOMATION_UNSAVED: {
+    what: 'A gateway cannot save the state of its automations. They still run, but after a crash they may repeat or miss an action.',
+    remedy: 'Free some space on its disk, or replace the disk.',
+  },
   AUTOMATION_FAULT: {
     what: 'An automation has a stale input, is locked out, was stopped for switching too often, or its switch does not obey.',
     remedy:

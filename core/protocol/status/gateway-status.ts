@@ -218,6 +218,7 @@ export function isDeviceProblem({ code }: { code: string }): boolean {
     'INPUT_FAILED',
     'AUTOMATION_FAULT',
     'AUTOMATION_UNCONFIRMED',
+    'AUTOMATION_UNSAVED',
     'ROLLOUT_HALTED',
     'DEVICE_REFUSED',
     'ALERT_NO_DATA',

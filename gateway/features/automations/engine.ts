@@ -3,7 +3,7 @@ import type { Logger } from 'pino';
 import { messageOf } from '../../../core/errors/index.ts';
 import type { AutomationFault, Obstacle } from '../../../core/protocol/automations/automation-facts.ts';
 import { factText } from '../../../core/protocol/wording/automation-text.ts';
-import { type Clock, type ClockStep, delay, type Span, type Timer } from '../../../core/time/index.ts';
+import { type Clock, type ClockStep, delay, type Span, type Timer, waitAtMost } from '../../../core/time/index.ts';
 import type { Transport } from '../../cluster/transport/index.ts';
 import { fromStored } from './collection.ts';
 import { Actor, logged, type Round } from './core/actor.ts';
@@ -20,7 +20,11 @@ const CHANNEL = 'automations';
 const TICK_MS = { regular: 500, soon: 20 };
 /** Inputs and running timers are saved at least this often. */
 const SAVE_MS_MAX = 60_000;
-/** An action that had to wait longer than this for the disk is dropped. */
+/** How long an action waits for its save. It is below SAFE_MS_MAX, so that a stopping gateway still runs its leave actions. */
+const SAVE_WAIT_MS = 2_000;
+/** A failed save is retried after this long. One that has not returned by then is reported. */
+const SAVE_RETRY_MS = 5_000;
+/** An action that is later than this, because the process stalled, is dropped. */
 const ACTION_MS_MAX = 10_000;
 /** How long a new rule waits for the latest values that other gateways have. */
 const INPUTS_MS_MAX = 1_500;
@@ -85,6 +89,8 @@ export class Engine {
   rules = new Map<string, Rule>();
   /** Whether the rules have been read, from the KV store or the disk. */
   isLoaded = false;
+  /** Set from a save that fails or hangs until one succeeds. */
+  saveFault: AutomationFault | undefined;
   readonly table: Table;
   readonly election: Election;
   readonly #options: EngineOptions;
@@ -106,6 +112,7 @@ export class Engine {
   #savedMs = 0;
   #saving: Promise<void> = Promise.resolve();
   #isSaveQueued = false;
+  #saveRetry: Timer | undefined;
   #unlisten: (() => void) | undefined;
 
   constructor(options: EngineOptions) {
@@ -205,7 +212,8 @@ export class Engine {
     if (isLast()) await this.suspend('shutdown');
     this.#unlisten?.();
     this.#unlisten = undefined;
-    if (this.#tickedMs !== undefined) void this.#save();
+    this.#saveRetry?.cancel();
+    if (this.#tickedMs !== undefined || this.saveFault) void this.#save();
     this.#sleep();
     await this.#saving;
   }
@@ -234,11 +242,11 @@ export class Engine {
     this.#changed();
   }
 
-  /** Resolves when the override is on this gateway's disk, or could not be written. */
-  override(override: Override): Promise<void> {
+  /** Resolves when the override is on this gateway's disk, or could not be written in time. */
+  async override(override: Override): Promise<void> {
     this.#share({ nowMs: this.nowMs(), overrides: [override] });
     this.#changed();
-    return this.#save();
+    await waitAtMost(this.#options.clock, SAVE_WAIT_MS, this.#save());
   }
 
   note(samples: Sample[]): void {
@@ -373,7 +381,7 @@ export class Engine {
   }
 
   #act({ changed, commands, actions }: Round): void {
-    const { effects, log } = this.#options;
+    const { effects, clock, log } = this.#options;
     const nowMs = this.nowMs();
     if (changed.length > 0) this.#send({ nowMs, outputs: changed });
     for (const { target, isOn, messages } of commands) {
@@ -387,8 +395,9 @@ export class Engine {
       );
     }
     if (changed.length === 0) return;
-    // Actions run after the save, so that a crash can lose one but not repeat it.
-    const saved = this.#save();
+    // Actions wait for the save, so that a crash does not repeat them. If the save fails or hangs they run anyway, since any action may be
+    // the one that makes a machine safe. A crash before the next successful save can then repeat an action or omit its counterpart.
+    const saved = waitAtMost(clock, SAVE_WAIT_MS, this.#save());
     for (const { key, output, action } of actions) {
       this.#actionsInFlight++;
       saved
@@ -413,24 +422,32 @@ export class Engine {
     void this.#save();
   }
 
-  /** Never rejects: a full disk must not stop the switching. */
+  /** Queues a save of the latest state. Never rejects, since a failing disk must not stop the switching; see `saveFault`. */
   #save(): Promise<void> {
-    const { save, clock, log } = this.#options;
     if (this.#isSaveQueued || !this.isLoaded) return this.#saving;
     [this.#isSaveQueued, this.#savedMs] = [true, this.nowMs()];
-    this.#saving = this.#saving
-      .then(() => {
-        this.#isSaveQueued = false;
-        const { refusals } = this.#options.effects.outages;
-        return save({
-          ...this.table.snapshot(this.nowMs()),
-          wallMs: clock.wallMs(),
-          timeZone: this.#options.timeZone,
-          rules: [...this.rules.values()],
-          refusals,
-        });
-      })
-      .catch((error: unknown) => log.warn({ reason: messageOf(error) }, 'failed to save the state of automations'));
+    this.#saving = this.#saving.then(() => this.#write());
     return this.#saving;
+  }
+
+  async #write(): Promise<void> {
+    const { save, clock, timeZone, effects, log } = this.#options;
+    this.#isSaveQueued = false;
+    this.#saveRetry?.cancel();
+    const overdue = clock.setTimer(SAVE_RETRY_MS, () => {
+      this.saveFault = { kind: 'unsaved' };
+    });
+    try {
+      const [rules, { refusals }] = [[...this.rules.values()], effects.outages];
+      await save({ ...this.table.snapshot(this.nowMs()), wallMs: clock.wallMs(), timeZone, rules, refusals });
+      this.saveFault = undefined;
+    } catch (error) {
+      const reason = messageOf(error);
+      if (this.saveFault === undefined) log.warn({ reason }, 'failed to save the state of automations');
+      this.saveFault = { kind: 'unsaved', error: reason };
+      if (this.#unlisten !== undefined) this.#saveRetry = clock.setTimer(SAVE_RETRY_MS, () => void this.#save());
+    } finally {
+      overdue.cancel();
+    }
   }
 }

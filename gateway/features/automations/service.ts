@@ -117,7 +117,8 @@ export class AutomationService {
       const fault = !rule.isPaused && this.#timerProblem(rule);
       return fault ? problem('AUTOMATION_FAULT', rule.name, [fault]) : [];
     });
-    return [...untimed, ...faults, ...unconfirmed];
+    const unsaved = engine.saveFault ? problem('AUTOMATION_UNSAVED', undefined, [engine.saveFault]) : [];
+    return [untimed, faults, unconfirmed, unsaved].flat();
   }
 
   /** Builds and checks the rule that a request describes. */

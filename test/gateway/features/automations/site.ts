@@ -3,7 +3,7 @@ import { createSigningKey } from '../../../../core/auth/index.ts';
 import { LatticeError } from '../../../../core/errors/index.ts';
 import { type AutomationRequest, automationRequestSchema } from '../../../../core/protocol/automations/automations.ts';
 import type { MetricValue } from '../../../../core/protocol/index.ts';
-import { type Clock, type Timer, VirtualClock } from '../../../../core/time/index.ts';
+import { type Clock, delay, type Timer, VirtualClock } from '../../../../core/time/index.ts';
 import { beginAuditLog } from '../../../../gateway/cluster/audit-log/index.ts';
 import type { Transport } from '../../../../gateway/cluster/transport/index.ts';
 import { followName } from '../../../../gateway/collections/index.ts';
@@ -63,6 +63,8 @@ export class Site {
   isLost: () => boolean = () => false;
   isTimeKnown = true;
   hasBroker = true;
+  /** What happens to a save on any gateway. */
+  disk: 'works' | 'full' | 'hangs' = 'works';
   /** During a partition, the gateways on whose sides the sensor and the plug are. */
   partition: { sensor: string; plug: string } | undefined;
   readonly #disks = new Map<string, string>();
@@ -311,7 +313,11 @@ export class Site {
           return true;
         },
       },
-      save: async (saved) => void (signal.aborted || this.#disks.set(name, JSON.stringify(saved))),
+      save: async (saved) => {
+        while (this.disk === 'hangs' && !signal.aborted) await delay(clock, 250);
+        if (this.disk === 'full') throw new Error('ENOSPC');
+        if (!signal.aborted) this.#disks.set(name, JSON.stringify(saved));
+      },
       onChange: () => node.tap.refresh(),
       onNewRules: (rules) => node.tap.seed(rules),
     });
