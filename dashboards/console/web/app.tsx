@@ -11,7 +11,7 @@ import { startLive, stopLive, useIsDisconnected, useOverview } from './live.ts';
 import { AccountPage } from './pages/account/index.tsx';
 import { AlertsPage } from './pages/alerts/index.tsx';
 import { AutomationsPage } from './pages/automations/index.tsx';
-import { ProblemText } from './pages/automations/words.ts';
+import { ProblemText } from './pages/automations/facts.ts';
 import { BoardsPage } from './pages/boards/index.tsx';
 import { useChosenSite, useHasSites, WithSite } from './pages/chosen-site/chooser.tsx';
 import { SystemPage } from './pages/cluster/index.tsx';

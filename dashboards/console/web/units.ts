@@ -1,4 +1,5 @@
 import type { MetricView } from '../../../core/operations/metrics.ts';
+import { metricLabel } from '../../../core/protocol/wording/words.ts';
 import { type DisplayUnit, displayUnit, type UnitSystem } from '../../../core/units/display.ts';
 import type { DeviceRow } from '../model/types.ts';
 
@@ -31,4 +32,8 @@ export const displayOf = ({ metric, unit, markedUnit }: MetricView): DisplayUnit
  */
 export function unitIn(row: Pick<DeviceRow, 'units' | 'markedUnits'> | undefined, metric: string): string | undefined {
   return [row?.markedUnits, row?.units].find((units) => units && Object.hasOwn(units, metric))?.[metric];
+}
+
+export function labelIn(row: DeviceRow | undefined, metric: string): string {
+  return row?.labels && Object.hasOwn(row.labels, metric) ? row.labels[metric]! : metricLabel(metric);
 }

@@ -1,7 +1,7 @@
-import { metricLabel } from '../../../../core/protocol/wording/words.ts';
 import { orderMetrics } from '../../model/metric-order.ts';
 import type { DeviceList, DeviceRow } from '../../model/types.ts';
 import { useApi } from '../hooks.ts';
+import { labelIn } from '../units.ts';
 import { type FieldProps, SelectField } from './field.tsx';
 
 type PickerProps = FieldProps & { value: string; onChange: (value: string) => void };
@@ -13,10 +13,6 @@ export function useDeviceRows(): DeviceRow[] | undefined {
 
 export function statesIn(row: DeviceRow | undefined, metric: string): string | undefined {
   return row?.states && Object.hasOwn(row.states, metric) ? row.states[metric] : undefined;
-}
-
-export function labelIn(row: DeviceRow | undefined, metric: string): string {
-  return row?.labels && Object.hasOwn(row.labels, metric) ? row.labels[metric]! : metricLabel(metric);
 }
 
 /** A list to choose from. It also shows a current value that is not among `options`, and distinguishes options with equal labels. */

@@ -7,10 +7,11 @@ import { gateway } from '../../api.ts';
 import { Badge, Card, Empty, FormDialog, Loaded, Page, Table, Time, useDeviceRows } from '../../components/index.ts';
 import { useGateway } from '../../hooks.ts';
 import { useIsOperator } from '../../session.ts';
+import { needsResume, reasonText, warningTexts } from './facts.ts';
 import type { Rows } from './form.ts';
 import { RuleDialog } from './rule-dialog.tsx';
 import { SwitchState } from './switch.tsx';
-import { reworded, ruleText, switchText } from './words.ts';
+import { ruleText, switchText } from './words.ts';
 
 const REFRESH_MS = 2_000;
 const TONES = { on: 'ok', off: 'idle', fault: 'bad', recovered: 'ok' } as const;
@@ -31,7 +32,7 @@ export function AutomationsPage() {
   };
   const dialog = { rows, onSaved: onChanged, onClose: () => setAsked([]) };
   const listed = view.data?.automations.find(({ name }) => name === changed?.name);
-  const notes = changed?.warnings.filter((text) => !listed?.warnings.includes(text)) ?? [];
+  const notes = warningTexts(changed ?? {}, rows).filter((text) => !warningTexts(listed ?? {}, rows).includes(text));
   const isOperator = useIsOperator();
   const button = (verb: Verb | 'Edit', row: Automation) => (
     <button type="button" class="quiet" aria-label={`${verb} ${labelOf(row)}`} onClick={() => setAsked([verb, row])}>
@@ -51,7 +52,7 @@ export function AutomationsPage() {
     >
       {notes.map((text) => (
         <p role="status" key={text}>
-          <Badge tone="warn">Warning</Badge> {labelOf(changed)}: {reworded(text, rows)}
+          <Badge tone="warn">Warning</Badge> {labelOf(changed)}: {text}
         </p>
       ))}
       <Loaded resource={view}>
@@ -75,7 +76,7 @@ export function AutomationsPage() {
                   cell: (row) => (
                     <>
                       {button('Edit', row)}
-                      {button(row.isPaused || /^(locked|stopped)/.test(row.reason) ? 'Resume' : 'Pause', row)}
+                      {button(needsResume(row) ? 'Resume' : 'Pause', row)}
                       {button('Remove', row)}
                     </>
                   ),
@@ -129,7 +130,7 @@ function History({ rows, rules }: { rows: Rows; rules: Automation[] }) {
               { label: 'Event', cell: ({ event }) => <Badge tone={TONES[event]}>{event}</Badge> },
               { label: 'Automation', cell: ({ automation = '–' }) => labels.get(automation) ?? automation },
               { label: 'Switch', cell: (event) => switchText(event.switch ?? '–', rows) },
-              { label: 'Why', class: 'wide', cell: ({ reason }) => reworded(reason, rows) },
+              { label: 'Why', class: 'wide', cell: (event) => reasonText(event, rows) },
             ]}
           />
         )}

@@ -10,6 +10,7 @@ import { isSameText } from '../../../../../core/protocol/same-text.ts';
 import { orderMetrics } from '../../../model/metric-order.ts';
 import { gateway } from '../../api.ts';
 import { FormDialog, MetricField, Picker, Segmented, TextField } from '../../components/index.ts';
+import { plainText } from '../../errors.ts';
 import { withUnit } from '../../format.ts';
 import { useGateway } from '../../hooks.ts';
 import { FieldError, nameFor } from '../../input.ts';
@@ -21,7 +22,7 @@ import type { Form, Key, Rows } from './form.ts';
 import * as forms from './form.ts';
 import { LastDay } from './last-day.tsx';
 import { MoreTimes } from './more-times.tsx';
-import { reworded, sentenceOf, switchText, TESTS, testText } from './words.ts';
+import { sentenceOf, switchText, TESTS, testText } from './words.ts';
 
 const KINDS = { thermostat: 'Thermostat', schedule: 'Schedule', follow: 'Follow a sensor', custom: 'Custom' };
 const SAFE = Object.entries({ off: 'Off', on: 'On' });
@@ -68,7 +69,9 @@ export function RuleDialog({ rule, view, rows, onSaved, onClose }: Props) {
   }
   const save = async (): Promise<void> =>
     gateway(AUTOMATIONS.add, { body: request() }).then(onSaved, (error) => {
-      if (error.code === 'AUTOMATION_CONFLICT') error.message = reworded(error.message, rows);
+      if (error.code !== 'AUTOMATION_CONFLICT') throw error;
+      const [name, text] = [form.switch, plainText(error.message)];
+      error.message = name?.includes(':') ? text.replace(name, () => switchText(name, rows)) : text;
       throw error;
     });
   const set = (key: keyof Form) => (value: unknown) => setForm((old) => fitted({ ...old, [key]: value }, old, rows));

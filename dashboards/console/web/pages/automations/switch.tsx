@@ -1,6 +1,6 @@
 import { useState } from 'preact/hooks';
 import { AUTOMATIONS } from '../../../../../core/operations/automations.ts';
-import type { SwitchRequest, SwitchView } from '../../../../../core/protocol/automations/automations.ts';
+import type { Automation, SwitchRequest, SwitchView } from '../../../../../core/protocol/automations/automations.ts';
 import type { DeviceRow, TileData } from '../../../model/types.ts';
 import { type DeviceParams, gateway } from '../../api.ts';
 import { Badge, Card, FormDialog, labelIn, Table, TextField, Time } from '../../components/index.ts';
@@ -8,20 +8,24 @@ import { type Resource, useGateway } from '../../hooks.ts';
 import { durationMsOf, optional } from '../../input.ts';
 import { useNow } from '../../live.ts';
 import { useIsScoped, useMayOperate } from '../../session.ts';
+import { problemText, reasonText, warningTexts } from './facts.ts';
 import type { Rows } from './form.ts';
-import { reworded, switchText } from './words.ts';
+import { switchText } from './words.ts';
 
 const LABELS = { on: 'Turn on', off: 'Turn off', auto: 'End override' } as const;
 
 type Target = { row: SwitchView; params: DeviceParams; rows: Rows; onDone: () => void };
 type Asked = { row: SwitchView; state: SwitchRequest['state'] };
 
-export function SwitchState(props: Omit<SwitchView, 'switch'> & { rows: Rows; warnings?: string[] }) {
-  const { state, reported = state, reason, problem, overrideUntilMs, rows, warnings = [] } = props;
+export function SwitchState(
+  props: Omit<SwitchView, 'switch'> & Partial<Pick<Automation, 'warnings' | 'warningFacts'>> & { rows: Rows },
+) {
+  const { state, reported = state, overrideUntilMs, rows } = props;
+  const [reason, problem] = [reasonText(props, rows), problemText(props, rows)];
   return (
     <>
       <Badge tone={reported === 'on' ? 'ok' : 'idle'}>{reported ?? 'unknown'}</Badge>{' '}
-      {state !== undefined && reworded(state === reported ? reason : `last switched ${state}: ${reason}`, rows)}
+      {state !== undefined && (state === reported ? reason : `last switched ${state}: ${reason}`)}
       {overrideUntilMs !== undefined && (
         <>
           {' '}
@@ -29,9 +33,9 @@ export function SwitchState(props: Omit<SwitchView, 'switch'> & { rows: Rows; wa
         </>
       )}{' '}
       {problem && <Badge tone="bad">Problem</Badge>}
-      {[...(problem ? [problem] : []), ...warnings].map((text) => (
+      {[...(problem ? [problem] : []), ...warningTexts(props, rows)].map((text) => (
         <p class="hint" key={text}>
-          {reworded(text, rows)}
+          {text}
         </p>
       ))}
     </>
@@ -176,9 +180,9 @@ function SwitchDialog(props: Asked & Target & { onClose: () => void }) {
   const submit = async (): Promise<void> => {
     const forMs = optional(durationMsOf, 'Duration', duration);
     const body: SwitchRequest = { state, output: outputOf(row), forMs };
-    const { problem } = await gateway(AUTOMATIONS.switch, { params, body });
+    const problem = problemText(await gateway(AUTOMATIONS.switch, { params, body }), rows);
     onDone();
-    if (problem !== undefined) throw new Error(`${reworded(problem, rows)}.`);
+    if (problem !== undefined) throw new Error(`${problem}.`);
   };
   const then = after ? `it is switched ${after}` : `the automation ${row.automationLabel ?? row.automation} takes over`;
   return (

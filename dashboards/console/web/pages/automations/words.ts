@@ -1,15 +1,10 @@
 import { DAYS } from '../../../../../core/protocol/automations/automation-runs.ts';
 import type { Automation } from '../../../../../core/protocol/automations/automations.ts';
-import { faultsText, type Lookup, triggerText } from '../../../../../core/protocol/wording/automation-text.ts';
-import { plainReason } from '../../../../../core/protocol/wording/released-sentences.ts';
+import { triggerText } from '../../../../../core/protocol/wording/automation-text.ts';
 import { outputText, stateWord } from '../../../../../core/protocol/wording/words.ts';
 import { amountIn, asWritten, RELATIONS } from '../../../../../core/units/conditions.ts';
-import type { DeviceList, Problem } from '../../../model/types.ts';
 import { labelIn } from '../../components/index.ts';
-import { plainText } from '../../errors.ts';
-import { withUnit } from '../../format.ts';
-import { useApi } from '../../hooks.ts';
-import { unitIn, unitSystem } from '../../units.ts';
+import { unitSystem } from '../../units.ts';
 import * as alerts from '../alerts/wording.ts';
 import { type Form, formOf, isStateTest, offTest, type Rows, sensorOf } from './form.ts';
 
@@ -24,27 +19,6 @@ export function switchText(name: string, rows: Rows): string {
   const [sensor = '', output = ''] = name.split(/:(.*)/);
   const { row } = sensorOf({ sensor }, rows);
   return outputText(row?.name ?? sensor, labelIn(row, output));
-}
-
-/** Rewrites a gateway message about an automation for display, with labels in place of names and values in the viewer's units. */
-export const reworded = (text: string, rows: Rows): string => plainText(plainReason(text, lookupIn(rows)));
-
-/** Shows a site problem. An automation's faults are worded with labels, for which it loads only the devices that they name. */
-export function ProblemText({ text, faults = [] }: Pick<Problem, 'text' | 'faults'>) {
-  const ids = new Set<string>();
-  faultsText(faults, (device) => void ids.add(device));
-  const rows =
-    useApi<DeviceList>(ids.size > 0 ? `/api/devices?ids=${encodeURIComponent([...ids].join())}` : undefined).data
-      ?.rows ?? [];
-  return faults.length > 0 ? faultsText(faults, lookupIn(rows)).replace(/\.?$/, '.') : text;
-}
-
-function lookupIn(rows: Rows): Lookup {
-  return (sensor, metric) => {
-    const { row, states } = sensorOf({ sensor, metric }, rows);
-    const text = (value: number | boolean) => withUnit(metric, value, unitIn(row, metric), states);
-    return row && { name: row.name, label: labelIn(row, metric), text };
-  };
 }
 
 /**

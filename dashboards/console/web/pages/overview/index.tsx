@@ -9,7 +9,7 @@ import { count } from '../../format.ts';
 import { useUrl } from '../../router.ts';
 import { useIsOperator, useIsScoped } from '../../session.ts';
 import { useSite } from '../../site.ts';
-import { ProblemText } from '../automations/words.ts';
+import { ProblemText } from '../automations/facts.ts';
 import { useBackupNotice } from '../backups/notice.ts';
 import { useHasSites } from '../chosen-site/chooser.tsx';
 import { ADD_DEVICE_URL } from '../devices/urls.ts';
