@@ -46,6 +46,8 @@ export const ITEMS = {
     /** Whether the site has stored readings or edits left to send. */
     isSendingHistory: z.boolean().optional(),
     problems: z.array(text).max(STATE_LIMITS.problems),
+    /** The problems that mean that the hub's readings differ from the site's. Absent up to 0.5.0. */
+    differences: z.array(text).max(STATE_LIMITS.problems).optional(),
   }),
   alert: z.object({
     rule: text,
@@ -60,6 +62,8 @@ export const ITEMS = {
     severity: z.enum(ALERT_SEVERITIES),
     ack: z.object({ atMs: timeMs, by: text.optional() }).optional(),
     text,
+    /** Whether `text` marks its value as old. Absent up to 0.5.0. */
+    isAsFired: z.boolean().optional(),
     /** The alert's text in each unit system where it differs from `text`, such as with °F for °C. */
     texts: z.partialRecord(z.enum(UNIT_SYSTEMS), text).optional(),
   }),

@@ -7,12 +7,6 @@ type Facts = Readonly<Record<string, string | number>>;
 export type ProblemText = [headline: string, detail?: string | undefined];
 type Wording = string | ((facts: Facts) => string | ProblemText);
 
-/**
- * The start of the message that a site reports when its readings differ from the hub's copy. The hub recognizes the message by this prefix,
- * and includes it in its warnings about that site's data.
- */
-export const DIFFERS = 'The site and its hub have different readings';
-
 const text = (fact: Facts[string] | undefined): string | undefined => (fact ? String(fact) : undefined);
 
 const damagedFile: Wording = ({ part }) => [`A file on ${part} was damaged, and some data is lost.`, 'Check its disk.'];
@@ -147,7 +141,8 @@ const BY_ASPECT = {
     'Check or replace that drive or server, then acknowledge this under Backups in the console.',
   ],
 
-  'uplink-differs': ({ hours, from, to }) => `${DIFFERS} in ${hours} h between ${from}Z and ${to}Z.`,
+  'uplink-differs': ({ hours, from, to }) =>
+    `The site and its hub have different readings in ${hours} h between ${from}Z and ${to}Z.`,
   'uplink-comparison': ({ cause }) => `The site cannot compare its readings with the hub's: ${cause}`,
   'uplink-missed': ({ count }) =>
     `${count} readings left the buffer before the hub had them, and have yet to be sent from the store.`,

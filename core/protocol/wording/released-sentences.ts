@@ -75,3 +75,9 @@ export function retentionDaysIn(detail: string): number | undefined {
   const days = /^readings are kept for ([\d.]+) days/.exec(detail)?.[1];
   return days === undefined ? undefined : Number(days);
 }
+
+/** Whether a site's alert, as its hub receives it, marks its value as old. */
+export const saysAsFired = (text: string): boolean => text.endsWith('(when the alert fired)');
+
+/** Whether a site's problem is that its readings differ from the hub's. */
+export const saysDiffers = (text: string): boolean => text.startsWith('The site and its hub have different readings');

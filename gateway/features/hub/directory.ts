@@ -3,6 +3,7 @@ import { offsetText } from '../../../core/hub/state-clock.ts';
 import type { HubMember } from '../../../core/operations/hub.ts';
 import type { SiteContacts, SiteDetail, SiteFigures, SiteSummary } from '../../../core/operations/sites.ts';
 import { ALERT_SEVERITIES } from '../../../core/protocol/alerts/alert-selection.ts';
+import { saysAsFired, saysDiffers } from '../../../core/protocol/wording/released-sentences.ts';
 import { type Clock, DAY_MS } from '../../../core/time/index.ts';
 import type { UnitSystem } from '../../../core/units/index.ts';
 import type { Descriptions } from './eras.ts';
@@ -179,7 +180,7 @@ export class SiteDirectory {
     const problems = [...this.#problemsAtHub(name), ...contents.problems, ...lost];
     if (unsent > 0) problems.push(`${unsent} ${unsent === 1 ? 'reading has' : 'readings have'} yet to reach the hub.`);
     if (isSendingHistory) problems.push('Earlier readings or edits have yet to reach the hub.');
-    const alerts = contents.alerts.map(({ texts, ...alert }) => ({
+    const alerts = contents.alerts.map(({ texts, isAsFired: _, ...alert }) => ({
       ...alert,
       state: 'firing' as const,
       text: texts?.[units] ?? alert.text,
@@ -188,7 +189,8 @@ export class SiteDirectory {
     if (problems.length > 0 || alerts.some(({ severity }) => severity !== 'info')) health = 'warning';
     if (alerts.some(({ severity, isSilenced }) => severity === 'critical' && !isSilenced)) health = 'alert';
     if (isStale) health = state === 'connected' ? 'silent' : state;
-    const needsAsOf = alerts[0]?.value !== undefined && !alerts[0].text.endsWith('(when the alert fired)');
+    const [first] = contents.alerts;
+    const needsAsOf = first?.value !== undefined && !(first.isAsFired ?? saysAsFired(first.text));
     const worst = alerts[0] && `${alerts[0].text}${needsAsOf ? ' (when it fired)' : ''}`;
     const headline = health === 'alert' ? worst : (problems[0] ?? worst);
     const counts = { devices: contents.devices, offline: contents.offline, firing: alerts.length };
@@ -213,6 +215,12 @@ export class SiteDirectory {
       problems,
       alerts,
     };
+  }
+
+  /** The site's reports that its readings differ from the hub's. */
+  differencesOf(site: string): string[] {
+    const reports = this.#reporting(site).flatMap(({ about }) => about ?? []);
+    return [...new Set(reports.flatMap(({ differences, problems }) => differences ?? problems.filter(saysDiffers)))];
   }
 
   #problemsAtHub(site: string): string[] {

@@ -1,6 +1,5 @@
 import type { Item } from '../../../core/hub/state.ts';
 import type { SiteSummary } from '../../../core/operations/sites.ts';
-import { DIFFERS } from '../../../core/protocol/wording/problem-text.ts';
 import { minuteAt } from '../../../core/report/index.ts';
 import type { DeviceEntry } from '../../devices/registry/index.ts';
 import type { SiteView } from '../../history/index.ts';
@@ -35,7 +34,7 @@ export function describeDevices(site: string, devices: Devices): Omit<SiteView, 
 export function shortfallsOf(
   { name, isStale, lastContactMs, backlog, missing, isSendingHistory }: SiteSummary,
   timeZone: string,
-  problems: readonly string[],
+  differences: string[],
 ): string[] {
   const since = lastContactMs === undefined ? '' : ` since ${minuteAt(lastContactMs, timeZone)}`;
   return [
@@ -43,6 +42,6 @@ export function shortfallsOf(
     backlog ? `${name} has yet to send ${backlog} readings.` : [],
     isSendingHistory ? `${name} has yet to send earlier readings or edits, so these figures may change.` : [],
     missing ? `${missing} readings of ${name} have not reached the hub.` : [],
-    problems.filter((text) => text.startsWith(DIFFERS)),
+    differences,
   ].flat();
 }

@@ -141,12 +141,13 @@ export class StateReceiver implements Receiver {
 
   view(member: HubMember): SiteView {
     const { name } = member;
-    const { site: summary, timeZone, problems } = this.directory.describe(member);
+    const { site: summary, timeZone } = this.directory.describe(member);
     if (timeZone === undefined || summary.health === 'unknown')
       throw new LatticeError('SETTINGS_NOT_LOADED', `${name} has not sent its time zone and units yet.`, {
         remedy: '`lattice hub sites` shows whether the site is in contact.',
       });
-    const [{ clock, config, state }, warnings] = [this.#site, shortfallsOf(summary, timeZone, problems)];
+    const { clock, config, state } = this.#site;
+    const warnings = shortfallsOf(summary, timeZone, this.directory.differencesOf(member.name));
     const view = {
       ...describeHistory(name, this.directory.descriptions(name)),
       timeZone,

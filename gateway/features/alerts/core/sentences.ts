@@ -91,8 +91,8 @@ export const SENTENCES: Record<Kind, (context: Context) => string> = {
     `${who}: ${label} ${pick('is unavailable or out of range, although the device still reports; its probe may have failed', 'is arriving again')}`,
   anomaly: ({ who, text, value, pick }) =>
     `${who}: ${pick(`anomaly in ${text} (${value})`, `the anomaly in ${text} is over`)}`,
-  silent: ({ who, durationMs = 0, pick }) =>
-    `${who} ${pick(`has been silent for ${duration(durationMs)}`, 'is reporting again')}`,
+  silent: ({ who, durationMs, pick }) =>
+    `${who} ${pick(durationMs === undefined ? 'is silent' : `has been silent for ${duration(durationMs)}`, 'is reporting again')}`,
   'no data': ({ who, durationMs, noData, pick }) =>
     pick(
       `${who}: no data${durationMs ? ` for ${duration(durationMs)}` : ''}, so it is not watched${causeText(noData)}`,

@@ -96,7 +96,7 @@ export function activeAlerts(mirror: Mirror, nowMs: number): ActiveAlert[] {
   return active.sort((a, b) => a.state.localeCompare(b.state) || b.sinceMs - a.sinceMs);
 }
 
-/** Describes an active alert in plain words, with the current value, or with the value that fired it if `atMs` is the alert's start. */
+/** Describes an active alert in plain words, with the current value. If `atMs` is its start: with the first value, and no duration. */
 export function activeText(
   active: ActiveAlert,
   mirror: Mirror,
@@ -108,8 +108,11 @@ export function activeText(
   const members: [string, Alert][] = [[key, mirror.alertsOf(rule).get(key) as Alert]];
   const flags = { isGroup: false, isSilenced: false, isReminder: false, remaining: 0 };
   const sent = notificationOf(rule, { state: 'firing', atMs, members, ...flags }, { id: '', site: '', names });
-  const current = atMs === active.sinceMs ? undefined : currentOf(rule, key, mirror, names);
-  return plainWords(withCurrent(sent, current, names), names, units).text;
+  const shown =
+    atMs === active.sinceMs
+      ? { ...sent, facts: sent.facts && { ...sent.facts, durationMs: undefined } }
+      : withCurrent(sent, currentOf(rule, key, mirror, names), names);
+  return plainWords(shown, names, units).text;
 }
 
 export function deliveriesOf({ head, queue }: Mirror): AlertDeliveries {

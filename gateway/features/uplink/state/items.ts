@@ -23,19 +23,16 @@ export function alertItems({ mirror, directory }: AlertService['engine'], { conf
   return firing.map((alert) => {
     const { rule, device, metric, isMissing } = alert;
     // The hub keeps showing this text as it ages, so the text omits how long a device has been silent, and marks an old value as such.
-    const asOf =
-      alert.value !== undefined && clock.wallMs() - alert.sinceMs > VALUE_FRESH_MS ? ' (when the alert fired)' : '';
+    const isAsFired = alert.value !== undefined && clock.wallMs() - alert.sinceMs > VALUE_FRESH_MS;
+    const asOf = isAsFired ? ' (when the alert fired)' : '';
     const [text, us] = (['metric', 'us'] as const).map(
-      (units) =>
-        withoutUrls(activeText(alert, mirror, directory, units, alert.sinceMs)).replace(
-          /has been silent for .*/,
-          'is silent',
-        ) + asOf,
+      (units) => withoutUrls(activeText(alert, mirror, directory, units, alert.sinceMs)) + asOf,
     );
     const item = {
       ...alert,
       device: deviceAtHub(config.site, config.site, device),
       text,
+      isAsFired,
       ...(us !== text && { texts: { us } }),
     };
     const id = hash('sha256', JSON.stringify([rule, device, metric, isMissing]), 'base64url').slice(0, 12);

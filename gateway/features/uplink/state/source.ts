@@ -64,7 +64,11 @@ export class StateSource implements Source {
     const timeZone = site.settings.state === 'unloaded' ? undefined : site.settings.current.timeZone;
     const isSendingHistory = this.#context.source<HistorySource>(SECTION.digests)?.isSending || undefined;
     const about = { version: VERSION, timeZone, heartbeatMs, nodes: engine.gateways, isSendingHistory, problems };
-    items.set('about', JSON.stringify(ITEMS.about.parse({ ...about, holdsAddress: holdsFloatingAddress(site) })));
+    const differences = (status.problems ?? []).flatMap(({ subject, reason }) =>
+      subject?.['aspect'] === 'uplink-differs' ? reason : [],
+    );
+    const holdsAddress = holdsFloatingAddress(site);
+    items.set('about', JSON.stringify(ITEMS.about.parse({ ...about, differences, holdsAddress })));
     const piece = this.#sender.next(items, bytesMax, isDue ? figures : undefined);
     const onAck = (ack: Uint8Array): void => {
       const wasRight = !this.#hubClock.problem;

@@ -43,11 +43,13 @@ it('rates a site by its worst fact, and never as OK without a current state', ()
   expect(site()).toMatchObject({ health: 'warning', offline: 1, headline: 'Cold [2Jroom is not reporting.' });
   hub.report('shop', { 'alert/1': ALERT });
   expect(site()).toMatchObject({ health: 'alert', devices: 0, headline: 'Too warm' });
-  for (const [text, added] of [
+  for (const [text, added, isAsFired] of [
     ['9 °C', ' (when it fired)'],
     ['9 °C (when the alert fired)', ''],
+    ['9 °C, some time ago', '', true],
+    ['Label (when the alert fired)', ' (when it fired)', false],
   ]) {
-    hub.report('shop', { 'alert/1': { ...ALERT, value: 9, text } });
+    hub.report('shop', { 'alert/1': { ...ALERT, value: 9, text, isAsFired } });
     expect(site().headline).toBe(`${text}${added}`);
   }
   expect(hub.report('shop', { 'alert/1': { ...ALERT, sinceMs: 1e300 } })).toBe(true);

@@ -3,7 +3,6 @@ import { HubClient } from '../../../../core/hub/client.ts';
 import { SECTION } from '../../../../core/hub/sections.ts';
 import { LAST_KEY } from '../../../../core/hub/state.ts';
 import { credentialOf, parseToken } from '../../../../core/hub/token.ts';
-import { DIFFERS } from '../../../../core/protocol/wording/problem-text.ts';
 import { reportFileName, reportHtml } from '../../../../core/report/index.ts';
 import { systemClock } from '../../../../core/time/index.ts';
 import { alerts } from '../../../../gateway/features/alerts/feature.ts';
@@ -16,7 +15,7 @@ import { startHub } from '../../../support/hub.ts';
 import { OPERATOR } from '../../lone-gateway.ts';
 
 const START_MS = new Date(Date.now() - 3 * 86_400_000).setUTCHours(1, 0, 0, 0);
-const problems = [`${DIFFERS} in <b>Dairy`, 'n2 is down.'];
+const problems = ['The site and its hub have different readings in <b>Dairy', 'n2 is down.'];
 const ABOUT = { version: '1', timeZone: 'Asia/Tokyo', heartbeatMs: 3_600_000, nodes: [], problems };
 const ROOM = {
   state: 'online',
