@@ -13,7 +13,7 @@ import { queryStore } from '../../clients/store-query.ts';
 
 /* The KV keys and measurements that an unused site may hold. Anything else counts as user data, even if a later feature wrote it. */
 const FIRST_RUN_KEY =
-  /^lattice\/(alerts\/v1\/problems\/|backups|jobs\/|ledger\/|users\/|site\/(?!prices|meters)|retention$)/;
+  /^lattice\/(addresses$|alerts\/v1\/(problems\/|events\/|head$)|backups|jobs\/|ledger\/|users\/|site\/(?!prices|meters)|retention$)/;
 const OWN_MEASUREMENTS: unknown[] = [MEASUREMENTS.broker, MEASUREMENTS.gateway, MEASUREMENTS.probe, 'lattice_store'];
 
 /**

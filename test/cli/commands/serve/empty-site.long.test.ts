@@ -30,6 +30,17 @@ it('takes a site with one operator and its settings for empty, and puts it back 
   expect(await whyNotEmpty(node.dataDir)).toBe('it has devices or users');
 });
 
+it('takes a site for empty after it has recorded its own downtime', async () => {
+  const { node, clock } = await startSite();
+  await clock.advance(60_000, { stepMs: 5_000 });
+  await node.interrupt();
+  await clock.advance(600_000, { stepMs: 60_000 });
+  await node.up();
+  await clock.advance(120_000, { stepMs: 5_000 });
+  expect(JSON.stringify(await node.json('kv get lattice/alerts/v1/events/ --prefix'))).toContain('site down');
+  expect(await whyNotEmpty(node.dataDir)).toBeUndefined();
+});
+
 it('finds a rule, a device, a reading and another node', async () => {
   const site = await startSite();
   const { node } = site;
