@@ -36,7 +36,8 @@ export function cleanReason(text: string): string {
 export const codeIn = (body: string): unknown => parse(body).code;
 
 /** Whether a store rejected a point for being older than its retention. Each engine and version has its own words for it. */
-export const isBeyondRetention = (reason: string): boolean => /(beyond|outside)\b.{0,20}\bretention/i.test(reason);
+export const isBeyondRetention = (reason: string): boolean =>
+  /(?:beyond|outside) (?:of )?(?:the |VictoriaMetrics' )?retention/i.test(reason);
 
 /** How InfluxDB 2 and 3, QuestDB and GreptimeDB describe a fault in the lines. "Column 7" is a position in some parser's input. */
 const POINT_FAULT =

@@ -7,6 +7,7 @@ const EXPIRED = 'partial write: points beyond retention policy dropped=1';
 it.each([
   ['health', EXPIRED, 0],
   ['health', "the timestamp is beyond VictoriaMetrics' retention of 31 days (-retentionPeriod)", 0],
+  ['health', 'max-values-per-tag limit exceeded: value="outside-retention-pond" dropped=1', 1],
   ['health', 'partial write: dropped 1 points outside retention policy of duration 1h0m0s', 0],
   ['health', 'field type conflict', 1],
   ['gap', EXPIRED, 1],
