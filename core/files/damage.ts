@@ -47,7 +47,8 @@ export function damageProblems(dataDir: string): Finding[] {
   return noticesOf(folder).map(({ code, file, lost }) => ({
     code,
     reason: `${file && `${file} was damaged. `}${lost.replace(/\.?$/, '.')} To accept the loss, run on that node: lattice gap ack damage`,
-    ...(file === '' && { values: { aspect: 'loss', lost } }),
+    subject: { file, lost },
+    ...(file === '' && { values: { aspect: 'loss' } }),
   }));
 }
 

@@ -6,6 +6,8 @@ import type { BrokerHealth } from './status/health.ts';
 import { clockFaults } from './wording/clock-table.ts';
 import { findingOf } from './wording/problem-text.ts';
 
+const REJECTED = { recentMs: 3_600_000, listedMax: 5 };
+
 /** The observed state of a site. An absent field was not checked. */
 export interface SiteFacts {
   brokers: readonly ({ id: string } & BrokerHealth)[];
@@ -132,10 +134,12 @@ function* losses(site: SiteFacts): Generator<Problem> {
   const letters = gateways.reduce((sum, { deadLetters = 0 }) => sum + deadLetters, 0);
   if (counts.rejected > 0 && letters > 0) {
     const line = `Rejected readings await replay or discard: \`lattice dead-letter list\` has ${letters}.`;
-    const [latest] = delivery.devices
-      .filter(({ outcome }) => outcome === 'rejected')
-      .sort((a, b) => b.lastMs - a.lastMs);
-    yield { ...findingOf('READINGS_REJECTED', {}, latest && { device: latest.device, cause: latest.code }), line };
+    const all = delivery.devices.filter(({ outcome }) => outcome === 'rejected').sort((a, b) => b.lastMs - a.lastMs);
+    // The outcomes outlive their dead letters, so only those around the latest one count.
+    const recent = all.filter(({ lastMs }) => all[0]!.lastMs - lastMs < REJECTED.recentMs).slice(0, REJECTED.listedMax);
+    if (recent.length === 0) yield { ...findingOf('READINGS_REJECTED'), line };
+    for (const [device, [latest]] of Map.groupBy(recent, ({ device }) => device))
+      yield { ...findingOf('READINGS_REJECTED', { device }, { cause: latest!.code }), line };
   }
 }
 

@@ -114,7 +114,8 @@ export function rollbackContract(name: string, engineOf: () => RestorableEngine)
           {
             code: 'COORDINATION_ROLLED_BACK',
             reason: expect.stringMatching(/went back from revision \d+ to .*lattice\/alerts/),
-            values: { aspect: 'loss', lost: expect.stringContaining('went back from revision') },
+            subject: { file: '', lost: expect.stringContaining('went back from revision') },
+            values: { aspect: 'loss' },
           },
         ]);
         const tokens = (): number[] => [...gateway.tokens, ...(gateway === running ? reader.tokens : [])];

@@ -124,15 +124,19 @@ export class Notifier {
         return [];
       return [{ ...findingOf('DISK_FILLING', { part }, { forecast: fullText(days) }), part }];
     });
-    const problems = [...verdictOf(facts), ...filling];
+    const found = [...verdictOf(facts), ...filling];
+    // Other gateways see a failed backup only as overdue, without its cause.
+    const hasFailed = found.some(({ values }) => values?.['aspect'] === 'backup-failed');
+    const problems = found.filter(({ values }) => !hasFailed || values?.['aspect'] !== 'backup-overdue');
     const silenced: Problem[] = noDataFindings(mirror, directory, clock.wallMs(), true);
     if (problems.length + silenced.length === 0) return [];
     void devices.labels.load();
     const cover = ruleCoverage(this.#alerts, contact, { nodeOf, nowMs: clock.wallMs() });
     const isEffect = ({ code }: Problem): boolean =>
       code in CAUSES && problems.some((each) => CAUSES[code]?.test(each.code));
-    // A silenced "no data" alert is `pending`, so that it is announced neither as new nor as solved.
-    return sightingsOf([...problems, ...silenced], { nodeOf, labelOf }, (problem) =>
+    // A silenced "no data" alert is `pending`, so that it is announced neither as new nor as solved. It comes first, so that an
+    // alert of its group that is not silenced takes its place.
+    return sightingsOf([...silenced, ...problems], { nodeOf, labelOf }, (problem) =>
       silenced.includes(problem) || isEffect(problem) ? 'pending' : cover(problem),
     );
   }

@@ -7,6 +7,7 @@ import type { Subject } from '../../../core/protocol/status/finding.ts';
 import type { Problem } from '../../../core/protocol/verdict.ts';
 import { factText, type Lookup } from '../../../core/protocol/wording/automation-text.ts';
 import { faultHeadline, problemText } from '../../../core/protocol/wording/problem-text.ts';
+import { withoutFigures } from '../../../core/protocol/wording/released-sentences.ts';
 import type { Sighting } from './tracker.ts';
 
 const LENGTH_MAX = 400;
@@ -36,14 +37,10 @@ export function sightingsOf(
       cover: coverOf(problem),
     }));
   });
-  // Release 0.5.0 reports no facts. Its problems are numbered per node, and each has the text of all of its kind, so that an additional one
-  // is announced wherever it is listed.
-  const kindOf = ({ code, part = '', rule = '', automation = '', job = '' }: Problem): string =>
-    idOf(code, { reporter: names.nodeOf(part), rule, automation, job });
-  const older = problems.filter((problem) => !hasFacts(problem));
-  const unidentified = [...Map.groupBy(older, kindOf)].flatMap(([kind, all]) => {
-    const text = shown([...new Set(all.map(({ reason }) => sentence(reason)))].join(' '));
-    return all.map((problem, at) => ({ id: `${kind}-${at}`, text, part: problem.part, cover: coverOf(problem) }));
+  const unidentified = problems.flatMap((problem) => {
+    const { code, reason, part } = problem;
+    if (hasFacts(problem)) return [];
+    return { id: idOf(code, { reason: withoutFigures(reason) }), text: shown(reason), part, cover: coverOf(problem) };
   });
   return [...identified, ...unidentified];
 }

@@ -35,8 +35,8 @@ const sightingSchema = z.object({
   headline: z.string().optional(),
   part: z.string().optional(),
   /**
-   * Whether the id is derived from the problem's subject. Release 0.5.0 neither reports nor stores subjects, so its problems cannot be
-   * distinguished from others of the same code.
+   * Whether the id is derived from the problem's subject. Release 0.5.0 neither reports nor stores subjects, so the id of its problem
+   * may change while the problem lasts.
    */
   isIdentified: z.boolean().optional(),
 });

@@ -32,8 +32,8 @@ describe('with local acknowledgements, a lost session', () => {
     else await site.revive({ isWiped: true });
     const { dataDir, codes } = site.at(reporter);
     const reason = expect.stringMatching(/^Persistent .* data of a: "logger" of olga\. Their .* gap ack damage$/);
-    const values = { aspect: 'loss', lost: expect.any(String) };
-    await eventually(() => expect(damageProblems(dataDir)).toEqual([{ code: 'SESSIONS_LOST', reason, values }]));
+    const facts = { subject: { file: '', lost: expect.any(String) }, values: { aspect: 'loss' } };
+    await eventually(() => expect(damageProblems(dataDir)).toEqual([{ code: 'SESSIONS_LOST', reason, ...facts }]));
     expect(codes()).toContain('SESSIONS_LOST');
     expect(damageProblems(site.at('c').dataDir)).toEqual([]);
     acknowledgeDamage(dataDir);

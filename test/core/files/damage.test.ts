@@ -18,8 +18,13 @@ it('reports each loss once, from the disk, until it is acknowledged', async () =
     {
       code: DAMAGE.code,
       reason: expect.stringMatching(/^journal.1.log was damaged. 3 messages are lost. .* gap ack damage$/),
+      subject: { file: DAMAGE.file, lost: DAMAGE.lost },
     },
-    { code: DAMAGE.code, reason: expect.stringMatching(/^checkpoint/) },
+    {
+      code: DAMAGE.code,
+      reason: expect.stringMatching(/^checkpoint/),
+      subject: { file: 'checkpoint', lost: DAMAGE.lost },
+    },
   ]);
   acknowledgeDamage(folder);
   expect(damageProblems(folder)).toEqual([]);

@@ -1,6 +1,11 @@
-import { describe, expect, it } from 'vitest';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { damageProblems, recordDamage } from '../../../../core/files/index.ts';
 import type { AutomationFault } from '../../../../core/protocol/automations/automation-facts.ts';
 import { ofPart } from '../../../../core/protocol/status/finding.ts';
+import { verdictOf } from '../../../../core/protocol/verdict.ts';
 import { findingOf } from '../../../../core/protocol/wording/problem-text.ts';
 import { seededRandom } from '../../../../core/random/index.ts';
 import { undeliveredFindings } from '../../../../gateway/features/alerts/delivery/findings.ts';
@@ -50,6 +55,41 @@ it('announces one problem once, whoever reports it and with whichever figures', 
   expect(await pass(5, failed)).toEqual(['The scheduled backup failed, and is retried: No space.']);
   expect(await pass(5, { 'gateway-1': failed, 'gateway-2': overdue })).toEqual([]);
   expect(await pass(5, { 'gateway-2': overdue })).toEqual([]);
+});
+
+it("gives a failed backup's cause, although another gateway sees it as overdue", async () => {
+  const failed = findingOf('BACKUP_FAILED', {}, { aspect: 'backup-failed', cause: 'No space' });
+  const overdue = findingOf(
+    'BACKUP_FAILED',
+    {},
+    { aspect: 'backup-overdue', part: 'gateway-1', host: 'pi', minutes: 61 },
+  );
+  expect(await bench().pass(5, { 'gateway-1': [failed], 'gateway-2': [overdue] })).toEqual([
+    expect.stringContaining('No space'),
+  ]);
+});
+
+it("announces a device's rejected readings after another's came twice", async () => {
+  const { pass } = bench();
+  const rejected = (...devices: string[]) => {
+    const outcomes = devices.map((device, at) => ({ device, outcome: 'rejected', code: 'X', lastMs: at * 86_400_000 }));
+    const delivery = { origins: [], gaps: [], counts: { rejected: 1 }, devices: outcomes };
+    return verdictOf({ brokers: [], gateways: [{ id: 'gateway-1', deadLetters: 1 }], delivery } as never);
+  };
+  for (const _ of [1, 2]) {
+    expect(await pass(10, rejected('freezer'))).toEqual([expect.stringMatching(/^freezer sent/)]);
+    await pass(10);
+  }
+  expect(await pass(10, rejected('freezer', 'boiler'))).toEqual(['boiler sent readings that could not be recorded.']);
+});
+
+it('announces a second loss while the first is not acknowledged', async () => {
+  const [{ pass }, folder] = [bench(), mkdtempSync(join(tmpdir(), 'lattice-losses-'))];
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  for (const lost of ["Ann's session is lost.", "Bob's session is lost."]) {
+    await recordDamage(folder, { code: 'SESSIONS_LOST', file: '', lost });
+    expect(await pass(10, ofPart('gateway-1', damageProblems(folder)))).toEqual([lost]);
+  }
 });
 
 it("merges the reports of a node's broker and gateway, but not those of two nodes", async () => {
@@ -181,6 +221,13 @@ describe('after an upgrade from 0.5.0', () => {
     expect(await pass(10, asReleased(undelivered('ann')))).toEqual([ANN]);
     expect(await pass(10, asReleased(undelivered('bob', 'ann')))).toEqual([expect.stringContaining('bob')]);
     expect(await pass(10, asReleased(undelivered('bob')))).toEqual([]);
+  });
+
+  it("announces an older node's problem that replaces another, but not its changing figures", async () => {
+    const { pass } = bench();
+    expect(await pass(10, asReleased([poll('meter-1', 'None in 59 s')]))).toEqual(['meter-1: None in 59 s.']);
+    expect(await pass(10, asReleased([poll('meter-1', 'None in 2 min')]))).toEqual([]);
+    expect(await pass(10, asReleased([poll('meter-2', 'None in 2 min')]))).toEqual(['meter-2: None in 2 min.']);
   });
 
   it('stores no record that 0.5.0 would accept and announce as resolved', async () => {
