@@ -283,7 +283,9 @@ function heldMs({ condition }: Rule, sinceMs: number, atMs: number, step: ClockS
 
 function observe(rule: Rule, known: Alert | undefined, seen: Observation, input: Step): Alert | undefined {
   const { nowMs, clockStep } = input;
-  const { level, atMs, value, detail, cause, noData, episode } = seen;
+  const { level, atMs, value, cause, noData, episode } = seen;
+  // Stores a breach's facts without their text, since a rule's alerts must fit in the KV store.
+  const detail = cause?.breaches ? undefined : seen.detail;
   if (known !== undefined && atMs <= known.lastMs && known.lastMs < nowMs + CLOCK_STEP_MS) return undefined;
   const isBetweenDropouts = known?.flap?.isDropout && known.end?.isGone === false;
   if (known === undefined || known.phase === 'over' || (isBetweenDropouts && !isSensorsFault(noData))) {

@@ -196,14 +196,16 @@ function thresholdFacts(
   }
   const first = checks[0] as Check;
   if (state !== 'firing') {
-    if (metric !== undefined && inputs.every(isBatteryLow) && detail !== undefined) return { kind: 'battery', label };
+    if (metric !== undefined && inputs.every(isBatteryLow) && (detail ?? cause) !== undefined)
+      return { kind: 'battery', label };
     if (metric === undefined || end?.value === undefined) return { kind: 'condition', label };
     const back = valuesOf({ ...first, limit: undefined }, [{ metric, value: end.value }], entryOf);
     return { kind: 'values', label, values: [back] };
   }
   const isImplied = checks.every(({ limit }) => limit !== undefined);
   const quotes = metric !== undefined ? undefined : isImplied ? 'implied' : 'needed';
-  if (cause?.breaches)
+  // An older leader replaces `detail` without touching the facts, which are then outdated.
+  if (cause?.breaches && detail === undefined)
     return { kind: 'values', label, quotes, values: breachedValues(checks, cause.breaches, entryOf) };
   // The owner was an older gateway, or the values were too many to store.
   if (metric === undefined || (!isSimple && detail !== undefined))

@@ -26,8 +26,11 @@ export function unitOf(input: Input | undefined, metric: string, entry: FieldTex
   return oneLine(Object.values(TABLE).find((known) => known.unit === unit)?.symbol ?? unit, 20);
 }
 
+const rounded = (value: MetricValue): MetricValue =>
+  typeof value === 'number' ? Number(value.toPrecision(10)) : value;
+
 export function amount(value: MetricValue, unit: string): string {
-  return typeof value === 'number' ? `${Number(value.toPrecision(10))} ${unit}`.trim() : oneLine(String(value), 40);
+  return typeof value === 'number' ? `${rounded(value)} ${unit}`.trim() : oneLine(String(value), 40);
 }
 
 type EntryOf = (device?: string) => FieldTexts;
@@ -52,7 +55,7 @@ export function breachesOf(checks: Check[], causes: Verdict['causes']): Breach[]
   return causes.map(({ check, samples }) => [
     checks.indexOf(check),
     ...samples.map(({ metric, value, reported }): Breach[1] =>
-      reported === undefined ? [metric, value] : [metric, value, reported],
+      reported === undefined ? [metric, rounded(value)] : [metric, rounded(value), rounded(reported)],
     ),
   ]);
 }

@@ -5,7 +5,7 @@ import type { Mirror } from '../state/mirror.ts';
 import { type InboxEntry, inboxKey, put, senderKey } from '../state/records.ts';
 
 const QUEUE_MAX = 50_000;
-const BATCH_MAX = { observations: 1_000, rules: 100 };
+const BATCH_MAX = { observations: 1_000, rules: 100, bytes: 200_000 };
 /** Writing pauses when a rule has this many entries that the leader has not consumed, so that the KV store does not fill up. */
 const INBOX_RULE_ENTRIES_MAX = 200;
 
@@ -126,9 +126,11 @@ export class InboxWriter {
 
   #nextBatch(): Batch {
     const rules = new Set<string>();
-    const end = this.#queue.findIndex(
-      ({ rule }, at) => at === BATCH_MAX.observations || rules.add(rule.id).size > BATCH_MAX.rules,
-    );
+    let bytes = 0;
+    const end = this.#queue.findIndex(({ rule, observation }, at) => {
+      bytes += Buffer.byteLength(JSON.stringify(observation));
+      return at === BATCH_MAX.observations || rules.add(rule.id).size > BATCH_MAX.rules || bytes > BATCH_MAX.bytes;
+    });
     const { gateway, bootId } = this.#options;
     const items = this.#queue.splice(0, end < 0 ? this.#queue.length : end);
     return { id: `${gateway}-${bootId}-${++this.batches}`, items };

@@ -249,7 +249,8 @@ export class Watcher {
       for (const rule of this.#openRules(key)) {
         const [{ condition }, alert] = [rule, this.#options.mirror.alertsOf(rule).get(key)];
         if (alert === undefined) continue;
-        const wasCause = (name: string): boolean => isDeleted(name, alert.value ?? alert.detail ?? null, alert.sinceMs);
+        const fired = alert.value ?? alert.detail ?? alert.cause?.breaches?.[0]?.[1]?.[1] ?? null;
+        const wasCause = (name: string): boolean => isDeleted(name, fired, alert.sinceMs);
         let isOver = condition.kind === 'anomaly' && wasCause(alert.detail ?? '');
         // Re-evaluates only if the device's stored values are as recent as the alert. Values replicated from another gateway may lag.
         if (condition.kind === 'threshold' && alert.lastMs <= Math.max(lastSeenMs, watched.observedMs) + 1) {
@@ -576,19 +577,14 @@ export class Watcher {
   }
 }
 
-/** A breach's facts, and its text for a leader of release 0.5.0 or older. They share one size limit, which the facts use first. */
+/** A breach's facts, unless they are too large, and its text. A leader of release 0.5.0 or older reads only the text. */
 function describe(
   { checks }: Threshold,
   causes: Verdict['causes'],
   entryOf: (device?: string) => DeviceEntry | undefined,
 ): Pick<Observation, 'detail' | 'cause'> {
-  const breaches = breachesOf(checks, causes);
-  const size = (): number => JSON.stringify({ cause: { breaches } }).length;
-  while (breaches.length > 0 && size() > DETAIL_LENGTH_MAX.causes - DETAIL_LENGTH_MAX.value) breaches.pop();
-  const text = valuesText(
-    causes.map(({ check, samples }) => valuesOf(check, samples, entryOf)),
-    storedWords(''),
-  );
-  if (breaches.length === 0) return { detail: oneLine(text, DETAIL_LENGTH_MAX.causes) };
-  return { detail: oneLine(text, DETAIL_LENGTH_MAX.causes - size()), cause: { breaches } };
+  const values = causes.map(({ check, samples }) => valuesOf(check, samples, entryOf));
+  const detail = oneLine(valuesText(values, storedWords('')), DETAIL_LENGTH_MAX.causes);
+  const cause = { breaches: breachesOf(checks, causes) };
+  return causes.length > 0 && JSON.stringify(cause).length <= DETAIL_LENGTH_MAX.causes ? { detail, cause } : { detail };
 }

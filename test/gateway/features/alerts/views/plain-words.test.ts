@@ -67,6 +67,18 @@ it("uses each device's own label and polarity", async () => {
   expect(await texts()).toEqual(['barn (5 °C): Contact is closed; Contact of Back door is open']);
 });
 
+it('lists every breach of a long condition, for more devices than one write can hold', async () => {
+  const metrics = ['soil_temperature', 'air_temperature', 'dew_point', 'humidity'];
+  await site.add({ when: metrics.map((metric) => `${metric} > 1`).join(' and ') });
+  const values = Object.fromEntries(metrics.map((metric) => [metric, 86 / 9]));
+  await report(values);
+  expect(site.sent[0]?.summary).toContain('Humidity is 9.555555556 %');
+  for (let at = 0; at < 1_000; at++) site.send(`device-${at}`, values);
+  await site.pass(5_000);
+  expect(site.sent.map(({ count }) => count).reduce((a, b) => a + b)).toBe(1_001);
+  expect(site.errors).toEqual([]);
+});
+
 it('keeps an alert through a new label, and the label through other edits', async () => {
   await site.add({ when: 'temperature > 5' });
   await report({ temperature: 10 });
