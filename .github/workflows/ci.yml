@@ -85,6 +85,7 @@ jobs:
         run: |
           version=$(jq -r .version package.json)
           [ "$TAG" = "v$version" ] || { echo "The tag is $TAG, but package.json has $version."; exit 1; }
+          case "$version" in *-*) echo "Prereleases are not published."; exit 1 ;; esac
       - name: Take the notes from the changelog, with links to this tag's manual
         run: |
           awk -v heading="## ${TAG#v}" '/^## / { inside = $0 == heading; next } inside' CHANGELOG.md |
