@@ -1,5 +1,5 @@
 import { isKnownLimit } from '../../../../../core/liveness/words.ts';
-import { COMPARISON, unquoted } from '../../../../../core/units/conditions.ts';
+import { COMPARISON, stateIndex, unquoted } from '../../../../../core/units/conditions.ts';
 import { OUTPUT, orderMetrics } from '../../../model/metric-order.ts';
 import type { DeviceRow } from '../../../model/types.ts';
 import { exactDuration } from '../../format.ts';
@@ -43,9 +43,10 @@ export function firstCondition(subject: string, rows: readonly DeviceRow[]): str
 export function firstDuration(when: string, rows: readonly DeviceRow[]): string {
   const limitMs = slowestOf(rows)?.silence?.limitMs;
   if (when === SILENT) return limitMs ? exactDuration(limitMs) : '1 h';
-  const operator = COMPARISON.exec(when)?.[2];
+  const [, subject = '', operator, value = ''] = COMPARISON.exec(when) ?? [];
   if (operator === undefined) return '';
-  return /[<>]/.test(operator) || sentenceOf(when, rows)?.endsWith(' is open') ? '10 min' : '0';
+  const isOpen = operator === '==' && wordingOf(unquoted(subject), rows).words?.[stateIndex(value)] === 'open';
+  return /[<>]/.test(operator) || isOpen ? '10 min' : '0';
 }
 
 /** The device with the longest known silence limit. */
