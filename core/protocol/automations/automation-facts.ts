@@ -71,6 +71,9 @@ const faultSchema = z.discriminatedUnion('kind', [
   fact('released', { text: z.string() }),
 ]);
 
+/** The reference documents these as open objects, since releases may add kinds. */
+export const FACT_SCHEMAS: readonly z.ZodType[] = [reasonSchema, faultSchema];
+
 export const automationFactSchema = z.discriminatedUnion('kind', [reasonSchema, faultSchema]);
 
 export type AutomationReason = z.infer<typeof reasonSchema>;

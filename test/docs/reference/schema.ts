@@ -1,4 +1,5 @@
 import type { z } from 'zod';
+import { FACT_SCHEMAS } from '../../../core/protocol/automations/automation-facts.ts';
 import { code } from './page.ts';
 
 export type JsonSchema = z.core.JSONSchema.JSONSchema;
@@ -13,7 +14,16 @@ export interface Field {
 
 /** A self-contained schema of the accepted input. Recursive parts, such as z.json(), accept any value. */
 export function jsonSchemaOf(schema: z.ZodType): JsonSchema {
-  return JSON.parse(JSON.stringify(schema.toJSONSchema({ io: 'input', unrepresentable: 'any' })), (key, value) =>
+  const json = schema.toJSONSchema({
+    io: 'input',
+    unrepresentable: 'any',
+    override({ zodSchema, jsonSchema }) {
+      if (!FACT_SCHEMAS.includes(zodSchema as never)) return;
+      delete jsonSchema.oneOf;
+      Object.assign(jsonSchema, { type: 'object', properties: { kind: { type: 'string' } }, required: ['kind'] });
+    },
+  });
+  return JSON.parse(JSON.stringify(json), (key, value) =>
     key.startsWith('$') || Math.abs(value) === Number.MAX_SAFE_INTEGER ? undefined : value,
   );
 }
