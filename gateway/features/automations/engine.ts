@@ -13,7 +13,7 @@ import { type Beat, Election, READY_MS, SILENCE_MS } from './core/election.ts';
 import { Inputs } from './core/inputs.ts';
 import { routedAction } from './core/route.ts';
 import { type Action, keyOf, type Now, type Rule, type Sample, type Target } from './core/rule.ts';
-import { type Output, revised, type Snapshot, Table } from './core/table.ts';
+import { type Output, revised, type Snapshot, Table, withRecentFacts } from './core/table.ts';
 import type { Outages } from './outages.ts';
 
 const CHANNEL = 'automations';
@@ -83,7 +83,7 @@ export interface EngineOptions {
   log: Logger;
 }
 
-/** Runs automations in one gateway. All gateways share inputs and state and save them; one of them acts. Idle, it has no timer. */
+/** Runs automations in one gateway. All gateways share inputs and state and save them; one of them acts. Idle and saved, it has no timer. */
 export class Engine {
   /** By `keyOf`. */
   rules = new Map<string, Rule>();
@@ -383,7 +383,7 @@ export class Engine {
   #act({ changed, commands, actions }: Round): void {
     const { effects, clock, log } = this.#options;
     const nowMs = this.nowMs();
-    if (changed.length > 0) this.#send({ nowMs, outputs: changed });
+    if (changed.length > 0) this.#send({ nowMs, outputs: withRecentFacts(changed) });
     for (const { target, isOn, messages } of commands) {
       const cause = { isEntered: isOn, reason: '' };
       const published = messages?.map((message) => effects.run({ kind: 'publish', ...message }, cause));

@@ -199,13 +199,11 @@ export function logged(
   wallMs: number,
   samples?: Sample[],
 ): Output {
-  const readings = samples
-    ?.slice(0, READINGS_MAX)
-    .map(({ device, metric, value }) => ({
-      device,
-      metric,
-      value: typeof value === 'string' ? oneLine(value) : value,
-    }));
+  const readings = samples?.slice(0, READINGS_MAX).map(({ device, metric, value }) => ({
+    device,
+    metric,
+    value: typeof value === 'string' ? oneLine(value) : value,
+  }));
   const { rule, target, history } = output;
   const entry = {
     atMs: Math.floor(wallMs),

@@ -6,6 +6,8 @@ import { type Message, type Sample, switchKey } from './rule.ts';
 
 /** Beyond this many outputs, idle ones are forgotten, with their history. */
 export const OUTPUTS_MAX = 300;
+/** A snapshot has the facts of at most this many history entries, since it must fit in one frame. Older entries keep their text. */
+const HISTORY_FACTS_MAX = 2_000;
 /** A copied sample looks newer by its time in transit. That must not replace a later one, nor refresh the original. */
 const COPY_MARGIN_MS = 1_000;
 
@@ -26,6 +28,17 @@ export interface Output extends Control {
 /** The next version of an output that this gateway has changed. */
 export function revised(output: Output): Output {
   return { ...output, version: output.version + 1, factsVersion: output.version + 1 };
+}
+
+/** Applies HISTORY_FACTS_MAX. */
+export function withRecentFacts(outputs: [key: string, output: Output][]): [key: string, output: Output][] {
+  const kept = Math.floor(HISTORY_FACTS_MAX / outputs.length);
+  return outputs.map(([key, output]) => {
+    const history = output.history.map((entry, at, all) =>
+      at < all.length - kept ? { ...entry, reasonFact: undefined } : entry,
+    );
+    return [key, { ...output, history }];
+  });
 }
 
 /** All or part of a table, as sent to peers or saved. Its times are on the monotonic clock that showed `nowMs`. */
@@ -53,7 +66,8 @@ export class Table {
   }
 
   snapshot(nowMs: number): Snapshot {
-    return { nowMs, outputs: [...this.outputs], overrides: [...this.overrides.values()], samples: this.inputs.all() };
+    const outputs = withRecentFacts([...this.outputs]);
+    return { nowMs, outputs, overrides: [...this.overrides.values()], samples: this.inputs.all() };
   }
 
   /** `atMs` is the local time at which the snapshot was taken. Returns whether an output or an override changed. */
