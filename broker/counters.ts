@@ -1,3 +1,4 @@
+import type { Finding } from '../core/protocol/status/finding.ts';
 import { findingOf } from '../core/protocol/wording/problem-text.ts';
 import { Quotas, RecentPercentiles, RecentRefusals } from '../core/structures/index.ts';
 import type { Clock } from '../core/time/index.ts';
@@ -19,7 +20,7 @@ export class Counters {
   readonly unwritten = { unwatched: 0, undated: 0 };
   readonly quotas = new Quotas();
   /** Recently refused clients, by account, or by address if they had not logged in. */
-  readonly refusedClients: RecentRefusals;
+  readonly refusedClients: RecentRefusals<Finding>;
   readonly #commitsUs: RecentPercentiles;
 
   /** `windows`: the number of commit latency histograms; rotate() clears the oldest. */

@@ -3,7 +3,6 @@ import { join, resolve } from 'node:path';
 import { z } from 'zod';
 import { tryParseJson } from '../bytes/index.ts';
 import type { ErrorCode } from '../errors/index.ts';
-import type { Finding } from '../protocol/status/finding.ts';
 import { serial } from '../structures/index.ts';
 import { readProtectedFileSync, writeProtectedFile } from './protected-file.ts';
 
@@ -27,6 +26,8 @@ const noticeSchema = z.object({ code: z.string(), file: z.string(), lost: z.stri
 const fileSchema = z.object({ notices: z.array(noticeSchema).min(1) });
 type Notice = z.infer<typeof noticeSchema>;
 
+type DamageProblem = { code: string; reason: string; subject: Omit<Notice, 'code'>; values?: { aspect: 'loss' } };
+
 const UNREADABLE: Notice = { code: 'DATA_DAMAGED', file: FILE, lost: 'The record of an earlier loss is unreadable.' };
 
 /** Notices not yet saved (the disk may be full), by folder. */
@@ -41,7 +42,7 @@ export function recordDamage(dataDir: string, damage: Damage): Promise<void> {
 }
 
 /** Lists the unacknowledged data losses in a process's folder, as status problems. */
-export function damageProblems(dataDir: string): Finding[] {
+export function damageProblems(dataDir: string): DamageProblem[] {
   const folder = resolve(dataDir);
   if (unsaved.has(folder)) void save(folder);
   return noticesOf(folder).map(({ code, file, lost }) => ({

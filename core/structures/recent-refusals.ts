@@ -1,5 +1,3 @@
-import type { Finding } from '../protocol/status/finding.ts';
-
 const NAMES_MAX = 10;
 /** How long a refusal stays in the report. It exceeds an hour, so that a sensor that retries hourly is reported continuously. */
 const REPORTED_MS = 75 * 60_000;
@@ -8,15 +6,15 @@ const REPORTED_MS = 75 * 60_000;
  * The devices or clients most recently refused at a limit. `lattice status` reports each as a problem until it is admitted, or has not been
  * refused for REPORTED_MS.
  */
-export class RecentRefusals {
+export class RecentRefusals<Problem extends { code: string }> {
   readonly #clock: { monotonicMs(): number };
-  readonly #refused = new Map<string, { problem: Finding; name: string; atMs: number }>();
+  readonly #refused = new Map<string, { problem: Problem; name: string; atMs: number }>();
 
   constructor(clock: { monotonicMs(): number }) {
     this.#clock = clock;
   }
 
-  note(name: string, problem: Finding): void {
+  note(name: string, problem: Problem): void {
     this.#refused.set(name, { problem, name, atMs: this.#clock.monotonicMs() });
     if (this.#refused.size > NAMES_MAX) this.#refused.delete(this.#refused.keys().next().value as string);
   }
@@ -26,7 +24,7 @@ export class RecentRefusals {
     if (this.#refused.get(name)?.problem.code === code) this.#refused.delete(name);
   }
 
-  problems(isAdmitted?: (name: string) => boolean): Finding[] {
+  problems(isAdmitted?: (name: string) => boolean): Problem[] {
     for (const { name, atMs } of this.#refused.values())
       if (this.#clock.monotonicMs() - atMs > REPORTED_MS || isAdmitted?.(name)) this.#refused.delete(name);
     return Array.from(this.#refused.values(), ({ problem }) => problem);

@@ -1,5 +1,6 @@
 import { readFileSync } from 'node:fs';
 import type net from 'node:net';
+import type { Finding } from '../../../core/protocol/status/finding.ts';
 import { type RecentRefusals, withReserve } from '../../../core/structures/index.ts';
 import type { BrokerLimits } from '../../config/config.ts';
 import type { ThrottledLog } from './throttled-log.ts';
@@ -8,7 +9,7 @@ export interface AdmissionOptions {
   limits: BrokerLimits;
   log: ThrottledLog;
   onRefused: () => void;
-  refusedClients?: RecentRefusals;
+  refusedClients?: RecentRefusals<Finding>;
   /** Default: the process's open file limit. */
   openFilesMax?: number;
 }

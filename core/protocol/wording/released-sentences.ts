@@ -3,7 +3,7 @@ import type { Lookup } from './automation-text.ts';
 import { outputText } from './words.ts';
 
 /*
- * The only code that reads Lattice's own sentences. It serves records without facts: those that releases up to 0.5.0 stored, and those
+ * Reads the sentences of alerts, problems and automations. It serves records without facts: those that releases up to 0.5.0 stored, and those
  * that their gateways send during an upgrade. The patterns match those releases, so they do not follow changes of wording.
  */
 

@@ -303,7 +303,9 @@ export class MeshModel {
         deviceProblems: (status.problems ?? []).filter(isDeviceProblem).map(({ reason }) => reason),
         automationFaults: Object.fromEntries(
           (status.problems ?? []).flatMap(({ automation, reason, automationFaults }) =>
-            automation === undefined ? [] : [[reason, automationFaults ?? [{ kind: 'released', text: reason }]]],
+            (automation ?? automationFaults) === undefined
+              ? []
+              : [[reason, automationFaults ?? [{ kind: 'released', text: reason }]]],
           ),
         ),
         latencyP50Ms: status.latencyMs.p50,

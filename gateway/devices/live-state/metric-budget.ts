@@ -1,6 +1,7 @@
 import { LatticeError } from '../../../core/errors/index.ts';
 import { DEVICES_MAX } from '../../../core/process/index.ts';
 import { countWork, isProbe, METRICS, PAYLOAD_LIMITS } from '../../../core/protocol/index.ts';
+import type { Finding } from '../../../core/protocol/status/finding.ts';
 import { findingOf } from '../../../core/protocol/wording/problem-text.ts';
 import { type Quota, Quotas, RecentRefusals } from '../../../core/structures/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
@@ -41,7 +42,7 @@ export interface MetricBudgetOptions {
 export class MetricBudget {
   readonly quotas = new Quotas();
   /** The recent refusals and their reasons, keyed by `site/device`. */
-  readonly refused: RecentRefusals;
+  readonly refused: RecentRefusals<Finding>;
   readonly #options: MetricBudgetOptions;
   readonly #nameQuota: Quota;
   readonly #deviceQuota = this.quotas.of('devices of hubs', DEVICES_MAX);

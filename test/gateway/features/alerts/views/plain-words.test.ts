@@ -72,7 +72,7 @@ it('lists every breach of a long condition, for more devices than one write can 
   await site.add({ when: metrics.map((metric) => `${metric} > 1`).join(' and ') });
   const values = Object.fromEntries(metrics.map((metric) => [metric, 86 / 9]));
   await report(values);
-  expect(site.sent[0]?.summary).toContain('Humidity is 9.555555556 %');
+  expect(site.sent[0]?.summary).toContain('Relative humidity is 9.555555556 %');
   for (let at = 0; at < 1_000; at++) site.send(`device-${at}`, values);
   await site.pass(5_000);
   expect(site.sent.map(({ count }) => count).reduce((a, b) => a + b)).toBe(1_001);
