@@ -6,9 +6,11 @@ import { Argument, program } from 'commander';
  * `npm run test:full` runs every test with all of its seeds, sizes and variants, in the groups listed in PARTS. Split a group if it takes
  * over 20 minutes.
  */
-const OWN_PART = ['broker', 'gateway', 'store', 'dashboards', 'integration', 'simulation', 'docs', 'programs'];
+const OWN_PART = ['broker', 'gateway', 'store', 'dashboards', 'integration', 'simulation', 'docs', 'programs', 'cli'];
 const HALVED = ['gateway', 'integration'];
-const others = readdirSync(import.meta.dirname).filter((name) => !OWN_PART.includes(name) && !name.includes('.'));
+const others = readdirSync(import.meta.dirname).filter(
+  (name) => !OWN_PART.includes(name) && name !== 'server' && !name.includes('.'),
+);
 const vitest = (...folders: string[]): string[] => ['vitest', 'run', ...folders.map((folder) => `test/${folder}/`)];
 const SITE_YEAR = 'a shop with 3 nodes';
 const PARTS: Record<string, string[]> = {
@@ -22,7 +24,8 @@ const PARTS: Record<string, string[]> = {
   consensus: ['test/simulation/main.ts', '--part', 'consensus', '--seeds', '10000'],
   'year-faulty': ['vitest', 'run', 'test/server/year', '-t', `${SITE_YEAR}.*reports`],
   'year-healthy': ['vitest', 'run', 'test/server/year', '-t', `${SITE_YEAR}.*healthy`],
-  other: [...vitest(...others), '-t', `^(?!.*${SITE_YEAR})`],
+  server: [...vitest('server'), '-t', `^(?!.*${SITE_YEAR})`],
+  other: vitest(...others),
 };
 const names = Object.keys(PARTS);
 
