@@ -26,6 +26,8 @@ it.each([
 });
 
 it('shares equal values only', () => {
+  // Earlier tests in this process may have filled the cache, which then ignores up to 8,000 attempts to add a key.
+  for (let attempt = 0; attempt < 8_000; attempt++) interned([0, 1]);
   expect(interned([0, 1])).toBe(interned([0, 1]));
   expect(interned(['0', '1'])).toEqual(['0', '1']);
 });
