@@ -210,7 +210,9 @@ describeWithPeers('the first boot', ['qemu-aarch64-static'], () => {
       const numbers = arrived().sort((one, other) => one - other);
       expect(numbers.slice(0, acknowledged)).toEqual(Array.from({ length: acknowledged }, (_, x) => x));
       expect(new Set(numbers).size).toBe(numbers.length);
-      expect(await running.end('SIGTERM')).toBe(0);
+      // Under emulation, the rest of the start-up could outlast the deadline for stopping.
+      await eventually(() => expect(running.output.join('')).toContain('synchronized with the mesh'), 100_000);
+      expect(await running.end('SIGTERM'), running.output.join('')).toBe(0);
     },
     200_000 + OUTAGE_S * 1_000,
   );
