@@ -109,7 +109,11 @@ describe('the only gateway', () => {
     const gateway = await start('g1');
     expect(await dataOf(gateway)).toEqual(kept);
     expect(problemsOf('g1')).toEqual([
-      { code: 'RAFT_STORAGE_DAMAGED', reason: expect.stringContaining(`Lost: ${lost}.`) },
+      {
+        code: 'RAFT_STORAGE_DAMAGED',
+        reason: expect.stringContaining(`Lost: ${lost}.`),
+        subject: { file: join(folder, 'g1/consensus'), lost: expect.stringContaining(lost) },
+      },
     ]);
     expect((await gateway.coordinator.put('app/d', 'new')).revision).toBeGreaterThan(revision + 1);
 
