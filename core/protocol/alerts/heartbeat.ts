@@ -20,6 +20,7 @@ export const heartbeatCallsSchema = z.object({
   failures: z.number(),
   lastCallMs: z.number().optional().describe('The last successful call.'),
   failure: z.string().optional().describe('Why the latest call failed.'),
+  httpStatus: z.number().optional().describe('The status of that failure, if the monitor responded.'),
   paused: z.string().optional().describe('Why the URL is not being called.'),
 });
 export type HeartbeatCalls = z.infer<typeof heartbeatCallsSchema>;

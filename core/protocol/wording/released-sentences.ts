@@ -12,6 +12,10 @@ const READING = /([\w.:-]+)@([\w.-]*\w)(?: is (true|false|-?(?:0|[1-9]\d*)(?:\.\
 /** Whether an automation's `reason` says that it is locked out or stopped. */
 export const isHaltedReason = (reason: string): boolean => /^(locked|stopped)/.test(reason);
 
+/** The HTTP status in the reason why a heartbeat failed. */
+export const httpStatusIn = (failure = ''): number | undefined =>
+  Number(/^HTTP (\d{3})/.exec(failure)?.[1]) || undefined;
+
 /**
  * Rewords an automation's reason, problem or warning for console users. Labels replace device and metric names, and advice refers to the
  * console's buttons instead of CLI commands.

@@ -54,5 +54,5 @@ export async function callUrl(target: string | URL, call: HttpCall, signal: Abor
   if (status < 300) return;
   const hint = status < 400 ? 'redirects are not followed' : hints?.[status];
   const isFinal = status < 500 && !RETRIED_STATUSES.includes(status);
-  throw new DeliveryError(`HTTP ${status}${hint === undefined ? '' : `; ${hint}`}`, isFinal, retryAfterMs);
+  throw new DeliveryError(`HTTP ${status}${hint === undefined ? '' : `; ${hint}`}`, isFinal, retryAfterMs, status);
 }

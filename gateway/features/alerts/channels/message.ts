@@ -10,9 +10,11 @@ export class DeliveryError extends Error {
   /** True if the delivery must not be retried. */
   readonly isFinal: boolean;
   readonly retryAfterMs: number;
+  readonly httpStatus: number | undefined;
 
-  constructor(reason: string, isFinal = false, retryAfterMs = 0) {
+  constructor(reason: string, isFinal = false, retryAfterMs = 0, httpStatus?: number) {
     super(reason);
+    this.httpStatus = httpStatus;
     this.isFinal = isFinal;
     this.retryAfterMs = retryAfterMs;
   }

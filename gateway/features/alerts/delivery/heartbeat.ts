@@ -4,8 +4,15 @@ import { LatticeError, messageOf } from '../../../../core/errors/index.ts';
 import type { HeartbeatCalls, HeartbeatRequest, HeartbeatView } from '../../../../core/protocol/alerts/heartbeat.ts';
 import type { Finding } from '../../../../core/protocol/status/finding.ts';
 import { findingOf } from '../../../../core/protocol/wording/problem-text.ts';
+import { httpStatusIn } from '../../../../core/protocol/wording/released-sentences.ts';
 import type { Clock } from '../../../../core/time/index.ts';
-import { callUrl, decryptDestinations, describeDestinations, encryptDestinations } from '../channels/index.ts';
+import {
+  callUrl,
+  DeliveryError,
+  decryptDestinations,
+  describeDestinations,
+  encryptDestinations,
+} from '../channels/index.ts';
 import type { HeartbeatSetting } from '../collection.ts';
 import type { Report } from '../core/index.ts';
 import type { Mirror } from '../state/mirror.ts';
@@ -56,6 +63,7 @@ export class Heartbeat {
     const { host, intervalMs, idleMs } = this.#setting();
     const all = [this.own, ...this.#options.peers().flatMap(({ heartbeat }) => heartbeat ?? [])];
     const active = all.filter(({ paused }) => paused === undefined);
+    const failing = active.find(({ failure }) => failure !== undefined);
     const sum = (name: 'calls' | 'failures'): number => all.reduce((total, each) => total + each[name], 0);
     return {
       host,
@@ -64,14 +72,15 @@ export class Heartbeat {
       calls: sum('calls'),
       failures: sum('failures'),
       lastCallMs: Math.max(...all.map(({ lastCallMs = 0 }) => lastCallMs)) || undefined,
-      failure: active.find(({ failure }) => failure !== undefined)?.failure,
+      failure: failing?.failure,
+      httpStatus: failing?.httpStatus ?? httpStatusIn(failing?.failure),
       paused: active.length > 0 ? undefined : this.own.paused,
     };
   }
 
   /** Reports a heartbeat that the monitor refuses. A deleted or paused monitor raises no alarm itself, so only the site can notice. */
   findings(): Finding[] {
-    const isRefused = this.view()?.failure?.startsWith('HTTP 404');
+    const isRefused = this.view()?.httpStatus === 404;
     return isRefused ? [findingOf('ALERT_UNDELIVERED', { aspect: 'heartbeat' }, { cause: HINTS[404] })] : [];
   }
 
@@ -86,20 +95,21 @@ export class Heartbeat {
       (peer) =>
         peer.gateway < gateway && peer.heartbeat && (peer.heartbeat.paused ?? peer.heartbeat.failure) === undefined,
     );
-    if (isOthers || this.#last?.secret !== secret) own.failure = undefined;
+    if (isOthers || this.#last?.secret !== secret) [own.failure, own.httpStatus] = [undefined, undefined];
     const waitMs = own.failure === undefined ? intervalMs : Math.min(intervalMs, RETRY_MS);
     if (own.paused !== undefined || isOthers || (this.#last?.secret === secret && nowMs - this.#last.atMs < waitMs))
       return;
     this.#last = { secret, atMs: nowMs };
     try {
       await this.call(signal);
-      [own.failure, own.lastCallMs] = [undefined, Math.round(clock.wallMs())];
+      [own.failure, own.httpStatus, own.lastCallMs] = [undefined, undefined, Math.round(clock.wallMs())];
       own.calls++;
     } catch (error) {
       if (signal.aborted) return;
       if (own.failure === undefined)
         log.warn({ reason: messageOf(error) }, 'failed to call the heartbeat URL; retrying');
       own.failure = messageOf(error);
+      own.httpStatus = error instanceof DeliveryError ? error.httpStatus : undefined;
       own.failures++;
     }
   }
