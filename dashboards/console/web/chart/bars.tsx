@@ -62,9 +62,12 @@ export function Bars({ device, metric, range, unit, label, isCompared }: PlotPro
       .map((each) => Date.parse(localTime(each, timeZone).slice(0, 10)) / DAY_MS)
       .reduce((now, then) => now - then);
   const dates = new Intl.DateTimeFormat('en-GB', { ...style, timeZone });
+  const dayName = (timeMs: number): string | undefined =>
+    every === '1d' ? ['Today', 'Yesterday'][daysAgo(timeMs)] : undefined;
   const bars = periods.map(([timeMs, amount, notes, imported, exported], at) => ({
     cost: costs && costText(costs.slice(at, at + 1)),
-    title: (every === '1d' && ['Today', 'Yesterday'][daysAgo(timeMs)]) || dates.format(timeMs),
+    timeMs,
+    title: dayName(timeMs) ?? dates.format(timeMs),
     amount,
     notes,
     height: Math.max(0, imported ?? amount ?? 0),
@@ -121,8 +124,8 @@ export function Bars({ device, metric, range, unit, label, isCompared }: PlotPro
         <ul class="legend">
           <li>
             {bars.map(
-              ({ title, amount }) =>
-                /^(Today|Yesterday)$/.test(title) && (
+              ({ timeMs, title, amount }) =>
+                dayName(timeMs) && (
                   <b key={title}>
                     {title} {withSymbol(amount)} ·{' '}
                   </b>

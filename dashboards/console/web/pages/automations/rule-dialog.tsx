@@ -18,6 +18,7 @@ import { useOverview } from '../../live.ts';
 import { unitIn, unitSystem } from '../../units.ts';
 import { Tick } from '../alerts/contact-services.tsx';
 import { Checklist, ConditionField } from '../alerts/pickers.tsx';
+import { needsResume } from './facts.ts';
 import type { Form, Key, Rows } from './form.ts';
 import * as forms from './form.ts';
 import { LastDay } from './last-day.tsx';
@@ -201,7 +202,7 @@ function editNotes(rule: Automation, form: Form, rows: Rows): string {
     old &&
       old !== form.switch &&
       `${switchText(old, rows)} is turned ${finalState(rule)}, its safe state, and then left alone.`,
-    /^(locked|stopped)/.test(rule.reason) && 'Saving ends the lockout, so it may turn on at once.',
+    !rule.isPaused && needsResume(rule) && 'Saving ends the lockout, so it may turn on at once.',
     onEnter.length + onLeave.length > 0 && `It keeps its actions: ${[...onEnter, ...onLeave].join('; ')}.`,
   ];
   return notes.filter(Boolean).join(' ');
