@@ -1,6 +1,12 @@
-import { describe, expect, it } from 'vitest';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { describe, expect, it, onTestFinished } from 'vitest';
 import { bestConsensusStatus, consensusText, consensusWarnings } from '../../../cli/views/cluster-table.ts';
 import type { ConsensusStatus } from '../../../core/protocol/index.ts';
+import { systemClock } from '../../../core/time/index.ts';
+import { nodeLogFs } from '../../../core/wal/index.ts';
+import { markRolledBack, openRaftStorage } from '../../../gateway/cluster/consensus/storage/index.ts';
 
 type Member = ConsensusStatus['members'][number];
 
@@ -69,5 +75,14 @@ describe('the consensus table', () => {
     const told = consensusWarnings([{ id: 'g2', agreement: failed }, { id: 'g1', agreement: leader }, { id: 'g0' }]);
     expect(told).toHaveLength(1);
     expect(told[0]).toMatch(/^g2 is out of the cluster: Its log is damaged\. To rejoin: lattice gateway remove g2/);
+  });
+
+  it('advises waiting after the error that rolled-back storage really gives', async () => {
+    const folder = mkdtempSync(join(tmpdir(), 'lattice-rolled-back-'));
+    onTestFinished(() => rmSync(folder, { recursive: true }));
+    await markRolledBack(folder, nodeLogFs);
+    const reason = await openRaftStorage(folder, { clock: systemClock }).catch(({ message }) => message);
+    const [warning] = consensusWarnings([{ id: 'g2', agreement: { ...candidate, role: 'failed', reason } }]);
+    expect(warning).toContain('It rejoins by itself');
   });
 });
