@@ -136,10 +136,13 @@ function* losses(site: SiteFacts): Generator<Problem> {
     const line = `Rejected readings await replay or discard: \`lattice dead-letter list\` has ${letters}.`;
     const all = delivery.devices.filter(({ outcome }) => outcome === 'rejected').sort((a, b) => b.lastMs - a.lastMs);
     // The outcomes outlive their dead letters, so only those around the latest one count.
-    const recent = all.filter(({ lastMs }) => all[0]!.lastMs - lastMs < REJECTED.recentMs).slice(0, REJECTED.listedMax);
-    if (recent.length === 0) yield { ...findingOf('READINGS_REJECTED'), line };
-    for (const [device, [latest]] of Map.groupBy(recent, ({ device }) => device))
+    const recent = all.filter(({ lastMs }) => all[0]!.lastMs - lastMs < REJECTED.recentMs);
+    const devices = [...Map.groupBy(recent, ({ device }) => device)];
+    const count = devices.splice(REJECTED.listedMax).length;
+    for (const [device, [latest]] of devices)
       yield { ...findingOf('READINGS_REJECTED', { device }, { cause: latest!.code }), line };
+    // In a large fleet the listed devices change at every check, so only this problem lasts long enough to be announced.
+    if (count > 0 || devices.length === 0) yield { ...findingOf('READINGS_REJECTED', {}, { count }), line };
   }
 }
 

@@ -52,7 +52,7 @@ const BY_CODE: Record<string, Wording> = {
   ],
   READINGS_MISSING: 'Some readings that devices sent have not arrived.',
   READINGS_LOST: 'Some readings were lost.',
-  READINGS_REJECTED: ({ device = 'A device', cause }) =>
+  READINGS_REJECTED: ({ count, device = count ? 'Further devices' : 'A device', cause }) =>
     `${device} sent readings that could not be recorded${cause === 'READING_STAMP_FUTURE' ? ', because its clock is ahead' : ''}.`,
   READINGS_MISTIMED: ({ count, cause }) => [
     `The clock was corrected; up to ${count} readings are still being moved to their true time.`,

@@ -86,6 +86,6 @@ export const saysAsFired = (text: string): boolean => text.endsWith('(when the a
 /** Whether a site's problem is that its readings differ from the hub's. */
 export const saysDiffers = (text: string): boolean => text.startsWith('The site and its hub have different readings');
 
-/** The part of a problem's `reason` that stays the same while the problem lasts. Digits within a name are kept. */
+/** The part of a problem's `reason` that stays the same while the problem lasts. Digits within a name are kept, as is a leading `NAME:`. */
 export const withoutFigures = (reason: string): string =>
-  reason.replace(/(?<![\w.-])\d[\d.]*(?: ?(?:m?s|min|h|d|[KMG]i?B|(?:second|minute|hour|day)s?)\b)?/g, '');
+  reason.replace(/(?<![\w.-])(?!^[^\s:]+:)\d[\d.]*(?: ?(?:m?s|min|h|d|[KMG]i?B|(?:second|minute|hour|day)s?)\b)?/g, '');

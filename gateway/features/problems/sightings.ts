@@ -19,7 +19,7 @@ export interface Names {
 
 type Worded = { subject: Subject; headline: string; text: string };
 
-/** Gives each problem its id, and words it for the owner. The id leaves out the reporting gateway, which changes in a failover. */
+/** Gives each problem its id, and words it for the owner. If it has facts, the id omits its reporter, which changes in a failover. */
 export function sightingsOf(
   problems: readonly Problem[],
   names: Names,
@@ -40,7 +40,8 @@ export function sightingsOf(
   const unidentified = problems.flatMap((problem) => {
     const { code, reason, part } = problem;
     if (hasFacts(problem)) return [];
-    return { id: idOf(code, { reason: withoutFigures(reason) }), text: shown(reason), part, cover: coverOf(problem) };
+    const subject = { reason: withoutFigures(reason), ...(part && { part: names.nodeOf(part) }) };
+    return { id: idOf(code, subject), text: shown(reason), part, cover: coverOf(problem) };
   });
   return [...identified, ...unidentified];
 }

@@ -28,6 +28,8 @@ const REMEMBER_MS = 48 * HOUR_MS;
 /** Limit on the problems tracked separately for one code. Any further ones are tracked as a single problem. */
 const PER_CODE_MAX = 20;
 const WRITES_MAX = 100;
+/** The problems of this code end together, since only the latest are reported while the readings of all still await replay. */
+const ENDS_TOGETHER = 'READINGS_REJECTED';
 
 const sightingSchema = z.object({
   text: z.string(),
@@ -86,7 +88,7 @@ export class Tracker {
   #absences = new Map<string, number>();
 
   step(check: Check): News {
-    const seen = limited(check.seen, (id) => check.told.has(id) || this.#pending.has(id));
+    const seen = limited([...lingering(check), ...check.seen], (id) => check.told.has(id) || this.#pending.has(id));
     const news: News = { begun: [], ended: [], writes: new Map() };
     this.#begin(seen, check, news);
     this.#end(seen, check, news);
@@ -154,6 +156,13 @@ export class Tracker {
         writes.set(id, { ...record, state: 'open', part: sighting.part, atMs: nowMs });
     }
   }
+}
+
+function lingering({ seen, told }: Check): Sighting[] {
+  if (!seen.some(({ id }) => codeIn(id) === ENDS_TOGETHER)) return [];
+  return [...told].flatMap(([id, record]) =>
+    codeIn(id) === ENDS_TOGETHER && record.state === 'open' && record.isIdentified ? { ...record, id } : [],
+  );
 }
 
 function dueOf<T>(items: T[], checksLeft: (item: T) => number): T[] {

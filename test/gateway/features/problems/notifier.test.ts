@@ -69,13 +69,40 @@ it("gives a failed backup's cause, although another gateway sees it as overdue",
   ]);
 });
 
+/** The problems of a site whose devices had a reading rejected in this order, `stepMs` apart. */
+function rejectedEvery(stepMs: number, devices: string[]) {
+  const outcomes = devices.map((device, at) => ({ device, outcome: 'rejected', code: 'X', lastMs: at * stepMs }));
+  const delivery = { origins: [], gaps: [], counts: { rejected: 1 }, devices: outcomes };
+  return verdictOf({ brokers: [], gateways: [{ id: 'gateway-1', deadLetters: 1 }], delivery } as never);
+}
+const rejected = (...devices: string[]) => rejectedEvery(86_400_000, devices);
+
+it('resolves no rejected readings until the dead letters are gone', async () => {
+  const { pass } = bench();
+  await pass(10, rejected('freezer'));
+  expect(await pass(60, rejected('freezer', 'boiler'))).toEqual([expect.stringMatching(/^boiler sent/)]);
+  expect(await pass(10)).toEqual([expect.stringMatching(/^Resolved.*freezer.*boiler/s)]);
+});
+
+it.each([
+  { size: 10, shift: 1 },
+  { size: 200, shift: 37 },
+  { size: 60, shift: 0.25 },
+])('announces the rejected readings of $size devices in turn, then stays quiet', async ({ size, shift }) => {
+  const { pass, records } = bench();
+  const messages: string[][] = [];
+  for (let check = 0; check < 480; check++) {
+    const devices = Array.from({ length: size }, (_, at) => `d${(at + Math.floor(check * shift)) % size}`);
+    messages.push(await pass(0.5, rejectedEvery(1_000, devices)));
+  }
+  expect(messages.slice(0, 6).flat()).toHaveLength(1);
+  expect(messages.flat().join()).not.toContain('Resolved');
+  expect(messages.slice(240).flat()).toEqual([]);
+  expect(records.size).toBeLessThan(25);
+});
+
 it("announces a device's rejected readings after another's came twice", async () => {
   const { pass } = bench();
-  const rejected = (...devices: string[]) => {
-    const outcomes = devices.map((device, at) => ({ device, outcome: 'rejected', code: 'X', lastMs: at * 86_400_000 }));
-    const delivery = { origins: [], gaps: [], counts: { rejected: 1 }, devices: outcomes };
-    return verdictOf({ brokers: [], gateways: [{ id: 'gateway-1', deadLetters: 1 }], delivery } as never);
-  };
   for (const _ of [1, 2]) {
     expect(await pass(10, rejected('freezer'))).toEqual([expect.stringMatching(/^freezer sent/)]);
     await pass(10);
@@ -228,6 +255,14 @@ describe('after an upgrade from 0.5.0', () => {
     expect(await pass(10, asReleased([poll('meter-1', 'None in 59 s')]))).toEqual(['meter-1: None in 59 s.']);
     expect(await pass(10, asReleased([poll('meter-1', 'None in 2 min')]))).toEqual([]);
     expect(await pass(10, asReleased([poll('meter-2', 'None in 2 min')]))).toEqual(['meter-2: None in 2 min.']);
+  });
+
+  it("tells older nodes' problems apart by a numeric name, and by their node", async () => {
+    const { pass } = bench();
+    const [first, second] = ['101', '102'].map((name) => asReleased([poll(name, 'None in 59 s')]));
+    expect(await pass(10, first)).toEqual(['101: None in 59 s.']);
+    expect(await pass(10, second)).toEqual(['102: None in 59 s.']);
+    expect(await pass(10, { 'gateway-1': second, 'gateway-2': second })).toEqual(['102: None in 59 s.']);
   });
 
   it('stores no record that 0.5.0 would accept and announce as resolved', async () => {
