@@ -41,6 +41,9 @@ export type SiteFault = 'quorum' | 'unsaved' | 'single copy';
 /** A breached comparison: its index in the rule's `checks`, and its inputs. A tuple, since a rule's alerts must fit in the KV store. */
 export type Breach = [check: number, ...inputs: [metric: string, value: MetricValue, reported?: MetricValue][]];
 
+/** The stored `detail` of an alert with `breaches`, which must not change. A leader of release 0.5.0 shows it instead of the values. */
+export const SEE_BREACHES = 'condition met';
+
 /** The facts behind an alert's `detail`. */
 export interface Cause {
   breaches?: Breach[];

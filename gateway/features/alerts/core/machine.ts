@@ -2,7 +2,7 @@ import type { AlertAck } from '../../../../core/protocol/alerts/alert-rules.ts';
 import { fnv1a } from '../../../../core/protocol/index.ts';
 import type { ClockStep } from '../../../../core/time/index.ts';
 import type { Level } from './comparison.ts';
-import type { Cause, NoDataCause } from './facts.ts';
+import { type Cause, type NoDataCause, SEE_BREACHES } from './facts.ts';
 import {
   crossesLimit,
   dropoutAt,
@@ -285,7 +285,7 @@ function observe(rule: Rule, known: Alert | undefined, seen: Observation, input:
   const { nowMs, clockStep } = input;
   const { level, atMs, value, cause, noData, episode } = seen;
   // Stores a breach's facts without their text, since a rule's alerts must fit in the KV store.
-  const detail = cause?.breaches ? undefined : seen.detail;
+  const detail = cause?.breaches ? SEE_BREACHES : seen.detail;
   if (known !== undefined && atMs <= known.lastMs && known.lastMs < nowMs + CLOCK_STEP_MS) return undefined;
   const isBetweenDropouts = known?.flap?.isDropout && known.end?.isGone === false;
   if (known === undefined || known.phase === 'over' || (isBetweenDropouts && !isSensorsFault(noData))) {

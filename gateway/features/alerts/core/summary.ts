@@ -1,6 +1,6 @@
 import { ALERT_SEVERITIES } from '../../../../core/protocol/alerts/alert-selection.ts';
 import type { AlertNotification, DeviceLabel } from '../../../../core/protocol/index.ts';
-import { endOf, type Facts, type Notification } from './facts.ts';
+import { endOf, type Facts, type Notification, SEE_BREACHES } from './facts.ts';
 import { silentSinceMs } from './flapping.ts';
 import type { Alert, Transition } from './machine.ts';
 import { causeOf } from './machines.ts';
@@ -196,8 +196,7 @@ function thresholdFacts(
   }
   const first = checks[0] as Check;
   if (state !== 'firing') {
-    if (metric !== undefined && inputs.every(isBatteryLow) && (detail ?? cause) !== undefined)
-      return { kind: 'battery', label };
+    if (metric !== undefined && inputs.every(isBatteryLow) && detail !== undefined) return { kind: 'battery', label };
     if (metric === undefined || end?.value === undefined) return { kind: 'condition', label };
     const back = valuesOf({ ...first, limit: undefined }, [{ metric, value: end.value }], entryOf);
     return { kind: 'values', label, values: [back] };
@@ -205,7 +204,7 @@ function thresholdFacts(
   const isImplied = checks.every(({ limit }) => limit !== undefined);
   const quotes = metric !== undefined ? undefined : isImplied ? 'implied' : 'needed';
   // An older leader replaces `detail` without touching the facts, which are then outdated.
-  if (cause?.breaches && detail === undefined)
+  if (cause?.breaches && alert.detail === SEE_BREACHES)
     return { kind: 'values', label, quotes, values: breachedValues(checks, cause.breaches, entryOf) };
   // The owner was an older gateway, or the values were too many to store.
   if (metric === undefined || (!isSimple && detail !== undefined))

@@ -249,7 +249,7 @@ export class Watcher {
       for (const rule of this.#openRules(key)) {
         const [{ condition }, alert] = [rule, this.#options.mirror.alertsOf(rule).get(key)];
         if (alert === undefined) continue;
-        const fired = alert.value ?? alert.detail ?? alert.cause?.breaches?.[0]?.[1]?.[1] ?? null;
+        const fired = alert.value ?? alert.detail ?? null;
         const wasCause = (name: string): boolean => isDeleted(name, fired, alert.sinceMs);
         let isOver = condition.kind === 'anomaly' && wasCause(alert.detail ?? '');
         // Re-evaluates only if the device's stored values are as recent as the alert. Values replicated from another gateway may lag.

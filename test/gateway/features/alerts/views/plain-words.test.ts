@@ -67,6 +67,15 @@ it("uses each device's own label and polarity", async () => {
   expect(await texts()).toEqual(['barn (5 °C): Contact is closed; Contact of Back door is open']);
 });
 
+it('stores a text beside the facts, without which a leader of 0.5.0 would send "undefined"', async () => {
+  await site.add({ when: 'leak == true and temperature < 5' });
+  await report({ leak: true, temperature: 1 });
+  const { mirror } = site.service.engine;
+  const alerts = [...mirror.rules.values()].flatMap((rule) => [...mirror.alertsOf(rule).values()]);
+  expect(alerts).toMatchObject([{ phase: 'firing', detail: 'condition met' }]);
+  expect(await texts()).toEqual(['barn (5 °C): Leak is wet; Temperature is 33.8 °F, below 41 °F']);
+});
+
 it('lists every breach of a long condition, for more devices than one write can hold', async () => {
   const metrics = ['soil_temperature', 'air_temperature', 'dew_point', 'humidity'];
   await site.add({ when: metrics.map((metric) => `${metric} > 1`).join(' and ') });
