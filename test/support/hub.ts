@@ -1,3 +1,4 @@
+import { expect } from 'vitest';
 import { LatticeError } from '../../core/errors/index.ts';
 import type { Input, Operation, Output } from '../../core/gateway-client/index.ts';
 import { HUB } from '../../core/operations/hub.ts';
@@ -46,8 +47,9 @@ export async function startNode({ sources, receivers, config }: NodeOptions = {}
     uplink: { intervalMs: 200 },
     ...config,
   });
-  // A gateway serves requests before its Raft member has started.
+  // A gateway serves requests before its Raft member has started, and before it has loaded the site's settings.
   await eventually(() => site.cluster.agreement?.coordinator.get('ready'));
+  await eventually(() => expect(site.settings.state).toBe('current'));
   async function call<Op extends Operation>(op: Op, body?: Input<Op, 'body'>, name = '') {
     const authorization = `Basic ${btoa(`${OPERATOR.username}:${OPERATOR.password}`)}`;
     const response = await fetch(gateway.url + op.path.replace(/:\w+/, name), {

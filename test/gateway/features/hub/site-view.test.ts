@@ -32,7 +32,6 @@ it('keeps the figures of a hub and of a site with the same device name apart', a
   const hub = await startHub({ config: { store: { url: server.url, username: USERNAME, password: PASSWORD } } });
   const { store, features } = hub.site;
   await store.ensureDatabase();
-  await expect.poll(() => hub.site.settings.state, { timeout: 20_000 }).not.toBe('unloaded');
   for (const [site, step] of Object.entries({ [SITE]: 1, shop: 3 })) {
     const points = Array.from({ length: 11 }, (_, at) => ({
       measurement: 'reading',
