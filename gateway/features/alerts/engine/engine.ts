@@ -157,6 +157,8 @@ export class Engine {
       directory,
       hasOldPeer,
       hasOldLeader,
+      isAlone: () => role.isAlone,
+      lagMs: () => options.seenLagMs,
       overflow,
     });
     this.excursions = new Excursions({
@@ -358,6 +360,7 @@ export class Engine {
     const { clock } = this.#options;
     const deadlineMs = clock.monotonicMs() + 1_000;
     this.excursions.tick({ isLast: true });
+    this.watcher.tick(clock.wallMs(), this.#isCaughtUp, true);
     while (
       !this.signal.aborted &&
       (this.#writer.unsent + this.#announced.length > 0 || this.#overflow.isUnsaved) &&

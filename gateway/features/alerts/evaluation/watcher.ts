@@ -3,7 +3,6 @@ import { DEVICES_MAX } from '../../../../core/process/index.ts';
 import { isProbe, isSameText, type MetricValue, TIME_QUALITIES } from '../../../../core/protocol/index.ts';
 import { getOrCreate } from '../../../../core/structures/index.ts';
 import type { Detector } from '../../../analytics/anomalies/index.ts';
-import type { DeviceLimits } from '../../../devices/live-state/index.ts';
 import type { DeviceEntry } from '../../../devices/registry/index.ts';
 import type { IsDeleted } from '../../../edits/index.ts';
 import {
@@ -47,6 +46,7 @@ import type { Directory } from '../state/directory.ts';
 import type { Mirror } from '../state/mirror.ts';
 import type { InboxWriter } from './inbox-writer.ts';
 import type { Overflow } from './overflow.ts';
+import { type Held, Rechecks, type RechecksOptions } from './rechecks.ts';
 import { type Field, metricsOf, Watched, type WatchedOptions } from './watched.ts';
 
 /**
@@ -77,16 +77,7 @@ type Metrics = Record<string, MetricValue>;
 
 type Moment = Pick<Observation, 'atMs' | 'isLate'>;
 
-interface Held {
-  metrics: Metrics;
-  atMs: number;
-  heldMs: number;
-  /** How old the reading was on arrival, as of `heldMs`. */
-  lagMs: number;
-  shard: number;
-}
-
-export interface WatcherOptions extends Pick<WatchedOptions, 'probes'> {
+export interface WatcherOptions extends Pick<WatchedOptions, 'probes'>, RechecksOptions {
   site: string;
   mirror: Mirror;
   writer: InboxWriter;
@@ -96,7 +87,6 @@ export interface WatcherOptions extends Pick<WatchedOptions, 'probes'> {
   /** Whether the leader runs 0.5.0 or earlier. */
   hasOldLeader: () => boolean;
   overflow: Overflow;
-  limitsOf: (entry: DeviceEntry) => DeviceLimits;
   reporting: ReportingStore;
   detector: () => Pick<Detector, 'anomalyOf'> | undefined;
 }
@@ -108,6 +98,7 @@ export class Watcher {
   readonly #options: WatcherOptions;
   readonly #devices = new Map<string, Watched>();
   readonly #held = new Map<string, Held>();
+  readonly #rechecks: Rechecks;
   readonly #watchedOptions: WatchedOptions;
   /**
    * By device, when it sent new fields. They are checked again after DESCRIBED_MS, since their labels arrive later and may identify them as
@@ -127,6 +118,7 @@ export class Watcher {
 
   constructor(options: WatcherOptions) {
     this.#options = options;
+    this.#rechecks = new Rechecks(options, WATCHED_MAX);
     this.#reporting = new ReportingLog(options.reporting, options.directory.entryOf);
     this.#watchedOptions = {
       entryOf: options.directory.entryOf,
@@ -141,14 +133,15 @@ export class Watcher {
   }
 
   get isHolding(): boolean {
-    return this.#held.size > 0;
+    return this.#held.size + this.#rechecks.size > 0;
   }
 
   /** Call with each reading that is its device's newest. */
   note(batch: ReadingBatch, index: number): void {
     const { site, mirror } = this.#options;
     const isLoaded = mirror.revision > 0;
-    if (isLoaded && this.#currentIndex().isEmpty) return;
+    const isAlone = this.#options.isAlone();
+    if (isLoaded && !isAlone && this.#currentIndex().isEmpty) return;
     const row = (batch.shapes[index] as Shape).device;
     if (row.site !== site) return;
     const { device } = row;
@@ -182,6 +175,9 @@ export class Watcher {
     this.#reporting.note(watched, batch, index, !isOld);
     const held = this.#held.size === 0 ? undefined : this.#held.get(device);
     const lagMs = atMs - takenMs;
+    const shard = batch.shard[index] as number;
+    if (isAlone)
+      this.#rechecks.add(device, { metrics: metricsOf(batch, index), atMs, heldMs: this.#nowMs, lagMs, shard });
     const isLate = this.#nowMs - takenMs > LATE.afterMs || (held !== undefined && lagMs > LATE.holdMs);
     const mustWait = !isLoaded || receivedMs === undefined || isLate;
     if (!mustWait && held === undefined && isNormal && !this.#hasAlert(watched)) return;
@@ -189,7 +185,7 @@ export class Watcher {
     if (mustWait && (held !== undefined || this.#held.size < WATCHED_MAX)) {
       // Restarts the wait while the lag shrinks (the device is sending its backlog), but not for a constant lag (a slow clock).
       const wait = held !== undefined && held.lagMs - lagMs < LATE.holdMs ? held : { heldMs: this.#nowMs, lagMs };
-      this.#held.set(device, { ...wait, metrics: merged, atMs, shard: batch.shard[index] as number });
+      this.#held.set(device, { ...wait, metrics: merged, atMs, shard });
       return;
     }
     if (held !== undefined) this.#held.delete(device);
@@ -231,7 +227,7 @@ export class Watcher {
 
   /** Forgets the values that were seen under a name, after its device was renamed or removed. */
   drop(device: string): void {
-    for (const each of [this.#devices, this.#held, this.lagging]) each.delete(device);
+    for (const each of [this.#devices, this.#held, this.#rechecks, this.lagging]) each.delete(device);
   }
 
   /** Forgets a device's deleted values, and ends the alerts that they caused. `entry` has the values that remain. */
@@ -302,16 +298,23 @@ export class Watcher {
     }
   }
 
-  /** `isCaughtUp`: no backlog waits at the brokers. */
-  tick(nowMs: number, isCaughtUp: boolean): void {
+  /** `isCaughtUp`: no backlog waits at the brokers. `isLast`: the gateway is stopping, so no newer reading will arrive here. */
+  tick(nowMs: number, isCaughtUp: boolean, isLast = false): void {
     this.#nowMs = nowMs;
     this.#entries.clear();
     if (this.#options.mirror.revision === 0) return;
+    for (const [device, older] of this.#rechecks.takeDue(nowMs, RELEASED_PER_TICK)) {
+      const held = this.#held.get(device) ?? older;
+      this.#held.set(device, { ...held, metrics: { ...older.metrics, ...held.metrics } });
+    }
+    const holdMs = isLast ? 0 : LATE.holdMs;
     let released = 0;
-    for (const [device, { metrics, atMs, heldMs, lagMs }] of this.#held) {
-      if (Math.abs(nowMs - heldMs) < (isCaughtUp && lagMs <= AGE_MS_MAX.live ? LATE.holdMs : LATE.holdMsMax)) continue;
-      if (++released > RELEASED_PER_TICK) break;
+    for (const [device, held] of this.#held) {
+      const { metrics, atMs, heldMs, lagMs } = held;
+      if (Math.abs(nowMs - heldMs) < (isCaughtUp && lagMs <= AGE_MS_MAX.live ? holdMs : LATE.holdMsMax)) continue;
+      if (++released > RELEASED_PER_TICK && !isLast) break;
       this.#held.delete(device);
+      if (this.#options.isAlone()) this.#rechecks.add(device, held);
       const watched = this.#watched(device);
       // The reading may have arrived before the rules were loaded.
       watched.assign(Object.keys(metrics));
@@ -321,6 +324,8 @@ export class Watcher {
         if (field.probe.note(field.value, own(this.#entryOf(device)?.raw, field.name), atMs)) field.isExpected = true;
       }
       this.#evaluate(watched, metrics, { atMs, isLate: true });
+      // Keeps no values of a device whose shard has moved, since they would be outdated when it returns.
+      if (watched.shard < 0) this.#devices.delete(device);
     }
     if (isCaughtUp) for (const rule of this.#currentIndex().remote) this.#followRemote(rule);
     if (isCaughtUp) this.#checkNewBatteries();
@@ -359,9 +364,10 @@ export class Watcher {
     }
   }
 
-  /** Drops the held readings of shards that moved to other gateways, which may have newer readings. */
+  /** Call when shards have moved to other gateways. Their held readings wait longer, since the new owners may have newer ones. */
   forget(shards: ReadonlySet<number>): void {
-    for (const [device, { shard }] of this.#held) if (shards.has(shard)) this.#held.delete(device);
+    for (const [device, held] of this.#held)
+      if (shards.has(held.shard) && this.#held.delete(device)) this.#rechecks.add(device, held);
     for (const [device, { shard, hasSeveralShards }] of this.#devices)
       if (shards.has(shard) || (hasSeveralShards && shards.size > 0)) this.#devices.delete(device);
     this.lagging.clear();

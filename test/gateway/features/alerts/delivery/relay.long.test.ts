@@ -30,7 +30,7 @@ it.runIf(canCreateNamespaces())(
     ] as const) {
       namespace.ip(`route add ${SERVICE} via 192.168.78.254`);
       await eventually(() => first.shell(`lattice pub mesh/v1/home/probe/state '{"v":${value}}'`));
-      await receiver.printed(state);
+      await eventually(() => expect(receiver.stdout).toContain(state), 120_000);
       expect(receiver.stdout).toContain(`${address} /warm ${state}`);
       namespace.ip(`route delete ${SERVICE}`);
     }
