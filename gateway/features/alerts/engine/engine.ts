@@ -360,7 +360,7 @@ export class Engine {
     const { clock } = this.#options;
     const deadlineMs = clock.monotonicMs() + 1_000;
     this.excursions.tick({ isLast: true });
-    this.watcher.tick(clock.wallMs(), this.#isCaughtUp, true);
+    this.watcher.flush();
     while (
       !this.signal.aborted &&
       (this.#writer.unsent + this.#announced.length > 0 || this.#overflow.isUnsaved) &&
@@ -451,6 +451,7 @@ export class Engine {
 
   #onMirrored(): void {
     if (this.#mode !== this.#fallback.mode) {
+      if (this.#mode === 'shared') this.watcher.noteCutOff();
       this.#mode = this.#fallback.mode;
       this.#renewTenure();
     }

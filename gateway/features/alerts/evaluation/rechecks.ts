@@ -5,13 +5,10 @@ import { own } from '../core/index.ts';
 import type { Directory } from '../state/directory.ts';
 
 /** A device's newest values, which wait to be evaluated. */
-export interface Held {
-  metrics: Record<string, MetricValue>;
+export interface Values {
+  /** Null for a metric that is unavailable. */
+  metrics: Record<string, MetricValue | null>;
   atMs: number;
-  heldMs: number;
-  /** How old the reading was on arrival, as of `heldMs`. */
-  lagMs: number;
-  shard: number;
 }
 
 export interface RechecksOptions {
@@ -30,7 +27,7 @@ export interface RechecksOptions {
 export class Rechecks {
   readonly #options: RechecksOptions;
   readonly #devicesMax: number;
-  readonly #waiting = new Map<string, Held>();
+  readonly #waiting = new Map<string, Values>();
   #sinceMs: number | undefined;
 
   constructor(options: RechecksOptions, devicesMax: number) {
@@ -42,10 +39,10 @@ export class Rechecks {
     return this.#waiting.size;
   }
 
-  add(device: string, held: Held): void {
+  add(device: string, { metrics, atMs }: Values): void {
     const known = this.#waiting.get(device);
     if (known === undefined && this.#waiting.size >= this.#devicesMax) return;
-    this.#waiting.set(device, { ...held, metrics: Object.assign(known?.metrics ?? {}, held.metrics) });
+    this.#waiting.set(device, { metrics: Object.assign(known?.metrics ?? {}, metrics), atMs });
     this.#sinceMs = undefined;
   }
 
@@ -53,23 +50,27 @@ export class Rechecks {
     this.#waiting.delete(device);
   }
 
-  /** Removes and yields up to `max` devices' values, once the KV store is back and the live state has had time to catch up. */
-  *takeDue(nowMs: number, max: number): Generator<[device: string, held: Held]> {
-    const { isAlone, lagMs, directory, limitsOf } = this.#options;
-    if (this.#waiting.size === 0) return;
-    if (this.#sinceMs === undefined || isAlone()) this.#sinceMs = nowMs;
-    if (Math.abs(nowMs - this.#sinceMs) < lagMs()) return;
+  /** Whether the KV store is back, and the live state has had time to catch up. */
+  isDue(nowMs: number): boolean {
+    if (this.#waiting.size === 0) return false;
+    if (this.#sinceMs === undefined || this.#options.isAlone()) this.#sinceMs = nowMs;
+    return Math.abs(nowMs - this.#sinceMs) >= this.#options.lagMs();
+  }
+
+  /** Removes up to `max` devices, and yields those of their values that are still the latest. */
+  *take(max: number): Generator<[device: string, values: Values]> {
+    const { directory, limitsOf } = this.#options;
     let taken = 0;
-    for (const [device, held] of this.#waiting) {
+    for (const [device, { metrics, atMs }] of this.#waiting) {
       if (++taken > max) return;
       this.#waiting.delete(device);
       const entry = directory.entryOf(device);
       if (entry === undefined) continue;
       const limits = limitsOf(entry);
-      const latest = Object.entries(held.metrics).filter(
+      const latest = Object.entries(metrics).filter(
         ([name, value]) => own(entry.metrics, name) === value && !limits.isOverdue(name),
       );
-      if (latest.length > 0) yield [device, { ...held, metrics: Object.fromEntries(latest) }];
+      if (latest.length > 0) yield [device, { metrics: Object.fromEntries(latest), atMs }];
     }
   }
 }

@@ -117,6 +117,20 @@ export class Field {
     if (scale !== undefined) scales[this.name] = scale;
   }
 
+  /** Applies a value that arrived while no rule read the field. Does nothing if the field already has it. */
+  restore(value: MetricValue | null | undefined, raw: number | undefined, atMs: number): void {
+    if (value === undefined) return;
+    this.isUnavailable = value === null || this.isErrorText(value);
+    if (value === null || this.isUnavailable || value === this.value) return;
+    this.value = value;
+    if (typeof value === 'number' && this.probe.note(value, raw, atMs)) this.isExpected = true;
+  }
+
+  /** A probe that sends an error text in place of its number has failed. */
+  isErrorText(value: MetricValue): boolean {
+    return typeof value === 'string' && this.isExpected && this.needsNumber && typeof comparable(value) !== 'number';
+  }
+
   isReadBy(input: Input): boolean {
     return isBatteryLow(input)
       ? this.gauge !== undefined
@@ -193,8 +207,7 @@ export class Watched {
         continue;
       }
       const value = shape.kinds[slot] === 'boolean' ? liveValue(batch, index, slot) : batch.value(index, slot);
-      // A probe that sends an error text in place of its number has failed.
-      if (typeof value === 'string' && field.isExpected && field.needsNumber && typeof comparable(value) !== 'number') {
+      if (field.isErrorText(value)) {
         [field.isUnavailable, isQuiet] = [true, false];
         continue;
       }
@@ -287,9 +300,11 @@ export class Watched {
   }
 }
 
-export function metricsOf(batch: ReadingBatch, index: number): Record<string, MetricValue> {
-  const { series, metricCount } = batch.shapes[index] as Shape;
-  const metrics: Record<string, MetricValue> = {};
+/** A reading's values, with null for a metric that is unavailable. */
+export function metricsOf(batch: ReadingBatch, index: number): Record<string, MetricValue | null> {
+  const { series, metricCount, unavailable = [] } = batch.shapes[index] as Shape;
+  const metrics: Record<string, MetricValue | null> = {};
+  for (const name of unavailable) metrics[name] = null;
   for (let field = 0; field < metricCount; field++)
     metrics[series[field]?.name as string] = liveValue(batch, index, field);
   return metrics;

@@ -1,6 +1,6 @@
 import { oneLine } from '../../../../core/command/output.ts';
 import { DEVICES_MAX } from '../../../../core/process/index.ts';
-import { isProbe, isSameText, type MetricValue, TIME_QUALITIES } from '../../../../core/protocol/index.ts';
+import { isProbe, isSameText, TIME_QUALITIES } from '../../../../core/protocol/index.ts';
 import { getOrCreate } from '../../../../core/structures/index.ts';
 import type { Detector } from '../../../analytics/anomalies/index.ts';
 import type { DeviceEntry } from '../../../devices/registry/index.ts';
@@ -46,7 +46,7 @@ import type { Directory } from '../state/directory.ts';
 import type { Mirror } from '../state/mirror.ts';
 import type { InboxWriter } from './inbox-writer.ts';
 import type { Overflow } from './overflow.ts';
-import { type Held, Rechecks, type RechecksOptions } from './rechecks.ts';
+import { Rechecks, type RechecksOptions, type Values } from './rechecks.ts';
 import { type Field, metricsOf, Watched, type WatchedOptions } from './watched.ts';
 
 /**
@@ -72,10 +72,17 @@ const LATEST_AGE_MS_MAX = 300_000;
 /** Delay before a new field is checked again, since its label and unit arrive after its first reading and may identify it as a battery. */
 const DESCRIBED_MS = 15_000;
 const SWEEP_MS = 60_000;
-
-type Metrics = Record<string, MetricValue>;
+/** How long a gateway may take to notice that it is cut off from the KV store. */
+const CUT_OFF_MS = 15_000;
 
 type Moment = Pick<Observation, 'atMs' | 'isLate'>;
+
+interface Held extends Values {
+  heldMs: number;
+  /** How old the reading was on arrival, as of `heldMs`. */
+  lagMs: number;
+  shard: number;
+}
 
 export interface WatcherOptions extends Pick<WatchedOptions, 'probes'>, RechecksOptions {
   site: string;
@@ -175,9 +182,7 @@ export class Watcher {
     this.#reporting.note(watched, batch, index, !isOld);
     const held = this.#held.size === 0 ? undefined : this.#held.get(device);
     const lagMs = atMs - takenMs;
-    const shard = batch.shard[index] as number;
-    if (isAlone)
-      this.#rechecks.add(device, { metrics: metricsOf(batch, index), atMs, heldMs: this.#nowMs, lagMs, shard });
+    if (isAlone) this.#rechecks.add(device, { metrics: metricsOf(batch, index), atMs });
     const isLate = this.#nowMs - takenMs > LATE.afterMs || (held !== undefined && lagMs > LATE.holdMs);
     const mustWait = !isLoaded || receivedMs === undefined || isLate;
     if (!mustWait && held === undefined && isNormal && !this.#hasAlert(watched)) return;
@@ -185,7 +190,7 @@ export class Watcher {
     if (mustWait && (held !== undefined || this.#held.size < WATCHED_MAX)) {
       // Restarts the wait while the lag shrinks (the device is sending its backlog), but not for a constant lag (a slow clock).
       const wait = held !== undefined && held.lagMs - lagMs < LATE.holdMs ? held : { heldMs: this.#nowMs, lagMs };
-      this.#held.set(device, { ...wait, metrics: merged, atMs, shard });
+      this.#held.set(device, { ...wait, metrics: merged, atMs, shard: batch.shard[index] as number });
       return;
     }
     if (held !== undefined) this.#held.delete(device);
@@ -298,38 +303,64 @@ export class Watcher {
     }
   }
 
-  /** `isCaughtUp`: no backlog waits at the brokers. `isLast`: the gateway is stopping, so no newer reading will arrive here. */
-  tick(nowMs: number, isCaughtUp: boolean, isLast = false): void {
+  /** Call on being cut off from the KV store: the last readings may already have met outdated rules and alerts. */
+  noteCutOff(): void {
+    for (const { device, newestMs, fields } of this.#devices.values()) {
+      const entry = this.#nowMs - newestMs < CUT_OFF_MS ? this.#options.directory.entryOf(device) : undefined;
+      if (entry?.lastSeenMs === undefined) continue;
+      const metrics = { ...entry.metrics };
+      // The live state has the last value to arrive, which may be an outdated one that the rules have ignored.
+      for (const { name, value, isUnavailable } of fields)
+        if (value !== undefined && !isUnavailable) metrics[name] = value;
+      this.#rechecks.add(device, { metrics, atMs: entry.lastSeenMs });
+    }
+  }
+
+  /** Evaluates every value that still waits. Call it when the gateway stops, since nobody will read those readings again. */
+  flush(): void {
+    if (this.#options.mirror.revision === 0) return;
+    for (const [device, values] of this.#rechecks.take(Infinity)) this.#recheck(device, values);
+    for (const [device, held] of this.#held) this.#release(device, held);
+  }
+
+  /** `isCaughtUp`: no backlog waits at the brokers. */
+  tick(nowMs: number, isCaughtUp: boolean): void {
     this.#nowMs = nowMs;
     this.#entries.clear();
     if (this.#options.mirror.revision === 0) return;
-    for (const [device, older] of this.#rechecks.takeDue(nowMs, RELEASED_PER_TICK)) {
-      const held = this.#held.get(device) ?? older;
-      this.#held.set(device, { ...held, metrics: { ...older.metrics, ...held.metrics } });
-    }
-    const holdMs = isLast ? 0 : LATE.holdMs;
+    if (this.#rechecks.isDue(nowMs))
+      for (const [device, values] of this.#rechecks.take(RELEASED_PER_TICK)) this.#recheck(device, values);
     let released = 0;
     for (const [device, held] of this.#held) {
-      const { metrics, atMs, heldMs, lagMs } = held;
-      if (Math.abs(nowMs - heldMs) < (isCaughtUp && lagMs <= AGE_MS_MAX.live ? holdMs : LATE.holdMsMax)) continue;
-      if (++released > RELEASED_PER_TICK && !isLast) break;
-      this.#held.delete(device);
+      const { heldMs, lagMs } = held;
+      if (Math.abs(nowMs - heldMs) < (isCaughtUp && lagMs <= AGE_MS_MAX.live ? LATE.holdMs : LATE.holdMsMax)) continue;
+      if (++released > RELEASED_PER_TICK) break;
       if (this.#options.isAlone()) this.#rechecks.add(device, held);
-      const watched = this.#watched(device);
-      // The reading may have arrived before the rules were loaded.
-      watched.assign(Object.keys(metrics));
-      for (const field of watched.fields.filter(({ value }) => value === undefined)) {
-        field.value = own(metrics, field.name);
-        if (typeof field.value !== 'number') continue;
-        if (field.probe.note(field.value, own(this.#entryOf(device)?.raw, field.name), atMs)) field.isExpected = true;
-      }
-      this.#evaluate(watched, metrics, { atMs, isLate: true });
-      // Keeps no values of a device whose shard has moved, since they would be outdated when it returns.
-      if (watched.shard < 0) this.#devices.delete(device);
+      this.#release(device, held);
     }
     if (isCaughtUp) for (const rule of this.#currentIndex().remote) this.#followRemote(rule);
     if (isCaughtUp) this.#checkNewBatteries();
     if (isCaughtUp && Math.abs(nowMs - this.#sweptMs) >= SWEEP_MS) this.#sweep();
+  }
+
+  #recheck(device: string, values: Values): void {
+    const held = this.#held.get(device);
+    if (held === undefined) this.#release(device, values);
+    else held.metrics = { ...values.metrics, ...held.metrics };
+  }
+
+  #release(device: string, { metrics, atMs }: Values): void {
+    this.#held.delete(device);
+    const watched = this.#watched(device);
+    const hasMoved = watched.shard < 0;
+    if (hasMoved) watched.firstMs = this.#nowMs;
+    // The reading may have arrived before the rules were loaded.
+    watched.assign(Object.keys(metrics));
+    for (const field of watched.fields)
+      field.restore(own(metrics, field.name), own(this.#entryOf(device)?.raw, field.name), atMs);
+    this.#evaluate(watched, metrics, { atMs, isLate: true });
+    // Keeps no values of a device whose shard has moved, since they would be outdated when it returns.
+    if (hasMoved) this.#devices.delete(device);
   }
 
   /** During an upgrade, reports the metrics that have stopped to a leader that does not look for them itself. */
@@ -409,7 +440,7 @@ export class Watcher {
   }
 
   /** `metrics` has the values that have just arrived. */
-  #evaluate(watched: Watched, metrics: Metrics, moment: Moment): void {
+  #evaluate(watched: Watched, metrics: Values['metrics'], moment: Moment): void {
     const { device } = watched;
     const ofDevice = new Set<Rule>();
     for (const field of watched.fields) {

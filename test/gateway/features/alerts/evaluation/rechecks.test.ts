@@ -1,5 +1,4 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { SHARD_COUNT } from '../../../../../core/protocol/index.ts';
 import { seededRandom } from '../../../../../core/random/index.ts';
 import { Site } from '../site.ts';
 
@@ -21,8 +20,6 @@ const firing = async () => (await site.service.view()).active.map(({ device }) =
 
 async function reconnect() {
   site.cutOff.clear();
-  // By default, only the first gateway reports that it has no backlog.
-  site.report = { currentShards: [...Array(SHARD_COUNT).keys()] };
   await site.pass(15 * S);
 }
 
@@ -40,17 +37,57 @@ describe('a gateway that is cut off from the KV store', () => {
     await site.pass(15 * S);
     expect(site.serviceOf(TWO).engine.isAlone).toBe(true);
     await reconnect();
+    // This gateway never reports that it has read the brokers' backlog, so an early reading is held for the full minute.
+    await site.pass(35 * S);
     expect(site.summaries).toEqual(['firing: shed: Door is 1, above 0']);
   });
 
-  it('ends an alert that it did not know of', async () => {
-    await site.add(OPEN);
+  it.each([null, -127, 'err'])('reports a probe that sent %s while it joined', async (temperature) => {
+    await site.kill(TWO);
+    await site.add({ when: 'temperature > 30' });
+    site.send('shed', { temperature: 20 });
     site.cutOff.add(TWO);
+    site.boot(TWO);
     await site.pass(15 * S);
+    site.send('shed', { temperature }, { via: TWO });
+    await reconnect();
+    await site.pass(30 * S);
+    expect(site.sent).toMatchObject([{ state: 'firing', isMissing: true }]);
+  });
+
+  it.each([
+    [1, 0, []],
+    [0, 1, ['firing']],
+  ])('does not take %i, which an earlier rule read, for the new value %i', async (before, door, states) => {
+    await site.add({ name: 'old', when: 'door > 5' });
+    await site.pass(3 * S);
+    site.send('shed', { door: before }, { via: TWO });
+    await site.settle(site.service.remove('old', 'ada'));
+    await site.pass(30 * S);
+    site.cutOff.add(TWO);
+    site.serviceOf(TWO).engine.keepRunning(() => true);
+    await site.pass(15 * S);
+    site.send('shed', { door }, { via: TWO });
+    // By now the value is too old for the check that a new rule makes.
+    await site.pass(400 * S, S);
+    await site.add(OPEN);
+    await reconnect();
+    expect(site.states).toEqual(states);
+  });
+
+  it.each([
+    ['before it noticed', 0],
+    ['after it noticed', 15 * S],
+  ])('ends an alert that it did not know of, for a reading that came %s', async (_, afterMs) => {
+    await site.add(OPEN);
+    await site.pass(3 * S);
+    site.cutOff.add(TWO);
+    await site.pass(afterMs);
     site.send('shed', { door: 1 }, { via: ONE });
-    await site.pass(15 * S);
+    await site.pass(3 * S);
     site.send('shed', { door: 0 }, { via: TWO });
     site.send('shed', { uptime: 5 }, { via: TWO });
+    await site.pass(15 * S);
     await reconnect();
     expect(site.states).toEqual(['firing', 'resolved']);
   });
@@ -67,6 +104,18 @@ describe('a gateway that is cut off from the KV store', () => {
       site.send('shed', { door }, { via });
       await site.pass(5 * S);
     }
+    await reconnect();
+    expect(site.states).toEqual(['firing']);
+  });
+
+  it('does not end an alert with an outdated reading that arrived last', async () => {
+    await site.add(OPEN);
+    await site.pass(3 * S);
+    site.send('shed', { door: 1 }, { via: TWO });
+    await site.pass(2 * S);
+    site.send('shed', { door: 0 }, { via: TWO, ageMs: 20 * S });
+    site.cutOff.add(TWO);
+    await site.pass(15 * S);
     await reconnect();
     expect(site.states).toEqual(['firing']);
   });
@@ -121,9 +170,32 @@ describe('a late reading that waits for a newer one', () => {
     expect(site.states).toEqual(states);
   });
 
-  it('raises its alert when the gateway stops', async () => {
+  it('does not outlast a later reading at the new owner, although its gateway has no shard left', async () => {
+    site.report = { currentShards: [] };
+    await site.pass(S);
+    site.service.engine.watcher.forget(new Set([2]));
+    await site.pass(10 * S);
+    site.send('shed', { door: 0 }, { shard: 2, via: TWO });
+    await site.pass(120 * S);
+    expect(await firing()).toEqual([]);
+  });
+
+  it.each([false, true])('raises its alert when the gateway stops (shard moved: %s)', async (hasMoved) => {
+    site.send('barn', { door: 1 }, { ageMs: 360 * S, shard: 2 });
+    if (hasMoved) site.service.engine.watcher.forget(new Set([2]));
     await site.kill(ONE);
     await site.pass(45 * S);
-    expect(site.states).toEqual(['firing']);
+    expect(await firing()).toEqual(['barn', 'shed']);
   });
+});
+
+it('keeps the alert of one probe when a late reading of another loses its shard', async () => {
+  await site.add({ when: 'any temperature > 8 and door > 0' });
+  site.devices.set('fridge', { site: 'home', device: 'fridge', metrics: {}, units: { t1: 'Cel', t2: 'Cel' } });
+  site.send('fridge', { t1: 12, t2: 4, door: 1 }, { shard: 2 });
+  await site.pass(100 * S);
+  site.send('fridge', { t2: 4.5 }, { waitedMs: 70 * S, shard: 2 });
+  site.service.engine.watcher.forget(new Set([2]));
+  await site.pass(20 * S);
+  expect(site.states).toEqual(['firing']);
 });
