@@ -1,5 +1,5 @@
 import { isSameText, type MetricValue } from '../../../../core/protocol/index.ts';
-import { liveValue } from '../../../devices/registry/index.ts';
+import { type DeviceEntry, liveValue } from '../../../devices/registry/index.ts';
 import { STATED } from '../../../devices/registry/quantity.ts';
 import {
   type BatteryScale,
@@ -37,6 +37,8 @@ import type { Tally } from '../no-data/reporting-log.ts';
 const RECHECK_MS = 10_000;
 const ABSENT = -1;
 const UNAVAILABLE = -2;
+
+type Notes = Partial<DeviceEntry> & Pick<DeviceEntry, 'metrics'>;
 
 interface Plan {
   fields: readonly Field[];
@@ -109,21 +111,24 @@ export class Field {
   }
 
   /**
-   * Infers from the latest value whether the battery reports percent or volts. The device's stored state learns that only on its next
-   * write.
+   * Infers from the latest value whether the battery reports percent, volts or bars. The device's stored state learns that only on its
+   * next write.
    */
-  learnScale(scales: Record<string, BatteryScale>): void {
-    const scale = nextScale(own(scales, this.name), this.name, this.value);
-    if (scale !== undefined) scales[this.name] = scale;
+  learnScale(scales: Record<string, BatteryScale>, value: MetricValue, entry: () => Notes): void {
+    const { name } = this;
+    const scale = nextScale(own(scales, name), name, value);
+    if (scale !== undefined) scales[name] = scale;
+    this.isFlaggedGood = !this.isOnlyGauge && mayBeBars(name, value, scales) && isFlaggedGood(name, value, entry());
   }
 
   /** Applies a value that arrived while no rule read the field. Does nothing if the field already has it. */
-  restore(value: MetricValue | null | undefined, raw: number | undefined, atMs: number): void {
+  restore(value: MetricValue | null | undefined, entry: Notes, atMs: number): void {
     if (value === undefined) return;
     this.isUnavailable = value === null || this.isErrorText(value);
     if (value === null || this.isUnavailable || value === this.value) return;
     this.value = value;
-    if (typeof value === 'number' && this.probe.note(value, raw, atMs)) this.isExpected = true;
+    if (typeof value === 'number' && this.probe.note(value, own(entry.raw, this.name), atMs)) this.isExpected = true;
+    if (this.scales !== undefined) this.learnScale(this.scales, value, () => entry);
   }
 
   /** A probe that sends an error text in place of its number has failed. */
@@ -215,13 +220,7 @@ export class Watched {
       field.isUnavailable = false;
       if (typeof value === 'number' && field.probe.note(value, rawValue(batch, index, field.name), takenMs))
         isQuiet = false;
-      if (field.scales !== undefined) {
-        field.learnScale(field.scales);
-        field.isFlaggedGood =
-          !field.isOnlyGauge &&
-          mayBeBars(field.name, value, field.scales) &&
-          isFlaggedGood(field.name, value, this.#entryWith(batch, index));
-      }
+      if (field.scales !== undefined) field.learnScale(field.scales, value, this.#entryWith.bind(this, batch, index));
       field.isExpected = shape.kinds[slot] !== 'string';
       const level = field.isOnlyGauge ? (field.gauge?.charge(value) ?? Number.MAX_VALUE) : value;
       isQuiet &&= typeof level === 'number' && level > field.low && level < field.high;
@@ -237,7 +236,7 @@ export class Watched {
     return read.length > 0 && read.every((field) => field.takenMs < takenMs);
   }
 
-  #entryWith(batch: ReadingBatch, index: number): Parameters<typeof isFlaggedGood>[2] {
+  #entryWith(batch: ReadingBatch, index: number): Notes {
     const entry = this.#options.entryOf(this.device);
     return { ...entry, metrics: { ...entry?.metrics, ...metricsOf(batch, index) } };
   }

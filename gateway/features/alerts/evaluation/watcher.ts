@@ -182,7 +182,7 @@ export class Watcher {
     this.#reporting.note(watched, batch, index, !isOld);
     const held = this.#held.size === 0 ? undefined : this.#held.get(device);
     const lagMs = atMs - takenMs;
-    if (isAlone) this.#rechecks.add(device, { metrics: metricsOf(batch, index), atMs });
+    if (isAlone) this.#keep(device, { metrics: metricsOf(batch, index), atMs, lagMs });
     const isLate = this.#nowMs - takenMs > LATE.afterMs || (held !== undefined && lagMs > LATE.holdMs);
     const mustWait = !isLoaded || receivedMs === undefined || isLate;
     if (!mustWait && held === undefined && isNormal && !this.#hasAlert(watched)) return;
@@ -305,22 +305,21 @@ export class Watcher {
 
   /** Call on being cut off from the KV store: the last readings may already have met outdated rules and alerts. */
   noteCutOff(): void {
-    for (const { device, newestMs, fields } of this.#devices.values()) {
-      const entry = this.#nowMs - newestMs < CUT_OFF_MS ? this.#options.directory.entryOf(device) : undefined;
-      if (entry?.lastSeenMs === undefined) continue;
-      const metrics = { ...entry.metrics };
-      // The live state has the last value to arrive, which may be an outdated one that the rules have ignored.
-      for (const { name, value, isUnavailable } of fields)
-        if (value !== undefined && !isUnavailable) metrics[name] = value;
-      this.#rechecks.add(device, { metrics, atMs: entry.lastSeenMs });
+    for (const { device, fields } of this.#devices.values()) {
+      const recent = fields.filter(({ takenMs }) => this.#nowMs - takenMs < CUT_OFF_MS);
+      const atMs = recent.length > 0 ? this.#options.directory.entryOf(device)?.lastSeenMs : undefined;
+      if (atMs === undefined) continue;
+      const values = recent.map(({ name, value = null, isUnavailable }) => [name, isUnavailable ? null : value]);
+      this.#rechecks.add(device, { metrics: Object.fromEntries(values), atMs });
     }
   }
 
-  /** Evaluates every value that still waits. Call it when the gateway stops, since nobody will read those readings again. */
+  /** Evaluates the values that still wait. Call it when the gateway stops, since nobody will read those readings again. */
   flush(): void {
     if (this.#options.mirror.revision === 0) return;
-    for (const [device, values] of this.#rechecks.take(Infinity)) this.#recheck(device, values);
-    for (const [device, held] of this.#held) this.#release(device, held);
+    for (const [device, held] of this.#held) this.#keep(device, held);
+    this.#held.clear();
+    for (const [device, values] of this.#rechecks.take(Infinity)) this.#release(device, values);
   }
 
   /** `isCaughtUp`: no backlog waits at the brokers. */
@@ -335,12 +334,17 @@ export class Watcher {
       const { heldMs, lagMs } = held;
       if (Math.abs(nowMs - heldMs) < (isCaughtUp && lagMs <= AGE_MS_MAX.live ? LATE.holdMs : LATE.holdMsMax)) continue;
       if (++released > RELEASED_PER_TICK) break;
-      if (this.#options.isAlone()) this.#rechecks.add(device, held);
+      if (this.#options.isAlone()) this.#keep(device, held);
       this.#release(device, held);
     }
     if (isCaughtUp) for (const rule of this.#currentIndex().remote) this.#followRemote(rule);
     if (isCaughtUp) this.#checkNewBatteries();
     if (isCaughtUp && Math.abs(nowMs - this.#sweptMs) >= SWEEP_MS) this.#sweep();
+  }
+
+  /** Keeps values for a later evaluation, unless they are so old that the device is probably still sending its backlog. */
+  #keep(device: string, values: Omit<Held, 'heldMs' | 'shard'>): void {
+    if (values.lagMs <= AGE_MS_MAX.live) this.#rechecks.add(device, values);
   }
 
   #recheck(device: string, values: Values): void {
@@ -356,8 +360,9 @@ export class Watcher {
     if (hasMoved) watched.firstMs = this.#nowMs;
     // The reading may have arrived before the rules were loaded.
     watched.assign(Object.keys(metrics));
-    for (const field of watched.fields)
-      field.restore(own(metrics, field.name), own(this.#entryOf(device)?.raw, field.name), atMs);
+    const entry = this.#entryOf(device);
+    const notes = { ...entry, metrics: { ...entry?.metrics, ...metrics } };
+    for (const field of watched.fields) field.restore(own(metrics, field.name), notes, atMs);
     this.#evaluate(watched, metrics, { atMs, isLate: true });
     // Keeps no values of a device whose shard has moved, since they would be outdated when it returns.
     if (hasMoved) this.#devices.delete(device);
@@ -398,7 +403,7 @@ export class Watcher {
   /** Call when shards have moved to other gateways. Their held readings wait longer, since the new owners may have newer ones. */
   forget(shards: ReadonlySet<number>): void {
     for (const [device, held] of this.#held)
-      if (shards.has(held.shard) && this.#held.delete(device)) this.#rechecks.add(device, held);
+      if (shards.has(held.shard) && this.#held.delete(device)) this.#keep(device, held);
     for (const [device, { shard, hasSeveralShards }] of this.#devices)
       if (shards.has(shard) || (hasSeveralShards && shards.size > 0)) this.#devices.delete(device);
     this.lagging.clear();

@@ -108,16 +108,32 @@ describe('a gateway that is cut off from the KV store', () => {
     expect(site.states).toEqual(['firing']);
   });
 
-  it('does not end an alert with an outdated reading that arrived last', async () => {
+  it.each([40, null])(
+    'does not end the alert of %s with an outdated reading that arrived last',
+    async (temperature) => {
+      await site.add({ when: 'temperature > 30' });
+      for (const value of [20, temperature, temperature]) {
+        await site.pass(25 * S);
+        site.send('shed', { temperature: value }, { via: TWO });
+      }
+      site.send('shed', { temperature: 20 }, { via: TWO, ageMs: 20 * S });
+      site.cutOff.add(TWO);
+      await site.pass(15 * S);
+      await reconnect();
+      expect(site.states).toEqual(['firing']);
+    },
+  );
+
+  it('does not evaluate a value from long before the rule was added', async () => {
+    site.send('shed', { door: 1 }, { via: TWO });
+    await site.pass(400 * S, S);
     await site.add(OPEN);
     await site.pass(3 * S);
-    site.send('shed', { door: 1 }, { via: TWO });
-    await site.pass(2 * S);
-    site.send('shed', { door: 0 }, { via: TWO, ageMs: 20 * S });
+    site.send('shed', { uptime: 5 }, { via: TWO });
     site.cutOff.add(TWO);
     await site.pass(15 * S);
     await reconnect();
-    expect(site.states).toEqual(['firing']);
+    expect(site.states).toEqual([]);
   });
 
   it('does not notify again of what it has evaluated', async () => {
@@ -181,7 +197,7 @@ describe('a late reading that waits for a newer one', () => {
   });
 
   it.each([false, true])('raises its alert when the gateway stops (shard moved: %s)', async (hasMoved) => {
-    site.send('barn', { door: 1 }, { ageMs: 360 * S, shard: 2 });
+    site.send('barn', { door: 1 }, { ageMs: 200 * S, shard: 2 });
     if (hasMoved) site.service.engine.watcher.forget(new Set([2]));
     await site.kill(ONE);
     await site.pass(45 * S);
@@ -198,4 +214,21 @@ it('keeps the alert of one probe when a late reading of another loses its shard'
   site.service.engine.watcher.forget(new Set([2]));
   await site.pass(20 * S);
   expect(site.states).toEqual(['firing']);
+});
+
+it('reads a battery in bars as such after its shard has moved', async () => {
+  await site.add({ when: 'any battery < 20' });
+  site.send('shed', { battery: 4, battery_low: false }, { waitedMs: 90 * S, shard: 2 });
+  site.service.engine.watcher.forget(new Set([2]));
+  await site.pass(20 * S);
+  expect(site.states).toEqual([]);
+});
+
+it('does not take a stop in the middle of a device’s backlog for a lasting breach', async () => {
+  await site.add({ ...OPEN, forMs: 30 * S });
+  site.send('shed', { door: 1 }, { ageMs: 800 * S });
+  await site.kill(ONE);
+  site.send('shed', { door: 0 }, { ageMs: 796 * S });
+  await site.pass(120 * S);
+  expect(site.states).toEqual([]);
 });
