@@ -10,6 +10,7 @@ import type { MeshClient } from '../pipeline/ingest/index.ts';
 import { SettingsGate } from '../pipeline/settings-gate.ts';
 import {
   DiskHandover,
+  exchangeMaps,
   handOverLosses,
   LoadMeter,
   loadMap,
@@ -48,6 +49,8 @@ export class ShardParts {
   readonly #load: LoadMeter;
   readonly #losses: ReturnType<typeof handOverLosses>;
   readonly #stopSharing: () => void;
+  readonly #transport: Parameters<typeof exchangeMaps>[0];
+  #stopExchange: (() => void) | undefined;
   readonly #handover: DiskHandover;
   #covering: Timer | undefined;
   readonly #stopListening: () => void;
@@ -69,6 +72,7 @@ export class ShardParts {
     const { coordinator, transport } = agreement;
     const { intake, recovered, buffer } = readings;
     this.#readings = readings;
+    this.#transport = transport;
     this.#load = new LoadMeter({
       messages: () => intake.counters.received,
       bufferBytes: () => buffer.log.bytes,
@@ -145,6 +149,7 @@ export class ShardParts {
     this.#load.start();
     this.service.start();
     this.watermarks.start();
+    this.#stopExchange = exchangeMaps(this.#transport, this.service);
     const { hasCopy } = this.settings;
     const opened = this.settings.wait(this.#stopped.signal);
     if (this.settings.isOpen) return;
@@ -159,6 +164,7 @@ export class ShardParts {
     this.#stopListening();
     this.#losses.stop();
     this.#stopSharing();
+    this.#stopExchange?.();
     this.#handover.stop();
     this.watermarks.stop();
     await this.service.stop();

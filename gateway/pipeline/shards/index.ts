@@ -3,6 +3,7 @@ export { DiskHandover } from './disk-handover.ts';
 export { reportKey, SHARDS_KEY, weightKey } from './keys.ts';
 export { LoadMeter } from './load.ts';
 export { handOverLosses, shareLostCounts } from './loss-handover.ts';
+export { exchangeMaps } from './map-exchange.ts';
 export { loadMap } from './map-file.ts';
 export { MapReconciler } from './map-reconciler.ts';
 export { ShardService } from './shard-service.ts';

@@ -44,6 +44,7 @@ export class ShardService {
   #staying: AbortController | undefined;
   /** The newest map from the leader. */
   #latest: ShardMap | undefined;
+  #hasReadKv = false;
   #subscribed: readonly number[] = [];
   #covered: readonly string[] = [];
   #handovers: Handovers = new Map();
@@ -64,6 +65,10 @@ export class ShardService {
 
   get roles(): Roles {
     return this.#roles;
+  }
+
+  get latest(): ShardMap | undefined {
+    return this.#latest;
   }
 
   /** Whether other gateways have this one's shards because its disk fails. */
@@ -151,6 +156,13 @@ export class ShardService {
     this.#apply(map);
   }
 
+  /** Replaces the saved map with a peer's newer one, unless this gateway has read the KV store since it started. */
+  offer(map: ShardMap): void {
+    if (this.#hasReadKv || map.shards.length === 0 || map.epoch <= (this.#latest?.epoch ?? Infinity)) return;
+    this.#latest = map;
+    this.#apply(map);
+  }
+
   /** Sets a gateway's weight for shard assignment. The leader applies it in its next shard map. */
   async setWeight(gateway: string, weight: number): Promise<void> {
     await this.#options.group.put(weightKey(gateway), String(weight));
@@ -171,6 +183,7 @@ export class ShardService {
       unloaded: 'wait',
       saved: 'wait',
       current: ({ records }) => {
+        this.#hasReadKv = true;
         const [map] = [...records.values()].map(mapIn);
         // Accepts any changed map, even one with a lower epoch, because epochs go back when the KV store is restored from a snapshot.
         if (map === undefined || map.shards.length === 0 || isDeepStrictEqual(map, this.#latest)) return;

@@ -5,9 +5,11 @@ import { join } from 'node:path';
 import { afterAll, describe, expect, it, onTestFinished } from 'vitest';
 import { callSite } from '../../../cli/clients/gateway-api.ts';
 import { queryStore } from '../../../cli/clients/store-query.ts';
+import { versioned } from '../../../core/files/index.ts';
 import { gatewayRequest } from '../../../core/gateway-client/index.ts';
 import { METRIC_SETTINGS } from '../../../core/operations/metrics.ts';
 import { delay, systemClock } from '../../../core/time/index.ts';
+import { loadMap, saveMap } from '../../../gateway/pipeline/shards/map-file.ts';
 import { startEtcd } from '../../gateway/cluster/coordination/etcd-server.ts';
 import { Ensemble } from '../../gateway/cluster/coordination/zookeeper-server.ts';
 import { connect, httpLogins, json, kill, type Login, mqttLogin } from '../../server/served-node.ts';
@@ -124,6 +126,15 @@ class Site {
     });
   }
 
+  /** Gives the stopped second node the map from before its shards were handed over, as if it had stopped a moment too early. */
+  async undoHandover(): Promise<void> {
+    const file = join(this.second.dataDir, 'gateway-2', versioned('shards.json'));
+    const map = (await loadMap(file))!;
+    const moving = { owner: 'gateway-1', standBy: 'gateway-2', next: 'gateway-2' };
+    const shards = map.shards.map((entry) => (entry.owner === 'gateway-2' ? moving : entry));
+    if (shards.includes(moving)) await saveMap(file, { ...map, epoch: map.epoch - 1, shards });
+  }
+
   async expectAlertAndSwitch(): Promise<void> {
     const client = await connect(this.second, this.second.endpoints);
     onTestFinished(() => client.endAsync(true));
@@ -184,6 +195,7 @@ function engineTests(start: () => Promise<{ option: string; stop(): Promise<void
     await site.join();
     await Promise.all([site.first.interrupt(), site.second.interrupt()]);
     await engine.stop();
+    await site.undoHandover();
     await Promise.all([site.first.up(), site.startSecond()]);
     await site.expectStored();
     await site.expectAlertAndSwitch();

@@ -6,7 +6,14 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { encodeShardMap, type ShardMap, shardOf } from '../../../../core/protocol/index.ts';
 import { seededRandom } from '../../../../core/random/index.ts';
 import { systemClock } from '../../../../core/time/index.ts';
-import { loadMap, nextMap, reportKey, SHARDS_KEY, ShardService } from '../../../../gateway/pipeline/shards/index.ts';
+import {
+  exchangeMaps,
+  loadMap,
+  nextMap,
+  reportKey,
+  SHARDS_KEY,
+  ShardService,
+} from '../../../../gateway/pipeline/shards/index.ts';
 import { eventually } from '../../../support/eventually.ts';
 import { MemoryCoordinator, MemoryStore } from '../../../support/memory-coordinator.ts';
 
@@ -28,14 +35,14 @@ afterEach(async () => {
   rmSync(directory, { recursive: true, force: true });
 });
 
-async function start(gateway: string, savedMap?: ShardMap) {
+async function start(gateway: string, savedMap?: ShardMap, hasKv = true) {
   const group = new MemoryCoordinator(store);
   const wanted: { shards: readonly number[]; again: readonly number[] }[] = [];
   const lost: number[] = [];
   const service = new ShardService({
     gateway,
     members: MEMBERS,
-    mapFile: join(directory, 'shards.json'),
+    mapFile: join(directory, hasKv ? 'shards.json' : `${gateway}.json`),
     savedMap,
     group,
     clock: systemClock,
@@ -46,7 +53,7 @@ async function start(gateway: string, savedMap?: ShardMap) {
     onLost: (shards) => lost.push(...shards),
     leaveAfterMs: 50,
   });
-  service.start();
+  if (hasKv) service.start();
   const stop = (): Promise<void> => service.stop();
   stops.push(stop);
   return { group, service, wanted, lost, stop };
@@ -137,5 +144,43 @@ describe('a gateway following the shard map', () => {
     const { group, lost } = await start(owner, first);
     await group.put(SHARDS_KEY, encodeShardMap(mapOf(first, [owner])));
     await eventually(() => expect(lost).toContain(SHARD));
+  });
+});
+
+describe('gateways that connect', () => {
+  const second = mapOf(first, [owner]);
+
+  /** Starts the exchange of each in turn, on connections that are already up. */
+  function connect(services: Record<string, ShardService>) {
+    const listeners = new Map();
+    for (const [name, service] of Object.entries(services)) {
+      const transport = {
+        isUp: (peer) => peer !== name && peer in services,
+        onPeerUp: () => () => {},
+        onFrame: (_, listener) => listeners.set(name, listener) && (() => {}),
+        send: (peer, _, bytes) => listeners.get(peer)?.(name, bytes) === undefined,
+      };
+      exchangeMaps(transport, service);
+    }
+  }
+
+  it.each([
+    [first, second],
+    [second, first],
+  ])('agree on the newer of their saved maps without the KV store (%#)', async (one, other) => {
+    const services = {
+      [owner]: (await start(owner, one, false)).service,
+      [standBy]: (await start(standBy, other, false)).service,
+    };
+    connect(services);
+    expect(Object.values(services).map(({ roles }) => roles.map)).toEqual([second, second]);
+  });
+
+  it('prefer the map of the KV store, whose epoch a restore may have set back', async () => {
+    await new MemoryCoordinator(store).put(SHARDS_KEY, encodeShardMap(first));
+    const { service } = await start(owner);
+    await eventually(() => expect(service.latest).toEqual(first));
+    connect({ [owner]: service, [standBy]: (await start(standBy, second, false)).service });
+    expect(service.roles.map).toEqual(first);
   });
 });
