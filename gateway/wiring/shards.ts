@@ -49,7 +49,7 @@ export class ShardParts {
   readonly #load: LoadMeter;
   readonly #losses: ReturnType<typeof handOverLosses>;
   readonly #stopSharing: () => void;
-  readonly #transport: Parameters<typeof exchangeMaps>[0];
+  readonly #startExchange: () => () => void;
   #stopExchange: (() => void) | undefined;
   readonly #handover: DiskHandover;
   #covering: Timer | undefined;
@@ -72,7 +72,6 @@ export class ShardParts {
     const { coordinator, transport } = agreement;
     const { intake, recovered, buffer } = readings;
     this.#readings = readings;
-    this.#transport = transport;
     this.#load = new LoadMeter({
       messages: () => intake.counters.received,
       bufferBytes: () => buffer.log.bytes,
@@ -111,6 +110,7 @@ export class ShardParts {
       hasSettings: () => this.settings.isOpen,
       onLost: (shards) => readings.forget(shards),
     });
+    this.#startExchange = () => exchangeMaps(transport, this.service, () => [config.id, ...peers]);
     const { roles } = this.service;
     this.mirrored = new Set([...roles.with('standBy'), ...roles.with('next')]);
     this.watermarks = new Watermarks({
@@ -149,7 +149,7 @@ export class ShardParts {
     this.#load.start();
     this.service.start();
     this.watermarks.start();
-    this.#stopExchange = exchangeMaps(this.#transport, this.service);
+    this.#stopExchange = this.#startExchange();
     const { hasCopy } = this.settings;
     const opened = this.settings.wait(this.#stopped.signal);
     if (this.settings.isOpen) return;

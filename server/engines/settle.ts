@@ -98,7 +98,7 @@ export async function adoptEngines(dataDir: string, settings: SettingsFile, keep
     );
   }
   if (previous !== undefined && coordinatorIn(previous)?.driver !== coordinator?.driver) {
-    // Delete the saved shard maps. The drivers number epochs independently, so a gateway would ignore new maps as outdated.
+    // Delete the saved shard maps. The drivers number epochs independently, so an old map could pass for newer than a peer's.
     for (const name of readdirSync(dataDir).filter((each) => /^gateway-\d+$/.test(each)))
       await removeMirrored(join(dataDir, name, 'shards.json'));
     notes.push(

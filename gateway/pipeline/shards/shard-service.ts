@@ -156,11 +156,12 @@ export class ShardService {
     this.#apply(map);
   }
 
-  /** Replaces the saved map with a peer's newer one, unless this gateway has read the KV store since it started. */
-  offer(map: ShardMap): void {
-    if (this.#hasReadKv || map.shards.length === 0 || map.epoch <= (this.#latest?.epoch ?? Infinity)) return;
+  /** Replaces the saved map with a peer's newer one, unless this gateway has read the KV store since it started. Returns true if it did. */
+  offer(map: ShardMap): boolean {
+    if (this.#hasReadKv || map.shards.length === 0 || map.epoch <= (this.#latest?.epoch ?? Infinity)) return false;
     this.#latest = map;
     this.#apply(map);
+    return true;
   }
 
   /** Sets a gateway's weight for shard assignment. The leader applies it in its next shard map. */

@@ -151,16 +151,16 @@ describe('gateways that connect', () => {
   const second = mapOf(first, [owner]);
 
   /** Starts the exchange of each in turn, on connections that are already up. */
-  function connect(services: Record<string, ShardService>) {
+  function connect(services: Record<string, ShardService>, members = MEMBERS, cut: string[] = []) {
     const listeners = new Map();
     for (const [name, service] of Object.entries(services)) {
       const transport = {
-        isUp: (peer) => peer !== name && peer in services,
+        isUp: (peer) => peer !== name && peer in services && !(cut.includes(peer) && cut.includes(name)),
         onPeerUp: () => () => {},
         onFrame: (_, listener) => listeners.set(name, listener) && (() => {}),
         send: (peer, _, bytes) => listeners.get(peer)?.(name, bytes) === undefined,
       };
-      exchangeMaps(transport, service);
+      exchangeMaps(transport, service, () => members);
     }
   }
 
@@ -174,6 +174,22 @@ describe('gateways that connect', () => {
     };
     connect(services);
     expect(Object.values(services).map(({ roles }) => roles.map)).toEqual([second, second]);
+  });
+
+  it('pass a newer map on to one that cannot reach its source', async () => {
+    const services = {
+      g1: (await start('g1', first, false)).service,
+      g2: (await start('g2', first, false)).service,
+      g3: (await start('g3', second, false)).service,
+    };
+    connect(services, MEMBERS, ['g2', 'g3']);
+    expect(services.g2.roles.map).toEqual(second);
+  });
+
+  it('refuse a map that names a gateway they do not know', async () => {
+    const { service } = await start('g1', first, false);
+    connect({ g1: service, g2: (await start('g2', second, false)).service }, ['g1', 'g2']);
+    expect(service.roles.map).toEqual(first);
   });
 
   it('prefer the map of the KV store, whose epoch a restore may have set back', async () => {
