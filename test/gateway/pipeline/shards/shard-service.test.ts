@@ -152,16 +152,17 @@ describe('gateways that connect', () => {
 
   /** Starts the exchange of each in turn, on connections that are already up. */
   function connect(services: Record<string, ShardService>, members = MEMBERS, cut: string[] = []) {
-    const listeners = new Map();
+    const [listeners, onUp] = [new Map(), new Map()];
     for (const [name, service] of Object.entries(services)) {
       const transport = {
         isUp: (peer) => peer !== name && peer in services && !(cut.includes(peer) && cut.includes(name)),
-        onPeerUp: () => () => {},
+        onPeerUp: (listener) => onUp.set(name, listener) && (() => {}),
         onFrame: (_, listener) => listeners.set(name, listener) && (() => {}),
         send: (peer, _, bytes) => listeners.get(peer)?.(name, bytes) === undefined,
       };
       exchangeMaps(transport, service, () => members);
     }
+    return onUp;
   }
 
   it.each([
@@ -174,6 +175,16 @@ describe('gateways that connect', () => {
     };
     connect(services);
     expect(Object.values(services).map(({ roles }) => roles.map)).toEqual([second, second]);
+  });
+
+  it('compare their maps when a connection comes up later', async () => {
+    const { service } = await start('g1', first, false);
+    const cut = ['g1', 'g2'];
+    const onUp = connect({ g1: service, g2: (await start('g2', second, false)).service }, MEMBERS, cut);
+    expect(service.roles.map).toEqual(first);
+    cut.length = 0;
+    onUp.get('g1')('g2');
+    expect(service.roles.map).toEqual(second);
   });
 
   it('pass a newer map on to one that cannot reach its source', async () => {

@@ -42,6 +42,33 @@ describe('a gateway that is cut off from the KV store', () => {
     expect(site.summaries).toEqual(['firing: shed: Door is 1, above 0']);
   });
 
+  it('raises an alert for a reading from its first seconds, however long it takes to join', async () => {
+    await site.kill(TWO);
+    await site.add(OPEN);
+    site.cutOff.add(TWO);
+    site.boot(TWO);
+    await site.pass(2 * S);
+    site.send('shed', { door: 1 }, { via: TWO });
+    await site.pass(90 * S);
+    await reconnect();
+    expect(site.states).toEqual(['firing']);
+  });
+
+  it('does not raise an alert with the last value of a metric that has stopped since', async () => {
+    await site.kill(TWO);
+    site.cutOff.add(TWO);
+    site.boot(TWO);
+    for (let minute = 0; minute < 30; minute++) {
+      await site.pass(60 * S, S);
+      site.send('shed', { humidity: minute, ...(minute < 10 && { temperature: 40 + minute }) }, { via: TWO });
+    }
+    // By now the device's values are too old for the check that a new rule makes.
+    await site.pass(310 * S, S);
+    await site.add({ when: 'temperature > 30' });
+    await reconnect();
+    expect(site.sent.filter(({ isMissing }) => !isMissing)).toEqual([]);
+  });
+
   it.each([null, -127, 'err'])('reports a probe that sent %s while it joined', async (temperature) => {
     await site.kill(TWO);
     await site.add({ when: 'temperature > 30' });
@@ -186,6 +213,13 @@ describe('a late reading that waits for a newer one', () => {
     expect(site.states).toEqual(states);
   });
 
+  it('is forgotten when its name passes to another sensor', async () => {
+    site.service.engine.watcher.forget(new Set([2]));
+    site.service.engine.watcher.drop('shed');
+    await site.pass(10 * S);
+    expect(site.states).toEqual([]);
+  });
+
   it('does not outlast a later reading at the new owner, although its gateway has no shard left', async () => {
     site.report = { currentShards: [] };
     await site.pass(S);
@@ -230,5 +264,17 @@ it('does not take a stop in the middle of a device’s backlog for a lasting bre
   await site.kill(ONE);
   site.send('shed', { door: 0 }, { ageMs: 796 * S });
   await site.pass(120 * S);
+  expect(site.states).toEqual([]);
+});
+
+it('keeps no outdated value for when a shard returns', async () => {
+  await site.add({ when: 'door > 0 and wind > 10' });
+  site.send('shed', { door: 1, wind: 0 }, { waitedMs: 90 * S, shard: 2 });
+  site.service.engine.watcher.forget(new Set([2]));
+  await site.pass(10 * S);
+  site.send('shed', { door: 0 }, { shard: 2, via: TWO });
+  await site.pass(10 * S);
+  site.send('shed', { wind: 20 }, { shard: 2, via: ONE });
+  await site.pass(10 * S);
   expect(site.states).toEqual([]);
 });
