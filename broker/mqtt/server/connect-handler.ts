@@ -124,7 +124,7 @@ export class ConnectHandler {
     const expiry = expiryS === undefined ? undefined : { intervalS: expiryS };
     // With the same interval, the record only clears the time of the last disconnection, and the client need not wait for that.
     if (expiry !== undefined && expiry.intervalS === session?.expiry?.intervalS)
-      store.defer({ kind: 'expiry', clientId, expiry }, (error) => disconnectFor(connection, error));
+      offline.deferExpiry(session, expiry, (error) => disconnectFor(connection, error));
     else if (expiry !== undefined || session?.expiry !== undefined) records.push({ kind: 'expiry', clientId, expiry });
     let evicted: Promise<void> | undefined;
     if (session === undefined) {

@@ -2,7 +2,7 @@ import type { Logger } from 'pino';
 import { type Clock, DAY_MS, type Timer } from '../../../core/time/index.ts';
 import type { BrokerConfig } from '../../config/config.ts';
 import type { BrokerStore } from '../../persistence/journal/index.ts';
-import type { BrokerRecord, Session, Will } from '../../persistence/state/index.ts';
+import type { BrokerRecord, Session, SessionExpiry, Will } from '../../persistence/state/index.ts';
 import type { Ingress } from './ingress.ts';
 
 export interface OfflineSessionsOptions {
@@ -32,6 +32,8 @@ export class OfflineSessions {
   readonly #wills = new Map<string, DelayedWill>();
   /** When another broker last fetched a part of the session. */
   readonly #fetchedMs = new WeakMap<Session, number>();
+  /** The expiry that was set last, which the journal may not have reached yet. */
+  readonly #latestExpiry = new WeakMap<Session, SessionExpiry>();
   #isStopped = false;
   /** Called when a will is due. */
   holdWill: (clientId: string, publish: () => void) => void = (_, publish) => publish();
@@ -71,16 +73,30 @@ export class OfflineSessions {
     return Math.min(requestedS, Math.floor(this.#options.config.limits.sessionExpiryMs / 1_000));
   }
 
+  /** Changes the expiry in memory only. It is journalled when the connection ends. */
+  setExpiry(session: Session, expiry: SessionExpiry): void {
+    session.expiry = expiry;
+    this.#latestExpiry.set(session, expiry);
+  }
+
+  /** Changes the expiry at once, and journals it with the next write. */
+  deferExpiry(session: Session, expiry: SessionExpiry, onFailed: (error: unknown) => void): void {
+    this.setExpiry(session, expiry);
+    // The client may change its interval before the record is applied, which must not undo that change.
+    this.#options.store.defer({ kind: 'expiry', clientId: session.clientId, expiry }, onFailed, () => {
+      session.expiry = this.#latestExpiry.get(session);
+    });
+  }
+
   /** Call when the session's last connection ends. */
   disconnected(session: Session): void {
     if (session.offlineSinceMs !== undefined) return;
-    const { store, ingress, clock, isClockSynced } = this.#options;
-    const { clientId, expiry } = session;
+    const { ingress, clock, isClockSynced } = this.#options;
+    const { expiry } = session;
     session.offlineSinceMs = clock.monotonicMs();
     if (expiry === undefined) return;
     const sinceMs = isClockSynced() ? Math.floor(clock.wallMs()) : undefined;
-    const record: BrokerRecord = { kind: 'expiry', clientId, expiry: { intervalS: expiry.intervalS, sinceMs } };
-    store.defer(record, (error) => ingress.noteRefusal(error));
+    this.deferExpiry(session, { intervalS: expiry.intervalS, sinceMs }, (error) => ingress.noteRefusal(error));
     this.#scheduleExpiry(session, 0);
   }
 

@@ -118,7 +118,7 @@ export class PacketHandlers {
     }
     if (requestedS !== undefined) {
       connection.expiryS = this.#options.offline.grantExpiry(requestedS);
-      session.expiry = { intervalS: connection.expiryS };
+      this.#options.offline.setExpiry(session, { intervalS: connection.expiryS });
     }
     delete packet.properties;
     // Only a normal disconnection discards the will [MQTT-3.1.2-8].

@@ -52,6 +52,7 @@ export {
   encodeRecord,
   type LinkOrigin,
   type PublishRecord,
+  type SessionExpiry,
   type StoredSubscription,
   unknownRecordFormat,
   type WillPacket,

@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { SteppedClock } from '../../../support/stepped-clock.ts';
 import { startBroker } from '../../support/harness.ts';
+import { MemoryLog } from '../../support/memory-log.ts';
 import { PacketClient } from '../../support/packet-client.ts';
 import { newFolder } from '../../support/store.ts';
 
@@ -52,6 +53,32 @@ describe('MQTT 5 expiry', () => {
       sessionPresent: false,
       properties: { sessionExpiryInterval: 7 * 86_400 },
     });
+  });
+
+  it.each([
+    { atConnect: 900, atDisconnect: 10, sessionPresent: true },
+    { atConnect: 10, atDisconnect: 900, sessionPresent: false },
+  ])('uses the latest interval, $atConnect s, while earlier ones wait for a slow disk', async (each) => {
+    const clock = new SkippingClock();
+    class SlowLog extends MemoryLog {
+      override async append(record: Uint8Array): Promise<number> {
+        await new Promise<void>((resolve) => clock.setTimer(300, resolve));
+        return super.append(record);
+      }
+    }
+    const { port } = await startBroker({}, { clock, openJournal: async () => new SlowLog() });
+    const visit = async (connectedS: number, offlineS: number, properties = {}): Promise<unknown> => {
+      const client = await open(port, session(each.atConnect));
+      clock.skip(connectedS);
+      await client.disconnect(0, properties);
+      clock.skip(offlineS);
+      return client.connack?.sessionPresent;
+    };
+    await visit(0, 0);
+    // This CONNECT's record is synced after its DISCONNECT, and the DISCONNECT's record after the next CONNECT.
+    await visit(0.1, 0.3, { sessionExpiryInterval: each.atDisconnect });
+    await visit(0.2, 20);
+    expect(await visit(0, 0)).toBe(each.sessionPresent);
   });
 
   it('delays a will until its interval or the session ends, unless the client resumes', async () => {
