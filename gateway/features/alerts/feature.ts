@@ -87,9 +87,9 @@ async function followEdit(event: EditEvent, site: string, service: AlertService 
   const watcher = service?.engine.watcher;
   if (event.kind === 'moveSeen') {
     const { from, to, untilMs } = event.move;
-    watcher?.drop(from);
     // This merge gives the name `to` to another sensor, so forgets the values and reporting interval tracked under that name.
     if (event.move.kind === 'merge' && untilMs === undefined) watcher?.drop(to);
+    watcher?.drop(from, untilMs === undefined ? to : undefined);
     detector?.move(site, from, untilMs === undefined ? to : undefined);
   } else if (event.kind === 'replace') await service?.engine.noteReplaced(event.move, event.replacement);
   else if (event.kind === 'remove' || event.kind === 'forget') {
@@ -157,6 +157,7 @@ function createService(site: Site, anomalies: Alerts): AlertService | undefined 
     hasExternalKv: agreement.driver !== 'raft',
     hasLogin: site.devices.hasLogin,
     probes: state.probesOf(config.site),
+    saveLatest: (device) => state.saveValues(config.site, device),
     reporting: {
       get: (device) => state.devices.presence(config.site, device),
       set: (device, reporting) => state.noteReporting(config.site, device, reporting),

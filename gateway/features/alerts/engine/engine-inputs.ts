@@ -23,7 +23,7 @@ import type { People } from './staff-contacts.ts';
 export interface EngineInputs
   extends Pick<TargetsOptions, 'publish' | 'stores' | 'publicUrl' | 'units'>,
     Pick<NoDataOptions, 'reporting' | 'hasLogin' | 'hasExternalKv' | 'limitsOf' | 'leastLimitMs'>,
-    Pick<WatcherOptions, 'probes'>,
+    Pick<WatcherOptions, 'probes' | 'saveLatest'>,
     Pick<FallbackOptions, 'disk' | 'isDiskUnwritable'> {
   site: string;
   gateway: string;

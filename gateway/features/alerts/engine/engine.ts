@@ -102,7 +102,13 @@ export class Engine {
     const { site, gateway, agreement, stores, clock, random, log } = options;
     const mirror = new Mirror({ group: agreement.coordinator, clock, log, timeZone: options.timeZone });
     const onChange = (): void => this.#onMirrored();
-    const group = new Fallback({ ...options, group: agreement.coordinator, mirror, onChange });
+    const group = new Fallback({
+      ...options,
+      group: agreement.coordinator,
+      mirror,
+      onChange,
+      waiting: () => this.watcher.waiting,
+    });
     const committer = new Committer(group, mirror);
     const { entryOf, labels } = options;
     const directory = { entryOf, bridgeOf: options.bridgeOf, labelOf: labels.labelOf, locationOf: labels.locationOf };
@@ -159,6 +165,10 @@ export class Engine {
       hasOldLeader,
       isAlone: () => role.isAlone,
       lagMs: () => options.seenLagMs,
+      onUnsaved: () => {
+        if (!group.isUnsaved) this.#loops.wake();
+        group.isUnsaved = true;
+      },
       overflow,
     });
     this.excursions = new Excursions({
@@ -390,7 +400,12 @@ export class Engine {
       deliveries: deliveriesOf(mirror),
       archive: this.#options.archive && backlogOf(mirror),
       unsent: this.#writer.unsent + this.#announced.length + this.excursions.unsent,
-      discarded: this.#writer.discarded + this.#overflow.count + this.#unannounced + this.excursions.discarded,
+      discarded:
+        this.#writer.discarded +
+        this.watcher.waiting.discarded +
+        this.#overflow.count +
+        this.#unannounced +
+        this.excursions.discarded,
       ...(heartbeat && { heartbeat }),
       ...(this.isAlone && { alone: this.cause() }),
     };
@@ -446,7 +461,7 @@ export class Engine {
   #isInUse(): boolean {
     const { revision, rules, states, inbox, queue } = this.mirror;
     const records = rules.size + states.size + inbox.size + queue.size;
-    return revision === 0 || records > 0 || this.watcher.isHolding || this.isAlone;
+    return revision === 0 || records > 0 || this.watcher.waiting.size > 0 || this.isAlone;
   }
 
   #onMirrored(): void {

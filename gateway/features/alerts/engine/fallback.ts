@@ -3,6 +3,7 @@ import { z } from 'zod';
 import { codeOf, LatticeError, messageOf } from '../../../../core/errors/index.ts';
 import { type Clock, delay } from '../../../../core/time/index.ts';
 import type { Coordinator, KeyValue } from '../../../cluster/coordination/index.ts';
+import type { Waiting } from '../evaluation/waiting.ts';
 import { Committer } from '../state/committer.ts';
 import { Mirror } from '../state/mirror.ts';
 import { HEAD_KEY, probeKey, withoutAcks } from '../state/records.ts';
@@ -14,14 +15,28 @@ const ALONE_AFTER_MS = 6_000;
 const CONFLICTS = { max: 20, waitMs: 50 };
 
 const keyValues = z.array(z.custom<KeyValue>());
+const values = z.object({
+  metrics: z.record(z.string(), z.union([z.number(), z.boolean(), z.string(), z.null()])),
+  atMs: z.number(),
+});
 /** A gateway's copy of the alert keys on its own disk. `base` is present while the copy has changes to merge. */
-export const savedSchema = z.object({ version: z.literal(1), records: keyValues, base: keyValues.optional() });
+export const savedSchema = z.object({
+  version: z.literal(1),
+  records: keyValues,
+  base: keyValues.optional(),
+  /** By device, the values that await evaluation. Absent up to 0.5.0. */
+  waiting: z
+    .array(z.tuple([z.string(), values]))
+    .optional()
+    .catch(undefined),
+});
 export type SavedAlerts = z.infer<typeof savedSchema>;
 
 export interface FallbackOptions {
   gateway: string;
   group: Coordinator;
   mirror: Mirror;
+  waiting: () => Pick<Waiting, 'snapshot' | 'restore'>;
   disk: { load(): Promise<SavedAlerts | undefined>; save(text: string): Promise<void> };
   /**
    * Whether this gateway's disk rejects writes. If so, the KV store's health check writes instead of reading: a leader with a full disk
@@ -42,7 +57,7 @@ export class Fallback implements Pick<Coordinator, 'transaction'> {
   mode: 'shared' | 'alone' | 'merging' = 'shared';
   /** The start (monotonic time) and latest cause of the present run of failed probes. */
   failure: { sinceMs: number; reason: string } | undefined;
-  /** Whether the mirror may differ from the copy on disk. */
+  /** Whether the mirror or the waiting values may differ from the copy on disk. */
   isUnsaved = false;
   readonly #options: FallbackOptions;
   /** The replicated state from which the local changes began. */
@@ -51,6 +66,7 @@ export class Fallback implements Pick<Coordinator, 'transaction'> {
   /** After a failed write the probe writes too, since a leader with a full disk still serves reads. */
   #hasWriteFailed = false;
   #savedText: string | undefined;
+  #isDiskRead = false;
 
   constructor(options: FallbackOptions) {
     this.#options = options;
@@ -59,9 +75,10 @@ export class Fallback implements Pick<Coordinator, 'transaction'> {
   async start(signal: AbortSignal): Promise<void> {
     const { disk, mirror } = this.#options;
     const saved = await disk.load();
-    this.#savedText = saved && JSON.stringify(saved);
+    [this.#savedText, this.#isDiskRead] = [saved && JSON.stringify(saved), true];
     // The saved rules apply to the backlog that arrives before the KV store responds. They do not count as loaded.
     mirror.load(saved?.records.map(withoutAcks) ?? [], 0);
+    this.#options.waiting().restore(saved?.waiting ?? []);
     this.#options.onChange();
     if (saved?.base === undefined) this.#follow(signal);
     else this.#detach(saved.base.map(withoutAcks));
@@ -106,12 +123,19 @@ export class Fallback implements Pick<Coordinator, 'transaction'> {
   /** Never rejects: on a full disk the previous copy stays, and the next call tries again. */
   async save(): Promise<void> {
     const { mirror, disk, log } = this.#options;
-    if (!this.isUnsaved) return;
+    if (!this.isUnsaved || !this.#isDiskRead) return;
     this.isUnsaved = false;
     const base = this.#base;
     const records = mirror.essentials(base?.head.sequence);
-    const text = JSON.stringify({ version: 1, records, base: base?.essentials() } satisfies SavedAlerts);
-    if (text === this.#savedText || (this.#savedText === undefined && records.length === 0)) return;
+    const waiting = this.#options.waiting().snapshot();
+    const saved: SavedAlerts = {
+      version: 1,
+      records,
+      base: base?.essentials(),
+      ...(waiting.length > 0 && { waiting }),
+    };
+    const text = JSON.stringify(saved);
+    if (text === this.#savedText || (this.#savedText === undefined && records.length + waiting.length === 0)) return;
     try {
       await disk.save(text);
       this.#savedText = text;

@@ -20,14 +20,13 @@ export interface RechecksOptions {
   limitsOf: (entry: DeviceEntry) => DeviceLimits;
 }
 
-/**
- * Keeps the values that a gateway could not evaluate conclusively, because it was cut off from the KV store or lost their shard. They are
- * evaluated later if they are still the device's latest, since its next reading may be far off.
- */
+/** Keeps values for a later evaluation, which they get only if they are still the device's latest. */
 export class Rechecks {
+  /** Counts the values for which there was no room. */
+  discarded = 0;
   readonly #options: RechecksOptions;
   readonly #devicesMax: number;
-  readonly #waiting = new Map<string, Values>();
+  readonly #waiting = new Map<string, Values & { waitMs: number }>();
   #sinceMs: number | undefined;
 
   constructor(options: RechecksOptions, devicesMax: number) {
@@ -39,38 +38,59 @@ export class Rechecks {
     return this.#waiting.size;
   }
 
-  add(device: string, { metrics, atMs }: Values): void {
+  /** The values wait until the KV store has been reachable, and nothing was added, for `waitMs` and the live state's lag. */
+  add(device: string, { metrics, atMs }: Values, waitMs = 0): void {
     const known = this.#waiting.get(device);
-    if (known === undefined && this.#waiting.size >= this.#devicesMax) return;
-    this.#waiting.set(device, { metrics: Object.assign(known?.metrics ?? {}, metrics), atMs });
+    if (known === undefined && this.#waiting.size >= this.#devicesMax) {
+      this.discarded++;
+      return;
+    }
+    this.#waiting.set(device, { metrics: Object.assign(known?.metrics ?? {}, metrics), atMs, waitMs });
     this.#sinceMs = undefined;
+  }
+
+  get(device: string): Values | undefined {
+    return this.#waiting.get(device);
+  }
+
+  entries(): Iterable<[device: string, values: Values]> {
+    return this.#waiting;
   }
 
   delete(device: string): void {
     this.#waiting.delete(device);
   }
 
-  /** Whether the KV store is back, and the live state has had time to catch up. */
-  isDue(nowMs: number): boolean {
-    if (this.#waiting.size === 0) return false;
-    if (this.#sinceMs === undefined || this.#options.isAlone()) this.#sinceMs = nowMs;
-    return Math.abs(nowMs - this.#sinceMs) >= this.#options.lagMs();
+  clear(): void {
+    this.#waiting.clear();
   }
 
-  /** Removes up to `max` devices, and yields those of their values that are still the latest. */
-  *take(max: number): Generator<[device: string, values: Values]> {
-    const { directory, limitsOf } = this.#options;
+  /** Removes up to `max` devices whose wait is over, and yields those of their values that are still the latest. */
+  *takeDue(nowMs: number, max: number): Generator<[device: string, values: Values]> {
+    if (this.#sinceMs === undefined || this.#options.isAlone()) this.#sinceMs = nowMs;
+    const waitedMs = Math.abs(nowMs - this.#sinceMs);
+    if (waitedMs < this.#options.lagMs()) return;
     let taken = 0;
-    for (const [device, { metrics, atMs }] of this.#waiting) {
+    for (const [device, values] of this.#waiting) {
+      if (waitedMs < values.waitMs) continue;
       if (++taken > max) return;
       this.#waiting.delete(device);
-      const entry = directory.entryOf(device);
-      if (entry === undefined) continue;
-      const limits = limitsOf(entry);
-      const latest = Object.entries(metrics).filter(
-        ([name, value]) => own(entry.metrics, name) === value && !limits.isOverdue(name),
-      );
-      if (latest.length > 0) yield [device, { metrics: Object.fromEntries(latest), atMs }];
+      yield* this.#latestOf(device, values);
     }
+  }
+
+  /** The values that are still the latest and have no wait of their own. */
+  ready(): [device: string, values: Values][] {
+    return [...this.#waiting].flatMap(([device, values]) => (values.waitMs > 0 ? [] : this.#latestOf(device, values)));
+  }
+
+  #latestOf(device: string, { metrics, atMs }: Values): [device: string, values: Values][] {
+    const entry = this.#options.directory.entryOf(device);
+    if (entry === undefined) return [];
+    const limits = this.#options.limitsOf(entry);
+    const latest = Object.entries(metrics).filter(
+      ([name, value]) => own(entry.metrics, name) === value && !limits.isOverdue(name),
+    );
+    return latest.length > 0 ? [[device, { metrics: Object.fromEntries(latest), atMs }]] : [];
   }
 }

@@ -46,22 +46,15 @@ import type { Directory } from '../state/directory.ts';
 import type { Mirror } from '../state/mirror.ts';
 import type { InboxWriter } from './inbox-writer.ts';
 import type { Overflow } from './overflow.ts';
-import { Rechecks, type RechecksOptions, type Values } from './rechecks.ts';
+import type { Values } from './rechecks.ts';
+import { AGE_MS_MAX, LATE, Waiting, type WaitingOptions } from './waiting.ts';
 import { type Field, metricsOf, Watched, type WatchedOptions } from './watched.ts';
 
 /**
- * Age limits for readings. An older backfilled reading is not evaluated; an older live reading is evaluated only if no other follows it. A
- * known offset of the device's clock does not count as age.
- */
-const AGE_MS_MAX = { live: 300_000, backfill: 60_000 };
-/** A reading older than `afterMs` is held back until no newer one follows, so that only the device's newest is evaluated. */
-const LATE = { afterMs: 60_000, holdMs: 2_000, holdMsMax: 60_000 };
-/**
- * Size limit of two per-device maps. When `#devices` (cached values) is full, it is cleared. When `#held` (late readings that wait for a
- * newer one) is full, other devices' late readings are evaluated at once.
+ * Size limit of the per-device maps. When `#devices` (cached values) is full, it is cleared. When no more late readings can be held, they
+ * are evaluated at once.
  */
 const WATCHED_MAX = Math.max(100_000, 2 * DEVICES_MAX);
-const RELEASED_PER_TICK = 2_000;
 const RECHECK_MS_PER_DEVICE = 2;
 const LAGGING_MAX = 20;
 const DETAIL_LENGTH_MAX = { value: 40, causes: 200 };
@@ -77,14 +70,7 @@ const CUT_OFF_MS = 15_000;
 
 type Moment = Pick<Observation, 'atMs' | 'isLate'>;
 
-interface Held extends Values {
-  heldMs: number;
-  /** How old the reading was on arrival, as of `heldMs`. */
-  lagMs: number;
-  shard: number;
-}
-
-export interface WatcherOptions extends Pick<WatchedOptions, 'probes'>, RechecksOptions {
+export interface WatcherOptions extends Pick<WatchedOptions, 'probes'>, WaitingOptions {
   site: string;
   mirror: Mirror;
   writer: InboxWriter;
@@ -102,10 +88,9 @@ export interface WatcherOptions extends Pick<WatchedOptions, 'probes'>, Rechecks
 export class Watcher {
   /** Devices whose latest live reading was too old to be evaluated. */
   readonly lagging = new Set<string>();
+  readonly waiting: Waiting;
   readonly #options: WatcherOptions;
   readonly #devices = new Map<string, Watched>();
-  readonly #held = new Map<string, Held>();
-  readonly #rechecks: Rechecks;
   readonly #watchedOptions: WatchedOptions;
   /**
    * By device, when it sent new fields. They are checked again after DESCRIBED_MS, since their labels arrive later and may identify them as
@@ -125,7 +110,7 @@ export class Watcher {
 
   constructor(options: WatcherOptions) {
     this.#options = options;
-    this.#rechecks = new Rechecks(options, WATCHED_MAX);
+    this.waiting = new Waiting(options, WATCHED_MAX);
     this.#reporting = new ReportingLog(options.reporting, options.directory.entryOf);
     this.#watchedOptions = {
       entryOf: options.directory.entryOf,
@@ -137,10 +122,6 @@ export class Watcher {
 
   get hasAnomalyRules(): boolean {
     return this.#index.hasAnomalies;
-  }
-
-  get isHolding(): boolean {
-    return this.#held.size + this.#rechecks.size > 0;
   }
 
   /** Call with each reading that is its device's newest. */
@@ -180,21 +161,18 @@ export class Watcher {
     if (!hasNews) watched.newestMs = takenMs;
     const isNormal = watched.track(batch, index, takenMs);
     this.#reporting.note(watched, batch, index, !isOld);
-    const held = this.#held.size === 0 ? undefined : this.#held.get(device);
+    const held = this.waiting.heldOf(device);
     const lagMs = atMs - takenMs;
-    if (isAlone) this.#keep(device, { metrics: metricsOf(batch, index), atMs, lagMs });
+    if (isAlone) this.waiting.noteUnconfirmed(device, { metrics: metricsOf(batch, index), atMs, lagMs });
     const isLate = this.#nowMs - takenMs > LATE.afterMs || (held !== undefined && lagMs > LATE.holdMs);
     const mustWait = !isLoaded || receivedMs === undefined || isLate;
-    if (!mustWait && held === undefined && isNormal && !this.#hasAlert(watched)) return;
-    const merged = { ...held?.metrics, ...metricsOf(batch, index) };
-    if (mustWait && (held !== undefined || this.#held.size < WATCHED_MAX)) {
-      // Restarts the wait while the lag shrinks (the device is sending its backlog), but not for a constant lag (a slow clock).
-      const wait = held !== undefined && held.lagMs - lagMs < LATE.holdMs ? held : { heldMs: this.#nowMs, lagMs };
-      this.#held.set(device, { ...wait, metrics: merged, atMs, shard: batch.shard[index] as number });
-      return;
-    }
-    if (held !== undefined) this.#held.delete(device);
-    this.#evaluate(watched, merged, { atMs, ...((mustWait || held !== undefined) && { isLate: true }) });
+    const mayMatter = !isNormal || this.#hasAlert(watched);
+    if (!mustWait && held === undefined && !mayMatter) return;
+    const metrics = { ...held?.metrics, ...metricsOf(batch, index) };
+    const { shard } = watched;
+    if (mustWait && this.waiting.hold(device, { metrics, atMs, heldMs: this.#nowMs, lagMs, shard, mayMatter })) return;
+    if (held !== undefined) this.waiting.endHold(device);
+    this.#evaluate(watched, metrics, { atMs, ...((mustWait || held !== undefined) && { isLate: true }) });
   }
 
   /** Checks a rule that has just come to cover a device against its latest values, since its next reading may be far off. */
@@ -231,8 +209,9 @@ export class Watcher {
   }
 
   /** Forgets the values that were seen under a name, after its device was renamed or removed. */
-  drop(device: string): void {
-    for (const each of [this.#devices, this.#held, this.#rechecks, this.lagging]) each.delete(device);
+  drop(device: string, newName?: string): void {
+    for (const each of [this.#devices, this.lagging]) each.delete(device);
+    this.waiting.drop(device, newName);
   }
 
   /** Forgets a device's deleted values, and ends the alerts that they caused. `entry` has the values that remain. */
@@ -243,7 +222,7 @@ export class Watcher {
       const left = own(metrics, field.name) ?? undefined;
       if (field.value === undefined || field.value === left || !isDeleted(field.name, field.value)) continue;
       field.value = left;
-      delete this.#held.get(device)?.metrics[field.name];
+      delete this.waiting.heldOf(device)?.metrics[field.name];
     }
     const end = (key: string, left: DeviceEntry): void => {
       const latest: Latest = (input) => doubtedSamplesIn(input.device ? this.#entryOf(input.device) : left, input);
@@ -310,16 +289,14 @@ export class Watcher {
       const atMs = recent.length > 0 ? this.#options.directory.entryOf(device)?.lastSeenMs : undefined;
       if (atMs === undefined) continue;
       const values = recent.map(({ name, value = null, isUnavailable }) => [name, isUnavailable ? null : value]);
-      this.#rechecks.add(device, { metrics: Object.fromEntries(values), atMs });
+      this.waiting.noteUnconfirmed(device, { metrics: Object.fromEntries(values), atMs, lagMs: 0 });
     }
   }
 
-  /** Evaluates the values that still wait. Call it when the gateway stops, since nobody will read those readings again. */
+  /** Evaluates the waiting values. Call it when the gateway stops, since it may never start again. */
   flush(): void {
-    if (this.#options.mirror.revision === 0) return;
-    for (const [device, held] of this.#held) this.#keep(device, held);
-    this.#held.clear();
-    for (const [device, values] of this.#rechecks.take(Infinity)) this.#release(device, values);
+    const ready = this.waiting.stop();
+    if (this.#options.mirror.revision > 0) for (const [device, values] of ready) this.#release(device, values);
   }
 
   /** `isCaughtUp`: no backlog waits at the brokers. */
@@ -327,34 +304,14 @@ export class Watcher {
     this.#nowMs = nowMs;
     this.#entries.clear();
     if (this.#options.mirror.revision === 0) return;
-    if (this.#rechecks.isDue(nowMs))
-      for (const [device, values] of this.#rechecks.take(RELEASED_PER_TICK)) this.#recheck(device, values);
-    let released = 0;
-    for (const [device, held] of this.#held) {
-      const { heldMs, lagMs } = held;
-      if (Math.abs(nowMs - heldMs) < (isCaughtUp && lagMs <= AGE_MS_MAX.live ? LATE.holdMs : LATE.holdMsMax)) continue;
-      if (++released > RELEASED_PER_TICK) break;
-      if (this.#options.isAlone()) this.#keep(device, held);
-      this.#release(device, held);
-    }
+    if (!this.#options.isAlone() && this.#currentIndex().isEmpty) this.waiting.clear();
+    for (const [device, values] of this.waiting.takeDue(nowMs, isCaughtUp)) this.#release(device, values);
     if (isCaughtUp) for (const rule of this.#currentIndex().remote) this.#followRemote(rule);
     if (isCaughtUp) this.#checkNewBatteries();
     if (isCaughtUp && Math.abs(nowMs - this.#sweptMs) >= SWEEP_MS) this.#sweep();
   }
 
-  /** Keeps values for a later evaluation, unless they are so old that the device is probably still sending its backlog. */
-  #keep(device: string, values: Omit<Held, 'heldMs' | 'shard'>): void {
-    if (values.lagMs <= AGE_MS_MAX.live) this.#rechecks.add(device, values);
-  }
-
-  #recheck(device: string, values: Values): void {
-    const held = this.#held.get(device);
-    if (held === undefined) this.#release(device, values);
-    else held.metrics = { ...values.metrics, ...held.metrics };
-  }
-
   #release(device: string, { metrics, atMs }: Values): void {
-    this.#held.delete(device);
     const watched = this.#watched(device);
     const hasMoved = watched.shard < 0;
     if (hasMoved) watched.firstMs = this.#nowMs;
@@ -400,10 +357,9 @@ export class Watcher {
     }
   }
 
-  /** Call when shards have moved to other gateways. Their held readings wait longer, since the new owners may have newer ones. */
+  /** Call when shards have moved to other gateways. */
   forget(shards: ReadonlySet<number>): void {
-    for (const [device, held] of this.#held)
-      if (shards.has(held.shard) && this.#held.delete(device)) this.#keep(device, held);
+    this.waiting.noteMoved(shards);
     for (const [device, { shard, hasSeveralShards }] of this.#devices)
       if (shards.has(shard) || (hasSeveralShards && shards.size > 0)) this.#devices.delete(device);
     this.lagging.clear();
@@ -500,7 +456,7 @@ export class Watcher {
     this.#remoteValues.set(rule, values);
     for (const watched of this.#devices.values()) {
       const { device, shard } = watched;
-      if (shard < 0 || isProbe(device) || this.#held.has(device)) continue;
+      if (shard < 0 || isProbe(device) || this.waiting.heldOf(device)) continue;
       if (selects(rule.selector, device, this.#options.directory.locationOf(device)))
         this.#check(rule, device, device, (input) => this.#latest(watched, input), { atMs: this.#nowMs });
     }

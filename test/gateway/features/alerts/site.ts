@@ -331,6 +331,7 @@ export class Site {
       bridgeOf: (device) => device.split('.')[0],
       hasExternalKv: this.hasExternalKv,
       hasLogin: () => false,
+      saveLatest: () => {},
       probes: {
         get: (device, field) => this.probes.get(`${device}/${field}`),
         set: (device, field, state) => this.probes.set(`${device}/${field}`, state),

@@ -173,7 +173,7 @@ describe('a gateway that is cut off from the KV store', () => {
     site.isPartitioned = false;
     await reconnect();
     expect(site.states).toEqual(['firing']);
-    expect(site.serviceOf(TWO).engine.watcher.isHolding).toBe(false);
+    expect(site.serviceOf(TWO).engine.watcher.waiting.size).toBe(0);
   });
 
   it.each([1, 2, 3, 4])('ends up with an alert for each device whose last value breaches, seed %i', async (seed) => {

@@ -1,0 +1,221 @@
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { seededRandom } from '../../../../../core/random/index.ts';
+import { savedSchema } from '../../../../../gateway/features/alerts/engine/fallback.ts';
+import { Waiting } from '../../../../../gateway/features/alerts/evaluation/waiting.ts';
+import { Site } from '../site.ts';
+
+const S = 1_000;
+const [ONE, TWO] = ['gateway-1', 'gateway-2'];
+const OPEN = { when: 'door > 0' };
+
+describe('a waiting value', () => {
+  let site: Site;
+
+  beforeEach(async () => {
+    site = await Site.start();
+  });
+
+  afterEach(async () => {
+    await site.stop();
+    expect(site.errors).toEqual([]);
+  });
+
+  const firing = async () => (await site.service.view()).active.map(({ device }) => device).sort();
+  const saved = (name = ONE) => (site.disks.has(name) ? savedSchema.parse(JSON.parse(site.disks.get(name))) : {});
+
+  async function add(rule = OPEN) {
+    await site.add(rule);
+    await site.pass(10 * S);
+  }
+
+  /** Nothing that the gateway does while it stops reaches the KV store or the disk. */
+  async function crash(name = ONE) {
+    site.cutOff.add(name);
+    await site.kill(name);
+    site.cutOff.delete(name);
+  }
+
+  async function stop(name = ONE) {
+    await site.settle(site.serviceOf(name).engine.stop());
+    await site.kill(name);
+  }
+
+  it.each([
+    ['raises its alert', undefined, ['firing']],
+    ['gives way to a reading from the downtime', 0, []],
+  ])('%s after a crash', async (_, door, states) => {
+    await add();
+    site.send('shed', { door: 1 }, { waitedMs: 90 * S });
+    await site.pass(S);
+    await crash();
+    site.boot(ONE);
+    await site.pass(40 * S);
+    if (door !== undefined) site.send('shed', { door }, { waitedMs: 30 * S });
+    await site.pass(40 * S);
+    expect(site.states).toEqual(states);
+    expect(saved().waiting).toBeUndefined();
+  });
+
+  it('ends its alert after two crashes', async () => {
+    await add();
+    site.send('shed', { door: 1 });
+    await site.pass(100 * S);
+    site.send('shed', { door: 0 }, { waitedMs: 90 * S });
+    for (const _ of [1, 2]) {
+      await site.pass(S);
+      await crash();
+      site.boot(ONE);
+    }
+    await site.pass(70 * S);
+    expect(site.states).toEqual(['firing', 'resolved']);
+  });
+
+  it('raises its alert after a restart without a quorum', async () => {
+    await add();
+    site.send('shed', { door: 1 }, { waitedMs: 90 * S });
+    await site.pass(S);
+    await crash();
+    await site.kill(TWO);
+    site.cutOff.add(ONE);
+    site.boot(ONE);
+    await site.pass(80 * S);
+    expect(site.states).toEqual(['firing']);
+  });
+
+  it.each([
+    ['before it has read the rules', 2 * S],
+    ['after it has given up waiting for them', 15 * S],
+  ])('raises its alert if a joining gateway stops %s', async (_, afterMs) => {
+    await site.kill(TWO);
+    await add();
+    site.cutOff.add(TWO);
+    site.boot(TWO);
+    await site.pass(afterMs);
+    site.send('shed', { door: 1 }, { via: TWO });
+    await stop(TWO);
+    site.cutOff.clear();
+    site.boot(TWO);
+    await site.pass(70 * S);
+    expect(site.states).toEqual(['firing']);
+  });
+
+  it('does not replace the saved rules if the gateway stops before it has read them', async () => {
+    await add();
+    await stop(TWO);
+    const { records } = saved(TWO);
+    site.cutOff.add(TWO);
+    site.boot(TWO);
+    site.send('shed', { door: 1 }, { via: TWO });
+    await stop(TWO);
+    expect(saved(TWO)).toMatchObject({ records, waiting: [['shed', { metrics: { door: 1 } }]] });
+  });
+
+  describe.each([
+    ['its shard moves', async () => site.service.engine.watcher.forget(new Set([2]))],
+    ['its gateway restarts', () => stop().then(() => site.boot(ONE))],
+  ])('that is very old when %s', (_, interrupt) => {
+    it.each([
+      ['raises its alert', undefined, ['firing']],
+      ['gives way to the rest of the backlog', 0, []],
+    ])('%s', async (_, door, states) => {
+      await add();
+      site.send('shed', { door: 1 }, { ageMs: 800 * S, shard: 2 });
+      await interrupt();
+      await site.pass(40 * S);
+      if (door !== undefined) site.send('shed', { door }, { ageMs: 800 * S, shard: 2, via: TWO });
+      await site.pass(120 * S);
+      expect(site.states).toEqual(states);
+    });
+  });
+
+  it('follows its device to a new name', async () => {
+    await add();
+    site.send('shed', { door: 1 }, { waitedMs: 90 * S });
+    site.devices.set('barn', { ...site.devices.get('shed'), device: 'barn' });
+    site.devices.delete('shed');
+    site.service.engine.watcher.drop('shed', 'barn');
+    await site.pass(70 * S);
+    expect(await firing()).toEqual(['barn']);
+  });
+
+  it('notifies once if it is evaluated both at a stop and after the restart', async () => {
+    await add();
+    site.send('shed', { door: 1 }, { waitedMs: 90 * S });
+    await stop();
+    site.boot(ONE);
+    await site.pass(90 * S);
+    expect(site.states).toEqual(['firing']);
+  });
+
+  it.each([
+    ['a stop', stop],
+    ['a crash', crash],
+  ])('does not end the alert of a sensor that fell silent after %s', async (_, end) => {
+    await add({ when: 'temperature > 30' });
+    for (let reading = 0; reading < 20; reading++) {
+      site.send('shed', { temperature: 20 + reading / 10 });
+      await site.pass(100 * S, S);
+    }
+    site.send('shed', { temperature: 40 }, { waitedMs: 70 * S });
+    await site.pass(S);
+    await end();
+    await site.pass(3_600 * S, 5 * S);
+    expect(site.sent.at(-1)).toMatchObject({ state: 'firing', isMissing: true });
+    site.boot(ONE);
+    await site.pass(200 * S);
+    expect(site.sent.filter(({ isMissing }) => isMissing)).toMatchObject([{ state: 'firing' }]);
+  });
+
+  it('is not written to the disk if it is normal, or if the site has no rules', async () => {
+    site.send('shed', { door: 1 }, { waitedMs: 400 * S });
+    await stop();
+    expect(saved().waiting).toBeUndefined();
+    site.boot(ONE);
+    await add();
+    site.send('barn', { door: -1 }, { waitedMs: 90 * S, via: ONE });
+    await site.pass(S);
+    expect(saved().waiting).toBeUndefined();
+  });
+
+  it.each([1, 2, 3, 4])('gives an alert for each device whose last value breaches, seed %i', async (seed) => {
+    const random = seededRandom(`waiting-${seed}`);
+    await site.kill(TWO);
+    await add();
+    const last = new Map<string, number>();
+    for (let sent = 0; sent < 25; sent++) {
+      const [device, door] = [`d-${sent < 15 ? sent : random.below(15)}`, random.below(2)];
+      // A device's readings must stay in order, so only its first one is late.
+      site.send(device, { door }, { ageMs: last.has(device) ? 0 : [0, 90 * S, 800 * S][random.below(3)], shard: 2 });
+      last.set(device, door);
+      // The file is saved at most every 5 s.
+      await site.pass(5_500);
+      const event = random.below(4);
+      if (event === 0) site.service.engine.watcher.forget(new Set([2]));
+      else if (event < 3) await (event === 1 ? crash() : stop()).then(() => site.boot(ONE));
+      await site.pass(random.below(3 * S));
+    }
+    await site.pass(90 * S);
+    expect(await firing()).toEqual([...last].flatMap(([device, door]) => (door ? device : [])).sort());
+  });
+});
+
+describe('Waiting', () => {
+  const values = { metrics: { door: 1 }, atMs: 0, lagMs: 0 };
+
+  it('counts the values for which it has no room', () => {
+    const waiting = new Waiting({}, 2);
+    for (const device of ['a', 'b', 'c', 'a']) waiting.noteUnconfirmed(device, values);
+    expect([waiting.size, waiting.discarded]).toEqual([2, 1]);
+  });
+
+  it('saves a limited number of devices, held ones first, together with their live state', () => {
+    const latest = [];
+    const waiting = new Waiting({ saveLatest: (device) => latest.push(device), onUnsaved: () => {} }, 20_000);
+    for (let at = 0; at < 11_000; at++) waiting.noteUnconfirmed(`d-${at}`, values);
+    waiting.hold('shed', { ...values, heldMs: 0, shard: 0, mayMatter: true });
+    const devices = waiting.snapshot().map(([device]) => device);
+    expect(devices).toHaveLength(10_000);
+    expect(devices).toContain('shed');
+    expect(latest.sort()).toEqual(devices.sort());
+  });
+});
