@@ -186,12 +186,12 @@ export class LiveDevice {
     return change;
   }
 
-  /** Visits the available numbers that this process has received. */
+  /** Visits the available metrics that this process has received. */
   forEachArrival(visit: (metric: string, seenMs: number) => void): void {
     for (const [slot, name] of this.#names.entries()) {
       const { seenMs = Number.NaN } = this.#learners[slot] ?? {};
-      if (((this.#cells[WIDTH * slot] as number) & (NUMBER | UNAVAILABLE)) === NUMBER && Number.isFinite(seenMs))
-        visit(name, seenMs);
+      const flags = this.#cells[WIDTH * slot] as number;
+      if (flags & HAS_VALUE && !(flags & UNAVAILABLE) && Number.isFinite(seenMs)) visit(name, seenMs);
     }
   }
 

@@ -138,6 +138,11 @@ export class Engine {
     );
   }
 
+  /** Whether the rules have been read from the KV store since the start. */
+  get hasReadRules(): boolean {
+    return this.#confirmedMs !== undefined;
+  }
+
   /** Whether this gateway has rules that may have been changed or removed without its knowledge. */
   get isUnconfirmed(): boolean {
     // Rules change only through a gateway, so a site's only gateway cannot have missed a change.

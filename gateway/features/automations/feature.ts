@@ -67,8 +67,8 @@ async function start(site: Site): Promise<Running> {
     effects,
     save: file.save,
     onNewRules: (rules) => {
-      tap.seed(rules);
-      if (rules.some(({ locations }) => locations.length > 0)) void labels.load().then(() => tap.seed(rules));
+      const seedAgain = tap.seed(rules);
+      if (rules.some(({ locations }) => locations.length > 0)) void labels.load().then(seedAgain);
     },
     onChange: () => {
       if (tap.refresh()) readings.feed.restart();

@@ -25,6 +25,8 @@ const LAGGING_MAX = 20;
 /** The age of a value whose receive time is not known: more than any rule accepts. */
 const UNKNOWN_AGE_MS = 31 * DAY_MS;
 
+type Live = Pick<LiveDevice, 'shard' | 'lateMs' | 'get' | 'forEachArrival'>;
+
 interface Watched {
   isUsed: (metric: string) => boolean;
   outputs: string[];
@@ -36,9 +38,9 @@ export interface TapOptions extends Pick<ProbeOptions, 'probes'> {
   site: string;
   clock: Clock;
   directory: Directory & { names(): string[] };
-  engine: Pick<Engine, 'rules' | 'table' | 'isInUse' | 'nowMs' | 'note'>;
+  engine: Pick<Engine, 'rules' | 'table' | 'isInUse' | 'hasReadRules' | 'nowMs' | 'note'>;
   /** What this gateway has ingested from a device. */
-  liveOf: (device: string) => Pick<LiveDevice, 'shard' | 'lateMs' | 'get' | 'forEachArrival'> | undefined;
+  liveOf: (device: string) => Live | undefined;
 }
 
 /** Passes the live readings that automations use from this gateway's ingestion to the engine. */
@@ -52,6 +54,8 @@ export class Tap {
   readonly #shards = new Map<string, number>();
   /** By `DEVICE/METRIC`. They outlive `#watched`, since they remember the last trusted value. */
   readonly #probes = new Map<string, { probe: ProbeHealth; describedMs: number }>();
+  /** The devices that reported before this gateway had read the rules. They stay here even if their shard moves. */
+  #early: Map<string, Live | undefined> | undefined = new Map();
   #clearedMs = 0;
   #isInUse = false;
 
@@ -64,6 +68,7 @@ export class Tap {
     const before = this.urgentShards();
     const { site, engine, liveOf } = this.#options;
     this.#isInUse = engine.isInUse;
+    if (engine.hasReadRules) this.#early = undefined;
     this.usesLocations = [...engine.rules.values()].some(({ locations }) => locations.length > 0);
     this.#watched.clear();
     const named = [...engine.rules.values()].flatMap((rule) => [
@@ -76,8 +81,17 @@ export class Tap {
     return this.urgentShards().some((shard) => !before.includes(shard));
   }
 
-  /** Gives new rules the values that arrived before them. Only the gateway that ingested a value knows its age. */
-  seed(rules: readonly Rule[]): void {
+  /**
+   * Gives new rules the values that arrived before them. Only the gateway that ingested a value knows its age. Returns a function that does
+   * it again, for when the devices' locations have loaded.
+   */
+  seed(rules: readonly Rule[]): () => void {
+    const early = this.#early;
+    this.#seed(rules, early);
+    return () => this.#seed(rules, early);
+  }
+
+  #seed(rules: readonly Rule[], early: ReadonlyMap<string, Live | undefined> | undefined): void {
     const { engine, directory, clock, liveOf } = this.#options;
     const { inputs } = engine.table;
     const timed: Sample[] = [];
@@ -104,9 +118,11 @@ export class Tap {
         // may be newer than the stored null.
         else if (value === null && engine.nowMs() - known.atMs > AGE_MS_MAX) inputs.note({ ...known, value });
       }
-      const live = liveOf(device);
+      const live = liveOf(device) ?? early?.get(device);
       live?.forEachArrival((metric, seenMs) => {
         const ageMs = clock.wallMs() - seenMs;
+        // A boolean or text may be an event, such as a button press. It counts only if it is recent and the rule probably existed by then.
+        if (typeof live.get(metric) !== 'number' && !(early?.has(device) && ageMs <= AGE_MS_MAX)) return;
         if (fields.includes(metric) && metrics[metric] !== null && seenMs > live.lateMs && ageMs > -LATE.afterMs)
           timed.push({
             device,
@@ -140,6 +156,10 @@ export class Tap {
 
   /** Call with each reading that is its device's newest. */
   note(batch: ReadingBatch, index: number): void {
+    if (this.#early !== undefined && this.#early.size < CACHE.devicesMax) {
+      const { site, device } = (batch.shapes[index] as Shape).device;
+      if (site === this.#options.site) this.#early.set(device, this.#options.liveOf(device));
+    }
     if (!this.#isInUse) return;
     const { site, clock, engine } = this.#options;
     const { device: row, series, metricCount, unavailable = [] } = batch.shapes[index] as Shape;

@@ -1,0 +1,71 @@
+import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { Site } from './site.ts';
+
+const [A, B] = ['gateway-1', 'gateway-2'];
+let site: Site;
+
+beforeEach(async () => {
+  site = await Site.start(2);
+  site.kill(B);
+});
+
+afterEach(() => site.stop());
+
+function join() {
+  site.hasQuorum = (name) => name === A;
+  site.boot(B);
+}
+
+async function readRules() {
+  site.hasQuorum = () => true;
+  while (!site.nodes.get(B).engine.hasReadRules) await site.pass(250);
+  await site.pass(2_000);
+}
+
+describe.each([
+  ['its shard stays', false],
+  ['its shard moves on', true],
+])('a reading at a gateway that has not read the rules yet, when %s', (_, moves) => {
+  test.each([
+    ['level > 50', 80, 20],
+    ['level == true', true, false],
+    ['level == low', 'low', 'full'],
+  ])('turns the switch of "%s" off once it has', async (when, on, off) => {
+    site.describe('tank', { level: off });
+    await site.add({ when, devices: ['tank'] });
+    await site.pass(5_000);
+    site.send('tank', { level: on });
+    await site.pass(1_000);
+    join();
+    await site.pass(1_000);
+    site.send('tank', { level: off });
+    if (moves) site.nodes.get(B).registry.remove('home', 'tank');
+    await site.pass(1_000);
+    expect(site.toggles).toEqual([true]);
+    await readRules();
+    expect(site.toggles).toEqual([true, false]);
+  });
+});
+
+describe('a button press', () => {
+  const BUTTON = { when: 'action == single', devices: ['button'] };
+
+  test('is ignored if the gateway reads the rules much later', async () => {
+    site.describe('button', { action: 'double' });
+    await site.add(BUTTON);
+    join();
+    site.send('button', { action: 'single' });
+    await site.pass(35_000);
+    await readRules();
+    expect(site.toggles).toEqual([]);
+  });
+
+  test('does not trigger a rule that is added after it', async () => {
+    join();
+    site.send('button', { action: 'single' });
+    await readRules();
+    await site.add(BUTTON);
+    await site.pass(5_000);
+    expect(site.toggles).toEqual([]);
+  });
+});
