@@ -226,9 +226,8 @@ export class FleetState {
     this.#lastValues.note(device, change);
   }
 
-  /** Writes a device's changed values now, instead of at their interval. */
-  saveValues(site: string, device: string): void {
-    this.#lastValues.flush(deviceKey(site, device));
+  saveValuesSoon(site: string, device: string): void {
+    this.#lastValues.writeSoon(deviceKey(site, device));
   }
 
   /** Records the first value of each new metric, which reserves its name. Returns the reasons for refused names. */

@@ -87,6 +87,12 @@ export class LastValues {
     if (this.#pending.set(key, device).size >= PENDING_MAX) this.flush(key);
   }
 
+  /** Has the next periodic flush write the pending values of the device `key` (`site/device`), also on a gateway without peers. */
+  writeSoon(key: string): void {
+    const device = this.#pending.get(key);
+    if (device !== undefined) device.savedMs = Number.NEGATIVE_INFINITY;
+  }
+
   /** Schedules a flush even if no value has changed, so that `onFlushed` runs. */
   flushSoon(): void {
     this.#timer.arm();

@@ -157,7 +157,7 @@ function createService(site: Site, anomalies: Alerts): AlertService | undefined 
     hasExternalKv: agreement.driver !== 'raft',
     hasLogin: site.devices.hasLogin,
     probes: state.probesOf(config.site),
-    saveLatest: (device) => state.saveValues(config.site, device),
+    saveLatest: (device) => state.saveValuesSoon(config.site, device),
     reporting: {
       get: (device) => state.devices.presence(config.site, device),
       set: (device, reporting) => state.noteReporting(config.site, device, reporting),

@@ -25,7 +25,7 @@ const LAGGING_MAX = 20;
 /** The age of a value whose receive time is not known: more than any rule accepts. */
 const UNKNOWN_AGE_MS = 31 * DAY_MS;
 
-type Live = Pick<LiveDevice, 'shard' | 'lateMs' | 'get' | 'forEachArrival'>;
+type Live = Pick<LiveDevice, 'shard' | 'lateMs' | 'lastSeenMs' | 'get' | 'forEachArrival'>;
 
 interface Watched {
   isUsed: (metric: string) => boolean;
@@ -119,10 +119,13 @@ export class Tap {
         else if (value === null && engine.nowMs() - known.atMs > AGE_MS_MAX) inputs.note({ ...known, value });
       }
       const live = liveOf(device) ?? early?.get(device);
+      const hasReportedElsewhere = (entry.lastSeenMs ?? 0) > Math.ceil(live?.lastSeenMs ?? 0);
       live?.forEachArrival((metric, seenMs) => {
         const ageMs = clock.wallMs() - seenMs;
         // A boolean or text may be an event, such as a button press. It counts only if it is recent and the rule probably existed by then.
         if (typeof live.get(metric) !== 'number' && !(early?.has(device) && ageMs <= AGE_MS_MAX)) return;
+        // The device's shard has moved, and its new owner has received another value.
+        if (hasReportedElsewhere && live.get(metric) !== metrics[metric]) return;
         if (fields.includes(metric) && metrics[metric] !== null && seenMs > live.lateMs && ageMs > -LATE.afterMs)
           timed.push({
             device,

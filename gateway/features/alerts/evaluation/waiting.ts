@@ -27,7 +27,7 @@ interface Held extends LateValues {
 }
 
 export interface WaitingOptions extends RechecksOptions {
-  /** Saves a device's latest values in the live state now. After a crash, the waiting values are compared with them. */
+  /** Has the live state save a device's latest values soon. After a crash, the waiting values are compared with them. */
   saveLatest: (device: string) => void;
   /** Called when `snapshot` should be saved again. */
   onUnsaved: () => void;
@@ -39,25 +39,31 @@ export class Waiting {
   readonly #devicesMax: number;
   /** Late readings, which wait for a newer one. */
   readonly #held = new Map<string, Held>();
-  /** Readings whose hold was interrupted by a shard move, a rename or a restart, so that this gateway may not see a newer one. */
-  readonly #interrupted: Rechecks;
-  /** Readings that this gateway received while it was cut off from the KV store. */
-  readonly #unconfirmed: Rechecks;
-  #hasSaved = false;
+  /**
+   * Readings that arrived while this gateway was cut off from the KV store, or whose hold was interrupted by a shard move, a rename or a
+   * restart. Another gateway may have a newer one.
+   */
+  readonly #rechecks: Rechecks;
+  /** The devices in the last snapshot. */
+  #saved = new Set<string>();
 
   constructor(options: WaitingOptions, devicesMax: number) {
     this.#options = options;
     this.#devicesMax = devicesMax;
-    this.#interrupted = new Rechecks({ ...options, isAlone: () => false }, devicesMax);
-    this.#unconfirmed = new Rechecks(options, devicesMax);
+    this.#rechecks = new Rechecks(options, devicesMax);
   }
 
   get size(): number {
-    return this.#held.size + this.#interrupted.size + this.#unconfirmed.size;
+    return this.#held.size + this.#rechecks.size;
   }
 
   get discarded(): number {
-    return this.#interrupted.discarded + this.#unconfirmed.discarded;
+    return this.#rechecks.discarded;
+  }
+
+  /** Call with each reading, so that a saved value that it replaces does not pass for the latest after a crash. */
+  noteReading(device: string): void {
+    if (this.#saved.size > 0 && this.#saved.has(device)) this.#options.saveLatest(device);
   }
 
   heldOf(device: string): Held | undefined {
@@ -72,17 +78,18 @@ export class Waiting {
     const { heldMs, lagMs } = held !== undefined && held.lagMs - next.lagMs < LATE.holdMs ? held : next;
     const mayMatter = next.mayMatter || held?.mayMatter === true;
     this.#held.set(device, { ...next, heldMs, lagMs, mayMatter });
-    if (mayMatter) this.#options.onUnsaved();
+    this.#noteChanged(device);
     return true;
   }
 
   endHold(device: string): void {
-    if (this.#held.delete(device)) this.#noteRemoved();
+    this.#held.delete(device);
+    this.#noteChanged(device);
   }
 
   /** Call with the values that arrive while this gateway is cut off from the KV store. */
   noteUnconfirmed(device: string, values: LateValues): void {
-    this.#unconfirmed.add(device, values, waitOf(values));
+    this.#rechecks.add(device, values, waitOf(values));
   }
 
   /** Call when shards have moved to other gateways, which may have newer readings. */
@@ -92,79 +99,78 @@ export class Waiting {
 
   /** Forgets the values under a name. They are checked under `newName` if one is given. */
   drop(device: string, newName?: string): void {
-    const all = [this.#unconfirmed, this.#interrupted, this.#held].flatMap((each) => {
+    for (const each of [this.#rechecks, this.#held]) {
       const values = each.get(device);
       each.delete(device);
-      return values ?? [];
-    });
-    if (newName !== undefined) for (const values of all) this.#interrupted.add(newName, values, LATE.holdMsMax);
-    this.#noteRemoved();
+      if (values !== undefined && newName !== undefined) this.#rechecks.add(newName, values, LATE.holdMsMax);
+    }
+    this.#noteChanged(device);
   }
 
   clear(): void {
-    for (const each of [this.#held, this.#interrupted, this.#unconfirmed]) each.clear();
-    this.#noteRemoved();
+    for (const each of [this.#held, this.#rechecks]) each.clear();
+    if (this.#saved.size > 0) this.#options.onUnsaved();
   }
 
   /** Removes and yields the values whose wait is over. `isCaughtUp`: no backlog waits at the brokers. */
   *takeDue(nowMs: number, isCaughtUp: boolean): Generator<DeviceValues> {
     const { size } = this;
-    for (const rechecks of [this.#unconfirmed, this.#interrupted])
-      for (const [device, values] of rechecks.takeDue(nowMs, RELEASED_PER_TICK)) {
-        const held = this.#held.get(device);
-        if (held === undefined) yield this.#released(device, values);
-        else Object.assign(held, { metrics: { ...values.metrics, ...held.metrics }, mayMatter: true });
-      }
+    for (const [device, values] of this.#rechecks.takeDue(nowMs, RELEASED_PER_TICK)) {
+      const held = this.#held.get(device);
+      if (held === undefined) yield [device, values];
+      else Object.assign(held, { metrics: { ...values.metrics, ...held.metrics }, mayMatter: true });
+    }
     let released = 0;
     for (const [device, held] of this.#held) {
-      const waitMs = isCaughtUp ? Math.max(LATE.holdMs, waitOf(held)) : LATE.holdMsMax;
-      if (Math.abs(nowMs - held.heldMs) < waitMs) continue;
+      const waitedMs = Math.abs(nowMs - held.heldMs);
+      if (waitedMs < LATE.holdMs) continue;
+      // Only a longer hold is worth a write to the disk.
+      if (waitedMs < (isCaughtUp ? waitOf(held) : LATE.holdMsMax)) {
+        if (held.mayMatter && !this.#saved.has(device)) this.#options.onUnsaved();
+        continue;
+      }
       if (++released > RELEASED_PER_TICK) break;
       this.#held.delete(device);
-      yield this.#released(device, held);
+      if (this.#options.isAlone()) this.#rechecks.add(device, held);
+      yield [device, held];
     }
-    if (this.size !== size) this.#noteRemoved();
+    if (this.size !== size && this.#saved.size > 0) this.#options.onUnsaved();
   }
 
   /** Returns the values that may be evaluated at once. They also stay in the snapshot, since a stopping gateway's reports may not arrive. */
   stop(): DeviceValues[] {
     for (const [device, held] of this.#held) this.#interrupt(device, held);
     if (this.size > 0) this.#options.onUnsaved();
-    return [...this.#unconfirmed.ready(), ...this.#interrupted.ready()];
+    return this.#rechecks.ready();
   }
 
   /** The values for `restore`, oldest first for each device. */
   snapshot(): DeviceValues[] {
     const saved: DeviceValues[] = [];
-    for (const each of [this.#held, this.#interrupted, this.#unconfirmed])
+    for (const each of [this.#held, this.#rechecks])
       for (const [device, values] of each.entries()) {
         if (saved.length === SAVED_MAX) break;
         if ('mayMatter' in values && !values.mayMatter) continue;
         saved.push([device, { metrics: values.metrics, atMs: values.atMs }]);
       }
-    for (const [device] of saved) this.#options.saveLatest(device);
-    this.#hasSaved = saved.length > 0;
+    this.#saved = new Set(saved.map(([device]) => device));
+    for (const device of this.#saved) this.#options.saveLatest(device);
     return saved.reverse();
   }
 
   /** The restored values wait for the longest hold, so that the readings from the downtime can replace them. */
   restore(saved: readonly DeviceValues[]): void {
-    for (const [device, values] of saved) this.#interrupted.add(device, values, LATE.holdMsMax);
-    this.#hasSaved = saved.length > 0;
+    for (const [device, values] of saved) this.#rechecks.add(device, values, LATE.holdMsMax);
+    this.#saved = new Set(saved.map(([device]) => device));
   }
 
   #interrupt(device: string, held: Held): void {
     this.#held.delete(device);
-    this.#interrupted.add(device, held, waitOf(held));
+    this.#rechecks.add(device, held, waitOf(held));
   }
 
-  #released(device: string, values: Values): DeviceValues {
-    if (this.#options.isAlone()) this.#unconfirmed.add(device, values);
-    return [device, values];
-  }
-
-  #noteRemoved(): void {
-    if (this.#hasSaved) this.#options.onUnsaved();
+  #noteChanged(device: string): void {
+    if (this.#saved.has(device)) this.#options.onUnsaved();
   }
 }
 

@@ -133,6 +133,7 @@ export class Watcher {
     const row = (batch.shapes[index] as Shape).device;
     if (row.site !== site) return;
     const { device } = row;
+    this.waiting.noteReading(device);
     const tsMs = takenMsOf(batch, index);
     // Ignores the receive time of backfilled readings and replayed dead letters.
     const isReceived = !batch.has(index, FLAGS.history) && batch.has(index, FLAGS.live | FLAGS.fed);

@@ -62,6 +62,17 @@ it.each([
   expect(writtenAfter(1)['home/d1 =bat.battery']).toBe(scale);
 });
 
+it('writes a deferred number at the next flush if asked to', () => {
+  const { values, note, writtenAfter } = setUp(true);
+  note({ n: 1 });
+  writtenAfter(1);
+  note({ n: 2 });
+  for (const key of ['home/d1', 'home/unknown']) values.writeSoon(key);
+  expect(writtenAfter(1)).toMatchObject({ 'home/d1 =m.n': 2 });
+  note({ n: 3 });
+  expect(writtenAfter(5)).toEqual({});
+});
+
 it('defers the numbers of a device on a lone gateway, but not its first values or a change of state', () => {
   const { note, writtenAfter } = setUp(true);
   note({ n: 1, door: false });

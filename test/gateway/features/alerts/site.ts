@@ -71,6 +71,8 @@ export class Site {
   isPartitioned = false;
   /** The content of each gateway's alerts.json. */
   readonly disks = new Map<string, string>();
+  /** The devices whose live state a gateway has asked to save. */
+  readonly savedSoon = new Set<string>();
   problems: GatewayStatus['problems'];
   sites: (() => SiteContacts) | undefined;
   report: Partial<Report> = {};
@@ -331,7 +333,7 @@ export class Site {
       bridgeOf: (device) => device.split('.')[0],
       hasExternalKv: this.hasExternalKv,
       hasLogin: () => false,
-      saveLatest: () => {},
+      saveLatest: (device) => this.savedSoon.add(device),
       probes: {
         get: (device, field) => this.probes.get(`${device}/${field}`),
         set: (device, field, state) => this.probes.set(`${device}/${field}`, state),

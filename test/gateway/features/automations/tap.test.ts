@@ -47,6 +47,17 @@ describe.each([
   });
 });
 
+test('ignores a value that the shard’s next owner has seen replaced', async () => {
+  join();
+  site.send('tank', { level: true });
+  site.nodes.get(B).registry.remove('home', 'tank');
+  await site.pass(1_000);
+  site.update('tank', { metrics: { level: false }, lastSeenMs: site.clock.wallMs() });
+  await site.add({ when: 'level == true', devices: ['tank'] });
+  await readRules();
+  expect(site.toggles).toEqual([]);
+});
+
 describe('a button press', () => {
   const BUTTON = { when: 'action == single', devices: ['button'] };
 

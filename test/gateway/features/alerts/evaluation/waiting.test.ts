@@ -45,8 +45,8 @@ describe('a waiting value', () => {
     ['gives way to a reading from the downtime', 0, []],
   ])('%s after a crash', async (_, door, states) => {
     await add();
-    site.send('shed', { door: 1 }, { waitedMs: 90 * S });
-    await site.pass(S);
+    site.send('shed', { door: 1 }, { ageMs: 800 * S });
+    await site.pass(3 * S);
     await crash();
     site.boot(ONE);
     await site.pass(40 * S);
@@ -59,10 +59,10 @@ describe('a waiting value', () => {
   it('ends its alert after two crashes', async () => {
     await add();
     site.send('shed', { door: 1 });
-    await site.pass(100 * S);
-    site.send('shed', { door: 0 }, { waitedMs: 90 * S });
+    await site.pass(500 * S, S);
+    site.send('shed', { door: 0 }, { ageMs: 400 * S });
     for (const _ of [1, 2]) {
-      await site.pass(S);
+      await site.pass(3 * S);
       await crash();
       site.boot(ONE);
     }
@@ -70,14 +70,17 @@ describe('a waiting value', () => {
     expect(site.states).toEqual(['firing', 'resolved']);
   });
 
-  it('raises its alert after a restart without a quorum', async () => {
+  it('waits for a quorum after a restart, since another gateway may have a newer reading', async () => {
     await add();
-    site.send('shed', { door: 1 }, { waitedMs: 90 * S });
-    await site.pass(S);
+    site.send('shed', { door: 1 }, { ageMs: 800 * S });
+    await site.pass(3 * S);
     await crash();
     await site.kill(TWO);
     site.cutOff.add(ONE);
     site.boot(ONE);
+    await site.pass(80 * S);
+    expect(site.states).toEqual([]);
+    site.cutOff.clear();
     await site.pass(80 * S);
     expect(site.states).toEqual(['firing']);
   });
@@ -128,6 +131,27 @@ describe('a waiting value', () => {
     });
   });
 
+  it('leaves the disk once a newer reading has replaced it, and has the live state save that reading', async () => {
+    await add();
+    site.send('shed', { door: 1 }, { ageMs: 800 * S });
+    await site.pass(3 * S);
+    expect(site.savedSoon.delete('shed')).toBe(true);
+    site.send('shed', { door: 0 });
+    expect([...site.savedSoon]).toEqual(['shed']);
+    await site.pass(6 * S);
+    expect(saved().waiting).toBeUndefined();
+  });
+
+  it('leaves the disk with its device', async () => {
+    await add();
+    site.send('shed', { door: 1 }, { ageMs: 800 * S });
+    await site.pass(3 * S);
+    expect(saved().waiting).toHaveLength(1);
+    site.service.engine.watcher.drop('shed');
+    await site.pass(6 * S);
+    expect(saved().waiting).toBeUndefined();
+  });
+
   it('follows its device to a new name', async () => {
     await add();
     site.send('shed', { door: 1 }, { waitedMs: 90 * S });
@@ -156,9 +180,13 @@ describe('a waiting value', () => {
       site.send('shed', { temperature: 20 + reading / 10 });
       await site.pass(100 * S, S);
     }
+    site.report = { currentShards: [] };
+    await site.pass(2 * S);
     site.send('shed', { temperature: 40 }, { waitedMs: 70 * S });
-    await site.pass(S);
+    await site.pass(3 * S);
     await end();
+    expect(saved().waiting).toHaveLength(1);
+    site.report = {};
     await site.pass(3_600 * S, 5 * S);
     expect(site.sent.at(-1)).toMatchObject({ state: 'firing', isMissing: true });
     site.boot(ONE);
@@ -166,15 +194,18 @@ describe('a waiting value', () => {
     expect(site.sent.filter(({ isMissing }) => isMissing)).toMatchObject([{ state: 'firing' }]);
   });
 
-  it('is not written to the disk if it is normal, or if the site has no rules', async () => {
+  it('is not written to the disk if the site has no rules, if it is normal, or if its wait is short', async () => {
     site.send('shed', { door: 1 }, { waitedMs: 400 * S });
     await stop();
     expect(saved().waiting).toBeUndefined();
     site.boot(ONE);
     await add();
-    site.send('barn', { door: -1 }, { waitedMs: 90 * S, via: ONE });
-    await site.pass(S);
-    expect(saved().waiting).toBeUndefined();
+    site.send('barn', { door: -1 }, { ageMs: 400 * S });
+    site.send('attic', { door: 1 }, { waitedMs: 90 * S });
+    for (let step = 0; step < 10; step++) {
+      await site.pass(S / 2);
+      expect([saved(ONE).waiting, saved(TWO).waiting]).toEqual([undefined, undefined]);
+    }
   });
 
   it.each([1, 2, 3, 4])('gives an alert for each device whose last value breaches, seed %i', async (seed) => {
@@ -188,7 +219,7 @@ describe('a waiting value', () => {
       site.send(device, { door }, { ageMs: last.has(device) ? 0 : [0, 90 * S, 800 * S][random.below(3)], shard: 2 });
       last.set(device, door);
       // The file is saved at most every 5 s.
-      await site.pass(5_500);
+      await site.pass(8 * S);
       const event = random.below(4);
       if (event === 0) site.service.engine.watcher.forget(new Set([2]));
       else if (event < 3) await (event === 1 ? crash() : stop()).then(() => site.boot(ONE));
@@ -216,6 +247,8 @@ describe('Waiting', () => {
     const devices = waiting.snapshot().map(([device]) => device);
     expect(devices).toHaveLength(10_000);
     expect(devices).toContain('shed');
-    expect(latest.sort()).toEqual(devices.sort());
+    expect(latest.splice(0).sort()).toEqual(devices.sort());
+    for (const device of ['shed', 'd-10999']) waiting.noteReading(device);
+    expect(latest).toEqual(['shed']);
   });
 });
