@@ -71,6 +71,7 @@ export class Site {
   isPartitioned = false;
   /** The content of each gateway's alerts.json. */
   readonly disks = new Map<string, string>();
+  diskReadMs = 0;
   /** The devices whose live state a gateway has asked to save. */
   readonly savedSoon = new Set<string>();
   problems: GatewayStatus['problems'];
@@ -300,7 +301,10 @@ export class Site {
       random: seededRandom(`${name}-${++this.#boots}`),
       detector: () => detector,
       disk: {
-        load: async () => JSON.parse(this.disks.get(name) ?? 'null') ?? undefined,
+        load: async () => {
+          if (this.diskReadMs > 0) await delay(clock, this.diskReadMs);
+          return JSON.parse(this.disks.get(name) ?? 'null') ?? undefined;
+        },
         save: async (text) => {
           if (this.fullDisks.has(name)) throw new LatticeError('DISK_FULL', 'The disk is full.');
           this.disks.set(name, text);

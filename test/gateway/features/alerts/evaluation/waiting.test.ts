@@ -106,6 +106,7 @@ describe('a waiting value', () => {
     await add();
     await stop(TWO);
     const { records } = saved(TWO);
+    site.diskReadMs = S;
     site.cutOff.add(TWO);
     site.boot(TWO);
     site.send('shed', { door: 1 }, { via: TWO });
@@ -150,6 +151,16 @@ describe('a waiting value', () => {
     site.service.engine.watcher.drop('shed');
     await site.pass(6 * S);
     expect(saved().waiting).toBeUndefined();
+  });
+
+  it('is forgotten once the gateway has learned that the site has no rules', async () => {
+    await site.kill(TWO);
+    site.boot(TWO);
+    site.send('shed', { door: 1 }, { via: TWO });
+    const { waiting } = site.serviceOf(TWO).engine.watcher;
+    expect(waiting.size).toBe(1);
+    await site.pass(S);
+    expect(waiting.size).toBe(0);
   });
 
   it('follows its device to a new name', async () => {
