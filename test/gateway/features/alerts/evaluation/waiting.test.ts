@@ -106,10 +106,12 @@ describe('a waiting value', () => {
     await add();
     await stop(TWO);
     const { records } = saved(TWO);
-    site.diskReadMs = S;
+    site.diskReadMs = S / 2;
     site.cutOff.add(TWO);
     site.boot(TWO);
     site.send('shed', { door: 1 }, { via: TWO });
+    // An unsent event makes the stop wait, with its periodic tasks still running.
+    site.serviceOf(TWO).engine.announce({});
     await stop(TWO);
     expect(saved(TWO)).toMatchObject({ records, waiting: [['shed', { metrics: { door: 1 } }]] });
   });
