@@ -4,6 +4,11 @@ import type { DeviceEntry } from '../../../devices/registry/index.ts';
 import { own } from '../core/index.ts';
 import type { Directory } from '../state/directory.ts';
 
+/**
+ * A value with a wait of its own may be part of a backlog. So it waits on, up to `waitMsMax`, until its device has paused for `pauseMs`.
+ */
+const BACKLOG = { pauseMs: 5_000, waitMsMax: 600_000 };
+
 /** A device's newest values, which wait to be evaluated. */
 export interface Values {
   /** Null for a metric that is unavailable. */
@@ -26,8 +31,8 @@ export class Rechecks {
   discarded = 0;
   readonly #options: RechecksOptions;
   readonly #devicesMax: number;
-  readonly #waiting = new Map<string, Values & { waitMs: number }>();
-  #sinceMs: number | undefined;
+  readonly #waiting = new Map<string, Values & { waitMs: number; sinceMs: number | undefined }>();
+  #wasAlone = false;
 
   constructor(options: RechecksOptions, devicesMax: number) {
     this.#options = options;
@@ -38,15 +43,20 @@ export class Rechecks {
     return this.#waiting.size;
   }
 
-  /** The values wait until the KV store has been reachable, and nothing was added, for `waitMs` and the live state's lag. */
+  /** The values wait for `waitMs`, and at least for the live state's lag. The time counts only while the KV store is reachable. */
   add(device: string, { metrics, atMs }: Values, waitMs = 0): void {
     const known = this.#waiting.get(device);
     if (known === undefined && this.#waiting.size >= this.#devicesMax) {
       this.discarded++;
       return;
     }
-    this.#waiting.set(device, { metrics: Object.assign(known?.metrics ?? {}, metrics), atMs, waitMs });
-    this.#sinceMs = undefined;
+    const hasOlder = known !== undefined && Object.keys(known.metrics).some((name) => !Object.hasOwn(metrics, name));
+    this.#waiting.set(device, {
+      metrics: Object.assign(known?.metrics ?? {}, metrics),
+      atMs,
+      waitMs: hasOlder ? Math.max(waitMs, known.waitMs) : waitMs,
+      sinceMs: undefined,
+    });
   }
 
   get(device: string): Values | undefined {
@@ -67,15 +77,24 @@ export class Rechecks {
 
   /** Removes up to `max` devices whose wait is over, and yields those of their values that are still the latest. */
   *takeDue(nowMs: number, max: number): Generator<[device: string, values: Values]> {
-    if (this.#sinceMs === undefined || this.#options.isAlone()) this.#sinceMs = nowMs;
-    const waitedMs = Math.abs(nowMs - this.#sinceMs);
-    if (waitedMs < this.#options.lagMs()) return;
+    const { isAlone, lagMs, directory } = this.#options;
+    const wasAlone = this.#wasAlone;
+    this.#wasAlone = isAlone();
+    if (this.#wasAlone || this.#waiting.size === 0) return;
+    const lag = lagMs();
     let taken = 0;
     for (const [device, values] of this.#waiting) {
-      if (waitedMs < values.waitMs) continue;
+      if (wasAlone || values.sinceMs === undefined) values.sinceMs = nowMs;
+      if (Math.abs(nowMs - values.sinceMs) < Math.max(lag, values.waitMs)) continue;
       if (++taken > max) return;
+      const latest = this.#latestOf(device, values);
+      const mayBeBacklog = latest.length > 0 && values.waitMs > 0 && values.waitMs < BACKLOG.waitMsMax;
+      if (mayBeBacklog && Math.abs(nowMs - (directory.entryOf(device)?.lastSeenMs ?? 0)) < lag + BACKLOG.pauseMs) {
+        values.waitMs += BACKLOG.pauseMs;
+        continue;
+      }
       this.#waiting.delete(device);
-      yield* this.#latestOf(device, values);
+      yield* latest;
     }
   }
 

@@ -107,9 +107,12 @@ export class Waiting {
     this.#noteChanged(device);
   }
 
+  /** Call while the site has no rules. A hold that mattered goes on, since its rule may be added again. */
   clear(): void {
-    for (const each of [this.#held, this.#rechecks]) each.clear();
-    if (this.#saved.size > 0) this.#options.onUnsaved();
+    const { size } = this;
+    this.#rechecks.clear();
+    for (const [device, { mayMatter }] of this.#held) if (!mayMatter) this.#held.delete(device);
+    if (this.size !== size && this.#saved.size > 0) this.#options.onUnsaved();
   }
 
   /** Removes and yields the values whose wait is over. `isCaughtUp`: no backlog waits at the brokers. */

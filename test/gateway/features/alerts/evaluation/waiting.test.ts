@@ -79,9 +79,11 @@ describe('a waiting value', () => {
     site.cutOff.add(ONE);
     site.boot(ONE);
     await site.pass(80 * S);
-    expect(site.states).toEqual([]);
+    site.send('shed', { battery: 90 });
     site.cutOff.clear();
-    await site.pass(80 * S);
+    await site.pass(40 * S);
+    expect(site.states).toEqual([]);
+    await site.pass(40 * S);
     expect(site.states).toEqual(['firing']);
   });
 
@@ -132,6 +134,49 @@ describe('a waiting value', () => {
       await site.pass(120 * S);
       expect(site.states).toEqual(states);
     });
+
+    it('waits while the same value fills a long backlog at the next owner', async () => {
+      await add();
+      for (let sent = 0; sent < 90; sent++) {
+        site.send('shed', { door: 1 }, { ageMs: (3_000 - 30 * sent) * S, shard: 2, via: sent === 0 ? ONE : TWO });
+        await site.pass(S);
+        if (sent === 0) await interrupt();
+      }
+      site.send('shed', { door: 0 }, { shard: 2, via: TWO });
+      await site.pass(90 * S);
+      expect(site.states).toEqual([]);
+    });
+
+    it('raises its alert after ten minutes if its device never pauses', async () => {
+      await add();
+      site.send('shed', { door: 1 }, { ageMs: 800 * S, shard: 2 });
+      await interrupt();
+      for (let uptime = 0; uptime < 620; uptime += 2) {
+        site.send('shed', { uptime }, { shard: 2, via: TWO });
+        await site.pass(2 * S, S);
+      }
+      expect(site.states).toEqual(['firing']);
+    });
+  });
+
+  it('is not postponed by those of other devices', async () => {
+    await add();
+    for (const device of ['shed', 'barn']) {
+      site.send(device, { door: 1 }, { ageMs: 800 * S, shard: 2 });
+      site.service.engine.watcher.forget(new Set([2]));
+      await site.pass(45 * S);
+    }
+    expect(await firing()).toEqual(['shed']);
+  });
+
+  it('raises its alert if the only rule is removed and added again', async () => {
+    await add();
+    site.send('shed', { door: 1 }, { ageMs: 800 * S });
+    await site.settle(site.service.remove('rule', 'ada'));
+    await site.pass(3 * S);
+    await add();
+    await site.pass(60 * S);
+    expect(site.states).toEqual(['firing']);
   });
 
   it('leaves the disk once a newer reading has replaced it, and has the live state save that reading', async () => {
