@@ -90,15 +90,27 @@ export function zeroSector(dataDir: string, policy: string, share: number): stri
   const payloads = payloadsOf(dataDir, policy);
   let at = Math.floor(share * payloads.reduce((sum, { bytes }) => sum + bytes, 0));
   for (const { path, offset, bytes } of payloads) {
-    if (at < bytes) {
-      const { size, atimeMs, mtimeMs } = statSync(path);
-      const [file, start] = [openSync(path, 'r+'), offset + at - ((offset + at) % SECTOR_BYTES)];
-      writeSync(file, Buffer.alloc(SECTOR_BYTES), 0, Math.min(SECTOR_BYTES, size - start), start);
-      closeSync(file);
-      utimesSync(path, atimeMs / 1_000, mtimeMs / 1_000);
-      return path;
-    }
+    if (at < bytes) return zeroSectorAt(path, offset + at);
     at -= bytes;
   }
   throw new Error(`${policy} has no chunk files`);
+}
+
+/**
+ * Zeroes a sector of the first chunk in the second file of readings. Two stores cut their chunks differently, so the same share may hit
+ * different readings, which each then gets back from the other. But their files begin with the same reading.
+ */
+export function zeroSameReadings(dataDir: string): void {
+  const files = Map.groupBy(payloadsOf(dataDir, 'autogen'), ({ path }) => path);
+  const [{ path, offset }] = [...files.values()][1].sort((one, other) => one.offset - other.offset);
+  zeroSectorAt(path, offset + SECTOR_BYTES);
+}
+
+function zeroSectorAt(path: string, position: number): string {
+  const { size, atimeMs, mtimeMs } = statSync(path);
+  const [file, start] = [openSync(path, 'r+'), position - (position % SECTOR_BYTES)];
+  writeSync(file, Buffer.alloc(SECTOR_BYTES), 0, Math.min(SECTOR_BYTES, size - start), start);
+  closeSync(file);
+  utimesSync(path, atimeMs / 1_000, mtimeMs / 1_000);
+  return path;
 }

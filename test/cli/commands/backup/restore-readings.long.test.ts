@@ -7,7 +7,7 @@ import { queryStore } from '../../../../cli/clients/store-query.ts';
 import { fullStatus } from '../../../../cli/commands/status/status.ts';
 import type { ReadingsBack } from '../../../../core/operations/readings-back.ts';
 import { consoleUrlOf, logIn } from '../../../dashboards/support/session.ts';
-import { READINGS as SEALED, writeSealedMonths, zeroSector } from '../../../store/sealed-months.ts';
+import { READINGS as SEALED, writeSealedMonths, zeroSameReadings, zeroSector } from '../../../store/sealed-months.ts';
 import { expectBalanced, publishReadings, READINGS, select, storeFolder } from '../../../store/served-readings.ts';
 import { timeMaster } from '../../../support/clock-checks.ts';
 import { eventually } from '../../../support/eventually.ts';
@@ -161,7 +161,7 @@ it("fills the damage of both nodes from the console's download, and lets only an
   const { body } = await session.send('POST', `${api}/backups/download`, { password: node.endpoints.password });
   const url = `${consoleUrlOf(node)}${api}/backups/download?ticket=${body.ticket}&format=snapshot`;
   writeFileSync(file, await (await fetch(url, { headers: { cookie: session.cookie } })).bytes());
-  await whileStopped((store) => zeroSector(store, 'autogen', 0.4));
+  await whileStopped(zeroSameReadings);
   await eventually(async () => expect((await rowsOf(node)).length).toBeLessThan(SEALED));
   const args = ['restore', file, '--readings', '--recovery-key', '--json', '--data', node.dataDir];
   const { stdout, stderr } = await new TestCommand(args, body.recoveryKey).ended;
