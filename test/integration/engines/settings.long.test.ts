@@ -130,6 +130,9 @@ class Site {
   async undoHandover(): Promise<void> {
     const file = join(this.second.dataDir, 'gateway-2', versioned('shards.json'));
     const map = (await loadMap(file))!;
+    // If a node has also saved the other's departure, the maps differ already, and the epoch before is not that of the handover.
+    const other = (await loadMap(join(this.first.dataDir, 'gateway-1', versioned('shards.json'))))!;
+    if (other.epoch !== map.epoch) return;
     const moving = { owner: 'gateway-1', standBy: 'gateway-2', next: 'gateway-2' };
     const shards = map.shards.map((entry) => (entry.owner === 'gateway-2' ? moving : entry));
     if (shards.includes(moving)) await saveMap(file, { ...map, epoch: map.epoch - 1, shards });
