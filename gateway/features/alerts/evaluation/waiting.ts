@@ -102,7 +102,9 @@ export class Waiting {
     for (const each of [this.#rechecks, this.#held]) {
       const values = each.get(device);
       each.delete(device);
-      if (values !== undefined && newName !== undefined) this.#rechecks.add(newName, values, LATE.holdMsMax);
+      if (values === undefined || newName === undefined) continue;
+      this.#rechecks.add(newName, values, LATE.holdMsMax);
+      this.#options.onUnsaved();
     }
     this.#noteChanged(device);
   }
@@ -170,6 +172,7 @@ export class Waiting {
   #interrupt(device: string, held: Held): void {
     this.#held.delete(device);
     this.#rechecks.add(device, held, waitOf(held));
+    if (held.mayMatter) this.#options.onUnsaved();
   }
 
   #noteChanged(device: string): void {

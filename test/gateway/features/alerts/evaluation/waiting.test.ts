@@ -210,6 +210,40 @@ describe('a waiting value', () => {
     expect(waiting.size).toBe(0);
   });
 
+  it.each([
+    ['its shard has moved', () => site.service.engine.watcher.forget(new Set([2]))],
+    ['its device was renamed', () => site.service.engine.watcher.drop('shed', 'barn')],
+  ])('is saved once %s', async (_, interrupt) => {
+    await add();
+    site.send('shed', { door: 1 }, { ageMs: 800 * S, shard: 2 });
+    interrupt();
+    await site.pass(S);
+    expect(saved().waiting).toHaveLength(1);
+  });
+
+  it.each([
+    ['runs', async () => site.stepClock(-3_600 * S)],
+    [
+      'is down',
+      async () => {
+        await crash();
+        await site.kill(TWO);
+        site.stepClock(-3_600 * S);
+        site.boot(ONE);
+      },
+    ],
+  ])('raises and ends its alert if the clock steps back while the gateway %s', async (_, stepBack) => {
+    await add({ ...OPEN, forMs: 10 * S });
+    site.send('shed', { door: 1 }, { ageMs: 800 * S });
+    await site.pass(3 * S);
+    await stepBack();
+    await site.pass(90 * S);
+    expect(site.states).toEqual(['firing']);
+    site.send('shed', { door: 0 });
+    await site.pass(10 * S);
+    expect(site.states).toEqual(['firing', 'resolved']);
+  });
+
   it('follows its device to a new name', async () => {
     await add();
     site.send('shed', { door: 1 }, { waitedMs: 90 * S });
