@@ -1,4 +1,4 @@
-import { afterEach, expect } from 'vitest';
+import { expect } from 'vitest';
 import { ownLogin } from '../../../../core/auth/index.ts';
 import {
   type ExportRequest,
@@ -14,6 +14,7 @@ import { systemClock as clock } from '../../../../core/time/index.ts';
 import { ConsumptionJob, openStored, openTargets } from '../../../../gateway/features/consumption/index.ts';
 import type { Target } from '../../../../gateway/features/consumption/targets.ts';
 import { createStore, rollupMembers, storeTargetSchema } from '../../../../gateway/outputs/index.ts';
+import { cleanup } from '../../../broker/support/harness.ts';
 import { collect } from '../../../core/history/collect.ts';
 import { DAY_MS, type Reading, START_MS } from '../../../core/history/consumption/site.ts';
 import { SITE_KEY } from '../../../store/servers.ts';
@@ -22,20 +23,13 @@ export const DAYS = 50;
 export const LOGIN = ownLogin({ siteKey: SITE_KEY }, 'gateway', 'gateway-1');
 const FIELDS = ['amount', 'exported', 'doubtful', 'unknown'];
 
-const cleanups: (() => unknown)[] = [];
-afterEach(async () => {
-  for (const cleanup of cleanups.splice(0).reverse()) await cleanup();
-});
-
 export async function siteOn(server: { url: string; stop(): unknown }, target: object, timeZone: string) {
   const config = storeTargetSchema.parse({ url: server.url, timeoutMs: 120_000, ...target });
   const store = createStore(config, { clock });
   const victoria = config.driver === 'victoriametrics' ? new MetricsQlReader(config, { clock }) : undefined;
-  cleanups.push(
-    () => server.stop(),
-    () => store.close(),
-    () => victoria?.close(),
-  );
+  cleanup(() => server.stop());
+  cleanup(() => store.close());
+  cleanup(() => victoria?.close());
   await store.ensureDatabase();
   const periods = periodsOf('1d', timeZone);
   const startMs = periods.at(Date.now() - (DAYS + 2) * DAY_MS).fromMs;
@@ -157,7 +151,7 @@ export async function siteOn(server: { url: string; stop(): unknown }, target: o
     },
     async rollUp() {
       const [member] = rollupMembers(config, { clock });
-      cleanups.push(() => member!.close());
+      cleanup(() => member!.close());
       await member!.rollUp(() => ({
         database: 'lattice',
         nowMs: Date.now(),
