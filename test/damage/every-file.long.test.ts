@@ -68,7 +68,7 @@ function plan(): Start[] {
 /** Resolves with a description of the outcome. */
 async function check(node: TestMesh, mayLose: boolean): Promise<string> {
   const { valid, revoked } = recording;
-  await node.up();
+  await node.launch();
   expect(await accepted(node, revoked), 'revoked logins').toEqual([]);
   expect(await accepted(node, valid), 'valid logins').toEqual(valid.map(({ username }) => username));
   const reported = await eventually(
@@ -168,7 +168,7 @@ it('keeps alerts and backups working when a Raft record is damaged in both copie
     bytes[bytes.indexOf('Cold room')]! ^= 1;
     writeFileSync(path, bytes);
   }
-  await node.up();
+  await node.launch();
   await eventually(async () => expect(await lostData(node, recording)).toEqual(['labels']), SETTLE_MS, POLL_MS);
   const status = await lattice('status', '--data', node.dataDir);
   expect(status).toMatchObject({ code: 1, stdout: expect.stringMatching(/Lost: 1 of .*lattice gap ack damage/) });

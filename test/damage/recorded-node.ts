@@ -175,7 +175,7 @@ async function fill(node: TestMesh): Promise<Recording> {
 
   // Make the gateway think that it is short of disk space, so that it leaves the next readings in the broker's journal.
   node.configure({ ...SETTINGS, gateway: { buffer: { freeBytesMin: 2 ** 50 } } });
-  await node.up();
+  await node.launch();
   await eventually(async () => assert((await ask<GatewayStatus>(node, '/status')).buffer.refuses));
   await publishReadings(node, inJournal);
   data['readings in-journal'] = LEVELS;

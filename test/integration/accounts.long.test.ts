@@ -175,7 +175,7 @@ describe('accounts on two nodes', () => {
     const file = join(mesh.dataDir, 'secrets.json');
     const edited = readFileSync(file, 'utf8').replace(changed.password, 'edited by hand');
     for (const { dataDir } of nodes) writeFileSync(join(dataDir, 'secrets.json'), edited);
-    await Promise.all(nodes.map((node) => node.up()));
+    await Promise.all(nodes.map((node) => node.launch()));
     expect(mesh.endpoints.reader).toBeUndefined();
     for (const login of [added, { username: 'operator', password: 'edited by hand' }]) await expectUser(login, true);
     for (const login of [original, changed, original.reader as Login]) await expectUser(login, false);

@@ -159,7 +159,7 @@ it('rotates a `serve` site from a login context: an offline node catches up, and
   await offline.up();
   await eventually(async () => expect(await laptop.json('key status')).toMatchObject({ pending: [] }), 60_000, 500);
   // The stolen node may start before it learns of its removal, so accept either outcome and wait for it to exit.
-  await stolen.up().catch(() => {});
+  await stolen.launch().catch(() => {});
   await eventually(() => expect(runningNodes.has(stolen)).toBe(false), 60_000, 500);
   expect(await readState(stolen.dataDir)).toMatchObject({
     nodes: expect.arrayContaining([expect.objectContaining({ number: 2, isRemoved: true })]),

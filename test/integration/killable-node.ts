@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { freePortBase } from '../support/free-port.ts';
 import { TestNode } from '../support/in-process/index.ts';
 import { TestMesh } from '../support/mesh.ts';
+import { untilReady } from '../support/ready.ts';
 
 /** A node that runs in the test's process, except for the starts that are to end in SIGKILL. */
 export class KillableNode extends TestNode {
@@ -12,8 +13,14 @@ export class KillableNode extends TestNode {
   }
 
   /** Like `up`, in a process of its own, which does not follow a TestClock. */
-  spawn(...args: string[]): Promise<void> {
-    return TestMesh.prototype.up.apply(this, args);
+  async spawn(...args: string[]): Promise<void> {
+    await this.launchProcess(...args);
+    await untilReady(this.endpoints);
+  }
+
+  /** Like `launch`, in a process of its own. */
+  launchProcess(...args: string[]): Promise<void> {
+    return TestMesh.prototype.launch.apply(this, args);
   }
 
   override get pid(): number {

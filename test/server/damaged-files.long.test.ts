@@ -104,7 +104,7 @@ it('loses nothing to a flipped bit in the checkpoint, the secrets and every othe
     'node/node.json': '"version": ',
   };
   for (const name of [...files, 'broker-1/checkpoint']) flip(name, places[name]);
-  await node.up();
+  await node.launch();
   await expectAccess();
   await soon(async () => expect(files.map((name) => readFileSync(at(name), 'utf8'))).toEqual(before));
 
@@ -130,7 +130,7 @@ it('keeps a rotation whose journal segment is emptied, and reports the loss', as
   await expect.poll(copied).not.toEqual(before);
   await kill(node);
   truncateSync(at(`broker-1/journal/${segments().at(-1)}`));
-  await node.up();
+  await node.launch();
   await expectAccess();
   await expectStatus(1, 'JOURNAL_DAMAGED');
 });
@@ -141,7 +141,7 @@ it('keeps every account when the folder has no mirrors, as after an upgrade, and
   for (const name of [...names.filter((each) => each.endsWith('.mirror')), 'broker-1/accounts.json']) rmSync(at(name));
   flip('broker-1/checkpoint', 'accounts/plug');
   flip('secrets.json', '"siteKey": "');
-  await node.up();
+  await node.launch();
   await expectAccess();
   await expectStatus(1, 'checkpoint was damaged');
   await publishReading();

@@ -74,7 +74,7 @@ it('follows schedules and revocations after a start on a read-only disk, and run
   failing.disk.break('EROFS');
   heard.length = 0;
 
-  const started = failing.up();
+  const started = failing.launch();
   await soon(async () => expect(await mqttLogin(failing, removed)).toBe(4));
   await clock.advance(100_000, { stepMs: 2_000 });
   await subscribe();

@@ -327,7 +327,7 @@ it('sends the safe state and a message if it starts on a read-only disk, and run
   node.disk.break('EROFS');
   house.power = 'ON';
 
-  const started = node.up();
+  const started = node.launch();
   await soon(() => expect(house.power).toBe('OFF'));
   await soon(() =>
     expect(phone.notifications.map(({ summary }) => summary)).toEqual([expect.stringMatching(/read-only/)]),

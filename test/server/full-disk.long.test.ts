@@ -70,7 +70,7 @@ describe.skipIf(!isMounted)(
       await soon(async () => expect(await storedLevels(served)).toEqual(acknowledged));
       await (isKilled ? kill(served) : served.interrupt());
       fill();
-      await served.up();
+      await served.launch();
       expect(await mqttLogin(served, tank)).toBe(0);
       expect(await httpLogins(served, served.endpoints)).toEqual([200, 200, 200, 200]);
       expect(await storedLevels(served)).toEqual(acknowledged);

@@ -84,7 +84,7 @@ it.each(CASES.slice(0, sweep(2, CASES.length)))('recovers from a rollback of $na
   await rollBack();
 
   if (isAlone) await peer.interrupt();
-  const [first] = await Promise.all([firstRetained(node, 'heater/set'), node.up()]);
+  const [first] = await Promise.all([firstRetained(node, 'heater/set'), node.launch()]);
   expect(first).toEqual([isAlone ? 'ON' : 'OFF']);
   if (!isAlone) {
     expect(await received(node, 'pump/set', PUMP)).toEqual([]);
@@ -93,7 +93,7 @@ it.each(CASES.slice(0, sweep(2, CASES.length)))('recovers from a rollback of $na
   for (const level of [4, 5, 6]) await report(node, level);
   if (isAlone) {
     for (let nth = 0; nth < 30; nth++) await eventually(() => node.cli('kv put mode forked'));
-    await peer.up();
+    await peer.launch();
   }
   for (const each of nodes) await eventually(async () => expect(await each.cli('kv get mode')).toContain('new'));
   await eventually(() => node.cli('kv put written later'));

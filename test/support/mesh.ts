@@ -8,6 +8,7 @@ import { type Endpoints, endpointsSchema } from '../../core/local-mesh/index.ts'
 import { ENTRY } from './entry.ts';
 import { freePortBase } from './free-port.ts';
 import { type CommandResult, TestCommand } from './in-process/command.ts';
+import { untilReady } from './ready.ts';
 import { withSnapshot } from './startup-snapshot.ts';
 
 export { ENTRY, ROOT, SOURCE_ENTRY } from './entry.ts';
@@ -93,8 +94,14 @@ export class TestMesh {
     writeFileSync(join(this.dataDir, 'settings.yaml'), JSON.stringify(settings));
   }
 
-  /** Starts or restarts the mesh on the same data and ports. */
+  /** Starts or restarts the mesh on the same data and ports, and waits until its site is ready. A benchmark times that itself. */
   async up(...args: string[]): Promise<void> {
+    await this.launch(...args);
+    if (process.env['VITEST']) await untilReady(this.endpoints);
+  }
+
+  /** Like `up`, but waits only for the printed endpoints: for a site that cannot become ready, or a test of its first moments. */
+  async launch(...args: string[]): Promise<void> {
     const env = { ...process.env, ...this.env };
     const child = spawn(this.node, [this.entry, ...this.startArgs, ...args], {
       stdio: ['ignore', 'pipe', 'pipe'],

@@ -85,7 +85,7 @@ class Site {
   }
 
   /** Starts the second node, and uses its broker from the moment that its port opens. */
-  async startSecond(how: 'up' | 'spawn' = 'up', ...options: string[]): Promise<void> {
+  async startSecond(how: 'launch' | 'launchProcess' = 'launch', ...options: string[]): Promise<void> {
     const { first, second } = this;
     const port = second.portBase + first.broker(0).port - first.portBase;
     const early = { broker: () => ({ port }) } as unknown as TestMesh;
@@ -109,7 +109,7 @@ class Site {
   }
 
   async join(): Promise<void> {
-    await this.startSecond('up', '--join', (await json<{ token: string }>(this.first, 'token create')).token);
+    await this.startSecond('launch', '--join', (await json<{ token: string }>(this.first, 'token create')).token);
     await this.expectStored();
     await soon(async () => expect(await this.get(this.second, 2, '/automations')).toContain('cool'));
     await soon(async () => expect(await this.get(this.second, 2, '/alerts')).toContain('thaw'));
@@ -168,7 +168,7 @@ describe('settings on Raft', () => {
   it('apply on a node that was down when they changed', async () => {
     await site.second.interrupt();
     await site.revoke('gone-later');
-    await site.startSecond('spawn');
+    await site.startSecond('launchProcess');
     await site.expectStored();
   });
 
@@ -199,7 +199,7 @@ function engineTests(start: () => Promise<{ option: string; stop(): Promise<void
     await Promise.all([site.first.interrupt(), site.second.interrupt()]);
     await engine.stop();
     await site.undoHandover();
-    await Promise.all([site.first.up(), site.startSecond()]);
+    await Promise.all([site.first.launch(), site.startSecond()]);
     await site.expectStored();
     await site.expectAlertAndSwitch();
     const { agreement, alerts } = JSON.parse(await site.get(site.second, 2, '/status'));

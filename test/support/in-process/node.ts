@@ -27,7 +27,7 @@ export class TestNode extends TestMesh {
     return node;
   }
 
-  override async up(...args: string[]): Promise<void> {
+  override async launch(...args: string[]): Promise<void> {
     if (Object.keys(this.env).length > 0) throw new Error('A node with its own environment needs a TestMesh.');
     this.#running = new TestCommand([...this.startArgs, ...args]).on('stderr', (text) => {
       this.stderr += text;
