@@ -1,25 +1,15 @@
 import { X509Certificate } from 'node:crypto';
 import { existsSync } from 'node:fs';
-import { join } from 'node:path';
-import { stringify } from 'yaml';
-import { markAccountsPending } from '../core/accounts/index.ts';
 import { codeOf, LatticeError, messageOf } from '../core/errors/index.ts';
-import { writeFileAtomic } from '../core/files/index.ts';
-import {
-  loadSecrets,
-  type MeshNetwork,
-  type SavedEngines,
-  saveEngines,
-  saveSecrets,
-  siteDirOf,
-} from '../core/local-mesh/index.ts';
+import { hasCounts, loadSecrets, type MeshNetwork, type SavedEngines, siteDirOf } from '../core/local-mesh/index.ts';
 import { keyPinOf, pinnedTo } from '../core/net/links/index.ts';
 import { fingerprintOf, generateKeys, issueCertificate, readSiteAuthority } from '../core/tls/index.ts';
 import { nodeRequest } from './client.ts';
-import { type NodeState, nodeFile, saveCredentials, saveState } from './folder.ts';
+import { type NodeState, nodeFile, readState, saveCredentials, saveState } from './folder.ts';
 import { caSchema, joinResponseSchema, type OfflineNode, offlineNodesSchema } from './messages.ts';
 import { apiAddress, type NodeRecord, nodeName } from './roster.ts';
 import { hashOf, type JoinToken } from './tokens.ts';
+import { finishJoin, recordJoin } from './unfinished-join.ts';
 
 const JOIN_TIMEOUT_MS = 90_000;
 
@@ -33,7 +23,7 @@ export async function createSite(dataDir: string, planned: NodeState, site?: str
     node.number === planned.own ? { ...node, keyPin: keyPinOf(publicKey) } : node,
   );
   const state = { ...planned, nodes };
-  const authority = existsSync(nodeFile(dataDir, 'ca.crt'))
+  const authority = hasAuthority(dataDir)
     ? readSiteAuthority(siteDirOf(dataDir))
     : { caKey: generateKeys().privateKey };
   const name = nodeName({ number: state.own });
@@ -43,7 +33,13 @@ export async function createSite(dataDir: string, planned: NodeState, site?: str
   return state;
 }
 
-/** Enrols with the node that issued the token. Nothing is written unless it accepts; the private key never leaves this machine. */
+/** Releases up to 0.6.0 wrote a new CA's certificate before its key. Nobody trusts such a certificate in a folder that never ran. */
+function hasAuthority(dataDir: string): boolean {
+  const has = (name: string): boolean => existsSync(nodeFile(dataDir, name));
+  return has('ca.crt') && (has('ca.key') || hasCounts(dataDir));
+}
+
+/** Enrols with the node that issued the token. Nothing is kept unless it accepts; the private key never leaves this machine. */
 export async function joinSite(
   dataDir: string,
   token: JoinToken,
@@ -61,40 +57,28 @@ export async function joinSite(
   const offline = await nodeRequest(`https://${address}/v1/join/offline`, asking).catch(() => []);
   const isLikely = (node: OfflineNode): number => Number(node.address === apiAddress({ ...own, host }));
   const replace = await chooseReplaced?.(offline.sort((a, b) => isLikely(b) - isLikely(a)));
-  const {
-    cert,
-    caKey,
-    secrets,
-    settings,
-    engines = {},
-    ...site
-  } = await nodeRequest(`https://${address}/v1/join`, {
-    ...trust,
-    body: {
-      secret: token.secret,
-      publicKey,
-      node: { ...own, host },
-      store: wanted.store?.target?.url,
-      etcd: wanted.etcd?.endpoints,
-      zookeeper: wanted.zookeeper?.endpoints ?? [],
-      replace,
-      site: wantedSite ?? '',
-    },
-    schema: joinResponseSchema,
+  const body = {
+    secret: token.secret,
+    publicKey,
+    node: { ...own, host },
+    store: wanted.store?.target?.url,
+    etcd: wanted.etcd?.endpoints,
+    zookeeper: wanted.zookeeper?.endpoints ?? [],
+    replace,
+    site: wantedSite ?? '',
+  };
+  await recordJoin(dataDir, async () => {
+    const { engines = {}, ...response } = await nodeRequest(`https://${address}/v1/join`, {
+      ...trust,
+      body,
+      schema: joinResponseSchema,
+    });
+    // This node's etcd options override the site's, because certificate paths differ between machines.
+    const etcd = engines.etcd && { ...engines.etcd, ...wanted.etcd, prefix: engines.etcd.prefix };
+    return { ...response, engines: { ...engines, etcd }, ca, key, joinedWith: hashOf(token.secret), network };
   });
-  const state = { ...site, joinedWith: hashOf(token.secret) };
-  await saveCredentials(dataDir, { ca, caKey, cert, key });
-  await markAccountsPending(nodeFile(dataDir, ''));
-  const settingsFile = join(dataDir, 'settings.yaml');
-  if (Object.keys(settings).length > 0 && !existsSync(settingsFile))
-    await writeFileAtomic(settingsFile, stringify(settings));
-  // This node's etcd options override the site's, because certificate paths differ between machines.
-  const etcd = engines.etcd && { ...engines.etcd, ...wanted.etcd, prefix: engines.etcd.prefix };
-  if (engines.store ?? etcd ?? engines.zookeeper) await saveEngines(dataDir, { ...engines, etcd });
-  // Save the state first: after a crash, a folder with only the secrets would start a second site with the same key.
-  await saveState(dataDir, state);
-  await saveSecrets(dataDir, secrets);
-  return state;
+  await finishJoin(dataDir);
+  return (await readState(dataDir)) as NodeState;
 }
 
 /** Fetches the CA certificate over an unverified connection, which carries no secret, and checks it against the fingerprint. */

@@ -35,7 +35,8 @@ const stateSchema = z
   .refine(({ own, nodes }) => nodes.some(({ number }) => number === own), 'this node is not among the nodes');
 export type NodeState = z.infer<typeof stateSchema>;
 
-const CREDENTIAL_FILES = { ca: 'ca.crt', caKey: 'ca.key', cert: 'node.crt', key: 'node.key' };
+/** In the order of writing: the CA's certificate marks the CA as complete. */
+const CREDENTIAL_FILES = { caKey: 'ca.key', ca: 'ca.crt', cert: 'node.crt', key: 'node.key' };
 /** The node's certificates and private keys, as PEM text. */
 export type Credentials = Record<keyof typeof CREDENTIAL_FILES, string>;
 

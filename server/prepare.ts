@@ -7,6 +7,7 @@ import {
   checkPorts,
   checkSiteName,
   configFile,
+  hasCounts,
   LOOPBACK,
   loadSecrets,
   loadSettings,
@@ -35,6 +36,7 @@ import { refuse } from './refuse.ts';
 import { ROLES, type Role } from './roles.ts';
 import { activeNodes, mergeRosters, type NodeRecord, nodeName, portsOf, removedParts } from './roster.ts';
 import { decodeToken, hashOf, isLocalToken, type JoinToken } from './tokens.ts';
+import { checkNoJoinBegun, finishJoin, isJoinUnfinished } from './unfinished-join.ts';
 
 const ONE_OF_EACH: MeshCounts = { brokers: 1, gateways: 1, stores: 1 };
 
@@ -61,7 +63,9 @@ export async function prepareNode(
   choice: NodeChoice,
   warn: (text: string) => void = () => {},
 ): Promise<NodeSetup> {
-  const saved = await readState(dataDir);
+  await finishJoin(dataDir);
+  if (choice.join === undefined) checkNoJoinBegun(dataDir);
+  const saved = isJoinUnfinished(dataDir) ? undefined : await readState(dataDir);
   if (saved !== undefined) checkEnrolled(dataDir, saved);
   const token = choice.join === undefined ? undefined : unspentToken(dataDir, decodeToken(choice.join), saved);
   checkSiteName(dataDir, choice.site);
@@ -86,8 +90,11 @@ export async function prepareNode(
   }
   if (token === undefined) for (const note of await adoptEngines(dataDir, settings)) warn(note);
   if (token !== undefined) state = await joinSite(dataDir, token, own, network, settings.engines, choice);
-  else if (saved === undefined) state = await createSite(dataDir, state, choice.site);
-  else if (state !== saved) await saveState(dataDir, state);
+  else if (saved === undefined) {
+    // The options are saved no later than the node's state, so that a plain start after a power cut has them.
+    await saveNetwork(dataDir, network);
+    state = await createSite(dataDir, withAck(state, choice.ack, systemClock.wallMs()), choice.site);
+  } else if (state !== saved) await saveState(dataDir, state);
   if (token !== undefined && choice.floatingAddress !== undefined) {
     state = withFloating(state, choice, network);
     await saveState(dataDir, state);
@@ -95,10 +102,10 @@ export async function prepareNode(
   const chosen = withAck(state, choice.ack, systemClock.wallMs());
   if (chosen !== state) await saveState(dataDir, chosen);
   state = chosen;
-  // Records that the folder runs one process of each kind. Also does so if an earlier takeover of a `lattice up` folder was killed between
-  // saving the node's state and saving these process counts.
-  if (saved === undefined || (state.drainedBrokers && !isDeepStrictEqual(readCounts(dataDir), ONE_OF_EACH)))
-    await saveCounts(dataDir, ONE_OF_EACH);
+  // Records that the folder runs one process of each kind. Also does so if an earlier start ended between saving the node's state
+  // and saving these process counts.
+  const isCounted = state.drainedBrokers ? isDeepStrictEqual(readCounts(dataDir), ONE_OF_EACH) : hasCounts(dataDir);
+  if (saved === undefined || !isCounted) await saveCounts(dataDir, ONE_OF_EACH);
   await saveNetwork(dataDir, network);
   await repairSettings(dataDir, { warn: (_, message) => warn(message) });
   return { dataDir, network, settings: loadSettings(dataDir), state, secrets: await loadSecrets(dataDir) };
@@ -146,7 +153,7 @@ function withChoice(state: NodeState, choice: NodeChoice, { bindAddress }: MeshN
     );
   }
   if (isLoopback(bindAddress) && activeNodes(state.nodes).some((node) => node !== own && !isLoopback(node.host))) {
-    refuse(`With --listen ${bindAddress}, the other nodes could not reach this one.`);
+    refuse(`With --listen ${bindAddress}, the other nodes could not reach this one. Use --listen 0.0.0.0.`);
   }
   if (roles.join() === own.roles.join() && portBase === own.portBase) return state;
   const changed = { ...own, ...(portBase && { portBase }), roles, revision: own.revision + 1 };

@@ -20,7 +20,7 @@ const PART_FILES: Record<string, RegExp> = {
 const MESH_FILES: Record<string, RegExp> = {
   '.': /^(secrets\.json|engines\.json|mesh\.json|operator\.key)$/,
   config: /^((broker|gateway|store)(-\d+)?|console|shim)\.yaml$/,
-  node: /^(.+\.key|server(-rsa)?\.pem|(node|tokens|accounts)\.json)$/,
+  node: /^(.+\.key|server(-rsa)?\.pem|(node|join|tokens|accounts)\.json)$/,
   'audit-pending': /\.json$/,
 };
 /** Matches the suffix that a mirror or an interrupted write adds to a file's name. */

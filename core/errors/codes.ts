@@ -727,7 +727,7 @@ export const ERROR_CODES = {
   TOKEN_EXPIRED: { what: 'The join token has expired.', remedy: 'Create another with `lattice token create`.' },
   TOKEN_USED: {
     what: 'The join token has been used.',
-    remedy: 'Create one token for each node with `lattice token create`.',
+    remedy: 'Create a new token with `lattice token create`, for each node and for each repeated join.',
   },
   NODE_UNREACHABLE: {
     what: 'The API of a node did not respond.',

@@ -42,6 +42,7 @@ export { LOOPBACK, type Machine, type MeshNetwork, type NetworkChoice, thisMachi
 export { checkPorts, isPortFree } from './ports.ts';
 export {
   DEFAULT_COUNTS,
+  hasCounts,
   type MeshCounts,
   readCounts,
   saveCounts,

@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { z } from 'zod';
 import { errnoOf, LatticeError, messageOf } from '../errors/index.ts';
-import { readMirrored, writeMirrored } from '../files/index.ts';
+import { existsMirrored, readMirrored, writeMirrored } from '../files/index.ts';
 import { isTrialFolder } from '../trial/index.ts';
 
 /*
@@ -18,6 +18,11 @@ const countsSchema = z.strictObject({
 export type MeshCounts = z.infer<typeof countsSchema>;
 
 export const DEFAULT_COUNTS: MeshCounts = { brokers: 2, gateways: 3, stores: 1 };
+
+/** False until a first start, a join or a restore has filled the folder. */
+export function hasCounts(dataDir: string): boolean {
+  return existsMirrored(countsPath(dataDir));
+}
 
 /** Undefined before the first start. Throws CONFIG_UNREADABLE. */
 export function readCounts(dataDir: string): MeshCounts | undefined {

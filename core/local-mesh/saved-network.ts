@@ -25,7 +25,7 @@ export async function settleNetwork(
 }
 
 /** Saves the options rather than the resolved addresses, which may differ at the next start. */
-export async function saveNetwork(dataDir: string, { listen, advertise }: MeshNetwork): Promise<void> {
+export async function saveNetwork(dataDir: string, { listen, advertise }: z.infer<typeof savedSchema>): Promise<void> {
   const path = networkPath(dataDir);
   const text = `${JSON.stringify({ listen, advertise }, null, 2)}\n`;
   // Skip an unchanged file, so that a restart works on a full disk.

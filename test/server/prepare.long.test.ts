@@ -62,6 +62,7 @@ describe('preparing a node', () => {
     const [original, restored] = [folder, join(folder, 'restored')];
     const before = await prepareNode(original, { portBase });
     for (const name of ['ca', 'caKey'] as const) cpSync(credentialFile(original, name), credentialFile(restored, name));
+    cpSync(join(original, 'secrets.json'), join(restored, 'secrets.json'));
     const { state } = await prepareNode(restored, { portBase });
     expect(readCredential(restored, 'ca')).toBe(readCredential(original, 'ca'));
     expect(state.nodes.map(({ keyPin }) => keyPin)).toEqual([keyPinOf(readCredential(restored, 'cert'))]);

@@ -16,6 +16,7 @@ import { type NodeChoice, prepareNode } from '../../../server/prepare.ts';
 import { nodeName } from '../../../server/roster.ts';
 import { SiteNode } from '../../../server/site-node.ts';
 import { confineTrial } from '../../../server/trial.ts';
+import { hasSecrets } from '../../../server/unfinished-join.ts';
 import { startWatchdog, type Watchdog } from '../../../server/watchdog.ts';
 import { banner } from '../up/banner.ts';
 import { inDataFolder, waitForShutdown } from '../up/lifecycle.ts';
@@ -80,7 +81,7 @@ async function runNode(
 ): Promise<boolean> {
   // A restore from the console may have made it a trial copy since the process started.
   await confineTrial(dataDir);
-  const isJoining = options.join !== undefined && !existsSync(nodeFile(dataDir, 'node.json'));
+  const isJoining = options.join !== undefined && !hasSecrets(dataDir);
   let replaced: string | undefined;
   const chooseReplaced: NodeChoice['chooseReplaced'] = async (offline) => {
     replaced = await (await import('./replace.ts')).chooseReplaced(offline, options.replace);

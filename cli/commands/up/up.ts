@@ -21,6 +21,7 @@ import { isTrialFolder, trialRefusal } from '../../../core/trial/index.ts';
 import type { FaultName } from '../../../dashboards/console/model/faults.ts';
 import type { EngineOptions } from '../../../server/engines/options.ts';
 import { adoptEngines, withEngineOptions } from '../../../server/engines/settle.ts';
+import { checkNoJoinBegun } from '../../../server/unfinished-join.ts';
 import { gatewayDevices, gatewayStatus } from '../../clients/gateway-api.ts';
 import { deliveryLine } from '../../views/delivery-lines.ts';
 import { findingsOf } from '../status/findings.ts';
@@ -59,6 +60,7 @@ export async function up(options: UpOptions): Promise<number> {
 }
 
 async function runMesh(options: UpOptions, dataDir: string): Promise<number> {
+  checkNoJoinBegun(dataDir);
   if (isTrialFolder(dataDir)) throw trialRefusal('run as a demo; start it with `lattice serve`');
   const say = options.json ? () => {} : (line: string) => io().stdout.write(`${line}\n`);
   const tell = (line: string): void => {
