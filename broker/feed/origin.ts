@@ -111,6 +111,9 @@ export class FeedOrigin {
       }
       const offsets: Offsets =
         request.type === 'fetch' ? request.from : request.cursors.map((each) => [each.shard, each.offset]);
+      // The consumer may have read a copy's last records, which take effect here only once their confirmation arrives.
+      if (this.#options.runs && this.#isAhead(offsets))
+        await new Promise<void>((resolve) => this.#store.queue.after(resolve));
       if (!this.#checkEpoch(request, offsets))
         return { type: 'error', reason: 'epoch', detail: 'The journal has a new epoch.' };
       if (request.type === 'commit') return await this.#commit(consumer.site, request.cursors, request.mayDefer);
@@ -145,10 +148,14 @@ export class FeedOrigin {
    */
   #checkEpoch({ epoch, lineage }: Pick<FetchRequest, 'epoch' | 'lineage'>, offsets: Offsets): boolean {
     const { feed } = this.#store.state;
-    const isAhead = offsets.some((each) => each[1] > feed.received[each[0]]!);
     const own = { runs: this.#options.runs, end: Number.POSITIVE_INFINITY };
-    if (epoch === feed.epoch && (isAhead || isForked(lineage, own))) feed.epoch = undefined;
+    if (epoch === feed.epoch && (this.#isAhead(offsets) || isForked(lineage, own))) feed.epoch = undefined;
     return epoch === feed.epoch;
+  }
+
+  #isAhead(offsets: Offsets): boolean {
+    const { received } = this.#store.state.feed;
+    return offsets.some((each) => each[1] > received[each[0]]!);
   }
 
   #lineage(): Lineage | undefined {

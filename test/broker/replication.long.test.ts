@@ -4,7 +4,7 @@ import { pino } from 'pino';
 import { describe, expect, it } from 'vitest';
 import { openCopyFolder } from '../../broker/replication/index.ts';
 import { SWITCHES_TOPIC } from '../../core/protocol/automations/switch-list.ts';
-import type { BrokerHealth } from '../../core/protocol/index.ts';
+import { type BrokerHealth, shardOf } from '../../core/protocol/index.ts';
 import { systemClock } from '../../core/time/index.ts';
 import { adminAccount } from '../../gateway/admin/accounts.ts';
 import { filesWith, newKeyFile } from '../support/encryption.ts';
@@ -209,6 +209,20 @@ describe('ack: replicated', () => {
       proxy.reset();
     }
     for (const plug of plugs) await plug.next('closed');
+  });
+
+  it('keeps its epoch for a gateway that has read from a copy what the broker is still holding back', async () => {
+    const { brokers, proxies } = await startSite(2);
+    const [b1, b2] = brokers as [TestBroker, TestBroker];
+    const consumer = await Consumer.at(b1.port);
+    const { epoch } = await consumer.state();
+    const device = await PacketClient.open(b1.port);
+    for (const proxy of proxies) proxy.silence('fromTarget');
+    device.send(publishPacket(stateTopic(1), 'unconfirmed'));
+    await eventually(() => expect(filesWith(b2.dataDir, 'unconfirmed')).not.toEqual([]));
+    const cursors = [{ shard: shardOf('home', 'd1'), offset: 1, counts: { stored: 1 } }];
+    await consumer.ask('committed', { type: 'commit', origin: 'b1', epoch, cursors });
+    expect(await consumer.state()).toMatchObject({ epoch });
   });
 
   it('a draining broker sends a switch to a healthy one, and takes it only if it comes back', async () => {

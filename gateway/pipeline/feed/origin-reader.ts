@@ -133,9 +133,12 @@ export class OriginReader {
     }
     const journal = before?.epoch === state.epoch ? before : this.#open(state.epoch, before);
     const isBehind = state.shards.some(({ shard, received }) => received < (offsets[shard] ?? 0));
-    if ((journal === before && isBehind) || !followLineage(journal, state.lineage)) {
-      // The broker lacks records that we have seen, so it was restored. A fetch beyond its end makes it start a new epoch.
-      const from = state.shards.map(({ shard }): [number, number] => [shard, Number.MAX_SAFE_INTEGER]);
+    const isForked = !followLineage(journal, state.lineage);
+    if (isForked || (journal === before && isBehind)) {
+      // The broker lacks records that we have seen, so it was restored. A fetch beyond its end makes it start a new epoch. A replicated
+      // broker may only be holding back records that we read from its copy, so it gets our real offsets and decides itself.
+      const from = offsets.map((offset, shard): [number, number] => [shard, offset]);
+      if (isForked || state.copies === undefined) from[0] = [0, Number.MAX_SAFE_INTEGER];
       client.send({ type: 'fetch', origin: this.#origin, epoch: state.epoch, from, waitMs: 0 });
       return undefined;
     }

@@ -107,6 +107,22 @@ it('reads the longest copy of an unreachable broker, and nothing again when it r
   expect(brokers.get('b1')?.cursor).toMatchObject({ offset: 6, counts: { stored: 6 } });
 });
 
+it('does not take a broker for restored while it holds back a message that its copy had', async () => {
+  const { brokers, copies, taken, pass, status } = await startSite(['b2', 'b3']);
+  brokers.delete('b1');
+  copies.set('b2', journalOf('e1', 5)).set('b3', journalOf('e1', 5));
+  await pass(5);
+  const [before, after] = [journalOf('e1', 4), journalOf('e1', 5)];
+  // A fetch waits until the broker has heard from a holder, and the fifth message has taken effect.
+  const answer = (request: FeedRequest): FeedResult =>
+    (request.type === 'fetch' ? brokers.set('b1', after) && after : before).answer(request);
+  brokers.set('b1', Object.assign(new TestOrigin(), { answer }));
+  await pass(5);
+  expect(after).toMatchObject({ epoch: 'e1', cursor: { offset: 5 } });
+  expect(status()).toMatchObject({ counts: { received: 5, stored: 5 }, unknown: false, gaps: [] });
+  expect(taken).toEqual(offsets(5));
+});
+
 it('records a gap while a holder is missing, and withdraws it once its copy is read', async () => {
   const { brokers, copies, taken, delivery, pass, status } = await startSite(['b2', 'b3']);
   brokers.set('b1', journalOf('wiped', 0)).delete('b3');
