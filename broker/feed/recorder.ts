@@ -1,4 +1,5 @@
 import { generate } from 'mqtt-packet';
+import { codeOf } from '../../core/errors/index.ts';
 import { type InputRouter, isAnnounceable } from '../../core/inputs/index.ts';
 import { deviceId, filterMatches, MESH_ROOT, plainAccount, shardOf, shardOfTopic } from '../../core/protocol/index.ts';
 import type { Clock, Timer } from '../../core/time/index.ts';
@@ -8,6 +9,7 @@ import {
   BATCH_BYTES_MAX,
   BATCH_MESSAGES_MAX,
   NO_SHARD,
+  type PublishRecord,
   type Receipt,
   type ReceiptContext,
   ReceiptsWriter,
@@ -126,10 +128,14 @@ export class FeedRecorder {
   record({ topic, payload, properties, marks }: VolatileMessage, account: string): Receipt | undefined {
     const receipt = this.receiptOf(topic, account);
     if (receipt === undefined) return undefined;
-    const packet = generate({ cmd: 'publish', topic, payload, qos: 0, retain: false, dup: false });
     const ordered = this.bridgedOrder.propertiesOf({ topic, properties, path: marks?.path }, receipt);
-    this.recordPacket(packet, 0, packet.length, receipt.shard, withProperties(receipt, ordered));
+    this.#recordMessage(topic, payload, receipt, ordered);
     return receipt;
+  }
+
+  #recordMessage(topic: string, payload: Buffer, receipt: Receipt, properties: PublishRecord['properties']): void {
+    const packet = generate({ cmd: 'publish', topic, payload, qos: 0, retain: false, dup: false });
+    this.recordPacket(packet, 0, packet.length, receipt.shard, withProperties(receipt, properties));
   }
 
   recordPacket(bytes: Buffer, start: number, end: number, shard: number, context: ReceiptContext): void {
@@ -184,8 +190,9 @@ export class FeedRecorder {
       (error) => {
         onRefused(error, writer.count);
         this.noteUnwritten(record);
-        for (const shard of shardsOf(record)) this.noteLost(shard, 1);
+        for (const shard of shardsOf(record)) this.#noteLost(shard, 1);
       },
+      0,
     );
   }
 
@@ -194,8 +201,15 @@ export class FeedRecorder {
     if (this.#options.store.refusal === undefined) this.#options.refused.add(record);
   }
 
+  /** Takes a QoS 0 message whose own record was not written. A broker that is only cut off still journals it for the feed. */
+  noteFailed({ topic, payload, properties, receipt }: PublishRecord, error: unknown): void {
+    if (receipt === undefined || receipt.shard === NO_SHARD) return;
+    if (codeOf(error) === 'BROKER_CUT_OFF') this.#recordMessage(topic, payload, receipt, properties);
+    else this.#noteLost(receipt.shard, 1);
+  }
+
   /** Counts messages that the disk refused and that their publishers will not retry. */
-  noteLost(shard: number, count: number): void {
+  #noteLost(shard: number, count: number): void {
     if (shard === NO_SHARD || this.#isStopped) return;
     this.#lost ??= zeroPerShard();
     this.#lost[shard]! += count;
@@ -209,7 +223,7 @@ export class FeedRecorder {
     this.#lost = undefined;
     if (counts === undefined) return;
     this.#options.store.commit({ kind: 'feedLoss', counts }).catch(() => {
-      for (const [shard, count] of counts.entries()) this.noteLost(shard, count);
+      for (const [shard, count] of counts.entries()) this.#noteLost(shard, count);
     });
   }
 }

@@ -1,3 +1,4 @@
+import { once } from 'node:events';
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { pino } from 'pino';
@@ -209,6 +210,32 @@ describe('ack: replicated', () => {
       proxy.reset();
     }
     for (const plug of plugs) await plug.next('closed');
+  });
+
+  it('a broker that is cut off still journals QoS 0 readings, so that the feed has no gap', async () => {
+    const { brokers, proxies } = await startSite(3);
+    const b1 = brokers[0] as TestBroker;
+    for (const proxy of proxies) proxy.stall();
+    await eventually(() => expect(b1.broker.unavailableReason()).toMatch(/b2 is unreachable, b3 is unreachable/));
+    const { mqtt } = await connect(b1.port);
+    await mqtt.subscribeAsync('last');
+    // The first message on a topic goes through Aedes, later ones take the fast path.
+    for (const payload of ['first', 'second', 'retained'])
+      await mqtt.publishAsync(stateTopic(1), payload, { retain: payload === 'retained' });
+    await Promise.all([once(mqtt as never, 'message'), mqtt.publishAsync('last', '')]);
+
+    for (const proxy of proxies) {
+      proxy.mend();
+      proxy.reset();
+    }
+    await eventually(() => expect(b1.broker.unavailableReason()).toBeUndefined());
+    const consumer = await Consumer.at(b1.port);
+    const { payloads, lost } = await eventually(async () => {
+      const drained = await consumer.drain();
+      expect(drained.payloads.length + drained.lost).toBe(3);
+      return drained;
+    });
+    expect({ payloads, lost }).toEqual({ payloads: ['first', 'second', 'retained'], lost: 0 });
   });
 
   it('keeps its epoch for a gateway that has read from a copy what the broker is still holding back', async () => {

@@ -381,7 +381,7 @@ export class Ingress {
     };
     const failed = (error: unknown): void => {
       settle();
-      if (packet.qos === 0) this.#options.recorder.noteLost(record.receipt?.shard ?? NO_SHARD, 1);
+      if (packet.qos === 0) this.#options.recorder.noteFailed(record, error);
       observer.journalRefused(connection, error, packet.topic);
       this.#noteUnwritten(connection, packet, record);
       this.#hold(packet, error, done);

@@ -95,7 +95,7 @@ export class BrokerStore {
   fault: string | undefined;
   /** Called when a write fails, before its own callback. */
   onFault: (error: unknown) => void = () => {};
-  /** While set, every write fails with this error. */
+  /** While set, every write fails with this error, except QoS 0 packets for the feed. */
   refusal: LatticeError | undefined;
   /** Called synchronously when a record of local messages is applied, except for fast-path batches. */
   onPublished: (position: number, record: PublishRecord | BatchRecord) => void = () => {};
@@ -227,15 +227,20 @@ export class BrokerStore {
 
   /**
    * Commits an already encoded record (state/receipts.ts). `onCommitted` must apply it to the state synchronously, and the bytes
-   * must not change until then.
+   * must not change until then. `refusal` does not apply to QoS 0 packets, since nobody is promised a second copy of them.
    */
-  commitPackets(encoded: Buffer, onCommitted: (position: number) => void, onFailed: (error: unknown) => void): void {
+  commitPackets(
+    encoded: Buffer,
+    onCommitted: (position: number) => void,
+    onFailed: (error: unknown) => void,
+    qos: 0 | 1 = 1,
+  ): void {
     const count = (position: number): void => {
       const shards = shardsOf(encoded);
       for (let index = 0; index < shards.length; index++) this.state.feed.count(shards[index] as number);
       onCommitted(position);
     };
-    this.#append(encoded, count, onFailed);
+    this.#append(encoded, count, onFailed, qos > 0);
   }
 
   /** Deletes the segments not needed by recovery, the links or the feed (from `feedPosition` on). */
@@ -288,12 +293,17 @@ export class BrokerStore {
     await this.log.close();
   }
 
-  #append(encoded: Buffer, onCommitted: (position: number) => void, onFailed: (error: unknown) => void): void {
+  #append(
+    encoded: Buffer,
+    onCommitted: (position: number) => void,
+    onFailed: (error: unknown) => void,
+    mayRefuse = true,
+  ): void {
     this.#deferred.flush();
     this.flushDeferred();
     this.#recordAcks();
     const { refusal } = this;
-    if (refusal !== undefined) {
+    if (refusal !== undefined && mayRefuse) {
       this.queue.after(() => onFailed(refusal));
       return;
     }
