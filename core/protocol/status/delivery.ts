@@ -30,6 +30,8 @@ const shardSchema = z.object({
   offsets: z.object({ settled: count, end: count }),
   /** The stored readings that have a sequence number, and how many of those may be retries. */
   numbered: z.object({ stored: count, uncertain: count }).optional(),
+  /** The stored readings that only their timestamp identifies, and that may be retries. Absent if there are none. */
+  suspect: count.optional(),
   /**
    * An upper bound on the stored readings without a sequence number that may be counted twice, because this journal took over their
    * messages from the broker's previous journal, as after a rollback.
@@ -100,8 +102,8 @@ export interface MeshDelivery extends Omit<DeliveryStatus, 'replayed' | 'distinc
   /** Whether a journal is lost or unreachable and not `recovered`, so that more may have been received than `counts` says. */
   unknown: boolean;
   /**
-   * Device retries that `counts` includes under `stored` instead of `duplicates`. An upper bound if gateways have lost their
-   * record of seen sequence numbers, or have read a rolled-back journal again.
+   * Device retries that `counts` includes under `stored` instead of `duplicates`. An upper bound for readings without
+   * sequence numbers, if gateways have lost their record of seen sequence numbers, or if they have read a rolled-back journal again.
    */
   storedRetries: number;
 }
@@ -136,7 +138,7 @@ export function meshDelivery(statuses: readonly { delivery?: DeliveryStatus | un
   return {
     counts,
     unknown,
-    storedRetries: storedRetries(journals, views) + recounted(journals),
+    storedRetries: storedRetries(journals, views) + suspects(journals) + recounted(journals),
     origins,
     devices,
     gaps,
@@ -157,6 +159,22 @@ function storedRetries(journals: readonly OriginDelivery[], views: readonly Deli
     retries += Math.max(0, Math.min(sum('stored') - distinct, sum('uncertain')));
   }
   return retries;
+}
+
+/**
+ * An upper bound on the retries among the readings without sequence numbers. The suspects in one journal differ from each other, so a
+ * shard has at least that many points.
+ */
+function suspects(journals: readonly OriginDelivery[]): number {
+  const partitions = journals.flatMap(({ shards = [] }) => shards);
+  let total = 0;
+  for (const parts of Map.groupBy(partitions, (each) => each.shard).values()) {
+    const { stored, overwritten } = sumDelivery(parts);
+    const each = parts.map(({ suspect = 0 }) => suspect);
+    const all = each.reduce((sum, suspect) => sum + suspect, 0);
+    total += Math.max(0, Math.min(all, stored - overwritten - Math.max(...each)));
+  }
+  return total;
 }
 
 /**

@@ -75,6 +75,7 @@ export class Delivery {
       counts[outcome]++;
       counts.overwritten = Math.min(counts.overwritten, counts.stored);
       if (isPlain) counts.plain--;
+      counts.suspect = Math.min(counts.suspect, counts.plain);
       if (outcome === 'rejected') this.#storeRejected++;
       return true;
     }
@@ -230,7 +231,7 @@ function originOf(journal: Journal, owns: (shard: number) => boolean, isContinue
   const recovery = state !== 'up' && (hasCopies || isRecovered) && { recovered: isRecovered };
   const shards = partitions.flatMap((partition) => {
     const { shard, settledOffset, received, carried } = partition;
-    const { counts, unread, numbered } = partition.totals(owns(shard));
+    const { counts, unread, numbered, suspect } = partition.totals(owns(shard));
     if (!isReadable(journal)) {
       counts.queued -= unread;
       // If the broker's journal was rolled back and continues under a new epoch id (`isContinued`), its unread messages do not count as
@@ -239,7 +240,8 @@ function originOf(journal: Journal, owns: (shard: number) => boolean, isContinue
       else counts.dropped += unread;
     }
     const offsets = { settled: settledOffset, end: received };
-    return received + counts.received === 0 ? [] : [{ shard, counts, offsets, numbered, carried }];
+    if (received + counts.received === 0) return [];
+    return { shard, counts, offsets, numbered, carried, ...(suspect > 0 && { suspect }) };
   });
   return { broker, incarnation: epoch, state, ...recovery, counts: sumDelivery(shards), shards };
 }

@@ -41,11 +41,16 @@ export interface Journal {
   caughtUpMs: number | undefined;
   /** When a long poll of an in-process journal ended or will time out. A new message ends the poll at once. */
   polledMs?: number;
+  /** Until when this process read the journal's messages as they arrived; Infinity while it does. */
+  followedMs?: number;
   readonly partitions: readonly Partition[];
 }
 
 /** A journal counts as caught up for this long after it was read to the end: two long polls of another node's idle feed. */
 const CAUGHT_UP_MS = 12_000;
+
+/** A device that loses its broker is assumed to retry at another within this time. */
+const FAILOVER_MS = 300_000;
 
 export function isCaughtUp({ caughtUpMs = 0, polledMs = 0 }: Journal, nowMs: number): boolean {
   return nowMs - Math.max(caughtUpMs, polledMs) < CAUGHT_UP_MS;
@@ -120,6 +125,21 @@ export class Journals {
   partitions(shard?: number): Partition[] {
     if (shard !== undefined) return this.all.map(({ partitions }) => partitions[shard] as Partition);
     return ([] as Partition[]).concat(...this.all.map(({ partitions }) => partitions));
+  }
+
+  /** The highest timestamp among a shard's counted readings that this process did not decode, or has forgotten. */
+  unseenMs(shard: number): number {
+    return Math.max(...this.partitions(shard).map(({ unseenMs }) => unseenMs));
+  }
+
+  /**
+   * Whether another journal may hold the originals of retries that arrive now. This process has not read them, and another gateway may
+   * count them. `startMs` stands for the time at which it lost a journal that it has never followed.
+   */
+  hasUnreadBeside(own: Journal, nowMs: number, startMs: number): boolean {
+    const isUnread = ({ followedMs = startMs }: Journal): boolean =>
+      Number.isFinite(followedMs) && nowMs - followedMs < FAILOVER_MS;
+    return this.all.some((each) => each !== own && isReadable(each) && isUnread(each));
   }
 
   /** For each live journal, the offset below which the dedup index may already have the shard's readings. */

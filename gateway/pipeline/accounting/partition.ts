@@ -14,6 +14,10 @@ const OUTCOMES = [
   'plain',
   /** Readings with a sequence number that may be counted twice: by another gateway too, or by this one before a restart. */
   'uncertain',
+  /** `plain` readings that count as new points, but may be a device's retries. */
+  'suspect',
+  /** Not a sum: the highest timestamp among the readings that only their timestamp identifies. */
+  'newestMs',
   /**
    * A journal offset, set by the broker when it starts a new epoch (generation) of its journal, as after a rollback. The messages below
    * this offset were carried over from the previous epoch.
@@ -34,6 +38,8 @@ function noOutcomes(): Outcomes {
     overwritten: 0,
     plain: 0,
     uncertain: 0,
+    suspect: 0,
+    newestMs: 0,
     carriedEnd: 0,
     carried: 0,
   };
@@ -42,6 +48,7 @@ function noOutcomes(): Outcomes {
 function sum(...parts: Record<string, number>[]): Outcomes {
   const total = noOutcomes();
   for (const part of parts) for (const name of OUTCOMES) total[name] += part[name] ?? 0;
+  total.newestMs = parts.reduce((newestMs, part) => Math.max(newestMs, part['newestMs'] ?? 0), 0);
   return total;
 }
 
@@ -89,6 +96,8 @@ export class Partition {
   replayEnd = 0;
   /** Messages below this offset arrived while another gateway owned the shard. */
   inheritedEnd = 0;
+  /** The highest timestamp among the counted readings that this process did not decode, or has forgotten. */
+  unseenMs = 0;
   #oldest = 0;
   #committed: Cursor = { offset: 0, counts: noOutcomes() };
   #settled = this.#committed;
@@ -101,6 +110,7 @@ export class Partition {
     this.replayEnd = saved.replayEnd;
     this.#settled = { offset: saved.offset, counts: sum(saved.counts) };
     this.#pending = saved.pending.map((stretch) => ({ ...stretch, counts: sum(stretch.counts) }));
+    this.noteForgotten();
   }
 
   /** The next offset to fetch. */
@@ -137,6 +147,12 @@ export class Partition {
     if (this.replayEnd === UNKNOWN_END) this.replayEnd = this.received;
     this.#oldest = oldest;
     this.#committed = { offset, counts: sum(counts) };
+    if (this.isOvertaken) this.noteForgotten();
+  }
+
+  /** Call when the gateway may not remember the timestamps of all readings that are counted so far. */
+  noteForgotten(): void {
+    this.unseenMs = sum(...[this.#committed, this.#settled, ...this.#pending].map(({ counts }) => counts)).newestMs;
   }
 
   /** Advances past the messages that other gateways have committed. Do not call it while a batch is being fetched or appended. */
@@ -211,6 +227,7 @@ export class Partition {
     plain: number;
     plainQueued: number;
     numbered: { stored: number; uncertain: number };
+    suspect: number;
   } {
     const { cursor, pending } = this.#best();
     const waiting = sum(...pending.map(({ counts }) => counts));
@@ -218,14 +235,14 @@ export class Partition {
     const { offset } = pending.at(-1) ?? cursor;
     const skipped = isOwner ? Math.max(0, this.#oldest - offset) : 0;
     const unread = Math.max(0, this.received - offset - skipped);
-    const { stored, overwritten, plain, uncertain } = cursor.counts;
+    const { stored, overwritten, plain, uncertain, suspect } = cursor.counts;
     const { duplicates, rejected } = all;
     const [lost, queued] = [all.lost + skipped, waiting.stored + unread];
     const dropped = all.dropped + lost;
     const received = stored + queued + duplicates + rejected + dropped;
     const counts = { received, stored, queued, duplicates, rejected, dropped, overwritten };
     const numbered = { stored: stored - plain, uncertain };
-    return { counts, lost, unread, plain: all.plain, plainQueued: waiting.plain, numbered };
+    return { counts, lost, unread, plain: all.plain, plainQueued: waiting.plain, numbered, suspect };
   }
 
   /** A restart reads the batches that end beyond the buffer position `until` again. */

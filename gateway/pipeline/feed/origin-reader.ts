@@ -56,6 +56,7 @@ export class OriginReader {
   /** By shard: when this reader last resumed from a committed cursor instead of its own position, as after a failover. */
   readonly #resumedMs = new Map<number, number>();
   readonly #live: LiveReader;
+  readonly #startMs: number;
   /** Where the batch that is being ingested begins. */
   #ingesting: Parameters<LiveReader['readAhead']> | undefined;
   #interrupted = new AbortController();
@@ -67,6 +68,7 @@ export class OriginReader {
     this.#origin = origin;
     this.#options = options;
     this.#live = new LiveReader(origin, options);
+    this.#startMs = options.clock.wallMs();
   }
 
   /**
@@ -84,6 +86,13 @@ export class OriginReader {
     for (const shard of gained) this.#gained.add(shard);
     if (this.#gained.size > 0) this.#live.rewind();
     this.#interrupted.abort();
+    this.#noteUnfollowed();
+  }
+
+  #noteUnfollowed(): void {
+    const { delivery, clock } = this.#options;
+    for (const journal of delivery.journals.all)
+      if (journal.broker === this.#origin && journal.followedMs === Infinity) journal.followedMs = clock.wallMs();
   }
 
   /** Ends after `stopped` has aborted and `interrupt` was called. Never rejects. */
@@ -99,6 +108,7 @@ export class OriginReader {
         const why = { origin: this.#origin, code: codeOf(error), reason: messageOf(error) };
         if (!stopped.aborted) log.error(why, 'failed to ingest a batch; retrying');
       }
+      this.#noteUnfollowed();
       await delay(clock, this.#retryMs, signal);
       this.#retryMs = Math.min(RETRY_MS.max, 2 * this.#retryMs);
     }
@@ -176,6 +186,7 @@ export class OriginReader {
     let hasMore = owned.some(({ received, offset }) => received > offset);
     while (!signal.aborted) {
       for (const partition of owned) this.#catchUp(partition);
+      if (!hasMore && journal.state === 'up') journal.followedMs = Infinity;
       const from = owned.map(({ shard, offset }): [number, number] => [shard, offset]);
       const isLocal = client.localOrigin === this.#origin;
       const waitMs = isLocal ? FEED_WAIT_MS_MAX : WAIT_MS;
@@ -235,6 +246,7 @@ export class OriginReader {
     if (this.#gained.has(partition.shard)) this.#resumedMs.delete(partition.shard);
     this.#catchUp(partition);
     if (!this.#gained.delete(partition.shard)) return;
+    partition.noteForgotten();
     partition.inheritedEnd = partition.received;
     this.#options.onInherited(partition.received - partition.offset);
   }
@@ -250,8 +262,9 @@ export class OriginReader {
   }
 
   async #ingest(journal: Journal, batch: Batch, stopped: AbortSignal): Promise<void> {
-    const { intake, buffer, clock } = this.#options;
+    const { intake, buffer, clock, delivery } = this.#options;
     this.#live.noteRules(batch);
+    const hasUnread = delivery.journals.hasUnreadBeside(journal, clock.wallMs(), this.#startMs);
     const shards: (ShardProgress & { stretch: Stretch })[] = [];
     for (const { shard, next, lost } of batch.advances) {
       const partition = journal.partitions[shard] as Partition;
@@ -264,6 +277,7 @@ export class OriginReader {
         replayEnd,
         inheritedEnd,
         resumedMs: this.#resumedMs.get(shard),
+        unseenMs: hasUnread ? Infinity : delivery.journals.unseenMs(shard),
       };
     }
     const { messages, eras } = batch;

@@ -2,10 +2,10 @@ import { type ClockEra, type StampedReading, shardOf } from '../../../core/proto
 import { FLAGS, NONE, ReadingBatch, type Shape, type Stage } from '../../series/index.ts';
 import type { Outcomes } from '../accounting/index.ts';
 import { type EditFilter, NO_EDITS } from '../edit-filter.ts';
-import { Classifier, isBeyondMemory, isTracked, type Verdict } from './classifier.ts';
+import { arrivesLikeRetry, Classifier, isBeyondMemory, isTracked, type Verdict } from './classifier.ts';
 import type { Arrival, Decoded, DecodedMessage, DecoderOptions, Source } from './decoder-types.ts';
 
-type Counting = Pick<Arrival, 'counts' | 'resumedMs'>;
+type Counting = Pick<Arrival, 'counts' | 'resumedMs' | 'unseenMs'>;
 
 const NO_STAGES: readonly Stage[] = [];
 
@@ -23,6 +23,8 @@ export class BatchBuilder {
   readonly #edits: EditFilter;
   /** The batch's readings below this index have been passed to the device registry. */
   #noted = 0;
+  /** The broker whose feed brought the batch. */
+  #origin = '';
   /** The current message's duplicates, collected only during a trace. */
   #duplicates: StampedReading[] | undefined;
 
@@ -36,7 +38,8 @@ export class BatchBuilder {
     this.#classifier.forget(shards);
   }
 
-  begin(capacity: number, nowMs: number): Decoded {
+  begin(capacity: number, nowMs: number, origin = ''): Decoded {
+    this.#origin = origin;
     this.decoded = emptyDecoded(capacity);
     this.nowMs = nowMs;
     this.#noted = 0;
@@ -76,7 +79,8 @@ export class BatchBuilder {
   }
 
   /** Classifies and counts the batch's last reading, and removes it if it is a duplicate. */
-  takeReading(index: number, era: ClockEra | undefined, mayBeReplay: boolean, { counts, resumedMs }: Counting): void {
+  takeReading(index: number, era: ClockEra | undefined, mayBeReplay: boolean, counting: Counting): void {
+    const { counts } = counting;
     const { batch, eras } = this.decoded;
     const { device: row } = batch.shapes[index] as Shape;
     // The dedup index tracks a device in the shard of its name, so it cannot track readings that arrive on another shard. A renamed device
@@ -93,7 +97,10 @@ export class BatchBuilder {
     if (batch.shard[index] !== row.shard || isRenamed) markPlain(batch, index);
     const isRetry = isRenamed && this.#classifier.isRecentRetry(batch, index);
     const verdict = isRetry ? 'duplicate' : this.#classifier.classify(batch, index, mayBeReplay);
-    if (counts !== undefined && !row.isProbe) count(counts, batch, index, verdict, resumedMs);
+    if (counts !== undefined && !row.isProbe) {
+      count(counts, batch, index, verdict);
+      if (batch.tieBreak[index] === NONE) this.#countPossibleRetry(index, verdict, mayBeReplay, counts, counting);
+    }
     if (verdict === 'overwrite' && counts !== undefined && batch.receipts?.has(index))
       this.decoded.repeated.push({ index, counts });
     // Statistics count a repeated history once. Metric topics are exempt, since their lists may share times.
@@ -101,8 +108,6 @@ export class BatchBuilder {
       if (batch.has(index, FLAGS.foreign) || !batch.has(index, FLAGS.offState))
         batch.flags[index] = (batch.flags[index] as number) | FLAGS.known;
     if (verdict === 'duplicate' || verdict === 'overwrite') this.#options.onRepeated?.(row, verdict);
-    if (counts !== undefined && verdict === 'new' && !mayBeReplay && !row.isProbe && isOld(batch, index, resumedMs))
-      this.decoded.old.push({ index, counts });
     eras[index] = era;
     if (verdict !== 'duplicate') return;
     this.#options.dedupIndex.countDuplicate();
@@ -110,6 +115,32 @@ export class BatchBuilder {
     this.noteLive();
     batch.pop();
     this.#noted = index;
+  }
+
+  /** Counts a reading with its own timestamp as uncertain or suspect, if it may repeat one that this gateway does not remember. */
+  #countPossibleRetry(
+    index: number,
+    verdict: Verdict,
+    mayBeReplay: boolean,
+    counts: Outcomes,
+    counting: Counting,
+  ): void {
+    const { batch, old } = this.decoded;
+    const { resumedMs = 0, unseenMs = 0 } = counting;
+    const tsMs = batch.tsMs[index] as number;
+    const mayBeStored = mayBeReplay || (batch.receivedMs[index] as number) < resumedMs;
+    const isSuspect = arrivesLikeRetry(batch, index, this.#origin) && tsMs <= unseenMs;
+    if (isTracked(batch, index)) {
+      const isEarlier = Math.min(tsMs, batch.receivedMs[index] as number) < resumedMs;
+      if (verdict === 'replay' || (verdict === 'new' && (isEarlier || isSuspect))) counts.uncertain++;
+      return;
+    }
+    if (verdict !== 'new') return;
+    counts.newestMs = Math.max(counts.newestMs, Math.ceil(tsMs));
+    if (isSuspect) counts.suspect++;
+    // The store cannot clear a suspect whose original may still be unread.
+    if (isSuspect ? unseenMs < Infinity : !mayBeStored && isOld(batch, index, resumedMs))
+      old.push({ index, counts, isSuspect, mayBeStored });
   }
 
   noteRepeat(source: Source, { counts }: Counting): void {
@@ -149,10 +180,7 @@ function emptyDecoded(capacity: number): Decoded {
 }
 
 /** Whether the reading may overwrite a point that the gateway does not remember, so that the store must be queried to find out. */
-function isOld(batch: ReadingBatch, index: number, resumedMs = 0): boolean {
-  if (batch.tieBreak[index] !== NONE || isTracked(batch, index)) return false;
-  // No lookup for a message from before a crash or failover: it may be stored already, and would count as overwriting itself.
-  if ((batch.receivedMs[index] as number) < resumedMs) return false;
+function isOld(batch: ReadingBatch, index: number, resumedMs: number): boolean {
   return (
     (batch.tsMs[index] as number) < resumedMs || isBeyondMemory(batch, index) || batch.receipts?.has(index) === true
   );
@@ -163,7 +191,7 @@ function markPlain(batch: ReadingBatch, index: number): void {
 }
 
 /** Counts a reading's outcome, and sets FLAGS.plain if the dedup index does not track it by sequence number. */
-function count(counts: Outcomes, batch: ReadingBatch, index: number, verdict: Verdict, resumedMs = 0): void {
+function count(counts: Outcomes, batch: ReadingBatch, index: number, verdict: Verdict): void {
   if (verdict === 'duplicate') {
     counts.duplicates++;
     return;
@@ -173,11 +201,5 @@ function count(counts: Outcomes, batch: ReadingBatch, index: number, verdict: Ve
   if (verdict === 'renumbered' || !isTracked(batch, index)) {
     markPlain(batch, index);
     counts.plain++;
-    return;
   }
-  // `uncertain` counts readings that may have been counted before a restart or failover. A reading that the gateway gave sub-millisecond
-  // timestamp digits (`tieBreak`) is exempt, since it is always a new point.
-  if (batch.tieBreak[index] !== NONE) return;
-  const isEarlier = Math.min(batch.tsMs[index] as number, batch.receivedMs[index] as number) < resumedMs;
-  if (verdict === 'replay' || (verdict === 'new' && isEarlier)) counts.uncertain++;
 }

@@ -29,6 +29,12 @@ export type Verdict =
  */
 const EXTRA_STAMPS_MAX = 131_072;
 
+/**
+ * A device retries after a break: when it comes through another broker, or the delay from its timestamp to its arrival has grown by
+ * `delayMs`. It does so for at most `retriesMs`. A reading that arrives within `promptMs` of its timestamp is no retry.
+ */
+const BREAK = { delayMs: 2_000, retriesMs: 10_000, promptMs: 50 };
+
 interface History {
   shard: number;
   stamps: Stamps;
@@ -36,6 +42,10 @@ interface History {
   last: string | undefined;
   /** The latest numbered readings of a device that the dedup index does not track, oldest first. */
   recent?: Set<string>;
+  /** The broker and the delay of the latest reading, and the receive time of the first one after the latest break. */
+  origin: string | undefined;
+  delayMs: number;
+  breakMs: number;
 }
 const HISTORY = new Column<DeviceRow, History>(DeviceRow);
 
@@ -139,10 +149,23 @@ export function isBeyondMemory(batch: ReadingBatch, index: number): boolean {
   return (batch.tsMs[index] as number) <= historyOf(batch, index).stamps.horizon;
 }
 
+/** Notes how a reading arrived, and returns whether a retry would arrive like that. */
+export function arrivesLikeRetry(batch: ReadingBatch, index: number, origin: string): boolean {
+  const history = historyOf(batch, index);
+  const receivedMs = batch.receivedMs[index] as number;
+  const delayMs = receivedMs - (batch.tsMs[index] as number);
+  if (origin !== history.origin || delayMs > history.delayMs + BREAK.delayMs) history.breakMs = receivedMs;
+  history.origin = origin;
+  history.delayMs = delayMs;
+  return receivedMs - history.breakMs < BREAK.retriesMs && Math.abs(delayMs) > BREAK.promptMs;
+}
+
 function historyOf(batch: ReadingBatch, index: number): History {
   const row = (batch.shapes[index] as Shape).device;
+  const shard = batch.shard[index] as number;
   return (
-    HISTORY.get(row) ?? HISTORY.set(row, { shard: batch.shard[index] as number, stamps: new Stamps(), last: undefined })
+    HISTORY.get(row) ??
+    HISTORY.set(row, { shard, stamps: new Stamps(), last: undefined, origin: undefined, delayMs: 0, breakMs: 0 })
   );
 }
 

@@ -48,6 +48,11 @@ export interface Arrival extends RuledMessage {
   mayBeReplay: boolean;
   /** When the shard was resumed from a committed cursor, as after a failover. The dedup index may lack readings from before then. */
   resumedMs?: number | undefined;
+  /**
+   * The shard's readings that this gateway has not seen have timestamps up to this one. Infinity while some may be unread in another
+   * broker's journal.
+   */
+  unseenMs?: number | undefined;
   /** The counters for the message's outcomes; undefined for a message from outside the feed. */
   counts: Outcomes | undefined;
 }
@@ -65,8 +70,11 @@ export interface Refusal extends InputMessage, Pick<Arrival, 'firstMs'> {
 
 export interface Decoded extends Appendable, Taken {
   refusals: Refusal[];
-  /** Readings that count as new, but may overwrite a stored point. */
-  old: { index: number; counts: Outcomes }[];
+  /**
+   * Readings that count as new, but may overwrite a stored point. `isSuspect`: it counts as a possible retry too. `mayBeStored`: its message
+   * may have been read before, so that the point may be its own.
+   */
+  old: { index: number; counts: Outcomes; isSuspect?: boolean; mayBeStored?: boolean }[];
   /** Readings that count as overwrites, although the earlier point may have been deleted. */
   repeated: Decoded['old'];
   /** Where the next slice of the fetched batch begins; undefined after the last. */

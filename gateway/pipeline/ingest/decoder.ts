@@ -85,7 +85,7 @@ export class Decoder {
     const workEnd = countWork() + workMax;
     // The fetched messages may be decoded over several calls (slices). Only the first preallocates room for all of them, since later slices
     // tend to be short, and the output grows as needed.
-    const decoded = this.#builder.begin(from === 0 ? messages.length : SLICE_CAPACITY, nowMs);
+    const decoded = this.#builder.begin(from === 0 ? messages.length : SLICE_CAPACITY, nowMs, origin);
     const { batch } = decoded;
     const observer = this.#options.observer?.isTracing ? this.#options.observer : undefined;
     const scanner = new Scanner(messages.bytes);
@@ -102,7 +102,7 @@ export class Decoder {
       orders[era.tag] = this.#edits.orderIn(eraKey(era), era === eras?.at(-1) ? nowMs + DISAGREEMENT_MS : undefined);
     for (let at = from; at < messages.length; at++) {
       const shard = messages.shard[at] as number;
-      const { counts, replayEnd, inheritedEnd, resumedMs } = shards[shard] as ShardProgress;
+      const { counts, replayEnd, inheritedEnd, resumedMs, unseenMs } = shards[shard] as ShardProgress;
       const receivedMs = messages.receivedMs[at] as number;
       const era = eraOf(eras, messages.eraTag[at], receivedMs);
       const tieBreak = salt + (messages.sequence[at] as number);
@@ -150,6 +150,7 @@ export class Decoder {
         isInherited,
         mayBeReplay,
         resumedMs,
+        unseenMs,
         counts,
         slice: undefined,
       };

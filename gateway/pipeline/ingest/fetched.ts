@@ -21,4 +21,5 @@ export interface ShardProgress {
   /** Messages below this offset arrived while another gateway owned the shard. */
   inheritedEnd: number;
   resumedMs: number | undefined;
+  unseenMs?: number | undefined;
 }

@@ -171,8 +171,12 @@ export class Intake extends Appender {
       else deleted.delete(index);
     }
     const indexes = [...old, ...repeated].map(({ index }) => index);
-    const stored = await this.#overwrites.find(STORED, batch, indexes, store);
-    for (const { index, counts } of old.filter(({ index }) => stored.has(index) || deleted.has(index))) {
+    const unstored = new Set<number>();
+    const stored = await this.#overwrites.find(STORED, batch, indexes, store, unstored);
+    for (const { index, counts, isSuspect, mayBeStored } of old) {
+      const isFound = stored.has(index) || deleted.has(index);
+      if (isSuspect && (isFound ? !mayBeStored : unstored.has(index))) counts.suspect--;
+      if (!isFound || mayBeStored) continue;
       counts.overwritten++;
       onRepeated?.(rowOf(index), 'overwrite');
     }

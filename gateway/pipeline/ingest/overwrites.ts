@@ -41,8 +41,7 @@ const ROWS_MAX = 50_000;
 
 /**
  * Asks the store, before readings are written, which of them it already has. A resent reading overwrites its point, so counting it as new
- * would make delivery accounting expect one point too many, and report a loss. If the lookup fails, the reading does count as new, since
- * expecting too few points could hide a real loss.
+ * would make delivery accounting expect one point too many, and report a loss. If the lookup fails, the reading's count stays as it is.
  */
 export class OverwriteLookup {
   readonly #clock: Clock;
@@ -54,8 +53,17 @@ export class OverwriteLookup {
     this.#creditedMs = clock.monotonicMs();
   }
 
-  /** Resolves with the row of each reading that was found, by its index in the batch. Never rejects. */
-  async find(lookup: Lookup, batch: ReadingBatch, indexes: number[], store: Pick<TimeSeriesStore, 'query'>) {
+  /**
+   * Resolves with the row of each reading that was found, by its index in the batch. Adds to `absent` those that the store certainly lacks.
+   * Never rejects.
+   */
+  async find(
+    lookup: Lookup,
+    batch: ReadingBatch,
+    indexes: number[],
+    store: Pick<TimeSeriesStore, 'query'>,
+    absent?: Set<number>,
+  ) {
     const found = new Map<number, unknown[]>();
     const startMs = this.#clock.monotonicMs();
     this.#creditMs = Math.min(BUDGET.burstMs, this.#creditMs + (startMs - this.#creditedMs) * BUDGET.share);
@@ -74,6 +82,7 @@ export class OverwriteLookup {
         for (const index of own) {
           const row = rows.get(lookup.ofReading(batch, index));
           if (row !== undefined) found.set(index, row);
+          else if ((series?.values.length ?? 0) < ROWS_MAX) absent?.add(index);
         }
       }
     } catch {

@@ -111,6 +111,8 @@ export interface GatewayOptions {
   config?: object;
   isCutOff?: () => boolean;
   edits?: EditLog;
+  /** Answers the lookups of old readings. */
+  reader?: Pick<TimeSeriesStore, 'query'>;
   /** Sends feed requests to a real broker instead. */
   request?: (request: FeedRequest) => Promise<FeedResult>;
   clock?: Clock;
@@ -160,6 +162,7 @@ export async function startPipeline(origin: TestOrigin, stores: TimeSeriesStore[
     stores,
     syncMs: options.syncMs,
     ...(edits && { reader: stores[0]! }),
+    ...(options.reader && { reader: options.reader }),
     meshClock: options.meshClock ?? clock,
     owns: () => true,
     beforeCommit: ignore,
