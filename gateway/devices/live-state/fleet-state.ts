@@ -61,6 +61,8 @@ export interface FleetStateOptions {
 }
 
 const LOW_WEAR_FACTOR = 10;
+/** A reading this soon after a device went offline may have been sent before, or as its last. */
+const BACK_ONLINE_MS = 2_000;
 const LOG_INTERVAL_MS = 60_000;
 const STATE_LOSS =
   'Entries of the device list, latest values, reported state and statistics may be missing until their devices publish again. No reading is lost.';
@@ -117,7 +119,9 @@ export class FleetState {
       read: (key, leaf) => this.#get(key, leaf),
       // Restores the record of which input (firmware type) the device uses, in case another gateway removed the device while it
       // still reports to this one.
-      onWritten: ({ row, input }) => {
+      onWritten: (device) => {
+        const { row, input } = device;
+        this.#noteIfBack(device);
         this.samples.save(row.key);
         if (input !== undefined) this.noteInput(row.site, row.device, input);
       },
@@ -224,6 +228,19 @@ export class FleetState {
   /** Call when a device's values or last-seen time have changed. `change` is a bit mask of CHANGE flags. */
   noteValues(device: LiveDevice, change: number): void {
     this.#lastValues.note(device, change);
+    if (device.availability === 'offline') this.#noteIfBack(device);
+  }
+
+  /**
+   * Marks an offline device online if it has reported since, as after a will that came late. This also runs when the device's values are
+   * written, because another gateway may have received the will.
+   */
+  #noteIfBack(device: LiveDevice): void {
+    const { site, device: name, key } = device.row;
+    const leaf = this.shared.state.doc(DEVICES, key)?.leaf(AVAILABILITY_LEAF);
+    if (leaf?.value !== 'offline' || !device.wasSeenAfter(leaf.stampMs + BACK_ONLINE_MS)) return;
+    device.availability = 'online';
+    this.noteAvailability(site, name, 'online');
   }
 
   saveValuesSoon(site: string, device: string): void {
