@@ -198,6 +198,11 @@ class LinkedFederation implements LinkFederation {
     return this.#node.reachable;
   }
 
+  unreachable(): readonly string[] {
+    const { reachable, destinations } = this.#node;
+    return [...new Set([...this.#configured, ...destinations])].filter((id) => !reachable.includes(id));
+  }
+
   onReachableChanged(callback: (joined: readonly string[], left: readonly string[]) => void): () => void {
     return this.#node.onReachableChanged(callback);
   }

@@ -2,6 +2,7 @@ import type { Logger } from 'pino';
 import { LatticeError } from '../../core/errors/index.ts';
 import type { StreamState } from '../../core/protocol/index.ts';
 import { type Clock, repeat, type Timer } from '../../core/time/index.ts';
+import { toOfflineFilter } from '../topic-filters/index.ts';
 import { CATCH_UP, CAUGHT_UP, CatchUp } from './catch-up.ts';
 import { Gossip } from './gossip.ts';
 import { InterestTable } from './interest/index.ts';
@@ -182,6 +183,7 @@ export class FederationNode {
 
   setAwaited(nodes: readonly string[], removed: readonly string[]): void {
     this.#streams.outflow.setAwaited(nodes, removed);
+    for (const node of removed) if (!this.#reachable.includes(node)) this.#interest.forget(node);
   }
 
   /** Call when `node` has records that this journal lacks, as after a restore. */
@@ -209,6 +211,11 @@ export class FederationNode {
 
   get reachable(): readonly string[] {
     return this.#reachable;
+  }
+
+  /** The brokers for which messages are queued, reachable or not. */
+  get destinations(): string[] {
+    return this.#streams.outflow.destinations();
   }
 
   /** The path to `node`, ending with `node`. */
@@ -291,18 +298,26 @@ export class FederationNode {
     return this.#catchUp.caughtUp(node, timeoutMs);
   }
 
-  /** The brokers with members of each matching shared subscription, except those behind a link that filters out the topic. */
+  /**
+   * The brokers with members of each matching shared subscription, except those behind a link that filters out the topic. The members on an
+   * unreachable broker count as offline, and only if no reachable broker has an offline member.
+   */
   shareNodes(topic: string): ReadonlyMap<string, readonly string[]> {
     const { shares } = this.#interest.routeOf(topic);
     if (shares.size === 0) return shares;
     const closed = new Set<string>();
     for (const { peer, filters } of this.#neighbours.values()) if (!filters.allowsOutbound(topic)) closed.add(peer);
-    if (closed.size === 0) return shares;
+    if (closed.size === 0 && !this.#streams.outflow.hasUnknownPeers) return shares;
     const routes = this.#database.routes();
     const open = new Map<string, readonly string[]>();
     for (const [filter, nodes] of shares) {
-      const left = nodes.filter((node) => !closed.has(routes.nextHop(node) ?? ''));
+      const left = nodes.filter((node) => this.#reachable.includes(node) && !closed.has(routes.nextHop(node) ?? ''));
       if (left.length > 0) open.set(filter, left);
+    }
+    for (const [filter, nodes] of shares) {
+      const offline = toOfflineFilter(filter);
+      const lost = nodes.filter((node) => !this.#reachable.includes(node));
+      if (lost.length > 0 && !open.has(offline)) open.set(offline, lost);
     }
     return open;
   }

@@ -125,6 +125,8 @@ export interface Cluster {
   readonly brokerId: string;
   /** Excludes this broker. */
   reachable(): readonly string[];
+  /** The other brokers that are configured or were linked, and cannot be reached now. */
+  unreachable(): readonly string[];
   onReachableChanged(callback: (joined: readonly string[], left: readonly string[]) => void): () => void;
   /** Best effort, at most 256 KiB. False if the broker is unreachable. */
   send(to: string, kind: string, body: Uint8Array): boolean;

@@ -23,6 +23,7 @@ export class InterestRoutes {
   #filters = 0;
   /** How many of the filters are for the readings stream. */
   streamFilters = 0;
+  shareFilters = 0;
 
   /** The node must not have the filter already. */
   add(filter: string, node: string): void {
@@ -34,6 +35,7 @@ export class InterestRoutes {
       this.#plain.ensure(filter, () => new Set()).add(node);
       return;
     }
+    this.shareFilters += 1;
     const groups = this.#shared.ensure(inner, () => new Map());
     const nodes = groups.get(filter);
     if (nodes === undefined) groups.set(filter, new Set([node]));
@@ -52,6 +54,7 @@ export class InterestRoutes {
       if (nodes?.size === 0) this.#plain.delete(filter);
       return;
     }
+    this.shareFilters -= 1;
     const groups = this.#shared.get(inner);
     const nodes = groups?.get(filter);
     nodes?.delete(node);

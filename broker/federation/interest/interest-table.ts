@@ -107,6 +107,10 @@ export class InterestTable {
     return this.#routes.streamFilters > 0;
   }
 
+  get hasShares(): boolean {
+    return this.#routes.shareFilters > 0;
+  }
+
   /** Returns the same object until a filter changes or the cache evicts it. */
   routeOf(topic: string): TopicRoute {
     return this.#routes.of(topic);

@@ -3,6 +3,7 @@ import type { FederatedMessage } from '../port.ts';
 import { address, BATCH_MESSAGES_MAX, bytesOf, messagesAt } from './addressing.ts';
 import type { Destination } from './destination.ts';
 import { DESTINATIONS_MAX, groupBy, headerOf, partOf } from './frame.ts';
+import { LateShares } from './late-shares.ts';
 import type { OutflowOptions } from './outflow-options.ts';
 
 /** Reads the journal once for all destinations at the same position and sends one frame per next hop. */
@@ -11,12 +12,14 @@ export class BatchSender {
   readonly #journal: DurableLog;
   readonly #destinations: ReadonlyMap<string, Destination>;
   readonly #signal: AbortSignal;
+  readonly #lateShares: LateShares;
 
   constructor(options: OutflowOptions, destinations: ReadonlyMap<string, Destination>, signal: AbortSignal) {
     this.#options = options;
     this.#journal = options.port.journal;
     this.#destinations = destinations;
     this.#signal = signal;
+    this.#lateShares = new LateShares(options);
   }
 
   /** Sends one batch to each group of destinations that are at the same journal position; false if none was ready. */
@@ -106,6 +109,7 @@ export class BatchSender {
     const nowMs = clock.monotonicMs();
     const nodes = group.map(({ node }) => node);
     const hops = groupBy(nodes, (node) => routes().nextHop(node));
+    this.#lateShares.assign(messages, nodes);
     const addressed = address(nodes, hops, messages, this.#options);
     for (const [hop, indexes] of hops) {
       const wanting = indexes.filter((index) => (addressed.anyTo & (1 << index)) !== 0);

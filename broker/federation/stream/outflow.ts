@@ -137,9 +137,10 @@ export class Outflow {
     const destination = this.#destinations.get(node);
     if (destination === undefined || this.#checked.has(destination)) return;
     this.#checked.add(destination);
-    if (acceptedUntil > this.#sentBeforeStart(destination) + CUT_RECORDS_MAX) {
-      // This peer already has the restored records. Skip them first, so that `dropRolledBack` does not count them as lost for it.
-      destination.dropBelow(this.#copyEnd);
+    const isRolledBack = acceptedUntil > this.#sentBeforeStart(destination) + CUT_RECORDS_MAX;
+    // Skip the records that the peer has. It would not recognize them under the new id, and `dropRolledBack` would count them as lost.
+    destination.dropBelow(Math.min(acceptedUntil, this.#copyEnd));
+    if (isRolledBack) {
       this.dropRolledBack();
       this.#options.port.former?.onRollback(node);
     }

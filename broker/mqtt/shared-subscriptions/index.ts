@@ -1,2 +1,3 @@
-export { AdvertisedShares, isOfflineFilter, toOfflineFilter } from './advertised.ts';
+export { isOfflineFilter, toOfflineFilter } from '../../topic-filters/index.ts';
+export { AdvertisedShares } from './advertised.ts';
 export { type Except, ShareRouter } from './share-router.ts';

@@ -1,6 +1,6 @@
 import { rendezvousPick } from '../../../core/protocol/index.ts';
 import type { ShareGroups, ShareTarget } from '../../persistence/state/index.ts';
-import { fromOfflineFilter, isOfflineFilter, toOfflineFilter } from './advertised.ts';
+import { fromOfflineFilter, toOfflineFilter } from '../../topic-filters/index.ts';
 
 export interface ShareRouterOptions<S> {
   brokerId: string;
@@ -47,7 +47,7 @@ export class ShareRouter<S> {
     if (remote.size === 0 && groups.isEmpty) return NONE;
     const filters = new Set<string>();
     for (const { filter } of groups.match(topic)) filters.add(filter);
-    for (const filter of remote.keys()) filters.add(isOfflineFilter(filter) ? fromOfflineFilter(filter) : filter);
+    for (const filter of remote.keys()) filters.add(fromOfflineFilter(filter));
     const targets: ShareTarget[] = [];
     let chars = 0;
     for (const filter of filters) {

@@ -101,6 +101,10 @@ export class FakeCluster implements Cluster {
     return this.#reachable;
   }
 
+  unreachable(): readonly string[] {
+    return [];
+  }
+
   onReachableChanged(callback: (joined: readonly string[], left: readonly string[]) => void): () => void {
     this.#callbacks.add(callback);
     return () => this.#callbacks.delete(callback);
@@ -138,6 +142,7 @@ export class FakeCluster implements Cluster {
     return {
       brokerId: this.brokerId,
       reachable: () => this.reachable(),
+      unreachable: () => this.unreachable(),
       onReachableChanged: (callback) => this.onReachableChanged(callback),
       send: (to, kind, body) => this.send(to, kind, body),
       onDatagram: (kind, handler) => this.onDatagram(kind, handler),
