@@ -1,14 +1,8 @@
 import type { z } from 'zod';
-import { isProcessName } from '../../core/auth/index.ts';
 import { tryParseJson } from '../../core/bytes/index.ts';
 import type { BrokerStore } from '../persistence/journal/index.ts';
-import { BRIDGE_SESSION_PREFIX, type BrokerState } from '../persistence/state/index.ts';
-import { accountOf } from '../session-migration/index.ts';
-
-/** Whether a session key is a user's or a device's. Lattice's own clients and bridges recreate their sessions. */
-export function isUserKey(key: string): boolean {
-  return !key.startsWith(BRIDGE_SESSION_PREFIX) && !isProcessName(accountOf(key));
-}
+import type { BrokerState } from '../persistence/state/index.ts';
+import { isUserKey } from '../session-migration/index.ts';
 
 /** The keys of the users' sessions that outlive their connection. */
 export function userSessionKeys({ sessions }: BrokerState): string[] {

@@ -11,26 +11,30 @@ import type { HeldCopies, PeerWatch } from '../replication/index.ts';
 import type { LostSessions } from './lost-sessions.ts';
 
 /** The rest of the broker. */
-export interface FailoverParts {
+export interface RejoinParts {
   config: BrokerConfig;
   store: BrokerStore;
-  port: FederationPort;
   federation: LinkFederation;
-  copies: HeldCopies;
-  peers: PeerWatch;
   roaming: Roaming;
   offline: OfflineSessions;
+  /** The traffic of network clients, excluding those in this process. */
+  traffic: { readonly open: number; totals(): { bytesReceived: number } };
+  clock: Clock;
+  random: Random;
+  stopped: AbortSignal;
+}
+
+/** The same, with `ack: replicated`. */
+export interface FailoverParts extends RejoinParts {
+  port: FederationPort;
+  copies: HeldCopies;
+  peers: PeerWatch;
   server: MqttServer;
   directory: AccountDirectory;
   lostSessions: LostSessions;
   /** Publishes a will without its connection, if its account may. */
   fireWill: (will: Will, stampMs: number) => Promise<void>;
-  /** The traffic of network clients, excluding those in this process. */
-  traffic: { readonly open: number; totals(): { bytesReceived: number } };
-  clock: Clock;
-  random: Random;
   log: Logger;
-  stopped: AbortSignal;
 }
 
 /** The other brokers that replicate and can be asked now. */

@@ -2,10 +2,8 @@ import { z } from 'zod';
 import { tryParseJson } from '../../core/bytes/index.ts';
 import { LatticeError, messageOf } from '../../core/errors/index.ts';
 import { waitAtMost } from '../../core/time/index.ts';
-import type { FailoverParts } from './parts.ts';
+import type { RejoinParts } from './parts.ts';
 
-const REQUEST = 'failover';
-const RESPONSE = 'failover-answer';
 const RETRY_MS = 250;
 const RETRIES_MAX = 8;
 /** JSON escapes a character in up to 6 bytes, and a datagram holds 256 KiB. */
@@ -19,19 +17,22 @@ const responseSchema = z.object({ id: z.number(), at: z.number(), page: z.string
 
 /** Calls a function on a peer, over datagrams. Calls may be repeated, so they must be idempotent. */
 export class Requests {
-  readonly #parts: FailoverParts;
+  readonly #parts: RejoinParts;
+  readonly #kind: string;
   readonly #handlers = new Map<string, (args: unknown, from: string) => Promise<unknown>>();
   readonly #kept = new Map<string, { text?: string }>();
   readonly #waiting = new Map<number, (response: z.infer<typeof responseSchema>) => void>();
 
-  constructor(parts: FailoverParts) {
-    const { federation, peers } = parts;
+  /** `kind` names the datagrams. `accepts` limits the brokers that may call. */
+  constructor(parts: RejoinParts, kind: string, accepts: (from: string) => boolean = () => true) {
+    const { federation } = parts;
     this.#parts = parts;
-    federation.onDatagram(REQUEST, (from, body) => {
+    this.#kind = kind;
+    federation.onDatagram(kind, (from, body) => {
       const request = tryParseJson(body, requestSchema);
-      if (request !== undefined && peers.has(from)) void this.#respond(from, request);
+      if (request !== undefined && accepts(from)) void this.#respond(from, request);
     });
-    federation.onDatagram(RESPONSE, (_, body) => {
+    federation.onDatagram(`${kind}-answer`, (_, body) => {
       const response = tryParseJson(body, responseSchema);
       if (response !== undefined) this.#waiting.get(response.id)?.(response);
     });
@@ -44,7 +45,7 @@ export class Requests {
     handler: (args: A, from: string) => Promise<R>,
   ): (to: string, args: A) => Promise<R> {
     this.#handlers.set(name, async (args, from) => handler(schema.parse(args), from));
-    return (to, args) => (to === this.#parts.port.brokerId ? handler(args, to) : this.#call(to, name, args));
+    return (to, args) => (to === this.#parts.federation.brokerId ? handler(args, to) : this.#call(to, name, args));
   }
 
   async #call<R>(to: string, name: string, args: unknown): Promise<R> {
@@ -61,7 +62,7 @@ export class Requests {
         isComplete = page.length < PAGE_CHARS;
         paged.resolve();
       });
-      federation.send(to, REQUEST, Buffer.from(JSON.stringify({ id, at: text.length, name, args })));
+      federation.send(to, this.#kind, Buffer.from(JSON.stringify({ id, at: text.length, name, args })));
       await waitAtMost(clock, RETRY_MS, paged.promise);
     }
     this.#waiting.delete(id);
@@ -88,6 +89,6 @@ export class Requests {
     }
     const page = kept.text?.slice(at, at + PAGE_CHARS);
     if (page !== undefined && page.length < PAGE_CHARS) this.#kept.delete(key);
-    this.#parts.federation.send(from, RESPONSE, Buffer.from(JSON.stringify({ id, at, page })));
+    this.#parts.federation.send(from, `${this.#kind}-answer`, Buffer.from(JSON.stringify({ id, at, page })));
   }
 }

@@ -1,11 +1,10 @@
 import { z } from 'zod';
 import type { Failover } from '../mqtt/server/index.ts';
-import type { ClaimRequest } from '../session-migration/index.ts';
+import { type ClaimRequest, isUserKey } from '../session-migration/index.ts';
 import { ClaimLog } from './claim-log.ts';
 import { type Handovers, handoverName, openHandovers } from './handovers.ts';
-import { isUserKey } from './notes.ts';
 import { type FailoverParts, livePeers } from './parts.ts';
-import { Rejoin } from './rejoin.ts';
+import type { Rejoin } from './rejoin.ts';
 import { Requests } from './requests.ts';
 import { StandIn, standbyFor } from './stand-in.ts';
 import { Undelivered } from './undelivered.ts';
@@ -19,20 +18,20 @@ export class SessionFailover implements Failover {
   readonly #handovers: Handovers;
   readonly #standIn: StandIn;
   readonly #find: (to: string, request: z.infer<typeof findSchema>) => Promise<boolean>;
-  readonly rejoin: Rejoin;
+  readonly #rejoin: Rejoin;
 
-  constructor(parts: FailoverParts) {
-    const requests = new Requests(parts);
+  constructor(parts: FailoverParts, rejoin: Rejoin) {
+    const requests = new Requests(parts, 'failover', (from) => parts.peers.has(from));
     this.#parts = parts;
     this.#handovers = openHandovers(parts);
     this.#standIn = new StandIn(parts, this.#claims, this.#handovers, new Undelivered(parts, requests));
-    this.rejoin = new Rejoin(parts, this.#claims, this.#handovers);
+    this.#rejoin = rejoin;
+    rejoin.afterCatchUp = () => this.#obey();
+    this.#handovers.onSet((name) => name.startsWith(`${parts.port.brokerId}/`) && queueMicrotask(() => rejoin.run()));
     this.#find = requests.define('find', findSchema, async ({ key, silent }) => {
       return (await this.#standIn.willAdopt(key, silent)) || parts.store.state.sessions.has(key);
     });
     parts.roaming.failover = this;
-    parts.offline.holdWill = (key, publish) =>
-      isUserKey(key) && !parts.stopped.aborted ? this.rejoin.hold(key, publish) : publish();
   }
 
   claimed(key: string, broker: string, isClean: boolean): void {
@@ -44,16 +43,12 @@ export class SessionFailover implements Failover {
   async admit({ clientId: key, isClean }: ClaimRequest, isHeld: boolean, silent: string[]): Promise<boolean> {
     const { store, port } = this.#parts;
     if (!isUserKey(key)) return false;
-    if (!isClean && store.state.sessions.has(key)) await this.rejoin.rejoined();
+    if (!isClean && store.state.sessions.has(key)) await this.#rejoin.rejoined();
     if (!isClean && this.isAdopting(key)) await this.#standIn.beforeResume(key);
     this.claimed(key, port.brokerId, isClean);
     if (isClean || isHeld || store.state.sessions.has(key)) return !isClean && this.isAdopting(key);
     const asked = [port.brokerId, ...livePeers(this.#parts).filter((id) => !silent.includes(id))];
     return (await Promise.all(asked.map((id) => this.#find(id, { key, silent }).catch(() => false)))).includes(true);
-  }
-
-  connected(key: string): void {
-    this.rejoin.reconnected(key);
   }
 
   isAdopting(key: string): boolean {
@@ -62,5 +57,22 @@ export class SessionFailover implements Failover {
 
   isObsolete(key: string, broker: string): boolean {
     return this.#handovers.get(handoverName(broker, key))?.hasSessionMoved === true;
+  }
+
+  /** Carries out the handovers that the peers wrote while they took this broker for lost. */
+  async #obey(): Promise<void> {
+    const { store, port, server, offline, log } = this.#parts;
+    const obeyed = this.#handovers.list(`${port.brokerId}/+`).map(async ([name, { key, stampMs, hasSessionMoved }]) => {
+      if (this.#claims.at(key, port.brokerId) < stampMs) {
+        // A client that is still connected reconnects, and so announces itself again after its will.
+        server.evict(key, 'Another broker has taken over this connection.');
+        offline.discardWill(key);
+        if (store.state.wills.has(key)) store.commit({ kind: 'willGone', clientId: key }).catch(() => {});
+        if (hasSessionMoved) await offline.end(key);
+        if (hasSessionMoved) log.info({ clientId: key }, 'persistent session discarded; another broker has adopted it');
+      }
+      await this.#handovers.set(name, undefined);
+    });
+    await Promise.all(obeyed);
   }
 }

@@ -13,10 +13,10 @@ import {
   type Will,
 } from '../persistence/state/index.ts';
 import type { Copy } from '../replication/index.ts';
-import { accountOf, PAGE_BYTES } from '../session-migration/index.ts';
+import { accountOf, isUserKey, PAGE_BYTES } from '../session-migration/index.ts';
 import type { ClaimLog } from './claim-log.ts';
 import { type Handovers, handoverName } from './handovers.ts';
-import { isUserKey, Notes, userSessionKeys } from './notes.ts';
+import { Notes, userSessionKeys } from './notes.ts';
 import { type FailoverParts, livePeers } from './parts.ts';
 import { nameOf, type Undelivered } from './undelivered.ts';
 
@@ -129,9 +129,12 @@ export class StandIn {
         this.#timer.arm();
       } else if (this.#superseded.has(session)) {
         offline.discardWill(key);
-        void this.#try(offline.end(key));
+        // The returning broker has the adopted messages. Those that a shared subscription has added exist only here.
+        session.queue.removeQueued(({ identity }) => identity !== undefined);
+        void this.#try(roaming.sessions.end(key));
       } else if (left !== undefined || isEnded || (!isBack && federation.reachable().includes(origin))) {
-        if (left !== undefined && !isEnded && !isBack) void this.#try(this.#handOver(origin, key, left.stampMs, true));
+        if (left !== undefined && !isEnded && !isBack)
+          void this.#try(this.#handOver(origin, key, left.stampMs, session));
         void this.#try(roaming.endAdoption(key, name));
       }
     }
@@ -221,7 +224,7 @@ export class StandIn {
       // The client may have started a clean session meanwhile.
       if (!this.#isAdoptable(copy, state, clientId)) return;
       const isNew = !store.state.sessions.has(clientId);
-      const { image, deliveries } = roaming.sessions.export(session, `${name}/`);
+      const { image, deliveries } = roaming.sessions.export(session, { name, state });
       await Promise.all([
         store.commit({ kind: 'session', clientId, username: accountOf(clientId) }),
         isNew && expiry !== undefined && store.commit({ kind: 'expiry', clientId, expiry }),
@@ -248,7 +251,7 @@ export class StandIn {
         userSessionKeys(state).map(async (key) => {
           const left = this.#claims.left(key, origin, sinceMs);
           if (left?.isClean && standbyFor(store.state.sessions.get(key)).includes(name)) await offline.end(key);
-          if (left !== undefined && isAway) await this.#handOver(origin, key, left.stampMs, true);
+          if (left !== undefined && isAway) await this.#handOver(origin, key, left.stampMs, state.sessions.get(key));
         }),
       );
       await Promise.all(merged.map((key) => roaming.endAdoption(key, name)));
@@ -308,11 +311,10 @@ export class StandIn {
     const stampMs = state.retained.latestStampMs + 1 / HLC_COUNTS;
     const fire = async (will: Will): Promise<void> => {
       const left = this.#claims.left(will.clientId, copy.origin, sinceMs);
-      const hasMoved = left !== undefined && state.sessions.has(will.clientId);
+      const moved = left && state.sessions.get(will.clientId);
       await Promise.all([
         left === undefined && !this.#isRemoved(will.clientId) && fireWill(will, stampMs),
-        copy.state !== 'ended' &&
-          this.#handOver(copy.origin, will.clientId, left?.stampMs ?? store.hlc.now(), hasMoved),
+        copy.state !== 'ended' && this.#handOver(copy.origin, will.clientId, left?.stampMs ?? store.hlc.now(), moved),
       ]);
     };
     const wills = [...state.wills.values()].filter(
@@ -328,7 +330,13 @@ export class StandIn {
     );
   }
 
-  #handOver(origin: string, key: string, stampMs: number, hasSessionMoved: boolean): Promise<void> {
+  /**
+   * `moved`: the session, if its client has left with it. The returning broker discards it, unless it has a shared subscription. Messages
+   * for the group may then wait only there, so it is merged like any other copy.
+   */
+  #handOver(origin: string, key: string, stampMs: number, moved: Session | undefined): Promise<void> {
+    const isShared = [...(moved?.subscriptions.keys() ?? [])].some((filter) => filter.startsWith('$share/'));
+    const hasSessionMoved = moved !== undefined && (!isShared || this.#claims.left(key, origin)?.isClean === true);
     return this.#handovers.set(handoverName(origin, key), { key, stampMs, hasSessionMoved });
   }
 

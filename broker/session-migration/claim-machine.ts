@@ -1,7 +1,7 @@
 import { HLC_AHEAD_MS_MAX, HLC_COUNTS, type HlcClock } from '../../core/time/index.ts';
 import { type Answer, type Claim, isGreater, type SentClaim } from './claim.ts';
 import type { ClaimEffect, ClaimEvent } from './claim-events.ts';
-import { SeenClaims } from './seen-claims.ts';
+import { type SeenClaim, SeenClaims } from './seen-claims.ts';
 
 /**
  * Keeps each client id connected at only one broker. Last writer wins, by (timestamp, broker).
@@ -118,6 +118,10 @@ export class ClaimMachine {
     return this.#entries.get(clientId)?.claim.stampMs;
   }
 
+  latestOf(clientId: string): SeenClaim | undefined {
+    return this.#seen.get(clientId);
+  }
+
   unansweredOf(clientId: string): readonly string[] {
     return this.#entries.get(clientId)?.unanswered ?? [];
   }
@@ -167,7 +171,8 @@ export class ClaimMachine {
     const isPlausible = this.#observe(stampMs, from);
     const isLatest = this.isCurrent(clientId, stampMs, from);
     const answer = (verdict: Answer['verdict'], hasSession: boolean): Answer => {
-      return { clientId, stampMs, isLive, verdict, hasSession, seenStampMs: this.#options.hlc.now() };
+      const { cleanMs } = this.#seen.get(clientId) ?? {};
+      return { clientId, stampMs, isLive, verdict, hasSession, seenStampMs: this.#options.hlc.now(), cleanMs };
     };
     if (!isPlausible) return answer('ahead', false);
     if (isLatest) this.#seen.note(clientId, this.#toLocalTime(stampMs, from), from);
@@ -193,7 +198,7 @@ export class ClaimMachine {
   }
 
   #answered(answer: Answer, from: string, nowMs: number): void {
-    this.#observe(answer.seenStampMs, from);
+    if (this.#observe(answer.seenStampMs, from)) this.#seen.noteClean(answer.clientId, answer.cleanMs);
     const entry = this.#entries.get(answer.clientId);
     if (entry === undefined || claimFor(entry, from).stampMs !== answer.stampMs) return;
     const { isLive, isClean } = entry.claim;
@@ -310,6 +315,7 @@ export class ClaimMachine {
     const holders = entry.holders.filter((broker) => this.#reachable.has(broker)).sort();
     this.#effects.push({ type: 'admit', clientId, connection, holders: isClean ? [] : holders });
     if (isClean) {
+      this.#seen.noteClean(clientId, entry.claim.stampMs);
       for (const to of holders) {
         entry.unanswered = including(entry.unanswered, to);
         this.#sendClaims(to, [entry]);

@@ -4,7 +4,8 @@ import type { Cluster } from '../federation/index.ts';
 import { clientIdOf } from '../persistence/state/index.ts';
 import { decodeAnswers, decodeClaims, encodeLists } from './claim.ts';
 import type { ClaimEffect, ClaimEvent } from './claim-events.ts';
-import { ClaimMachine } from './claim-machine.ts';
+import { ClaimMachine, type ClaimMachineOptions } from './claim-machine.ts';
+import type { SeenClaim } from './seen-claims.ts';
 
 export interface ClaimsOptions {
   cluster: Cluster;
@@ -12,8 +13,7 @@ export interface ClaimsOptions {
   hlc: HlcClock;
   /** How long a client waits for the other brokers. */
   timeoutMs: number;
-  /** The local persistent session, if any. */
-  sessionOf: (clientId: string) => { username: string | undefined } | undefined;
+  sessionOf: ClaimMachineOptions['sessionOf'];
   onClaimed?: (clientId: string, broker: string, isClean: boolean) => void;
   close: (clientId: string, connection: number, error: LatticeError) => void;
   /** Discards the session of a client that started a clean one elsewhere. */
@@ -94,6 +94,11 @@ export class Claims {
   /** Undefined if this broker has no claim. */
   stampOf(clientId: string): number | undefined {
     return this.#machine.stampOf(clientId);
+  }
+
+  /** The newest claim known here, from any broker. */
+  latestOf(clientId: string): SeenClaim | undefined {
+    return this.#machine.latestOf(clientId);
   }
 
   /** The reachable brokers that have not responded to this broker's claim. */

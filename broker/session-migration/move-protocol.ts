@@ -9,7 +9,8 @@ import { tryParseJson } from '../../core/bytes/index.ts';
  * `deliveries`: queued and in-flight messages.
  * `confirm`: these are durable at the requester and may be deleted.
  * `rest`: messages that arrived since.
- * `end`: these are durable too, and the session may be deleted.
+ * `end`: these are durable too, and the session may be deleted. If the source keeps it, the answer's `isLast` is false, and the
+ * requester continues with `rest`.
  */
 export type MoveStep = 'session' | 'deliveries' | 'confirm' | 'rest' | 'end';
 
@@ -27,6 +28,10 @@ export interface MoveRequest {
    */
   run: number;
   page: number;
+  /** The client's last clean start, if the requester knows of one; see Answer. */
+  cleanMs?: number | undefined;
+  /** With `end`: a broker was unreachable, and may have messages for the session that it will send only to the source. */
+  isPartial?: boolean | undefined;
 }
 
 export interface MoveAnswer extends MoveRequest {
@@ -49,6 +54,8 @@ const requestFields = {
   step: z.enum(['session', 'deliveries', 'confirm', 'rest', 'end']),
   run: z.number().min(0),
   page: z.int().min(0),
+  cleanMs: z.number().optional(),
+  isPartial: z.boolean().optional(),
 };
 const requestSchema = z.object(requestFields);
 const headerSchema = z.object({

@@ -1,6 +1,6 @@
 import type { Logger } from 'pino';
 import { codeOf, messageOf } from '../../core/errors/index.ts';
-import { type Clock, delay } from '../../core/time/index.ts';
+import { type Clock, delay, waitAtMost } from '../../core/time/index.ts';
 import type { Cluster } from '../federation/index.ts';
 import type { MovedDelivery, SessionImage } from '../persistence/state/index.ts';
 import {
@@ -31,6 +31,11 @@ export interface MoverOptions {
   log: Logger;
   store: MoveStore;
   isCurrent: SessionExporterOptions['isCurrent'];
+  /** The `cleanMs` of this broker's requests. */
+  cleanMsOf?: (clientId: string) => number | undefined;
+  /** Called with a request's `cleanMs`, before it is answered. */
+  onCleanStart?: (clientId: string, cleanMs: number, from: string) => void;
+  isDraining?: SessionExporterOptions['isDraining'];
   /** How long delivery waits for a migration. Afterwards it starts, and the rest follows on arrival. */
   timeoutMs: number;
   /** Timeout for each of two waits: for the subscriptions to propagate, and for earlier messages to arrive. */
@@ -54,22 +59,28 @@ export class Mover {
   /** By client id and broker. */
   readonly #importers = new Map<string, Map<string, SessionImporter>>();
   readonly #stops: (() => void)[] = [];
+  /** By broker: the latest `caughtUp` request, and whether it has yet to start. */
+  readonly #catchUps = new Map<string, { result: Promise<boolean>; isWaiting: boolean }>();
+  /** Counts the changes of the reachable brokers. */
+  #changes = 0;
   #isStopped = false;
 
   constructor(options: MoverOptions) {
     this.#options = options;
-    const { cluster, isCurrent } = options;
+    const { cluster, isCurrent, isDraining } = options;
     const { sessionOf, forget, end } = options.store;
     const quiesce = (clientId: string): boolean => {
       // Abort any import of this session still in progress here, because the requesting broker has the newer claim.
       this.abort(clientId);
       return !this.#importers.has(clientId) && !options.store.isConnected(clientId);
     };
-    const exporter = new SessionExporter({ sessionOf, forget, end, isCurrent, quiesce });
+    const exporter = new SessionExporter({ sessionOf, forget, end, isCurrent, isDraining, quiesce });
     this.#stops.push(
+      cluster.onReachableChanged(() => this.#changes++),
       cluster.onDatagram(MOVE, (from, body) => {
         const request = decodeMoveRequest(body);
         if (request === undefined) return;
+        if (request.cleanMs !== undefined) options.onCleanStart?.(request.clientId, request.cleanMs, from);
         exporter.answer(from, request).then(
           (answer) => cluster.send(from, MOVE_ANSWER, encodeMoveAnswer(answer)),
           (error: unknown) => this.#warn(error, request.clientId, from, 'failed to delete a migrated session'),
@@ -128,12 +139,13 @@ export class Mover {
     this.#importers.set(clientId, importers);
     importers.get(from)?.abort();
     const { cluster, clock, store, settleTimeoutMs } = this.#options;
+    const cleanMs = this.#options.cleanMsOf?.(clientId);
     return new Promise((onReady) => {
       const importer = new SessionImporter({
         clientId,
         stampMs,
         clock,
-        send: (request) => cluster.send(from, MOVE, encodeMoveRequest(request)),
+        send: (request) => cluster.send(from, MOVE, encodeMoveRequest({ ...request, cleanMs })),
         install: async (image) => {
           const owner = image.username && store.sessionOf(clientId)?.image.username;
           // Two accounts took the client id on different sides of a partition; each keeps its session.
@@ -145,14 +157,18 @@ export class Mover {
           await Promise.race([barrier.arrived, delay(clock, settleTimeoutMs)]);
           await cluster.interestSettled(settleTimeoutMs);
           // Wait for messages that were routed only to the source broker before the new subscriptions propagated.
-          await cluster.caughtUp(from, settleTimeoutMs);
+          await waitAtMost(clock, settleTimeoutMs, this.#caughtUp(from));
         },
         catchUp: async (signal) => {
+          const changes = this.#changes;
           for (const node of [from, cluster.brokerId]) {
             const isDone = (): boolean => signal.aborted || !cluster.reachable().includes(from);
-            while (!isDone() && !(await cluster.caughtUp(node, settleTimeoutMs)));
+            while (!isDone() && !(await this.#caughtUp(node)));
           }
+          return changes === this.#changes && cluster.unreachable().length === 0;
         },
+        onKept: () =>
+          this.#options.log.info({ clientId, broker: from }, 'session migration ends when all brokers are reachable'),
         adopt: (deliveries) => store.adopt(clientId, from, deliveries),
         finish: () => store.finish(clientId, from),
         onReady: () => {
@@ -163,6 +179,20 @@ export class Mover {
       importers.set(from, importer);
       void this.#run(importer, clientId, from, () => this.#takeFrom(clientId, stampMs, from, NO_BARRIER));
     });
+  }
+
+  /** Concurrent imports share requests, since a whole fleet's sessions may move at once. None joins a request that has started. */
+  #caughtUp(node: string): Promise<boolean> {
+    const { cluster, settleTimeoutMs } = this.#options;
+    const last = this.#catchUps.get(node);
+    if (last?.isWaiting) return last.result;
+    const result = Promise.resolve(last?.result).then(() => {
+      next.isWaiting = false;
+      return cluster.caughtUp(node, settleTimeoutMs);
+    });
+    const next = { result, isWaiting: true };
+    this.#catchUps.set(node, next);
+    return result;
   }
 
   async #run(importer: SessionImporter, clientId: string, from: string, again: () => Promise<void>): Promise<void> {

@@ -16,6 +16,8 @@ export interface SessionExporterOptions {
   isCurrent: (clientId: string, stampMs: number, broker: string) => boolean;
   /** Durably removes deliveries by identity. */
   forget: (clientId: string, identities: ReadonlySet<string>) => Promise<void>;
+  /** Whether this broker is being taken out of service, so that its sessions must leave without waiting for another broker. */
+  isDraining?: (() => boolean) | undefined;
   /** Durably deletes the session. */
   end: (clientId: string) => Promise<void>;
 }
@@ -57,14 +59,16 @@ export class SessionExporter {
     if (session === undefined) return reply('gone');
     if (!this.#options.isCurrent(clientId, stampMs, from)) return reply('stale');
     if (!this.#options.quiesce(clientId)) return reply('busy');
-    if (step === 'confirm') {
+    if (step === 'confirm' || step === 'end') {
       const transfer = this.#transferTo(asker, clientId);
       // Delete the confirmed deliveries. After a restart the transfer is unknown, so they stay and are sent again in the `rest`
       // step.
-      if (transfer?.run === run && transfer.isLast) await this.#options.forget(clientId, transfer.given);
-      return reply('ok');
-    }
-    if (step === 'end') {
+      const isConfirmed = transfer?.run === run && transfer.isLast;
+      if (isConfirmed) await this.#options.forget(clientId, transfer.given);
+      if (step === 'confirm') return reply('ok');
+      if (!isConfirmed || (request.isPartial && !this.#options.isDraining?.())) return reply('ok', false);
+      // The client may have returned meanwhile.
+      if (!this.#options.isCurrent(clientId, stampMs, from)) return reply('stale');
       this.#transfers.delete(clientId);
       await this.#options.end(clientId);
       return reply('ok');

@@ -1,6 +1,6 @@
 import { tryParseJson } from '../../core/bytes/index.ts';
 import { LatticeError } from '../../core/errors/index.ts';
-import { type Clock, delay, type Timer } from '../../core/time/index.ts';
+import { aborted, type Clock, delay, type Timer } from '../../core/time/index.ts';
 import {
   clientIdOf,
   type MovedDelivery,
@@ -21,8 +21,13 @@ export interface SessionImporterOptions {
   install: (image: SessionImage) => Promise<void>;
   /** Resolves once those subscriptions have propagated, or on timeout. */
   settle: () => Promise<unknown>;
-  /** Resolves once both brokers have everything published so far, or the source becomes unreachable. */
-  catchUp: (signal: AbortSignal) => Promise<unknown>;
+  /**
+   * Resolves once both brokers have everything published so far at the reachable brokers, or the source becomes unreachable. The result is
+   * whether every broker was reachable.
+   */
+  catchUp: (signal: AbortSignal) => Promise<boolean>;
+  /** Called once if the source keeps its session until an unreachable broker returns. */
+  onKept: () => void;
   /** Persists deliveries at the front of the queue, skipping duplicates. */
   adopt: (deliveries: MovedDelivery[]) => Promise<void>;
   /** Called once the source broker has deleted its session. */
@@ -35,6 +40,8 @@ const RETRY_DELAY_MS = 200;
 const RETRY_DELAY_MS_MAX = 2_000;
 /** Extra wait for messages still on their way to the source broker, in case the subscriptions did not propagate in time. */
 const LINGER_MS = 1_000;
+/** While the source keeps its session, its new messages are fetched at least this often. */
+const LINGER_MS_MAX = 8_000;
 
 interface Expected {
   step: MoveStep;
@@ -86,23 +93,26 @@ export class SessionImporter {
   }
 
   async #take(): Promise<void> {
-    const { clock, install, settle, catchUp, finish } = this.#options;
+    const { clock, install, settle, onKept, finish } = this.#options;
     await install(await this.#takeImage());
-    await Promise.race([settle(), this.#abortion()]);
+    await Promise.race([settle(), aborted(this.#aborted.signal)]);
     await this.#takeDeliveries('deliveries');
     this.#ready();
     await this.#ask('confirm', 0);
-    await delay(clock, LINGER_MS, this.#aborted.signal);
-    // Wait for both brokers to catch up, because a lagging link may still be delivering this session's messages to either.
-    await Promise.race([catchUp(this.#aborted.signal), this.#abortion()]);
-    await this.#takeDeliveries('rest');
-    await this.#ask('end', 0);
-    await finish();
+    for (let lingerMs = LINGER_MS; ; lingerMs = Math.min(lingerMs * 2, LINGER_MS_MAX)) {
+      await delay(clock, lingerMs, this.#aborted.signal);
+      const isPartial = !(await this.#catchUp());
+      await this.#takeDeliveries('rest');
+      if ((await this.#ask('end', 0, isPartial)).isLast) return finish();
+      if (isPartial && lingerMs === LINGER_MS) onKept();
+    }
   }
 
-  #abortion(): Promise<unknown> {
-    const { signal } = this.#aborted;
-    return new Promise((resolve) => signal.addEventListener('abort', resolve, { once: true }));
+  /** Waits for both brokers to catch up, because a lagging link may still be delivering this session's messages to either. */
+  async #catchUp(): Promise<boolean> {
+    const isComplete = await this.#options.catchUp(this.#aborted.signal);
+    if (this.isAborted) throw new Ended();
+    return isComplete;
   }
 
   async #takeImage(): Promise<SessionImage> {
@@ -145,7 +155,7 @@ export class SessionImporter {
   }
 
   /** Retries until answered. Throws Ended if the session is no longer available. */
-  async #ask(step: MoveStep, page: number): Promise<MoveAnswer> {
+  async #ask(step: MoveStep, page: number, isPartial?: boolean): Promise<MoveAnswer> {
     const { clientId, stampMs, clock, send, finish } = this.#options;
     const run = this.#run;
     for (let delayMs = RETRY_DELAY_MS; ; delayMs = Math.min(delayMs * 2, RETRY_DELAY_MS_MAX)) {
@@ -154,7 +164,7 @@ export class SessionImporter {
       const answer = await new Promise<MoveAnswer | undefined>((resolve) => {
         this.#expected = { step, run, page, resolve };
         timer = clock.setTimer(delayMs, () => resolve(undefined));
-        send({ clientId, stampMs, step, run, page });
+        send({ clientId, stampMs, step, run, page, isPartial });
       });
       timer?.cancel();
       this.#expected = undefined;
@@ -165,6 +175,9 @@ export class SessionImporter {
           await delay(clock, delayMs, this.#aborted.signal);
           continue;
         case 'gone':
+          this.#ready();
+          // Keep deduplicating until that broker's backlog has arrived.
+          await this.#catchUp();
           await finish();
           throw new Ended();
         case 'stale':

@@ -18,7 +18,7 @@ const WILLS_AT_ONCE = 100;
 export async function fireWill(
   { store, ingress, policy }: OrphanedWillsOptions,
   will: Will,
-  stampMs: number,
+  stampMs: number | undefined,
 ): Promise<void> {
   const { clientId, connection, topic } = will;
   if (storedPermissions(policy, clientId)?.mayPublish(topic) !== false) await ingress.publishWill(will, stampMs);
@@ -27,19 +27,20 @@ export async function fireWill(
 
 /**
  * Publishes or schedules the wills of connections that ended with the last process. They get a timestamp from before the
- * restart, so that a retained message which the client has since published on another broker wins. With `hold`, a peer may have
- * published them already, so they are passed to it instead.
+ * restart, so that a retained message which the client has since published on another broker wins.
  */
-export async function fireOrphanedWills(
-  options: OrphanedWillsOptions,
-  hold?: (clientId: string) => void,
-): Promise<void> {
+export async function fireOrphanedWills(options: OrphanedWillsOptions): Promise<void> {
   const { store, ingress, offline } = options;
-  const stampMs = store.state.retained.latestStampMs + 1 / HLC_COUNTS;
+  const { latestStampMs } = store.state.retained;
   // On failure, keep the will in the journal for the next start, and go on: a full disk must not keep the broker from serving
   // subscribers.
-  const fire = async (will: Will): Promise<void> =>
-    hold ? hold(will.clientId) : fireWill(options, will, stampMs).catch((error: unknown) => ingress.noteRefusal(error));
+  const fire = async (will: Will): Promise<void> => {
+    const publish = async (stampMs?: number): Promise<void> => {
+      if (store.state.wills.get(will.clientId) === will) await fireWill(options, will, stampMs);
+    };
+    if (offline.heldWills?.hold({ ...will, publish }, latestStampMs)) return;
+    await publish(latestStampMs + 1 / HLC_COUNTS).catch((error: unknown) => ingress.noteRefusal(error));
+  };
   const due = [...store.state.wills.values()].filter((will) => !offline.delayWill(will, () => void fire(will)));
   for (let at = 0; at < due.length; at += WILLS_AT_ONCE) await Promise.all(due.slice(at, at + WILLS_AT_ONCE).map(fire));
 }

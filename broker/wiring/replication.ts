@@ -7,7 +7,7 @@ import type { FederationPort, LinkFederation, LinkPeer } from '../federation/ind
 import { type BrokerStore, encodeChunks } from '../persistence/journal/index.ts';
 import type { StateLimits } from '../persistence/state/index.ts';
 import { beginRun, type HeldCopies, openCopyFolder, Replication } from '../replication/index.ts';
-import type { FailoverParts } from '../session-failover/index.ts';
+import type { FailoverParts, Rejoin } from '../session-failover/index.ts';
 import { SessionFailover } from '../session-failover/session-failover.ts';
 import type { BrokerDeps } from './broker-data.ts';
 
@@ -27,7 +27,7 @@ export interface BrokerReplication extends Pick<Replication, 'start' | 'stop'> {
   runs: Runs;
   silentPeers(): string[];
   /** Enables the failover of sessions and wills. Call it before start(). */
-  keepSessions(parts: Omit<FailoverParts, 'federation' | 'copies' | 'peers'>): SessionFailover;
+  keepSessions(parts: Omit<FailoverParts, 'federation' | 'copies' | 'peers'>, rejoin: Rejoin): void;
   state(): NonNullable<BrokerHealth['replication']>;
   setPeers(peers: readonly LinkPeer[], removed: readonly string[]): void;
 }
@@ -104,8 +104,8 @@ export async function openReplication(config: BrokerConfig, deps: ReplicationDep
       copies: replication.holder,
       runs,
       silentPeers: () => replication.silentPeers,
-      keepSessions: (parts) =>
-        new SessionFailover({ ...parts, federation, copies: replication.holder, peers: replication.peers }),
+      keepSessions: (parts, rejoin) =>
+        new SessionFailover({ ...parts, federation, copies: replication.holder, peers: replication.peers }, rejoin),
       state: () => replication.state(),
       setPeers: (peers, removed) => replication.setPeers(holdersAmong(peers), removed),
       start: () => replication.start(),

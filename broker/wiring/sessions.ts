@@ -1,7 +1,7 @@
 import type { Balancer } from '../load-balancing/index.ts';
 import type { FastPath } from '../mqtt/fast-path/fast-path.ts';
 import { type Ingress, MqttServer, OfflineSessions, Roaming } from '../mqtt/server/index.ts';
-import { LostSessions } from '../session-failover/index.ts';
+import { LostSessions, Rejoin } from '../session-failover/index.ts';
 import type { Feed } from './feed.ts';
 import type { Links } from './links.ts';
 import { fireOrphanedWills, fireWill } from './orphaned-wills.ts';
@@ -33,7 +33,9 @@ export function createSessions(context: BrokerContext, options: SessionsOptions)
   const { port, federation, replication } = links;
   const offline = new OfflineSessions({ ...context, ingress, isClockSynced: feed.isClockSynced });
   const shared = { ...context, ingress, offline, port, cluster: federation };
-  const roaming = new Roaming({ ...shared, ...config.sessions, incarnation: () => port.incarnation });
+  const isDraining = (): boolean => balancer.isDraining;
+  const roaming = new Roaming({ ...shared, ...config.sessions, incarnation: () => port.incarnation, isDraining });
+  federation.onReachableChanged(() => context.stopped.aborted || ingress.stamps.start());
   const lostSessions = new LostSessions({ ...shared, graceMs: replication === undefined ? 0 : ADOPTION_MS_MAX });
   const server = new MqttServer({
     ...shared,
@@ -46,7 +48,7 @@ export function createSessions(context: BrokerContext, options: SessionsOptions)
     serverReference: () => balancer.serverReference(),
     interestSettled: () => federation.interestSettled(config.links.interestWaitMsMax),
     linger: (filter) => federation.linger(filter),
-    isDraining: () => balancer.isDraining,
+    isDraining,
     ...(hotPath && { openFastPath: (connection, stream) => hotPath.openFastPath(connection, stream) }),
   });
   return {
@@ -57,20 +59,22 @@ export function createSessions(context: BrokerContext, options: SessionsOptions)
       await server.start();
       offline.start();
       const wills = { store, ingress, offline, policy: { ...config, directory } };
-      const failover = replication?.keepSessions({
-        ...shared,
-        roaming,
-        server,
-        lostSessions,
-        fireWill: (will, stampMs) => fireWill(wills, will, stampMs),
-      });
-      await fireOrphanedWills(wills, failover && ((clientId) => failover.rejoin.hold(clientId)));
+      const rejoin = new Rejoin({ ...shared, federation, roaming });
+      replication?.keepSessions(
+        { ...shared, roaming, server, lostSessions, fireWill: (will, stampMs) => fireWill(wills, will, stampMs) },
+        rejoin,
+      );
+      await fireOrphanedWills(wills);
     },
     health: () => ({ connections: server.connections, subscriptions: server.subscriptions }),
     tick: () => lostSessions.check(),
-    sweep: () => offline.sweep().catch((error) => log.warn({ error }, 'session expiry failed; retrying in a minute')),
+    async sweep() {
+      for (const session of context.messageRouter.connectedSessions()) roaming.continueMove(session);
+      await offline.sweep().catch((error) => log.warn({ error }, 'session expiry failed; retrying in a minute'));
+    },
     halt() {
       roaming.stop();
+      ingress.stamps.stop();
       offline.stop();
       lostSessions.stop();
     },

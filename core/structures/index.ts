@@ -1,5 +1,6 @@
 export { BucketSums } from './bucket-sums.ts';
 export { Cache, interned } from './cache.ts';
+export { chunksOf } from './chunks-of.ts';
 export { filterRecords } from './filter-records.ts';
 export { getOrCreate } from './get-or-create.ts';
 export { Quota, Quotas, withReserve } from './quota.ts';

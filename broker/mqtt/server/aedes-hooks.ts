@@ -6,7 +6,7 @@ import type { AedesClient, AedesInternals } from './aedes-types.ts';
 import type { Connections } from './connection.ts';
 import type { IncomingPacket, Ingress } from './ingress.ts';
 import type { MessageRouter } from './message-router.ts';
-import type { OfflineSessions } from './offline-sessions.ts';
+import type { DueWill, OfflineSessions } from './offline-sessions.ts';
 import type { Presence } from './presence.ts';
 import { disconnect, disconnectFor } from './replies.ts';
 import type { Subscriptions } from './subscriptions.ts';
@@ -59,9 +59,16 @@ export function replaceRouting(hooks: AedesHooks): void {
   };
   aedes.publishWill = (client, will) => {
     const connection = connections.get(client);
-    const publish = (): void => offline.holdWill(client.id, () => ingress.takeWill(connection, will));
+    const due: DueWill = {
+      clientId: client.id,
+      connection: connection.number,
+      topic: connection.permissions?.topicFor(will.topic) ?? will.topic,
+      claimMs: connection.claimMs,
+      publish: (stampMs) => void ingress.takeWill(connection, will, stampMs),
+    };
+    const publish = (): void => void (offline.heldWills?.hold(due) || due.publish());
     const delayS = connection.expiryS ? will.delayS : 0;
-    if (!offline.delayWill({ clientId: client.id, connection: connection.number, delayS }, publish)) publish();
+    if (!offline.delayWill({ ...due, delayS }, publish)) publish();
   };
 }
 

@@ -12,6 +12,7 @@ import type { DeviceObserver } from './device-observer.ts';
 import type { HeldConnections } from './held-connections.ts';
 import type { OfflineSessions } from './offline-sessions.ts';
 import { disconnectFor } from './replies.ts';
+import type { Roaming } from './roaming.ts';
 import type { SwitchConnections } from './switch-connections.ts';
 import type { ThrottledLog } from './throttled-log.ts';
 
@@ -29,6 +30,7 @@ export interface ConnectHandlerOptions {
   observer: DeviceObserver;
   isDraining: () => boolean;
   offline: OfflineSessions;
+  roaming: Pick<Roaming, 'expectCopies' | 'endIfReplaced' | 'latestClaim'>;
   switches: SwitchConnections;
   held: HeldConnections;
   /** Claims the client id from the other brokers; throws CLIENT_ID_TAKEN or SESSION_TAKEN_OVER. */
@@ -108,11 +110,12 @@ export class ConnectHandler {
 
   /** An MQTT 5 client may start a new persistent session, or resume one that then ends with the connection. */
   async #openSession(connection: Connection, identity: Identity, permissions: Permissions): Promise<void> {
-    const { store, offline } = this.#options;
-    const { client, expiryS } = connection;
+    const { store, offline, roaming } = this.#options;
+    const { client, expiryS, claimMs } = connection;
     const { id: clientId } = client;
     const { username, role } = identity;
     if (client._cleanStart || store.state.sessions.get(clientId)?.expiry?.intervalS === 0) await offline.end(clientId);
+    else roaming.endIfReplaced(clientId, roaming.latestClaim(clientId)?.cleanMs);
     const session = await this.#settledSession(clientId);
     connection.isResumed = !client._cleanStart && (session !== undefined || connection.holders.length > 0);
     if (connection.isResumed) client.clean = false;
@@ -120,7 +123,7 @@ export class ConnectHandler {
     const isGateway = role === 'gateway' && clientIdOf(clientId) === username;
     const records: BrokerRecord[] = [];
     if (session?.username === undefined || isGateway !== (session.isGateway ?? false))
-      records.push({ kind: 'session', clientId, username, isGateway });
+      records.push({ kind: 'session', clientId, username, isGateway, claimMs });
     const expiry = expiryS === undefined ? undefined : { intervalS: expiryS };
     // With the same interval, the record only clears the time of the last disconnection, and the client need not wait for that.
     if (expiry !== undefined && expiry.intervalS === session?.expiry?.intervalS)
@@ -134,10 +137,12 @@ export class ConnectHandler {
       this.#creating.set(clientId, username);
     } else {
       offline.resumed(session);
+      session.claimMs = claimMs;
       this.#dropForbidden(clientId, session, permissions);
     }
     const commits = records.map((record) => store.commit(record));
-    await Promise.all([evicted, ...commits]).finally(() => this.#creating.delete(clientId));
+    const expected = roaming.expectCopies(clientId, username, client._cleanStart);
+    await Promise.all([evicted, ...commits, expected]).finally(() => this.#creating.delete(clientId));
   }
 
   async #evict({ clientId, username, queue }: Session, address: string): Promise<void> {

@@ -66,6 +66,10 @@ export interface Connection {
    * such as relays, while that gateway cannot ingest messages from the journal.
    */
   isReported: boolean;
+  /** The timestamp of its claim on the client id; undefined on a broker without peers. */
+  claimMs: number | undefined;
+  /** The timestamp of its last retained message; 0 before the first. */
+  retainedMs: number;
   /** Other brokers that hold a session for the client. */
   holders: readonly string[];
   /** Resolves once the sessions at `holders` have migrated here; undefined if no migration is pending. */
@@ -105,6 +109,8 @@ export class Connections {
       isCommandOnly: false,
       mayResend: false,
       isReported: false,
+      claimMs: undefined,
+      retainedMs: 0,
       holders: NO_HOLDERS,
       transfer: undefined,
     };

@@ -6,7 +6,7 @@ export { LinkPacer } from './link-pacer.ts';
 export { type HttpClient, type Listeners, openListeners } from './listeners.ts';
 export { type CleanReceiver, MessageRouter, type SessionConsumer } from './message-router.ts';
 export { MqttServer } from './mqtt-server.ts';
-export { OfflineSessions } from './offline-sessions.ts';
+export { type DueWill, OfflineSessions } from './offline-sessions.ts';
 export type { FastPathHandler } from './packet-pump.ts';
 export { disconnectFor } from './replies.ts';
 export { type Failover, Roaming } from './roaming.ts';

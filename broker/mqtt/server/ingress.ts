@@ -9,7 +9,7 @@ import {
   meshTopic,
   parseMeshTopic,
 } from '../../../core/protocol/index.ts';
-import type { Clock } from '../../../core/time/index.ts';
+import { type Clock, HLC_COUNTS } from '../../../core/time/index.ts';
 import type { BrokerLimits } from '../../config/config.ts';
 import type { Counters } from '../../counters.ts';
 import type { FeedRecorder, FeedRelay, InputRules, IntakeShare } from '../../feed/index.ts';
@@ -37,6 +37,7 @@ import type { DeviceObserver } from './device-observer.ts';
 import type { HeldConnections } from './held-connections.ts';
 import type { MessageRouter } from './message-router.ts';
 import { PendingRetained } from './pending-retained.ts';
+import { RetainedStamps } from './retained-stamps.ts';
 
 /** A PUBLISH or will, as passed by Aedes. */
 export interface IncomingPacket {
@@ -46,6 +47,8 @@ export interface IncomingPacket {
   retain: boolean;
   messageId?: number | undefined;
   properties?: MessageProperties | undefined;
+  /** The timestamp of a retained will that must not replace newer messages. */
+  stampMs?: number | undefined;
 }
 
 /** A message imported by a bridge, with its local topic. */
@@ -112,12 +115,14 @@ const REFUSAL_LOG_INTERVAL_MS = 5_000;
 /** Handles client publishes: authorizes, persists, routes, and only then acknowledges. */
 export class Ingress {
   readonly retaining = new PendingRetained();
+  readonly stamps: RetainedStamps;
   readonly #options: IngressOptions;
   readonly #commandTopic: string;
   #refusalLoggedMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: IngressOptions) {
     this.#options = options;
+    this.stamps = new RetainedStamps(options.clock, options.store.hlc);
     this.#commandTopic = meshTopic(options.site, options.brokerId, 'cmd');
   }
 
@@ -162,11 +167,11 @@ export class Ingress {
       this.#routeVolatile(volatileMessage(packet.topic, Buffer.from(packet.payload)));
   }
 
-  takeWill(connection: Connection, will: IncomingPacket): void {
+  takeWill(connection: Connection, will: IncomingPacket, stampMs?: number): void {
     const { store, clock } = this.#options;
     const isAllowed = this.check(connection, will) === undefined;
-    if (isAllowed)
-      this.#admit(connection, { ...will, properties: receivedAt(will.properties, clock.wallMs()) }, true, () => {});
+    const properties = receivedAt(will.properties, clock.wallMs());
+    if (isAllowed) this.#admit(connection, { ...will, properties, stampMs }, true, () => {});
     // A will that is journalled needs no `willGone` record, because its publish record clears the stored will.
     if (isAllowed && (will.qos > 0 || will.retain)) return;
     store.commit({ kind: 'willGone', clientId: connection.client.id, connection: connection.number }).catch(() => {});
@@ -228,12 +233,12 @@ export class Ingress {
   }
 
   /** Publishes the will of a connection that was lost when the previous process died. */
-  async publishWill({ clientId, connection, ...will }: Will, stampMs: number): Promise<void> {
+  async publishWill({ clientId, connection, ...will }: Will, stampMs?: number): Promise<void> {
     const properties = receivedAt(will.properties, this.#options.clock.wallMs());
     const record = this.#recordOf({ ...will, properties }, accountOf(clientId));
     await this.#options.store.commit({
       ...record,
-      stampMs,
+      stampMs: stampMs ?? record.stampMs,
       clientId,
       will: true,
       ...(connection !== undefined && { connection }),
@@ -359,6 +364,12 @@ export class Ingress {
     if (isWill) {
       record.will = true;
       record.connection = connection.number;
+    }
+    if (packet.retain) {
+      // A will follows the connection's own messages, also those that are not applied yet.
+      const willMs = packet.stampMs && Math.max(packet.stampMs, connection.retainedMs + 1 / HLC_COUNTS);
+      record.stampMs = willMs ?? this.stamps.next(connection.claimMs);
+      connection.retainedMs = record.stampMs;
     }
     charge(connection, packet, record.receipt);
     const isBirth = isRepeatedBirth(connection, packet) && !this.retaining.earlyTopics().includes(packet.topic);

@@ -36,6 +36,8 @@ export interface SessionConsumer {
   sendEarly?(message: Message, qos: Qos): number | undefined;
   /** Resends in-flight messages that migrated with the session. */
   resume?(deliveries: readonly Delivery[]): void;
+  /** Queues messages until the returned function is called. */
+  pause?(): () => void;
   stop(): void;
 }
 

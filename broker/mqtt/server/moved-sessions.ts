@@ -1,10 +1,17 @@
+import { chunksOf } from '../../../core/structures/index.ts';
+import { HLC_AHEAD_MS_MAX } from '../../../core/time/index.ts';
 import type { BrokerStore } from '../../persistence/journal/index.ts';
 import type { MovedDelivery, SessionImage } from '../../persistence/state/index.ts';
 import {
   type BrokerRecord,
+  type BrokerState,
   type Delivery,
   encodeMoved,
   identityOf,
+  latest,
+  movedDigest,
+  originOf,
+  type Sequences,
   type Session,
   type StoredSubscription,
 } from '../../persistence/state/index.ts';
@@ -20,16 +27,26 @@ export interface MovedSessionsOptions {
   offline: Pick<OfflineSessions, 'end'>;
   withReceiveTime: WithReceiveTime;
   isConnected: (session: Session) => boolean;
+  /** Gives the session's queued messages of shared subscriptions to other members. */
+  passOnShares: (session: Session) => void;
   isOffered?: (clientId: string) => boolean;
 }
 
-type MoveParts = Pick<BrokerRecord & { kind: 'moveBegin' }, 'subscriptions' | 'incoming' | 'inflight' | 'known'>;
+type MoveParts = Omit<BrokerRecord & { kind: 'moveBegin' }, 'kind' | 'clientId' | 'from'>;
+
+/** What an import from a newer copy of the session can skip. */
+interface Overlap {
+  /** The filters that this copy has had for longer. */
+  filters: Set<string>;
+  /** The other copy's `SessionMove.adopted`. */
+  adopted: Sequences;
+}
 
 /** Keeps each journal record far below the record size limit. */
 const SUBSCRIPTIONS_PER_RECORD = 100;
 const IDS_PER_RECORD = 2_048;
 /** Limit on the deduplication ids passed on with a session. Older messages may be delivered twice. */
-const KNOWN_EXPORTED_MAX = 16_384;
+const KNOWN_EXPORTED_MAX = 65_536;
 
 export class MovedSessions implements MoveStore {
   readonly #store: BrokerStore;
@@ -38,6 +55,9 @@ export class MovedSessions implements MoveStore {
   readonly #withReceiveTime: WithReceiveTime;
   readonly #brokerId: string;
   readonly #incarnation: () => string;
+  /** By source broker. */
+  readonly #overlaps = new WeakMap<Session, Map<string, Overlap>>();
+  /** Deletes a copy of a session that lives on at another broker. */
   readonly end: (clientId: string) => Promise<void>;
 
   constructor({
@@ -47,20 +67,28 @@ export class MovedSessions implements MoveStore {
     isConnected,
     isOffered,
     offline,
+    passOnShares,
     withReceiveTime,
   }: MovedSessionsOptions) {
     this.#withReceiveTime = withReceiveTime;
     this.#isOffered = isOffered;
-    this.end = (clientId) => offline.end(clientId);
+    this.end = async (clientId) => {
+      const session = this.#sessionOf(clientId);
+      if (session === undefined) return;
+      passOnShares(session);
+      await offline.end(clientId);
+      // Again, for the messages that were ahead of the deletion in the journal.
+      passOnShares(session);
+    };
     this.#store = store;
     this.#isConnected = isConnected;
     this.#brokerId = brokerId;
     this.#incarnation = incarnation;
   }
 
-  /** The prefix that makes local message ids globally unique. */
+  /** The name of this broker's journal, which makes local message ids globally unique. */
   get #origin(): string {
-    return `${this.#brokerId}/${this.#incarnation()}/`;
+    return `${this.#brokerId}/${this.#incarnation()}`;
   }
 
   isConnected = (clientId: string): boolean => {
@@ -69,18 +97,29 @@ export class MovedSessions implements MoveStore {
   };
 
   sessionOf = (clientId: string): ExportedSession | undefined => {
-    const session = this.#sessionOf(clientId);
+    const session = this.#store.isEnding(clientId) ? undefined : this.#sessionOf(clientId);
     return session && this.export(session);
   };
 
-  /** `origin`: the prefix of the broker whose journal the session is from. */
-  export(session: Session, origin: string = this.#origin): ExportedSession {
-    const image: SessionImage = {
-      username: session.username,
-      subscriptions: [...session.subscriptions.values()],
-      incoming: [...session.incoming.keys()],
-      inflight: [...session.queue.inflight].flatMap(({ messageId }) => messageId ?? []),
-      known: this.#hadHere(session).map((identity) => this.#global(identity, origin)),
+  /** `journal`: the one that the session is from, if that is not this broker's. */
+  export(session: Session, journal?: { name: string; state: BrokerState }): ExportedSession {
+    const { name: origin, state } = journal ?? { name: this.#origin, state: this.#store.state };
+    const imageOf = (): SessionImage => {
+      const routed = state.routedUntil(origin);
+      const adopted = Object.entries(session.move?.adopted ?? {});
+      return {
+        username: session.username,
+        subscriptions: [...session.subscriptions.values()].map((each) =>
+          each.qos === 0 ? each : { ...each, from: latest(each.from, routed) },
+        ),
+        incoming: [...session.incoming.keys()],
+        digests: [...session.incoming.values()].map((each) => movedDigest(each).toString('base64')),
+        inflight: [...session.queue.inflight].flatMap(({ messageId }) => messageId ?? []),
+        known: this.#hadHere(session).map((identity) => this.#global(identity, origin)),
+        removed: [...(session.move?.removed ?? [])],
+        adopted: Object.fromEntries(adopted.map(([source, until]) => [source || origin, until])),
+        nowMs: this.#store.hlc.now(),
+      };
     };
     const isBridge = session.permissions?.isBridge || looksLikeBridge(clientIdOf(session.clientId));
     // The session may come from a replica of a failed broker's journal. Its messages' positions then refer to that journal instead of this
@@ -91,13 +130,17 @@ export class MovedSessions implements MoveStore {
         ? this.#withReceiveTime(isOwn ? message : { ...message, position: undefined }, 'move')
         : message.properties;
     return {
-      image,
+      get image() {
+        return imageOf();
+      },
       deliveries: () =>
         [...session.queue.deliveries()].map((delivery) => this.#moved(delivery, origin, propertiesOf(delivery))),
     };
   }
 
   forget = async (clientId: string, identities: ReadonlySet<string>): Promise<void> => {
+    // The requester has the client's unfinished QoS 2 packet ids. The client may reuse them before it returns here.
+    if (this.#sessionOf(clientId)?.incoming.size) await this.#store.commit({ kind: 'released', clientId });
     const deliveries = [...(this.#sessionOf(clientId)?.queue.deliveries() ?? [])];
     const ids = deliveries.filter((each) => identities.has(this.#global(identityOf(each)))).map(({ id }) => id);
     const records = chunksOf(ids, IDS_PER_RECORD);
@@ -113,8 +156,20 @@ export class MovedSessions implements MoveStore {
   };
 
   install = async (clientId: string, from: string, image: SessionImage): Promise<void> => {
-    const { incoming, inflight } = image;
-    const subscriptions = image.subscriptions.map(storedSubscription);
+    const { incoming, digests = [], inflight, removed = [], adopted, nowMs: theirsMs = 0 } = image;
+    const session = this.#sessionOf(clientId);
+    const nowMs = this.#store.hlc.now();
+    // Of two copies with the same filter, the older one has had all of its messages. That needs comparable clocks.
+    const isComparable = Math.abs(nowMs - theirsMs) < HLC_AHEAD_MS_MAX;
+    const filters = new Set<string>();
+    const subscriptions = image.subscriptions.map(({ sinceMs = 0, from: starts, ...theirs }) => {
+      const own = session?.subscriptions.get(theirs.topic);
+      const olderByMs = isComparable ? (own?.sinceMs ?? 0) - sinceMs : 0;
+      if (own?.qos && olderByMs < 0) filters.add(theirs.topic);
+      return { ...storedSubscription(theirs), sinceMs: nowMs, from: !own?.qos || olderByMs > 0 ? starts : undefined };
+    });
+    if (session !== undefined && adopted !== undefined)
+      this.#overlaps.set(session, (this.#overlaps.get(session) ?? new Map()).set(from, { filters, adopted }));
     const known = image.known.map((identity) => this.#local(identity));
     // Split across records because of the record size limit.
     const commit = (parts: Partial<MoveParts>) => {
@@ -122,15 +177,21 @@ export class MovedSessions implements MoveStore {
       return this.#store.commit({ kind: 'moveBegin', clientId, from, ...nothing, ...parts });
     };
     await Promise.all([
-      commit({ incoming, inflight }),
+      commit({ inflight }),
+      ...chunksOf(incoming, IDS_PER_RECORD).map((some, at) =>
+        commit({ incoming: some, digests: digests.slice(at * IDS_PER_RECORD, (at + 1) * IDS_PER_RECORD) }),
+      ),
       ...chunksOf(known, IDS_PER_RECORD).map((some) => commit({ known: some })),
       ...chunksOf(subscriptions, SUBSCRIPTIONS_PER_RECORD).map((some) => commit({ subscriptions: some })),
+      ...chunksOf(removed, SUBSCRIPTIONS_PER_RECORD).map((some) => commit({ removed: some })),
     ]);
   };
 
   adopt = async (clientId: string, from: string, deliveries: MovedDelivery[]): Promise<void> => {
     const payload = Buffer.concat(
-      deliveries.map((each) => encodeMoved({ ...each, identity: this.#local(each.identity) })),
+      this.#withoutOverlap(clientId, from, deliveries).map((each) =>
+        encodeMoved({ ...each, identity: this.#local(each.identity) }),
+      ),
     );
     await this.#store.commit({ kind: 'moved', clientId, from, payload });
   };
@@ -139,6 +200,21 @@ export class MovedSessions implements MoveStore {
     const move = this.#sessionOf(clientId)?.move;
     if (move?.from.has(from) === true) await this.#store.commit({ kind: 'moveEnd', clientId, from });
   };
+
+  /** Omits the messages that were routed to this copy as well, because it has had their subscription for longer than the other copy. */
+  #withoutOverlap(clientId: string, from: string, deliveries: MovedDelivery[]): MovedDelivery[] {
+    const session = this.#sessionOf(clientId);
+    const overlap = session && this.#overlaps.get(session)?.get(from);
+    if (session === undefined || !overlap?.filters.size) return deliveries;
+    const routed = this.#store.state.routedUntil(this.#origin);
+    return deliveries.filter(({ identity, topic, phase }) => {
+      const { source = '', sequence = 0 } = originOf(identity) ?? {};
+      // A message that the other copy has adopted may come from a still older copy, or from this one.
+      if (phase !== 'queued' || sequence < (overlap.adopted[source] ?? 0) || sequence >= (routed[source] ?? 0))
+        return true;
+      return !session.subscriptions.matching(topic).some((each) => overlap.filters.has(each.topic));
+    });
+  }
 
   #sessionOf(clientId: string): Session | undefined {
     return this.#store.state.sessions.get(clientId);
@@ -173,26 +249,23 @@ export class MovedSessions implements MoveStore {
   }
 
   #global(identity: string, origin: string = this.#origin): string {
-    return identity.startsWith('=') ? origin + identity.slice(1) : identity;
+    return identity.startsWith('=') ? `${origin}/${identity.slice(1)}` : identity;
   }
 
   #local(identity: string): string {
-    return identity.startsWith(this.#origin) ? `=${identity.slice(this.#origin.length)}` : identity;
+    return identity.startsWith(`${this.#origin}/`) ? `=${identity.slice(this.#origin.length + 1)}` : identity;
   }
 }
 
 function storedSubscription(subscription: SessionImage['subscriptions'][number]): StoredSubscription {
-  const { topic, qos, rh, rap, nl, subscriptionIdentifier } = subscription;
+  const { topic, qos, rh, rap, nl, subscriptionIdentifier, stampMs } = subscription;
   return {
     topic,
     qos,
+    stampMs,
     ...(rh === undefined ? {} : { rh }),
     ...(rap === undefined ? {} : { rap }),
     ...(nl === undefined ? {} : { nl }),
     ...(subscriptionIdentifier === undefined ? {} : { subscriptionIdentifier }),
   };
-}
-
-function chunksOf<T>(items: readonly T[], size: number): T[][] {
-  return Array.from({ length: Math.ceil(items.length / size) }, (_, at) => items.slice(at * size, (at + 1) * size));
 }

@@ -131,6 +131,8 @@ export class MqttServer {
       wills,
       clientOf: (clientId) => this.#aedes.clients[clientId],
       unregister: (client) => this.#aedes.unregisterClient(client),
+      takesWhileStored: ({ identity }) =>
+        identity?.role === 'gateway' ? undefined : (topic, qos) => qos === 1 && switches.isCommand(topic),
     });
     const presence = this.#presence;
     const handshake = new Handshake({ ...options, aedes: this.#aedes, connectHandler, wills, presence });

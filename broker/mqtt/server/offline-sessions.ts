@@ -20,6 +20,12 @@ interface DelayedWill {
   publish: () => void;
 }
 
+/** A will whose connection has ended, and whose delay is over. */
+export interface DueWill extends Pick<Will, 'clientId' | 'connection' | 'topic' | 'claimMs'> {
+  /** `stampMs` orders a retained will; the default is now. A returned promise rejects if the will should be tried again. */
+  publish(stampMs?: number): Promise<void> | undefined;
+}
+
 /** Longer delays are split into timers of this length: a timer overflows after 24 days, and an expiry interval can be 136 years. */
 const TIMER_MS_MAX = DAY_MS;
 /** An expired session is kept for this long after another broker last fetched a part of it during migration. */
@@ -35,8 +41,10 @@ export class OfflineSessions {
   /** The expiry that was set last, which the journal may not have reached yet. */
   readonly #latestExpiry = new WeakMap<Session, SessionExpiry>();
   #isStopped = false;
-  /** Called when a will is due. */
-  holdWill: (clientId: string, publish: () => void) => void = (_, publish) => publish();
+  /** Holds due wills until it is known that their clients have not connected to another broker. */
+  heldWills: { hold(will: DueWill, afterMs?: number): boolean; discard(clientId: string): void } | undefined;
+  /** Whether a session's messages are being fetched from another broker. */
+  isArriving: (session: Session) => boolean = ({ move }) => move !== undefined;
 
   constructor(options: OfflineSessionsOptions) {
     this.#options = options;
@@ -124,10 +132,10 @@ export class OfflineSessions {
     const { store } = this.#options;
     let [oldest, oldestMs]: [Session | undefined, number] = [undefined, Number.POSITIVE_INFINITY];
     for (const session of store.state.sessions.values()) {
-      const { offlineSinceMs = oldestMs, clientId, isGateway, move } = session;
+      const { offlineSinceMs = oldestMs, clientId, isGateway } = session;
       if (session.username !== username || offlineSinceMs >= oldestMs || isGateway || store.isEnding(clientId))
         continue;
-      if (move === undefined && !this.isLeaving(session)) [oldest, oldestMs] = [session, offlineSinceMs];
+      if (!this.isArriving(session) && !this.isLeaving(session)) [oldest, oldestMs] = [session, offlineSinceMs];
     }
     return oldest;
   }
@@ -157,6 +165,7 @@ export class OfflineSessions {
   }
 
   discardWill(clientId: string): void {
+    this.heldWills?.discard(clientId);
     const will = this.#takeWill(clientId);
     if (will !== undefined) this.#commit({ kind: 'willGone', clientId, connection: will.connection });
   }

@@ -12,7 +12,7 @@ import type { MessageRouter } from './message-router.ts';
 import type { OfflineSessions } from './offline-sessions.ts';
 import { disconnect } from './replies.ts';
 import type { Roaming } from './roaming.ts';
-import { SessionSender } from './session-sender.ts';
+import { SessionSender, type SessionSenderOptions } from './session-sender.ts';
 import type { StoredWills } from './stored-wills.ts';
 import type { ThrottledLog } from './throttled-log.ts';
 
@@ -34,6 +34,7 @@ export interface PresenceOptions {
   /** Looks up a connected client by session key. */
   clientOf: (clientId: string) => AedesClient | undefined;
   unregister: (client: AedesClient) => void;
+  takesWhileStored: (connection: Connection) => SessionSenderOptions['takes'];
 }
 
 /** Handles client connects and disconnects: client id claims, sessions, senders and wills. */
@@ -51,13 +52,18 @@ export class Presence {
   async claim(connection: Connection, username: string): Promise<void> {
     const { roaming, connections, clientOf } = this.#options;
     const { client, number, isIdGenerated } = connection;
-    if (client.closed) throw new LatticeError('UNREACHABLE', 'The client disconnected during its login.');
+    // A broker that resumes after a freeze finds the CONNECTs that clients have given up on. They must not displace the later connections.
+    const isAbandoned = roaming.hasPeers && connection.socket !== undefined && (await connection.stream.isAbandoned());
+    if (client.closed || isAbandoned)
+      throw new LatticeError('UNREACHABLE', 'The client disconnected during its login.');
     this.#claimed.set(number, client);
     this.#claims.set(client.id, (this.#claims.get(client.id) ?? 0) + 1);
     // Skip the claim for a generated id in MQTT 3: the client never learns it, so it cannot use it at another broker.
-    if (isIdGenerated && connection.mqtt5 === undefined) return;
     const request = { clientId: client.id, connection: number, username, isClean: client._cleanStart };
-    connection.holders = await roaming.claim(request);
+    const claimed = isIdGenerated && connection.mqtt5 === undefined ? undefined : roaming.claim(request);
+    if (roaming.hasPeers) connection.claimMs = roaming.claimMsOf(client.id) ?? this.#options.store.hlc.now();
+    if (claimed === undefined) return;
+    connection.holders = await claimed;
     const previous = client.closed ? undefined : clientOf(client.id);
     if (previous !== undefined) disconnect(connections.get(previous), REASON.sessionTakenOver);
   }
@@ -103,6 +109,7 @@ export class Presence {
       outbox: connection.stream.outbox,
       session: kept ?? store.state.createSession(client.id),
       isPersistent: kept !== undefined,
+      takes: connection.isCommandOnly && !client._cleanStart ? this.#options.takesWhileStored(connection) : undefined,
       store,
       clock,
       withReceiveTime: this.#options.withReceiveTime,
@@ -124,17 +131,13 @@ export class Presence {
         log.warn({ code: error.code, clientId: client.id, address: connection.address }, error.message),
     });
     connection.sender = sender;
-    this.#options.roaming.failover?.connected(client.id);
+    this.#options.offline.heldWills?.discard(client.id);
     sender.session.permissions = connection.permissions;
     if (kept !== undefined) this.#options.offline.resumed(kept);
     if (kept !== undefined && connection.holders.length > 0) {
       connection.transfer = this.#options.roaming.take(client.id, connection.holders);
     }
-    // Ask again each broker from which the session is still migrating: its final message may have been lost, and deduplication
-    // ids accumulate until it arrives.
-    for (const from of kept?.move?.from ?? []) {
-      if (!connection.holders.includes(from)) this.#options.roaming.fetch(client.id, from);
-    }
+    if (kept !== undefined) this.#options.roaming.continueMove(kept, connection.holders);
     // Mark a gateway's temporary session, so that its subscriptions exclude the readings that it fetches from the journal. Otherwise the
     // gateway would receive and store them twice.
     if (connection.isCommandOnly) sender.session.isGateway = connection.identity?.role === 'gateway';

@@ -3,9 +3,17 @@ import { codeOf, type LatticeError, messageOf } from '../../../core/errors/index
 import { type Clock, waitAtMost } from '../../../core/time/index.ts';
 import type { Cluster } from '../../federation/index.ts';
 import type { BrokerStore } from '../../persistence/journal/index.ts';
-import type { Session } from '../../persistence/state/index.ts';
+import type { Session, SessionImage } from '../../persistence/state/index.ts';
 import type { WithReceiveTime } from '../../properties/index.ts';
-import { type ClaimRequest, Claims, type Evacuation, Mover, type Offer } from '../../session-migration/index.ts';
+import {
+  type ClaimRequest,
+  Claims,
+  type Evacuation,
+  isUserKey,
+  Mover,
+  type Offer,
+  type SeenClaim,
+} from '../../session-migration/index.ts';
 import type { MessageRouter } from './message-router.ts';
 import { MovedSessions } from './moved-sessions.ts';
 import type { OfflineSessions } from './offline-sessions.ts';
@@ -21,6 +29,7 @@ export interface RoamingOptions {
   log: Logger;
   claimTimeoutMs: number;
   transferTimeoutMs: number;
+  isDraining: () => boolean;
 }
 
 /** Lets sessions come from the copy of a lost broker's journal (broker/session-failover/). */
@@ -28,7 +37,6 @@ export interface Failover {
   claimed(clientId: string, broker: string, isClean: boolean): void;
   /** Resolves true if the session is about to be adopted. `silent`: the brokers that did not respond to the claim. */
   admit(request: ClaimRequest, isHeld: boolean, silent: string[]): Promise<boolean>;
-  connected(clientId: string): void;
   isAdopting(clientId: string): boolean;
   /** Whether that broker's session has been replaced by an adopted one. */
   isObsolete(clientId: string, broker: string): boolean;
@@ -41,6 +49,7 @@ interface Arrival extends PromiseWithResolvers<void> {
 
 /** In place of a holder: the broker that will adopt the session. */
 const STAND_IN = '/';
+const EMPTY: SessionImage = { subscriptions: [], incoming: [], inflight: [], known: [] };
 /** How long a transfer waits for the other brokers to apply the session's subscriptions. */
 const SETTLE_TIMEOUT_MS = 2_000;
 /** The time within which a broker's claim on a client id is assumed to reach every other broker. */
@@ -69,6 +78,7 @@ export class Roaming {
       incarnation,
       store,
       isConnected,
+      passOnShares: (session) => messageRouter.onDetached(session, false),
       isOffered: (clientId) => this.evacuation?.attemptOf(clientId) !== undefined,
       offline: options.offline,
       withReceiveTime: options.withReceiveTime,
@@ -86,6 +96,10 @@ export class Roaming {
         if (isCurrent) this.evacuation?.withdraw(clientId);
         return isCurrent;
       },
+      cleanMsOf: (clientId) => this.latestClaim(clientId)?.cleanMs,
+      onCleanStart: (clientId, cleanMs, from) =>
+        store.hlc.receive(cleanMs, from) && this.endIfReplaced(clientId, cleanMs),
+      isDraining: options.isDraining,
       timeoutMs: transferTimeoutMs,
       settleTimeoutMs: SETTLE_TIMEOUT_MS,
     });
@@ -107,21 +121,83 @@ export class Roaming {
         this.#mover.abort(clientId);
         this.onTakenOver(clientId, connection, error);
       },
-      end: (clientId) => {
-        this.#mover.abort(clientId);
-        options.offline.end(clientId).then(
-          () =>
-            log.info({ clientId }, 'persistent session discarded; its client started a new session on another broker'),
-          (error: unknown) => {
-            log.warn(
-              { code: codeOf(error), clientId, error: messageOf(error) },
-              'failed to discard a persistent session',
-            );
-          },
-        );
-      },
-      fetch: (clientId, from) => this.fetch(clientId, from),
+      end: (clientId) => this.#discard(clientId),
+      fetch: (clientId, from) => this.#fetch(clientId, from),
     });
+    cluster.onReachableChanged((joined) => {
+      for (const from of joined) this.#mergeFrom(from);
+    });
+    options.offline.isArriving = ({ move }) => cluster.reachable().some((from) => move?.from.has(from));
+  }
+
+  get hasPeers(): boolean {
+    const { cluster } = this.#options;
+    return cluster.reachable().length > 0 || cluster.unreachable().length > 0;
+  }
+
+  /**
+   * Call when a client has claimed a persistent session. Each broker that missed the claim may have a copy of the session, so a migration
+   * from it begins now, and ends once it is back. Never rejects, since a full disk need not block the login.
+   */
+  async expectCopies(clientId: string, username: string, isClean: boolean): Promise<void> {
+    const { cluster, store } = this.#options;
+    const missing = [...cluster.unreachable(), ...(isClean ? [] : this.#claims.unansweredOf(clientId))];
+    if (missing.length === 0 || !isUserKey(clientId)) return;
+    const [session, claimMs] = [store.state.sessions.get(clientId), this.claimMsOf(clientId)];
+    const added = missing.filter((from) => !session?.move?.from.has(from));
+    const record = { kind: 'session', clientId, username, claimMs } as const;
+    if (added.length === 0) return store.defer(record, () => {});
+    await Promise.allSettled([
+      store.commit(record),
+      ...added.map((from) => this.sessions.install(clientId, from, EMPTY)),
+    ]);
+    if (session === undefined) store.state.sessions.get(clientId)?.skipMessageIds(claimMs ?? 0);
+  }
+
+  /**
+   * Asks again the reachable brokers that may have a copy of a connected client's session, and forgets the removed ones. Deduplication ids
+   * accumulate until then.
+   */
+  continueMove({ clientId, move }: Session, except: readonly string[] = []): void {
+    const { cluster } = this.#options;
+    for (const from of move?.from ?? []) {
+      if (except.includes(from) || from.includes(STAND_IN) || cluster.unreachable().includes(from)) continue;
+      if (cluster.reachable().includes(from)) this.#fetch(clientId, from);
+      else this.sessions.finish(clientId, from).catch(() => {});
+    }
+  }
+
+  /**
+   * Merges a returning broker's copies into the connected clients' sessions. Their delivery pauses meanwhile, because that broker's backlog
+   * may hold messages that it has delivered to them itself.
+   */
+  #mergeFrom(from: string): void {
+    const { messageRouter } = this.#options;
+    for (const session of messageRouter.connectedSessions()) {
+      const { clientId, move } = session;
+      const claimMs = move?.from.has(from) ? this.claimMsOf(clientId) : undefined;
+      if (claimMs === undefined || this.#arrivals.has(clientId) || this.failover?.isObsolete(clientId, from)) continue;
+      const resume = messageRouter.senderOf(session)?.pause?.();
+      void this.#mover.take(clientId, claimMs, [from]).then(resume);
+    }
+  }
+
+  /** Discards an offline session if its client has since made a clean start on another broker, at `cleanMs`. */
+  endIfReplaced(clientId: string, cleanMs = 0): void {
+    const { store, messageRouter } = this.#options;
+    const session = store.state.sessions.get(clientId);
+    if (session?.claimMs === undefined || session.claimMs >= cleanMs) return;
+    if (!messageRouter.isConnected(session) && !store.isEnding(clientId)) this.#discard(clientId);
+  }
+
+  #discard(clientId: string): void {
+    const { offline, log } = this.#options;
+    this.#mover.abort(clientId);
+    offline.end(clientId).then(
+      () => log.info({ clientId }, 'persistent session discarded; its client started a new session on another broker'),
+      (error: unknown) =>
+        log.warn({ code: codeOf(error), clientId, error: messageOf(error) }, 'failed to discard a persistent session'),
+    );
   }
 
   /**
@@ -158,6 +234,15 @@ export class Roaming {
     this.#claims.repeat(broker);
   }
 
+  /** The timestamp of the claim with which the client is connected here. */
+  claimMsOf(clientId: string): number | undefined {
+    return this.#claims.stampOf(clientId);
+  }
+
+  latestClaim(clientId: string): SeenClaim | undefined {
+    return this.#claims.latestOf(clientId);
+  }
+
   isClaimed(clientId: string): boolean {
     return this.#claims.stampOf(clientId) !== undefined;
   }
@@ -187,7 +272,7 @@ export class Roaming {
       store.commit({ kind: 'session', clientId, username, isGateway: false }),
       isLatest && store.commit({ kind: 'expiry', clientId, expiry }),
       // Installing an empty image marks the session as migrating, which protects it from eviction.
-      this.sessions.install(clientId, from, { subscriptions: [], incoming: [], inflight: [], known: [] }),
+      this.sessions.install(clientId, from, EMPTY),
     ]);
     if (this.isClaimed(clientId)) return;
     if (isLatest) offline.restore(clientId, offlineMs);
@@ -209,9 +294,8 @@ export class Roaming {
   }
 
   /** Fetches any remaining session state from `from` in the background. */
-  fetch(clientId: string, from: string): void {
-    // A name with a slash is that of a copy, not of a broker.
-    if (from.includes(STAND_IN) || this.failover?.isObsolete(clientId, from)) return;
+  #fetch(clientId: string, from: string): void {
+    if (this.failover?.isObsolete(clientId, from)) return;
     const arrival = this.#arrivals.get(clientId);
     arrival?.holders.add(from);
     arrival?.resolve();

@@ -22,6 +22,11 @@ export interface SessionSenderOptions extends PublishEncoderOptions {
   stream: Duplex;
   /** Whether the session is persistent, so that its changes are journalled. */
   isPersistent: boolean;
+  /**
+   * Set for a session in memory whose client also has a stored one, which queues the same messages for its next connection. Selects those of
+   * QoS 1 and 2 that are sent now too.
+   */
+  takes?: ((topic: string, qos: Qos) => boolean) | undefined;
   store: BrokerStore;
   inflightMessagesMax: number;
   drainTimeoutMs: number;
@@ -98,6 +103,7 @@ export class SessionSender {
    */
   offer(message: Message, topic: string, qos: Qos, sharded: boolean): number {
     if (this.#isExpired(message)) return 0;
+    if (qos > 0 && !message.retain && this.#options.takes?.(topic, qos) === false) return 0;
     if (qos < (this.isPersistent ? 1 : 2) && this.#maySendAtOnce(qos)) {
       this.#sendBare(message, topic, qos);
       return 0;
@@ -109,7 +115,7 @@ export class SessionSender {
   }
 
   sendEarly(message: Message, qos: Qos): number | undefined {
-    if (this.session.move !== undefined || this.#isExpired(message) || !this.#maySendAtOnce(qos)) return undefined;
+    if (this.#isExpired(message) || !this.#maySendAtOnce(qos)) return undefined;
     return this.#sendBare(message, message.topic, qos) ?? 0;
   }
 
@@ -128,7 +134,7 @@ export class SessionSender {
    */
   sendPacket(bytes: Buffer, start: number, end: number, idAt: number): boolean {
     if (!this.#encoder.acceptsCopy(bytes[start] as number, end - start)) return false;
-    if (!this.#maySendAtOnce(idAt === 0 ? 0 : 1)) return false;
+    if (!this.#maySendAtOnce(idAt === 0 ? 0 : 1) || this.#options.takes !== undefined) return false;
     const { outbox } = this.#options;
     const at = outbox.reserve(end - start);
     const into = outbox.buffer;

@@ -33,7 +33,7 @@ export class StoredWills {
   async add(connection: Connection, { payload, topic, qos, retain, properties, delayS }: ClientWill): Promise<void> {
     const { config, store, log } = this.#options;
     const [clientId, brokerId] = [connection.client.id, config.id];
-    const will = { topic, qos, retain, properties, delayS };
+    const will = { topic, qos, retain, properties, delayS, claimMs: connection.claimMs };
     const record: BrokerRecord = { kind: 'will', clientId, brokerId, connection: connection.number, will, payload };
     // Only warn: the will still fires while this process runs, so a full disk need not block the login.
     const warn = (error: unknown): void =>

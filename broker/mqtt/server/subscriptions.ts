@@ -36,6 +36,7 @@ export interface SubscriptionsOptions {
   log: ThrottledLog;
   keyRotation: KeyRotation;
   switches: SwitchConnections;
+  roaming: { hasPeers: boolean };
   interestSettled: () => Promise<unknown>;
 }
 
@@ -116,8 +117,7 @@ export class Subscriptions {
     };
     const added = accepted.size === 0 ? undefined : this.#add(connection, sender, [...accepted.values()]).then(settle);
     return this.#acknowledge(connection, sender, added, () => {
-      const stored = this.#storedFor(connection);
-      if (!stored || [...accepted.values()].every(({ topic, qos }) => stored.get(topic)?.qos === qos))
+      if ([...accepted.values()].every(({ topic, qos }) => this.#willLast(connection, topic, qos)))
         reply(connection, { cmd: 'suback', messageId: packet.messageId as number, granted }, refusals[0]?.reason);
       if (accepted.has(KEY_OFFER_TOPIC)) this.#options.keyRotation.sendOffer(connection);
       resume?.();
@@ -151,7 +151,7 @@ export class Subscriptions {
       this.#plan(sender, filter, false) ? REASON.success : REASON.noSubscriptionExisted,
     );
     return this.#acknowledge(connection, sender, this.#remove(connection, sender, filters), () => {
-      if (!filters.some((filter) => this.#storedFor(connection)?.has(filter)))
+      if (filters.every((filter) => this.#willLast(connection, filter, undefined)))
         reply(connection, { cmd: 'unsuback', messageId: packet.messageId as number, granted });
       this.announce(connection, 'unsubscribes', filters);
     });
@@ -167,12 +167,17 @@ export class Subscriptions {
   }
 
   /**
-   * For a client with a temporary in-memory session: the stored subscriptions that it gets back when the journal recovers. Callers do not
-   * acknowledge a change to these, since recovery undoes it. Undefined for gateways, which subscribe on each connection.
+   * Whether a filter will still have this QoS, or none, when a client with a temporary in-memory session gets its stored one back. Callers
+   * do not acknowledge a change that would be undone. Gateways subscribe on each connection.
    */
-  #storedFor({ isCommandOnly, isResumed, expiryS, identity, client }: Connection) {
-    const willResume = isCommandOnly && (isResumed || expiryS) && identity?.role !== 'gateway';
-    return willResume ? this.#options.store.state.sessions.get(client.id)?.subscriptions : undefined;
+  #willLast(connection: Connection, filter: string, qos: number | undefined): boolean {
+    const { isCommandOnly, isResumed, expiryS, identity, permissions, client } = connection;
+    const { store, switches, roaming } = this.#options;
+    if (!isCommandOnly || identity?.role === 'gateway') return true;
+    const stored = isResumed || expiryS ? store.state.sessions.get(client.id) : undefined;
+    if (stored !== undefined) return stored.subscriptions.get(filter)?.qos === qos;
+    // The session may be on another broker. A switch is acknowledged anyway, since it may take no commands until then.
+    return client._cleanStart || !roaming.hasPeers || permissions?.isDevice === true || switches.isCommand(filter);
   }
 
   #add(connection: Connection, sender: SessionSender, subscriptions: StoredSubscription[]): Promise<unknown> {
@@ -188,8 +193,10 @@ export class Subscriptions {
       if (!isPersistent) add();
       return Promise.resolve();
     }
-    if (isPersistent) return this.#commit(sender, { kind: 'subscribe', clientId: session.clientId, subscriptions });
-    return this.#inJournalOrder(connection, sender, add);
+    if (!isPersistent) return this.#inJournalOrder(connection, sender, add);
+    const stampMs = this.#stampMs(connection);
+    const stamped = stampMs === undefined ? subscriptions : subscriptions.map((each) => ({ ...each, stampMs }));
+    return this.#commit(sender, { kind: 'subscribe', clientId: session.clientId, subscriptions: stamped });
   }
 
   /**
@@ -209,6 +216,8 @@ export class Subscriptions {
     // Other clients can afford to wait, and so also follow the pending messages of bridges and other brokers.
     if (!isPersistent) return connection.isReturning;
     const stored = session.subscriptions.get(topic);
+    // While another copy of the session may exist, the time of each subscription decides against an UNSUBSCRIBE there.
+    if (session.move !== undefined) return false;
     if (stored === undefined || OPTIONS.some((option) => stored[option] !== wanted[option])) return false;
     if (wanted.qos === 0 || !wantsRetained(wanted, false)) return true;
     // The journal record is what queues retained messages of QoS 1 and 2.
@@ -219,12 +228,19 @@ export class Subscriptions {
 
   #remove(connection: Connection, sender: SessionSender, filters: string[]): Promise<unknown> {
     const { isPersistent, session } = sender;
-    if (isPersistent) return this.#commit(sender, { kind: 'unsubscribe', clientId: session.clientId, filters });
+    const stampMs = this.#stampMs(connection);
+    if (isPersistent)
+      return this.#commit(sender, { kind: 'unsubscribe', clientId: session.clientId, filters, stampMs });
     return this.#inJournalOrder(connection, sender, () => {
       for (const filter of filters)
         if (session.subscriptions.delete(filter))
           this.#options.messageRouter.clean.remove(session.indexedFilter(filter), session);
     });
+  }
+
+  /** Orders the changes that a client makes on different brokers. A broker without peers needs none. */
+  #stampMs({ claimMs }: Connection): number | undefined {
+    return claimMs === undefined ? undefined : this.#options.store.hlc.now();
   }
 
   #commit({ session }: SessionSender, record: BrokerRecord): Promise<unknown> {

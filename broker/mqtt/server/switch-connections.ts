@@ -101,6 +101,11 @@ export class SwitchConnections {
     return true;
   }
 
+  /** Whether a topic or a filter matches a switch's commands. */
+  isCommand(filter: string): boolean {
+    return this.#switches.some(({ topic }) => filterMatches(filter, topic));
+  }
+
   addresses(): string[] {
     return this.#options
       .connections()

@@ -1,4 +1,5 @@
 import { Duplex } from 'node:stream';
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import { LatticeError } from '../../../core/errors/index.ts';
 import type { Clock, Timer } from '../../../core/time/index.ts';
 import { varintEnd, varintValue } from '../../properties/index.ts';
@@ -36,6 +37,8 @@ export interface StrictStream extends Duplex {
   /** Undefined before a valid CONNECT. */
   readonly connect: ConnectSummary | undefined;
   readonly isAccepted: boolean;
+  /** Between CONNECT and CONNACK: whether the client has already closed the connection, without sending anything else. */
+  isAbandoned(): Promise<boolean>;
   /** Sends a last packet, gives the client time to read it, and destroys the stream. */
   closeWith(packet: Uint8Array): void;
   /** Ends the connection for a violation that depends on session state. */
@@ -138,6 +141,14 @@ class StrictDuplex extends Duplex implements StrictStream {
 
   get connect(): ConnectSummary | undefined {
     return this.#scanner.connect;
+  }
+
+  async isAbandoned(): Promise<boolean> {
+    if (this.#held !== undefined) return false;
+    // Further data is held, and pauses the socket again. The first turn may end without another poll of the sockets.
+    this.#socket.resume();
+    for (let turn = 0; turn < 2; turn++) await nextTurn();
+    return this.#held === undefined && (this.#socketEnded || this.destroyed);
   }
 
   useInterceptor(interceptor: PacketInterceptor): void {

@@ -99,6 +99,12 @@ function startOfGreater(queue: Deque<Delivery>, end: number, incoming: readonly 
   return start;
 }
 
+/** The source and sequence (see sequenceOf) in a deduplication id. Undefined for a shared or a retained delivery. */
+export function originOf(identity: string): Place | undefined {
+  const [, source = '', digits, isShared] = IDENTITY.exec(identity) ?? [];
+  return digits === undefined || isShared ? undefined : { source, sequence: Math.floor(Number(digits) / 2) };
+}
+
 function placeOf(delivery: Delivery): Place | undefined {
   const [, source = '', digits, isShared] = IDENTITY.exec(identityOf(delivery)) ?? [];
   if (digits === undefined) return undefined;

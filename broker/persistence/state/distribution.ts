@@ -13,7 +13,7 @@ import {
   shareIdOf,
 } from './message.ts';
 import type { Session } from './session.ts';
-import { isNewToMove } from './session-moves.ts';
+import { isFenced, isNewToMove } from './session-moves.ts';
 import type { Receiver, SubscriptionIndex } from './subscription-index.ts';
 
 export interface DistributionOptions {
@@ -56,8 +56,10 @@ export class Distribution {
       const granted = subscriber.grantedQos(message, topic, qos);
       if (message.position <= subscriber.appliedPosition || granted === undefined) continue;
       const deliveryQos = lesserQos(message.qos, granted);
-      if (deliveryQos === 0) applied.volatile.push({ session: subscriber, message, topic });
-      else this.enqueue(subscriber, deliveryIdOf(message, sharded), message, topic, deliveryQos, applied);
+      if (deliveryQos > 0) this.enqueue(subscriber, deliveryIdOf(message, sharded), message, topic, deliveryQos, applied);
+      // An older copy of the session does not queue QoS 0, so it may not have delivered a retained message.
+      else if (message.marks?.retained || !isFenced(subscriber, { message, topic, share: undefined }))
+        applied.volatile.push({ session: subscriber, message, topic });
     }
   }
 
@@ -73,7 +75,7 @@ export class Distribution {
     if (!session.mayRead(message.topic, message.payload)) return;
     const delivery = createDelivery(id, message, topic, qos);
     delivery.share = share;
-    if (session.move !== undefined && !isNewToMove(session.move, delivery)) return;
+    if (isFenced(session, delivery) || (session.move !== undefined && !isNewToMove(session.move, delivery))) return;
     // Skip a duplicate: a broker that was unreachable during the migration may now send a message that came with the session.
     if (message.source !== undefined && session.queue.hasMigrated(delivery)) return;
     applied.dropped += session.queue.push(delivery);

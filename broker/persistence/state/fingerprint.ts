@@ -10,11 +10,19 @@ export function fingerprintOf(position: number, { topic, payload }: Content): Me
 
 /**
  * Whether a QoS 2 message is a retransmission of the one stored under its packet id; a client that lost its state reuses ids.
- * `known` holds a payload digest, only the id (migrated session), or the full payload (legacy checkpoint).
+ * `known` holds a payload digest, or the full payload (legacy checkpoint). In a migrated session it has no topic, and holds a `movedDigest`,
+ * or nothing if it came from release 0.6.0 or earlier.
  */
 export function isRetransmission(known: Message, { topic, payload }: Content): boolean {
   const kept = Buffer.from(known.payload as string);
-  return known.topic === '' || (known.topic === topic && (kept.equals(digestOf(payload)) || kept.equals(payload)));
+  if (known.topic === '') return kept.length === 0 || kept.equals(movedDigest({ topic, payload: digestOf(payload) }));
+  return known.topic === topic && (kept.equals(digestOf(payload)) || kept.equals(payload));
+}
+
+/** A stored fingerprint's topic and digest in one value, with which it migrates. */
+export function movedDigest({ topic, payload }: Pick<Message, 'topic' | 'payload'>): Buffer {
+  const digest = Buffer.from(payload as string);
+  return topic === '' ? digest : digestOf(Buffer.concat([digest, Buffer.from(topic)]));
 }
 
 function digestOf(payload: Buffer): Buffer {

@@ -1,3 +1,4 @@
+export { originOf } from './adoption.ts';
 export type { Applied } from './applied.ts';
 export {
   BATCH_BYTES_MAX,
@@ -7,7 +8,7 @@ export {
   type ShareTarget,
 } from './batch.ts';
 export { type FeedMark, zeroPerShard } from './feed-state.ts';
-export { fingerprintOf, isRetransmission } from './fingerprint.ts';
+export { fingerprintOf, isRetransmission, movedDigest } from './fingerprint.ts';
 export { IngestedCursor } from './ingested.ts';
 export { formerPeer } from './intake.ts';
 export {
@@ -52,6 +53,7 @@ export {
   encodeRecord,
   type LinkOrigin,
   type PublishRecord,
+  type Sequences,
   type SessionExpiry,
   type StoredSubscription,
   unknownRecordFormat,
@@ -60,6 +62,7 @@ export {
 export { type Retained, RetainedStore, retainedMessage } from './retained-store.ts';
 export { BRIDGE_SESSION_PREFIX, Session } from './session.ts';
 export { accountOf, clientIdOf, sessionKey } from './session-key.ts';
+export { latest } from './session-moves.ts';
 export { wantsRetained } from './session-subscriptions.ts';
 export { ShareGroups } from './share-groups.ts';
 export { type SnapshotFrame, SnapshotLoader, snapshotFrames } from './snapshot.ts';

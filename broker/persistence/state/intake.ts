@@ -45,8 +45,10 @@ export class Intake {
     const marks = marksOf(record);
     const [publisher, receivedMs] = [clientId, receivedMsOf(record)];
     const message: Message = { position, topic, payload, qos, retain: false, marks, properties, publisher, receivedMs };
+    const { stampMs, origin: stampBroker } = record;
+    // A retained will with an early timestamp can lose to the client's birth message on another broker, which subscribers already have.
+    const isOutdated = record.will && record.retain && !this.#options.retained.wins({ topic, stampMs, stampBroker });
     if (record.retain && record.link === undefined) {
-      const { stampMs, origin: stampBroker } = record;
       this.#options.retained.merge({
         topic,
         payload,
@@ -64,7 +66,7 @@ export class Intake {
       if (session !== undefined && !isApplied(position, session))
         session.incoming.set(messageId, fingerprintOf(position, record));
     }
-    this.#options.distribution.route(message, applied, record.receipt !== undefined);
+    if (!isOutdated) this.#options.distribution.route(message, applied, record.receipt !== undefined);
     this.#options.distribution.share(message, record.shares, applied);
   }
 

@@ -32,6 +32,7 @@ const PREFIX_BYTES = 8;
 
 const topic = z.string().min(1).max(8_192);
 const packetId = z.int().min(1).max(65_535);
+const sequences = z.record(z.string().max(512), z.number());
 const headerSchema = z.strictObject({
   identity: z.string().min(1).max(16_384),
   topic,
@@ -60,15 +61,25 @@ export const sessionImageSchema = z.object({
         rap: z.boolean().optional(),
         nl: z.boolean().optional(),
         subscriptionIdentifier: z.number().optional(),
+        stampMs: z.number().optional(),
+        sinceMs: z.number().optional(),
+        from: sequences.optional(),
       }),
     )
     .max(100_000),
   /** Packet ids of incoming QoS 2 messages awaiting PUBREL. */
   incoming: z.array(packetId).max(65_535),
+  /** The `movedDigest` of each, in base64. */
+  digests: z.array(z.string().max(64)).optional(),
   /** Packet ids in flight to the client. */
   inflight: z.array(packetId).max(65_535),
   /** For a session that was still migrating: ids of delivered messages that a third broker may still hold. */
   known: z.array(z.string().min(1).max(16_384)).max(65_536),
+  /** See SessionMove. */
+  removed: z.array(z.tuple([topic, z.number()])).optional(),
+  adopted: sequences.optional(),
+  /** The exporting broker's hybrid clock. */
+  nowMs: z.number().optional(),
 });
 export type SessionImage = z.output<typeof sessionImageSchema>;
 

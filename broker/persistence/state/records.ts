@@ -58,7 +58,10 @@ export interface LinkOrigin {
   previous: number;
 }
 
-/** Aedes's subscription type. The last four fields are MQTT 5 options. */
+/** For each broker's journal (`broker/incarnation`), a sequence of its messages; see sequenceOf. */
+export type Sequences = Record<string, number>;
+
+/** Aedes's subscription type, with the MQTT 5 options. The last three fields are set only on a broker with peers. */
 export interface StoredSubscription {
   topic: string;
   qos: Qos;
@@ -66,6 +69,12 @@ export interface StoredSubscription {
   rap?: boolean;
   nl?: boolean;
   subscriptionIdentifier?: number;
+  /** When the client last sent this subscription, by the hybrid clock. */
+  stampMs?: number | undefined;
+  /** Since when this broker's copy of the session has queued the subscription's messages, by the hybrid clock. */
+  sinceMs?: number | undefined;
+  /** The first messages that this copy takes from links. An older copy of the session has had those before them. */
+  from?: Sequences | undefined;
 }
 
 export interface WillPacket {
@@ -75,6 +84,8 @@ export interface WillPacket {
   properties?: MessageProperties | undefined;
   /** The Will Delay Interval. */
   delayS?: number | undefined;
+  /** The timestamp of its connection's claim on the client id. */
+  claimMs?: number | undefined;
 }
 
 export interface SessionExpiry {
@@ -87,12 +98,13 @@ export type BrokerRecord =
   | PublishRecord
   | BatchRecord
   | FeedRecord
-  /** A client connected with clean=0; creates its session if needed. */
-  | { kind: 'session'; clientId: string; username: string; isGateway?: boolean }
+  /** A client connected with clean=0; creates its session if needed. See Session for `claimMs`. */
+  | { kind: 'session'; clientId: string; username: string; isGateway?: boolean; claimMs?: number | undefined }
   | { kind: 'expiry'; clientId: string; expiry: SessionExpiry | undefined }
   | { kind: 'end'; clientId: string }
   | { kind: 'subscribe'; clientId: string; subscriptions: StoredSubscription[] }
-  | { kind: 'unsubscribe'; clientId: string; filters: string[] }
+  /** `stampMs` is set if the client sent it to a broker with peers. */
+  | { kind: 'unsubscribe'; clientId: string; filters: string[]; stampMs?: number | undefined }
   /** Assigns a packet id to an outgoing delivery. */
   | { kind: 'sent'; clientId: string; id: DeliveryId; messageId: number }
   /** PUBREC received. */
@@ -144,6 +156,10 @@ export type BrokerRecord =
       subscriptions: StoredSubscription[];
       /** Packet ids of incoming QoS 2 messages awaiting PUBREL. */
       incoming: number[];
+      /** The digests of those messages, in base64; see fingerprint.ts. */
+      digests?: string[];
+      /** The filters that the client has unsubscribed from, and when. */
+      removed?: [filter: string, stampMs: number][];
       /** Packet ids in flight to the client. */
       inflight: number[];
       /** Ids of the messages already delivered at the source broker. */

@@ -144,6 +144,11 @@ export class RetainedStore {
     return this.#bytesAt(topic) > 0;
   }
 
+  /** The timestamp of a topic's message or tombstone; 0 if it has neither. */
+  stampOf(topic: string): number {
+    return this.#entries.get(topic)?.stampMs ?? 0;
+  }
+
   wins(entry: Pick<Retained, 'topic' | 'stampMs' | 'stampBroker'>): boolean {
     const present = this.#entries.get(entry.topic);
     if (present === undefined) return true;

@@ -1,36 +1,100 @@
+import { HLC_COUNTS } from '../../../core/time/index.ts';
 import { takeReceiveTime } from '../../properties/index.ts';
+import { originOf } from './adoption.ts';
 import { createDelivery, type Delivery, type DeliveryId, identityOf, type Message, ownBytes } from './message.ts';
 import { MovedReader } from './moved.ts';
-import type { BrokerRecord } from './records.ts';
+import type { BrokerRecord, Sequences, StoredSubscription } from './records.ts';
 import type { Session, SessionMove } from './session.ts';
 
-/** Limit on deduplication ids per migrating session. Beyond it, messages may be delivered twice. */
-const KNOWN_MAX = 262_144;
-const NOTHING: Buffer = Buffer.alloc(0);
-
-/**
- * Starts a migration: builds the session's deduplication set, and removes queued messages that the source broker already
- * delivered. The caller adds the subscriptions. May be called several times for one migration.
+/*
+ * Merges the copies that several brokers have of one session. A session has a `move` from the moment that another copy may exist until every
+ * other copy is deleted. Meanwhile it records what was queued and unsubscribed, so that no other copy can repeat or undo that.
  */
-export function beginMove(session: Session, position: number, record: BrokerRecord & { kind: 'moveBegin' }): void {
-  session.move ??= { from: new Set(), known: knownOf(session), reserved: new Set() };
-  session.move.from.add(record.from);
+
+/** Limit on deduplication ids per migrating session. At the limit, the oldest quarter is forgotten, and may be delivered twice. */
+const KNOWN_MAX = 262_144;
+/** Limit on the removed filters that a migrating session remembers. */
+const REMOVED_MAX = 1_024;
+
+/** Changes a session's subscriptions, and the broker's index of them. */
+export interface SubscriptionEdits {
+  set(subscription: StoredSubscription): void;
+  delete(filter: string): void;
+}
+
+/** Starts a migration, and merges the other copy's state except its queue. May be called several times for one migration. */
+export function beginMove(
+  session: Session,
+  position: number,
+  record: BrokerRecord & { kind: 'moveBegin' },
+  edits: SubscriptionEdits,
+): void {
+  session.move ??= { from: new Set(), known: knownOf(session), reserved: new Set(), removed: new Map(), adopted: {} };
+  const { move, queue, subscriptions, incoming } = session;
+  const { removed = [], digests = [] } = record;
+  move.from.add(record.from);
+  for (const packetId of record.inflight) move.reserved.add(packetId);
+  for (const [at, packetId] of record.incoming.entries()) {
+    // The source broker published the message; only its packet id and digest are needed, for deduplication.
+    const payload = Buffer.from(digests[at] ?? '', 'base64');
+    if (!incoming.has(packetId)) incoming.set(packetId, { position, topic: '', payload, qos: 2, retain: false });
+  }
+  // For each filter, the client's latest SUBSCRIBE or UNSUBSCRIBE wins. A merged subscription sends no retained messages.
+  for (const theirs of record.subscriptions) {
+    const own = subscriptions.get(theirs.topic);
+    const isLater = (theirs.stampMs ?? 0) > changedMsOf(session, theirs.topic);
+    if (own === undefined && !isLater) continue;
+    const { sinceMs } = own?.qos ? own : theirs;
+    edits.set({ ...(isLater || own === undefined ? theirs : own), sinceMs, from: latest(own?.from, theirs.from) });
+    move.removed.delete(theirs.topic);
+  }
+  for (const [filter, stampMs] of removed) {
+    if (stampMs <= changedMsOf(session, filter)) continue;
+    edits.delete(filter);
+    noteRemoved(session, filter, stampMs);
+  }
+  if (removed.length > 0) queue.removeQueued((delivery) => isUnsubscribed(session, delivery));
+  if (record.subscriptions.some(({ from }) => from !== undefined)) {
+    // An older copy has had these messages. It supplies those that it has not delivered, so their ids are forgotten too.
+    for (const gone of queue.removeQueued((delivery) => isFenced(session, delivery) && !isAdopted(move, delivery)))
+      move.known.delete(identityOf(gone));
+  }
+  if (record.known.length === 0) return;
   const had = new Set(record.known);
-  for (const identity of had) session.move.known.add(identity);
-  for (const delivery of had.size === 0 ? [] : [...session.queue.deliveries()]) {
-    if (delivery.phase === 'queued' && had.has(identityOf(delivery))) session.queue.remove(delivery.id);
-  }
-  for (const packetId of record.inflight) session.move.reserved.add(packetId);
-  for (const packetId of record.incoming) {
-    if (session.incoming.has(packetId)) continue;
-    // The source broker published the message; only the packet id is needed, for deduplication.
-    session.incoming.set(packetId, { position, topic: '', payload: NOTHING, qos: 2, retain: false });
-  }
+  for (const identity of had) noteKnown(move, identity);
+  const obsolete = obsoleteOf([...queue.deliveries()], (delivery) => had.has(identityOf(delivery)));
+  queue.removeQueued((delivery) => obsolete.has(delivery));
 }
 
 export function endMove(session: Session, from: string): void {
   session.move?.from.delete(from);
   if (session.move?.from.size === 0) session.move = undefined;
+}
+
+/** When the client last subscribed to the filter or unsubscribed; -1 if that is unknown. */
+function changedMsOf({ subscriptions, move }: Session, filter: string): number {
+  const subscription = subscriptions.get(filter);
+  return subscription === undefined ? (move?.removed.get(filter) ?? -1) : (subscription.stampMs ?? 0);
+}
+
+/** The timestamp for a client's change of a filter. It exceeds that of the last change, even if that came from a faster clock. */
+export function stampAfter(session: Session, filter: string, stampMs: number): number {
+  return Math.max(stampMs, changedMsOf(session, filter) + 1 / HLC_COUNTS);
+}
+
+/** A client's subscription as it is stored. A repeated one continues the earlier one, unless that had QoS 0 and so queued nothing. */
+export function stamped(session: Session, subscription: StoredSubscription): StoredSubscription {
+  if (subscription.stampMs === undefined) return subscription;
+  const before = session.subscriptions.get(subscription.topic);
+  const stampMs = stampAfter(session, subscription.topic, subscription.stampMs);
+  return { ...subscription, stampMs, sinceMs: before?.qos ? before.sinceMs : stampMs, from: before?.from };
+}
+
+export function noteRemoved({ move }: Session, filter: string, stampMs: number): void {
+  if (move === undefined) return;
+  move.removed.delete(filter);
+  move.removed.set(filter, stampMs);
+  if (move.removed.size > REMOVED_MAX) move.removed.delete(move.removed.keys().next().value as string);
 }
 
 /** Removes deliveries that another broker has taken over, along with their deduplication ids. */
@@ -43,11 +107,18 @@ export function removeExported({ queue, move }: Session, ids: readonly DeliveryI
   }
 }
 
+/** Whether a message from another broker is below the `from` of a subscription that it matches. */
+export function isFenced({ subscriptions }: Session, { message, topic, share }: Pick<Delivery, 'message' | 'topic' | 'share'>): boolean {
+  const { source, sequence } = message;
+  if (source === undefined || sequence === undefined || share !== undefined) return false;
+  return subscriptions.isBelowStart(topic, source, sequence);
+}
+
 /** Adds the delivery to the migration's deduplication set; false if it was already there. */
 export function isNewToMove(move: SessionMove, delivery: Delivery): boolean {
   const identity = identityOf(delivery);
   if (move.known.has(identity)) return false;
-  if (move.known.size < KNOWN_MAX) move.known.add(identity);
+  noteKnown(move, identity);
   return true;
 }
 
@@ -57,10 +128,8 @@ export function adoptMoved(
   position: number,
   payload: Buffer,
 ): { inflight: Delivery[]; dropped: number } {
-  const { move, queue } = session;
-  const adopted: Delivery[] = [];
-  const inflight: Delivery[] = [];
-  for (const [index, moved] of new MovedReader().push(payload).entries()) {
+  const { queue } = session;
+  const offered = new MovedReader().push(payload).map((moved, index) => {
     const { retained, filter } = moved;
     const message: Message = {
       position,
@@ -75,13 +144,12 @@ export function adoptMoved(
     const delivery = createDelivery(`${position}#${index}`, message, moved.topic, moved.qos);
     delivery.identity = moved.identity;
     delivery.share = moved.share;
-    if (move !== undefined && !isNewToMove(move, delivery)) continue;
-    adopted.push(delivery);
-    if (moved.messageId === undefined) continue;
     delivery.messageId = moved.messageId;
-    delivery.phase = moved.phase;
-    inflight.push(delivery);
-  }
+    if (moved.messageId !== undefined) delivery.phase = moved.phase;
+    return delivery;
+  });
+  const adopted = neededOf(session, offered);
+  const inflight = adopted.filter(({ messageId }) => messageId !== undefined);
   const dropped = queue.adopt(adopted);
   for (const delivery of inflight) {
     const { messageId, phase } = delivery;
@@ -89,6 +157,67 @@ export function adoptMoved(
     if (phase === 'released') queue.release(messageId as number);
   }
   return { inflight, dropped };
+}
+
+/** The deliveries of another copy that this one must queue. Records all of them as known. */
+function neededOf(session: Session, offered: Delivery[]): Delivery[] {
+  const { move } = session;
+  if (move === undefined) return offered;
+  for (const delivery of offered) {
+    const origin = originOf(identityOf(delivery));
+    if (origin) move.adopted[origin.source] = Math.max(move.adopted[origin.source] ?? 0, origin.sequence + 1);
+  }
+  const wanted = offered.filter((delivery) => delivery.phase !== 'queued' || !isUnsubscribed(session, delivery));
+  const fresh = new Set(wanted.filter((delivery) => isNewToMove(move, delivery)));
+  if (fresh.size === 0 || fresh.size === wanted.length) return [...fresh];
+  const held = knownOf(session);
+  const isDelivered = (delivery: Delivery): boolean => !fresh.has(delivery) && !held.has(identityOf(delivery));
+  const obsolete = obsoleteOf(wanted, isDelivered);
+  return wanted.filter((delivery) => !obsolete.has(delivery) && (fresh.has(delivery) || isDelivered(delivery)));
+}
+
+/**
+ * The deliveries of a queue that must not be sent, given those that the client already has. A late message must not leave the client with
+ * an outdated value, such as an `ON` after its `OFF`. So a topic's latest message is repeated if both have QoS 1. Otherwise, if it is
+ * retained, it replaces the earlier retained ones.
+ */
+function obsoleteOf(deliveries: readonly Delivery[], isDelivered: (delivery: Delivery) => boolean): Set<Delivery> {
+  const obsolete = new Set(deliveries.filter(isDelivered));
+  if (obsolete.size === 0) return obsolete;
+  for (const onTopic of Map.groupBy(deliveries, ({ topic }) => topic).values()) {
+    const last = onTopic.at(-1) as Delivery;
+    const late = obsolete.has(last) ? onTopic.filter((each) => !obsolete.has(each) && each.phase === 'queued') : [];
+    if (last.qos === 1 && late.some(({ qos }) => qos === 1)) obsolete.delete(last);
+    else if (last.message.marks?.retained)
+      for (const each of late) if (each.message.marks?.retained) obsolete.add(each);
+  }
+  return obsolete;
+}
+
+/** A shared subscription's message is kept, since no other member gets it. */
+function isUnsubscribed({ move, subscriptions }: Session, { topic, share }: Delivery): boolean {
+  return Boolean(move?.removed.size) && share === undefined && subscriptions.matching(topic).length === 0;
+}
+
+/** Whether another copy may have handed over the same message, and so no longer has it. */
+function isAdopted({ adopted }: SessionMove, { message: { source = '', sequence = 0 } }: Delivery): boolean {
+  return sequence < (adopted[source] ?? 0);
+}
+
+/** Limit on the journals that a subscription's `from` lists. A broker's journal gets a new name after a power cut. */
+const SOURCES_MAX = 32;
+
+/** The higher sequence for each source. */
+export function latest(one: Sequences | undefined, other: Sequences | undefined): Sequences | undefined {
+  if (one === undefined || other === undefined) return one ?? other;
+  const older = Object.entries(one).filter(([source]) => !(source in other));
+  const newer = Object.entries(other).map(([source, until]) => [source, Math.max(until, one[source] ?? 0)]);
+  return Object.fromEntries([...older, ...newer].slice(-SOURCES_MAX));
+}
+
+function noteKnown(move: SessionMove, identity: string): void {
+  if (move.known.size >= KNOWN_MAX) move.known = new Set([...move.known].slice(KNOWN_MAX / 4));
+  move.known.add(identity);
 }
 
 function knownOf({ queue }: Session): Set<string> {

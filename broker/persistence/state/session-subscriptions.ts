@@ -8,6 +8,8 @@ export class SessionSubscriptions extends Map<string, StoredSubscription> {
   #tree: FilterTree<StoredSubscription> | undefined;
   #noLocal = 0;
   #identified = 0;
+  /** At least the highest `from` of any subscription, so that most messages need no lookup. */
+  #starts: Map<string, number> | undefined;
 
   get hasIdentifiers(): boolean {
     return this.#identified > 0;
@@ -17,6 +19,10 @@ export class SessionSubscriptions extends Map<string, StoredSubscription> {
     this.#count(this.get(filter), -1);
     this.#count(subscription, 1);
     this.#tree?.set(filter, subscription);
+    for (const [source, start] of Object.entries(subscription.from ?? {})) {
+      this.#starts ??= new Map();
+      this.#starts.set(source, Math.max(start, this.#starts.get(source) ?? 0));
+    }
     return super.set(filter, subscription);
   }
 
@@ -39,6 +45,12 @@ export class SessionSubscriptions extends Map<string, StoredSubscription> {
     const found: StoredSubscription[] = [];
     this.#tree.match(topic, (subscription) => found.push(subscription));
     return found;
+  }
+
+  /** Whether a message precedes the `from` of a subscription that it matches. */
+  isBelowStart(topic: string, source: string, sequence: number): boolean {
+    if (sequence >= (this.#starts?.get(source) ?? 0)) return false;
+    return this.matching(topic).some(({ from }) => sequence < (from?.[source] ?? 0));
   }
 
   hasNoLocal(topic: string): boolean {

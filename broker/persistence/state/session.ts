@@ -2,17 +2,22 @@ import { MESH_ROOT, parseShardTopic, shardTopic } from '../../../core/protocol/i
 import { UNFED } from '../../topic-filters/index.ts';
 import type { DeliveryId, Message, Qos } from './message.ts';
 import { OutboundQueue, type QueueLimits } from './outbound-queue.ts';
-import type { SessionExpiry } from './records.ts';
+import type { Sequences, SessionExpiry } from './records.ts';
 import { SessionSubscriptions } from './session-subscriptions.ts';
 
 export const BRIDGE_SESSION_PREFIX = '$bridge/';
 
 export interface SessionMove {
+  /** The brokers that have, or may have, another copy of the session. */
   from: Set<string>;
   /** Ids of the messages seen since the migration began, for deduplication. */
   known: Set<string>;
   /** Packet ids in flight at a source broker. */
   reserved: Set<number>;
+  /** The filters that the client has unsubscribed from since the migration began, with the timestamps. */
+  removed: Map<string, number>;
+  /** Every message that other copies have handed over is below these sequences. This broker's own source is ''. */
+  adopted: Sequences;
 }
 
 /** A client's state: persistent with clean=0, otherwise for one connection. */
@@ -37,7 +42,12 @@ export class Session {
   expiry: SessionExpiry | undefined;
   /** Records up to this position are already applied; see snapshot.ts. */
   appliedPosition = -1;
-  /** Set while the session is migrating here. */
+  /**
+   * The claim with which the client created the session, or last resumed it while a broker was unreachable. A clean start after that, on
+   * any broker, discards this copy.
+   */
+  claimMs: number | undefined;
+  /** Set while another broker may have a copy of the session; see session-moves.ts. */
   move: SessionMove | undefined;
   /** The owner's ACL, which is not stored. Always set while a client is connected. */
   permissions:
@@ -95,6 +105,11 @@ export class Session {
       this.#nextMessageId = candidate === 65_535 ? 1 : candidate + 1;
       if (!this.queue.isInflight(candidate) && this.move?.reserved.has(candidate) !== true) return candidate;
     }
+  }
+
+  /** Continues the packet ids at an arbitrary one, to avoid those that an unreachable copy of the session has in flight. */
+  skipMessageIds(seed: number): void {
+    this.#nextMessageId = (Math.floor(seed) % 65_535) + 1;
   }
 
   /** After a restart, continues from the highest id in flight. */

@@ -4,7 +4,7 @@ import { type FeedImage, zeroPerShard } from './feed-state.ts';
 import type { AcceptedPosition } from './intake.ts';
 import type { Delivery, DeliveryId, Message, MessageMarks, Qos } from './message.ts';
 import { createDelivery } from './message.ts';
-import type { SessionExpiry, StoredSubscription, WillPacket } from './records.ts';
+import type { Sequences, SessionExpiry, StoredSubscription, WillPacket } from './records.ts';
 import type { Retained } from './retained-store.ts';
 import type { Session } from './session.ts';
 import type { BrokerState } from './state.ts';
@@ -63,7 +63,10 @@ export type SnapshotFrame =
       expiry?: SessionExpiry | undefined;
       appliedPosition: number;
       subscriptions: StoredSubscription[];
-      move?: { from: string[]; known: string[]; reserved: number[] } | undefined;
+      claimMs?: number | undefined;
+      move?:
+        | { from: string[]; known: string[]; reserved: number[]; removed?: [string, number][]; adopted?: Sequences }
+        | undefined;
     }
   /** Belongs to the preceding session frame. */
   | { kind: 'incoming'; messageId: number; index: number }
@@ -128,7 +131,14 @@ function* sessionFrames(
     expiry: session.expiry,
     appliedPosition,
     subscriptions: [...session.subscriptions.values()],
-    move: move && { from: [...move.from], known: [...move.known], reserved: [...move.reserved] },
+    claimMs: session.claimMs,
+    move: move && {
+      from: [...move.from],
+      known: [...move.known],
+      reserved: [...move.reserved],
+      removed: [...move.removed],
+      adopted: { ...move.adopted },
+    },
   };
   for (const [messageId, message] of incoming) {
     yield* messageFrames(message, written);
@@ -208,11 +218,14 @@ export class SnapshotLoader {
         session.isGateway = frame.isGateway;
         session.expiry = frame.expiry;
         session.appliedPosition = frame.appliedPosition;
+        session.claimMs = frame.claimMs;
         const { move } = frame;
         session.move = move && {
           from: new Set(move.from),
           known: new Set(move.known),
           reserved: new Set(move.reserved),
+          removed: new Map(move.removed),
+          adopted: move.adopted ?? {},
         };
         for (const subscription of frame.subscriptions) session.subscriptions.set(subscription.topic, subscription);
         this.#session = session;

@@ -4,12 +4,12 @@ import { type Applied, isApplied, nothingApplied } from './applied.ts';
 import { Distribution } from './distribution.ts';
 import { FeedState } from './feed-state.ts';
 import { type AcceptedPosition, Intake } from './intake.ts';
-import { deliveryIdOf, lesserQos, type Message } from './message.ts';
+import { deliveryIdOf, lesserQos, type Message, sequenceOf } from './message.ts';
 import type { QueueLimits } from './outbound-queue.ts';
-import type { BrokerRecord, StoredSubscription } from './records.ts';
+import type { BrokerRecord, Sequences, StoredSubscription } from './records.ts';
 import { type Retained, type RetainedLimits, RetainedStore, retainedMessage } from './retained-store.ts';
 import { Session } from './session.ts';
-import { adoptMoved, beginMove, endMove, removeExported } from './session-moves.ts';
+import { adoptMoved, beginMove, endMove, noteRemoved, removeExported, stampAfter, stamped } from './session-moves.ts';
 import { wantsRetained } from './session-subscriptions.ts';
 import { ShareGroups } from './share-groups.ts';
 import { parseShardFilter, SubscriptionIndex } from './subscription-index.ts';
@@ -81,6 +81,7 @@ export class BrokerState {
       case 'session':
         this.#on(position, record.clientId, (session) => {
           session.username ??= record.username;
+          session.claimMs = record.claimMs ?? session.claimMs;
           session.permissions ??= this.permissionsOf(session);
           if (record.isGateway !== undefined) this.#setGateway(session, record.isGateway);
         });
@@ -100,7 +101,10 @@ export class BrokerState {
         break;
       case 'unsubscribe':
         this.#onKnown(position, record.clientId, (session) => {
-          for (const filter of record.filters) this.#unsubscribe(session, filter);
+          for (const filter of record.filters) {
+            if (record.stampMs !== undefined) noteRemoved(session, filter, stampAfter(session, filter, record.stampMs));
+            this.#unsubscribe(session, filter);
+          }
         });
         break;
       case 'sent':
@@ -142,8 +146,10 @@ export class BrokerState {
         break;
       case 'moveBegin':
         this.#onKnown(position, record.clientId, (session) => {
-          beginMove(session, position, record);
-          for (const subscription of record.subscriptions) this.#subscribeMoved(session, subscription);
+          beginMove(session, position, record, {
+            set: (subscription) => this.#setSubscription(session, subscription),
+            delete: (filter) => this.#unsubscribe(session, filter),
+          });
         });
         break;
       case 'given':
@@ -164,6 +170,16 @@ export class BrokerState {
         record satisfies never;
     }
     return applied;
+  }
+
+  /** For each journal, the sequence below which its messages have been routed here. `own` names this broker's journal. */
+  routedUntil(own: string): Sequences {
+    const until: Sequences = { [own]: sequenceOf({ position: this.position + 1 }) };
+    for (const [peer, { incarnation, position }] of this.accepted) {
+      const source = `${peer.replace(/~$/, '')}/${incarnation}`;
+      until[source] = Math.max(until[source] ?? 0, sequenceOf({ position: position + 1 }));
+    }
+    return until;
   }
 
   /** The retained messages that match a filter, each with its delivery topic. */
@@ -227,10 +243,10 @@ export class BrokerState {
   }
 
   #subscribe(position: number, session: Session, subscription: StoredSubscription, applied: Applied): void {
-    const isNew = !session.subscriptions.has(subscription.topic);
-    session.subscriptions.set(subscription.topic, subscription);
-    this.index.add(session.indexedFilter(subscription.topic), session, subscription.qos);
-    if (subscription.qos === 0 || !wantsRetained(subscription, isNew)) return;
+    const before = session.subscriptions.get(subscription.topic);
+    this.#setSubscription(session, stamped(session, subscription));
+    session.move?.removed.delete(subscription.topic);
+    if (subscription.qos === 0 || !wantsRetained(subscription, before === undefined)) return;
     for (const { retained, topic } of this.retainedFor(session.indexedFilter(subscription.topic))) {
       if ((subscription.nl ? retained.publisher : retained.via) === session.clientId) continue;
       const qos = lesserQos(retained.qos, subscription.qos);
@@ -242,9 +258,7 @@ export class BrokerState {
     }
   }
 
-  /** Adds a migrated subscription, unless a newer local one exists. Sends no retained messages, which the client already has. */
-  #subscribeMoved(session: Session, subscription: StoredSubscription): void {
-    if (session.subscriptions.has(subscription.topic)) return;
+  #setSubscription(session: Session, subscription: StoredSubscription): void {
     session.subscriptions.set(subscription.topic, subscription);
     this.index.add(session.indexedFilter(subscription.topic), session, subscription.qos);
   }

@@ -23,6 +23,7 @@ it("looks up the clock steps of a bridge's messages by position only if they are
     incarnation: () => 'i',
     store: { state: own.state } as BrokerStore,
     offline: { end: async () => {} },
+    passOnShares: () => {},
     isConnected: () => false,
     withReceiveTime: receiveTimeWriter(
       () => 90_000,

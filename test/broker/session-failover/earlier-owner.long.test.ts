@@ -1,0 +1,282 @@
+import { readdirSync } from 'node:fs';
+import { appendFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import type { IClientOptions } from 'mqtt';
+import { describe, expect, it } from 'vitest';
+import { SWITCHES_TOPIC } from '../../../core/protocol/automations/switch-list.ts';
+import { adminAccount } from '../../../gateway/admin/accounts.ts';
+import { eventually } from '../../support/eventually.ts';
+import { connect, SITE_KEY, type TestBroker, type TestClient } from '../support/harness.ts';
+import { PacketClient, publishPacket } from '../support/packet-client.ts';
+import { Site } from './site.ts';
+
+const KEPT: IClientOptions = { clientId: 'logger', clean: false };
+const numbers = (count: number, prefix = ''): string[] => Array.from({ length: count }, (_, nth) => prefix + nth);
+
+async function publish(at: TestBroker, topic: string, payloads: string[], options: object = {}): Promise<void> {
+  const { mqtt } = await connect(at.port);
+  await Promise.all(payloads.map((payload) => mqtt.publishAsync(topic, payload, { qos: 2, ...options })));
+  await mqtt.endAsync();
+}
+
+async function subscriber(at: TestBroker, filter: string | string[] = 't/#', options = KEPT): Promise<TestClient> {
+  const client = await connect(at.port, options);
+  await client.mqtt.subscribeAsync(filter, { qos: 2 });
+  return client;
+}
+
+const logged = ({ log }: TestBroker, text: string): Promise<void> =>
+  eventually(() => expect(log.map(({ msg }) => msg).join()).toContain(text));
+const migrated = (at: TestBroker): Promise<void> => logged(at, 'session migrated to this broker');
+const alone = ({ broker }: TestBroker): Promise<void> => eventually(() => expect(broker.reachable()).toEqual([]));
+const lostA = ({ broker }: TestBroker): Promise<void> =>
+  eventually(() => expect(broker.reachable()).not.toContain('a'));
+
+/** Everything that the client has received before a last message, which is published at `at`. */
+async function untilEnd(client: TestClient, at: TestBroker, topic = 't/end'): Promise<string[]> {
+  await publish(at, topic, ['end']);
+  await eventually(() => expect(client.payloads()).toContain('end'));
+  return client.payloads().filter((payload) => payload !== 'end');
+}
+
+describe('a shared subscription', () => {
+  const SHARED = '$share/g/t/#';
+
+  it("gets the messages of a node that started while the member's node was down", async () => {
+    const site = await Site.start(['a', 'b']);
+    await (await subscriber(site.at('a'), SHARED)).mqtt.endAsync();
+    await site.kill();
+    await site.at('b').stop();
+    await site.boot('b');
+    await publish(site.at('b'), 't/x', numbers(50));
+    await site.revive();
+    expect(await untilEnd(await connect(site.at('a').port, KEPT), site.at('b'))).toEqual(numbers(50));
+  });
+
+  it('gets each message once if it was made on two nodes that the publisher could not reach', async () => {
+    const site = await Site.start(['a', 'b', 'c']);
+    site.isolate();
+    await alone(site.at('a'));
+    const members = [await subscriber(site.at('b'), SHARED), await subscriber(site.at('c'), SHARED, {})];
+    await publish(site.at('a'), 't/x', numbers(50));
+    site.heal();
+    await site.linked();
+    const last = await Promise.all(['b', 'c'].map((id) => subscriber(site.at(id), 'last', {})));
+    for (const each of last) await untilEnd(each, site.at('a'), 'last');
+    const received = () => members.flatMap((each) => each.payloads()).sort();
+    await eventually(() => expect(received()).toEqual(numbers(50).sort()));
+  });
+
+  it('prefers a member on a reachable node', async () => {
+    const site = await Site.start(['a', 'b', 'c']);
+    await subscriber(site.at('a'), SHARED);
+    const member = await subscriber(site.at('b'), SHARED, {});
+    await site.kill();
+    await lostA(site.at('c'));
+    await publish(site.at('c'), 't/x', numbers(50));
+    await eventually(() => expect(member.payloads()).toEqual(numbers(50)));
+  });
+});
+
+describe.each(['local', 'replicated'])('with %s acknowledgements, the will of a connection', (ack) => {
+  const parts = ack === 'local' ? {} : { ack };
+  const device = (name: string, retain: boolean): IClientOptions => ({
+    clientId: name,
+    will: { topic: `lwt/${name}`, payload: Buffer.from('offline'), qos: 1, retain },
+  });
+
+  it.each(['a pause', 'a kill'])('is dropped after %s if its client has failed over', async (fault) => {
+    const site = await Site.start(['a', 'b'], parts);
+    const all = [device('retained', true), device('plain', false), device('asleep', false), device('dead', true)];
+    const old = await Promise.all(all.map((each) => connect(site.at('a').port, each)));
+    const watcher = await subscriber(site.at('b'), 'lwt/#', {});
+    if (fault === 'a kill') await site.kill();
+    else site.isolate();
+    const [retained, , asleep] = await Promise.all(all.slice(0, 3).map((each) => connect(site.at('b').port, each)));
+    await retained?.mqtt.publishAsync('lwt/retained', 'online', { qos: 1, retain: true });
+    await asleep?.mqtt.endAsync();
+    await lostA(site.at('b'));
+    if (fault === 'a kill') await site.revive();
+    else {
+      // A node that resumes finds its sockets closed before its links are back.
+      for (const { mqtt } of old) mqtt.stream.destroy();
+      await connect(site.at('a').port);
+      site.heal();
+    }
+    await eventually(() => expect(watcher.payloads('lwt/dead')).toContain('offline'));
+    await untilEnd(watcher, site.at('a'), 'lwt/end');
+    const seen = watcher.received.map(({ topic, payload }) => `${topic} ${payload}`);
+    expect(seen.sort()).toEqual(['lwt/dead offline', 'lwt/end end', 'lwt/retained online']);
+  });
+});
+
+it('a will that a cut-off node has published loses to the later birth message', async () => {
+  const site = await Site.start(['a', 'b']);
+  const will = { topic: 'lwt/d', payload: Buffer.from('offline'), qos: 1, retain: true } as const;
+  const old = await connect(site.at('a').port, { clientId: 'd', will });
+  const near = await subscriber(site.at('a'), 'lwt/#', { keepalive: 1 });
+  site.isolate();
+  const moved = await connect(site.at('b').port, { clientId: 'd', will });
+  await moved.mqtt.publishAsync('lwt/d', 'online', { qos: 1, retain: true });
+  old.mqtt.stream.destroy();
+  await eventually(() => expect(near.payloads()).toEqual(['offline']));
+  site.heal();
+  await eventually(() => expect(near.payloads()).toEqual(['offline', 'online']));
+});
+
+describe('a persistent subscriber that moves while its node is down', () => {
+  it.each(['stays', 'goes back'])('gets each message once if it resubscribes and %s', async (choice) => {
+    const site = await Site.start(['a', 'b']);
+    await (await subscriber(site.at('a'))).mqtt.endAsync();
+    await site.kill();
+    await publish(site.at('b'), 't/early', numbers(5, 'early'));
+    let client = await subscriber(site.at('b'));
+    await publish(site.at('b'), 't/x', numbers(50));
+    await eventually(() => expect(client.payloads()).toEqual(numbers(50)));
+    if (choice === 'goes back') await client.mqtt.endAsync();
+    await site.revive();
+    const at = site.at(choice === 'stays' ? 'b' : 'a');
+    if (choice === 'goes back') client = await connect(at.port, KEPT);
+    await migrated(at);
+    expect(await untilEnd(client, site.at('a'))).toEqual([
+      ...(choice === 'stays' ? numbers(50) : []),
+      ...numbers(5, 'early'),
+    ]);
+  });
+
+  it('does not get again what the old node delivered while it was cut off', async () => {
+    const site = await Site.start(['a', 'b']);
+    const old = await subscriber(site.at('a'));
+    site.isolate();
+    await alone(site.at('a'));
+    await publish(site.at('a'), 't/x', numbers(20));
+    await eventually(() => expect(old.payloads()).toEqual(numbers(20)));
+    await old.mqtt.endAsync();
+    await publish(site.at('a'), 't/x', ['queued']);
+    const client = await subscriber(site.at('b'), ['t/#', 'new']);
+    await publish(site.at('a'), 'new', ['new']);
+    site.heal();
+    await migrated(site.at('b'));
+    expect(await untilEnd(client, site.at('a'))).toEqual(['queued', 'new']);
+  });
+
+  it('ends with the latest command, although an older one waited on that node', async () => {
+    const site = await Site.start(['a', 'b']);
+    await (await subscriber(site.at('a'))).mqtt.endAsync();
+    await publish(site.at('a'), 't/pump', ['ON'], { qos: 1 });
+    await site.kill();
+    const client = await subscriber(site.at('b'));
+    await publish(site.at('b'), 't/pump', ['OFF'], { qos: 1 });
+    await site.revive();
+    await migrated(site.at('b'));
+    expect(await untilEnd(client, site.at('a'))).toEqual(['OFF', 'ON', 'OFF']);
+  });
+
+  it('stays unsubscribed, and keeps its other subscriptions', async () => {
+    const site = await Site.start(['a', 'b']);
+    await (await subscriber(site.at('a'), ['t/#', 'gone'])).mqtt.endAsync();
+    await site.kill();
+    const client = await connect(site.at('b').port, KEPT);
+    await client.mqtt.unsubscribeAsync('gone');
+    await publish(site.at('b'), 'gone', ['while down']);
+    await site.revive();
+    await migrated(site.at('b'));
+    await publish(site.at('a'), 'gone', ['afterwards']);
+    expect(await untilEnd(client, site.at('a'))).toEqual([]);
+  });
+
+  it.each(['connected', 'offline'])('does not get back a session that it discarded, while %s', async (state) => {
+    const site = await Site.start(['a', 'b']);
+    await (await subscriber(site.at('a'), 'old')).mqtt.endAsync();
+    await publish(site.at('a'), 'old', ['old']);
+    await site.kill();
+    await (await connect(site.at('b').port, { ...KEPT, clean: true })).mqtt.endAsync();
+    let client = await subscriber(site.at('b'));
+    if (state === 'offline') await client.mqtt.endAsync();
+    await site.revive();
+    await logged(site.at('a'), 'started a new session on another broker');
+    if (state === 'offline') client = await connect(site.at('a').port, KEPT);
+    expect(await untilEnd(client, site.at('a'))).toEqual([]);
+  });
+});
+
+describe('a persistent client that moves between healthy nodes', () => {
+  it.each(['a', 'b', 'c'])('stays unsubscribed when it reconnects at once to %s', async (next) => {
+    const site = await Site.start(['a', 'b', 'c']);
+    await (await subscriber(site.at('a'), ['t/#', 'gone'])).mqtt.endAsync();
+    const moved = await connect(site.at('b').port, KEPT);
+    await moved.mqtt.unsubscribeAsync('gone');
+    await publish(site.at('a'), 'gone', ['between']);
+    await moved.mqtt.endAsync();
+    const client = await connect(site.at(next).port, KEPT);
+    await untilEnd(client, site.at('a'));
+    await publish(site.at('a'), 'gone', ['afterwards']);
+    await publish(site.at('a'), 't/x', ['last']);
+    await eventually(() => expect(client.payloads()).toContain('last'));
+    expect(client.payloads()).toEqual(['end', 'last']);
+  });
+
+  it('loses nothing that is published on a node which is cut off during the move', async () => {
+    const site = await Site.start(['a', 'b', 'c']);
+    await (await subscriber(site.at('b'))).mqtt.endAsync();
+    await untilEnd(await subscriber(site.at('c'), 'linked', {}), site.at('a'), 'linked');
+    const publisher = await connect(site.at('a').port);
+    site.isolate();
+    await Promise.all(numbers(20).map((each) => publisher.mqtt.publishAsync('t/x', each, { qos: 2 })));
+    const client = await connect(site.at('c').port, KEPT);
+    await lostA(site.at('c'));
+    await untilEnd(client, site.at('b'));
+    await logged(site.at('c'), 'session migrat');
+    site.heal();
+    await migrated(site.at('c'));
+    await eventually(() => expect(client.payloads('t/x')).toEqual(numbers(20)));
+  });
+
+  it('can use the packet id of a QoS 2 message that it finished elsewhere for a new message', async () => {
+    const site = await Site.start(['a', 'b']);
+    const options = { protocolVersion: 4, clientId: 'sender', clean: false } as const;
+    const watcher = await subscriber(site.at('b'), 't/#', {});
+    const old = await PacketClient.open(site.at('a').port, options);
+    await old.send(publishPacket('t/x', 'first', { qos: 2 })).next('pubrec');
+    await eventually(() => expect(watcher.payloads()).toEqual(['first']));
+    await site.kill();
+    const moved = await PacketClient.open(site.at('b').port, options);
+    await moved.send({ cmd: 'pubrel', messageId: 1 }).next('pubcomp');
+    await site.revive();
+    await migrated(site.at('b'));
+    await moved.send(publishPacket('t/x', 'second', { qos: 2 })).next('pubrec');
+    expect(await untilEnd(watcher, site.at('b'))).toEqual(['first', 'second']);
+  });
+});
+
+it("a cut-off node does not send an operator's queued messages twice when an automation has a switch", async () => {
+  const site = await Site.start(['a', 'b', 'c'], { ack: 'replicated' });
+  const admin = { ...adminAccount(SITE_KEY), protocolVersion: 5 } as const;
+  const userProperties = { switch: JSON.stringify({ topic: 'cmnd/pump/POWER', safe: 'OFF' }) };
+  const automations = await connect(site.at('a').port, admin);
+  await automations.mqtt.subscribeAsync(SWITCHES_TOPIC, { qos: 0, properties: { userProperties } });
+  const first = await subscriber(site.at('a'), ['t/#', 'cmnd/#']);
+  await first.mqtt.endAsync();
+  site.isolate();
+  await logged(site.at('a'), 'cut off');
+  await alone(site.at('a'));
+  const meanwhile = await connect(site.at('a').port, KEPT);
+  await publish(site.at('b'), 't/x', numbers(50));
+  site.heal();
+  await eventually(() => expect(meanwhile.mqtt.connected).toBe(false));
+  const client = await eventually(() => connect(site.at('a').port, KEPT));
+  await eventually(() => expect(client.payloads()).toContain('49'));
+  expect([...meanwhile.payloads(), ...(await untilEnd(client, site.at('b')))]).toEqual(numbers(50));
+});
+
+it('a power cut does not send messages to another node again', async () => {
+  const site = await Site.start(['a', 'b']);
+  const client = await subscriber(site.at('b'));
+  await publish(site.at('a'), 't/x', numbers(50));
+  await eventually(() => expect(client.payloads()).toEqual(numbers(50)));
+  await site.kill();
+  const journal = join(site.at('a').dataDir, 'journal');
+  await appendFile(join(journal, readdirSync(journal).findLast((name) => name.endsWith('.log')) as string), 'torn');
+  await site.revive();
+  expect(await untilEnd(client, site.at('a'))).toEqual(numbers(50));
+});
