@@ -93,6 +93,12 @@ it.each<[string, string[], (script: Script) => unknown]>([
   ['a loss in a shared group', ['lost for a shared group'], (s) => s.send('x', 20, [s.sub])],
   ['a loss during a fault', ['lost'], (s) => [s.fault('crash', 2, 15, 30), s.send('x', 20, [s.member])]],
   ['the loss of an unacknowledged message', [], (s) => delete s.send('x', 20, []).ackedMs],
+  ['a loss at QoS 0', ['lost without a fault'], (s) => delete s.send('x', 20, [s.member], { qos: 0 }).ackedMs],
+  [
+    'a loss at QoS 0 during a fault',
+    [],
+    (s) => [s.fault('partition', 2, 15, 30), delete s.send('x', 20, [], { qos: 0 }).ackedMs],
+  ],
   ['a repeat', ['QoS 2 repeated'], (s) => s.receive(s.sub, 'm11', 20)],
   ['a repeat after a move', ['QoS 2 repeated'], (s) => s.receive(s.connect('sub', 1, 11.5), 'm11', 20)],
   ['a repeat after a kill', [], (s) => [s.fault('kill', 2, 12, 15), s.receive(s.connect('sub', 2, 16), 'm11', 20)]],

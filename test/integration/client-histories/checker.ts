@@ -31,7 +31,17 @@ const NEVER = Number.POSITIVE_INFINITY;
 export function check(history: History): { violations: Finding[]; exceptions: Record<string, number> } {
   const violations: Finding[] = [];
   const exceptions: Record<string, number> = {};
-  for (const rule of [noLoss, noRepeat, inOrder, onlySubscribed, latestRetained, noStaleWill, lastWord, healthy])
+  for (const rule of [
+    noLoss,
+    noLossInCalm,
+    noRepeat,
+    inOrder,
+    onlySubscribed,
+    latestRetained,
+    noStaleWill,
+    lastWord,
+    healthy,
+  ])
     for (const finding of rule(history)) {
       const name = Object.entries(finding.unless ?? {}).find(([, applies]) => applies)?.[0];
       if (name === undefined) violations.push(finding);
@@ -130,6 +140,27 @@ function* noLoss(history: History): Generator<Finding> {
   }
 }
 
+/** While nothing fails, a connected subscriber also gets the messages of QoS 0, and those for a clean session. */
+function* noLossInCalm(history: History): Generator<Finding> {
+  for (const { members, clients, message, copies } of deliveries(history)) {
+    const [{ name, isPersistent, qos }] = members as [ClientPlan];
+    if (copies.length > 0 || members.length > 1 || (isPersistent && qos > 0 && message.qos > 0)) continue;
+    const [fromMs, toMs] = [sentMs(message) - IN_FLIGHT_MS, sentMs(message) + IN_FLIGHT_MS];
+    const lasts = ({ acceptedMs = NEVER, closedMs = NEVER }: Connection): boolean =>
+      acceptedMs < fromMs && closedMs > toMs;
+    const request = requestsOf(history, name, message.topic).findLast((each) => each.sentMs < toMs);
+    if (request?.kind !== 'subscribe' || (request.ackedMs ?? NEVER) > sentMs(message)) continue;
+    if (!lasts(message.sends[0].connection) || !acceptedOf(history, name).some(lasts)) continue;
+    if (during(history, fromMs - RELINK_MS, toMs).length > 0) continue;
+    yield {
+      rule: 'lost without a fault',
+      clients,
+      text: `${message.payload} never arrived`,
+      events: [request, message],
+    };
+  }
+}
+
 /** A message arrives once, at any QoS. */
 function* noRepeat(history: History): Generator<Finding> {
   for (const { members, clients, message, copies: all } of deliveries(history)) {
@@ -142,7 +173,7 @@ function* noRepeat(history: History): Generator<Finding> {
     }).length;
     for (const [index, again] of copies.slice(1).entries()) {
       const { connection, atMs } = copies[index] as Receipt;
-      const isNewConnection = qos > 0 && again.connection !== connection;
+      const isNewConnection = again.connection !== connection && (qos > 0 || !again.connection.isSessionPresent);
       const isInFlight = isNewConnection && qos === 1 && (connection.closedMs ?? NEVER) < atMs + IN_FLIGHT_MS;
       const isUnrecorded =
         isNewConnection &&

@@ -32,6 +32,7 @@ export class Client {
   readonly #unreleased = new Map<number | undefined, IPublishPacket>();
   #current: { mqtt: MqttClient; connection: Connection; isReady: boolean } | undefined;
   #nodeIndex = 0;
+  #readings = 0;
   #retry: Timer | undefined;
 
   constructor(plan: ClientPlan, login: Login, recorder: Recorder) {
@@ -54,6 +55,13 @@ export class Client {
     this.#recorder.history.messages.push(message);
     mqtt.publish(topic, payload, { qos, retain }, () => {});
     if (qos > 0) this.#unacked.set(mqtt.getLastMessageId(), message);
+  }
+
+  /** Publishes a device's next numbered reading. */
+  report(): void {
+    if (!this.#current?.isReady) return;
+    const reading = { temperature: 2, boot: 'first', seq: this.#readings++ };
+    this.publish(`mesh/v1/home/${this.plan.name}/state`, JSON.stringify(reading), 1);
   }
 
   /** Unsubscribes from the filter, or subscribes to it. */

@@ -12,6 +12,8 @@ import type { Site } from './sites.ts';
 /** A subscriber keeps its first filter, and comes and goes on this one. */
 const TOGGLED = 'news/+';
 const RETAINED = ['kept/#', 'will/#', 'mesh/v1/home/+/availability'];
+const LONG_FAULTS = ['kill', 'crash', 'restart', 'pause', 'pause', 'partition', 'partition', 'unplug'] as const;
+const SHORT_FAULTS = ['kill', 'crash', 'restart', 'restart', 'pause', 'partition'] as const;
 const RECOVERY_MS_MAX = 120_000;
 
 export interface Plan {
@@ -54,7 +56,8 @@ export function planOf(seed: number): Plan {
       qos: pick(random, 0, 1, 2),
       filters: ['data/+', TOGGLED],
     }),
-    client('solo', { ...member('solo'), nodes: from(random.below(nodes)).slice(0, pick(random, 1, nodes)) }),
+    client('solo', member('solo')),
+    ...from(0).map((node) => client(`local${node}`, { ...member(`local${node}`), nodes: [node] })),
     ...['pair1', 'pair2'].map((name) => client(name, member('pair'))),
     client('bed', { login: 'bed', will: { topic: 'mesh/v1/home/bed/availability', retain: true } }),
     client('heater', { login: 'heater', qos: 1, filters: ['cmnd/heater/#'] }),
@@ -67,22 +70,12 @@ export function planOf(seed: number): Plan {
   for (let episode = 0, startMs = 6_000; episode < 3; episode++) {
     const lengthMs = 2_000 + random.below(16_000);
     const [first, ...others] = from(random.below(nodes)) as [number, ...number[]];
-    const kind = pick<Fault['kind']>(
-      random,
-      'kill',
-      'crash',
-      'restart',
-      'pause',
-      'pause',
-      'partition',
-      'partition',
-      'unplug',
-    );
+    const kind = pick(random, ...LONG_FAULTS);
     const peer = kind === 'partition' && nodes > 2 && random.below(4) === 0 && { peer: pick(random, ...others) };
     faults.push({ kind, node: first, ...peer, fromMs: startMs, toMs: startMs + lengthMs });
     for (const node of others.filter(() => random.below(nodes) === 0)) {
-      const fromMs = startMs + random.below(lengthMs);
-      const kind = pick<Fault['kind']>(random, 'kill', 'crash', 'restart', 'restart', 'pause', 'partition');
+      const fromMs = startMs + random.below(lengthMs * 0.7);
+      const kind = pick(random, ...SHORT_FAULTS);
       faults.push({ kind, node, fromMs, toMs: fromMs + 200 + random.below(5_000) });
     }
     startMs = Math.max(...faults.map(({ toMs }) => toMs)) + 2_000 + random.below(10_000);
@@ -115,7 +108,7 @@ export async function record(plan: Plan, site: Site): Promise<History> {
       const confirm = (power: string): void => named('heater').publish('stat/heater/POWER', power, 0);
       named('heater').onMessage = (payload) => confirm(payload || 'OFF');
       confirm('OFF');
-      report(named('bed'));
+      named('bed').report();
       await elapse(3_000);
       if (plan.hasAutomation) await first.cli('automation add heat --when temperature<5 --device bed --switch heater');
       const startMs = recorder.nowMs();
@@ -135,7 +128,7 @@ export async function record(plan: Plan, site: Site): Promise<History> {
       await elapse(8_000);
       traffic.abort();
       // A device that stops reporting would be a problem of its own.
-      history.failingStatus = await failingStatus(site, () => report(named('bed')));
+      history.failingStatus = await failingStatus(site, () => named('bed').report());
       // Anti-entropy runs every 30 s, so a history that is still incomplete gets longer.
       for (const quietMs of [5_000, 40_000]) {
         await elapse(quietMs);
@@ -164,19 +157,19 @@ function newRecorder({ ack, clients }: Plan, { nodes }: Site): Recorder {
   };
 }
 
-const report = (device: Client): void => device.publish('mesh/v1/home/bed/state', '{"temperature":2}', 1);
-
 /** One client's random behaviour, until the signal. */
 async function act(client: Client, random: Random, signal: AbortSignal): Promise<void> {
   const { name, filters } = client.plan;
   if (name.startsWith('watch')) return;
+  // A client that roams announces itself often, which would hide a stale will.
+  const roams = name !== 'bed' && random.below(4) > 0;
   const lastStep = name === 'mortal' ? 10 + random.below(80) : Number.POSITIVE_INFINITY;
   for (let step = 0; !signal.aborted; step++, await elapse(100 * (1 + random.below(8)))) {
     // Every step draws the same numbers whatever the site does, so that a seed repeats as closely as it can.
     const [action, own] = [random.below(100), random.fork(`${step}`)];
     if (!client.isReady) continue;
     if (step >= lastStep) return client.close('died');
-    if (action < 3) {
+    if (roams && action < 3) {
       client.reconnect(pick(own, 'disconnected', 'disconnected', 'dropped'), own.below(3), pick(own, 1, 200, 2_000));
       if (!filters.includes(TOGGLED) || own.below(2) === 0) continue;
       // A short visit, as of a script or a device that wakes.
@@ -185,7 +178,7 @@ async function act(client: Client, random: Random, signal: AbortSignal): Promise
       await waitUntil(() => client.isReady || signal.aborted);
       if (!signal.aborted) client.reconnect('disconnected', own.below(2), 200);
     } else if (filters.includes(TOGGLED) && action < 6) client.toggle(TOGGLED);
-    else if (name === 'bed' && action < 50) report(client);
+    else if (name === 'bed' && action < 50) client.report();
     else if (name.startsWith('pub') && action < 15)
       client.publish(`kept/${own.below(4)}`, own.below(5) === 0 ? '' : `${name}-${step}`, 1, true);
     else if (name.startsWith('pub'))

@@ -17,6 +17,10 @@ export interface Site {
   destroy(): Promise<void>;
 }
 
+/** Starts a node without waiting for the rest of its site. In a checkout of 0.6.0, `up` does that. */
+const launch = (node: TestMesh & { launch?: TestMesh['up'] }, ...args: string[]): Promise<void> =>
+  (node.launch ?? node.up).apply(node, args);
+
 /** `lattice serve` in this process, in simulated time. A killed node stops unseen, and starts from a copy of its folder. */
 export async function simulatedSite(count: number, latencyMs: number): Promise<Site> {
   const nodes: TestNode[] = [];
@@ -25,7 +29,7 @@ export async function simulatedSite(count: number, latencyMs: number): Promise<S
   const portBases = nodes.map(({ portBase }) => portBase);
   const network = new Network(portBases, latencyMs);
   await network.start();
-  const up: Site['up'] = (node, ...args) => network.on(node, () => (nodes[node - 1] as TestNode).up(...args));
+  const up: Site['up'] = (node, ...args) => network.on(node, () => launch(nodes[node - 1] as TestNode, ...args));
   return {
     nodes,
     up,
@@ -68,14 +72,14 @@ export async function processSite(count: number): Promise<Site> {
   while (nodes.length < count) nodes.push(Object.assign(await TestMesh.prepare(), { command: 'serve' }));
   return {
     nodes,
-    up: (node, ...args) => (nodes[node - 1] as TestMesh).up(...args),
+    up: (node, ...args) => launch(nodes[node - 1] as TestMesh, ...args),
     run: (clients) => clients(),
     async inject(fault, end) {
       const node = nodes[fault.node - 1] as TestMesh;
       if (fault.kind === 'kill' || fault.kind === 'crash' || fault.kind === 'restart') {
         if (fault.kind !== 'restart') process.kill(node.pid, 'SIGKILL');
         await Promise.all([end, node.interrupt()]);
-        return node.up();
+        return launch(node);
       }
       fault.kind = 'pause';
       delete fault.peer;
