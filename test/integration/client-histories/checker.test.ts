@@ -133,6 +133,15 @@ it.each<[string, string[], (script: Script) => unknown]>([
     ['unsubscribed'],
     (s) => [s.request('unsubscribe', s.sub, 'data/+', 15), s.send('x', 20, [s.member, s.sub])],
   ],
+  [
+    'a message from a node that was cut off from the UNSUBSCRIBE',
+    [],
+    (s) => [
+      s.fault('partition', 2, 14, 30),
+      s.request('unsubscribe', s.sub, 'data/+', 15),
+      s.send('x', 20, [s.member, s.connect('sub', 1, 16)]),
+    ],
+  ],
   ['a message in flight at UNSUBACK', [], (s) => s.request('unsubscribe', s.sub, 'data/+', 11.05)],
   ['retained messages that differ', ['retained'], (s) => [s.send('a', 20, [], KEPT), s.end('kept/1', 'a', '')]],
   [

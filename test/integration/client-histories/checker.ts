@@ -67,6 +67,14 @@ const acceptedOf = ({ connections }: History, name: string): Connection[] =>
 const requestsOf = ({ requests }: History, name: string, topic: string): Request[] =>
   requests.filter(({ connection, filter }) => connection.client === name && matches(filter, topic));
 
+/** When two nodes that were apart at this time could first exchange messages again. It is 0 if they were not apart. */
+function reunionMs({ faults }: History, a: number, b: number, atMs: number): number {
+  let untilMs = 0;
+  for (const fault of faults.filter((each) => a !== b && separates(each, a, b) && each.toMs + RELINK_MS > atMs))
+    if (fault.fromMs < Math.max(untilMs, atMs + IN_FLIGHT_MS)) untilMs = Math.max(untilMs, fault.toMs + RELINK_MS);
+  return untilMs;
+}
+
 /** The connections of a client, also those that got no CONNACK, that went to another node than the one before. */
 function movesOf({ connections }: History, name: string): Connection[] {
   const own = connections.filter(({ client }) => client === name);
@@ -108,11 +116,7 @@ function* noLoss(history: History): Generator<Finding> {
     if (subscribed.length === 0) continue;
     const origins = originsOf(message);
     const isUnknown = ({ connection, sentMs: askedMs }: Request): boolean =>
-      during(history, askedMs - RELINK_MS, askedMs + IN_FLIGHT_MS).some(
-        (fault) =>
-          origins.some((origin) => origin !== connection.node && separates(fault, origin, connection.node)) &&
-          sentMs(message) < fault.toMs + RELINK_MS,
-      );
+      origins.some((origin) => sentMs(message) < reunionMs(history, origin, connection.node, askedMs));
     const isStalledAt = ({ node, openedMs }: Connection): boolean =>
       history.faults.some(
         ({ kind, node: stalled, fromMs, toMs }) =>
@@ -238,7 +242,14 @@ function* onlySubscribed(history: History): Generator<Finding> {
       const unsubscribed = since.find(({ ackedMs = NEVER }) => ackedMs < sentMs(message));
       if (unsubscribed === undefined && requests.length > 0) continue;
       const text = `${message.payload} arrived without a subscription`;
-      yield { rule: 'unsubscribed', clients: [client], text, events: [...requests.slice(-2), message, copy] };
+      const unawareMs = unsubscribed
+        ? reunionMs(history, unsubscribed.connection.node, copy.connection.node, unsubscribed.sentMs)
+        : 0;
+      const unless = {
+        'the client went to a node that could not know of its UNSUBSCRIBE':
+          Math.max(sentMs(message), copy.connection.openedMs) < unawareMs,
+      };
+      yield { rule: 'unsubscribed', clients: [client], text, events: [...requests.slice(-2), message, copy], unless };
     }
 }
 
@@ -315,12 +326,19 @@ function* noStaleWill(history: History): Generator<Finding> {
 function* lastWord(history: History): Generator<Finding> {
   for (const { name, will } of history.clients) {
     const last = acceptedOf(history, name).at(-1);
-    const finding = { clients: [name], events: last ? [last] : [], mayHeal: true };
+    const finding: Omit<Finding, 'rule' | 'text'> = { clients: [name], events: last ? [last] : [], mayHeal: true };
     const isDead = last?.end === 'died';
     if (last === undefined || (last.closedMs !== undefined && !isDead))
       yield { ...finding, rule: 'offline', text: 'cannot connect' };
     if (last === undefined || will === undefined) continue;
     const ends = history.retained.map((each) => each[will.topic] ?? '');
+    const isAlone = history.retained.every(
+      (_, index) =>
+        index + 1 === last.node ||
+        reunionMs(history, last.node, index + 1, last.openedMs) > (last.closedMs ?? NEVER) + RELINK_MS,
+    );
+    if (isDead && history.ack === 'replicated' && history.retained.length > 2)
+      finding.unless = { 'a node that is cut off stores no will': isAlone };
     if (isDead && !history.receipts.some(({ topic, payload }) => topic === will.topic && payload === last.willPayload))
       yield { ...finding, rule: 'missing will', text: 'died, and its will never arrived' };
     else if (will.retain && !ends.every((payload) => payload.startsWith(isDead ? 'offline' : 'online')))

@@ -105,9 +105,12 @@ export async function record(plan: Plan, site: Site): Promise<History> {
     try {
       await waitUntil(() => clients.every(({ isReady }) => isReady));
       const named = (name: string): Client => clients.find((each) => each.plan.name === name) as Client;
-      const confirm = (power: string): void => named('heater').publish('stat/heater/POWER', power, 0);
-      named('heater').onMessage = (payload) => confirm(payload || 'OFF');
-      confirm('OFF');
+      let power = 'OFF';
+      named('heater').onMessage = (command) => {
+        if (command === 'ON' || command === 'OFF') power = command;
+        named('heater').publish('stat/heater/POWER', power, 0);
+      };
+      named('heater').onMessage(power);
       named('bed').report();
       await elapse(3_000);
       if (plan.hasAutomation) await first.cli('automation add heat --when temperature<5 --device bed --switch heater');

@@ -1,4 +1,5 @@
 import { renameSync, rmSync } from 'node:fs';
+import { createServer } from 'node:net';
 import { crashCopy } from '../../support/crash-copy.ts';
 import { freeze } from '../../support/freeze.ts';
 import { TestClock, TestNode } from '../../support/in-process/index.ts';
@@ -21,10 +22,23 @@ export interface Site {
 const launch = (node: TestMesh & { launch?: TestMesh['up'] }, ...args: string[]): Promise<void> =>
   (node.launch ?? node.up).apply(node, args);
 
+/** Occupies an unused port of each node's block, so that another run does not take the block while its node is down. */
+function reservePorts(nodes: TestMesh[]): () => void {
+  const servers = nodes.map(({ portBase }) =>
+    createServer()
+      .on('error', () => {})
+      .listen(portBase + 23, '127.0.0.1'),
+  );
+  return () => {
+    for (const server of servers) server.close();
+  };
+}
+
 /** `lattice serve` in this process, in simulated time. A killed node stops unseen, and starts from a copy of its folder. */
 export async function simulatedSite(count: number, latencyMs: number): Promise<Site> {
   const nodes: TestNode[] = [];
   while (nodes.length < count) nodes.push(await TestNode.prepare());
+  const releasePorts = reservePorts(nodes);
   const clock = TestClock.install();
   const portBases = nodes.map(({ portBase }) => portBase);
   const network = new Network(portBases, latencyMs);
@@ -59,6 +73,7 @@ export async function simulatedSite(count: number, latencyMs: number): Promise<S
     },
     async destroy() {
       await this.run(() => Promise.all(nodes.map((node) => node.destroy()))).finally(() => {
+        releasePorts();
         network.stop();
         clock.uninstall();
       });
@@ -70,6 +85,7 @@ export async function simulatedSite(count: number, latencyMs: number): Promise<S
 export async function processSite(count: number): Promise<Site> {
   const nodes: TestMesh[] = [];
   while (nodes.length < count) nodes.push(Object.assign(await TestMesh.prepare(), { command: 'serve' }));
+  const releasePorts = reservePorts(nodes);
   return {
     nodes,
     up: (node, ...args) => launch(nodes[node - 1] as TestMesh, ...args),
@@ -87,6 +103,6 @@ export async function processSite(count: number): Promise<Site> {
       await end;
       process.kill(node.pid, 'SIGCONT');
     },
-    destroy: async () => void (await Promise.all(nodes.map((node) => node.destroy()))),
+    destroy: async () => void (await Promise.all(nodes.map((node) => node.destroy())).finally(releasePorts)),
   };
 }
