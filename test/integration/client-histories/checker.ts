@@ -187,6 +187,13 @@ function* noRepeat(history: History): Generator<Finding> {
             (isCut(fault) && fault.node === connection.node && fault.fromMs > atMs) ||
             cuts(fault, connection.node, again.connection.node),
         );
+      const isLate = (receipt: Receipt): boolean =>
+        receipt.topic === message.topic &&
+        clients.includes(receipt.connection.client) &&
+        receipt.atMs > atMs &&
+        receipt.atMs < again.atMs &&
+        history.messages.some((each) => each.payload === receipt.payload && sentMs(each) < sentMs(message));
+      const isLatest = qos === 1 && history.receipts.some(isLate);
       yield {
         rule: `QoS ${qos} repeated`,
         clients,
@@ -195,7 +202,8 @@ function* noRepeat(history: History): Generator<Finding> {
         unless: {
           'the connection closed with the PUBACK in flight': isInFlight,
           'the node that delivered it failed before it recorded or passed on the acknowledgement': isUnrecorded,
-          'the publisher sent it again': !isInFlight && !isUnrecorded && resends-- > 0,
+          'an older message on its topic arrived late': isLatest,
+          'the publisher sent it again': !isInFlight && !isUnrecorded && !isLatest && resends-- > 0,
         },
       };
     }
