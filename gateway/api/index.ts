@@ -6,4 +6,4 @@ export { confirmedRequest, confirmOperator } from './confirm-operator.ts';
 export { type Route, router } from './router.ts';
 export { type ApiOptions, createApi } from './server.ts';
 export { fillFieldMetrics, fillStatisticsMetrics } from './statistics-metrics.ts';
-export { storeRoutes } from './store.ts';
+export { countStore, storeRoutes } from './store.ts';

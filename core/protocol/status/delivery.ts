@@ -92,12 +92,14 @@ export const deliveryStatusSchema = z.object({
   gaps: z.array(deliveryGapSchema),
   /** Rejected readings that a dead-letter replay stored. */
   replayed: count,
+  /** How many of the site's `suspect` readings have proved to be no retries, as far as this gateway knows. */
+  clearedSuspects: count.optional(),
   /** By shard: the distinct sequence numbers that this gateway knows to be stored. */
   distinct: z.array(count).optional(),
 });
 export type DeliveryStatus = z.infer<typeof deliveryStatusSchema>;
 
-export interface MeshDelivery extends Omit<DeliveryStatus, 'replayed' | 'distinct'> {
+export interface MeshDelivery extends Omit<DeliveryStatus, 'replayed' | 'clearedSuspects' | 'distinct'> {
   counts: DeliveryCounts;
   /** Whether a journal is lost or unreachable and not `recovered`, so that more may have been received than `counts` says. */
   unknown: boolean;
@@ -112,11 +114,7 @@ export interface MeshDelivery extends Omit<DeliveryStatus, 'replayed' | 'distinc
 export function meshDelivery(statuses: readonly { delivery?: DeliveryStatus | undefined }[]): MeshDelivery | undefined {
   const views = statuses.flatMap(({ delivery }) => delivery ?? []);
   if (views.length === 0) return undefined;
-  const journals = merged(
-    views.flatMap((view) => view.origins),
-    ({ broker, incarnation }) => `${broker}/${incarnation}`,
-    mergeOrigins,
-  );
+  const journals = journalsOf(views);
   const origins = journals.map(({ shards: _shards, ...origin }) => origin);
   const devices = merged(
     views.flatMap((view) => view.devices),
@@ -138,11 +136,19 @@ export function meshDelivery(statuses: readonly { delivery?: DeliveryStatus | un
   return {
     counts,
     unknown,
-    storedRetries: storedRetries(journals, views) + suspects(journals) + recounted(journals),
+    storedRetries: storedRetries(journals, views) + suspectsOf(statuses).open + recounted(journals),
     origins,
     devices,
     gaps,
   };
+}
+
+function journalsOf(views: readonly DeliveryStatus[]): OriginDelivery[] {
+  return merged(
+    views.flatMap((view) => view.origins),
+    ({ broker, incarnation }) => `${broker}/${incarnation}`,
+    mergeOrigins,
+  );
 }
 
 /**
@@ -162,11 +168,15 @@ function storedRetries(journals: readonly OriginDelivery[], views: readonly Deli
 }
 
 /**
- * An upper bound on the retries among the readings without sequence numbers. The suspects in one journal differ from each other, so a
- * shard has at least that many points.
+ * The possible retries among the readings without sequence numbers: those that are still `open`, and those that a count of the store has
+ * `cleared`. The suspects in one journal differ from each other, so a shard has at least that many points.
  */
-function suspects(journals: readonly OriginDelivery[]): number {
-  const partitions = journals.flatMap(({ shards = [] }) => shards);
+export function suspectsOf(statuses: readonly { delivery?: DeliveryStatus | undefined }[]): {
+  open: number;
+  cleared: number;
+} {
+  const views = statuses.flatMap(({ delivery }) => delivery ?? []);
+  const partitions = journalsOf(views).flatMap(({ shards = [] }) => shards);
   let total = 0;
   for (const parts of Map.groupBy(partitions, (each) => each.shard).values()) {
     const { stored, overwritten } = sumDelivery(parts);
@@ -174,7 +184,8 @@ function suspects(journals: readonly OriginDelivery[]): number {
     const all = each.reduce((sum, suspect) => sum + suspect, 0);
     total += Math.max(0, Math.min(all, stored - overwritten - Math.max(...each)));
   }
-  return total;
+  const cleared = Math.max(0, ...views.map(({ clearedSuspects = 0 }) => clearedSuspects));
+  return { open: Math.max(0, total - cleared), cleared };
 }
 
 /**

@@ -3,7 +3,7 @@ import { findingOf } from '../../../core/protocol/wording/problem-text.ts';
 import { OnDemandTimer } from '../../../core/time/index.ts';
 import type { Feature, Running } from '../../wiring/index.ts';
 import { alerts } from '../alerts/feature.ts';
-import { CHECK_MS, DiskWatch, Notifier, Survey } from './index.ts';
+import { CHECK_MS, DiskWatch, Notifier, Survey, SuspectCheck } from './index.ts';
 
 /**
  * Notifies the site's contact of the problems that make `lattice status` fail, and of a filling disk. The periodic check runs only while
@@ -19,6 +19,10 @@ export const problems: Feature<Running & { disk: DiskWatch }> = {
     const disk = new DiskWatch(site);
     const survey = new Survey(site, cluster.agreement.transport, disk);
     const notifier = new Notifier(site, service, survey);
+    const suspects = new SuspectCheck(site, () =>
+      survey.run(site.config.members.filter((id) => id !== site.config.id)),
+    );
+    suspects.start();
     let isStopped = false;
     const isNeeded = (): boolean => (notifier.contact ?? notifier.toldContact) !== undefined;
     const retryLater = (error: unknown): void => log.debug({ reason: messageOf(error) }, 'failed to check the site');
@@ -44,6 +48,7 @@ export const problems: Feature<Running & { disk: DiskWatch }> = {
       stop() {
         isStopped = true;
         timer.cancel();
+        suspects.stop();
         survey.stop();
       },
     };

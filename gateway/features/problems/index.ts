@@ -1,4 +1,5 @@
 export { DiskWatch } from './disk-watch.ts';
 export { Notifier } from './notifier.ts';
 export { Survey } from './survey.ts';
+export { SuspectCheck } from './suspect-check.ts';
 export { CHECK_MS } from './tracker.ts';

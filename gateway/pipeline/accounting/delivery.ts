@@ -21,6 +21,7 @@ export const deliverySnapshotSchema = z.object({
   gaps: z.array(deliveryGapSchema),
   storeRejected: z.int(),
   replayed: z.int(),
+  clearedSuspects: z.int().optional(),
 });
 type DeliverySnapshot = z.infer<typeof deliverySnapshotSchema>;
 
@@ -36,6 +37,8 @@ const REASON_LENGTH_MAX = 200;
 /** Delivery accounting from the brokers to the store: counts per journal, affected devices, and losses. */
 export class Delivery {
   onJournalLost: (() => void) | undefined;
+  /** Called when a reading has been counted as a possible retry. */
+  onSuspect: (() => void) | undefined;
   readonly journals: Journals;
   /** Grows with each change that only this gateway knows of, and that therefore needs a checkpoint soon. */
   version = 0;
@@ -44,6 +47,7 @@ export class Delivery {
   /** Readings that the store rejected and that have not been replayed from the dead letters. */
   #storeRejected: number;
   #replayed: number;
+  #clearedSuspects: number | undefined;
 
   constructor(saved?: DeliverySnapshot) {
     this.journals = new Journals(saved?.journals);
@@ -51,6 +55,14 @@ export class Delivery {
     this.#gaps = new Map(saved?.gaps.map((gap) => [gap.id, gap]));
     this.#storeRejected = saved?.storeRejected ?? 0;
     this.#replayed = saved?.replayed ?? 0;
+    this.#clearedSuspects = saved?.clearedSuspects;
+  }
+
+  /** Records how many of the site's possible retries, in all, have proved to be readings of their own. */
+  clearSuspects(total: number): void {
+    if (total <= (this.#clearedSuspects ?? 0)) return;
+    this.#clearedSuspects = total;
+    this.version++;
   }
 
   noteDevice(entry: Omit<DeviceOutcome, 'count'>): void {
@@ -216,7 +228,12 @@ export class Delivery {
   }
 
   #lists(): Omit<DeliveryStatus, 'origins'> {
-    return { devices: [...this.#devices.values()], gaps: this.gaps, replayed: this.#replayed };
+    return {
+      devices: [...this.#devices.values()],
+      gaps: this.gaps,
+      replayed: this.#replayed,
+      clearedSuspects: this.#clearedSuspects,
+    };
   }
 }
 

@@ -291,6 +291,7 @@ export class OriginReader {
       throw error;
     }
     for (const { stretch } of Object.values(shards)) stretch.to = buffer.end;
+    if (shards.some(({ stretch }) => stretch.counts.suspect > 0)) delivery.onSuspect?.();
   }
 
   /**
