@@ -360,7 +360,9 @@ export class Engine {
     if (hasStalled || this.#tickedMs === undefined) election.reset(nowMs, hasStalled);
     [this.#timer, this.#tickedMs] = [undefined, nowMs];
     const canAct = effects.use(true) && this.#hasRules();
-    if (this.#isStopping) election.retire(canAct, nowMs);
+    // The safe states of a stop are only for lack of a successor. If one appears, as when a partition heals, it takes over at once.
+    const isRelieved = this.#suspension === 'shutdown' && election.hasReadyPeer(nowMs);
+    if (this.#isStopping) election.retire(canAct && !isRelieved, nowMs);
     else election.update(canAct, this.#peers(), nowMs);
     // Suspends before acting, so that a gateway that takes over while it is stopping does not send `on` ahead of the safe state.
     if (this.#isStopping && !election.hasReadyPeer(nowMs)) this.#suspension = 'shutdown';

@@ -124,7 +124,10 @@ export function step(before: Control, situation: Situation): { control: Control;
     if (before.mode === 'idle' && control.isOn) control.isOn = undefined;
     control.mode = 'rule';
     const { isOn, reason } = limited(control, active, demand, nowMs);
-    if (isOn !== control.isOn) control.changesMs = [...control.changesMs.filter(isWithinLoop(nowMs)), nowMs];
+    // Losing and regaining control is not the rule's doing, so it is no sign of a loop.
+    const isByRule = suspension === undefined && before.reasonFact?.kind !== 'suspended';
+    if (isOn !== control.isOn && isByRule)
+      control.changesMs = [...control.changesMs.filter(isWithinLoop(nowMs)), nowMs];
     if (suspension && control.isOn && !isOn) control.ranMs = (control.ranMs ?? 0) + nowMs - control.changedMs;
     control.isStopped ||= control.changesMs.length >= LOOP.changes;
     command(isOn, reason);

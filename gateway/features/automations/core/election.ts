@@ -67,11 +67,12 @@ export class Election implements Beat {
 
   /**
    * Call instead of `update` while this gateway shuts down. It stops standing for election as the gateway that runs the automations. It
-   * keeps that role if it has it, and otherwise takes it only if no peer has the role or is ready for it.
+   * keeps that role unless a lower name has it too, and takes it only if no peer has the role or is ready for it.
    */
   retire(canAct: boolean, nowMs: number): void {
+    const isVacant = this.actor(nowMs) === undefined && !this.hasReadyPeer(nowMs);
     this.isReady = false;
-    this.isActing = canAct && (this.isActing || (this.actor(nowMs) === undefined && !this.hasReadyPeer(nowMs)));
+    this.isActing = canAct && (this.isActing ? !this.#isOutranked(nowMs) : isVacant);
   }
 
   update(canAct: boolean, peers: readonly Peer[], nowMs: number): void {
@@ -81,10 +82,15 @@ export class Election implements Beat {
         (isUp && nowMs - this.wokenMs < LISTEN_MS.woken));
     if (!this.isReady) this.#readyMs = nowMs;
     this.isReady = canAct && (this.isReady || !peers.some(isAwaited));
+    const hasWaited = peers.length === 0 || nowMs - this.#readyMs >= CANDIDATE_MS;
+    this.isActing = this.isReady && hasWaited && !this.#isOutranked(nowMs);
+  }
+
+  /** Of two acting gateways that hear each other, one must yield at once, or each would undo the other's changes on every tick. */
+  #isOutranked(nowMs: number): boolean {
     const heard = [...this.#beats].filter(([, { atMs }]) => nowMs - atMs < SILENCE_MS);
-    const isOutranked = heard.some(([name, { isReady, isActing }]) =>
+    return heard.some(([name, { isReady, isActing }]) =>
       this.isActing ? isActing && name < this.#name : isActing || (isReady && name < this.#name),
     );
-    this.isActing = this.isReady && !isOutranked && (peers.length === 0 || nowMs - this.#readyMs >= CANDIDATE_MS);
   }
 }

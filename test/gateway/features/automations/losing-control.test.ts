@@ -2,6 +2,7 @@ import { afterEach, describe, expect, test } from 'vitest';
 import { addedText, changedText, listText } from '../../../../cli/commands/automation/text.ts';
 import type { SwitchRequest } from '../../../../core/protocol/automations/automations.ts';
 import { deviceMetaSchema } from '../../../../core/protocol/index.ts';
+import { LOOP } from '../../../../gateway/features/automations/core/controller.ts';
 import { Site } from './site.ts';
 
 const [A, B] = ['gateway-1', 'gateway-2'];
@@ -103,6 +104,36 @@ describe('a clean stop', () => {
     site.kill(dead);
     await site.shutDown(last);
     expect(site.isOn).toBe(false);
+  });
+
+  test.each([
+    [A, B],
+    [B, A],
+  ])('of %s in a partition leaves the switch to %s once they meet', async (stopping, other) => {
+    await running({}, 2);
+    site.partition = { sensor: other, plug: other };
+    await site.hold(35, 5_000);
+    const stopped = site.nodes.get(stopping)?.engine.stop();
+    await site.pass(250);
+    site.partition = undefined;
+    await site.hold(35, 5_000);
+    await stopped;
+    expect([site.toggles, site.actors, site.nodes.get(other)?.service.problems()]).toEqual([[true], [other], []]);
+  });
+
+  test('of both sides of a partition leaves one gateway acting once they meet', async () => {
+    await running({}, 2);
+    site.partition = { sensor: A, plug: A };
+    await site.hold(35, 5_000);
+    site.isLost = () => true;
+    const stopped = Promise.all([...site.nodes.values()].map(({ engine }) => engine.stop()));
+    await site.pass(250);
+    site.partition = undefined;
+    await site.pass(1_000);
+    expect(site.actors).toEqual([A]);
+    site.isLost = () => false;
+    await site.settle(stopped);
+    expect(site.toggles).toEqual([true, false]);
   });
 
   test('does not restart the maximum run time, whose end is a problem', async () => {
@@ -241,6 +272,18 @@ describe("the device's timer", () => {
     site = await Site.start();
     await expect(site.add({ deviceTimerMs: 60_000, ...rule })).rejects.toThrow(message);
   });
+});
+
+test('losing and regaining control does not count as a loop', async () => {
+  await running({});
+  const engine = site.nodes.get(A)?.engine;
+  for (let count = 0; count < LOOP.changes; count++) {
+    void engine?.suspend('noBroker');
+    await site.hold(35, 500);
+    engine?.resume();
+    await site.hold(35, 500);
+  }
+  expect([site.toggles.length, site.isOn, site.service.problems()]).toEqual([1 + 2 * LOOP.changes, true, []]);
 });
 
 test('a plug that comes on without reporting it is switched off within a minute', async () => {
