@@ -1,16 +1,18 @@
 import { execFileSync } from 'node:child_process';
-import { copyFileSync, existsSync, globSync, mkdirSync, writeFileSync } from 'node:fs';
+import { copyFileSync, existsSync, globSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
 import { gzipSync } from 'node:zlib';
 import { entryOf } from '../../bin/launcher/entry.js';
 import { recordAged } from './aged-scenario.ts';
+import { recordBarn } from './barn-scenario.ts';
 import { recordCopies } from './copies-scenario.ts';
 import { recordFeatures } from './feature-scenario.ts';
 import { recordHub } from './hub-scenario.ts';
 import { Outputs } from './outputs.ts';
 import { recordData } from './record-data.ts';
-import { extractData, fixturePath, RELEASES } from './releases.ts';
+import { archiveData, extractData, fixturePath, RELEASES } from './releases.ts';
 import { prepareNode, recordedSite, recordServe } from './serve-scenario.ts';
 import { type Modules, surfaceOf } from './surface.ts';
 
@@ -56,6 +58,22 @@ async function recordDashboards(file: string, sets: string[]): Promise<void> {
   writeFileSync(file, gzipSync(JSON.stringify(sets.flatMap(dashboardsOf))));
 }
 
+/** The paths below `lattice-mesh/` in the release's build, each with its exports. */
+async function recordImportPaths(file: string): Promise<void> {
+  const paths: Record<string, string> = {};
+  for (const index of globSync('**/index.js', { cwd: join(checkout, 'dist') }).sort())
+    paths[dirname(index)] = Object.keys(await import(join(checkout, 'dist', index))).join(' ');
+  writeFileSync(file, `${JSON.stringify(paths, null, 2)}\n`);
+}
+
+function recordTrial(release: string, file: string): void {
+  const folder = mkdtempSync(join(tmpdir(), 'lattice-trial-'));
+  const args = ['restore', fixturePath(release, 'site.backup'), '--trial', '--data', folder];
+  execFileSync(process.execPath, [entryOf(checkout), ...args]);
+  archiveData(folder, file);
+  rmSync(folder, { recursive: true });
+}
+
 /** Keeps only the lines common to two runs, since some fields depend on timing. */
 async function recordOutputs(release: string, file: string): Promise<void> {
   const runs: Set<string>[] = [];
@@ -98,5 +116,10 @@ if (!existsSync(embedded)) await recordDashboards(embedded, ['embedded']);
 copyFileSync(join(checkout, 'library', 'api.d.ts'), fixturePath(release, 'library.d.ts'));
 const outputs = fixturePath(release, 'outputs.json');
 if (!existsSync(outputs)) await recordOutputs(release, outputs);
+const importPaths = fixturePath(release, 'import-paths.json');
+if (!existsSync(importPaths)) await recordImportPaths(importPaths);
+const trial = fixturePath(release, 'trial.tar.gz');
+if (!existsSync(trial)) recordTrial(release, trial);
 if (!existsSync(fixturePath(release, 'shop.tar.gz'))) await recordHub(checkout, release);
 if (!existsSync(fixturePath(release, 'aged.tar.gz'))) await recordAged(checkout, release);
+if (!existsSync(fixturePath(release, 'barn.tar.gz'))) await recordBarn(checkout, release);

@@ -71,16 +71,31 @@ describe.each(CASES)('%s of %s', (file, release) => {
     );
   const messagesOn = (device: string) => phone.notifications.filter(({ devices }) => devices.includes(device));
 
+  /** 0.5.0 took these sensors' gaps for normal. Later releases have already reported them, and keep one alert open for each. */
+  const flapping = release === '0.5.0' ? [] : ['lossy', 'cold-room'];
+
   it('has the readings, meter roles, tariffs and costs', () => expectWhole(release, node));
 
   it('continues the "no data" alert without a second message, and ends it at the next reading', async () => {
     await runUntil(0.5, 'dead', 'lossy');
     const { active } = await node.json('alert list');
-    expect(active).toMatchObject([{ rule: 'warm', device: 'dead', state: 'firing', isMissing: true }]);
+    expect(active).toMatchObject(
+      ['dead', ...flapping].map((device) => ({ rule: 'warm', device, state: 'firing', isMissing: true })),
+    );
     expect(messagesOn('dead')).toEqual([]);
     await runUntil(0.7, 'lossy');
     await eventually(() => expect(messagesOn('dead')).toMatchObject([{ state: 'resolved' }]));
   });
+
+  if (flapping.length > 0) {
+    it('keeps the alerts of sensors that drop out open without a second message, and lets an inverter sleep', async () => {
+      await runUntil(12, 'lossy');
+      const { active } = await node.json('alert list');
+      expect(active).toMatchObject(flapping.map((device) => ({ device, state: 'firing', isFlapping: true })));
+      expect([...flapping, 'inverter', 'steady'].flatMap(messagesOn)).toEqual([]);
+    });
+    return;
+  }
 
   it('misses a sensor within 4 hours, although the release had learned to wait 18', async () => {
     await runUntil(4, 'lossy');

@@ -1,5 +1,5 @@
 import type * as Current from '../../library/api.d.ts';
-import type * as Released from './releases/0.5.0/library.d.ts';
+import type * as Released from './releases/0.6.0/library.d.ts';
 
 /* `npm run typecheck` fails here when a program that was written against the released types of the library would not compile. */
 

@@ -11,14 +11,16 @@ export const RELEASES: Record<string, string> = {
   '0.3.0': 'dbc86dfd',
   '0.4.0': 'fa452130',
   '0.5.0': 'ac15b4df',
+  '0.6.0': '8768d9785',
 };
 
 export type Archive =
-  `${'data' | 'serve' | 'serve-encrypted' | 'features' | 'copies' | 'hub' | 'shop' | 'aged' | 'snapshot' | 'snapshot-encrypted'}.tar.gz`;
+  `${'data' | 'serve' | 'serve-encrypted' | 'features' | 'copies' | 'hub' | 'shop' | 'aged' | 'snapshot' | 'snapshot-encrypted' | 'barn' | 'barn-hub' | 'trial'}.tar.gz`;
 type Fixture =
   | Archive
   | 'surface.json'
   | 'outputs.json'
+  | 'import-paths.json'
   | 'site.backup'
   | 'features.backup'
   | 'library.d.ts'

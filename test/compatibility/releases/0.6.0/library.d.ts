@@ -1,0 +1,136 @@
+/*
+ * The library's public types. This file is shipped as it is, so it imports nothing, not even Node.js's types. The implementation
+ * imports its types from here, and test/library/types.test.ts compares the exports.
+ */
+
+/** An error with a stable code, such as AUTH_FAILED. docs/reference/errors.md lists them. */
+export declare class LatticeError extends Error {
+  private constructor();
+  readonly code: string;
+  /** What to do about it. */
+  readonly remedy: string;
+}
+
+/** A reading's values by metric name. `null` means that the sensor is unavailable. */
+export type Values = Record<string, number | boolean | string | null>;
+export type Json = number | boolean | string | null | Json[] | { [key: string]: Json };
+export type Settings = Record<string, Exclude<Json, null>>;
+
+/** The keys are those of `lattice device add --json`, whose other keys are accepted and ignored. */
+export interface Login {
+  /** A broker, such as `mqtt://192.168.1.10:1883`, or several separated by spaces. Once connected, it learns the site's others. */
+  url?: string | undefined;
+  urls?: readonly string[] | undefined;
+  /** Preferred to the same brokers' plaintext URLs. */
+  tlsUrls?: readonly string[] | undefined;
+  username?: string | undefined;
+  password?: string | undefined;
+  /** The CA that signed the brokers' certificates, as PEM. Default: the public CAs. */
+  ca?: string | undefined;
+  caFile?: string | undefined;
+  /** A client certificate and its private key, as PEM, instead of a password. */
+  certificate?: string | undefined;
+  key?: string | undefined;
+  certFile?: string | undefined;
+  keyFile?: string | undefined;
+}
+
+export interface DeviceOptions<S extends object = Settings> extends Login {
+  /** The `Topic` that `lattice device add` prints. It names the site and the device. */
+  topic?: string | undefined;
+  /** Required without `topic`. */
+  site?: string | undefined;
+  /** Default: from `topic`, or else the username. */
+  device?: string | undefined;
+  /** Holds unsent readings and the settings. Default: `~/.local/state/lattice/devices/DEVICE@SITE`. */
+  dataDir?: string | undefined;
+  /** The disk buffer's limit, beyond which the oldest readings are dropped and reported. Default: 64 MiB. */
+  bufferBytesMax?: number | undefined;
+  /** `mesh` synchronizes timestamps with the site, and `system` trusts this machine's clock. Default: `mesh`. */
+  time?: 'mesh' | 'system' | undefined;
+  /** If no broker responds, search by mDNS for the site whose CA is `ca` or `caFile`. Default: true. */
+  discovery?: boolean | undefined;
+  /** What operators can run with `lattice device call`. Each call runs at most once, and returns JSON or throws. */
+  methods?: Record<string, (params: Record<string, unknown>) => unknown> | undefined;
+  /** What operators can change with `lattice shadow set`, with the defaults. A new value must have its default's type. */
+  settings?: S | undefined;
+  /**
+   * Called once for each setting that an update changes, before it is saved. `settings` has all of the update's new values, and `changed`
+   * names the setting. Throw to refuse that setting.
+   */
+  onSettings?: ((settings: Readonly<S>, changed: string) => unknown) | undefined;
+}
+
+export interface Events {
+  online: [broker: string];
+  /** The connection was lost or cannot be made: UNREACHABLE, AUTH_FAILED, CERTIFICATE_INVALID or CLIENT_MOVED. Retries continue. */
+  offline: [error: LatticeError];
+  /** Any other problem, such as SHIM_RING_FULL for readings dropped from a full buffer. */
+  warning: [error: LatticeError];
+}
+
+export interface Connection {
+  readonly isOnline: boolean;
+  /** A listener that is added right after connecting also gets the outcome of that attempt. */
+  on<Name extends keyof Events>(event: Name, listener: (...args: Events[Name]) => void): this;
+  off<Name extends keyof Events>(event: Name, listener: (...args: Events[Name]) => void): this;
+}
+
+/** Numbers of readings. Only `buffered` includes those of earlier runs that are still on disk, unsent. */
+export interface Counts {
+  recorded: number;
+  acknowledged: number;
+  buffered: number;
+  dropped: number;
+}
+
+export interface Device<S extends object = Settings> extends Connection {
+  readonly site: string;
+  readonly name: string;
+  readonly dataDir: string;
+  readonly settings: Readonly<S>;
+  /**
+   * Resolves once the reading is synced to this machine's disk, online or not; it then reaches the site even after a crash.
+   * NaN counts as `null`, and `undefined` is left out. `time` is a Date or Unix ms; the default is now.
+   * Rejects with a READING_ code, DISK_FULL or DISK_FAILED.
+   */
+  record<V extends object & { [Name in keyof V]: Values[string] | undefined }>(
+    values: V,
+    time?: Date | number,
+  ): Promise<void>;
+  counts(): Counts;
+  /** While online, sends the buffered readings for up to `timeoutMs` (default: 15 s). The next run sends the rest. Idempotent. */
+  close(options?: { timeoutMs?: number }): Promise<Counts>;
+}
+
+export interface SubscribeOptions extends Login {
+  /** Default: every site. */
+  site?: string | undefined;
+  /** Default: every device that the account may read. */
+  devices?: readonly string[] | undefined;
+  /** Names a persistent session, in which the site queues readings while this subscriber is offline or stopped. */
+  session?: string | undefined;
+}
+
+/** A reading as it is stored: decoded, in the standard units, and calibrated. */
+export interface Reading {
+  site: string;
+  device: string;
+  time: Date;
+  values: Values;
+}
+
+/** A reading is acknowledged when the loop asks for the next one. Leaving the loop closes the subscription. */
+export interface Subscription extends Connection, AsyncIterable<Reading> {
+  /** Disconnects and ends the loop. Idempotent. */
+  close(): Promise<void>;
+}
+
+/**
+ * Starts a device. If no broker is reachable, it resolves within five seconds all the same, and buffers readings until one is.
+ * Rejects with CONFIG_INVALID, AUTH_FAILED, CERTIFICATE_INVALID, DATA_LOCKED or a DISK_ code.
+ */
+export declare function connect<S extends object = Record<never, never>>(options: DeviceOptions<S>): Promise<Device<S>>;
+
+/** Subscribes to the site's readings. Resolves and rejects as `connect` does, and reconnects by itself. */
+export declare function subscribe(options: SubscribeOptions): Promise<Subscription>;
