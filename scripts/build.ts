@@ -38,7 +38,10 @@ rmSync('dist', { recursive: true, force: true });
 const { output } = await build({
   input: {
     lattice: './lattice.ts',
-    ...Object.fromEntries(importPaths().map(([path, file]) => [`${path}/index`, file])),
+    // The library is built separately.
+    ...Object.fromEntries(
+      importPaths().flatMap(([path, file]) => (path === 'library' ? [] : [[`${path}/index`, file]])),
+    ),
   },
   platform: 'node',
   external: EXTERNAL,

@@ -1,16 +1,17 @@
-import { globSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { join } from 'node:path';
+import packageJson from '../package.json' with { type: 'json' };
 
 const ROOT = join(import.meta.dirname, '..');
 /** Released import paths of folders that now have another name. */
-const ALIASES = { 'core/collections': 'core/structures/index.ts' };
+const ALIASES: Record<string, string> = { 'core/collections': 'core/structures' };
 
-/** The paths that a project can import below `lattice-mesh/`, each with its source file. The library is built separately. */
+/**
+ * The paths that a project can import below `lattice-mesh/`, each with its source file. A folder is published, and then promised to later
+ * releases, only once `exports` in package.json lists it.
+ */
 export function importPaths(): [path: string, file: string][] {
-  const files = globSync(['*/index.ts', 'core/*/index.ts', 'core/{clock-sync,device,net}/*/index.ts'], {
-    cwd: ROOT,
-    exclude: ['node_modules', 'dist', 'test', 'docs', 'library'],
+  return Object.entries(packageJson.exports).flatMap(([key, target]) => {
+    const path = key.slice('./'.length);
+    return target === `./dist/${path}/index.js` ? [[path, join(ROOT, ALIASES[path] ?? path, 'index.ts')]] : [];
   });
-  const paths = { ...Object.fromEntries(files.map((file) => [dirname(file), file])), ...ALIASES };
-  return Object.entries(paths).map(([path, file]) => [path, join(ROOT, file)]);
 }

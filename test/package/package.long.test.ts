@@ -4,6 +4,7 @@ import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 import { VERSION } from '../../core/version.ts';
 import { loadAssets, loadScript } from '../../dashboards/console/http/assets.ts';
+import { importPaths } from '../../scripts/import-paths.ts';
 import { BOOT_FILES, makePiImage } from '../firmware-shim/flash/pi-image.ts';
 import { eventually } from '../support/eventually.ts';
 import { freePortBase } from '../support/free-port.ts';
@@ -94,11 +95,13 @@ test('installs few packages, and no bundler', () => {
 });
 
 test('every part exports the same names as its source', async () => {
-  const files = globSync(['*/index.ts', 'core/*/index.ts'], { cwd: ROOT });
-  expect(files).toContain('broker/index.ts');
+  const files = new Map(importPaths());
+  expect([...files.keys()]).toContain('broker');
+  const built = globSync('**/index.js', { cwd: join(installed, 'dist') }).map(dirname);
+  expect(built.sort()).toEqual([...files.keys()].sort());
   const script = 'for (const it of process.argv.slice(1)) console.log(...Object.keys(await import(it)))';
-  const sources = await Promise.all(files.map((file) => import(join(ROOT, file))));
-  expect(await output(process.execPath, '-e', script, ...files.map((file) => `lattice-mesh/${dirname(file)}`))).toBe(
+  const sources = await Promise.all([...files.values()].map((file) => import(file)));
+  expect(await output(process.execPath, '-e', script, ...[...files.keys()].map((path) => `lattice-mesh/${path}`))).toBe(
     sources.map((source) => `${Object.keys(source).join(' ')}\n`).join(''),
   );
 });
