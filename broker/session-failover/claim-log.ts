@@ -1,6 +1,12 @@
 /** The client ids remembered. The one that connected longest ago is forgotten first. */
 const KEYS_MAX = 65_536;
 
+/** A client's latest claim on another broker. `isClean`: it has discarded its session. */
+export interface Departure {
+  stampMs: number;
+  isClean: boolean;
+}
+
 /** When each client last connected to each broker, by this broker's hybrid clock. */
 export class ClaimLog {
   readonly #entries = new Map<string, { stampsMs: Map<string, number>; cleanMs: number }>();
@@ -19,8 +25,8 @@ export class ClaimLog {
     return this.#entries.get(key)?.stampsMs.get(broker) ?? 0;
   }
 
-  /** The latest claim elsewhere, if the client has left `broker` after `sinceMs`. `isClean`: it has discarded its session. */
-  left(key: string, broker: string, sinceMs = 0): { stampMs: number; isClean: boolean } | undefined {
+  /** Undefined unless the client has left `broker` after `sinceMs`. */
+  left(key: string, broker: string, sinceMs = 0): Departure | undefined {
     const { stampsMs = [], cleanMs = 0 } = this.#entries.get(key) ?? {};
     const afterMs = Math.max(sinceMs, this.at(key, broker));
     const stampMs = Math.max(...stampsMs.values());

@@ -4,7 +4,14 @@ import { Notes } from './notes.ts';
 import type { FailoverParts } from './parts.ts';
 
 /** The client's connection to a lost broker, made before `stampMs`, is over, and its will has been dealt with. */
-const handoverSchema = z.object({ key: z.string(), stampMs: z.number(), hasSessionMoved: z.boolean() });
+const handoverSchema = z.object({
+  key: z.string(),
+  stampMs: z.number(),
+  /** The broker must discard its session, as after a clean start. */
+  hasSessionMoved: z.boolean(),
+  /** The stand-in has the session as of this position of the broker's journal. */
+  adoptedUntil: z.number().optional(),
+});
 export type Handovers = Notes<z.infer<typeof handoverSchema>>;
 
 /**

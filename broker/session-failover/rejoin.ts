@@ -62,6 +62,10 @@ export class Rejoin {
     });
   }
 
+  get isRejoining(): boolean {
+    return this.#rejoining !== undefined;
+  }
+
   async rejoined(): Promise<void> {
     if (this.#rejoining !== undefined) await waitAtMost(this.#parts.clock, RELINK_MS, this.#rejoining.promise);
   }

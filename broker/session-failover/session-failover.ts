@@ -1,12 +1,13 @@
 import { z } from 'zod';
 import type { Failover } from '../mqtt/server/index.ts';
+import { standbyFor } from '../persistence/state/index.ts';
 import { type ClaimRequest, isUserKey } from '../session-migration/index.ts';
 import { ClaimLog } from './claim-log.ts';
 import { type Handovers, handoverName, openHandovers } from './handovers.ts';
 import { type FailoverParts, livePeers } from './parts.ts';
 import type { Rejoin } from './rejoin.ts';
 import { Requests } from './requests.ts';
-import { StandIn, standbyFor } from './stand-in.ts';
+import { StandIn } from './stand-in.ts';
 import { Undelivered } from './undelivered.ts';
 
 const findSchema = z.object({ key: z.string(), silent: z.array(z.string()) });
@@ -55,21 +56,29 @@ export class SessionFailover implements Failover {
     return standbyFor(this.#parts.store.state.sessions.get(key)).length > 0;
   }
 
+  get isRejoining(): boolean {
+    return this.#rejoin.isRejoining;
+  }
+
   isObsolete(key: string, broker: string): boolean {
     return this.#handovers.get(handoverName(broker, key))?.hasSessionMoved === true;
   }
 
   /** Carries out the handovers that the peers wrote while they took this broker for lost. */
   async #obey(): Promise<void> {
-    const { store, port, server, offline, log } = this.#parts;
-    const obeyed = this.#handovers.list(`${port.brokerId}/+`).map(async ([name, { key, stampMs, hasSessionMoved }]) => {
+    const { store, port, server, offline, roaming, log } = this.#parts;
+    const obeyed = this.#handovers.list(`${port.brokerId}/+`).map(async ([name, handover]) => {
+      const { key, stampMs, hasSessionMoved, adoptedUntil } = handover;
       if (this.#claims.at(key, port.brokerId) < stampMs) {
         // A client that is still connected reconnects, and so announces itself again after its will.
         server.evict(key, 'Another broker has taken over this connection.');
         offline.discardWill(key);
         if (store.state.wills.has(key)) store.commit({ kind: 'willGone', clientId: key }).catch(() => {});
         if (hasSessionMoved) await offline.end(key);
-        if (hasSessionMoved) log.info({ clientId: key }, 'persistent session discarded; another broker has adopted it');
+        // Later messages and changes exist only here, so the rest of the session is merged like any other copy.
+        else if (adoptedUntil !== undefined) await roaming.sessions.forgetBelow(key, adoptedUntil);
+        if (hasSessionMoved || adoptedUntil !== undefined)
+          log.info({ clientId: key }, 'persistent session given up; another broker has adopted it');
       }
       await this.#handovers.set(name, undefined);
     });

@@ -10,11 +10,12 @@ import {
   MovedReader,
   pagesOf,
   type Session,
+  standbyFor,
   type Will,
 } from '../persistence/state/index.ts';
 import type { Copy } from '../replication/index.ts';
 import { accountOf, isUserKey, PAGE_BYTES } from '../session-migration/index.ts';
-import type { ClaimLog } from './claim-log.ts';
+import type { ClaimLog, Departure } from './claim-log.ts';
 import { type Handovers, handoverName } from './handovers.ts';
 import { Notes, userSessionKeys } from './notes.ts';
 import { type FailoverParts, livePeers } from './parts.ts';
@@ -38,10 +39,6 @@ const SETTLE_TIMEOUT_MS = 2_000;
 const WILL_GRACE_MS = 5_000;
 /** A claim this much older than a copy's latest retained message may not have taken effect in it. */
 const CLAIM_DELAY_MS = 2_000;
-
-/** The lost brokers' journals (`nameOf`) from which a session was adopted, until its client has connected. */
-export const standbyFor = (session: Session | undefined): string[] =>
-  [...(session?.move?.from ?? [])].filter((from) => from.includes('/'));
 
 /**
  * Adopts the sessions and publishes the wills of a lost broker, if this one holds its longest copy. An adopted session is on
@@ -134,7 +131,7 @@ export class StandIn {
         void this.#try(roaming.sessions.end(key));
       } else if (left !== undefined || isEnded || (!isBack && federation.reachable().includes(origin))) {
         if (left !== undefined && !isEnded && !isBack)
-          void this.#try(this.#handOver(origin, key, left.stampMs, session));
+          void this.#try(this.#handOver(origin, key, left, copy && this.#adoptionOf(copy)?.end));
         void this.#try(roaming.endAdoption(key, name));
       }
     }
@@ -246,12 +243,13 @@ export class StandIn {
         // A message may arrive both ways, which the sessions detect only while on standby.
         if (livePeers(this.#parts).length > 0) await federation.caughtUp(port.brokerId, SETTLE_TIMEOUT_MS);
       }
+      const adopted = new Set(keys);
       const isAway = copy.state === 'unreachable' && !this.#isBack(name);
       await Promise.all(
         userSessionKeys(state).map(async (key) => {
           const left = this.#claims.left(key, origin, sinceMs);
           if (left?.isClean && standbyFor(store.state.sessions.get(key)).includes(name)) await offline.end(key);
-          if (left !== undefined && isAway) await this.#handOver(origin, key, left.stampMs, state.sessions.get(key));
+          if (left !== undefined && isAway) await this.#handOver(origin, key, left, adopted.has(key) ? end : undefined);
         }),
       );
       await Promise.all(merged.map((key) => roaming.endAdoption(key, name)));
@@ -311,10 +309,10 @@ export class StandIn {
     const stampMs = state.retained.latestStampMs + 1 / HLC_COUNTS;
     const fire = async (will: Will): Promise<void> => {
       const left = this.#claims.left(will.clientId, copy.origin, sinceMs);
-      const moved = left && state.sessions.get(will.clientId);
       await Promise.all([
         left === undefined && !this.#isRemoved(will.clientId) && fireWill(will, stampMs),
-        copy.state !== 'ended' && this.#handOver(copy.origin, will.clientId, left?.stampMs ?? store.hlc.now(), moved),
+        copy.state !== 'ended' &&
+          this.#handOver(copy.origin, will.clientId, left ?? { stampMs: store.hlc.now(), isClean: false }),
       ]);
     };
     const wills = [...state.wills.values()].filter(
@@ -330,14 +328,8 @@ export class StandIn {
     );
   }
 
-  /**
-   * `moved`: the session, if its client has left with it. The returning broker discards it, unless it has a shared subscription. Messages
-   * for the group may then wait only there, so it is merged like any other copy.
-   */
-  #handOver(origin: string, key: string, stampMs: number, moved: Session | undefined): Promise<void> {
-    const isShared = [...(moved?.subscriptions.keys() ?? [])].some((filter) => filter.startsWith('$share/'));
-    const hasSessionMoved = moved !== undefined && (!isShared || this.#claims.left(key, origin)?.isClean === true);
-    return this.#handovers.set(handoverName(origin, key), { key, stampMs, hasSessionMoved });
+  #handOver(origin: string, key: string, { stampMs, isClean }: Departure, adoptedUntil?: number): Promise<void> {
+    return this.#handovers.set(handoverName(origin, key), { key, stampMs, hasSessionMoved: isClean, adoptedUntil });
   }
 
   /** Logs a failure, and runs again. */

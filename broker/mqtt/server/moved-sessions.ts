@@ -14,6 +14,7 @@ import {
   type Sequences,
   type Session,
   type StoredSubscription,
+  standbyFor,
 } from '../../persistence/state/index.ts';
 import type { MessageProperties, WithReceiveTime } from '../../properties/index.ts';
 import { clientIdOf, type ExportedSession, type MoveStore } from '../../session-migration/index.ts';
@@ -141,10 +142,7 @@ export class MovedSessions implements MoveStore {
   forget = async (clientId: string, identities: ReadonlySet<string>): Promise<void> => {
     // The requester has the client's unfinished QoS 2 packet ids. The client may reuse them before it returns here.
     if (this.#sessionOf(clientId)?.incoming.size) await this.#store.commit({ kind: 'released', clientId });
-    const deliveries = [...(this.#sessionOf(clientId)?.queue.deliveries() ?? [])];
-    const ids = deliveries.filter((each) => identities.has(this.#global(identityOf(each)))).map(({ id }) => id);
-    const records = chunksOf(ids, IDS_PER_RECORD);
-    await Promise.all(records.map((some) => this.#store.commit({ kind: 'given', clientId, ids: some })));
+    await this.#give(clientId, (each) => identities.has(this.#global(identityOf(each))));
     if (!this.#isOffered?.(clientId)) return;
     // Leave shared subscriptions now. A message for the group goes to either the old session or the new one, and would be lost if it
     // reached the old one after its queue was handed over.
@@ -154,6 +152,18 @@ export class MovedSessions implements MoveStore {
     for (const some of chunksOf(filters, SUBSCRIPTIONS_PER_RECORD))
       await this.#store.commit({ kind: 'unsubscribe', clientId, filters: some });
   };
+
+  /** Durably removes the deliveries that were queued before a journal position. */
+  forgetBelow(clientId: string, position: number): Promise<void> {
+    return this.#give(clientId, ({ message }) => message.position < position);
+  }
+
+  async #give(clientId: string, isGiven: (delivery: Delivery) => boolean): Promise<void> {
+    const ids = [...(this.#sessionOf(clientId)?.queue.deliveries() ?? [])].filter(isGiven).map(({ id }) => id);
+    await Promise.all(
+      chunksOf(ids, IDS_PER_RECORD).map((some) => this.#store.commit({ kind: 'given', clientId, ids: some })),
+    );
+  }
 
   install = async (clientId: string, from: string, image: SessionImage): Promise<void> => {
     const { incoming, digests = [], inflight, removed = [], adopted, nowMs: theirsMs = 0 } = image;
@@ -188,11 +198,11 @@ export class MovedSessions implements MoveStore {
   };
 
   adopt = async (clientId: string, from: string, deliveries: MovedDelivery[]): Promise<void> => {
-    const payload = Buffer.concat(
-      this.#withoutOverlap(clientId, from, deliveries).map((each) =>
-        encodeMoved({ ...each, identity: this.#local(each.identity) }),
-      ),
-    );
+    const local = this.#withoutOverlap(clientId, from, deliveries).map((each) => ({
+      ...each,
+      identity: this.#local(each.identity),
+    }));
+    const payload = Buffer.concat(local.filter((each) => !this.#isWithOtherMember(clientId, each)).map(encodeMoved));
     await this.#store.commit({ kind: 'moved', clientId, from, payload });
   };
 
@@ -214,6 +224,17 @@ export class MovedSessions implements MoveStore {
         return true;
       return !session.subscriptions.matching(topic).some((each) => overlap.filters.has(each.topic));
     });
+  }
+
+  /**
+   * Whether a shared subscription's message has come here for another member, as when this broker stood in for the source. A session on
+   * standby does not count, since it may yet be dropped.
+   */
+  #isWithOtherMember(clientId: string, { share = '', identity }: MovedDelivery): boolean {
+    return (this.#store.state.shares.get(share)?.members ?? []).some(
+      ({ subscriber: other }) =>
+        other.clientId !== clientId && other.move?.known.has(identity) && standbyFor(other).length === 0,
+    );
   }
 
   #sessionOf(clientId: string): Session | undefined {

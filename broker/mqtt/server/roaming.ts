@@ -38,6 +38,8 @@ export interface Failover {
   /** Resolves true if the session is about to be adopted. `silent`: the brokers that did not respond to the claim. */
   admit(request: ClaimRequest, isHeld: boolean, silent: string[]): Promise<boolean>;
   isAdopting(clientId: string): boolean;
+  /** Whether this broker has yet to learn which of its sessions were adopted. None may leave until then. */
+  readonly isRejoining: boolean;
   /** Whether that broker's session has been replaced by an adopted one. */
   isObsolete(clientId: string, broker: string): boolean;
 }
@@ -72,7 +74,9 @@ export class Roaming {
     const { cluster, incarnation, store, messageRouter, clock, log, claimTimeoutMs, transferTimeoutMs } = options;
     this.#options = options;
     const isConnected = (session: Session): boolean =>
-      messageRouter.isConnected(session) || this.failover?.isAdopting(session.clientId) === true;
+      messageRouter.isConnected(session) ||
+      this.failover?.isRejoining ||
+      this.failover?.isAdopting(session.clientId) === true;
     const sessions = new MovedSessions({
       brokerId: cluster.brokerId,
       incarnation,

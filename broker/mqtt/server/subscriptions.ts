@@ -175,8 +175,9 @@ export class Subscriptions {
     const { store, switches, roaming } = this.#options;
     if (!isCommandOnly || identity?.role === 'gateway') return true;
     const stored = isResumed || expiryS ? store.state.sessions.get(client.id) : undefined;
-    if (stored !== undefined) return stored.subscriptions.get(filter)?.qos === qos;
-    // The session may be on another broker. A switch is acknowledged anyway, since it may take no commands until then.
+    if (stored !== undefined && stored.subscriptions.get(filter)?.qos !== qos) return false;
+    if (stored !== undefined && qos !== undefined) return true;
+    // Another broker may have the session. A switch is acknowledged anyway, since it may take no commands until then.
     return client._cleanStart || !roaming.hasPeers || permissions?.isDevice === true || switches.isCommand(filter);
   }
 

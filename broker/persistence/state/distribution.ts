@@ -56,9 +56,9 @@ export class Distribution {
       const granted = subscriber.grantedQos(message, topic, qos);
       if (message.position <= subscriber.appliedPosition || granted === undefined) continue;
       const deliveryQos = lesserQos(message.qos, granted);
-      if (deliveryQos > 0) this.enqueue(subscriber, deliveryIdOf(message, sharded), message, topic, deliveryQos, applied);
-      // An older copy of the session does not queue QoS 0, so it may not have delivered a retained message.
-      else if (message.marks?.retained || !isFenced(subscriber, { message, topic, share: undefined }))
+      if (deliveryQos > 0)
+        this.enqueue(subscriber, deliveryIdOf(message, sharded), message, topic, deliveryQos, applied);
+      else if (!isFenced(subscriber, { message, topic, qos: 0, share: undefined }))
         applied.volatile.push({ session: subscriber, message, topic });
     }
   }

@@ -60,7 +60,7 @@ export {
   type WillPacket,
 } from './records.ts';
 export { type Retained, RetainedStore, retainedMessage } from './retained-store.ts';
-export { BRIDGE_SESSION_PREFIX, Session } from './session.ts';
+export { BRIDGE_SESSION_PREFIX, Session, standbyFor } from './session.ts';
 export { accountOf, clientIdOf, sessionKey } from './session-key.ts';
 export { latest } from './session-moves.ts';
 export { wantsRetained } from './session-subscriptions.ts';

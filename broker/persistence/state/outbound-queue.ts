@@ -227,15 +227,17 @@ export class OutboundQueue {
     this.#countMigrated(queued, -1);
   }
 
-  /** Removes and returns the matching deliveries of QoS 1 and 2 that are not in flight. */
+  /** Removes and returns the matching deliveries that are not in flight. */
   removeQueued(fits: (delivery: Delivery) => boolean): Delivery[] {
-    const { gone = [], kept = [] } = Object.groupBy(this.#durable, (delivery) => (fits(delivery) ? 'gone' : 'kept'));
-    if (gone.length > 0) this.#durable.replace(0, this.#durable.size, kept);
-    for (const delivery of gone) {
-      this.#bytes -= delivery.bytes;
-      this.#countMigrated(delivery, -1);
-    }
-    return gone;
+    return [this.#volatile, this.#durable].flatMap((queue) => {
+      const { gone = [], kept = [] } = Object.groupBy(queue, (delivery) => (fits(delivery) ? 'gone' : 'kept'));
+      if (gone.length > 0) queue.replace(0, queue.size, kept);
+      for (const delivery of gone) {
+        this.#bytes -= delivery.bytes;
+        this.#countMigrated(delivery, -1);
+      }
+      return gone;
+    });
   }
 
   /** Discards the queued QoS 0 messages, which are not kept for an offline client. */

@@ -108,9 +108,14 @@ export function removeExported({ queue, move }: Session, ids: readonly DeliveryI
 }
 
 /** Whether a message from another broker is below the `from` of a subscription that it matches. */
-export function isFenced({ subscriptions }: Session, { message, topic, share }: Pick<Delivery, 'message' | 'topic' | 'share'>): boolean {
+export function isFenced(
+  { subscriptions }: Session,
+  { message, topic, qos, share }: Pick<Delivery, 'message' | 'topic' | 'qos' | 'share'>,
+): boolean {
   const { source, sequence } = message;
   if (source === undefined || sequence === undefined || share !== undefined) return false;
+  // The older copy did not queue QoS 0, so the client may lack the topic's retained value.
+  if (qos === 0 && message.marks?.retained) return false;
   return subscriptions.isBelowStart(topic, source, sequence);
 }
 

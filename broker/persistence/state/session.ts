@@ -20,6 +20,10 @@ export interface SessionMove {
   adopted: Sequences;
 }
 
+/** The lost brokers' journals (`broker/incarnation`) from which a session was adopted, until its client has connected. */
+export const standbyFor = (session: Session | undefined): string[] =>
+  [...(session?.move?.from ?? [])].filter((from) => from.includes('/'));
+
 /** A client's state: persistent with clean=0, otherwise for one connection. */
 export class Session {
   /** The client id scoped to its account (session-key.ts). */
