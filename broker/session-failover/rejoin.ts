@@ -77,14 +77,23 @@ export class Rejoin {
   hold(will: DueWill, afterMs?: number): boolean {
     const { store, roaming, clock, config, stopped } = this.#parts;
     const { clientId, topic, claimMs = 0 } = will;
-    // After a takeover on this broker, the will must precede the new connection's messages.
-    if (!isUserKey(clientId) || !roaming.hasPeers || (roaming.claimMsOf(clientId) ?? 0) > claimMs) return false;
+    if (!isUserKey(clientId) || !roaming.hasPeers) return false;
+    // After a takeover on this broker, the will must precede the new connection's messages. It is dropped if the client may have been
+    // elsewhere in between.
+    const isTakenOver = (roaming.claimMsOf(clientId) ?? 0) > claimMs;
+    if (isTakenOver && this.#isInTouch(clock.monotonicMs())) return false;
     // A broker that stops still has its links only if it replicates. Otherwise the will stays stored until the next start.
     if (stopped.aborted && config.ack === 'replicated') return false;
     const stampMs = Math.max(afterMs ?? store.state.retained.stampOf(topic), claimMs) + 1 / HLC_COUNTS;
     this.#held.set(clientId, { ...will, dueMs: clock.monotonicMs(), stampMs });
-    queueMicrotask(() => this.run());
+    if (isTakenOver) this.discard(clientId);
+    else queueMicrotask(() => this.run());
     return true;
+  }
+
+  /** Whether all brokers have been reachable since well before that monotonic time. */
+  #isInTouch(atMs: number): boolean {
+    return this.#parts.federation.unreachable().length === 0 && atMs - this.#changedMs > RELINK_MS;
   }
 
   /** Drops a will that has not been published yet. */
@@ -140,7 +149,7 @@ export class Rejoin {
     for (const will of held) {
       if (this.#held.get(will.clientId) !== will) continue;
       // Unless this broker was in touch with all others, a retained message that it has not seen may be newer, and must win.
-      const wasInTouch = hasCaughtUp && isComplete && !isSplit && will.dueMs - changedMs > RELINK_MS;
+      const wasInTouch = hasCaughtUp && isComplete && this.#isInTouch(will.dueMs);
       this.#release(will, wasInTouch ? undefined : will.stampMs);
     }
   }

@@ -70,13 +70,15 @@ export class Undelivered {
   }
 
   async #finishStream(holder: string, lost: Omit<Read, 'from'>, isEnded: boolean): Promise<void> {
-    const { port, federation, peers } = this.#parts;
+    const { port, federation, peers, store } = this.#parts;
     const { origin, incarnation } = lost;
     if (!isEnded && !peers.isLost(origin)) throw new LatticeError('UNREACHABLE', `${origin} is still heard.`);
     // The broker may only be slow. Reset its link, so that it stops filtering its stream by outdated subscriptions.
     if (!isEnded) federation.reconnect?.(origin, 'No heartbeat.');
     // If the broker has restarted with a new journal, its id now tracks the new stream, so track the old one under another key.
     const peer = isEnded ? formerPeer(origin) : origin;
+    // The stream's last batches may still be waiting for their second copy.
+    await new Promise<void>((resolve) => store.after(resolve));
     const from = Math.max(port.acceptedUntil(origin, incarnation), port.acceptedUntil(peer, incarnation));
     // The records after `from` include messages that were not sent here because nobody here subscribed. A client that has since moved here
     // got those at its old broker. To avoid duplicates, apply each new filter only from its position in `#added`.

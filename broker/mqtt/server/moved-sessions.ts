@@ -110,9 +110,10 @@ export class MovedSessions implements MoveStore {
       const adopted = Object.entries(session.move?.adopted ?? {});
       return {
         username: session.username,
-        subscriptions: [...session.subscriptions.values()].map((each) =>
-          each.qos === 0 ? each : { ...each, from: latest(each.from, routed) },
-        ),
+        subscriptions: [...session.subscriptions.values()].map((each) => ({
+          ...each,
+          from: latest(each.from, routed),
+        })),
         incoming: [...session.incoming.keys()],
         digests: [...session.incoming.values()].map((each) => movedDigest(each).toString('base64')),
         inflight: [...session.queue.inflight].flatMap(({ messageId }) => messageId ?? []),
@@ -169,14 +170,15 @@ export class MovedSessions implements MoveStore {
     const { incoming, digests = [], inflight, removed = [], adopted, nowMs: theirsMs = 0 } = image;
     const session = this.#sessionOf(clientId);
     const nowMs = this.#store.hlc.now();
-    // Of two copies with the same filter, the older one has had all of its messages. That needs comparable clocks.
+    // Of two copies with the same filter, the older one has had all of its messages, unless it had QoS 0. That needs comparable clocks.
     const isComparable = Math.abs(nowMs - theirsMs) < HLC_AHEAD_MS_MAX;
     const filters = new Set<string>();
     const subscriptions = image.subscriptions.map(({ sinceMs = 0, from: starts, ...theirs }) => {
       const own = session?.subscriptions.get(theirs.topic);
       const olderByMs = isComparable ? (own?.sinceMs ?? 0) - sinceMs : 0;
       if (own?.qos && olderByMs < 0) filters.add(theirs.topic);
-      return { ...storedSubscription(theirs), sinceMs: nowMs, from: !own?.qos || olderByMs > 0 ? starts : undefined };
+      const isFenced = !own?.qos || (olderByMs > 0 && theirs.qos > 0);
+      return { ...storedSubscription(theirs), sinceMs: nowMs, from: isFenced ? starts : undefined };
     });
     if (session !== undefined && adopted !== undefined)
       this.#overlaps.set(session, (this.#overlaps.get(session) ?? new Map()).set(from, { filters, adopted }));

@@ -134,6 +134,7 @@ export class Presence {
     this.#options.offline.heldWills?.discard(client.id);
     sender.session.permissions = connection.permissions;
     if (kept !== undefined) this.#options.offline.resumed(kept);
+    if (kept !== undefined) connection.holders = this.#options.roaming.withReturned(kept, connection.holders);
     if (kept !== undefined && connection.holders.length > 0) {
       connection.transfer = this.#options.roaming.take(client.id, connection.holders);
     }

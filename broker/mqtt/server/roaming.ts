@@ -64,6 +64,8 @@ export class Roaming {
   readonly #options: RoamingOptions;
   /** Clients whose session may yet turn up at another broker. */
   readonly #arrivals = new Map<string, Arrival>();
+  /** When each broker last became reachable, by the hybrid clock. */
+  readonly #joinedMs = new Map<string, number>();
   readonly sessions: MovedSessions;
   failover: Failover | undefined;
   evacuation: Evacuation | undefined;
@@ -129,7 +131,10 @@ export class Roaming {
       fetch: (clientId, from) => this.#fetch(clientId, from),
     });
     cluster.onReachableChanged((joined) => {
-      for (const from of joined) this.#mergeFrom(from);
+      for (const from of joined) {
+        this.#joinedMs.set(from, store.hlc.now());
+        this.#mergeFrom(from);
+      }
     });
     options.offline.isArriving = ({ move }) => cluster.reachable().some((from) => move?.from.has(from));
   }
@@ -169,6 +174,21 @@ export class Roaming {
       if (cluster.reachable().includes(from)) this.#fetch(clientId, from);
       else this.sessions.finish(clientId, from).catch(() => {});
     }
+  }
+
+  /** Adds to `holders` the brokers that may have a copy of the session, and have returned since the client's claim. */
+  withReturned({ clientId, move }: Session, holders: readonly string[]): readonly string[] {
+    if (move === undefined || holders.includes(STAND_IN)) return holders;
+    const claimMs = this.claimMsOf(clientId) ?? 0;
+    const returned = this.#options.cluster
+      .reachable()
+      .filter(
+        (from) =>
+          move.from.has(from) &&
+          (this.#joinedMs.get(from) ?? 0) > claimMs &&
+          !this.failover?.isObsolete(clientId, from),
+      );
+    return [...new Set([...holders, ...returned])];
   }
 
   /**

@@ -195,8 +195,9 @@ export class Subscriptions {
       return Promise.resolve();
     }
     if (!isPersistent) return this.#inJournalOrder(connection, sender, add);
-    const stampMs = this.#stampMs(connection);
-    const stamped = stampMs === undefined ? subscriptions : subscriptions.map((each) => ({ ...each, stampMs }));
+    const { claimMs: stampMs } = connection;
+    const sinceMs = stampMs && this.#options.store.hlc.now();
+    const stamped = subscriptions.map((each) => (stampMs === undefined ? each : { ...each, stampMs, sinceMs }));
     return this.#commit(sender, { kind: 'subscribe', clientId: session.clientId, subscriptions: stamped });
   }
 
@@ -229,7 +230,7 @@ export class Subscriptions {
 
   #remove(connection: Connection, sender: SessionSender, filters: string[]): Promise<unknown> {
     const { isPersistent, session } = sender;
-    const stampMs = this.#stampMs(connection);
+    const { claimMs: stampMs } = connection;
     if (isPersistent)
       return this.#commit(sender, { kind: 'unsubscribe', clientId: session.clientId, filters, stampMs });
     return this.#inJournalOrder(connection, sender, () => {
@@ -237,11 +238,6 @@ export class Subscriptions {
         if (session.subscriptions.delete(filter))
           this.#options.messageRouter.clean.remove(session.indexedFilter(filter), session);
     });
-  }
-
-  /** Orders the changes that a client makes on different brokers. A broker without peers needs none. */
-  #stampMs({ claimMs }: Connection): number | undefined {
-    return claimMs === undefined ? undefined : this.#options.store.hlc.now();
   }
 
   #commit({ session }: SessionSender, record: BrokerRecord): Promise<unknown> {

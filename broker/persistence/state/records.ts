@@ -69,7 +69,7 @@ export interface StoredSubscription {
   rap?: boolean;
   nl?: boolean;
   subscriptionIdentifier?: number;
-  /** When the client last sent this subscription, by the hybrid clock. */
+  /** Orders a client's changes of a filter across brokers: the claim of the connection that sent it, plus a count. */
   stampMs?: number | undefined;
   /** Since when this broker's copy of the session has queued the subscription's messages, by the hybrid clock. */
   sinceMs?: number | undefined;
@@ -103,7 +103,7 @@ export type BrokerRecord =
   | { kind: 'expiry'; clientId: string; expiry: SessionExpiry | undefined }
   | { kind: 'end'; clientId: string }
   | { kind: 'subscribe'; clientId: string; subscriptions: StoredSubscription[] }
-  /** `stampMs` is set if the client sent it to a broker with peers. */
+  /** `stampMs`: as in StoredSubscription. */
   | { kind: 'unsubscribe'; clientId: string; filters: string[]; stampMs?: number | undefined }
   /** Assigns a packet id to an outgoing delivery. */
   | { kind: 'sent'; clientId: string; id: DeliveryId; messageId: number }

@@ -71,13 +71,13 @@ export function endMove(session: Session, from: string): void {
   if (session.move?.from.size === 0) session.move = undefined;
 }
 
-/** When the client last subscribed to the filter or unsubscribed; -1 if that is unknown. */
+/** The timestamp of the filter's last SUBSCRIBE or UNSUBSCRIBE; -1 if that is unknown. */
 function changedMsOf({ subscriptions, move }: Session, filter: string): number {
   const subscription = subscriptions.get(filter);
   return subscription === undefined ? (move?.removed.get(filter) ?? -1) : (subscription.stampMs ?? 0);
 }
 
-/** The timestamp for a client's change of a filter. It exceeds that of the last change, even if that came from a faster clock. */
+/** The timestamp for a client's change of a filter. It exceeds that of the last change, which may be of the same connection. */
 export function stampAfter(session: Session, filter: string, stampMs: number): number {
   return Math.max(stampMs, changedMsOf(session, filter) + 1 / HLC_COUNTS);
 }
@@ -87,7 +87,7 @@ export function stamped(session: Session, subscription: StoredSubscription): Sto
   if (subscription.stampMs === undefined) return subscription;
   const before = session.subscriptions.get(subscription.topic);
   const stampMs = stampAfter(session, subscription.topic, subscription.stampMs);
-  return { ...subscription, stampMs, sinceMs: before?.qos ? before.sinceMs : stampMs, from: before?.from };
+  return { ...subscription, stampMs, sinceMs: before?.qos ? before.sinceMs : subscription.sinceMs, from: before?.from };
 }
 
 export function noteRemoved({ move }: Session, filter: string, stampMs: number): void {
@@ -153,9 +153,15 @@ export function adoptMoved(
     if (moved.messageId !== undefined) delivery.phase = moved.phase;
     return delivery;
   });
-  const adopted = neededOf(session, offered);
+  const { adopted, repeated } = neededOf(session, offered);
   const inflight = adopted.filter(({ messageId }) => messageId !== undefined);
-  const dropped = queue.adopt(adopted);
+  let dropped = queue.adopt(adopted);
+  if (repeated.length > 0) {
+    // A repeat goes last, unless a message that was queued here already follows the late ones.
+    const lasts = new Map([...queue.deliveries()].map((delivery) => [delivery.topic, delivery]));
+    for (const delivery of repeated)
+      if (lasts.get(delivery.topic)?.message.position === position) dropped += queue.push(delivery);
+  }
   for (const delivery of inflight) {
     const { messageId, phase } = delivery;
     queue.markSent((each) => each === delivery, messageId as number);
@@ -164,21 +170,25 @@ export function adoptMoved(
   return { inflight, dropped };
 }
 
-/** The deliveries of another copy that this one must queue. Records all of them as known. */
-function neededOf(session: Session, offered: Delivery[]): Delivery[] {
+/** The deliveries of another copy that are new to this one, and those to repeat (see obsoleteOf). Records all of them as known. */
+function neededOf(session: Session, offered: Delivery[]): Record<'adopted' | 'repeated', Delivery[]> {
   const { move } = session;
-  if (move === undefined) return offered;
+  if (move === undefined) return { adopted: offered, repeated: [] };
   for (const delivery of offered) {
     const origin = originOf(identityOf(delivery));
     if (origin) move.adopted[origin.source] = Math.max(move.adopted[origin.source] ?? 0, origin.sequence + 1);
   }
   const wanted = offered.filter((delivery) => delivery.phase !== 'queued' || !isUnsubscribed(session, delivery));
   const fresh = new Set(wanted.filter((delivery) => isNewToMove(move, delivery)));
-  if (fresh.size === 0 || fresh.size === wanted.length) return [...fresh];
+  if (fresh.size === 0 || fresh.size === wanted.length) return { adopted: [...fresh], repeated: [] };
   const held = knownOf(session);
   const isDelivered = (delivery: Delivery): boolean => !fresh.has(delivery) && !held.has(identityOf(delivery));
   const obsolete = obsoleteOf(wanted, isDelivered);
-  return wanted.filter((delivery) => !obsolete.has(delivery) && (fresh.has(delivery) || isDelivered(delivery)));
+  const needed = wanted.filter((delivery) => !obsolete.has(delivery));
+  return {
+    adopted: needed.filter((each) => fresh.has(each)),
+    repeated: needed.filter((each) => isDelivered(each) && each.phase === 'queued'),
+  };
 }
 
 /**

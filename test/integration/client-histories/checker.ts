@@ -24,8 +24,6 @@ const IN_FLIGHT_MS = 1_000;
 const UNRECORDED_MS = 2_000 + IN_FLIGHT_MS;
 /** A link is up again this long after a fault. */
 const RELINK_MS = 6_000;
-/** A silent node counts as reachable for this long. */
-const SILENCE_MS = 6_000;
 const NEVER = Number.POSITIVE_INFINITY;
 
 export function check(history: History): { violations: Finding[]; exceptions: Record<string, number> } {
@@ -117,16 +115,6 @@ function* noLoss(history: History): Generator<Finding> {
     const origins = originsOf(message);
     const isUnknown = ({ connection, sentMs: askedMs }: Request): boolean =>
       origins.some((origin) => sentMs(message) < reunionMs(history, origin, connection.node, askedMs));
-    const isStalledAt = ({ node, openedMs }: Connection): boolean =>
-      history.faults.some(
-        ({ kind, node: stalled, fromMs, toMs }) =>
-          kind === 'pause' &&
-          stalled !== node &&
-          origins.includes(stalled) &&
-          openedMs > fromMs &&
-          openedMs < Math.min(toMs, fromMs + SILENCE_MS) &&
-          Math.abs(sentMs(message) - fromMs) < SILENCE_MS,
-      );
     yield {
       rule: clients.length > 1 || subscribed[0]?.filter.startsWith('$share/') ? 'lost for a shared group' : 'lost',
       clients,
@@ -136,9 +124,6 @@ function* noLoss(history: History): Generator<Finding> {
       unless: {
         'the client discarded it with its session state': copies.length > 0,
         "the subscription was made while the publisher's node was unreachable": subscribed.every(isUnknown),
-        "the session moved while the publisher's node stalled": clients.some((name) =>
-          movesOf(history, name).some(isStalledAt),
-        ),
       },
     };
   }
@@ -203,6 +188,16 @@ function* noRepeat(history: History): Generator<Finding> {
           'the connection closed with the PUBACK in flight': isInFlight,
           'the node that delivered it failed before it recorded or passed on the acknowledgement': isUnrecorded,
           'an older message on its topic arrived late': isLatest,
+          'a stand-in gave it to one member, and the node that returned to another':
+            history.ack === 'replicated' &&
+            connection.client !== again.connection.client &&
+            history.faults.some(
+              (fault) =>
+                fault.node === again.connection.node &&
+                sentMs(message) > fault.fromMs - IN_FLIGHT_MS &&
+                sentMs(message) < fault.fromMs + RELINK_MS &&
+                again.atMs > fault.toMs,
+            ),
           'the publisher sent it again': !isInFlight && !isUnrecorded && !isLatest && resends-- > 0,
         },
       };
@@ -323,8 +318,6 @@ function* noStaleWill(history: History): Generator<Finding> {
             cuts(fault, seen.connection.node, next.node) ||
             (node !== next.node && stops(fault, next.node)),
         ),
-        'a paused node took the CONNECT after the client had given up':
-          connection.acceptedMs === undefined && !wasRunning,
       },
     };
   }
