@@ -35,6 +35,8 @@ export class Rejoin {
   readonly #held = new Map<string, HeldWill>();
   /** Monotonic time when the reachable brokers last changed. */
   #changedMs: number;
+  /** The same by the hybrid clock. */
+  #changedStampMs = 0;
   /** The clients' traffic when this broker had been alone for RELINK_MS. */
   #bytesAlone: number | undefined;
   #isRunning = false;
@@ -57,6 +59,7 @@ export class Rejoin {
     federation.onReachableChanged((joined) => {
       if (joined.length > 0) this.#rejoining ??= Promise.withResolvers();
       this.#changedMs = clock.monotonicMs();
+      this.#changedStampMs = parts.store.hlc.now();
       this.#bytesAlone = undefined;
       queueMicrotask(() => this.run());
     });
@@ -78,10 +81,11 @@ export class Rejoin {
     const { store, roaming, clock, config, stopped } = this.#parts;
     const { clientId, topic, claimMs = 0 } = will;
     if (!isUserKey(clientId) || !roaming.hasPeers) return false;
-    // After a takeover on this broker, the will must precede the new connection's messages. It is dropped if the client may have been
-    // elsewhere in between.
+    // After a takeover on this broker, the will must precede the new connection's messages. It is dropped if the links have just changed
+    // during its connection, as after a freeze, since the client may have been elsewhere in between.
     const isTakenOver = (roaming.claimMsOf(clientId) ?? 0) > claimMs;
-    if (isTakenOver && this.#isInTouch(clock.monotonicMs())) return false;
+    const isDoubtful = claimMs < this.#changedStampMs && clock.monotonicMs() - this.#changedMs < RELINK_MS;
+    if (isTakenOver && !isDoubtful) return false;
     // A broker that stops still has its links only if it replicates. Otherwise the will stays stored until the next start.
     if (stopped.aborted && config.ack === 'replicated') return false;
     const stampMs = Math.max(afterMs ?? store.state.retained.stampOf(topic), claimMs) + 1 / HLC_COUNTS;
@@ -89,11 +93,6 @@ export class Rejoin {
     if (isTakenOver) this.discard(clientId);
     else queueMicrotask(() => this.run());
     return true;
-  }
-
-  /** Whether all brokers have been reachable since well before that monotonic time. */
-  #isInTouch(atMs: number): boolean {
-    return this.#parts.federation.unreachable().length === 0 && atMs - this.#changedMs > RELINK_MS;
   }
 
   /** Drops a will that has not been published yet. */
@@ -149,7 +148,7 @@ export class Rejoin {
     for (const will of held) {
       if (this.#held.get(will.clientId) !== will) continue;
       // Unless this broker was in touch with all others, a retained message that it has not seen may be newer, and must win.
-      const wasInTouch = hasCaughtUp && isComplete && this.#isInTouch(will.dueMs);
+      const wasInTouch = hasCaughtUp && isComplete && !isSplit && will.dueMs - changedMs > RELINK_MS;
       this.#release(will, wasInTouch ? undefined : will.stampMs);
     }
   }

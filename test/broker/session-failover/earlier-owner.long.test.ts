@@ -2,12 +2,13 @@ import { readdirSync } from 'node:fs';
 import { appendFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { IClientOptions } from 'mqtt';
+import { generate } from 'mqtt-packet';
 import { describe, expect, it } from 'vitest';
 import { SWITCHES_TOPIC } from '../../../core/protocol/automations/switch-list.ts';
 import { adminAccount } from '../../../gateway/admin/accounts.ts';
 import { eventually } from '../../support/eventually.ts';
 import { connect, SITE_KEY, type TestBroker, type TestClient } from '../support/harness.ts';
-import { PacketClient, publishPacket } from '../support/packet-client.ts';
+import { connectPacket, PacketClient, publishPacket } from '../support/packet-client.ts';
 import { Site } from './site.ts';
 
 const KEPT: IClientOptions = { clientId: 'logger', clean: false };
@@ -122,6 +123,15 @@ it('a will that a cut-off node has published loses to the later birth message', 
   await eventually(() => expect(near.payloads()).toEqual(['offline']));
   site.heal();
   await eventually(() => expect(near.payloads()).toEqual(['offline', 'online']));
+});
+
+it('a CONNECT that its client has given up does not displace the later connection', async () => {
+  const site = await Site.start(['a', 'b']);
+  const client = await subscriber(site.at('b'));
+  const stale = new PacketClient(site.at('a').port, 4);
+  stale.socket.end(generate(connectPacket({ protocolVersion: 4, clientId: KEPT.clientId as string })));
+  await stale.next('closed');
+  expect(await untilEnd(client, site.at('a'))).toEqual([]);
 });
 
 describe('a persistent subscriber that moves while its node is down', () => {

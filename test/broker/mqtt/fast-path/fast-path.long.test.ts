@@ -188,6 +188,7 @@ describe('the links', () => {
         streams: () => [],
         listening: () => undefined,
         reachable: () => [],
+        unreachable: () => [],
         onReachableChanged: () => () => {},
         send: () => false,
         onDatagram: () => () => {},

@@ -161,6 +161,7 @@ describe('a device that sleeps', () => {
         flood,
         onChanged() {},
         reachable: () => [],
+        unreachable: () => [],
       });
       return Object.assign(createFederation(options), { linger: (filter) => announcer.linger(filter) });
     };
