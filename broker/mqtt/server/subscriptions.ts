@@ -219,7 +219,7 @@ export class Subscriptions {
     if (!isPersistent) return connection.isReturning;
     const stored = session.subscriptions.get(topic);
     // While another copy of the session may exist, the time of each subscription decides against an UNSUBSCRIBE there.
-    if (session.move !== undefined) return false;
+    if (session.move !== undefined || connection.holders.length > 0) return false;
     if (stored === undefined || OPTIONS.some((option) => stored[option] !== wanted[option])) return false;
     if (wanted.qos === 0 || !wantsRetained(wanted, false)) return true;
     // The journal record is what queues retained messages of QoS 1 and 2.
