@@ -39,7 +39,7 @@ type MoveParts = Omit<BrokerRecord & { kind: 'moveBegin' }, 'kind' | 'clientId' 
 interface Overlap {
   /** The filters that this copy has had for longer. */
   filters: Set<string>;
-  /** The other copy's `SessionMove.adopted`. */
+  /** The other copy's `Session.adopted`. */
   adopted: Sequences;
 }
 
@@ -107,7 +107,7 @@ export class MovedSessions implements MoveStore {
     const { name: origin, state } = journal ?? { name: this.#origin, state: this.#store.state };
     const imageOf = (): SessionImage => {
       const routed = state.routedUntil(origin);
-      const adopted = Object.entries(session.move?.adopted ?? {});
+      const adopted = Object.entries(session.adopted ?? {});
       return {
         username: session.username,
         subscriptions: [...session.subscriptions.values()].map((each) => ({

@@ -29,7 +29,7 @@ export function beginMove(
   record: BrokerRecord & { kind: 'moveBegin' },
   edits: SubscriptionEdits,
 ): void {
-  session.move ??= { from: new Set(), known: knownOf(session), reserved: new Set(), removed: new Map(), adopted: {} };
+  session.move ??= { from: new Set(), known: knownOf(session), reserved: new Set(), removed: new Map() };
   const { move, queue, subscriptions, incoming } = session;
   const { removed = [], digests = [] } = record;
   move.from.add(record.from);
@@ -56,7 +56,7 @@ export function beginMove(
   if (removed.length > 0) queue.removeQueued((delivery) => isUnsubscribed(session, delivery));
   if (record.subscriptions.some(({ from }) => from !== undefined)) {
     // An older copy has had these messages. It supplies those that it has not delivered, so their ids are forgotten too.
-    for (const gone of queue.removeQueued((delivery) => isFenced(session, delivery) && !isAdopted(move, delivery)))
+    for (const gone of queue.removeQueued((delivery) => isFenced(session, delivery) && !isAdopted(session, delivery)))
       move.known.delete(identityOf(gone));
   }
   if (record.known.length === 0) return;
@@ -173,11 +173,13 @@ export function adoptMoved(
 /** The deliveries of another copy that are new to this one, and those to repeat (see obsoleteOf). Records all of them as known. */
 function neededOf(session: Session, offered: Delivery[]): Record<'adopted' | 'repeated', Delivery[]> {
   const { move } = session;
-  if (move === undefined) return { adopted: offered, repeated: [] };
+  const until: Sequences = {};
   for (const delivery of offered) {
     const origin = originOf(identityOf(delivery));
-    if (origin) move.adopted[origin.source] = Math.max(move.adopted[origin.source] ?? 0, origin.sequence + 1);
+    if (origin) until[origin.source] = Math.max(until[origin.source] ?? 0, origin.sequence + 1);
   }
+  session.adopted = latest(session.adopted, until);
+  if (move === undefined) return { adopted: offered, repeated: [] };
   const wanted = offered.filter((delivery) => delivery.phase !== 'queued' || !isUnsubscribed(session, delivery));
   const fresh = new Set(wanted.filter((delivery) => isNewToMove(move, delivery)));
   if (fresh.size === 0 || fresh.size === wanted.length) return { adopted: [...fresh], repeated: [] };
@@ -215,8 +217,8 @@ function isUnsubscribed({ move, subscriptions }: Session, { topic, share }: Deli
 }
 
 /** Whether another copy may have handed over the same message, and so no longer has it. */
-function isAdopted({ adopted }: SessionMove, { message: { source = '', sequence = 0 } }: Delivery): boolean {
-  return sequence < (adopted[source] ?? 0);
+function isAdopted({ adopted }: Session, { message: { source = '', sequence = 0 } }: Delivery): boolean {
+  return sequence < (adopted?.[source] ?? 0);
 }
 
 /** Limit on the journals that a subscription's `from` lists. A broker's journal gets a new name after a power cut. */

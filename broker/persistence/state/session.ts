@@ -16,8 +16,6 @@ export interface SessionMove {
   reserved: Set<number>;
   /** The filters that the client has unsubscribed from since the migration began, with the timestamps. */
   removed: Map<string, number>;
-  /** Every message that other copies have handed over is below these sequences. This broker's own source is ''. */
-  adopted: Sequences;
 }
 
 /** The lost brokers' journals (`broker/incarnation`) from which a session was adopted, until its client has connected. */
@@ -53,6 +51,8 @@ export class Session {
   claimMs: number | undefined;
   /** Set while another broker may have a copy of the session; see session-moves.ts. */
   move: SessionMove | undefined;
+  /** Every message that other copies have handed over is below these sequences. This broker's own source is ''. */
+  adopted: Sequences | undefined;
   /** The owner's ACL, which is not stored. Always set while a client is connected. */
   permissions:
     | {

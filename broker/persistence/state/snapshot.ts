@@ -64,9 +64,8 @@ export type SnapshotFrame =
       appliedPosition: number;
       subscriptions: StoredSubscription[];
       claimMs?: number | undefined;
-      move?:
-        | { from: string[]; known: string[]; reserved: number[]; removed?: [string, number][]; adopted?: Sequences }
-        | undefined;
+      adopted?: Sequences | undefined;
+      move?: { from: string[]; known: string[]; reserved: number[]; removed?: [string, number][] } | undefined;
     }
   /** Belongs to the preceding session frame. */
   | { kind: 'incoming'; messageId: number; index: number }
@@ -132,12 +131,12 @@ function* sessionFrames(
     appliedPosition,
     subscriptions: [...session.subscriptions.values()],
     claimMs: session.claimMs,
+    adopted: session.adopted,
     move: move && {
       from: [...move.from],
       known: [...move.known],
       reserved: [...move.reserved],
       removed: [...move.removed],
-      adopted: { ...move.adopted },
     },
   };
   for (const [messageId, message] of incoming) {
@@ -219,13 +218,13 @@ export class SnapshotLoader {
         session.expiry = frame.expiry;
         session.appliedPosition = frame.appliedPosition;
         session.claimMs = frame.claimMs;
+        session.adopted = frame.adopted;
         const { move } = frame;
         session.move = move && {
           from: new Set(move.from),
           known: new Set(move.known),
           reserved: new Set(move.reserved),
           removed: new Map(move.removed),
-          adopted: move.adopted ?? {},
         };
         for (const subscription of frame.subscriptions) session.subscriptions.set(subscription.topic, subscription);
         this.#session = session;

@@ -259,6 +259,16 @@ describe('a persistent client that moves between healthy nodes', () => {
   });
 });
 
+it.each(['b', 'c'])('a client that resubscribes on %s before its session is adopted gets the old queue', async (id) => {
+  const site = await Site.start(['a', 'b', 'c'], { ack: 'replicated' });
+  await (await subscriber(site.at('a'))).mqtt.endAsync();
+  for (const from of ['b', 'c']) await publish(site.at(from), 't/x', [from]);
+  await untilEnd(await subscriber(site.at('a'), 'last', {}), site.at('b'), 'last');
+  await site.kill();
+  const client = await subscriber(site.at(id));
+  await eventually(() => expect(client.payloads().sort()).toEqual(['b', 'c']));
+});
+
 it("a cut-off node does not send an operator's queued messages twice when an automation has a switch", async () => {
   const site = await Site.start(['a', 'b', 'c'], { ack: 'replicated' });
   const admin = { ...adminAccount(SITE_KEY), protocolVersion: 5 } as const;
