@@ -4,7 +4,7 @@ import { defineConfig, type TestProjectInlineConfiguration } from 'vitest/config
 import { WORKERS } from './test/support/free-port.ts';
 import { SlowFirst } from './test/support/slow-first.ts';
 import { LARGE_HEAP } from './test/support/startup-snapshot.ts';
-import { sweep } from './test/support/tier.ts';
+import { IS_FULL, sweep, UNMARKED } from './test/support/tier.ts';
 
 // Tests start hundreds of Lattice processes, which spend half of their startup time compiling.
 process.env['NODE_COMPILE_CACHE'] ??= join(tmpdir(), `lattice-tests-compiled-${userInfo().uid}`);
@@ -74,6 +74,7 @@ export default defineConfig({
     // Set here, since a project's `maxWorkers` would override --maxWorkers. The quick tests get one worker fewer: they spend less time
     // idle, and each extra worker has to load the source again.
     maxWorkers: process.argv.includes('--project=quick*') ? WORKERS - 1 : WORKERS,
+    ...(!IS_FULL && { testNamePattern: UNMARKED }),
     sequence: { sequencer: SlowFirst },
     projects: PROJECTS.map((project) => ({ test: { ...SHARED, ...project } })),
   },

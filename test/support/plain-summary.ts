@@ -1,4 +1,5 @@
 import type { Reporter, TestCase, TestModule, Vitest } from 'vitest/node';
+import { UNMARKED } from './tier.ts';
 
 /** Ends a run with what was skipped and why, and with one plain line of totals for tools that read the log. */
 export default class PlainSummary implements Reporter {
@@ -15,7 +16,13 @@ export default class PlainSummary implements Reporter {
     const broken = modules.filter(
       (module) => module.state() === 'failed' && !failed.some((test) => test.module === module),
     );
-    const lines = this.#vitest.config.testNamePattern ? [] : skippedLines(skipped);
+    const pattern = this.#vitest.config.testNamePattern;
+    const { left = [], lacking = [] } = Object.groupBy(skipped, ({ fullName }) =>
+      pattern?.test(fullName) === false ? 'left' : 'lacking',
+    );
+    const lines = pattern && pattern.source !== UNMARKED.source ? [] : skippedLines(lacking);
+    if (pattern?.source === UNMARKED.source && left.length > 0)
+      lines.push(`Left to npm run test:full: ${left.length} tests marked [full].`);
     if (!this.#vitest.projects.some(({ name }) => name.startsWith('long'))) {
       lines.push('Not run: the slow tests (npm run test:long) and the sweeps (npm run test:full).');
     }

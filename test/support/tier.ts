@@ -1,6 +1,9 @@
 /** Set by `npm run test:full`. */
 export const IS_FULL: boolean = process.env['LATTICE_TEST_FULL'] === '1';
 
+/** The titles that run outside `npm run test:full`: a test or suite with `[full]` in its title is left to that, unless `-t` selects it. */
+export const UNMARKED: RegExp = /^(?!.*\[full\])/s;
+
 /** Seeds, sizes or variants: `few` in `npm test` and `.ci/run`, and `all` in `npm run test:full`. */
 export function sweep<T>(few: T, all: T): T {
   return IS_FULL ? all : few;
