@@ -1,6 +1,12 @@
+import { existsSync } from 'node:fs';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { onTestFinished } from 'vitest';
 import { TestClock } from './clock.ts';
 import { TestNode } from './node.ts';
+
+/** The most time that `#hurry` skips: a join's catching up, or the request timeouts of a stop without a quorum. Well below their deadlines. */
+const HURRY_MS_MAX = 8_000;
+const HURRY_STEP_MS = 50;
 
 interface SiteOptions {
   /** Default: 1. */
@@ -48,12 +54,28 @@ export class TestSite {
     const node = await TestNode.prepare();
     this.nodes.push(node);
     if (this.#settings) node.configure(this.#settings);
-    await node.up(...join, ...args);
+    // A node saves mesh.json once its parts run. Until then it loads modules, which the clock does not wait for.
+    const isCatchingUp = (): boolean => join.length > 0 && existsSync(`${node.dataDir}/mesh.json`);
+    await this.#hurry(node.up(...join, ...args), isCatchingUp);
     return node;
   }
 
   async destroy(): Promise<void> {
-    await Promise.all(this.nodes.map((node) => node.destroy())).finally(() => this.clock.uninstall());
+    const stopped = Promise.all(this.nodes.map((node) => node.destroy()));
+    await this.#hurry(stopped, () => this.nodes.length > 1).finally(() => this.clock.uninstall());
+  }
+
+  /** Awaits work that mostly waits for timers, and advances the clock meanwhile, as long as `mayAdvance`. */
+  async #hurry(work: Promise<unknown>, mayAdvance: () => boolean): Promise<void> {
+    let isDone = false;
+    const done = Promise.allSettled([work]).then(() => (isDone = true));
+    for (let skippedMs = 0; !isDone && skippedMs < HURRY_MS_MAX; ) {
+      if (mayAdvance()) {
+        await this.clock.advance(HURRY_STEP_MS);
+        skippedMs += HURRY_STEP_MS;
+      } else await Promise.race([done, sleep(HURRY_STEP_MS)]);
+    }
+    await work;
   }
 }
 
