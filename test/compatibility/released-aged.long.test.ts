@@ -8,6 +8,7 @@ import { FakeClock } from '../support/fake-clock.ts';
 import { TestClock, TestNode } from '../support/in-process/index.ts';
 import { latticeProcess, type TestMesh } from '../support/mesh.ts';
 import { describeWithPeers } from '../support/peers.ts';
+import { firstOf } from '../support/tier.ts';
 import { WebhookReceiver } from '../support/webhook.ts';
 import {
   type AgedSite,
@@ -45,10 +46,12 @@ async function expectWhole(release: string, node: TestMesh): Promise<void> {
 }
 
 const CASES = (['aged.tar.gz', 'snapshot.tar.gz'] as const).flatMap((file) =>
-  releases(file).map((release) => [file, release] as const),
+  releases(file)
+    .toReversed()
+    .map((release) => [file, release] as const),
 );
 
-describe.each(CASES)('%s of %s', (file, release) => {
+describe.each(firstOf(CASES))('%s of %s', (file, release) => {
   let clock: TestClock;
   let node: TestNode;
   let phone: WebhookReceiver;
@@ -88,7 +91,7 @@ describe.each(CASES)('%s of %s', (file, release) => {
   });
 
   if (flapping.length > 0) {
-    it('keeps the alerts of sensors that drop out open without a second message, and lets an inverter sleep', async () => {
+    it('keeps the alerts of sensors that drop out open without a second message, and lets an inverter sleep [full]', async () => {
       await runUntil(12, 'lossy');
       const { active } = await node.json('alert list');
       expect(active).toMatchObject(flapping.map((device) => ({ device, state: 'firing', isFlapping: true })));
@@ -97,12 +100,12 @@ describe.each(CASES)('%s of %s', (file, release) => {
     return;
   }
 
-  it('misses a sensor within 4 hours, although the release had learned to wait 18', async () => {
+  it('misses a sensor within 4 hours, although the release had learned to wait 18 [full]', async () => {
     await runUntil(4, 'lossy');
     expect(messagesOn('lossy')).toMatchObject([{ state: 'firing', isMissing: true }]);
   });
 
-  it("reports a cold room's nightly pause within 4 hours, and lets an inverter sleep", async () => {
+  it("reports a cold room's nightly pause within 4 hours, and lets an inverter sleep [full]", async () => {
     await runUntil(12, 'lossy');
     expect(messagesOn('cold-room')).toMatchObject([{ state: 'firing', isMissing: true }]);
     expect(['inverter', 'steady'].flatMap(messagesOn)).toEqual([]);
@@ -110,7 +113,7 @@ describe.each(CASES)('%s of %s', (file, release) => {
 });
 
 describeWithPeers('an encrypted snapshot', ['faketime'], () => {
-  it.each(releases('snapshot-encrypted.tar.gz'))(
+  it.each(firstOf(releases('snapshot-encrypted.tar.gz').toReversed()))(
     'of %s has the readings, meter roles, tariffs and costs',
     async (release) => {
       const clock = new FakeClock(OPENED_MS - Date.now());

@@ -1,12 +1,13 @@
 import { expect, it, onTestFinished } from 'vitest';
 import { TestMesh } from '../support/mesh.ts';
 import { patiently } from '../support/patiently.ts';
+import { firstOf } from '../support/tier.ts';
 import { SESSION } from './copies-scenario.ts';
 import { extractData, releases } from './releases.ts';
 import { command, connectTo } from './scenario.ts';
 import { HISTORY, rows } from './serve-scenario.ts';
 
-it.each(releases('copies.tar.gz'))(
+it.each(firstOf(releases('copies.tar.gz').toReversed()))(
   "recovers a lost broker's readings and session from journal copies of %s",
   async (release) => {
     const mesh = await TestMesh.prepare();

@@ -8,6 +8,7 @@ import { filesWith, newKeyFile } from '../support/encryption.ts';
 import { eventually } from '../support/eventually.ts';
 import { TestMesh } from '../support/mesh.ts';
 import { patiently } from '../support/patiently.ts';
+import { sweep } from '../support/tier.ts';
 import { extractData, releases } from './releases.ts';
 import {
   ARTIFACT,
@@ -39,7 +40,12 @@ function rowsOf(device: Device): unknown[][] {
 /** Only 0.1.0's folder is also opened with encryption. Later releases have encrypted fixtures; see released-serve.long.test.ts. */
 const CASES = [...releases().map((release) => [release, 'plain']), ['0.1.0', 'encrypted']] as [string, string][];
 
-describe.each(CASES)('a data folder of %s, killed mid-flow, opened %s', (release, mode) => {
+/** Other releases also open in released-serve.long.test.ts. */
+const FEW = CASES.filter(
+  ([release, mode]) => mode === 'plain' && (release === '0.1.0' || release === releases().at(-1)),
+);
+
+describe.each(sweep(FEW, CASES))('a data folder of %s, killed mid-flow, opened %s', (release, mode) => {
   const encryptionKeyFile = mode === 'encrypted' ? newKeyFile(afterAll) : undefined;
   let mesh: TestMesh;
   let recorded: Recorded;

@@ -3,15 +3,20 @@ import { eventually } from '../support/eventually.ts';
 import { TestNode } from '../support/in-process/index.ts';
 import { lattice } from '../support/mesh.ts';
 import { patiently } from '../support/patiently.ts';
+import { firstOf } from '../support/tier.ts';
 import { type Peers, startPeers } from './feature-peers.ts';
 import { call, cli, DAY, type FeatureSite, featureFields, plugIn, report, upload } from './feature-scenario.ts';
 import { extractData, fixturePath, releases } from './releases.ts';
 import { HISTORY, publishAs, recordedSite, rows } from './serve-scenario.ts';
 
 const FIXTURES = ['features.tar.gz', 'features.backup'] as const;
-const CASES = FIXTURES.flatMap((file) => releases(file).map((release) => [file, release] as const));
+const CASES = FIXTURES.flatMap((file) =>
+  releases(file)
+    .toReversed()
+    .map((release) => [file, release] as const),
+);
 
-describe.each(CASES)('%s of %s', (file, release) => {
+describe.each(firstOf(CASES))('%s of %s', (file, release) => {
   const site = recordedSite<FeatureSite>(release, 'features.tar.gz');
   let node: TestNode;
   let peers: Peers;

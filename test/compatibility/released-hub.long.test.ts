@@ -12,6 +12,7 @@ import { eventually } from '../support/eventually.ts';
 import { FakeClock } from '../support/fake-clock.ts';
 import { lattice, type TestMesh } from '../support/mesh.ts';
 import { describeWithPeers } from '../support/peers.ts';
+import { firstOf } from '../support/tier.ts';
 import { call, cli, report } from './feature-scenario.ts';
 import {
   LAPTOP,
@@ -37,7 +38,7 @@ const THERMOMETERS = ['freezer', 'greenhouse', 'weather-1'];
 const GROWER = { username: 'grower', role: 'staff', scope: { locations: ['Greenhouse'], devices: ['weather-*'] } };
 const GUEST = { username: 'guest', role: 'reader', scope: { locations: [], devices: ['house'] } };
 
-for (const release of releases('hub.tar.gz'))
+for (const release of firstOf(releases('hub.tar.gz').toReversed()))
   describeWithPeers(`a hub and its site of ${release}`, ['faketime'], () => suite(release));
 
 function suite(release: string): void {

@@ -8,6 +8,7 @@ import { eventually } from '../support/eventually.ts';
 import { TestNode } from '../support/in-process/index.ts';
 import { lattice, type TestMesh } from '../support/mesh.ts';
 import { patiently } from '../support/patiently.ts';
+import { sweep } from '../support/tier.ts';
 import { Outputs } from './outputs.ts';
 import { extractData, fixturePath, releases } from './releases.ts';
 import { command, connectTo } from './scenario.ts';
@@ -24,8 +25,9 @@ import {
 
 const FIXTURES = ['serve.tar.gz', 'serve-encrypted.tar.gz', 'site.backup'] as const;
 const CASES = FIXTURES.flatMap((file) => releases(file).map((release) => [file, release] as const));
+const FEW = CASES.filter(([file, release]) => file === 'serve.tar.gz' || release === releases(file).at(-1));
 
-describe.each(CASES)('%s of %s under lattice serve', (file, release) => {
+describe.each(sweep(FEW, CASES))('%s of %s under lattice serve', (file, release) => {
   const site = recordedSite(release, file === 'site.backup' ? 'serve.tar.gz' : file);
   let node: TestMesh;
   let keyFolder: string;

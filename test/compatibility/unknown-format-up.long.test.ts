@@ -40,7 +40,7 @@ describe('lattice up on data of an unknown format', () => {
     expect(digests(folder)).toEqual(before);
   });
 
-  it('stops the mesh when a restarted process refuses its data', async () => {
+  it('stops the mesh when a restarted process refuses its data [full]', async () => {
     await mesh.up('--brokers', '1', '--gateways', '1', '--no-demo');
     const { gateways, store } = mesh.endpoints;
     // Freeze the gateway first, so that it cannot overwrite the edited file.

@@ -11,6 +11,7 @@ import { eventually } from '../support/eventually.ts';
 import { TestClock, TestNode } from '../support/in-process/index.ts';
 import { lattice, type TestMesh } from '../support/mesh.ts';
 import { SEED } from '../support/seed.ts';
+import { IS_FULL } from '../support/tier.ts';
 import { accepted, lostData, type Recording, recordNode } from './recorded-node.ts';
 
 /*
@@ -143,7 +144,11 @@ it('records data of every kind', () => {
 it(
   'never widens access, and loses no data while `status` succeeds',
   async () => {
-    const starts = plan();
+    // Outside `test:full`, one file of those that may lose data stands for the rest, with each kind of damage.
+    const isSampled = ({ mayLose, kinds }: Start): boolean => !mayLose || /broker-\d+\/journal\//.test(kinds.join());
+    const starts = plan().filter(
+      (start) => IS_FULL || SOAK_SEEDS > 0 || process.env['LATTICE_DAMAGE_ONLY'] || isSampled(start),
+    );
     expect(starts.length).toBeGreaterThan(0);
     const failures: string[] = [];
     for (const start of starts) {

@@ -80,7 +80,7 @@ describe('lattice sim as a process', () => {
     expect(received.latencyMs.p99).toBeGreaterThan(0);
   });
 
-  it('fails when one of its processes is gone, instead of counting what is left', async () => {
+  it('fails when one of its processes is gone, instead of counting what is left [full]', async () => {
     const { child, ended } = run({ brokers: [broker.url], devices: 6, intervalMs: 50, processes: 2 });
     await eventually(() => expect(broker.readings().size).toBeGreaterThan(10));
     const parts = (await promisify(execFile)('pgrep', ['-P', String(child.pid)])).stdout.trim().split('\n');

@@ -12,7 +12,6 @@ import { consoleUrlOf, loginLinkOf } from '../dashboards/support/session.ts';
 import { eventually } from '../support/eventually.ts';
 import { TestNode } from '../support/in-process/index.ts';
 import { lattice, ROOT } from '../support/mesh.ts';
-import { IS_FULL } from '../support/tier.ts';
 
 const PAGE = readFileSync(join(ROOT, 'docs/sites.md'), 'utf8');
 let north: TestNode;
@@ -61,7 +60,7 @@ it.each([
   expect((await at(south, line)).stderr).toContain('use --site north'),
 );
 
-it.runIf(IS_FULL)('points to them in the console', async () => {
+it('points to them in the console [full]', async () => {
   const browser = await launchBrowser();
   onTestFinished(() => browser.close());
   const page = await browser.context.newPage();
@@ -137,14 +136,10 @@ it('fails to change a setting while the other site is down', async () => {
   expect((await at(north, 'shadow set pump mode off --site south')).stderr).toContain('TRANSACTION_ABORTED');
 });
 
-it.runIf(IS_FULL)(
-  'connects north to a hub',
-  async () => {
-    await south.destroy();
-    south = await TestNode.start('--site', 'south');
-    const [invite, connect, exported] = commandsOf('A hub');
-    await connect!(JSON.parse(await invite!('--json')).token);
-    await eventually(async () => expect(await exported!()).toContain('7.25'), 120_000);
-  },
-  180_000,
-);
+it('connects north to a hub [full]', async () => {
+  await south.destroy();
+  south = await TestNode.start('--site', 'south');
+  const [invite, connect, exported] = commandsOf('A hub');
+  await connect!(JSON.parse(await invite!('--json')).token);
+  await eventually(async () => expect(await exported!()).toContain('7.25'), 120_000);
+}, 180_000);

@@ -197,7 +197,7 @@ describe('accounts on two nodes', () => {
   });
 });
 
-describe('brokers in processes of their own', () => {
+describe('brokers in processes of their own [full]', () => {
   beforeAll(async () => {
     mesh = await TestMesh.start('--no-demo', '--gateways', '1');
   });

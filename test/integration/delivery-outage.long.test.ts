@@ -52,7 +52,7 @@ describe(`plain readings while the only gateway is down for ${OUTAGE_S} s`, () =
   });
 });
 
-it("counts the readings dropped at the journal's limit, and fails until the gap is acknowledged", async ({
+it("counts the readings dropped at the journal's limit, and fails until the gap is acknowledged [full]", async ({
   onTestFinished,
 }) => {
   const mesh = await TestMesh.prepare();

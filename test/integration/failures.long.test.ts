@@ -70,7 +70,7 @@ describe('SIGKILL while readings flow', () => {
   });
 });
 
-describe('a store outage', () => {
+describe('a store outage [full]', () => {
   it('delays readings but loses none', async () => {
     const { pid } = mesh.endpoints.store;
     const storePid = (await pidOf('store')) || pid;
@@ -97,7 +97,7 @@ describe('a store outage', () => {
   });
 });
 
-describe('the doctor', () => {
+describe('the doctor [full]', () => {
   it('names the hop of a gateway that hangs', async () => {
     // First wait until all paths are healthy: a gateway that is still backing off after the store's outage would fail the check below.
     await patiently(async () => {

@@ -135,7 +135,7 @@ it('counts resent readings as overwritten, also after a restart, and still repor
   await balances(2_000, 3);
 });
 
-it('turns a renamed motion sensor off after a crash', async () => {
+it('turns a renamed motion sensor off after a crash [full]', async () => {
   await node.interrupt();
   await node.spawn();
   await becomes('rf.pir', { metrics: { [MOTION]: false } });

@@ -139,7 +139,7 @@ describe('key rotation under `up`', () => {
   }, 300_000);
 });
 
-it('rotates a `serve` site from a login context: an offline node catches up, and a removed one does not', async () => {
+it('rotates a `serve` site from a login context: an offline node catches up, and a removed one does not [full]', async () => {
   const site = await startSite();
   const first = site.node;
   trustEndpoints(first.endpoints);

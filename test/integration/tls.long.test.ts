@@ -47,7 +47,7 @@ describeWithPeers('a mesh with tls.required', ['mosquitto_pub', 'curl'], () => {
       expect((await curl(String(url).replace('https:', 'http:'))).stdout).toContain('TLS_REQUIRED');
   });
 
-  it('is administered locally, and from a laptop that verifies the CA', async () => {
+  it('is administered locally, and from a laptop that verifies the CA [full]', async () => {
     expect(await lattice('doctor', '--data', mesh.dataDir)).toMatchObject({ code: 0 });
     const login = `login ${new URL(mesh.endpoints.gateways[0]?.http ?? '').host} --password ${mesh.endpoints.password}`;
     const wrongFile = join(mesh.dataDir, 'wrong.pem');

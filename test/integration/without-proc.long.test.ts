@@ -59,7 +59,7 @@ describe.skipIf(!canHide)('without /proc and /sys (needs a mount namespace)', ()
     expect(await lock(holderHasProc, 3_600_000)).toMatchObject({ data: 'DATA_LOCKED', snapshot: 'taken' });
   });
 
-  it('runs the demo, `sim` and `sub`, in a folder too deep for a socket path', async () => {
+  it('runs the demo, `sim` and `sub`, in a folder too deep for a socket path [full]', async () => {
     const deep = join(folder, 'deep'.repeat(25));
     mkdirSync(deep);
     const mesh = Object.assign(await TestMesh.prepare(deep), { node });

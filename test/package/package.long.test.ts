@@ -181,7 +181,7 @@ test('runs from a local install, with its exit codes', async () => {
   await expect(output(lattice, '--no-such-option')).rejects.toMatchObject({ code: 2 });
 });
 
-test('shows a timeline of real processes', async () => {
+test('shows a timeline of real processes [full]', async () => {
   const printed = await output(lattice, 'chaos', '--show', 'buffering', '--port-base', `${await freePortBase()}`);
   expect(printed).toContain('returns 500 readings: 0 missing, 0 twice');
 });

@@ -9,7 +9,7 @@ import { RELEASES } from '../compatibility/releases.ts';
 import { eventually } from '../support/eventually.ts';
 import { startSite, TestClock, type TestNode } from '../support/in-process/index.ts';
 import { ENTRY, lattice, TestMesh } from '../support/mesh.ts';
-import { IS_FULL, sweep } from '../support/tier.ts';
+import { sweep } from '../support/tier.ts';
 import { kill, type Login, scrape } from './served-node.ts';
 
 function open(node: TestMesh, parts: Partial<IConnectPacket> = {}, { username, password }: Login = node.endpoints) {
@@ -124,7 +124,7 @@ it.each(sweep(['local'], ['local', 'replicated']))(
   },
 );
 
-it('fails --wait while the peer is full or draining, and reports the sessions of a node removed alive', async () => {
+it('fails --wait while the peer is full or draining, and reports the sessions of a node removed alive [full]', async () => {
   const { first, second } = await twoNodes({ settings: { broker: { limits: { sessionsPerAccountMax: 1 } } } });
   await leaveSession(first, kept('resident'));
   await leaveSession(second);
@@ -140,7 +140,7 @@ it('fails --wait while the peer is full or draining, and reports the sessions of
   await eventually(async () => expect(await statusOf(first)).toMatch(/SESSIONS_LOST.*"logger"/), 60_000, 1_000);
 });
 
-it.runIf(IS_FULL)('waits for a full disk of the peer, and for a delayed will', async () => {
+it('waits for a full disk of the peer, and for a delayed will [full]', async () => {
   const { first, second, clock } = await twoNodes();
   const will = { topic: 'news', payload: 'gone', qos: 1, properties: { willDelayInterval: 55 } } as const;
   await leaveSession(second);
@@ -155,7 +155,7 @@ it.runIf(IS_FULL)('waits for a full disk of the peer, and for a delayed will', a
   expect(await queueOf(first)).toEqual(['gone']);
 });
 
-it.each(sweep([0], [0, 1, 2]))('yields to a client that returns during the move (node index %i)', async (at) => {
+it.each(sweep([0], [0, 1, 2]))('yields to a client that returns during the move (node index %i) [full]', async (at) => {
   const { site, first, second, clock } = await twoNodes();
   if (at === 2) await (await site.addNode()).cli('drain broker-3');
   await halfMoved(first, second);
@@ -165,7 +165,7 @@ it.each(sweep([0], [0, 1, 2]))('yields to a client that returns during the move 
   expect(await queueOf(first)).toEqual([]);
 });
 
-it.runIf(IS_FULL).each(['target', 'both'])('delivers once what an absent node owes to %s', async (owed) => {
+it.each(['target', 'both'])('delivers once what an absent node owes to %s [full]', async (owed) => {
   const { site, first, second, clock } = await twoNodes({ args: ['--ack', 'local'] });
   const third = await site.addNode();
   await leaveSession(second);
@@ -183,7 +183,7 @@ it.runIf(IS_FULL).each(['target', 'both'])('delivers once what an absent node ow
   expect(await queueOf(first)).toEqual(['owed', 'later']);
 });
 
-describe.runIf(IS_FULL)('in processes of their own', { timeout: 300_000 }, () => {
+describe('in processes of their own [full]', { timeout: 300_000 }, () => {
   async function start(entry = ENTRY): Promise<[TestMesh, TestMesh]> {
     const [first, second] = [await TestMesh.prepare(), await TestMesh.prepare()];
     onTestFinished(async () => void (await Promise.all([first.destroy(), second.destroy()])));

@@ -34,7 +34,7 @@ async function startWithHistory(whileStopped: (storeDir: string) => unknown): Pr
   return node;
 }
 
-it('retires a node with damaged hour rollups, and loses no reading', async () => {
+it('retires a node with damaged hour rollups, and loses no reading [full]', async () => {
   const old = await startWithHistory((storeDir) => zeroSector(storeDir, '1h', 0.2));
   zeroSector(join(old.dataDir, 'store'), '1h', 0.6);
   const fresh = await start('--join', (await old.json('token create')).token);

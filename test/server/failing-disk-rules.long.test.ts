@@ -4,6 +4,7 @@ import { expect, it, onTestFinished } from 'vitest';
 import { queryStore } from '../../cli/clients/store-query.ts';
 import { soon } from '../integration/heater/greenhouse.ts';
 import { startSite, type TestNode } from '../support/in-process/index.ts';
+import { firstOf } from '../support/tier.ts';
 import { WebhookReceiver } from '../support/webhook.ts';
 import { connect, type Login, mqttLogin } from './served-node.ts';
 
@@ -13,47 +14,50 @@ async function client(node: TestNode, login: Login, heard: string[] = []) {
   return connected;
 }
 
-it.each(['short of space', 'read-only'])('ends motion and detects an anomaly on a disk that is %s', async (fault) => {
-  const { node, clock } = await startSite();
-  const phone = await WebhookReceiver.start();
-  onTestFinished(() => phone.stop());
-  const statesOf = (name: string) => phone.notifications.flatMap(({ rule, state }) => (rule === name ? state : []));
-  const radio = await client(node, await node.json('device add rf --kind homeassistant'));
-  const room = await client(node, await node.json('device add room'));
-  const report = (temperature: number) => room.publish('mesh/v1/home/room/state', JSON.stringify({ temperature }));
-  await radio.publishAsync('homeassistant/binary_sensor/pir/motion/config', '{"stat_t":"rf/pir","off_delay":20}');
-  await node.cli(`alert add visitor --when binary_sensor.motion==1 --device rf.pir --webhook ${phone.url}`);
-  await node.cli(`alert add odd --when anomaly --device room --webhook ${phone.url}`);
-  for (let count = 0; count < 150; count++) {
-    report(20 + (count % 3) / 10);
-    await clock.advance(50);
-  }
-  radio.publish('rf/pir', 'ON');
-  await soon(() => expect(statesOf('visitor')).toEqual(['firing']));
+it.each(firstOf(['short of space', 'read-only']))(
+  'ends motion and detects an anomaly on a disk that is %s',
+  async (fault) => {
+    const { node, clock } = await startSite();
+    const phone = await WebhookReceiver.start();
+    onTestFinished(() => phone.stop());
+    const statesOf = (name: string) => phone.notifications.flatMap(({ rule, state }) => (rule === name ? state : []));
+    const radio = await client(node, await node.json('device add rf --kind homeassistant'));
+    const room = await client(node, await node.json('device add room'));
+    const report = (temperature: number) => room.publish('mesh/v1/home/room/state', JSON.stringify({ temperature }));
+    await radio.publishAsync('homeassistant/binary_sensor/pir/motion/config', '{"stat_t":"rf/pir","off_delay":20}');
+    await node.cli(`alert add visitor --when binary_sensor.motion==1 --device rf.pir --webhook ${phone.url}`);
+    await node.cli(`alert add odd --when anomaly --device room --webhook ${phone.url}`);
+    for (let count = 0; count < 150; count++) {
+      report(20 + (count % 3) / 10);
+      await clock.advance(50);
+    }
+    radio.publish('rf/pir', 'ON');
+    await soon(() => expect(statesOf('visitor')).toEqual(['firing']));
 
-  if (fault === 'read-only') node.disk.break('EROFS');
-  else node.disk.fill(50 * 1024 * 1024);
-  report(20);
-  // Long enough that the next alert does not count as flapping.
-  await clock.advance(60_000, { stepMs: 2_000 });
-  await soon(() => expect(statesOf('visitor')).toEqual(['firing', 'resolved']));
-  radio.publish('rf/pir', 'ON');
-  await soon(() => {
-    report(60);
-    expect(statesOf('odd')).toEqual(['firing']);
-  });
-  await clock.advance(20_000, { stepMs: 2_000 });
-  await soon(() => expect(statesOf('visitor')).toEqual(['firing', 'resolved', 'firing', 'resolved']));
+    if (fault === 'read-only') node.disk.break('EROFS');
+    else node.disk.fill(50 * 1024 * 1024);
+    report(20);
+    // Long enough that the next alert does not count as flapping.
+    await clock.advance(60_000, { stepMs: 2_000 });
+    await soon(() => expect(statesOf('visitor')).toEqual(['firing', 'resolved']));
+    radio.publish('rf/pir', 'ON');
+    await soon(() => {
+      report(60);
+      expect(statesOf('odd')).toEqual(['firing']);
+    });
+    await clock.advance(20_000, { stepMs: 2_000 });
+    await soon(() => expect(statesOf('visitor')).toEqual(['firing', 'resolved', 'firing', 'resolved']));
 
-  node.disk.repair();
-  await soon(async () => {
-    const [series] = await queryStore(node.endpoints, 'SELECT last("binary_sensor.motion") FROM reading');
-    expect(series?.values?.[0]?.[1]).toBe(0);
-  });
-  expect(statesOf('visitor')).toHaveLength(4);
-});
+    node.disk.repair();
+    await soon(async () => {
+      const [series] = await queryStore(node.endpoints, 'SELECT last("binary_sensor.motion") FROM reading');
+      expect(series?.values?.[0]?.[1]).toBe(0);
+    });
+    expect(statesOf('visitor')).toHaveLength(4);
+  },
+);
 
-it('follows schedules and revocations after a start on a read-only disk, and runs a leave action once', async () => {
+it('follows schedules and revocations after a start on a read-only disk, and runs a leave action once [full]', async () => {
   const { node, nodes, clock } = await startSite({ nodes: 2 });
   const failing = nodes[1] as TestNode;
   const [plug, removed] = [await node.json('device add fan --kind tasmota'), await node.json('device add old')];

@@ -12,7 +12,7 @@ import { connect as connectDevice } from '../../library/index.ts';
 import { nodeRequest } from '../../server/client.ts';
 import { cli, Greenhouse, soon } from '../integration/heater/greenhouse.ts';
 import { startSite, type TestNode } from '../support/in-process/index.ts';
-import { sweep } from '../support/tier.ts';
+import { firstOf, sweep } from '../support/tier.ts';
 import { WebhookReceiver } from '../support/webhook.ts';
 import { connect, type Login, mqttLogin } from './served-node.ts';
 
@@ -110,7 +110,7 @@ async function expectBalanced(node: TestNode, fault: keyof typeof FAULTS): Promi
   await soon(async () => expect(await cli(node, 'status')).toMatch(/= (\d+) stored.*Store +\1 readings/s));
 }
 
-it.each(sweep(NAMES.slice(0, 2), NAMES))(
+it.each(sweep(NAMES.slice(1, 2), NAMES))(
   'alerts and switches while the disk %s, and repeats nothing afterwards',
   async (fault) => {
     const { node, clock } = await startSite();
@@ -172,7 +172,7 @@ it.each(sweep(NAMES.slice(0, 2), NAMES))(
   },
 );
 
-it.each(sweep(NAMES.slice(0, 1), NAMES))("moves the shards of two nodes' leader while its disk %s", async (fault) => {
+it.each(NAMES)("moves the shards of two nodes' leader while its disk %s [full]", async (fault) => {
   const { node, nodes, clock } = await startSite({ nodes: 2 });
   const freezers = await Promise.all(
     Array.from({ length: 8 }, (_, at) =>
@@ -228,19 +228,22 @@ it.each(sweep(NAMES.slice(0, 1), NAMES))("moves the shards of two nodes' leader 
   expect(silence.notifications.filter(({ device }) => device === 'bed')).toEqual([]);
 });
 
-it.each([1, 2])('switches off before a load balancer drops all of %i nodes with failing disks', async (count) => {
-  const { node, nodes, clock } = await startSite({ nodes: count });
-  const house = await heatedHouse(node);
-  for (const { disk } of nodes) disk.break();
-  await clock.advance(6_000, { stepMs: 500 });
-  for (const each of nodes) await expect(health(each, '127.0.0.1')).rejects.toThrow('503');
-  await house.expect('OFF', /no node/);
-  nodes.at(-1)?.disk.repair();
-  await clock.advance(45_000, { stepMs: 500 });
-  expect(house.toggles).toEqual(['OFF', 'ON']);
-});
+it.each(firstOf([1, 2]))(
+  'switches off before a load balancer drops all of %i nodes with failing disks',
+  async (count) => {
+    const { node, nodes, clock } = await startSite({ nodes: count });
+    const house = await heatedHouse(node);
+    for (const { disk } of nodes) disk.break();
+    await clock.advance(6_000, { stepMs: 500 });
+    for (const each of nodes) await expect(health(each, '127.0.0.1')).rejects.toThrow('503');
+    await house.expect('OFF', /no node/);
+    nodes.at(-1)?.disk.repair();
+    await clock.advance(45_000, { stepMs: 500 });
+    expect(house.toggles).toEqual(['OFF', 'ON']);
+  },
+);
 
-it('stays off between the checks of a slow load balancer, and resumes when they end', async () => {
+it('stays off between the checks of a slow load balancer, and resumes when they end [full]', async () => {
   const { node, clock } = await startSite();
   const house = await heatedHouse(node);
   node.disk.break();
@@ -255,7 +258,7 @@ it('stays off between the checks of a slow load balancer, and resumes when they 
   expect(house.toggles).toEqual(['OFF', 'ON']);
 });
 
-it('sends sensors to their other address, and watches those that have none', async () => {
+it('sends sensors to their other address, and watches those that have none [full]', async () => {
   const { node, nodes, clock } = await startSite({ nodes: 2 });
   const servers = nodes.map((each) => ({ host: '127.0.0.1', port: each.broker(0).port }));
   const waiting = await new Freezer('freezer-0', 1).connect(node, node.endpoints, { servers });

@@ -98,7 +98,7 @@ describe.skipIf(!isMounted)(
       await json(served, `kv put after ${next}`);
     });
 
-    it('starts with its output redirected to the full disk', async () => {
+    it('starts with its output redirected to the full disk [full]', async () => {
       await served.interrupt();
       fill();
       const output = openSync(join(disk, 'serve.log'), 'w');

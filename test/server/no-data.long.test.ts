@@ -3,6 +3,7 @@ import { eventually } from '../support/eventually.ts';
 import { startSite } from '../support/in-process/index.ts';
 import { describeWithNtfy, startNtfy } from '../support/ntfy.ts';
 import { TasmotaPlug } from '../support/tasmota-plug.ts';
+import { firstOf } from '../support/tier.ts';
 import { WebhookReceiver } from '../support/webhook.ts';
 import { connect } from './served-node.ts';
 
@@ -56,7 +57,7 @@ describeWithNtfy("an owner's phone", () => {
     await eventually(() => node.cli('status'));
   });
 
-  it('hears that a retyped location has left the rule with nothing, but not of a rename', async () => {
+  it('hears that a retyped location has left the rule with nothing, but not of a rename [full]', async () => {
     const { node, report, phoneHas, statusFailsWith } = await startShop('--location Greenhouse ');
     await report(1, -20);
     await node.cli('device set freezer --location Greenhouse');
@@ -68,10 +69,12 @@ describeWithNtfy("an owner's phone", () => {
     await statusFailsWith('the location has changed');
   });
 
-  it.each([
-    ['slow', -6 * MINUTE, 'The clock of freezer is 6 min slow'],
-    ['fast', HOUR, 'READING_STAMP_FUTURE'],
-  ])('hears of a warm sensor whose clock is %s, which also switches', async (_, offsetMs, finding) => {
+  it.each(
+    firstOf([
+      ['slow', -6 * MINUTE, 'The clock of freezer is 6 min slow'],
+      ['fast', HOUR, 'READING_STAMP_FUTURE'],
+    ]),
+  )('hears of a warm sensor whose clock is %s, which also switches', async (_, offsetMs, finding) => {
     const { node, connected, report, phoneHas, statusFailsWith } = await startShop();
     const plug = await TasmotaPlug.attach(await connected(), 'cooler');
     await eventually(() =>
@@ -83,7 +86,7 @@ describeWithNtfy("an owner's phone", () => {
     await statusFailsWith(finding);
   });
 
-  it('gets a firing alert once, with its present value, after two days without internet or heartbeat', async () => {
+  it('gets a firing alert once, with its present value, after two days without internet or heartbeat [full]', async () => {
     const { ntfy, monitor, wait, report, phoneHas, statusFailsWith } = await startShop();
     await report(2, -20, { everyMs: 4 * HOUR });
     await ntfy.stop();

@@ -29,57 +29,60 @@ async function storedCars(node: TestNode): Promise<unknown> {
   return (await queryStore(node.endpoints, 'SELECT count(pressure_kPa) FROM reading'))[0]?.values[0]?.[1];
 }
 
-it.each(sweep([1], [1, 3]))('makes room in a registry that cars filled a year ago, on %i nodes', async (count) => {
-  const { node, nodes, clock } = await startSite({ nodes: count, settings });
-  const radio = await node.json('device add radio --kind rtl_433');
-  const kept = ['away', 'calibrated', 'formula', 'labelled', 'leak', 'located', 'pattern', 'ruled', 'steady', 'warm'];
-  await node.cli('alert add thaw --device radio.* --when', 'temperature > 0');
-  await hear(
-    node,
-    radio,
-    [...kept, 'stranger', 'old'].map((id) =>
-      id === 'leak' ? { model: 'Probe', id, leak_detected: 0 } : probe(id, id === 'warm' ? 5 : -20),
-    ),
-  );
-  await eventually(async () => expect(await listed(node, 'radio.Probe.')).toHaveLength(kept.length + 2));
-  await clock.advance(3_000);
-  await eventually(() => node.cli('metric set radio.Probe.calibrated temperature --offset 1'));
-  await node.cli('metric add house twice --formula temperature@radio.Probe.formula*2');
-  await node.cli('device set radio.Probe.labelled --label Freezer');
-  await node.cli('device set radio.Probe.located --location Cellar');
-  await node.cli('device rename radio.Probe.old radio.Probe.with-name --yes');
-  await node.cli('device set radio.Probe.away --away');
-  await node.cli('alert add wet --when', 'leak_detected > 0');
-  await node.cli('alert add one --device radio.Probe.ruled --when', 'humidity > 90');
-  await node.cli('alert add some --device radio.Probe.pat* --when', 'humidity > 90');
-  await clock.advance(2 * HOUR_MS, { stepMs: HOUR_MS });
-  await hear(node, radio, [probe('steady'), ...cars(1_000), probe('early')]);
-  await eventually(async () => {
-    const { code, stdout } = await lattice('status', '--data', node.dataDir);
-    expect([code, stdout]).toEqual([1, expect.stringContaining('radio.Probe.early is not listed')]);
-  });
-  const before = (await listed(node, 'radio.')).length;
+it.each(sweep([1], [1, 3]))(
+  'makes room in a registry that cars filled a year ago, on %i nodes [full]',
+  async (count) => {
+    const { node, nodes, clock } = await startSite({ nodes: count, settings });
+    const radio = await node.json('device add radio --kind rtl_433');
+    const kept = ['away', 'calibrated', 'formula', 'labelled', 'leak', 'located', 'pattern', 'ruled', 'steady', 'warm'];
+    await node.cli('alert add thaw --device radio.* --when', 'temperature > 0');
+    await hear(
+      node,
+      radio,
+      [...kept, 'stranger', 'old'].map((id) =>
+        id === 'leak' ? { model: 'Probe', id, leak_detected: 0 } : probe(id, id === 'warm' ? 5 : -20),
+      ),
+    );
+    await eventually(async () => expect(await listed(node, 'radio.Probe.')).toHaveLength(kept.length + 2));
+    await clock.advance(3_000);
+    await eventually(() => node.cli('metric set radio.Probe.calibrated temperature --offset 1'));
+    await node.cli('metric add house twice --formula temperature@radio.Probe.formula*2');
+    await node.cli('device set radio.Probe.labelled --label Freezer');
+    await node.cli('device set radio.Probe.located --location Cellar');
+    await node.cli('device rename radio.Probe.old radio.Probe.with-name --yes');
+    await node.cli('device set radio.Probe.away --away');
+    await node.cli('alert add wet --when', 'leak_detected > 0');
+    await node.cli('alert add one --device radio.Probe.ruled --when', 'humidity > 90');
+    await node.cli('alert add some --device radio.Probe.pat* --when', 'humidity > 90');
+    await clock.advance(2 * HOUR_MS, { stepMs: HOUR_MS });
+    await hear(node, radio, [probe('steady'), ...cars(1_000), probe('early')]);
+    await eventually(async () => {
+      const { code, stdout } = await lattice('status', '--data', node.dataDir);
+      expect([code, stdout]).toEqual([1, expect.stringContaining('radio.Probe.early is not listed')]);
+    });
+    const before = (await listed(node, 'radio.')).length;
 
-  await Promise.all(nodes.map((each) => each.interrupt()));
-  await clock.advance(YEAR_MS, { stepMs: YEAR_MS });
-  await Promise.all(nodes.map((each) => each.up()));
-  await clock.advance(15_000);
-  await hear(node, radio, [probe('young')]);
-  for (const each of nodes)
-    await eventually(async () => expect(await listed(each, 'radio.Probe.')).toEqual([...kept, 'with-name', 'young']));
-  const evicted = before + 1 - (await listed(node, 'radio.')).length;
-  expect(evicted).toBeGreaterThan(200);
-  expect(evicted).toBeLessThan(300);
-  const { stdout } = await lattice('status', '--data', node.dataDir);
-  expect(stdout).toContain(`evicted briefly seen devices: ${evicted};`);
-  expect(stdout).not.toContain('DEVICE_REFUSED');
-  const metrics = await Promise.all(nodes.map((_, at) => scrape(node, node.endpoints.gateways[at]?.http)));
-  expect(metrics.join('')).toMatch(new RegExp(`^lattice_devices_evicted_total\\S* ${evicted}$`, 'm'));
-  expect(await storedCars(node)).toBe(1_000);
+    await Promise.all(nodes.map((each) => each.interrupt()));
+    await clock.advance(YEAR_MS, { stepMs: YEAR_MS });
+    await Promise.all(nodes.map((each) => each.up()));
+    await clock.advance(15_000);
+    await hear(node, radio, [probe('young')]);
+    for (const each of nodes)
+      await eventually(async () => expect(await listed(each, 'radio.Probe.')).toEqual([...kept, 'with-name', 'young']));
+    const evicted = before + 1 - (await listed(node, 'radio.')).length;
+    expect(evicted).toBeGreaterThan(200);
+    expect(evicted).toBeLessThan(300);
+    const { stdout } = await lattice('status', '--data', node.dataDir);
+    expect(stdout).toContain(`evicted briefly seen devices: ${evicted};`);
+    expect(stdout).not.toContain('DEVICE_REFUSED');
+    const metrics = await Promise.all(nodes.map((_, at) => scrape(node, node.endpoints.gateways[at]?.http)));
+    expect(metrics.join('')).toMatch(new RegExp(`^lattice_devices_evicted_total\\S* ${evicted}$`, 'm'));
+    expect(await storedCars(node)).toBe(1_000);
 
-  await hear(node, radio, [probe('stranger')]);
-  await eventually(async () => expect(await listed(node, 'radio.Probe.')).toContain('stranger'));
-});
+    await hear(node, radio, [probe('stranger')]);
+    await eventually(async () => expect(await listed(node, 'radio.Probe.')).toContain('stranger'));
+  },
+);
 
 it("evicts a shared account's devices of any firmware", async () => {
   const { node, clock } = await startSite({ settings });

@@ -74,7 +74,7 @@ describe.skipIf(!isMounted)(`a node short of space${isMounted ? '' : ' (needs ro
     await json(node, 'backups --schedule off');
   });
 
-  it('shortens the retention after a restart at 0 bytes, and frees the space', async () => {
+  it('shortens the retention after a restart at 0 bytes, and frees the space [full]', async () => {
     const before = chunkBytes();
     await kill(node);
     await fill();
@@ -86,7 +86,7 @@ describe.skipIf(!isMounted)(`a node short of space${isMounted ? '' : ' (needs ro
     await soon(() => expect(statSync(reserve).size).toBeGreaterThanOrEqual(4 * MIB));
   });
 
-  it('deletes a device at 0 bytes, and frees the space', async () => {
+  it('deletes a device at 0 bytes, and frees the space [full]', async () => {
     const before = chunkBytes();
     await fill();
     await json(node, 'data delete --device a --yes');

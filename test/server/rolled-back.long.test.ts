@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { eventually } from '../support/eventually.ts';
 import { startSite, type TestNode } from '../support/in-process/index.ts';
-import { IS_FULL, sweep } from '../support/tier.ts';
+import { firstOf } from '../support/tier.ts';
 import { connect, mqttLogin, storedLevels } from './served-node.ts';
 
 const PUMP = { clientId: 'pump', clean: false };
@@ -58,7 +58,7 @@ const CASES = [
   { name: 'a replicated node of three', count: 3, at: 1, args: ['--ack', 'replicated'] },
 ];
 
-it.each(CASES.slice(0, sweep(2, CASES.length)))('recovers from a rollback of $name', async (given) => {
+it.each(firstOf(CASES))('recovers from a rollback of $name', async (given) => {
   const { count, at, leads, isAlone, args = [] } = given;
   const { nodes } = await startSite({ nodes: count, args });
   const [node, peer] = [nodes[at], nodes[(at + 1) % count]] as [TestNode, TestNode];
@@ -113,7 +113,7 @@ it.each(CASES.slice(0, sweep(2, CASES.length)))('recovers from a rollback of $na
   });
 });
 
-it.runIf(IS_FULL)('rejoins by the printed remedies, without `gateway add`', async () => {
+it('rejoins by the printed remedies, without `gateway add` [full]', async () => {
   const { nodes } = await startSite({ nodes: 3 });
   const [peer, , node] = nodes as [TestNode, TestNode, TestNode];
   await eventually(() => hasRoles(node, 3));

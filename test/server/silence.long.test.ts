@@ -50,7 +50,7 @@ async function verdicts(node: TestNode, hub: TestNode) {
   };
 }
 
-it('gives every reader the same answer for a 10-second, an hourly, a daily, an on-change and a put-away sensor', async () => {
+it('gives every reader the same answer for a 10-second, an hourly, a daily, an on-change and a put-away sensor [full]', async () => {
   const { node, clock, send } = await start();
   const jumpTo = (atMs: number) => clock.advance(atMs - Date.now(), { stepMs: DAY_MS });
   const startMs = Date.now();

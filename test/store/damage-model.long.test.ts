@@ -352,7 +352,7 @@ const STEPS = [
 ] as const;
 
 it.each(['restart', 'join'])(
-  'warns of the hours that a joining store has copied without their readings, lost after a %s',
+  'warns of the hours that a joining store has copied without their readings, lost after a %s [full]',
   async (first) => {
     const owner = new Owner(1);
     onTestFinished(() => owner.store.stop().then(owner.folder.remove));
@@ -365,7 +365,7 @@ it.each(['restart', 'join'])(
   },
 );
 
-it.each(Array.from({ length: sweep(2, 30) }, (_, at) => SEED * 100 + at))(
+it.each(Array.from({ length: sweep(1, 30) }, (_, at) => SEED * 100 + at))(
   'keeps every intact reading, and aggregates that agree with them (seed %d)',
   async (seed) => {
     const owner = new Owner(seed);

@@ -199,7 +199,7 @@ it('remembers the time of an accepted loss across a restart', async () => {
   expect(left.filter(isOutside)).toHaveLength(readings.filter(([, atMs]) => isOutside(atMs)).length);
 });
 
-it("counts no deleted, overwritten or lost reading as a snapshot's", async () => {
+it("counts no deleted, overwritten or lost reading as a snapshot's [full]", async () => {
   const recent = Array.from({ length: 70_000 }, (_, n): Reading => ['new', Date.now() - 200_000 + 2 * n, 1]);
   for (const change of [
     () => sendLines(store.url, 'lattice', linesOf([...readings.slice(0, 3_000), ...recent], 'test')),

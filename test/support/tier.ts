@@ -9,6 +9,11 @@ export function sweep<T>(few: T, all: T): T {
   return IS_FULL ? all : few;
 }
 
+/** The cases of a table: the first one, and all of them in `npm run test:full`. */
+export function firstOf<T>(all: readonly T[]): readonly T[] {
+  return sweep(all.slice(0, 1), all);
+}
+
 /** The number of a property's random cases: `all` in `npm run test:full`, and otherwise a fifth, between 10 and 200. */
 export function cases(all: number): number {
   return sweep(Math.min(all, 200, Math.max(10, Math.ceil(all / 5))), all);

@@ -3,6 +3,7 @@ import type { BridgeState } from '../../../broker/index.ts';
 import { eventually } from '../../support/eventually.ts';
 import { freePort } from '../../support/free-port.ts';
 import { describeWithPeers } from '../../support/peers.ts';
+import { firstOf } from '../../support/tier.ts';
 import { connect, startBroker, type TestBroker, type TestClient } from '../support/harness.ts';
 import { Mosquitto } from './mosquitto.ts';
 
@@ -90,7 +91,7 @@ describeWithPeers('the loop guard of bridges', ['mosquitto'], () => {
     for (const client of clients) expect(client.payloads(TOPIC)).toHaveLength(3 * COUNT);
   });
 
-  it.each(DIALECTS)(
+  it.each(firstOf(DIALECTS))(
     'ends the circle of two linked brokers that both bridge to one Mosquitto: $name',
     async ({ options }) => {
       const mosquitto = await Mosquitto.start();
@@ -122,14 +123,17 @@ describeWithPeers('the loop guard of bridges', ['mosquitto'], () => {
     },
   );
 
-  it.each(DIALECTS)('ends the circle of two bridges of one broker to one Mosquitto: $name', async ({ options }) => {
-    const mosquitto = await Mosquitto.start();
-    const ours = await startBroker({ bridges: [bridge('m1', mosquitto, options), bridge('m2', mosquitto, options)] });
-    await allUp(ours);
-    const clients = await Promise.all([ours.port, mosquitto.port].map(subscriber));
-    const before = await quiet(ours);
-    await Promise.all(clients.map((client, at) => publish(client, ['a', 'm'][at] as string, 1)));
-    const crossed = (await quiet(ours)) - before;
-    expect(crossed).toBeLessThan(2 * COUNT * 80);
-  });
+  it.each(DIALECTS)(
+    'ends the circle of two bridges of one broker to one Mosquitto: $name [full]',
+    async ({ options }) => {
+      const mosquitto = await Mosquitto.start();
+      const ours = await startBroker({ bridges: [bridge('m1', mosquitto, options), bridge('m2', mosquitto, options)] });
+      await allUp(ours);
+      const clients = await Promise.all([ours.port, mosquitto.port].map(subscriber));
+      const before = await quiet(ours);
+      await Promise.all(clients.map((client, at) => publish(client, ['a', 'm'][at] as string, 1)));
+      const crossed = (await quiet(ours)) - before;
+      expect(crossed).toBeLessThan(2 * COUNT * 80);
+    },
+  );
 });

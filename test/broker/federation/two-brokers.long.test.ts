@@ -97,7 +97,7 @@ describe('two real brokers', () => {
     expect(new Set(second.payloads(topic)).size).toBe(second.payloads(topic).length);
   });
 
-  it('lose nothing when a link falls silent and the sender is killed in the middle of the replay', async () => {
+  it('lose nothing when a link falls silent and the sender is killed in the middle of the replay [full]', async () => {
     const [partsA, partsB] = await linkParts();
     const topic = 'mesh/v1/home/d1/state';
     // The replay outpaces the reader. Raise its queue limits, since this test is about the link.

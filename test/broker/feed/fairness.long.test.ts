@@ -79,7 +79,7 @@ describe('a greedy client of lattice serve', () => {
     );
   });
 
-  it('loses nothing for a fast subscriber behind a link, beside a stalled one', async () => {
+  it('loses nothing for a fast subscriber behind a link, beside a stalled one [full]', async () => {
     await second.up('--join', JSON.parse(await command('token', 'create', '--json')).token);
     const [fast, stalled, probe] = await Promise.all([clientOf(first), clientOf(first), clientOf(second)]);
     let isLinked = false;

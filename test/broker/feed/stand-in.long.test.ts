@@ -8,6 +8,7 @@ import { startPipeline, TestOrigin } from '../../gateway/pipeline/feed/support.t
 import { PointStore } from '../../gateway/pipeline/overflow/buffered-gateway.ts';
 import { eventually } from '../../support/eventually.ts';
 import { freePorts } from '../../support/free-port.ts';
+import { firstOf } from '../../support/tier.ts';
 import { connect, startBroker, type TestBroker } from '../support/harness.ts';
 import { newFolder } from '../support/store.ts';
 import { Consumer } from './consumer.ts';
@@ -106,11 +107,13 @@ it('stores the readings of a broker that is down, returns, and is then wiped, ea
   await until(exact(75));
 }, 120_000);
 
-it.each([
-  ['the new branch before the old one appears', 'new'],
-  ['the old branch, which the new one then outgrows', 'old'],
-  ['neither branch before the broker is wiped', 'neither'],
-])(
+it.each(
+  firstOf([
+    ['the new branch before the old one appears', 'new'],
+    ['the old branch, which the new one then outgrows', 'old'],
+    ['neither branch before the broker is wiped', 'neither'],
+  ]),
+)(
   'stores both branches of a restored journal, if the gateway reads %s',
   async (_, first) => {
     const site = await startSite(3);

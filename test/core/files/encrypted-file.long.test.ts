@@ -36,7 +36,7 @@ describe('a message', () => {
     expect(`${decipher.update(message.subarray(16, -16))}${decipher.final()}`).toBe('reading');
   });
 
-  it('gets a new subkey after a gibibyte', () => {
+  it('gets a new subkey after a gibibyte [full]', () => {
     const [own, plain, into] = [newKey(), Buffer.alloc(2 ** 24), Buffer.alloc(2 ** 24 + 32)];
     const salts = Array.from({ length: 65 }, () => {
       own.encryptInto(into, 0, plain, Buffer.alloc(0));

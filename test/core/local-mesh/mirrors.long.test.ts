@@ -35,7 +35,7 @@ async function folderWithSettings(): Promise<{ dataDir: string; path: string }> 
   return { dataDir, path: join(dataDir, 'settings.yaml') };
 }
 
-it('reads the same secrets after any flip, and never makes new ones', async () => {
+it('reads the same secrets after any flip, and never makes new ones [full]', async () => {
   const dataDir = await scratchFolder();
   const secrets = await loadSecrets(dataDir);
   await withEachFlip(join(dataDir, 'secrets.json'), () => expect(readSecrets(dataDir)).toEqual(secrets));

@@ -115,7 +115,7 @@ describeWithPeers('the Connect page', PEERS, () => {
       expect(await askStore('/query', 'q=SELECT last(temperature) FROM reading')).toContain('-18.5'),
     );
 
-  it('gives the login link of `up` working commands, but no password, path or account', async () => {
+  it('gives the login link of `up` working commands, but no password, path or account [full]', async () => {
     const mesh = await start(await TestMesh.prepare(), '--no-demo', '--brokers', '1', '--gateways', '1');
     await open(mesh);
     const { body } = await (await logIn(mesh)).send('GET', '/api/connect');
@@ -147,7 +147,7 @@ describeWithPeers('the Connect page', PEERS, () => {
     expect((await run('sh', ['-c', publish], undefined, { cwd })).stderr).toMatch(/not authorized/i);
   });
 
-  it("quotes a scoped user's password for another node's broker, and hides the rest of the site", async () => {
+  it("quotes a scoped user's password for another node's broker, and hides the rest of the site [full]", async () => {
     const node = await start(await TestNode.prepare());
     const other = await TestNode.start('--join', (await node.json('token create')).token);
     onTestFinished(() => other.destroy());

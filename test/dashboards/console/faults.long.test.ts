@@ -5,6 +5,7 @@ import { FAULTS_PATH } from '../../../dashboards/console/model/faults.ts';
 import { eventually } from '../../support/eventually.ts';
 import { isRunning, run, TestMesh } from '../../support/mesh.ts';
 import { describeWithPeers } from '../../support/peers.ts';
+import { firstOf } from '../../support/tier.ts';
 import { type Browser, launchBrowser } from '../support/browser.ts';
 import { auditPage, saveScreenshot } from '../support/page-audit.ts';
 import { type ConsoleSession, consoleUrlOf, logIn, loginLinkOf } from '../support/session.ts';
@@ -75,21 +76,27 @@ describeWithPeers("the demo's fault buttons", ['chromium'], () => {
     TIMEOUT_MS,
   );
 
-  it.each([
-    ['Kill the leader', /leader, (gateway-\d).*\1: no response.*elected leader in term/s, /Restart.*responding again/s],
-    ['Kill a broker', /link to broker-2 down/, /Restart broker-2.*link to broker-2 up/s],
-    [
-      'Stop the store',
-      /store unreachable.*\d readings waiting on disk/s,
-      /Start the store.*writing to the store again/s,
-    ],
-    [
-      'Cut a gateway off',
-      /Cut (gateway-\d).*SWIM: \1 is (suspect|dead)/s,
-      /Reconnect.*on gateway-1, gateway-2, gateway-3/s,
-    ],
-    ['Skew a clock', /clock of (gateway-\d).*\1 is an outlier/s, /left out.*count in the average/s],
-  ])(
+  it.each(
+    firstOf([
+      [
+        'Kill the leader',
+        /leader, (gateway-\d).*\1: no response.*elected leader in term/s,
+        /Restart.*responding again/s,
+      ],
+      ['Kill a broker', /link to broker-2 down/, /Restart broker-2.*link to broker-2 up/s],
+      [
+        'Stop the store',
+        /store unreachable.*\d readings waiting on disk/s,
+        /Start the store.*writing to the store again/s,
+      ],
+      [
+        'Cut a gateway off',
+        /Cut (gateway-\d).*SWIM: \1 is (suspect|dead)/s,
+        /Reconnect.*on gateway-1, gateway-2, gateway-3/s,
+      ],
+      ['Skew a clock', /clock of (gateway-\d).*\1 is an outlier/s, /left out.*count in the average/s],
+    ]),
+  )(
     '%s: shows, heals, and loses no acknowledged reading',
     async (name, shown, healed) => {
       const button = page.getByRole('button', { name });
@@ -120,7 +127,7 @@ describeWithPeers("the demo's fault buttons", ['chromium'], () => {
   );
 
   it(
-    'ends a fault without a browser',
+    'ends a fault without a browser [full]',
     async () => {
       await page.close();
       expect((await press('clock')).body.isRunning).toBe(true);
@@ -130,7 +137,7 @@ describeWithPeers("the demo's fault buttons", ['chromium'], () => {
   );
 
   it(
-    'starts one fault for many presses, and leaves no process after Ctrl-C during it',
+    'starts one fault for many presses, and leaves no process after Ctrl-C during it [full]',
     async () => {
       const presses = await Promise.all(Array.from({ length: 5 }, () => press('broker')));
       expect(presses.map(({ status }) => status).sort()).toEqual([200, 409, 409, 409, 409]);
@@ -143,7 +150,7 @@ describeWithPeers("the demo's fault buttons", ['chromium'], () => {
   );
 
   it(
-    'restarts healthy, and has no routes or hook with --no-demo',
+    'restarts healthy, and has no routes or hook with --no-demo [full]',
     async () => {
       await mesh.up('--no-demo');
       link = await logIn(mesh);

@@ -311,7 +311,7 @@ describeWithPeers('the pages of the console, on a real site', ['chromium'], () =
     await page.getByText('No automations yet.').waitFor();
   });
 
-  it("adds a contact, an escalation and a recurring silence, and acknowledges on the alert's page", async () => {
+  it("adds a contact, an escalation and a recurring silence, and acknowledges on the alert's page [full]", async () => {
     await show('/alerts');
     await press(button('New contact'));
     await type('Name', 'owner');

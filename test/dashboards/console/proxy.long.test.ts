@@ -206,7 +206,7 @@ describeWithPeers('the console behind nginx', ['chromium', 'nginx'], () => {
     await auditPage(page, 'settings-sign-on', 'page');
   });
 
-  it('keeps the live pages current behind a proxy that buffers events', async () => {
+  it('keeps the live pages current behind a proxy that buffers events [full]', async () => {
     await setPublicPath('/buffered');
     await Promise.all([page.waitForResponse(/\/buffered\/api\/mesh/), logInAndWatch(9.5)]);
     let temperature = 20.5;

@@ -2,7 +2,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { DASHBOARDS, INFLUXDB_DASHBOARDS, VICTORIAMETRICS_DASHBOARDS } from '../../../dashboards/grafana/index.ts';
 import { releasedDashboards, releases } from '../../compatibility/releases.ts';
 import { describeWithPeers, isInstalled } from '../../support/peers.ts';
-import { sweep } from '../../support/tier.ts';
+import { IS_FULL, sweep } from '../../support/tier.ts';
 import { DashboardView, gapsOf, type Line, type Range, shortTitle, shown } from '../support/grafana-view.ts';
 import { PANEL_CHECKS } from '../support/panel-checks.ts';
 import {
@@ -91,14 +91,15 @@ const [embedded, influx, victoria] = [
 ];
 // Starts the sites early, since they mostly wait for writes to become visible. Each site's suite reports a failed start.
 beforeAll(() => {
+  if (!IS_FULL) return;
   if (isInstalled('influxd')) influx.start().catch(() => {});
   if (isInstalled('victoria-metrics')) victoria.start().catch(() => {});
 });
 afterAll(() => Promise.all([embedded, influx, victoria].map((site) => site.stop())));
 
 describe('dashboards over the embedded store', () => suite(embedded));
-describeWithPeers('dashboards over InfluxDB', ['influxd'], () => suite(influx));
-describeWithPeers('dashboards over VictoriaMetrics', ['victoria-metrics'], () => suite(victoria));
+describeWithPeers('dashboards over InfluxDB [full]', ['influxd'], () => suite(influx));
+describeWithPeers('dashboards over VictoriaMetrics [full]', ['victoria-metrics'], () => suite(victoria));
 
 function suite(site: SeededSite): void {
   const isMetricsQl = site.driver === 'victoriametrics';

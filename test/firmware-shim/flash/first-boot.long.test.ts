@@ -180,7 +180,7 @@ describeWithPeers('the first boot', ['qemu-aarch64-static'], () => {
   });
 
   it(
-    `loses nothing that it said ok to, killed while the broker is away for ${OUTAGE_S} s`,
+    `loses nothing that it said ok to, killed while the broker is away for ${OUTAGE_S} s [full]`,
     async () => {
       await time?.stop();
       await broker.kill();

@@ -6,6 +6,7 @@ import { afterAll, describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
 import { lattice } from '../../support/mesh.ts';
 import { describeWithPeers } from '../../support/peers.ts';
+import { firstOf } from '../../support/tier.ts';
 import { HASH, IMAGER_CARDS, KEY, PSK } from './imager-cards.ts';
 import { BOOT_FILES, fatFile, makePiImage } from './pi-image.ts';
 
@@ -47,7 +48,7 @@ async function flashed(files: Record<string, string>, ...args: string[]) {
   return { ...card, ...result };
 }
 
-describe.each(Object.entries(IMAGER_CARDS))('a mounted card with %s', (_name, files) => {
+describe.each(firstOf(Object.entries(IMAGER_CARDS)))('a mounted card with %s', (_name, files) => {
   it.each([[[]], [ADD_KEY]])('keeps its settings, however often it is flashed (%#)', async (args) => {
     const { folder, all, stderr } = await flashed(files, '--sensors', 'bme280', ...args);
     expect(stderr).toContain(KEPT);

@@ -13,6 +13,7 @@ import { notesOf } from '../../../gateway/features/notes/feature.ts';
 import { Site } from '../../../gateway/wiring/index.ts';
 import { eventually } from '../../support/eventually.ts';
 import { TestNode, TestSite } from '../../support/in-process/index.ts';
+import { firstOf } from '../../support/tier.ts';
 import { exampleOf } from './example.ts';
 
 /* Each case gives every listed collection a record about one device, acts as a user would, and checks each collection. */
@@ -201,7 +202,7 @@ describe('after a power cut right after a change, a follower without a quorum', 
     }
     await Promise.all(site.nodes.map((one) => one.interrupt()));
   });
-  each('has the $name', async (declaration) => {
+  it.each(firstOf(COLLECTIONS))('has the $name', async (declaration) => {
     // Without a quorum, a stop waits for its last requests to time out.
     await Promise.all([node.interrupt(), site.clock.advance(6_000, { stepMs: 250 })]);
     rmSync(raftFolder(), { recursive: true });

@@ -9,6 +9,7 @@ import { newRecoveryKey, readRecoveryKey } from '../../../gateway/jobs/backups/r
 import { scratchFolder } from '../../core/wal/support.ts';
 import { startRcloneServer, startS3Server } from '../../support/backup-servers.ts';
 import { describeWithPeers, hasCondaPeer } from '../../support/peers.ts';
+import { firstOf } from '../../support/tier.ts';
 
 const key = readRecoveryKey(newRecoveryKey());
 
@@ -44,11 +45,11 @@ async function checkContract({ login, stop }: { login: RemoteLogin; stop(): Prom
 afterEach(() => void vi.unstubAllEnvs());
 
 describeWithPeers('a remote', ['rclone', 'ssh-keyscan'], () => {
-  it.for(['sftp', 'webdav'] as const)('keeps files over %s', async (type) =>
+  it.for(firstOf(['sftp', 'webdav'] as const))('keeps files over %s', async (type) =>
     checkContract(await startRcloneServer(type)),
   );
 
-  it.runIf(hasCondaPeer('weed'))('keeps files in S3, and creates no bucket', async () => {
+  it.runIf(hasCondaPeer('weed [full]'))('keeps files in S3, and creates no bucket', async () => {
     const server = await startS3Server();
     await expect(testRemote({ ...server.login, bucket: 'typo' }, key)).rejects.toThrow('the bucket does not exist');
     await checkContract(server);

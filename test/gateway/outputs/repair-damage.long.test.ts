@@ -8,6 +8,7 @@ import { startStore } from '../../../store/index.ts';
 import { spoilFirstChunk } from '../../store/damage-support.ts';
 import { filesOf, linesOf, READINGS, type Reading, writeSealedMonths, zeroSector } from '../../store/sealed-months.ts';
 import { PASSWORD, sendLines, storeConfig, tempFolder, USERNAME } from '../../store/servers.ts';
+import { firstOf } from '../../support/tier.ts';
 
 const LOGIN = { username: USERNAME, password: PASSWORD };
 const DAY_AGO_MS = bucketStart(Date.now(), DAY_MS) - DAY_MS;
@@ -46,10 +47,12 @@ it.each([0.1, 0.7])('copies every reading past unnoticed damage at %d of the hou
   expect((await to.values()).length).toBe(READINGS);
 });
 
-it.each([
-  [0.05, 0.6],
-  [0.4, 0.9],
-])('restores two stores from each other, with damage at %d and %d of their readings', async (...shares) => {
+it.each(
+  firstOf([
+    [0.05, 0.6],
+    [0.4, 0.9],
+  ]),
+)('restores two stores from each other, with damage at %d and %d of their readings', async (...shares) => {
   const [one, other] = [await start((dir) => zeroSector(dir, 'autogen', shares[0])), await start(() => {})];
   zeroSector(other.path, 'autogen', shares[1]);
   for (const [from, to] of [

@@ -208,7 +208,7 @@ function engineTests(start: () => Promise<{ option: string; stop(): Promise<void
   });
 }
 
-describeWithPeers('settings on etcd', ['etcd'], () =>
+describeWithPeers('settings on etcd [full]', ['etcd'], () =>
   engineTests(async () => {
     const etcd = await startEtcd();
     return { option: `--etcd=${etcd.url}`, stop: () => etcd.stop() };

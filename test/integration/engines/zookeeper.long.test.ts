@@ -26,11 +26,11 @@ describeWithPeers('with a ZooKeeper ensemble', [ZOOKEEPER_JAR, 'java'], () => {
   afterAll(() => ensemble?.stop());
 
   coordinatorContract('ZooKeeper', () => zooKeeperCluster(ensemble));
-  recipesContract('ZooKeeper', () => zooKeeperCluster(ensemble));
+  recipesContract('ZooKeeper [full]', () => zooKeeperCluster(ensemble));
   zooKeeperDriverTests(() => ensemble);
-  rollbackContract('ZooKeeper', () => restorableZooKeeper(ensemble));
+  rollbackContract('ZooKeeper [full]', () => restorableZooKeeper(ensemble));
 
-  it('names a member in `status` once it has been dead for a minute', async () => {
+  it('names a member in `status` once it has been dead for a minute [full]', async () => {
     await ensemble.heal();
     onTestFinished(() => ensemble.heal());
     const site = await startSite({ args: ['--zookeeper', `${ensemble.endpoints.join()}/watched`] });
@@ -42,7 +42,7 @@ describeWithPeers('with a ZooKeeper ensemble', [ZOOKEEPER_JAR, 'java'], () => {
     expect(status.match(/ZooKeeper member \S+/g)).toEqual([`ZooKeeper member ${dead}`]);
   });
 
-  describe('a site', () => {
+  describe('a site [full]', () => {
     const readings = new Readings();
     let first: TestMesh;
     let second: TestMesh;

@@ -155,7 +155,7 @@ describeWithPeers('a heater and a polled relay on one node', MODBUS_PEERS, () =>
     await house.expectVent('off');
   });
 
-  it('is still switched when the only broker is drained', async () => {
+  it('is still switched when the only broker is drained [full]', async () => {
     await house.heat('--stale 4s');
     await switchPump('on');
     await house.openDoor();
@@ -170,7 +170,7 @@ describeWithPeers('a heater and a polled relay on one node', MODBUS_PEERS, () =>
     await house.expect('ON');
   });
 
-  it('is still switched on a full disk', async ({ skip }) => {
+  it('is still switched on a full disk [full]', async ({ skip }) => {
     skip(!isMounted, 'needs permission to mount a tmpfs: run as root');
     await switchPump('on');
     await house.openDoor();

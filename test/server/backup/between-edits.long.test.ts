@@ -48,7 +48,7 @@ it.for(['backup', 'backup --snapshot'])('restores all of a rename that ran durin
   expect(await publish(2)).toEqual(['cellar']);
 });
 
-it("lets a restored hub undo a site's deletion that arrived during its backup", async () => {
+it("lets a restored hub undo a site's deletion that arrived during its backup [full]", async () => {
   const estate = await Estate.start();
   const [{ hub }, shop] = [estate, await estate.invite(await estate.install(), 'shop')];
   const holds = (count: number) => eventually(async () => expect(await rowsOf(hub, 'shop')).toHaveLength(count));

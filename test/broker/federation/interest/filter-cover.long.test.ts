@@ -102,7 +102,7 @@ describe('the cover of local filters', () => {
     expect([...coverOf(...filters).filters].sort()).toEqual(expected.sort());
   });
 
-  it('adds, covers and removes 50,000 filters', () => {
+  it('adds, covers and removes 50,000 filters [full]', () => {
     const seed = 'cover';
     const random = seededRandom(seed);
     const filters = Array.from({ length: 50_000 }, (_, at) => {

@@ -86,7 +86,7 @@ describe.each([
   });
 });
 
-it('waits for a reader that pauses amid 8,000 retained messages', async () => {
+it('waits for a reader that pauses amid 8,000 retained messages [full]', async () => {
   const clock = new SteppedClock();
   const { port } = await startBroker({}, { clock });
   const publisher = await PacketClient.open(port);

@@ -57,7 +57,7 @@ it('brings back a damaged month under its present names, without the values dele
   expect(readdirSync(node.dataDir).join()).not.toContain('unfinished');
 });
 
-it('undoes only the selected deletion, for good, on each node and at the hub', async () => {
+it('undoes only the selected deletion, for good, on each node and at the hub [full]', async () => {
   const [site, folder] = [
     await startSite({ nodes: 2, settings: { gateway: { uplink: { intervalMs: 500 } } } }),
     newFolder(),
@@ -138,7 +138,7 @@ it('brings readings back once, at their corrected time, from a snapshot taken un
   await expectBalanced(node);
 });
 
-it("fills the damage of both nodes from the console's download, and lets only an operator search", async () => {
+it("fills the damage of both nodes from the console's download, and lets only an operator search [full]", async () => {
   const { argv } = process;
   // The node starts its child processes from this script.
   process.argv = argv.with(1, ENTRY);

@@ -143,7 +143,7 @@ describeWithPeers('a copy of a site with a heater', [...MODBUS_PEERS, 'chromium'
     expect(existsSync(data) ? isTrialFolder(data) : undefined).toBe(isTrial);
   });
 
-  it('sends no command to the real site, once that has taken over its ports', LONG, async () => {
+  it('sends no command to the real site, once that has taken over its ports [full]', LONG, async () => {
     await node.interrupt();
     const trial = Object.assign(await TestMesh.prepare(), { command: 'serve' as const });
     onTestFinished(() => trial.destroy());
@@ -171,7 +171,7 @@ describeWithPeers('a copy of a site with a heater', [...MODBUS_PEERS, 'chromium'
     expect([sections, engines?.zookeeper]).toEqual([{ 'gateway-1': { retention: {} } }, undefined]);
   });
 
-  it('asks in the browser which site and which kind, and marks every page', LONG, async () => {
+  it('asks in the browser which site and which kind, and marks every page [full]', LONG, async () => {
     const [{ username, password }, before] = [node.endpoints, await wipe()];
     await node.up();
     await node.cli('backup --snapshot', drive);

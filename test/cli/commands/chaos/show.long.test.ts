@@ -18,7 +18,7 @@ async function prepare(name: string) {
   return { args, expectNothingLeft };
 }
 
-test("--json distinguishes the nodes' reports from the drill's actions", async () => {
+test("--json distinguishes the nodes' reports from the drill's actions [full]", async () => {
   const { args, expectNothingLeft } = await prepare('repair');
   const { code, stdout, stderr } = await lattice(...args, '--json');
   expect(code, stderr).toBe(0);

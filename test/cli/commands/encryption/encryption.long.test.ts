@@ -58,7 +58,7 @@ function expectHidden(folder: string, texts: string[]): void {
   for (const text of [MARKER, ...texts]) expect(filesWith(folder, text), text).toEqual([]);
 }
 
-it('hides the marker and the passwords of an `up` folder, which shows them without encryption', {
+it('hides the marker and the passwords of an `up` folder, which shows them without encryption [full]', {
   timeout: 10 * TIMEOUT_MS,
 }, async () => {
   const mesh = await prepared();

@@ -35,7 +35,7 @@ describe('lattice lock', () => {
     expect(token(second.stdout)).toBeGreaterThan(token(first.stdout));
   });
 
-  it('keeps its lock exclusive when the leader dies', async () => {
+  it('keeps its lock exclusive when the leader dies [full]', async () => {
     const holder = site.begin('lock shared', '--', 'sh', '-c', 'echo held; sleep 8; echo done');
     await eventually(() => expect(holder.stdout).toBe('held\n'));
     const killed = await site.killLeader();
@@ -113,7 +113,7 @@ describe('lattice lock', () => {
     expect(await keysOf('told')).toEqual([]);
   });
 
-  it('can be terminated while it releases the lock and no gateway responds', async () => {
+  it('can be terminated while it releases the lock and no gateway responds [full]', async () => {
     const command = ['sh', '-c', 'trap "exit 3" TERM; echo held; while :; do sleep 0.1; done'];
     const holder = site.begin('lock cut --ttl-s 3600', '--', ...command);
     await eventually(() => expect(holder.stdout).toBe('held\n'));

@@ -65,7 +65,7 @@ it('obeys admin.localOnly, also on the API of each node, with or without a gatew
   }
 });
 
-it('shows the dead leader of two nodes as one problem, and removes it once the risk is accepted', async () => {
+it('shows the dead leader of two nodes as one problem, and removes it once the risk is accepted [full]', async () => {
   const { node, nodes } = await startSite({ nodes: 2 });
   const session = await logIn(nodes[1]!);
   const remove = async (name: string, accepted: string[] = []) => {

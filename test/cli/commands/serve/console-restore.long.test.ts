@@ -125,7 +125,7 @@ it("finds the backups on a drive, and applies a hub's choice", async () => {
   expect((await new TestCommand(['hub', 'sites', '--data', node.dataDir]).ended).stdout).toMatch(/shop.*revoked/);
 });
 
-it('keeps the empty site if a backup is damaged or cannot run here, and then restores a trial copy', async () => {
+it('keeps the empty site if a backup is damaged or cannot run here, and then restores a trial copy [full]', async () => {
   const { node, restore } = await install('--site', 'home');
   const source = join(drive, 'shop.backup');
   writeFileSync(join(drive, 'short'), readFileSync(source).subarray(0, -20));

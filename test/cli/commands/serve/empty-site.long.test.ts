@@ -41,7 +41,7 @@ it('takes a site for empty after it has recorded its own downtime', async () => 
   expect(await whyNotEmpty(node.dataDir)).toBeUndefined();
 });
 
-it('finds a rule, a device, a reading and another node', async () => {
+it('finds a rule, a device, a reading and another node [full]', async () => {
   const site = await startSite();
   const { node } = site;
   await node.cli('alert add thaw --when', 'temperature > 0');

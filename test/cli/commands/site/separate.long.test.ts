@@ -110,7 +110,7 @@ it('separates a copy of a connected site, also after an interruption', async () 
   await expect.poll(() => rows(hub, "SELECT v FROM reading WHERE site = 'shop-2'")).toHaveLength(2);
 });
 
-it('separates a copy of a second node from its peer', async () => {
+it('separates a copy of a second node from its peer [full]', async () => {
   const { node, nodes } = await startSite({ nodes: 2 });
   const expectSeparate = await furnish(node);
   const copy = await copyOf(nodes[1]!);

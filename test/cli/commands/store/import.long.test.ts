@@ -95,7 +95,7 @@ it("takes a utility's file to a cost, and adds no overlapping interval", async (
   expect(days).toMatchObject([{ metric: 'Import kWh', unit: 'kWh', consumption: 7, cost: 3.5 }]);
 });
 
-it('treats an imported device as a device, and keeps what its owner has set', async () => {
+it('treats an imported device as a device, and keeps what its owner has set [full]', async () => {
   const file = fileOf('shed.csv', UTILITY.replace(' kWh', '_kWh'));
   const steps: [string, RegExp][] = [
     [`store import ${file} --time-zone UTC`, /"kind":"amount"/],
@@ -179,7 +179,7 @@ it('does not overwrite the last interval of a file whose end times were stored a
   await patiently(async () => expect(await usedBy('monthly')).toBe(20));
 });
 
-it("refuses hours over a day's rollup, also under a former name, until that is deleted", async () => {
+it("refuses hours over a day's rollup, also under a former name, until that is deleted [full]", async () => {
   await seed('daily', '1m', [[0, [13]]]);
   await seed('daily', '1h', [[0, [13]]]);
   const file = timed('daily', 'Time', 0);
@@ -245,7 +245,7 @@ it("prices a day's amount over the day, and not at the rate of its midnight", as
   );
 });
 
-it('lists imported metrics within a scope, and says what ignores them', async () => {
+it('lists imported metrics within a scope, and says what ignores them [full]', async () => {
   await output(`store import ${fileOf('attic.csv', `time,temperature\n${hour(0)},6\n`)}`);
   const view = { device: 'attic', metric: 'temperature', unit: '°C', imported: true };
   expect((await output('metric list'))[0]).toContainEqual(expect.objectContaining(view));

@@ -3,6 +3,7 @@ import { connect } from '../../../server/served-node.ts';
 import { eventually } from '../../../support/eventually.ts';
 import { startSite, TestNode } from '../../../support/in-process/index.ts';
 import { lattice } from '../../../support/mesh.ts';
+import { firstOf } from '../../../support/tier.ts';
 import { modelOf } from './model.ts';
 
 type Series = { tags: { device: string }; values: [string, number | null][] };
@@ -17,10 +18,12 @@ async function query({ endpoints }: TestNode, q: string, { username: u, password
 }
 
 // Each case starts on the Thursday before the clocks change, and includes the start of a month.
-it.each([
-  [1, 'Europe/Berlin', '2054-03-26T00:00+01:00'],
-  [2, 'America/New_York', '2054-10-29T00:00-04:00'],
-])('agrees with the bill of seed %i in %s', { timeout: 180_000 }, async (seed, timeZone, start) => {
+it.each(
+  firstOf([
+    [1, 'Europe/Berlin', '2054-03-26T00:00+01:00'],
+    [2, 'America/New_York', '2054-10-29T00:00-04:00'],
+  ]),
+)('agrees with the bill of seed %i in %s', { timeout: 180_000 }, async (seed, timeZone, start) => {
   const { dates, prices, readings, costs } = modelOf(seed, timeZone, start);
   const settings = { gateway: { uplink: { intervalMs: 2_000 } } };
   const { node: farm, clock } = await startSite({ at: `${dates[8]}T12:00Z`, settings });

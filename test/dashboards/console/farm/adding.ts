@@ -74,7 +74,7 @@ export default (farm: Farm): void => {
   });
 
   describe('adding', () => {
-    it('adds a plug by its label, and offers it as a replacement', async () => {
+    it('adds a plug by its label, and offers it as a replacement [full]', async () => {
       const page = await farm.open('/devices/-/new', { width: 360 });
       await press(page, 'Plug');
       await field(page, 'Firmware').selectOption('Tasmota');
@@ -98,7 +98,7 @@ export default (farm: Farm): void => {
       await farm.check(old, 'replacement');
     });
 
-    it('previews, adds and removes a web address, and hides its key', async () => {
+    it('previews, adds and removes a web address, and hides its key [full]', async () => {
       let key = 'sesame';
       const server = createServer(({ headers }, response) =>
         response.writeHead(headers['x-key'] === key ? 200 : 401).end('{"power":1500}'),
@@ -121,7 +121,7 @@ export default (farm: Farm): void => {
       });
     });
 
-    it('asks about an ambiguous file, and stores it only after its preview', async () => {
+    it('asks about an ambiguous file, and stores it only after its preview [full]', async () => {
       const all = { device: ['old-logger'] };
       const stored = async () =>
         (await farm.call(EDITS.delete, { body: { ...all, dryRun: true } })).matches[0]?.count ?? 0;

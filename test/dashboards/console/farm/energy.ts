@@ -102,7 +102,7 @@ export default (farm: Farm): void => {
       await chart.getByText('No cost, as this period has no price.').waitFor();
     });
 
-    it("draws each role's bars within their day", async () => {
+    it("draws each role's bars within their day [full]", async () => {
       const roles = { roof: 'solar', out: 'export', fill: 'charge', drain: 'discharge' };
       await addMeters({ roof: 12, out: 6, fill: 6, drain: 6 });
       for (const [device, role] of Object.entries(roles)) await must(`meter set ${device}:energy ${role}`);
@@ -116,7 +116,7 @@ export default (farm: Farm): void => {
       await farm.check(page, 'energy-battery');
     });
 
-    it('shows water and gas in their own units', async () => {
+    it('shows water and gas in their own units [full]', async () => {
       const totalsAt = (hour: number) => ({ well: 90 + 100 * hour, drip: 90 + 25 * hour, boiler: 90 + hour / 4 });
       await addMeters({}, 'shed');
       await farm.write(
@@ -149,7 +149,7 @@ export default (farm: Farm): void => {
       await farm.check(page, 'energy-water-gas');
     });
 
-    it('lists the meters of plain JSON, and asks for a unit with the role', async () => {
+    it('lists the meters of plain JSON, and asks for a unit with the role [full]', async () => {
       await addMeters({}, 'cellar');
       await farm.report('cellar', { energy_import_t1: 900, water: 50, gas: 70, power: 400, tariff: 1 });
       onTestFinished(() => must('device remove cellar --yes'));
@@ -174,7 +174,7 @@ export default (farm: Farm): void => {
       await page.getByText('taken out on 2026-05-14').waitFor();
     });
 
-    it('refuses a cycle, follows a rename, and hides meters from a scoped user', async () => {
+    it('refuses a cycle, follows a rename, and hides meters from a scoped user [full]', async () => {
       await addMeters({ yard: 48 }, 'court');
       await must('meter set yard:energy consumer');
       await must('meter set meter:energy consumer --parent yard:energy');

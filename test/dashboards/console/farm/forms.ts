@@ -28,7 +28,7 @@ export default (farm: Farm): void => {
       for (const params of await rules()) await farm.call(AUTOMATIONS.remove, { params });
     });
 
-    it('water twice a day by the advice of the form and of the command', async () => {
+    it('water twice a day by the advice of the form and of the command [full]', async () => {
       const add = (line: string) => farm.run(...`automation add ${line} --switch valve`.split(' '));
       const twice = [
         { cron: '0 6 * * *', durationMs: 600_000, moreRuns: [{ cron: '30 18 * * *', durationMs: 300_000 }] },

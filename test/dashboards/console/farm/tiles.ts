@@ -86,7 +86,7 @@ export default (farm: Farm): void => {
       expect(y + height).toBeLessThan(730);
     });
 
-    it('shows an override and a firing alert on a wall only while they last', async () => {
+    it('shows an override and a firing alert on a wall only while they last [full]', async () => {
       const params = await farm.call(BOARDS.add, { body: { name: 'Door' } });
       onTestFinished(async () => {
         await farm.call(BOARDS.remove, { params });

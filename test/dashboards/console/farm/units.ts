@@ -40,7 +40,7 @@ export default (farm: Farm): void => {
       await shows(await farm.open('/devices/cold-room?range=90d'), CHART, /4\.0 °C.*max 9\.5 °C/s);
     });
 
-    it('takes an offset as a difference, limits as temperatures, and leaves the rest alone', async () => {
+    it('takes an offset as a difference, limits as temperatures, and leaves the rest alone [full]', async () => {
       const set = (body: object) => farm.call(METRIC_SETTINGS.set, { params, body: { metric: 'probe', ...body } });
       for (const [metric, formula] of [
         ['probe', 'temperature'],

@@ -11,7 +11,7 @@ import { type EtcdServer, startEtcd } from './etcd-server.ts';
 
 describeWithPeers('with etcd', ['etcd'], () => {
   coordinatorContract('etcd driver, etcd', etcdCluster);
-  recipesContract('etcd driver, etcd', etcdCluster);
+  recipesContract('etcd driver, etcd [full]', etcdCluster);
 });
 
 describeWithPeers('with etcd and its snapshots', ['etcd', 'etcdctl'], () => {

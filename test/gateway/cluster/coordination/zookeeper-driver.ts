@@ -94,7 +94,7 @@ export function zooKeeperDriverTests(ensemble: () => Ensemble): void {
     return { proxy, endpoints: [new URL(proxy.url).host] };
   }
 
-  describe('ZooKeeper driver', () => {
+  describe('ZooKeeper driver [full]', () => {
     test('applies a write once although its response is lost, and leaves a member that has gone silent', async () => {
       const { open } = site();
       const { proxy, endpoints } = await proxied();

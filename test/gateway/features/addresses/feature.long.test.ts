@@ -74,7 +74,7 @@ it('reports the devices that have not followed a site that moved while it was of
   await eventually(() => expect(phone.states).toEqual(['firing', 'resolved']));
 });
 
-it('prints the old address in a restore, and reports the devices until the site has it again', async () => {
+it('prints the old address in a restore, and reports the devices until the site has it again [full]', async () => {
   const { node, nodes, clock } = await startSite({ args: ['--listen', OLD] });
   const [file, restored] = [join(node.dataDir, 'site.backup'), await TestNode.prepare()];
   nodes.push(restored);

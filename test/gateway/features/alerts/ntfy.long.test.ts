@@ -35,7 +35,7 @@ describeWithNtfy('alerts through ntfy', () => {
     await expect(node.cli('alert test thaw')).rejects.toThrow('check the login');
   });
 
-  it('links to the local console, and rations reminders over topics and a restart', async () => {
+  it('links to the local console, and rations reminders over topics and a restart [full]', async () => {
     const ntfy = await startNtfy();
     const { node, clock } = await startSite({ args: ['--listen', '0.0.0.0', '--advertise', '127.0.0.9'] });
     const topics = ['ann', 'bob', 'cat', 'dan'];

@@ -1,6 +1,7 @@
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { InboxWriter } from '../../../../gateway/features/alerts/evaluation/inbox-writer.ts';
 import { startSite } from '../../../support/in-process/index.ts';
+import { firstOf } from '../../../support/tier.ts';
 import { WebhookReceiver } from '../../../support/webhook.ts';
 import { failReplaceEvents } from '../edits/failing-events.ts';
 
@@ -36,10 +37,12 @@ async function siteWithRules(count = 1) {
   return { node, nodes, clock, pass, firing };
 }
 
-it.each([
-  ['old', 'freezer'],
-  ['new', 'next'],
-])(
+it.each(
+  firstOf([
+    ['old', 'freezer'],
+    ['new', 'next'],
+  ]),
+)(
   'reports the rules that lose a metric in a merge that keeps the %s name, until it is back',
   async (keep, name) => {
     const { node, pass, firing } = await siteWithRules();
@@ -65,7 +68,7 @@ it.each([
 );
 
 it.each(['old', 'new'])(
-  'goes on reporting when a second replacement lacks the metric too (%s name)',
+  'goes on reporting when a second replacement lacks the metric too (%s name) [full]',
   async (keep) => {
     const { node, pass, firing } = await siteWithRules();
     let name = 'freezer';
@@ -90,7 +93,7 @@ it.each([
   ['old', 'freezer'],
   ['new', 'next'],
 ])(
-  'reports a formula that has lost its input, and later the silence of the new sensor (%s name)',
+  'reports a formula that has lost its input, and later the silence of the new sensor (%s name) [full]',
   async (keep, name) => {
     const { node, pass, firing } = await siteWithRules();
     await node.cli('metric add freezer margin --formula 5-temperature');
@@ -108,7 +111,7 @@ it.each([
   300_000,
 );
 
-it('reports a successor that has never reported, until it is removed', async () => {
+it('reports a successor that has never reported, until it is removed [full]', async () => {
   const { node, pass, firing } = await siteWithRules();
   await node.cli('device add next');
   await node.cli('device merge freezer next --keep old --yes');
@@ -119,7 +122,7 @@ it('reports a successor that has never reported, until it is removed', async () 
   expect(await firing()).toEqual([]);
 }, 300_000);
 
-it("reports nothing for a sensor without a battery, which gets the old one's formulas with its next reading", async () => {
+it("reports nothing for a sensor without a battery, which gets the old one's formulas with its next reading [full]", async () => {
   const { node, pass } = await siteWithRules();
   await node.cli('metric add freezer margin --formula 5-temperature');
   await node.cli('alert add margin --when margin<0');
@@ -130,11 +133,13 @@ it("reports nothing for a sensor without a battery, which gets the old one's for
   expect(await node.cli('alert history')).not.toContain('new sensor');
 }, 300_000);
 
-it.each([
-  ['old', 'freezer', 1],
-  ['new', 'next', 1],
-  ['old', 'freezer', 3],
-])(
+it.each(
+  firstOf([
+    ['old', 'freezer', 1],
+    ['new', 'next', 1],
+    ['old', 'freezer', 3],
+  ]),
+)(
   'reports a lost metric although the node stops during the merge (%s name, %s, %i nodes)',
   async (keep, name, count) => {
     const { node, nodes, pass, firing } = await siteWithRules(count);
@@ -166,7 +171,7 @@ it('commits the alerts of a move and of a rule edit with that change, not from a
   );
 }, 300_000);
 
-it("reports a successor whose own location takes it out of the old sensor's rule, until it is moved there", async () => {
+it("reports a successor whose own location takes it out of the old sensor's rule, until it is moved there [full]", async () => {
   const { node, pass, firing } = await siteWithRules();
   await pass(1, { next: OLD });
   await node.cli('device set next --location Workshop');
@@ -185,7 +190,7 @@ it("reports a successor whose own location takes it out of the old sensor's rule
   expect(await firing()).toEqual([]);
 }, 300_000);
 
-it('reports a lost metric on a disk that fills before the rules have followed, until a rule selects other devices', async () => {
+it('reports a lost metric on a disk that fills before the rules have followed, until a rule selects other devices [full]', async () => {
   const { node, clock, pass, firing } = await siteWithRules();
   const next = { probe: 1, humidity: 50 };
   await pass(1, { next });
@@ -205,7 +210,7 @@ it('reports a lost metric on a disk that fills before the rules have followed, u
   expect(await firing()).toEqual(expected.filter((line) => !line.startsWith('located')));
 }, 300_000);
 
-it('reports a metric that was lost while the sensor was in another location, and not a move that no longer matters', async () => {
+it('reports a metric that was lost while the sensor was in another location, and not a move that no longer matters [full]', async () => {
   const { node, pass, firing } = await siteWithRules();
   const located = async () => (await firing()).filter((line: string) => line.startsWith('located'));
   await node.cli('alert add located-either --location Kitchen --when', 'temperature > 5 or humidity > 90');
@@ -223,10 +228,12 @@ it('reports a metric that was lost while the sensor was in another location, and
   expect(await located()).toEqual([]);
 }, 300_000);
 
-it.each([
-  ['old', 'freezer', ['bench', 'plain']],
-  ['new', 'next', ['once', 'plain']],
-])('keeps silences through a merge that keeps the %s name', async (keep, name, loud) => {
+it.each(
+  firstOf([
+    ['old', 'freezer', ['bench', 'plain']],
+    ['new', 'next', ['once', 'plain']],
+  ]),
+)('keeps silences through a merge that keeps the %s name', async (keep, name, loud) => {
   const { node, clock } = await startSite({ at: '2054-01-10T02:00Z' });
   const phone = await WebhookReceiver.start();
   onTestFinished(() => phone.stop());

@@ -3,13 +3,16 @@ import { connectToBroker } from '../../../../cli/clients/mqtt.ts';
 import { eventually } from '../../../support/eventually.ts';
 import { startSite } from '../../../support/in-process/index.ts';
 import { TasmotaPlug } from '../../../support/tasmota-plug.ts';
+import { firstOf } from '../../../support/tier.ts';
 import { failReplaceEvents } from '../edits/failing-events.ts';
 
-it.each([
-  ['old', false],
-  ['new', false],
-  ['old', true],
-])(
+it.each(
+  firstOf([
+    ['old', false],
+    ['new', false],
+    ['old', true],
+  ]),
+)(
   'a merge that keeps the %s name ends the manual on of the replaced plug alone (first attempt fails: %s)',
   async (keep, fails) => {
     const { node, clock } = await startSite();

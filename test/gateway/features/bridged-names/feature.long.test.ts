@@ -3,6 +3,7 @@ import { basicAuthHeader } from '../../../../core/auth/index.ts';
 import { accountWriter } from '../../../broker/support/accounts.ts';
 import { connect, credentials, OPERATOR, startBroker } from '../../../broker/support/harness.ts';
 import { eventually } from '../../../support/eventually.ts';
+import { firstOf } from '../../../support/tier.ts';
 import { OPERATOR as ADMIN, gatewayAt } from '../../lone-gateway.ts';
 
 const ROOM = 'mesh/v1/home/cold-room';
@@ -26,11 +27,13 @@ const FIRMWARE: [topic: string, device: string, payload: (value: number) => obje
   ['rtl_433/pi/events', 'Nexus-TH.7', (temperature_C) => ({ model: 'Nexus-TH', id: 7, temperature_C })],
 ];
 
-it.each([
-  ['in', 5, 'shop'],
-  ['out', 5, OPERATOR.username],
-  ['out', 4, OPERATOR.username],
-])('keeps the devices of a bridge (%s, MQTT level %i) apart from local ones', async (direction, version, prefix) => {
+it.each(
+  firstOf([
+    ['in', 5, 'shop'],
+    ['out', 5, OPERATOR.username],
+    ['out', 4, OPERATOR.username],
+  ]),
+)('keeps the devices of a bridge (%s, MQTT level %i) apart from local ones', async (direction, version, prefix) => {
   const first = await startBroker();
   const second = await startBroker(bridge(first.port, direction, version));
   const [farm, shop] = direction === 'in' ? [second, first] : [first, second];

@@ -247,7 +247,7 @@ describe(`consumption in a store that records its changes (seed ${SEED})`, () =>
     await site.check('resumed');
   });
 
-  it('equals a computation from scratch after late readings, glitches, edits, changed kinds and kills', async () => {
+  it('equals a computation from scratch after late readings, glitches, edits, changed kinds and kills [full]', async () => {
     const [server, random] = [await restartable(), seededRandom(`${SEED} follow`)];
     const site = await siteOn(server, LOGIN, 'UTC');
     const meters = KINDS.map((kind) => ({ kind, readings: meterOf(kind, random.below(1e6), DAYS).readings }));

@@ -240,7 +240,7 @@ describeWithPeers(`stored consumption in InfluxDB (seed ${SEED})`, ['influxd'], 
   });
 });
 
-describeWithPeers(`stored consumption in VictoriaMetrics (seed ${SEED})`, ['victoria-metrics'], () => {
+describeWithPeers(`stored consumption in VictoriaMetrics (seed ${SEED}) [full]`, ['victoria-metrics'], () => {
   it.each(['1ms', '0s'])(
     'equals `data consumption` after each change, with a deduplication of %s',
     async (interval) => {

@@ -45,7 +45,7 @@ it("prices a day's amount over the day in Grafana, and on the page of that day",
   for (const day of days) await expectGrafanaCost(node, `time = '2054-03-0${day}'`, 4 * day);
 });
 
-it("gives a hub's Grafana the bill of a supply whose meters have their own prices", async () => {
+it("gives a hub's Grafana the bill of a supply whose meters have their own prices [full]", async () => {
   const settings = { gateway: { timeZone: 'UTC', uplink: { intervalMs: 2_000 } } };
   const { node, clock } = await startSite({ at: '2054-03-05T12:00Z', settings });
   const hub = await TestNode.prepare();

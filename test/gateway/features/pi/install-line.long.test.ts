@@ -53,7 +53,7 @@ describeWithPeers('an install line', ['curl'], () => {
       expect(() => pi.read('var/lib/lattice/buffer')).toThrow('ENOENT');
     });
 
-    it('says why it installs nothing, and stays valid', async () => {
+    it('says why it installs nothing, and stays valid [full]', async () => {
       const line = await lineFor('barn --sensors bme280');
       const faults: [reason: string, files: Record<string, string>, line?: string][] = [
         ['does not match pinned', {}, line.replace(/sha256\/\/[^=]*/, `sha256//${'A'.repeat(43)}`)],
@@ -78,7 +78,7 @@ describeWithPeers('an install line', ['curl'], () => {
       expect(await fakePi().paste(line)).toContain('Installed');
     });
 
-    it("takes the official Node.js if the site's does not run, or a copy of it without the Internet", async () => {
+    it("takes the official Node.js if the site's does not run, or a copy of it without the Internet [full]", async () => {
       const pi = fakePi();
       pi.write(`${RELEASE}/bin/node`, '#!/bin/sh\n# official\n');
       pi.write(ARCHIVE, '');
@@ -139,7 +139,7 @@ describeWithPeers('an install line', ['curl'], () => {
     });
   });
 
-  it('is redeemed once, when two nodes get it at the same time', async () => {
+  it('is redeemed once, when two nodes get it at the same time [full]', async () => {
     const { nodes } = await startSite({ nodes: 2 });
     node = nodes[0]!;
     const [pi, path] = [fakePi(), /\/pi\/race\/\S+/.exec(await lineFor('race'))?.[0]];

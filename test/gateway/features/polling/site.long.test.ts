@@ -183,7 +183,7 @@ describeWithPeers('polled devices on two nodes', MODBUS_PEERS, () => {
     });
   });
 
-  it('are polled again after a restart without a quorum', async () => {
+  it('are polled again after a restart without a quorum [full]', async () => {
     await second.interrupt();
     await server.set({ 1: { input: { 0: float32(4) } } });
     await second.up();

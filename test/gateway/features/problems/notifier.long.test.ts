@@ -76,7 +76,7 @@ describeWithNtfy("the site's contact", () => {
     await node.cli('alert contact remove owner');
   });
 
-  it('hears of a rule without data, unless the rule has told it', async () => {
+  it('hears of a rule without data, unless the rule has told it [full]', async () => {
     const { node, ntfy, pass, text } = await ownedSite();
     await node.cli('alert add own --contact owner --when', 'temperature > -15');
     await node.cli(`alert add staff --format ntfy --webhook ${ntfy.url('staff')} --when`, 'temperature > -15');
@@ -88,7 +88,7 @@ describeWithNtfy("the site's contact", () => {
     expect(await text()).toMatch(/^The alert rule staff has no data from freezer\.[^\n]+$/);
   });
 
-  it("hears of a rule's second dead sensor, and of no end during a silence", async () => {
+  it("hears of a rule's second dead sensor, and of no end during a silence [full]", async () => {
     const { node, pass, text, unread } = await ownedSite();
     await node.cli('alert add thaw --when', 'temperature > -15');
     for (const device of ['spare', 'freezer']) {
@@ -149,27 +149,23 @@ describeWithNtfy("the site's contact", () => {
     expect(await text()).toMatch(/^Resolved: Readings/);
   });
 
-  it.runIf(IS_FULL)(
-    'hears nothing of a rolling restart, and of a lost node only from its rule (needs test:full)',
-    async () => {
-      const { site, node, ntfy, pass, unread } = await ownedSite(3);
-      for (const each of site.nodes) {
-        await each.interrupt();
-        await pass(2.5);
-        await each.up();
-        await pass(0.5);
-      }
-      await node.cli(`alert add nodes --format ntfy --webhook ${ntfy.url()} --when`, 'node down');
-      await node.interrupt();
-      await pass(8);
-      await node.up();
-      await pass(4);
-      expect((await unread()).map(({ title }) => title?.split(' (')[0])).toEqual(['Alarm: nodes', 'Over: nodes']);
-    },
-    400_000,
-  );
+  it('hears nothing of a rolling restart, and of a lost node only from its rule (needs test:full) [full]', async () => {
+    const { site, node, ntfy, pass, unread } = await ownedSite(3);
+    for (const each of site.nodes) {
+      await each.interrupt();
+      await pass(2.5);
+      await each.up();
+      await pass(0.5);
+    }
+    await node.cli(`alert add nodes --format ntfy --webhook ${ntfy.url()} --when`, 'node down');
+    await node.interrupt();
+    await pass(8);
+    await node.up();
+    await pass(4);
+    expect((await unread()).map(({ title }) => title?.split(' (')[0])).toEqual(['Alarm: nodes', 'Over: nodes']);
+  }, 400_000);
 
-  it("hears of another node's problem once, and of a lost leader without a quorum", async () => {
+  it("hears of another node's problem once, and of a lost leader without a quorum [full]", async () => {
     const { site, node, text } = await ownedSite(2);
     const second = site.nodes[1] as TestNode;
     await recordDamage(join(second.dataDir, 'gateway-2'), { code: 'DATA_DAMAGED', file: 'x', lost: 'A note.' });

@@ -182,7 +182,7 @@ async function withAlarm(nodes = 1) {
   return all;
 }
 
-it('keeps a month through a raised limit, 5,000 alerts and a restore', async () => {
+it('keeps a month through a raised limit, 5,000 alerts and a restore [full]', async () => {
   const { node, service, pass, until, record, flood, trimmed, endMonth } = await withAlarm();
   await node.cli('alert add secret --device room --when', 'temperature > 30 or temperature@safe > 1');
   await endMonth();
@@ -218,7 +218,7 @@ it('keeps a month through a raised limit, 5,000 alerts and a restore', async () 
   await until(async () => expect(await record('room')).toEqual(before));
 }, 240_000);
 
-it('keeps the events that 0.4.0 dropped, after their raw points are gone and the sensor is replaced', async () => {
+it('keeps the events that 0.4.0 dropped, after their raw points are gone and the sensor is replaced [full]', async () => {
   const { node, site, publish, until, record, edit, flood, trimmed, endMonth } = await withAlarm();
   await endMonth();
   const old = vi.spyOn(EventArchive.prototype, 'save').mockResolvedValue(put(ARCHIVE_KEY, { sequence: 500, atMs: 0 }));
@@ -290,24 +290,18 @@ it('says what it cannot check: before a rule, across a restore, and before a cha
   expect(reportHtml(converted)).toContain('the unit was changed');
 }, 240_000);
 
-it.runIf(IS_FULL)(
-  'keeps archived events when the leader is lost, and hides them from scoped queries',
-  async () => {
-    const { node, all, site, until, record, flood, trimmed } = await withAlarm(3);
-    const before = (await record('room')).alerts;
-    await flood(1_100);
-    await trimmed();
-    const { username, password } = await node.json('user add clerk --device room');
-    const query = 'SELECT event FROM "1h".lattice_alert_log';
-    await until(() =>
-      expect(queryStore({ ...node.endpoints, username, password }, query)).rejects.toThrow('only these'),
-    );
-    const leader = site();
-    await all.find(({ dataDir }) => leader.config.dataDir.startsWith(dataDir))!.interrupt();
-    await until(() => expect(site() === leader).toBe(false));
-    await flood(1_100);
-    await trimmed();
-    await until(async () => expect((await record('room')).alerts).toEqual(before));
-  },
-  240_000,
-);
+it('keeps archived events when the leader is lost, and hides them from scoped queries [full]', async () => {
+  const { node, all, site, until, record, flood, trimmed } = await withAlarm(3);
+  const before = (await record('room')).alerts;
+  await flood(1_100);
+  await trimmed();
+  const { username, password } = await node.json('user add clerk --device room');
+  const query = 'SELECT event FROM "1h".lattice_alert_log';
+  await until(() => expect(queryStore({ ...node.endpoints, username, password }, query)).rejects.toThrow('only these'));
+  const leader = site();
+  await all.find(({ dataDir }) => leader.config.dataDir.startsWith(dataDir))!.interrupt();
+  await until(() => expect(site() === leader).toBe(false));
+  await flood(1_100);
+  await trimmed();
+  await until(async () => expect((await record('room')).alerts).toEqual(before));
+}, 240_000);

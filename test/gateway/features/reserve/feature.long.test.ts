@@ -5,7 +5,7 @@ import { startSite } from '../../../support/in-process/index.ts';
 
 const MIB = 1024 * 1024;
 
-it("releases only the missing part of every node's reserve", async () => {
+it("releases only the missing part of every node's reserve [full]", async () => {
   const { node, nodes } = await startSite({ nodes: 2 });
   const files = nodes
     .flatMap(({ dataDir }) => globSync(join(dataDir, 'store*/chunks')))

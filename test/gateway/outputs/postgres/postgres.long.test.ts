@@ -219,7 +219,7 @@ describeWithPeers('the PostgreSQL copy', [POSTGRES], () => {
     },
   );
 
-  test('on `lattice serve`, every reading is there once after a wrong password and a SIGKILL under load', async () => {
+  test('on `lattice serve`, every reading is there once after a wrong password and a SIGKILL under load [full]', async () => {
     const node = await TestNode.prepare();
     onTestFinished(() => node.destroy());
     const history = join(node.dataDir, 'history.csv');

@@ -69,7 +69,7 @@ describeWithPeers('what VictoriaMetrics would drop or alter', ['victoria-metrics
     expect(store.volatility?.warnings()).toEqual([]);
   });
 
-  it('stays a dead letter if a replay would replace the sample that it collided with', async () => {
+  it('stays a dead letter if a replay would replace the sample that it collided with [full]', async () => {
     const [first, second, later] = [1, 2, 3].map((w) => reading('replayed', { w }, nowMs + Math.floor(w / 3), w));
     const reason = (await store.write([first!, second!, later!])).rejected[0]!.reason;
     const record = { type: 'reading', reading: (second as ReadingPoint).reading };

@@ -111,7 +111,7 @@ describeWithPeers('a node that boots with a wrong clock, which is then corrected
     });
   });
 
-  it('in 1970, with retention: loses none, although it is killed right after the correction', SLOW, async () => {
+  it('in 1970, with retention: loses none, although it is killed right after the correction [full]', SLOW, async () => {
     node.configure({ gateway: { retention: { readingsDays: 30 } } });
     const offsetMs = offsetTo1970Ms();
     await boot(offsetMs);
@@ -130,7 +130,7 @@ describeWithPeers('a node that boots with a wrong clock, which is then corrected
     await allAtTrueTime();
   });
 
-  it('a year ahead, with retention: keeps the history, and moves the readings of a shim too', SLOW, async () => {
+  it('a year ahead, with retention: keeps the history, and moves the readings of a shim too [full]', SLOW, async () => {
     await boot(YEAR_MS);
     const stops = await Promise.all([devices.publish(node, node.broker(0)), devices.runShim(node, 'other-shim')]);
     await storedAt(YEAR_MS, 'plain', 'numbered', 'other-shim');

@@ -88,7 +88,7 @@ it('reports a hole in the backup and the losses of a renamed device, but no decl
   await reports(10, 4);
 });
 
-describeWithPeers('with an external store', ['influxd', 'victoria-metrics'], () => {
+describeWithPeers('with an external store [full]', ['influxd', 'victoria-metrics'], () => {
   it.for([
     ['InfluxDB', startInfluxd],
     ['VictoriaMetrics', startCrashableVictoria],

@@ -114,7 +114,7 @@ describeWithNtfy('a vanished snapshot', () => {
   });
 });
 
-it('holds the last snapshot before a restore of an older one, or before a rollback of the disk', async () => {
+it('holds the last snapshot before a restore of an older one, or before a rollback of the disk [full]', async () => {
   const { node, folder, backUp, numbers } = await siteAndFolder();
   const image = join(await scratchFolder(), 'image');
   const replace = async (fill: () => unknown, aside = `${image}-old`): Promise<void> => {
@@ -154,7 +154,7 @@ it('holds the last snapshot before a loss that was accepted between two runs', a
   expect(await numbers()).toEqual([3, 1]);
 });
 
-describeWithPeers('an outdated sheet', ['rclone'], () => {
+describeWithPeers('an outdated sheet [full]', ['rclone'], () => {
   describeWithNtfy('after a new key', () => {
     it("reaches the site's contact, and fails no backup command", async () => {
       const [ntfy, { login }, { argv }] = [await startNtfy(), await startR2Mock(), process];
@@ -176,7 +176,7 @@ describeWithPeers('an outdated sheet', ['rclone'], () => {
   });
 });
 
-describeWithPeers('a bucket that refuses version ids', ['rclone'], () => {
+describeWithPeers('a bucket that refuses version ids [full]', ['rclone'], () => {
   it('takes snapshots, and an old sheet points to the newer folder', { timeout: 300_000 }, async () => {
     const { login, objects, state } = await startR2Mock();
     const node = Object.assign(await TestMesh.prepare(), { command: 'serve' });

@@ -7,6 +7,7 @@ import type { DeviceEntry } from '../../../../gateway/devices/registry/index.ts'
 import { sensorPoints, sensorsOf } from '../../../../gateway/features/sensor-list/index.ts';
 import { EmbeddedStoreClient } from '../../../../gateway/outputs/embedded-client/store.ts';
 import { TestClock } from '../../../support/in-process/index.ts';
+import { firstOf } from '../../../support/tier.ts';
 import { startGroup } from '../../group/stores.ts';
 import { ask, PASSWORD, sendLines, startEmbedded, USERNAME } from '../../servers.ts';
 
@@ -18,7 +19,7 @@ const LABEL = `Tom's "$room", a/b`;
 beforeAll(() => void TestClock.install(NOW_MS));
 afterAll(() => TestClock.current?.uninstall());
 
-describe.each([1, 3])('on %i stores', (count) => {
+describe.each(firstOf([1, 3]))('on %i stores', (count) => {
   const random = seededRandom(Number(process.env['SEED'] ?? count));
   const below = (limit: number): number => Math.floor(random.next() * limit);
   const pick = <T>(...all: T[]): T => all[below(all.length)] as T;

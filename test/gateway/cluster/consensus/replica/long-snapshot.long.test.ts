@@ -47,6 +47,6 @@ test.each([10, 600, 2_000])(
   },
 );
 
-test('the same with large committed data', () => {
+test('the same with large committed data [full]', () => {
   expect(comesBack(1_500, 5, { trailingEntries: 1_000, textBytes: 256 * 1024 })).toEqual(CAUGHT_UP);
 });

@@ -116,7 +116,7 @@ test('a transient block read error loses no acknowledged data', async () => {
   expect(await open()).toBe(second);
 });
 
-test('a checkpoint and a batch do not share a write, of which a power cut could leave only the second half', async () => {
+test('a checkpoint and a batch do not share a write, of which a power cut could leave only the second half [full]', async () => {
   const large = 'x'.repeat(1_000_000);
   for (let turns = 0; turns < 40; turns++) {
     const fs = new PowerCutFs();

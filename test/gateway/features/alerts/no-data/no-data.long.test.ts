@@ -195,7 +195,7 @@ it("does not count a clock step, or the site's downtime, as silence", async () =
 });
 
 it.each([{ when: WARM }, { when: 'silent', forMs: 90 * S }])(
-  'gives 8,000 devices four minutes to reconnect after a start, for the rule %j',
+  'gives 8,000 devices four minutes to reconnect after a start, for the rule %j [full]',
   async (rule) => {
     const fleet = Array.from({ length: 8_000 }, (_, number) => `d${number}`);
     const send = (devices) => {

@@ -20,7 +20,6 @@ import { PASSWORD, startEmbedded, startInfluxd, startVictoriaMetrics, USERNAME }
 import { eventually } from '../../../../support/eventually.ts';
 import { startHub } from '../../../../support/hub.ts';
 import { describeWithPeers } from '../../../../support/peers.ts';
-import { IS_FULL } from '../../../../support/tier.ts';
 import { linesOf, reading, START_MS } from '../history/pair.ts';
 
 const POINTS = [
@@ -142,7 +141,7 @@ describe('on the embedded store', () => {
     await undoesRollups(hub);
   });
 
-  it.runIf(IS_FULL)('does so in a group', async () => {
+  it('does so in a group [full]', async () => {
     const { urls, stop } = await startGroup(3);
     const group = { members: urls.map((url, at) => ({ name: `s${at + 1}`, url })), copies: 2 };
     const hub = await hubOn({ url: urls[0] as string, stop }, { group });
@@ -194,7 +193,7 @@ describe('on the embedded store', () => {
   });
 });
 
-describeWithPeers('on InfluxDB', ['influxd'], () => {
+describeWithPeers('on InfluxDB [full]', ['influxd'], () => {
   it('undoes every kind of removal, and keeps the result', async () => {
     const hub = await hubOn(await startInfluxd(), { driver: 'influx' });
     await undoesEverything(hub);
@@ -203,7 +202,7 @@ describeWithPeers('on InfluxDB', ['influxd'], () => {
 });
 
 describeWithPeers('on VictoriaMetrics', ['victoria-metrics'], () => {
-  it.runIf(IS_FULL)('undoes every kind of removal, and keeps the result', { timeout: 240_000 }, async () => {
+  it('undoes every kind of removal, and keeps the result [full]', { timeout: 240_000 }, async () => {
     const server = await startVictoriaMetrics();
     // Forces VictoriaMetrics to flush often, so that the test need not wait for its periodic flush after each change to the data.
     const timer = setInterval(() => fetch(`${server.url}/internal/force_flush`).catch(() => {}), 300);

@@ -10,7 +10,7 @@ import { sweep } from '../../../../support/tier.ts';
 import { runModel } from './model.ts';
 import { Crash, type Engine, pairOf, reading, START_MS } from './pair.ts';
 
-it(`edits each member of a store group, seed ${SEED}`, async () => {
+it(`edits each member of a store group, seed ${SEED} [full]`, async () => {
   const [single, { urls, stop }] = await Promise.all([startEmbedded(), startGroup(3)]);
   onTestFinished(async () => void (await Promise.all([single.stop(), stop()])));
   const members = urls.map((url, at) => ({ name: `s${at + 1}`, url }));

@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { HOUR_MS } from '../../../../../core/time/units.ts';
 import { eventually } from '../../../../support/eventually.ts';
 import { lattice } from '../../../../support/mesh.ts';
-import { IS_FULL } from '../../../../support/tier.ts';
+import { firstOf } from '../../../../support/tier.ts';
 import { Estate, type Row, reachesState, rowsOf } from './estate.ts';
 
 /** A shop whose meter has used 235 kWh in 48 readings. */
@@ -16,7 +16,7 @@ async function withShop() {
   return { estate, shop, old, atHub };
 }
 
-it('lets a reinstalled site delete and rename only its own readings', async () => {
+it('lets a reinstalled site delete and rename only its own readings [full]', async () => {
   const { estate, shop, old, atHub } = await withShop();
   await shop.destroy();
   const fresh = await estate.invite(await estate.install(), 'shop', '--history');
@@ -63,7 +63,7 @@ it('refuses a copy, even if it starts first, and says so at both ends', async ()
   expect(await atHub()).toEqual(old);
 });
 
-it.each(['restored in place', 'restored at a new address', 'new'])('fills a hub that is %s', async (how) => {
+it.each(firstOf(['restored in place', 'restored at a new address', 'new']))('fills a hub that is %s', async (how) => {
   const { estate, shop, old, atHub } = await withShop();
   const backup = await estate.backUp(estate.hub);
   await estate.import(shop, [['boiler', old[0]![1] - 100 * HOUR_MS, 1]]);
@@ -78,7 +78,7 @@ it.each(['restored in place', 'restored at a new address', 'new'])('fills a hub 
 });
 
 it.each(['rename meter main', 'merge meter spare'])(
-  'counts a meter once if a restore loses `device %s`',
+  'counts a meter once if a restore loses `device %s` [full]',
   async (edit) => {
     const { estate, shop, old, atHub } = await withShop();
     await estate.publish(shop, 'spare', 335);
@@ -100,7 +100,7 @@ it.each(['rename meter main', 'merge meter spare'])(
   },
 );
 
-it('admits a joining node, and restores a site of two nodes as one', async () => {
+it('admits a joining node, and restores a site of two nodes as one [full]', async () => {
   const { estate, shop, old, atHub } = await withShop();
   const second = await estate.install('--join', (await shop.json('token create')).token);
   const nodes = async () => (await estate.detailOf('shop')).nodes.filter(({ isStale }) => !isStale);
@@ -140,7 +140,7 @@ it('takes an unused invitation for no installation, and refills only the earlier
   await eventually(async () => expect(await rowsOf(estate.hub, 'shop')).toEqual(sent));
 });
 
-it.runIf(IS_FULL)('tells a copy from the original at each node of a hub', async () => {
+it('tells a copy from the original at each node of a hub [full]', async () => {
   const { estate, shop, old, atHub } = await withShop();
   const first = estate.hub;
   for (const _ of [2, 3]) estate.hub = await estate.install('--join', (await first.json('token create')).token);

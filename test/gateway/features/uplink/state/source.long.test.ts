@@ -79,7 +79,7 @@ it('sends the settings of a device that has only history, without counting it as
   await shows({ site: { health: 'ok', devices: 0 }, devices: [] });
 });
 
-it("warns in the hub's exports until a backfill has ended", async () => {
+it("warns in the hub's exports until a backfill has ended [full]", async () => {
   const { hub, shop } = await start(200);
   const warns = (texts: unknown[]) =>
     eventually(async () => expect((await siteViewOf(hub.site, 'shop')).warnings).toEqual(texts));

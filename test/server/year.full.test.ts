@@ -8,7 +8,7 @@ import { connect } from './served-node.ts';
 
 /*
  * Simulates a shop's year on `lattice serve`. Its freezers report only once a day, since the run time grows with how often the test
- * advances the clock; test/gateway/features/alerts/year.long.test.ts covers faster sensors, with burst loss and shared outages.
+ * advances the clock; test/gateway/features/alerts/year.full.test.ts covers faster sensors, with burst loss and shared outages.
  * CI runs the first weeks on one node. `test:full` runs the whole year, on one node and on three.
  */
 
