@@ -12,15 +12,20 @@ const others = readdirSync(import.meta.dirname).filter(
   (name) => !OWN_PART.includes(name) && name !== 'server' && !name.includes('.'),
 );
 const vitest = (...folders: string[]): string[] => ['vitest', 'run', ...folders.map((folder) => `test/${folder}/`)];
+const HISTORY = 'clients see one broker on';
 const SITE_YEAR = 'a shop with 3 nodes';
 const PARTS: Record<string, string[]> = {
   ...Object.fromEntries(
     OWN_PART.flatMap((folder) =>
       HALVED.includes(folder)
-        ? [1, 2].map((half) => [`${folder}-${half}`, [...vitest(folder), `--shard=${half}/2`]])
+        ? [1, 2].map((half) => [
+            `${folder}-${half}`,
+            [...vitest(folder), '-t', `^(?!.*${HISTORY})`, `--shard=${half}/2`],
+          ])
         : [[folder, vitest(folder)]],
     ),
   ),
+  histories: [...vitest('integration/client-histories'), '-t', HISTORY],
   consensus: ['test/simulation/main.ts', '--part', 'consensus', '--seeds', '10000'],
   'year-faulty': ['vitest', 'run', 'test/server/year', '-t', `${SITE_YEAR}.*reports`],
   'year-healthy': ['vitest', 'run', 'test/server/year', '-t', `${SITE_YEAR}.*healthy`],

@@ -15,7 +15,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [broker, gateway-1, gateway-2, store, dashboards, integration-1, integration-2, simulation, docs, programs, cli, server, consensus, year-faulty, year-healthy, other]
+        part: [broker, gateway-1, gateway-2, store, dashboards, integration-1, integration-2, histories, simulation, docs, programs, cli, server, consensus, year-faulty, year-healthy, other]
     # The same setup as in ci.yml, which gives the reasons.
     container:
       image: node:20-bookworm

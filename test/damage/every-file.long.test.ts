@@ -150,6 +150,7 @@ it(
       (start) => IS_FULL || SOAK_SEEDS > 0 || process.env['LATTICE_DAMAGE_ONLY'] || isSampled(start),
     );
     expect(starts.length).toBeGreaterThan(0);
+    if (!process.env['LATTICE_DAMAGE_ONLY']) expect(starts.some(({ mayLose }) => mayLose)).toBe(true);
     const failures: string[] = [];
     for (const start of starts) {
       const failure = await run(start);

@@ -78,6 +78,7 @@ export type Peer = keyof typeof PEERS;
 
 /** Packages that only the `*.full.test.ts` files need. */
 export const FULL_PEERS: readonly Peer[] = [
+  '/usr/lib/libreoffice/program/libsclo.so',
   'firefox-esr',
   'WebKitWebDriver',
   'Xvfb',

@@ -1,7 +1,7 @@
 import { BaseSequencer, type TestSpecification } from 'vitest/node';
 
 const SLOW =
-  /\/test\/(integration|dashboards|package|cli|compatibility|damage|firmware-shim|docs)\/.*\.long\.test\.ts$/;
+  /\/test\/(integration|dashboards|package|cli|compatibility|damage|firmware-shim|docs)\/.*\.(long|full)\.test\.ts$/;
 
 /** Starts the folders with the slowest files first, so that a run does not end with one busy worker. Vitest goes by file size. */
 export class SlowFirst extends BaseSequencer {

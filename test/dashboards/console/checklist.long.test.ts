@@ -110,7 +110,7 @@ describeWithPeers("a new site's checklist and the recovery code", ['chromium', '
     await expect.poll(() => isShownTo(operator), POLL).toBe(true);
   }, 60_000);
 
-  it('ticks what commands did, and ends for good after the last step [full]', async () => {
+  it('ticks what commands did, and ends for good after the last step', async () => {
     await run('pub', 'mesh/v1/home/freezer/state', '{"temperature":-20}');
     await run('alert', 'add', 'unheard', '--when', 'temperature > 90');
     expect((await call('POST', '/settings/checklist', {})).body.done.alarm).toBe(false);
