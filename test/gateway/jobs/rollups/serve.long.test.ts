@@ -142,7 +142,7 @@ describe('retention under lattice serve', () => {
     ]);
   });
 
-  it('deletes nothing after a boot a year ahead [full]', async () => {
+  it('deletes nothing after a boot a year ahead', async () => {
     const recent = `SELECT count(temperature) FROM reading WHERE time > ${END_MS - 89 * DAY_MS}ms`;
     const before = await number(recent);
     await node.interrupt();
