@@ -7,8 +7,8 @@ import { createServer } from 'node:net';
 const SINGLE = { first: 12_000, end: 22_000 };
 const RANGES = { first: 22_000, end: 31_600, size: 64 };
 
-/** How many test files run at a time. Four keep two cores busy while tests wait for real processes; more would starve those. */
-export const WORKERS = 4;
+/** How many test files run at a time. A worker and its processes use about 0.4 cores, so five keep two busy; more would starve them. */
+export const WORKERS = 5;
 /** Vitest numbers its workers from 1. Each gets its own share of the ports. */
 const WORKER = Number(process.env['VITEST_POOL_ID'] ?? 0) % WORKERS;
 
