@@ -73,6 +73,13 @@ function reunionMs({ faults }: History, a: number, b: number, atMs: number): num
   return untilMs;
 }
 
+/** Whether the connection went to a node of three that could make no second copy, and so neither stored nor announced it. */
+function isCutOff(history: History, { node, openedMs }: Connection): boolean {
+  const others = history.retained.map((_, index) => index + 1).filter((other) => other !== node);
+  const isApart = (other: number): boolean => reunionMs(history, node, other, openedMs) > openedMs + RELINK_MS;
+  return history.ack === 'replicated' && others.length > 1 && others.every(isApart);
+}
+
 /** The connections of a client, also those that got no CONNACK, that went to another node than the one before. */
 function movesOf({ connections }: History, name: string): Connection[] {
   const own = connections.filter(({ client }) => client === name);
@@ -175,10 +182,10 @@ function* noRepeat(history: History): Generator<Finding> {
       const isLate = (receipt: Receipt): boolean =>
         receipt.topic === message.topic &&
         clients.includes(receipt.connection.client) &&
-        receipt.atMs > atMs &&
+        receipt.atMs > Math.max(atMs, again.atMs - IN_FLIGHT_MS) &&
         receipt.atMs < again.atMs &&
-        history.messages.some((each) => each.payload === receipt.payload && sentMs(each) < sentMs(message));
-      const isLatest = qos === 1 && history.receipts.some(isLate);
+        history.messages.some((each) => each.payload === receipt.payload && sentMs(each) < receipt.atMs - IN_FLIGHT_MS);
+      const isLatest = qos === 1 && history.receipts.some(isLate) && during(history, atMs, again.atMs).length > 0;
       yield {
         rule: `QoS ${qos} repeated`,
         clients,
@@ -187,7 +194,7 @@ function* noRepeat(history: History): Generator<Finding> {
         unless: {
           'the connection closed with the PUBACK in flight': isInFlight,
           'the node that delivered it failed before it recorded or passed on the acknowledgement': isUnrecorded,
-          'an older message on its topic arrived late': isLatest,
+          'it follows a late message on its topic': isLatest,
           'a stand-in gave it to one member, and the node that returned to another':
             history.ack === 'replicated' &&
             connection.client !== again.connection.client &&
@@ -312,6 +319,7 @@ function* noStaleWill(history: History): Generator<Finding> {
       text: `"${willPayload}" came after the client had connected again`,
       unless: {
         'the will was published in time, and delivered late': wasRunning && end !== 'disconnected' && faults.length > 0,
+        'the new node was cut off': isCutOff(history, next),
         "the will's node could not reach the client's new node": during(history, seen.atMs - RELINK_MS, seen.atMs).some(
           (fault) =>
             cuts(fault, node, next.node) ||
@@ -333,13 +341,7 @@ function* lastWord(history: History): Generator<Finding> {
       yield { ...finding, rule: 'offline', text: 'cannot connect' };
     if (last === undefined || will === undefined) continue;
     const ends = history.retained.map((each) => each[will.topic] ?? '');
-    const isAlone = history.retained.every(
-      (_, index) =>
-        index + 1 === last.node ||
-        reunionMs(history, last.node, index + 1, last.openedMs) > (last.closedMs ?? NEVER) + RELINK_MS,
-    );
-    if (isDead && history.ack === 'replicated' && history.retained.length > 2)
-      finding.unless = { 'a node that is cut off stores no will': isAlone };
+    if (isDead) finding.unless = { 'a node that is cut off stores no will': isCutOff(history, last) };
     if (isDead && !history.receipts.some(({ topic, payload }) => topic === will.topic && payload === last.willPayload))
       yield { ...finding, rule: 'missing will', text: 'died, and its will never arrived' };
     else if (will.retain && !ends.every((payload) => payload.startsWith(isDead ? 'offline' : 'online')))
