@@ -118,7 +118,7 @@ export class MovedSessions implements MoveStore {
         digests: [...session.incoming.values()].map((each) => movedDigest(each).toString('base64')),
         inflight: [...session.queue.inflight].flatMap(({ messageId }) => messageId ?? []),
         known: this.#hadHere(session).map((identity) => this.#global(identity, origin)),
-        removed: [...(session.move?.removed ?? [])],
+        removed: [...(session.removed ?? [])],
         adopted: Object.fromEntries(adopted.map(([source, until]) => [source || origin, until])),
         nowMs: this.#store.hlc.now(),
       };

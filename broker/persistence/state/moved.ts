@@ -75,7 +75,7 @@ export const sessionImageSchema = z.object({
   inflight: z.array(packetId).max(65_535),
   /** For a session that was still migrating: ids of delivered messages that a third broker may still hold. */
   known: z.array(z.string().min(1).max(16_384)).max(65_536),
-  /** See SessionMove and Session. */
+  /** See Session. */
   removed: z.array(z.tuple([topic, z.number()])).optional(),
   adopted: sequences.optional(),
   /** The exporting broker's hybrid clock. */

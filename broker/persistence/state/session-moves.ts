@@ -8,12 +8,12 @@ import type { Session, SessionMove } from './session.ts';
 
 /*
  * Merges the copies that several brokers have of one session. A session has a `move` from the moment that another copy may exist until every
- * other copy is deleted. Meanwhile it records what was queued and unsubscribed, so that no other copy can repeat or undo that.
+ * other copy is deleted. Meanwhile it records what was queued, so that no other copy can repeat that.
  */
 
 /** Limit on deduplication ids per migrating session. At the limit, the oldest quarter is forgotten, and may be delivered twice. */
 const KNOWN_MAX = 262_144;
-/** Limit on the removed filters that a migrating session remembers. */
+/** Limit on the removed filters that a session remembers. */
 const REMOVED_MAX = 1_024;
 
 /** Changes a session's subscriptions, and the broker's index of them. */
@@ -29,7 +29,7 @@ export function beginMove(
   record: BrokerRecord & { kind: 'moveBegin' },
   edits: SubscriptionEdits,
 ): void {
-  session.move ??= { from: new Set(), known: knownOf(session), reserved: new Set(), removed: new Map() };
+  session.move ??= { from: new Set(), known: knownOf(session), reserved: new Set() };
   const { move, queue, subscriptions, incoming } = session;
   const { removed = [], digests = [] } = record;
   move.from.add(record.from);
@@ -46,7 +46,7 @@ export function beginMove(
     if (own === undefined && !isLater) continue;
     const { sinceMs } = own?.qos ? own : theirs;
     edits.set({ ...(isLater || own === undefined ? theirs : own), sinceMs, from: latest(own?.from, theirs.from) });
-    move.removed.delete(theirs.topic);
+    session.removed?.delete(theirs.topic);
   }
   for (const [filter, stampMs] of removed) {
     if (stampMs <= changedMsOf(session, filter)) continue;
@@ -72,9 +72,9 @@ export function endMove(session: Session, from: string): void {
 }
 
 /** The timestamp of the filter's last SUBSCRIBE or UNSUBSCRIBE; -1 if that is unknown. */
-function changedMsOf({ subscriptions, move }: Session, filter: string): number {
+function changedMsOf({ subscriptions, removed }: Session, filter: string): number {
   const subscription = subscriptions.get(filter);
-  return subscription === undefined ? (move?.removed.get(filter) ?? -1) : (subscription.stampMs ?? 0);
+  return subscription === undefined ? (removed?.get(filter) ?? -1) : (subscription.stampMs ?? 0);
 }
 
 /** The timestamp for a client's change of a filter. It exceeds that of the last change, which may be of the same connection. */
@@ -90,11 +90,12 @@ export function stamped(session: Session, subscription: StoredSubscription): Sto
   return { ...subscription, stampMs, sinceMs: before?.qos ? before.sinceMs : subscription.sinceMs, from: before?.from };
 }
 
-export function noteRemoved({ move }: Session, filter: string, stampMs: number): void {
-  if (move === undefined) return;
-  move.removed.delete(filter);
-  move.removed.set(filter, stampMs);
-  if (move.removed.size > REMOVED_MAX) move.removed.delete(move.removed.keys().next().value as string);
+export function noteRemoved(session: Session, filter: string, stampMs: number): void {
+  session.removed ??= new Map();
+  const { removed } = session;
+  removed.delete(filter);
+  removed.set(filter, stampMs);
+  if (removed.size > REMOVED_MAX) removed.delete(removed.keys().next().value as string);
 }
 
 /** Removes deliveries that another broker has taken over, along with their deduplication ids. */
@@ -180,7 +181,10 @@ function neededOf(session: Session, offered: Delivery[]): Record<'adopted' | 're
   }
   session.adopted = latest(session.adopted, until);
   if (move === undefined) return { adopted: offered, repeated: [] };
-  const wanted = offered.filter((delivery) => delivery.phase !== 'queued' || !isUnsubscribed(session, delivery));
+  // The client may hold a QoS 2 message that was sent, and wait for its PUBREL.
+  const wanted = offered.filter(
+    (each) => (each.qos === 2 && each.phase !== 'queued') || !isUnsubscribed(session, each),
+  );
   const fresh = new Set(wanted.filter((delivery) => isNewToMove(move, delivery)));
   if (fresh.size === 0 || fresh.size === wanted.length) return { adopted: [...fresh], repeated: [] };
   const held = knownOf(session);
@@ -212,8 +216,8 @@ function obsoleteOf(deliveries: readonly Delivery[], isDelivered: (delivery: Del
 }
 
 /** A shared subscription's message is kept, since no other member gets it. */
-function isUnsubscribed({ move, subscriptions }: Session, { topic, share }: Delivery): boolean {
-  return Boolean(move?.removed.size) && share === undefined && subscriptions.matching(topic).length === 0;
+function isUnsubscribed({ removed, subscriptions }: Session, { topic, share }: Delivery): boolean {
+  return Boolean(removed?.size) && share === undefined && subscriptions.matching(topic).length === 0;
 }
 
 /** Whether another copy may have handed over the same message, and so no longer has it. */

@@ -14,8 +14,6 @@ export interface SessionMove {
   known: Set<string>;
   /** Packet ids in flight at a source broker. */
   reserved: Set<number>;
-  /** The filters that the client has unsubscribed from since the migration began, with the timestamps. */
-  removed: Map<string, number>;
 }
 
 /** The lost brokers' journals (`broker/incarnation`) from which a session was adopted, until its client has connected. */
@@ -51,6 +49,8 @@ export class Session {
   claimMs: number | undefined;
   /** Set while another broker may have a copy of the session; see session-moves.ts. */
   move: SessionMove | undefined;
+  /** The filters that the client has unsubscribed from, each with its `stampMs`. Only a broker with peers records them. */
+  removed: Map<string, number> | undefined;
   /** Every message that other copies have handed over is below these sequences. This broker's own source is ''. */
   adopted: Sequences | undefined;
   /** The owner's ACL, which is not stored. Always set while a client is connected. */

@@ -65,7 +65,8 @@ export type SnapshotFrame =
       subscriptions: StoredSubscription[];
       claimMs?: number | undefined;
       adopted?: Sequences | undefined;
-      move?: { from: string[]; known: string[]; reserved: number[]; removed?: [string, number][] } | undefined;
+      removed?: [string, number][] | undefined;
+      move?: { from: string[]; known: string[]; reserved: number[] } | undefined;
     }
   /** Belongs to the preceding session frame. */
   | { kind: 'incoming'; messageId: number; index: number }
@@ -132,12 +133,8 @@ function* sessionFrames(
     subscriptions: [...session.subscriptions.values()],
     claimMs: session.claimMs,
     adopted: session.adopted,
-    move: move && {
-      from: [...move.from],
-      known: [...move.known],
-      reserved: [...move.reserved],
-      removed: [...move.removed],
-    },
+    removed: session.removed && [...session.removed],
+    move: move && { from: [...move.from], known: [...move.known], reserved: [...move.reserved] },
   };
   for (const [messageId, message] of incoming) {
     yield* messageFrames(message, written);
@@ -219,12 +216,12 @@ export class SnapshotLoader {
         session.appliedPosition = frame.appliedPosition;
         session.claimMs = frame.claimMs;
         session.adopted = frame.adopted;
+        session.removed = frame.removed && new Map(frame.removed);
         const { move } = frame;
         session.move = move && {
           from: new Set(move.from),
           known: new Set(move.known),
           reserved: new Set(move.reserved),
-          removed: new Map(move.removed),
         };
         for (const subscription of frame.subscriptions) session.subscriptions.set(subscription.topic, subscription);
         this.#session = session;

@@ -245,7 +245,7 @@ export class BrokerState {
   #subscribe(position: number, session: Session, subscription: StoredSubscription, applied: Applied): void {
     const before = session.subscriptions.get(subscription.topic);
     this.#setSubscription(session, stamped(session, subscription));
-    session.move?.removed.delete(subscription.topic);
+    session.removed?.delete(subscription.topic);
     if (subscription.qos === 0 || !wantsRetained(subscription, before === undefined)) return;
     for (const { retained, topic } of this.retainedFor(session.indexedFilter(subscription.topic))) {
       if ((subscription.nl ? retained.publisher : retained.via) === session.clientId) continue;

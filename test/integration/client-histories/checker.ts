@@ -195,6 +195,15 @@ function* noRepeat(history: History): Generator<Finding> {
           'the connection closed with the PUBACK in flight': isInFlight,
           'the node that delivered it failed before it recorded or passed on the acknowledgement': isUnrecorded,
           'it follows a late message on its topic': isLatest,
+          'the node that had delivered it was unreachable': during(history, again.atMs - IN_FLIGHT_MS, again.atMs).some(
+            (fault) =>
+              connection.node !== again.connection.node && separates(fault, connection.node, again.connection.node),
+          ),
+          'a backlog repeated it for a new subscription':
+            during(history, atMs, again.atMs).length > 0 &&
+            requestsOf(history, connection.client, message.topic).some(
+              ({ kind, sentMs }) => kind === 'unsubscribe' && sentMs > atMs && sentMs < again.atMs,
+            ),
           'a stand-in gave it to one member, and the node that returned to another':
             history.ack === 'replicated' &&
             connection.client !== again.connection.client &&

@@ -13,13 +13,12 @@ import { BOUNDS } from '../../support/store.ts';
 const clientId = 'c';
 const BEGIN = { kind: 'moveBegin', clientId, from: 'x', subscriptions: [], incoming: [], inflight: [], known: [] };
 
-/** One broker's copy of a session that has been migrating from the start. */
+/** One broker's copy of a session. */
 class Copy {
   #state = new BrokerState('b', BOUNDS);
 
   constructor() {
     this.apply({ kind: 'session', clientId, username: 'u' });
-    this.apply(BEGIN as BrokerRecord);
   }
 
   get session(): Session {
@@ -30,8 +29,8 @@ class Copy {
     this.#state.apply(this.#state.position + 1, JSON.parse(JSON.stringify(record)));
   }
 
-  merge({ session: { subscriptions, move } }: Copy): void {
-    this.apply({ ...BEGIN, subscriptions: [...subscriptions.values()], removed: [...move!.removed] } as BrokerRecord);
+  merge({ session: { subscriptions, removed = new Map() } }: Copy): void {
+    this.apply({ ...BEGIN, subscriptions: [...subscriptions.values()], removed: [...removed] } as BrokerRecord);
   }
 
   restart(): void {
