@@ -4,7 +4,7 @@ import type { Random } from '../../core/random/index.ts';
 import type { Clock } from '../../core/time/index.ts';
 import type { BrokerConfig } from '../config/config.ts';
 import type { FederationPort, LinkFederation } from '../federation/index.ts';
-import type { MqttServer, OfflineSessions, Roaming } from '../mqtt/server/index.ts';
+import type { Ingress, MqttServer, OfflineSessions, Roaming } from '../mqtt/server/index.ts';
 import type { BrokerStore } from '../persistence/journal/index.ts';
 import type { Will } from '../persistence/state/index.ts';
 import type { HeldCopies, PeerWatch } from '../replication/index.ts';
@@ -17,6 +17,7 @@ export interface RejoinParts {
   federation: LinkFederation;
   roaming: Roaming;
   offline: OfflineSessions;
+  ingress: Pick<Ingress, 'stamps'>;
   /** The traffic of network clients, excluding those in this process. */
   traffic: { readonly open: number; totals(): { bytesReceived: number } };
   clock: Clock;

@@ -3,7 +3,6 @@ import { chunksOf } from '../../core/structures/index.ts';
 import { HLC_COUNTS, OnDemandTimer, waitAtMost } from '../../core/time/index.ts';
 import type { DueWill } from '../mqtt/server/index.ts';
 import { isUserKey, type SeenClaim } from '../session-migration/index.ts';
-import { userSessionKeys } from './notes.ts';
 import type { RejoinParts } from './parts.ts';
 import { Requests } from './requests.ts';
 
@@ -12,6 +11,8 @@ interface HeldWill extends DueWill {
   dueMs: number;
   /** For a retained will: just above every message on its topic that this broker had then. */
   stampMs: number;
+  /** Its client may have been on another broker for some time: this one has restarted, or was frozen. */
+  isOld: boolean;
 }
 
 const RETRY_MS = 500;
@@ -25,18 +26,21 @@ const REQUESTS_AT_ONCE = 32;
 /**
  * Keeps this broker from acting for a client that has connected to another one since. A broker cannot tell whether it has missed a claim,
  * as after a freeze. So it asks its peers for the client's latest claim before it publishes a will. When a peer becomes reachable, it also
- * asks about its stored sessions, and discards those whose clients have made a clean start.
+ * asks for the clean starts that it has missed, and discards those sessions.
  */
 export class Rejoin {
   readonly #parts: RejoinParts;
   readonly #timer: OnDemandTimer;
   readonly #ask: (to: string, keys: string[]) => Promise<(SeenClaim | null)[]>;
+  readonly #askCleanStarts: (to: string, none: null) => Promise<string[]>;
+  /** The peers that have become reachable, and were not asked for their clean starts yet. */
+  readonly #unasked = new Set<string>();
+  /** The reachable peers that do not know these requests, as with release 0.6.0. */
+  readonly #mute = new Set<string>();
   /** At most one for each stored will. */
   readonly #held = new Map<string, HeldWill>();
   /** Monotonic time when the reachable brokers last changed. */
   #changedMs: number;
-  /** The same by the hybrid clock. */
-  #changedStampMs = 0;
   /** The clients' traffic when this broker had been alone for RELINK_MS. */
   #bytesAlone: number | undefined;
   #isRunning = false;
@@ -49,24 +53,24 @@ export class Rejoin {
     const { clock, federation, roaming, stopped } = parts;
     this.#parts = parts;
     this.#changedMs = clock.monotonicMs();
-    this.#ask = new Requests(parts, 'claims').define('latest', z.array(z.string()), async (keys) =>
+    const requests = new Requests(parts, 'claims');
+    this.#askCleanStarts = requests.define('clean-starts', z.null(), async (_, from) => roaming.cleanStarts.take(from));
+    this.#ask = requests.define('latest', z.array(z.string()), async (keys) =>
       keys.map((key) => roaming.latestClaim(key) ?? null),
     );
     this.#timer = new OnDemandTimer(clock, RETRY_MS, () => this.run());
     this.#timer.arm();
     parts.offline.heldWills = this;
+    roaming.isRejoining = () => this.#rejoining !== undefined;
     stopped.addEventListener('abort', () => this.#timer.cancel());
     federation.onReachableChanged((joined) => {
       if (joined.length > 0) this.#rejoining ??= Promise.withResolvers();
       this.#changedMs = clock.monotonicMs();
-      this.#changedStampMs = parts.store.hlc.now();
+      for (const peer of joined) this.#unasked.add(peer);
+      this.#mute.clear();
       this.#bytesAlone = undefined;
       queueMicrotask(() => this.run());
     });
-  }
-
-  get isRejoining(): boolean {
-    return this.#rejoining !== undefined;
   }
 
   async rejoined(): Promise<void> {
@@ -78,21 +82,23 @@ export class Rejoin {
    * replace, by default the one on its topic.
    */
   hold(will: DueWill, afterMs?: number): boolean {
-    const { store, roaming, clock, config, stopped } = this.#parts;
+    const { store, roaming, ingress, clock, config, stopped } = this.#parts;
     const { clientId, topic, claimMs = 0 } = will;
-    if (!isUserKey(clientId) || !roaming.hasPeers) return false;
-    // After a takeover on this broker, the will must precede the new connection's messages. It is dropped if the links have just changed
-    // during its connection, as after a freeze, since the client may have been elsewhere in between.
-    const isTakenOver = (roaming.claimMsOf(clientId) ?? 0) > claimMs;
-    const isDoubtful = claimMs < this.#changedStampMs && clock.monotonicMs() - this.#changedMs < RELINK_MS;
-    if (isTakenOver && !isDoubtful) return false;
     // A broker that stops still has its links only if it replicates. Otherwise the will stays stored until the next start.
-    if (stopped.aborted && config.ack === 'replicated') return false;
+    if (!isUserKey(clientId) || !roaming.hasPeers || (stopped.aborted && config.ack === 'replicated')) return false;
     const stampMs = Math.max(afterMs ?? store.state.retained.stampOf(topic), claimMs) + 1 / HLC_COUNTS;
-    this.#held.set(clientId, { ...will, dueMs: clock.monotonicMs(), stampMs });
-    if (isTakenOver) this.discard(clientId);
+    const isOld = afterMs !== undefined || ingress.stamps.wasFrozen(RELINK_MS);
+    this.#held.set(clientId, { ...will, dueMs: clock.monotonicMs(), stampMs, isOld });
+    if ((roaming.claimMsOf(clientId) ?? 0) > claimMs) this.reconnected(clientId);
     else queueMicrotask(() => this.run());
     return true;
+  }
+
+  /** The client has connected here again, so its will must not come later than its next messages. */
+  reconnected(clientId: string): void {
+    const will = this.#held.get(clientId);
+    if (will?.isOld) this.discard(clientId);
+    else if (will !== undefined) this.#release(will, undefined);
   }
 
   /** Drops a will that has not been published yet. */
@@ -120,19 +126,24 @@ export class Rejoin {
   }
 
   async #run(): Promise<void> {
-    const { federation, store, clock, traffic, roaming, config, stopped } = this.#parts;
+    const { federation, store, clock, traffic, config, stopped } = this.#parts;
     const [held, changedMs, linked] = [[...this.#held.values()], this.#changedMs, federation.reachable()];
-    const stored = this.#rejoining === undefined || linked.length === 0 ? [] : userSessionKeys(store.state);
     const hasCaughtUp = linked.length === 0 || (await federation.caughtUp(federation.brokerId, CATCH_UP_MS_MAX));
-    const keys = [...held.map(({ clientId }) => clientId), ...stored];
-    const { claims, isComplete } = await this.#latestClaims(keys, linked);
+    const claims = new Map<string, number>();
+    const keys = held.map(({ clientId }) => clientId);
+    await Promise.all(
+      [federation.brokerId, ...linked.filter((peer) => !this.#mute.has(peer))].map((peer) =>
+        this.#askPeer(peer, keys, claims).catch(() => this.#mute.add(peer)),
+      ),
+    );
+    const isComplete = hasCaughtUp && this.#mute.size === 0;
+    if (!hasCaughtUp || changedMs !== this.#changedMs) this.#mute.clear();
     if (stopped.aborted || changedMs !== this.#changedMs) return this.#timer.arm();
-    await this.afterCatchUp();
-    for (const key of stored) roaming.endIfReplaced(key, claims.get(key)?.cleanMs);
-    for (const will of held) {
-      const isReplaced = (claims.get(will.clientId)?.stampMs ?? 0) > (will.claimMs ?? 0);
-      if (isReplaced && !config.sessions.moveFiresWill && this.#held.get(will.clientId) === will)
-        this.discard(will.clientId);
+    // A full disk must not hold back the wills and the sessions.
+    await this.afterCatchUp().catch(() => this.#timer.arm());
+    for (const will of config.sessions.moveFiresWill ? [] : held) {
+      const isReplaced = (claims.get(will.clientId) ?? 0) > (will.claimMs ?? 0);
+      if (isReplaced && this.#held.get(will.clientId) === will) this.discard(will.clientId);
     }
     const isSplit = federation.unreachable().length > 0;
     const isRelinking = isSplit && clock.monotonicMs() - changedMs < RELINK_MS;
@@ -148,7 +159,7 @@ export class Rejoin {
     for (const will of held) {
       if (this.#held.get(will.clientId) !== will) continue;
       // Unless this broker was in touch with all others, a retained message that it has not seen may be newer, and must win.
-      const wasInTouch = hasCaughtUp && isComplete && !isSplit && will.dueMs - changedMs > RELINK_MS;
+      const wasInTouch = isComplete && !isSplit && will.dueMs - changedMs > RELINK_MS;
       this.#release(will, wasInTouch ? undefined : will.stampMs);
     }
   }
@@ -162,26 +173,18 @@ export class Rejoin {
     });
   }
 
-  /** For each key, the latest claim at another broker and the latest clean start that this broker or the `peers` know of. */
-  async #latestClaims(keys: readonly string[], peers: readonly string[]) {
-    const { federation, store } = this.#parts;
-    const claims = new Map<string, { stampMs: number; cleanMs: number }>();
-    const askAbout = async (some: string[], peer: string): Promise<void> => {
+  /** Carries out the clean starts that this broker has missed, and adds to `claims` the latest ones that were made on other brokers. */
+  async #askPeer(peer: string, keys: readonly string[], claims: Map<string, number>): Promise<void> {
+    const { federation, store, roaming } = this.#parts;
+    if (this.#unasked.delete(peer))
+      for (const key of await this.#askCleanStarts(peer, null)) roaming.endIfReplaced(key, peer);
+    const askAbout = async (some: string[]): Promise<void> => {
       for (const [at, claim] of (await this.#ask(peer, some)).entries()) {
-        if (claim === null || !store.hlc.receive(claim.stampMs, peer)) continue;
-        const known = claims.get(some[at] as string);
-        claims.set(some[at] as string, {
-          stampMs: Math.max(known?.stampMs ?? 0, claim.broker === federation.brokerId ? 0 : claim.stampMs),
-          cleanMs: Math.max(known?.cleanMs ?? 0, claim.cleanMs ?? 0),
-        });
+        if (claim === null || claim.broker === federation.brokerId || !store.hlc.receive(claim.stampMs, peer)) continue;
+        claims.set(some[at] as string, Math.max(claims.get(some[at] as string) ?? 0, claim.stampMs));
       }
     };
-    const outcomes = await Promise.allSettled(
-      [federation.brokerId, ...peers].map(async (peer) => {
-        for (const round of chunksOf(chunksOf(keys, KEYS_PER_REQUEST), REQUESTS_AT_ONCE))
-          await Promise.all(round.map((some) => askAbout(some, peer)));
-      }),
-    );
-    return { claims, isComplete: outcomes.every(({ status }) => status === 'fulfilled') };
+    for (const round of chunksOf(chunksOf(keys, KEYS_PER_REQUEST), REQUESTS_AT_ONCE))
+      await Promise.all(round.map(askAbout));
   }
 }

@@ -56,10 +56,6 @@ export class SessionFailover implements Failover {
     return standbyFor(this.#parts.store.state.sessions.get(key)).length > 0;
   }
 
-  get isRejoining(): boolean {
-    return this.#rejoin.isRejoining;
-  }
-
   isObsolete(key: string, broker: string): boolean {
     return this.#handovers.get(handoverName(broker, key))?.hasSessionMoved === true;
   }
@@ -73,6 +69,7 @@ export class SessionFailover implements Failover {
         // A client that is still connected reconnects, and so announces itself again after its will.
         server.evict(key, 'Another broker has taken over this connection.');
         offline.discardWill(key);
+        this.#rejoin.discard(key);
         if (store.state.wills.has(key)) store.commit({ kind: 'willGone', clientId: key }).catch(() => {});
         if (hasSessionMoved) await offline.end(key);
         // Later messages and changes exist only here, so the rest of the session is merged like any other copy.

@@ -171,8 +171,7 @@ export class ClaimMachine {
     const isPlausible = this.#observe(stampMs, from);
     const isLatest = this.isCurrent(clientId, stampMs, from);
     const answer = (verdict: Answer['verdict'], hasSession: boolean): Answer => {
-      const { cleanMs } = this.#seen.get(clientId) ?? {};
-      return { clientId, stampMs, isLive, verdict, hasSession, seenStampMs: this.#options.hlc.now(), cleanMs };
+      return { clientId, stampMs, isLive, verdict, hasSession, seenStampMs: this.#options.hlc.now() };
     };
     if (!isPlausible) return answer('ahead', false);
     if (isLatest) this.#seen.note(clientId, this.#toLocalTime(stampMs, from), from);
@@ -198,7 +197,7 @@ export class ClaimMachine {
   }
 
   #answered(answer: Answer, from: string, nowMs: number): void {
-    if (this.#observe(answer.seenStampMs, from)) this.#seen.noteClean(answer.clientId, answer.cleanMs);
+    this.#observe(answer.seenStampMs, from);
     const entry = this.#entries.get(answer.clientId);
     if (entry === undefined || claimFor(entry, from).stampMs !== answer.stampMs) return;
     const { isLive, isClean } = entry.claim;
@@ -315,7 +314,6 @@ export class ClaimMachine {
     const holders = entry.holders.filter((broker) => this.#reachable.has(broker)).sort();
     this.#effects.push({ type: 'admit', clientId, connection, holders: isClean ? [] : holders });
     if (isClean) {
-      this.#seen.noteClean(clientId, entry.claim.stampMs);
       for (const to of holders) {
         entry.unanswered = including(entry.unanswered, to);
         this.#sendClaims(to, [entry]);

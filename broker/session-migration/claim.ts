@@ -32,8 +32,6 @@ export interface Answer {
   hasSession: boolean;
   /** The responder's hybrid clock, so that the requester's next claim is newer. */
   seenStampMs: number;
-  /** The client's last clean start, if the responder knows of one. A session from before it is discarded. */
-  cleanMs?: number | undefined;
 }
 
 export function isGreater(stampMs: number, broker: string, thanStampMs: number, thanBroker: string): boolean {
@@ -60,7 +58,6 @@ const answers = z.array(
     verdict: z.enum(['free', 'held', 'taken', 'ahead']),
     hasSession: z.boolean(),
     seenStampMs: stamp,
-    cleanMs: stamp.optional(),
   }),
 );
 

@@ -28,8 +28,6 @@ export interface MoveRequest {
    */
   run: number;
   page: number;
-  /** The client's last clean start, if the requester knows of one; see Answer. */
-  cleanMs?: number | undefined;
   /** With `end`: a broker was unreachable, and may have messages for the session that it will send only to the source. */
   isPartial?: boolean | undefined;
 }
@@ -54,7 +52,6 @@ const requestFields = {
   step: z.enum(['session', 'deliveries', 'confirm', 'rest', 'end']),
   run: z.number().min(0),
   page: z.int().min(0),
-  cleanMs: z.number().optional(),
   isPartial: z.boolean().optional(),
 };
 const requestSchema = z.object(requestFields);

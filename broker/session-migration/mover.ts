@@ -31,10 +31,6 @@ export interface MoverOptions {
   log: Logger;
   store: MoveStore;
   isCurrent: SessionExporterOptions['isCurrent'];
-  /** The `cleanMs` of this broker's requests. */
-  cleanMsOf?: (clientId: string) => number | undefined;
-  /** Called with a request's `cleanMs`, before it is answered. */
-  onCleanStart?: (clientId: string, cleanMs: number, from: string) => void;
   isDraining?: SessionExporterOptions['isDraining'];
   /** How long delivery waits for a migration. Afterwards it starts, and the rest follows on arrival. */
   timeoutMs: number;
@@ -80,7 +76,6 @@ export class Mover {
       cluster.onDatagram(MOVE, (from, body) => {
         const request = decodeMoveRequest(body);
         if (request === undefined) return;
-        if (request.cleanMs !== undefined) options.onCleanStart?.(request.clientId, request.cleanMs, from);
         exporter.answer(from, request).then(
           (answer) => cluster.send(from, MOVE_ANSWER, encodeMoveAnswer(answer)),
           (error: unknown) => this.#warn(error, request.clientId, from, 'failed to delete a migrated session'),
@@ -139,13 +134,12 @@ export class Mover {
     this.#importers.set(clientId, importers);
     importers.get(from)?.abort();
     const { cluster, clock, store, settleTimeoutMs } = this.#options;
-    const cleanMs = this.#options.cleanMsOf?.(clientId);
     return new Promise((onReady) => {
       const importer = new SessionImporter({
         clientId,
         stampMs,
         clock,
-        send: (request) => cluster.send(from, MOVE, encodeMoveRequest({ ...request, cleanMs })),
+        send: (request) => cluster.send(from, MOVE, encodeMoveRequest(request)),
         install: async (image) => {
           const owner = image.username && store.sessionOf(clientId)?.image.username;
           // Two accounts took the client id on different sides of a partition; each keeps its session.
@@ -165,8 +159,11 @@ export class Mover {
             const isDone = (): boolean => signal.aborted || !cluster.reachable().includes(from);
             while (!isDone() && !(await this.#caughtUp(node)));
           }
-          return changes === this.#changes && cluster.unreachable().length === 0;
+          const isComplete = changes === this.#changes && cluster.unreachable().length === 0;
+          // If the session has ended here, its copy has nothing to wait for.
+          return isComplete || store.sessionOf(clientId) === undefined;
         },
+        isConnected: () => store.isConnected(clientId),
         onKept: () =>
           this.#options.log.info({ clientId, broker: from }, 'session migration ends when all brokers are reachable'),
         adopt: (deliveries) => store.adopt(clientId, from, deliveries),

@@ -6,8 +6,6 @@ const SEEN_MAX = 65_536;
 export interface SeenClaim {
   stampMs: number;
   broker: string;
-  /** The timestamp of the latest admitted claim that was a clean start. */
-  cleanMs?: number | undefined;
 }
 
 /** The latest known claim of each client id, from any broker. */
@@ -28,15 +26,9 @@ export class SeenClaims {
     for (const [clientId, { stampMs }] of this.#seen) if (stampMs > aboveMs) this.#seen.delete(clientId);
   }
 
-  noteClean(clientId: string, cleanMs = 0): void {
-    const seen = this.#seen.get(clientId);
-    if (seen !== undefined && cleanMs > (seen.cleanMs ?? 0)) seen.cleanMs = cleanMs;
-  }
-
   note(clientId: string, stampMs: number, broker: string): void {
-    const before = this.#seen.get(clientId);
     this.#seen.delete(clientId);
-    this.#seen.set(clientId, { stampMs, broker, cleanMs: before?.cleanMs });
+    this.#seen.set(clientId, { stampMs, broker });
     if (this.#seen.size <= SEEN_MAX) return;
     const [oldest] = this.#seen.keys();
     if (oldest !== undefined) this.#seen.delete(oldest);

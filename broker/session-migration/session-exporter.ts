@@ -63,10 +63,9 @@ export class SessionExporter {
       const transfer = this.#transferTo(asker, clientId);
       // Delete the confirmed deliveries. After a restart the transfer is unknown, so they stay and are sent again in the `rest`
       // step.
-      const isConfirmed = transfer?.run === run && transfer.isLast;
-      if (isConfirmed) await this.#options.forget(clientId, transfer.given);
+      if (transfer?.run === run && transfer.isLast) await this.#options.forget(clientId, transfer.given);
       if (step === 'confirm') return reply('ok');
-      if (!isConfirmed || (request.isPartial && !this.#options.isDraining?.())) return reply('ok', false);
+      if (request.isPartial && !this.#options.isDraining?.()) return reply('ok', false);
       // The client may have returned meanwhile.
       if (!this.#options.isCurrent(clientId, stampMs, from)) return reply('stale');
       this.#transfers.delete(clientId);

@@ -26,6 +26,8 @@ export interface SessionImporterOptions {
    * whether every broker was reachable.
    */
   catchUp: (signal: AbortSignal) => Promise<boolean>;
+  /** While the client is offline, it is enough to fetch the source's new messages when it connects. */
+  isConnected: () => boolean;
   /** Called once if the source keeps its session until an unreachable broker returns. */
   onKept: () => void;
   /** Persists deliveries at the front of the queue, skipping duplicates. */
@@ -93,7 +95,7 @@ export class SessionImporter {
   }
 
   async #take(): Promise<void> {
-    const { clock, install, settle, onKept, finish } = this.#options;
+    const { clock, install, settle, onKept, isConnected, finish } = this.#options;
     await install(await this.#takeImage());
     await Promise.race([settle(), aborted(this.#aborted.signal)]);
     await this.#takeDeliveries('deliveries');
@@ -104,7 +106,8 @@ export class SessionImporter {
       const isPartial = !(await this.#catchUp());
       await this.#takeDeliveries('rest');
       if ((await this.#ask('end', 0, isPartial)).isLast) return finish();
-      if (isPartial && lingerMs === LINGER_MS) onKept();
+      if (lingerMs === LINGER_MS) onKept();
+      if (!isConnected()) return this.abort();
     }
   }
 

@@ -69,7 +69,7 @@ export function createSessions(context: BrokerContext, options: SessionsOptions)
     health: () => ({ connections: server.connections, subscriptions: server.subscriptions }),
     tick: () => lostSessions.check(),
     async sweep() {
-      for (const session of context.messageRouter.connectedSessions()) roaming.continueMove(session);
+      roaming.sweep();
       await offline.sweep().catch((error) => log.warn({ error }, 'session expiry failed; retrying in a minute'));
     },
     halt() {

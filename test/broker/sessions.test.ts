@@ -324,9 +324,13 @@ describe('a session that is in use', () => {
     await cp(folder, crashed, { recursive: true });
     await eraseLocks(crashed);
     const second = await startBroker({}, {}, crashed);
-    const watcher = await connect(second.port);
-    await watcher.mqtt.subscribeAsync(will.topic, { qos: 1 });
-    await eventually(() => expect(watcher.payloads()).toEqual(['newer']));
+    // A broker with peers asks them first, and accepts clients meanwhile.
+    await eventually(async () => {
+      const watcher = await connect(second.port);
+      await watcher.mqtt.subscribeAsync(will.topic, { qos: 1 });
+      await eventually(() => expect(watcher.payloads()).not.toEqual([]));
+      expect(watcher.payloads()).toEqual(['newer']);
+    });
   });
 
   it('discards a will on DISCONNECT', async () => {

@@ -30,7 +30,7 @@ export interface ConnectHandlerOptions {
   observer: DeviceObserver;
   isDraining: () => boolean;
   offline: OfflineSessions;
-  roaming: Pick<Roaming, 'expectCopies' | 'endIfReplaced' | 'latestClaim'>;
+  roaming: Pick<Roaming, 'expectCopies' | 'noteCleanStart'>;
   switches: SwitchConnections;
   held: HeldConnections;
   /** Claims the client id from the other brokers; throws CLIENT_ID_TAKEN or SESSION_TAKEN_OVER. */
@@ -111,11 +111,11 @@ export class ConnectHandler {
   /** An MQTT 5 client may start a new persistent session, or resume one that then ends with the connection. */
   async #openSession(connection: Connection, identity: Identity, permissions: Permissions): Promise<void> {
     const { store, offline, roaming } = this.#options;
-    const { client, expiryS, claimMs } = connection;
+    const { client, expiryS } = connection;
     const { id: clientId } = client;
     const { username, role } = identity;
     if (client._cleanStart || store.state.sessions.get(clientId)?.expiry?.intervalS === 0) await offline.end(clientId);
-    else roaming.endIfReplaced(clientId, roaming.latestClaim(clientId)?.cleanMs);
+    if (client._cleanStart) roaming.noteCleanStart(clientId);
     const session = await this.#settledSession(clientId);
     connection.isResumed = !client._cleanStart && (session !== undefined || connection.holders.length > 0);
     if (connection.isResumed) client.clean = false;
@@ -123,7 +123,7 @@ export class ConnectHandler {
     const isGateway = role === 'gateway' && clientIdOf(clientId) === username;
     const records: BrokerRecord[] = [];
     if (session?.username === undefined || isGateway !== (session.isGateway ?? false))
-      records.push({ kind: 'session', clientId, username, isGateway, claimMs });
+      records.push({ kind: 'session', clientId, username, isGateway });
     const expiry = expiryS === undefined ? undefined : { intervalS: expiryS };
     // With the same interval, the record only clears the time of the last disconnection, and the client need not wait for that.
     if (expiry !== undefined && expiry.intervalS === session?.expiry?.intervalS)
@@ -137,11 +137,10 @@ export class ConnectHandler {
       this.#creating.set(clientId, username);
     } else {
       offline.resumed(session);
-      session.claimMs = claimMs;
       this.#dropForbidden(clientId, session, permissions);
     }
     const commits = records.map((record) => store.commit(record));
-    const expected = roaming.expectCopies(clientId, username, client._cleanStart);
+    const expected = roaming.expectCopies(clientId, client._cleanStart);
     await Promise.all([evicted, ...commits, expected]).finally(() => this.#creating.delete(clientId));
   }
 

@@ -238,7 +238,7 @@ export class Ingress {
     const record = this.#recordOf({ ...will, properties }, accountOf(clientId));
     await this.#options.store.commit({
       ...record,
-      stampMs: stampMs ?? record.stampMs,
+      stampMs: stampMs === undefined ? record.stampMs : this.stamps.ofWill(will.topic, stampMs),
       clientId,
       will: true,
       ...(connection !== undefined && { connection }),
@@ -367,7 +367,9 @@ export class Ingress {
     }
     if (packet.retain) {
       // A will follows the connection's own messages, also those that are not applied yet.
-      const willMs = packet.stampMs && Math.max(packet.stampMs, connection.retainedMs + 1 / HLC_COUNTS);
+      const willMs =
+        packet.stampMs &&
+        this.stamps.ofWill(packet.topic, Math.max(packet.stampMs, connection.retainedMs + 1 / HLC_COUNTS));
       record.stampMs = willMs ?? this.stamps.next(connection.claimMs);
       connection.retainedMs = record.stampMs;
     }

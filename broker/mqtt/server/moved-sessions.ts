@@ -1,5 +1,4 @@
 import { chunksOf } from '../../../core/structures/index.ts';
-import { HLC_AHEAD_MS_MAX } from '../../../core/time/index.ts';
 import type { BrokerStore } from '../../persistence/journal/index.ts';
 import type { MovedDelivery, SessionImage } from '../../persistence/state/index.ts';
 import {
@@ -120,7 +119,6 @@ export class MovedSessions implements MoveStore {
         known: this.#hadHere(session).map((identity) => this.#global(identity, origin)),
         removed: [...(session.removed ?? [])],
         adopted: Object.fromEntries(adopted.map(([source, until]) => [source || origin, until])),
-        nowMs: this.#store.hlc.now(),
       };
     };
     const isBridge = session.permissions?.isBridge || looksLikeBridge(clientIdOf(session.clientId));
@@ -167,18 +165,15 @@ export class MovedSessions implements MoveStore {
   }
 
   install = async (clientId: string, from: string, image: SessionImage): Promise<void> => {
-    const { incoming, digests = [], inflight, removed = [], adopted, nowMs: theirsMs = 0 } = image;
+    const { incoming, digests = [], inflight, removed = [], adopted } = image;
     const session = this.#sessionOf(clientId);
-    const nowMs = this.#store.hlc.now();
-    // Of two copies with the same filter, the older one has had all of its messages, unless it had QoS 0. That needs comparable clocks.
-    const isComparable = Math.abs(nowMs - theirsMs) < HLC_AHEAD_MS_MAX;
     const filters = new Set<string>();
-    const subscriptions = image.subscriptions.map(({ sinceMs = 0, from: starts, ...theirs }) => {
+    // A copy has had all of a filter's messages if it had the filter before any other copy existed, and not with QoS 0.
+    const subscriptions = image.subscriptions.map(({ isProvisional, from: starts, ...theirs }) => {
       const own = session?.subscriptions.get(theirs.topic);
-      const olderByMs = isComparable ? (own?.sinceMs ?? 0) - sinceMs : 0;
-      if (own?.qos && olderByMs < 0) filters.add(theirs.topic);
-      const isFenced = !own?.qos || (olderByMs > 0 && theirs.qos > 0);
-      return { ...storedSubscription(theirs), sinceMs: nowMs, from: isFenced ? starts : undefined };
+      if (own?.qos && !own.isProvisional && isProvisional) filters.add(theirs.topic);
+      const isFenced = !own?.qos || (own.isProvisional && !isProvisional && theirs.qos > 0);
+      return { ...storedSubscription(theirs), from: isFenced ? starts : undefined };
     });
     if (session !== undefined && adopted !== undefined)
       this.#overlaps.set(session, (this.#overlaps.get(session) ?? new Map()).set(from, { filters, adopted }));

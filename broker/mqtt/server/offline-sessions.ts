@@ -42,7 +42,7 @@ export class OfflineSessions {
   readonly #latestExpiry = new WeakMap<Session, SessionExpiry>();
   #isStopped = false;
   /** Holds due wills until it is known that their clients have not connected to another broker. */
-  heldWills: { hold(will: DueWill, afterMs?: number): boolean; discard(clientId: string): void } | undefined;
+  heldWills: { hold(will: DueWill, afterMs?: number): boolean; reconnected(clientId: string): void } | undefined;
   /** Whether a session's messages are being fetched from another broker. */
   isArriving: (session: Session) => boolean = ({ move }) => move !== undefined;
 
@@ -165,7 +165,6 @@ export class OfflineSessions {
   }
 
   discardWill(clientId: string): void {
-    this.heldWills?.discard(clientId);
     const will = this.#takeWill(clientId);
     if (will !== undefined) this.#commit({ kind: 'willGone', clientId, connection: will.connection });
   }

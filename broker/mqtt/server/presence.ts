@@ -131,7 +131,7 @@ export class Presence {
         log.warn({ code: error.code, clientId: client.id, address: connection.address }, error.message),
     });
     connection.sender = sender;
-    this.#options.offline.heldWills?.discard(client.id);
+    this.#options.offline.heldWills?.reconnected(client.id);
     sender.session.permissions = connection.permissions;
     if (kept !== undefined) this.#options.offline.resumed(kept);
     if (kept !== undefined) connection.holders = this.#options.roaming.withReturned(kept, connection.holders);

@@ -1,3 +1,4 @@
+import { Cache } from '../../../core/structures/index.ts';
 import { type Clock, HLC_COUNTS, type HlcClock, repeat, type Timer } from '../../../core/time/index.ts';
 
 const TICK_MS = 1_000;
@@ -5,6 +6,7 @@ const TICK_MS = 1_000;
 const FROZEN_MS = 3_000;
 /** How long the broker takes to read what its sockets received meanwhile. */
 const READ_MS = 500;
+const WILL_TOPICS_MAX = 1_024;
 
 /**
  * Timestamps clients' retained messages. One that waited in a socket while this process was frozen gets the time before the freeze, since
@@ -13,6 +15,8 @@ const READ_MS = 500;
 export class RetainedStamps {
   readonly #clock: Clock;
   readonly #hlc: HlcClock;
+  /** The last early timestamp of each will topic. */
+  readonly #willsMs = new Cache<string, number>(WILL_TOPICS_MAX);
   #timer: Timer | undefined;
   #tickMs = Number.POSITIVE_INFINITY;
   /** The latest timestamp known to precede any freeze. */
@@ -42,6 +46,19 @@ export class RetainedStamps {
     if (isLate && claimMs > this.#latestMs + TICK_MS) return this.#hlc.now();
     this.#latestMs = isLate ? Math.max(this.#latestMs, claimMs) + 1 / HLC_COUNTS : this.#hlc.now();
     return this.#latestMs;
+  }
+
+  /** Raises a will's early timestamp above that of the last one on its topic, which several clients may share. */
+  ofWill(topic: string, stampMs: number): number {
+    const lastMs = this.#willsMs.get(topic) ?? 0;
+    const ownMs = stampMs > lastMs ? stampMs : Math.min(lastMs + 1 / HLC_COUNTS, this.#hlc.now());
+    this.#willsMs.set(topic, ownMs);
+    return ownMs;
+  }
+
+  /** Whether the process has resumed from a freeze in the last `withinMs`. */
+  wasFrozen(withinMs: number): boolean {
+    return this.#isLate() || this.#clock.monotonicMs() < this.#lateUntilMs + withinMs;
   }
 
   #tick(): void {

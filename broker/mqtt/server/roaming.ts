@@ -3,13 +3,14 @@ import { codeOf, type LatticeError, messageOf } from '../../../core/errors/index
 import { type Clock, waitAtMost } from '../../../core/time/index.ts';
 import type { Cluster } from '../../federation/index.ts';
 import type { BrokerStore } from '../../persistence/journal/index.ts';
-import type { Session, SessionImage } from '../../persistence/state/index.ts';
+import { type Session, type SessionImage, standbyFor, trimKnown } from '../../persistence/state/index.ts';
 import type { WithReceiveTime } from '../../properties/index.ts';
 import {
   type ClaimRequest,
   Claims,
   type Evacuation,
   isUserKey,
+  MissedCleanStarts,
   Mover,
   type Offer,
   type SeenClaim,
@@ -38,8 +39,6 @@ export interface Failover {
   /** Resolves true if the session is about to be adopted. `silent`: the brokers that did not respond to the claim. */
   admit(request: ClaimRequest, isHeld: boolean, silent: string[]): Promise<boolean>;
   isAdopting(clientId: string): boolean;
-  /** Whether this broker has yet to learn which of its sessions were adopted. None may leave until then. */
-  readonly isRejoining: boolean;
   /** Whether that broker's session has been replaced by an adopted one. */
   isObsolete(clientId: string, broker: string): boolean;
 }
@@ -67,6 +66,9 @@ export class Roaming {
   /** When each broker last became reachable, by the hybrid clock. */
   readonly #joinedMs = new Map<string, number>();
   readonly sessions: MovedSessions;
+  readonly cleanStarts = new MissedCleanStarts();
+  /** Whether this broker has yet to learn which of its sessions were discarded or adopted elsewhere. None may leave until then. */
+  isRejoining: () => boolean = () => false;
   failover: Failover | undefined;
   evacuation: Evacuation | undefined;
   /** Called to close a connection whose client id was claimed at another broker. */
@@ -76,9 +78,7 @@ export class Roaming {
     const { cluster, incarnation, store, messageRouter, clock, log, claimTimeoutMs, transferTimeoutMs } = options;
     this.#options = options;
     const isConnected = (session: Session): boolean =>
-      messageRouter.isConnected(session) ||
-      this.failover?.isRejoining ||
-      this.failover?.isAdopting(session.clientId) === true;
+      messageRouter.isConnected(session) || this.isRejoining() || this.failover?.isAdopting(session.clientId) === true;
     const sessions = new MovedSessions({
       brokerId: cluster.brokerId,
       incarnation,
@@ -102,9 +102,6 @@ export class Roaming {
         if (isCurrent) this.evacuation?.withdraw(clientId);
         return isCurrent;
       },
-      cleanMsOf: (clientId) => this.latestClaim(clientId)?.cleanMs,
-      onCleanStart: (clientId, cleanMs, from) =>
-        store.hlc.receive(cleanMs, from) && this.endIfReplaced(clientId, cleanMs),
       isDraining: options.isDraining,
       timeoutMs: transferTimeoutMs,
       settleTimeoutMs: SETTLE_TIMEOUT_MS,
@@ -120,6 +117,7 @@ export class Roaming {
         return session?.expiry?.intervalS === 0 || store.isEnding(clientId) ? undefined : session;
       },
       onClaimed: (clientId, broker, isClean) => {
+        this.cleanStarts.forget(clientId, broker);
         this.evacuation?.withdraw(clientId);
         this.failover?.claimed(clientId, broker, isClean);
       },
@@ -130,13 +128,14 @@ export class Roaming {
       end: (clientId) => this.#discard(clientId),
       fetch: (clientId, from) => this.#fetch(clientId, from),
     });
-    cluster.onReachableChanged((joined) => {
+    cluster.onReachableChanged((joined, left) => {
+      for (const broker of left) this.cleanStarts.left(broker, clock.monotonicMs());
       for (const from of joined) {
         this.#joinedMs.set(from, store.hlc.now());
         this.#mergeFrom(from);
       }
     });
-    options.offline.isArriving = ({ move }) => cluster.reachable().some((from) => move?.from.has(from));
+    options.offline.isArriving = (session) => this.#isArriving(session);
   }
 
   get hasPeers(): boolean {
@@ -148,19 +147,37 @@ export class Roaming {
    * Call when a client has claimed a persistent session. Each broker that missed the claim may have a copy of the session, so a migration
    * from it begins now, and ends once it is back. Never rejects, since a full disk need not block the login.
    */
-  async expectCopies(clientId: string, username: string, isClean: boolean): Promise<void> {
+  async expectCopies(clientId: string, isClean: boolean): Promise<void> {
     const { cluster, store } = this.#options;
-    const missing = [...cluster.unreachable(), ...(isClean ? [] : this.#claims.unansweredOf(clientId))];
-    if (missing.length === 0 || !isUserKey(clientId)) return;
-    const [session, claimMs] = [store.state.sessions.get(clientId), this.claimMsOf(clientId)];
+    if (!isUserKey(clientId)) return;
+    const session = store.state.sessions.get(clientId);
+    const missing = isClean ? cluster.unreachable() : this.#missingOf(clientId);
     const added = missing.filter((from) => !session?.move?.from.has(from));
-    const record = { kind: 'session', clientId, username, claimMs } as const;
-    if (added.length === 0) return store.defer(record, () => {});
-    await Promise.allSettled([
-      store.commit(record),
-      ...added.map((from) => this.sessions.install(clientId, from, EMPTY)),
-    ]);
-    if (session === undefined) store.state.sessions.get(clientId)?.skipMessageIds(claimMs ?? 0);
+    if (added.length === 0) return;
+    await Promise.allSettled(added.map((from) => this.sessions.install(clientId, from, EMPTY)));
+    if (session === undefined) store.state.sessions.get(clientId)?.skipMessageIds(this.claimMsOf(clientId) ?? 0);
+  }
+
+  noteCleanStart(clientId: string): void {
+    if (isUserKey(clientId) && this.isClaimed(clientId))
+      this.cleanStarts.note(clientId, this.#missingOf(clientId), this.#options.clock.monotonicMs());
+  }
+
+  /** The brokers that have not answered the client's claim. */
+  #missingOf(clientId: string): string[] {
+    return [...this.#options.cluster.unreachable(), ...this.#claims.unansweredOf(clientId)];
+  }
+
+  /** Call periodically. */
+  sweep(): void {
+    const { messageRouter, store, log } = this.#options;
+    for (const session of messageRouter.connectedSessions()) this.continueMove(session);
+    const forgotten = trimKnown([...store.state.sessions.values()].filter((session) => !this.#isArriving(session)));
+    if (forgotten > 0) log.warn({ forgotten }, 'forgot message ids; an unreachable broker may repeat those messages');
+  }
+
+  #isArriving({ clientId, move }: Session): boolean {
+    return [...(move?.from ?? [])].some((from) => from.includes(STAND_IN) || this.#mover.isTaking(clientId, from));
   }
 
   /**
@@ -206,12 +223,12 @@ export class Roaming {
     }
   }
 
-  /** Discards an offline session if its client has since made a clean start on another broker, at `cleanMs`. */
-  endIfReplaced(clientId: string, cleanMs = 0): void {
-    const { store, messageRouter } = this.#options;
+  /** Discards an offline session whose client has made a clean start at `broker`, unless it was resumed here without that broker. */
+  endIfReplaced(clientId: string, broker: string): void {
+    const { store } = this.#options;
     const session = store.state.sessions.get(clientId);
-    if (session?.claimMs === undefined || session.claimMs >= cleanMs) return;
-    if (!messageRouter.isConnected(session) && !store.isEnding(clientId)) this.#discard(clientId);
+    if (session === undefined || session.move?.from.has(broker) || standbyFor(session).length > 0) return;
+    if (!this.isClaimed(clientId) && !store.isEnding(clientId)) this.#discard(clientId);
   }
 
   #discard(clientId: string): void {

@@ -196,8 +196,8 @@ export class Subscriptions {
     }
     if (!isPersistent) return this.#inJournalOrder(connection, sender, add);
     const { claimMs: stampMs } = connection;
-    const sinceMs = stampMs && this.#options.store.hlc.now();
-    const stamped = subscriptions.map((each) => (stampMs === undefined ? each : { ...each, stampMs, sinceMs }));
+    const isProvisional = connection.transfer !== undefined;
+    const stamped = subscriptions.map((each) => (stampMs === undefined ? each : { ...each, stampMs, isProvisional }));
     return this.#commit(sender, { kind: 'subscribe', clientId: session.clientId, subscriptions: stamped });
   }
 

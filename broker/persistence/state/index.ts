@@ -62,7 +62,7 @@ export {
 export { type Retained, RetainedStore, retainedMessage } from './retained-store.ts';
 export { BRIDGE_SESSION_PREFIX, Session, standbyFor } from './session.ts';
 export { accountOf, clientIdOf, sessionKey } from './session-key.ts';
-export { latest } from './session-moves.ts';
+export { latest, trimKnown } from './session-moves.ts';
 export { wantsRetained } from './session-subscriptions.ts';
 export { ShareGroups } from './share-groups.ts';
 export { type SnapshotFrame, SnapshotLoader, snapshotFrames } from './snapshot.ts';

@@ -47,7 +47,7 @@ export class Intake {
     const message: Message = { position, topic, payload, qos, retain: false, marks, properties, publisher, receivedMs };
     const { stampMs, origin: stampBroker } = record;
     // A retained will with an early timestamp can lose to the client's birth message on another broker, which subscribers already have.
-    const isOutdated = record.will && record.retain && !this.#options.retained.wins({ topic, stampMs, stampBroker });
+    const isOutdated = record.will && record.retain && this.#options.retained.stampOf(topic) > stampMs;
     if (record.retain && record.link === undefined) {
       this.#options.retained.merge({
         topic,

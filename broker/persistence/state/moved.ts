@@ -62,7 +62,7 @@ export const sessionImageSchema = z.object({
         nl: z.boolean().optional(),
         subscriptionIdentifier: z.number().optional(),
         stampMs: z.number().optional(),
-        sinceMs: z.number().optional(),
+        isProvisional: z.boolean().optional(),
         from: sequences.optional(),
       }),
     )
@@ -78,8 +78,6 @@ export const sessionImageSchema = z.object({
   /** See Session. */
   removed: z.array(z.tuple([topic, z.number()])).optional(),
   adopted: sequences.optional(),
-  /** The exporting broker's hybrid clock. */
-  nowMs: z.number().optional(),
 });
 export type SessionImage = z.output<typeof sessionImageSchema>;
 

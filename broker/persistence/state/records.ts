@@ -71,8 +71,8 @@ export interface StoredSubscription {
   subscriptionIdentifier?: number;
   /** Orders a client's changes of a filter across brokers: the claim of the connection that sent it, plus a count. */
   stampMs?: number | undefined;
-  /** Since when this broker's copy of the session has queued the subscription's messages, by the hybrid clock. */
-  sinceMs?: number | undefined;
+  /** It was added to this copy of the session while another copy may exist, which may have had it for longer. */
+  isProvisional?: boolean | undefined;
   /** The first messages that this copy takes from links. An older copy of the session has had those before them. */
   from?: Sequences | undefined;
 }
@@ -98,8 +98,8 @@ export type BrokerRecord =
   | PublishRecord
   | BatchRecord
   | FeedRecord
-  /** A client connected with clean=0; creates its session if needed. See Session for `claimMs`. */
-  | { kind: 'session'; clientId: string; username: string; isGateway?: boolean; claimMs?: number | undefined }
+  /** A client connected with clean=0; creates its session if needed. */
+  | { kind: 'session'; clientId: string; username: string; isGateway?: boolean }
   | { kind: 'expiry'; clientId: string; expiry: SessionExpiry | undefined }
   | { kind: 'end'; clientId: string }
   | { kind: 'subscribe'; clientId: string; subscriptions: StoredSubscription[] }

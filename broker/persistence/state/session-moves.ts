@@ -44,8 +44,12 @@ export function beginMove(
     const own = subscriptions.get(theirs.topic);
     const isLater = (theirs.stampMs ?? 0) > changedMsOf(session, theirs.topic);
     if (own === undefined && !isLater) continue;
-    const { sinceMs } = own?.qos ? own : theirs;
-    edits.set({ ...(isLater || own === undefined ? theirs : own), sinceMs, from: latest(own?.from, theirs.from) });
+    const isProvisional = own?.qos ? own.isProvisional : true;
+    edits.set({
+      ...(isLater || own === undefined ? theirs : own),
+      isProvisional,
+      from: latest(own?.from, theirs.from),
+    });
     session.removed?.delete(theirs.topic);
   }
   for (const [filter, stampMs] of removed) {
@@ -68,7 +72,10 @@ export function beginMove(
 
 export function endMove(session: Session, from: string): void {
   session.move?.from.delete(from);
-  if (session.move?.from.size === 0) session.move = undefined;
+  if (session.move?.from.size !== 0) return;
+  session.move = undefined;
+  for (const { isProvisional, ...settled } of session.subscriptions.values())
+    if (isProvisional) session.subscriptions.set(settled.topic, settled);
 }
 
 /** The timestamp of the filter's last SUBSCRIBE or UNSUBSCRIBE; -1 if that is unknown. */
@@ -87,7 +94,8 @@ export function stamped(session: Session, subscription: StoredSubscription): Sto
   if (subscription.stampMs === undefined) return subscription;
   const before = session.subscriptions.get(subscription.topic);
   const stampMs = stampAfter(session, subscription.topic, subscription.stampMs);
-  return { ...subscription, stampMs, sinceMs: before?.qos ? before.sinceMs : subscription.sinceMs, from: before?.from };
+  const isProvisional = before?.qos ? before.isProvisional : subscription.isProvisional || session.move !== undefined;
+  return { ...subscription, stampMs, isProvisional, from: before?.from };
 }
 
 export function noteRemoved(session: Session, filter: string, stampMs: number): void {
@@ -108,7 +116,7 @@ export function removeExported({ queue, move }: Session, ids: readonly DeliveryI
   }
 }
 
-/** Whether a message from another broker is below the `from` of a subscription that it matches. */
+/** Whether a message from another broker is below the `from` of every subscription that it matches. */
 export function isFenced(
   { subscriptions }: Session,
   { message, topic, qos, share }: Pick<Delivery, 'message' | 'topic' | 'qos' | 'share'>,
@@ -234,6 +242,19 @@ export function latest(one: Sequences | undefined, other: Sequences | undefined)
   const older = Object.entries(one).filter(([source]) => !(source in other));
   const newer = Object.entries(other).map(([source, until]) => [source, Math.max(until, one[source] ?? 0)]);
   return Object.fromEntries([...older, ...newer].slice(-SOURCES_MAX));
+}
+
+/** Shares KNOWN_MAX among the sessions, which may wait for another broker for months. Returns how many ids they forgot. */
+export function trimKnown(sessions: readonly Session[]): number {
+  const moves = sessions.flatMap(({ move }) => move ?? []).sort((a, b) => a.known.size - b.known.size);
+  let [room, forgotten] = [KNOWN_MAX, 0];
+  for (const [at, move] of moves.entries()) {
+    const excess = move.known.size - Math.floor(room / (moves.length - at));
+    if (excess > 0) move.known = new Set([...move.known].slice(excess));
+    forgotten += Math.max(0, excess);
+    room -= move.known.size;
+  }
+  return forgotten;
 }
 
 function noteKnown(move: SessionMove, identity: string): void {

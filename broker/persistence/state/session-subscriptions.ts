@@ -47,10 +47,11 @@ export class SessionSubscriptions extends Map<string, StoredSubscription> {
     return found;
   }
 
-  /** Whether a message precedes the `from` of a subscription that it matches. */
+  /** Whether a message precedes the `from` of every subscription that it matches. */
   isBelowStart(topic: string, source: string, sequence: number): boolean {
     if (sequence >= (this.#starts?.get(source) ?? 0)) return false;
-    return this.matching(topic).some(({ from }) => sequence < (from?.[source] ?? 0));
+    const matching = this.matching(topic);
+    return matching.length > 0 && matching.every(({ from }) => sequence < (from?.[source] ?? 0));
   }
 
   hasNoLocal(topic: string): boolean {

@@ -42,11 +42,6 @@ export class Session {
   expiry: SessionExpiry | undefined;
   /** Records up to this position are already applied; see snapshot.ts. */
   appliedPosition = -1;
-  /**
-   * The claim with which the client created the session, or last resumed it while a broker was unreachable. A clean start after that, on
-   * any broker, discards this copy.
-   */
-  claimMs: number | undefined;
   /** Set while another broker may have a copy of the session; see session-moves.ts. */
   move: SessionMove | undefined;
   /** The filters that the client has unsubscribed from, each with its `stampMs`. Only a broker with peers records them. */

@@ -63,7 +63,6 @@ export type SnapshotFrame =
       expiry?: SessionExpiry | undefined;
       appliedPosition: number;
       subscriptions: StoredSubscription[];
-      claimMs?: number | undefined;
       adopted?: Sequences | undefined;
       removed?: [string, number][] | undefined;
       move?: { from: string[]; known: string[]; reserved: number[] } | undefined;
@@ -131,7 +130,6 @@ function* sessionFrames(
     expiry: session.expiry,
     appliedPosition,
     subscriptions: [...session.subscriptions.values()],
-    claimMs: session.claimMs,
     adopted: session.adopted,
     removed: session.removed && [...session.removed],
     move: move && { from: [...move.from], known: [...move.known], reserved: [...move.reserved] },
@@ -214,7 +212,6 @@ export class SnapshotLoader {
         session.isGateway = frame.isGateway;
         session.expiry = frame.expiry;
         session.appliedPosition = frame.appliedPosition;
-        session.claimMs = frame.claimMs;
         session.adopted = frame.adopted;
         session.removed = frame.removed && new Map(frame.removed);
         const { move } = frame;

@@ -81,7 +81,6 @@ export class BrokerState {
       case 'session':
         this.#on(position, record.clientId, (session) => {
           session.username ??= record.username;
-          session.claimMs = record.claimMs ?? session.claimMs;
           session.permissions ??= this.permissionsOf(session);
           if (record.isGateway !== undefined) this.#setGateway(session, record.isGateway);
         });

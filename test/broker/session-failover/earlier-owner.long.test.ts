@@ -7,6 +7,7 @@ import { describe, expect, it } from 'vitest';
 import { SWITCHES_TOPIC } from '../../../core/protocol/automations/switch-list.ts';
 import { adminAccount } from '../../../gateway/admin/accounts.ts';
 import { eventually } from '../../support/eventually.ts';
+import { ShiftedClock } from '../../support/shifted-clock.ts';
 import { connect, SITE_KEY, type TestBroker, type TestClient } from '../support/harness.ts';
 import { connectPacket, PacketClient, publishPacket } from '../support/packet-client.ts';
 import { Site } from './site.ts';
@@ -125,6 +126,52 @@ it('a will that a cut-off node has published loses to the later birth message', 
   await eventually(() => expect(near.payloads()).toEqual(['offline', 'online']));
 });
 
+describe('a due will is published', () => {
+  const device = (name: string, topic = `lwt/${name}`): IClientOptions => ({
+    clientId: name,
+    will: { topic, payload: Buffer.from(name), qos: 1, retain: true },
+  });
+
+  it('for each client that shares its topic, after a crash', async () => {
+    const site = await Site.start(['a', 'b']);
+    const watcher = await subscriber(site.at('b'), 'lwt', {});
+    for (const name of numbers(3)) await connect(site.at('a').port, device(name, 'lwt'));
+    await publish(site.at('a'), 'synced', ['yes']);
+    await site.kill();
+    await site.revive();
+    await eventually(() => expect(watcher.payloads().sort()).toEqual(numbers(3)));
+  });
+
+  it('before its client is back on the same node, just after another node has failed', async () => {
+    const site = await Site.start(['a', 'b', 'c']);
+    const watcher = await subscriber(site.at('b'), 'lwt/#', {});
+    const old = await connect(site.at('b').port, device('d'));
+    await site.kill();
+    await lostA(site.at('b'));
+    old.mqtt.stream.destroy();
+    await (await connect(site.at('b').port, device('d'))).mqtt.publishAsync('lwt/d', 'online', { qos: 1 });
+    await eventually(() => expect(watcher.payloads()).toEqual(['d', 'online']));
+  });
+
+  it('when a persistent client moves, with moveFiresWill', async () => {
+    const site = await Site.start(['a', 'b'], { sessions: { moveFiresWill: true } });
+    const watcher = await subscriber(site.at('a'), 'lwt/#', {});
+    for (const name of numbers(10))
+      for (const id of ['a', 'b']) await connect(site.at(id).port, { ...device(name), clean: false });
+    await eventually(() => expect(watcher.payloads().sort()).toEqual(numbers(10)));
+  });
+});
+
+it('a session from an outage can make room for a new one', async () => {
+  const site = await Site.start(['a', 'b'], { limits: { sessionsPerAccountMax: 3 } });
+  await site.kill();
+  await alone(site.at('b'));
+  for (const clientId of numbers(3))
+    await (await connect(site.at('b').port, { clientId, clean: false })).mqtt.endAsync();
+  await site.revive();
+  expect((await connect(site.at('b').port, KEPT)).mqtt.connected).toBe(true);
+});
+
 it('a CONNECT that its client has given up does not displace the later connection', async () => {
   const site = await Site.start(['a', 'b']);
   const client = await subscriber(site.at('b'));
@@ -168,6 +215,37 @@ describe('a persistent subscriber that moves while its node is down', () => {
     site.heal();
     await migrated(site.at('b'));
     expect(await untilEnd(client, site.at('a'))).toEqual(['queued', 'new']);
+  });
+
+  it.each([
+    { filter: 't/#', clock: 'a right' },
+    { filter: 't/x', clock: 'a wrong' },
+  ])('keeps its queue if it subscribes to $filter on a node with $clock clock', async ({ filter, clock: kind }) => {
+    const site = await Site.start(['a', 'b']);
+    await (await subscriber(site.at('b'), 't/x')).mqtt.endAsync();
+    await publish(site.at('a'), 't/x', numbers(3));
+    await untilEnd(await subscriber(site.at('b'), 'last', {}), site.at('a'), 'last');
+    await site.kill();
+    await alone(site.at('b'));
+    const clock = new ShiftedClock(kind === 'a wrong' ? -3_600_000 : 0);
+    await site.boot('a', { clock });
+    await (await subscriber(site.at('a'), filter)).mqtt.endAsync();
+    clock.aheadMs = 0;
+    site.heal();
+    await site.linked();
+    expect(await untilEnd(await connect(site.at('b').port, KEPT), site.at('a'), 't/x')).toEqual(numbers(3));
+  });
+
+  it('keeps a session that it resumed on that node after a clean start elsewhere', async () => {
+    const site = await Site.start(['a', 'b']);
+    site.isolate();
+    await Promise.all([alone(site.at('a')), alone(site.at('b'))]);
+    await (await connect(site.at('b').port, { ...KEPT, clean: true })).mqtt.endAsync();
+    await (await subscriber(site.at('a'))).mqtt.endAsync();
+    await publish(site.at('a'), 't/x', numbers(3));
+    site.heal();
+    await site.linked();
+    expect(await untilEnd(await connect(site.at('b').port, KEPT), site.at('a'))).toEqual(numbers(3));
   });
 
   it('ends with the latest command, although an older one waited on that node', async () => {

@@ -62,9 +62,12 @@ export class Site {
       }));
   }
 
-  async boot(id: string): Promise<void> {
+  async boot(id: string, deps: Partial<BrokerDeps> = {}): Promise<void> {
     const links = { listen: { port: this.#ports.get(id) }, peers: this.peersOf(id) };
-    this.brokers.set(id, await startBroker({ ...this.#parts, id, links }, { federate }, join(this.#folder, id)));
+    this.brokers.set(
+      id,
+      await startBroker({ ...this.#parts, id, links }, { federate, ...deps }, join(this.#folder, id)),
+    );
   }
 
   linked(): Promise<void> {

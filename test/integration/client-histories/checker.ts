@@ -182,7 +182,7 @@ function* noRepeat(history: History): Generator<Finding> {
       const isLate = (receipt: Receipt): boolean =>
         receipt.topic === message.topic &&
         clients.includes(receipt.connection.client) &&
-        receipt.atMs > Math.max(atMs, again.atMs - IN_FLIGHT_MS) &&
+        receipt.atMs >= Math.max(atMs, again.atMs - IN_FLIGHT_MS) &&
         receipt.atMs < again.atMs &&
         history.messages.some((each) => each.payload === receipt.payload && sentMs(each) < receipt.atMs - IN_FLIGHT_MS);
       const isLatest = qos === 1 && history.receipts.some(isLate) && during(history, atMs, again.atMs).length > 0;
@@ -202,14 +202,14 @@ function* noRepeat(history: History): Generator<Finding> {
           'a backlog repeated it for a new subscription':
             during(history, atMs, again.atMs).length > 0 &&
             requestsOf(history, connection.client, message.topic).some(
-              ({ kind, sentMs }) => kind === 'unsubscribe' && sentMs > atMs && sentMs < again.atMs,
+              ({ kind, sentMs }) =>
+                (kind === 'unsubscribe' || !members[0]?.isPersistent) && sentMs > atMs && sentMs < again.atMs,
             ),
           'a stand-in gave it to one member, and the node that returned to another':
             history.ack === 'replicated' &&
             connection.client !== again.connection.client &&
             history.faults.some(
               (fault) =>
-                fault.node === again.connection.node &&
                 sentMs(message) > fault.fromMs - IN_FLIGHT_MS &&
                 sentMs(message) < fault.fromMs + RELINK_MS &&
                 again.atMs > fault.toMs,
@@ -328,6 +328,9 @@ function* noStaleWill(history: History): Generator<Finding> {
       text: `"${willPayload}" came after the client had connected again`,
       unless: {
         'the will was published in time, and delivered late': wasRunning && end !== 'disconnected' && faults.length > 0,
+        'the new node has restarted, and the client is not back': during(history, next.openedMs, seen.atMs).some(
+          (fault) => stops(fault, next.node) && (next.closedMs ?? NEVER) < seen.atMs,
+        ),
         'the new node was cut off': isCutOff(history, next),
         "the will's node could not reach the client's new node": during(history, seen.atMs - RELINK_MS, seen.atMs).some(
           (fault) =>

@@ -5,6 +5,7 @@ import {
   type Session,
   SnapshotLoader,
   snapshotFrames,
+  trimKnown,
 } from '../../../../broker/persistence/state/index.ts';
 import { seededRandom } from '../../../../core/random/index.ts';
 import { cases } from '../../../support/tier.ts';
@@ -54,7 +55,7 @@ it("merges copies into the subscriptions of the client's last requests, in any o
         const [topic, qos] = [`t/${random.below(3)}`, random.below(3) as 0 | 1 | 2];
         if (random.below(2) === 0) {
           model.set(topic, qos);
-          copy.apply({ kind: 'subscribe', clientId, subscriptions: [{ topic, qos, stampMs, sinceMs: stampMs }] });
+          copy.apply({ kind: 'subscribe', clientId, subscriptions: [{ topic, qos, stampMs }] });
         } else {
           model.delete(topic);
           copy.apply({ kind: 'unsubscribe', clientId, filters: [topic], stampMs });
@@ -67,4 +68,15 @@ it("merges copies into the subscriptions of the client's last requests, in any o
     const merged = new Map([...last.session.subscriptions.values()].map(({ topic, qos }) => [topic, qos]));
     expect(merged, `seed ${seed}`).toEqual(model);
   }
+});
+
+it('shares one limit among the sessions that wait for a broker, and forgets the oldest ids', () => {
+  const sessions = [10, 200_000, 200_000].map((length) => {
+    const copy = new Copy();
+    copy.apply({ ...BEGIN, known: Array.from({ length }, (_, nth) => `=${nth}`) } as BrokerRecord);
+    return copy.session;
+  });
+  expect(trimKnown(sessions)).toBe(400_010 - 262_144);
+  expect(sessions.map(({ move }) => move?.known.size)).toEqual([10, 131_067, 131_067]);
+  expect(sessions.map(({ move }) => [...(move?.known ?? [])].at(-1))).toEqual(['=9', '=199999', '=199999']);
 });
