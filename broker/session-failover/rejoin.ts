@@ -11,7 +11,7 @@ interface HeldWill extends DueWill {
   dueMs: number;
   /** For a retained will: just above every message on its topic that this broker had then. */
   stampMs: number;
-  /** Its client may have been on another broker for some time: this one has restarted, or was frozen. */
+  /** Its client may have been on another broker for some time: this one has restarted, or was frozen or cut off. */
   isOld: boolean;
 }
 
@@ -19,6 +19,7 @@ const RETRY_MS = 500;
 const CATCH_UP_MS_MAX = 5_000;
 /** After a start or a freeze, the links take this long to come up. */
 const RELINK_MS = 3_000;
+const RETURN_MS = 5_000;
 /** Session keys per request, which must fit in a datagram. */
 const KEYS_PER_REQUEST = 32;
 const REQUESTS_AT_ONCE = 32;
@@ -43,6 +44,8 @@ export class Rejoin {
   #changedMs: number;
   /** The clients' traffic when this broker had been alone for RELINK_MS. */
   #bytesAlone: number | undefined;
+  /** Monotonic time when this broker was last seen to refuse clients. */
+  #refusedMs = Number.NEGATIVE_INFINITY;
   #isRunning = false;
   #isDueAgain = false;
   #rejoining: PromiseWithResolvers<void> | undefined = Promise.withResolvers();
@@ -128,6 +131,10 @@ export class Rejoin {
   async #run(): Promise<void> {
     const { federation, store, clock, traffic, config, stopped } = this.#parts;
     const [held, changedMs, linked] = [[...this.#held.values()], this.#changedMs, federation.reachable()];
+    if (store.refusal !== undefined) {
+      this.#refusedMs = clock.monotonicMs();
+      for (const will of held) will.isOld = true;
+    }
     const hasCaughtUp = linked.length === 0 || (await federation.caughtUp(federation.brokerId, CATCH_UP_MS_MAX));
     const claims = new Map<string, number>();
     const keys = held.map(({ clientId }) => clientId);
@@ -154,8 +161,10 @@ export class Rejoin {
     this.#rejoining = undefined;
     // With no peer reachable and no data from clients, this broker has probably lost its network. Keep holding the wills then, since their
     // clients may be connected to another broker.
-    const isCutOff = store.refusal !== undefined || (isAlone && traffic.totals().bytesReceived === this.#bytesAlone);
-    if ((isRelinking || isCutOff) && this.#held.size > 0) return this.#timer.arm();
+    const isCutOff = isAlone && traffic.totals().bytesReceived === this.#bytesAlone;
+    // Clients that this broker has turned away get time to return.
+    const hasRefused = store.refusal !== undefined || clock.monotonicMs() - this.#refusedMs < RETURN_MS;
+    if ((isRelinking || isCutOff || hasRefused) && this.#held.size > 0) return this.#timer.arm();
     for (const will of held) {
       if (this.#held.get(will.clientId) !== will) continue;
       // Unless this broker was in touch with all others, a retained message that it has not seen may be newer, and must win.

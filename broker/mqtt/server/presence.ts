@@ -5,6 +5,7 @@ import type { BrokerConfig } from '../../config/config.ts';
 import type { Counters } from '../../counters.ts';
 import type { BrokerStore } from '../../persistence/journal/index.ts';
 import type { WithReceiveTime } from '../../properties/index.ts';
+import { isUserKey } from '../../session-migration/index.ts';
 import { REASON } from '../validation/index.ts';
 import type { AedesClient } from './aedes-types.ts';
 import type { Connection, Connections } from './connection.ts';
@@ -79,12 +80,12 @@ export class Presence {
     disconnect(connection, REASON.sessionTakenOver, error.message);
   }
 
-  /** Closes every connection that is not spared, at once. No will is published, since the clients can move to another broker. */
+  /** Closes every connection that is not spared, at once. Users' wills wait for the broker to recover, since the clients can move. */
   evictAll(reason: string, serverReference: string, isSpared: (connection: Connection) => boolean): void {
     for (const client of [...this.#claimed.values()]) {
       const connection = this.#options.connections.get(client);
       if (isSpared(connection)) continue;
-      this.discardWill(client);
+      if (!isUserKey(client.id)) this.discardWill(client);
       disconnect(connection, REASON.useAnotherServer, reason, serverReference);
       connection.stream.destroy();
     }

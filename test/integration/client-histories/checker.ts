@@ -185,37 +185,39 @@ function* noRepeat(history: History): Generator<Finding> {
         receipt.atMs >= Math.max(atMs, again.atMs - IN_FLIGHT_MS) &&
         receipt.atMs < again.atMs &&
         history.messages.some((each) => each.payload === receipt.payload && sentMs(each) < receipt.atMs - IN_FLIGHT_MS);
-      const isLatest = qos === 1 && history.receipts.some(isLate) && during(history, atMs, again.atMs).length > 0;
+      const isLatest =
+        qos === 1 && history.receipts.some(isLate) && during(history, atMs - RELINK_MS, again.atMs).length > 0;
+      const unless = {
+        'the connection closed with the PUBACK in flight': isInFlight,
+        'the node that delivered it failed before it recorded or passed on the acknowledgement': isUnrecorded,
+        'it follows a late message on its topic': isLatest,
+        'the node that had delivered it was unreachable': during(history, again.atMs - IN_FLIGHT_MS, again.atMs).some(
+          (fault) =>
+            connection.node !== again.connection.node && separates(fault, connection.node, again.connection.node),
+        ),
+        'a backlog repeated it for a new subscription':
+          during(history, atMs, again.atMs).length > 0 &&
+          requestsOf(history, connection.client, message.topic).some(
+            ({ kind, sentMs }) =>
+              (kind === 'unsubscribe' || !members[0]?.isPersistent) && sentMs > atMs && sentMs < again.atMs,
+          ),
+        'a stand-in gave it to one member, and the node that returned to another':
+          history.ack === 'replicated' &&
+          connection.client !== again.connection.client &&
+          history.faults.some(
+            (fault) =>
+              sentMs(message) > fault.fromMs - IN_FLIGHT_MS &&
+              sentMs(message) < fault.fromMs + RELINK_MS &&
+              again.atMs > fault.toMs,
+          ),
+      };
+      const isResent = !Object.values(unless).includes(true) && resends-- > 0;
       yield {
         rule: `QoS ${qos} repeated`,
         clients,
         text: `${message.payload} arrived ${copies.length} times`,
         events: [message, ...copies],
-        unless: {
-          'the connection closed with the PUBACK in flight': isInFlight,
-          'the node that delivered it failed before it recorded or passed on the acknowledgement': isUnrecorded,
-          'it follows a late message on its topic': isLatest,
-          'the node that had delivered it was unreachable': during(history, again.atMs - IN_FLIGHT_MS, again.atMs).some(
-            (fault) =>
-              connection.node !== again.connection.node && separates(fault, connection.node, again.connection.node),
-          ),
-          'a backlog repeated it for a new subscription':
-            during(history, atMs, again.atMs).length > 0 &&
-            requestsOf(history, connection.client, message.topic).some(
-              ({ kind, sentMs }) =>
-                (kind === 'unsubscribe' || !members[0]?.isPersistent) && sentMs > atMs && sentMs < again.atMs,
-            ),
-          'a stand-in gave it to one member, and the node that returned to another':
-            history.ack === 'replicated' &&
-            connection.client !== again.connection.client &&
-            history.faults.some(
-              (fault) =>
-                sentMs(message) > fault.fromMs - IN_FLIGHT_MS &&
-                sentMs(message) < fault.fromMs + RELINK_MS &&
-                again.atMs > fault.toMs,
-            ),
-          'the publisher sent it again': !isInFlight && !isUnrecorded && !isLatest && resends-- > 0,
-        },
+        unless: { ...unless, 'the publisher sent it again': isResent },
       };
     }
   }

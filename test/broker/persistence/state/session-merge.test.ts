@@ -71,11 +71,9 @@ it("merges copies into the subscriptions of the client's last requests, in any o
 });
 
 it('shares one limit among the sessions that wait for a broker, and forgets the oldest ids', () => {
-  const sessions = [10, 200_000, 200_000].map((length) => {
-    const copy = new Copy();
-    copy.apply({ ...BEGIN, known: Array.from({ length }, (_, nth) => `=${nth}`) } as BrokerRecord);
-    return copy.session;
-  });
+  const sessions = [10, 200_000, 200_000].map((length) => ({
+    move: { known: new Set(Array.from({ length }, (_, nth) => `=${nth}`)) },
+  })) as Session[];
   expect(trimKnown(sessions)).toBe(400_010 - 262_144);
   expect(sessions.map(({ move }) => move?.known.size)).toEqual([10, 131_067, 131_067]);
   expect(sessions.map(({ move }) => [...(move?.known ?? [])].at(-1))).toEqual(['=9', '=199999', '=199999']);
