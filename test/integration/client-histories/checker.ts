@@ -247,6 +247,10 @@ function* inOrder(history: History): Generator<Finding> {
       unless: {
         'the publisher changed node while the earlier message was on its way':
           new Set([...originsOf(earlier.message), ...originsOf(message)]).size > 1 && (faults.length > 0 || isRecent),
+        'an older copy of the session queued the earlier message while the client was unsubscribed':
+          requestsOf(history, first.connection.client, message.topic).findLast(
+            (each) => each.sentMs < sentMs(earlier.message),
+          )?.kind === 'unsubscribe',
         'the session moved, and the earlier message waited on an unreachable node': hasMoved && faults.length > 0,
       },
     };
