@@ -40,6 +40,8 @@ export class Rejoin {
   readonly #mute = new Set<string>();
   /** At most one for each stored will. */
   readonly #held = new Map<string, HeldWill>();
+  /** Discarded wills that the journal still has, from where a stand-in or the next start would publish them. */
+  readonly #undeleted: DueWill[] = [];
   /** Monotonic time when the reachable brokers last changed. */
   #changedMs: number;
   /** The clients' traffic when this broker had been alone for RELINK_MS. */
@@ -109,11 +111,19 @@ export class Rejoin {
     const will = this.#held.get(clientId);
     if (will === undefined) return;
     this.#held.delete(clientId);
+    this.#delete(will);
+  }
+
+  #delete(will: DueWill): void {
     const { store } = this.#parts;
+    const { clientId, connection } = will;
     const stored = store.state.wills.get(clientId);
     // Connection numbers start over with the process, so a newer will may have the same one.
-    if (stored === undefined || stored.claimMs === will.claimMs || stored.connection !== will.connection)
-      store.commit({ kind: 'willGone', clientId, connection: will.connection }).catch(() => {});
+    if (stored !== undefined && stored.claimMs !== will.claimMs && stored.connection === connection) return;
+    store.commit({ kind: 'willGone', clientId, connection }).catch(() => {
+      if (store.state.wills.get(clientId)?.connection === connection) this.#undeleted.push(will);
+      this.#timer.arm();
+    });
   }
 
   run(): void {
@@ -131,6 +141,7 @@ export class Rejoin {
   async #run(): Promise<void> {
     const { federation, store, clock, traffic, config, stopped } = this.#parts;
     const [held, changedMs, linked] = [[...this.#held.values()], this.#changedMs, federation.reachable()];
+    for (const will of this.#undeleted.splice(0)) this.#delete(will);
     if (store.refusal !== undefined) {
       this.#refusedMs = clock.monotonicMs();
       for (const will of held) will.isOld = true;

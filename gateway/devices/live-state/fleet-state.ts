@@ -238,7 +238,7 @@ export class FleetState {
   #noteIfBack(device: LiveDevice): void {
     const { site, device: name, key } = device.row;
     const leaf = this.shared.state.doc(DEVICES, key)?.leaf(AVAILABILITY_LEAF);
-    if (leaf?.value !== 'offline' || !device.wasSeenAfter(leaf.stampMs + BACK_ONLINE_MS)) return;
+    if (leaf?.value !== 'offline' || device.reportedMs <= leaf.stampMs + BACK_ONLINE_MS) return;
     device.availability = 'online';
     this.noteAvailability(site, name, 'online');
   }

@@ -66,6 +66,8 @@ const SLOTS = new Column<Shape, readonly number[]>(Shape);
 export class LiveDevice {
   readonly row: DeviceRow;
   availability: DeviceEntry['availability'];
+  /** When this process last got a reading from the device itself. Unlike `lastSeenMs`, it does not follow steps of the clock. */
+  reportedMs = Number.NEGATIVE_INFINITY;
   meta: DeviceMeta | undefined;
   input: string | undefined;
   /** The device's shard. For third-party firmware it is derived from the topic rather than the device name. */
@@ -153,6 +155,7 @@ export class LiveDevice {
     const cells = this.#cells;
     const at = batch.valueAt[index] as number;
     let change = 0;
+    if (!batch.has(index, FLAGS.unheard)) this.reportedMs = seenMs;
     this.#seenMs = seenMs;
     this.tsMs = batch.tsMs[index] as number;
     if (seenMs - takenMsOf(batch, index) > LATE_MS) this.lateMs = seenMs;

@@ -206,6 +206,9 @@ function* noRepeat(history: History): Generator<Finding> {
           connection.client !== again.connection.client &&
           history.faults.some(
             (fault) =>
+              clients.some((name) =>
+                acceptedOf(history, name).some(({ node, openedMs }) => node === fault.node && openedMs < fault.fromMs),
+              ) &&
               sentMs(message) > fault.fromMs - IN_FLIGHT_MS &&
               sentMs(message) < fault.fromMs + RELINK_MS &&
               again.atMs > fault.toMs,
