@@ -47,6 +47,8 @@ export function isJoinUnfinished(dataDir: string): boolean {
 /** Throws REFUSED_FOR_SAFETY instead of letting a new site start in the folder of an unfinished join. */
 export function checkNoJoinBegun(dataDir: string): void {
   if (!isJoinUnfinished(dataDir)) return;
+  if (existsSync(acceptedFile(dataDir)))
+    refuse(`The join of ${dataDir} to a site did not finish. Run \`lattice serve\` to finish it.`);
   refuse(
     `The join of ${dataDir} to a site did not finish. Run \`lattice token create\` on a node of that site, then \`lattice serve --join TOKEN\` here. For a new site instead, empty the folder.`,
   );
