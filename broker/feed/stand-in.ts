@@ -73,6 +73,8 @@ export class StandIn {
   readonly #served = new Map<Progress, Served>();
   /** The end and state that each copy had when it was last opened. */
   readonly #opened = new WeakMap<Copy, string>();
+  /** By broker: a released copy that ended before the journal's first reading. Gateways still need this holder's response. */
+  readonly #empty = new Map<string, Pick<Progress, 'holders' | 'shards' | 'lineage'>>();
   #progress: Progress[] | undefined;
   readonly #serially = serial();
 
@@ -114,7 +116,12 @@ export class StandIn {
     const matches = ofEpoch.filter((each) => !isForked(each.lineage, lineage));
     for (const each of ofEpoch) if (consumer.isGateway && !matches.includes(each)) this.#branchOff(each);
     const progress = matches.at(-1);
-    if (progress === undefined) return undefined;
+    if (progress === undefined) {
+      const empty = request.type === 'state' && ofEpoch.length === 0 ? this.#empty.get(of.broker) : undefined;
+      if (empty === undefined || isForked(empty.lineage, lineage)) return undefined;
+      const shards = empty.shards.map((each) => ({ ...each, oldest: 0 }));
+      return { type: 'state', epoch: of.epoch, site, ...empty, shards };
+    }
     const served = this.#served.get(progress);
     if (request.type === 'state') {
       const shards = progress.shards.map((each) => ({ ...each, oldest: 0 }));
@@ -189,11 +196,15 @@ export class StandIn {
     const { feed } = store.state;
     // A journal has no epoch until a gateway asks. One is made up only when its broker can no longer choose another.
     const epoch = feed.epoch ?? (copy.state === 'ended' && feed.received.some(Boolean) ? incarnation : undefined);
-    if (epoch === undefined) return copy.done(USER, false);
     const shards = feed.cursorsOf(this.#options.site).map(({ shard, offset, counts }) => {
       return { shard, offset, counts: epoch === feed.epoch ? counts : {}, received: feed.received[shard] as number };
     });
-    const progress = { broker, epoch, holders, shards, lineage: { runs: copy.runs, end: copy.end }, isFinal: false };
+    const lineage = { runs: copy.runs, end: copy.end };
+    if (epoch === undefined) {
+      if (copy.state === 'ended') this.#empty.set(broker, { holders, shards, lineage });
+      return copy.done(USER, false);
+    }
+    const progress = { broker, epoch, holders, shards, lineage, isFinal: false };
     const epochs = [epoch, branchEpoch(epoch, copy)];
     const earlier = all.find(
       (each) =>
