@@ -87,4 +87,4 @@ export {
 export { remoteEndpoints, type SiteDescription, siteDescriptionSchema } from './site-description.ts';
 export { guardSpace, keepBytesOf, type SpaceGuard } from './space.ts';
 export { type StoreEndpoint, storeEndpointOf, storeTitle } from './store-endpoint.ts';
-export { acknowledgedStoreGap, acknowledgeStoreGap } from './store-gap.ts';
+export { acknowledgedStoreGap, acknowledgeStoreGap, readStoreGap, reportStoreGap } from './store-gap.ts';

@@ -10,6 +10,7 @@ import {
   acknowledgedStoreGap,
   type Endpoints,
   loadEndpoints,
+  reportStoreGap,
   type StoreEndpoint,
   storeTitle,
 } from '../../../core/local-mesh/index.ts';
@@ -27,6 +28,7 @@ import {
   meshFilter,
   type ReadingAccount,
 } from '../../../core/protocol/index.ts';
+import { suspectsOf } from '../../../core/protocol/status/delivery.ts';
 import { movesShards, storeShortfall, verdictOf } from '../../../core/protocol/verdict.ts';
 import {
   COUNT_DELETED,
@@ -168,9 +170,18 @@ export async function fullStatus(dataDir: string): Promise<MeshStatus> {
     if (series) parts.storeSeries = series;
     if (queued > 0) parts.queriesQueued = queued;
     const mesh = withStore(parts, { ...answer, storeLacksAcknowledged });
-    if ((mesh.storeLacks ?? 0) <= storeLacksAcknowledged || systemClock.monotonicMs() >= deadlineMs) return mesh;
+    if ((mesh.storeLacks ?? 0) <= storeLacksAcknowledged || systemClock.monotonicMs() >= deadlineMs)
+      return withReportedLoss(dataDir, mesh);
     await delay(systemClock, 1_000);
   }
+}
+
+async function withReportedLoss(dataDir: string, mesh: MeshStatus): Promise<MeshStatus> {
+  const { storeLacks: shortfall, gateways, gatewaysDown, brokersDown } = mesh;
+  if (shortfall === undefined || mesh.storeLetsGo) return mesh;
+  const isComplete = gatewaysDown.length + brokersDown.length === 0 && !mesh.unownedShards;
+  const storeLacks = await reportStoreGap(dataDir, { shortfall, ...suspectsOf(gateways), isComplete });
+  return judged({ ...mesh, storeLacks });
 }
 
 type StoreAnswer = Pick<

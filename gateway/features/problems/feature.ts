@@ -19,9 +19,7 @@ export const problems: Feature<Running & { disk: DiskWatch }> = {
     const disk = new DiskWatch(site);
     const survey = new Survey(site, cluster.agreement.transport, disk);
     const notifier = new Notifier(site, service, survey);
-    const suspects = new SuspectCheck(site, () =>
-      survey.run(site.config.members.filter((id) => id !== site.config.id)),
-    );
+    const suspects = new SuspectCheck(site, survey);
     suspects.start();
     let isStopped = false;
     const isNeeded = (): boolean => (notifier.contact ?? notifier.toldContact) !== undefined;

@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { acknowledgedStoreGap } from '../../../core/local-mesh/index.ts';
+import { readStoreGap } from '../../../core/local-mesh/index.ts';
 import { gatewayStatusSchema, meshAccount, meshDelivery } from '../../../core/protocol/index.ts';
 import { brokerHealthSchema } from '../../../core/protocol/status/health.ts';
 import type { SiteFacts } from '../../../core/protocol/verdict.ts';
@@ -18,10 +18,13 @@ const nodeSchema = z.object({
   brokers: z.array(brokerHealthSchema),
   holdsAddress: z.boolean().optional(),
   storeLacksAcknowledged: z.number(),
+  /** The missing readings that `lattice status` last reported on this node. */
+  storeLacksReported: z.number().optional(),
   fullInDays: z.number().optional(),
 });
 type NodeFacts = z.infer<typeof nodeSchema>;
 const FACTS = defineMethod({ name: 'problems.facts', request: z.null(), reply: nodeSchema });
+const CLEARED = defineMethod({ name: 'problems.cleared', request: z.int(), reply: z.int() });
 
 export interface Surveyed {
   facts: SiteFacts;
@@ -42,6 +45,15 @@ export class Survey {
     const [random, limits] = [site.deps.random.fork('problems'), { answerAgeMsMax: TIMEOUT_MS }];
     this.#rpc = new Rpc({ ...site.deps, random, limits, transport, channel: 'problems' });
     this.#rpc.handle(FACTS, () => this.#own());
+    this.#rpc.handle(CLEARED, (cleared) => site.readings.recovered.delivery.clearSuspects(cleared));
+  }
+
+  /** Exchanges the number of cleared suspects with `peers`, so that it outlives any one gateway. A peer that is down asks when it starts. */
+  async shareCleared(peers: string[]): Promise<void> {
+    const { delivery } = this.#site.readings.recovered;
+    const exchange = async (peer: string): Promise<number> =>
+      delivery.clearSuspects(await this.#rpc.call(peer, CLEARED, delivery.clearedSuspects, { deadlineMs: TIMEOUT_MS }));
+    await Promise.allSettled(peers.map(exchange));
   }
 
   /** `peers` are the other gateways that are up. */
@@ -90,13 +102,15 @@ export class Survey {
 
   async #own(): Promise<NodeFacts> {
     const { config, clock, readings } = this.#site;
+    const gap = readStoreGap(config.admin?.meshDir ?? config.dataDir);
     return {
       status: await wholeStatus(this.#site, { syncs: false }),
       brokers: [...readings.brokerHealth.values()].filter(
         ({ heardMs }) => clock.monotonicMs() - heardMs < HEALTH_AGE_MS_MAX,
       ),
       holdsAddress: holdsFloatingAddress(this.#site),
-      storeLacksAcknowledged: acknowledgedStoreGap(config.admin?.meshDir ?? config.dataDir),
+      storeLacksAcknowledged: gap.acknowledged,
+      storeLacksReported: gap.reported?.readings,
       fullInDays: this.#disk.fullInDays,
     };
   }

@@ -4,24 +4,26 @@ import { outputOf } from '../../../core/store-client/index.ts';
 import type { Timer } from '../../../core/time/index.ts';
 import { countStore } from '../../api/index.ts';
 import type { Site } from '../../wiring/index.ts';
-import type { Surveyed } from './survey.ts';
+import type { Survey } from './survey.ts';
 
 /** The pause between checks doubles from `minMs`. It is also long enough for the checks to take at most `share` of the time. */
 const PAUSE = { minMs: 10_000, maxMs: 3_600_000, share: 0.02 };
 
 /**
  * Shrinks the allowance for possible retries, which would otherwise hide a loss of as many readings for good. If the store holds more
- * points than delivery accounting requires, that many suspects were no retries. A loss only lowers the count, so it clears none.
+ * points than delivery accounting requires, that many suspects were no retries. A loss lowers the count, so a known one is added
+ * back: it would otherwise keep as many suspects open, and pass as retries.
  */
 export class SuspectCheck {
   readonly #site: Site;
-  readonly #survey: () => Promise<Surveyed>;
+  readonly #survey: Survey;
   #pauseMs = PAUSE.minMs;
   #tookMs = 0;
   #timer: Timer | undefined;
+  #firstExchange: Timer | undefined;
   #isStopped = false;
 
-  constructor(site: Site, survey: () => Promise<Surveyed>) {
+  constructor(site: Site, survey: Survey) {
     this.#site = site;
     this.#survey = survey;
   }
@@ -32,11 +34,18 @@ export class SuspectCheck {
       if (this.#timer === undefined || this.#pauseMs > PAUSE.minMs) this.#schedule(PAUSE.minMs);
     };
     if (suspectsOf([{ delivery: delivery.status(() => false) }]).open > 0) delivery.onSuspect();
+    this.#firstExchange = this.#site.clock.setTimer(PAUSE.minMs, () => void this.#survey.shareCleared(this.#peers));
   }
 
   stop(): void {
     this.#isStopped = true;
     this.#timer?.cancel();
+    this.#firstExchange?.cancel();
+  }
+
+  get #peers(): string[] {
+    const { id: own, members } = this.#site.config;
+    return members.filter((id) => id !== own);
   }
 
   #schedule(pauseMs: number): void {
@@ -67,13 +76,16 @@ export class SuspectCheck {
     const count = await countStore(config, clock, connected?.directory && connected.has);
     this.#tookMs = clock.monotonicMs() - startMs;
     if (count.mayHaveExpired || count.mayCountTwice) return true;
-    const { gateways, delivery } = (await this.#survey()).facts;
+    const { facts, nodes } = await this.#survey.run(this.#peers);
+    const { gateways, delivery } = facts;
     if (delivery === undefined || gateways.length < config.members.length) return false;
     const { stored, queued, overwritten } = delivery.counts;
+    const lost = Math.max(...nodes.flatMap((node) => [node.storeLacksAcknowledged, node.storeLacksReported ?? 0]));
     const surplus =
-      count.points + (count.deleted?.points ?? 0) - (stored + queued - overwritten - delivery.storedRetries);
+      count.points + (count.deleted?.points ?? 0) + lost - (stored + queued - overwritten - delivery.storedRetries);
     const { open, cleared } = suspectsOf(gateways);
     own.clearSuspects(cleared + Math.max(0, Math.min(surplus, open)));
+    await this.#survey.shareCleared(this.#peers);
     // Readings that arrive during a check hide as much of the surplus, so a later one may clear more.
     return (open <= surplus && queued === 0) || this.#pauseMs === PAUSE.maxMs;
   }

@@ -58,11 +58,17 @@ export class Delivery {
     this.#clearedSuspects = saved?.clearedSuspects;
   }
 
-  /** Records how many of the site's possible retries, in all, have proved to be readings of their own. */
-  clearSuspects(total: number): void {
-    if (total <= (this.#clearedSuspects ?? 0)) return;
+  /** How many of the site's possible retries, in all, have proved to be readings of their own. */
+  get clearedSuspects(): number {
+    return this.#clearedSuspects ?? 0;
+  }
+
+  /** Raises `clearedSuspects` to at least `total`, and returns it. */
+  clearSuspects(total: number): number {
+    if (total <= this.clearedSuspects) return this.clearedSuspects;
     this.#clearedSuspects = total;
     this.version++;
+    return total;
   }
 
   noteDevice(entry: Omit<DeviceOutcome, 'count'>): void {

@@ -1,11 +1,11 @@
-import { readdirSync, rmSync } from 'node:fs';
+import { globSync, readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { connectAsync } from 'mqtt';
 import { expect, it } from 'vitest';
 import { eventually } from '../../../support/eventually.ts';
 import { startSite, type TestNode } from '../../../support/in-process/index.ts';
 import { statusOf } from '../../../support/mesh-faults.ts';
-import { sweep } from '../../../support/tier.ts';
+import { firstOf, sweep } from '../../../support/tier.ts';
 
 async function publish(node: TestNode, timesMs: number[]): Promise<void> {
   const { host, port } = node.broker(0);
@@ -18,6 +18,12 @@ async function publish(node: TestNode, timesMs: number[]): Promise<void> {
 
 const shows = (node: TestNode, expected: object): Promise<void> =>
   eventually(async () => expect(await statusOf(node)).toMatchObject(expected));
+
+function removeStores(nodes: readonly TestNode[]): void {
+  for (const { dataDir } of nodes)
+    for (const name of readdirSync(dataDir))
+      if (name.startsWith('store')) rmSync(join(dataDir, name), { recursive: true });
+}
 
 it('allows for the queue of a device that fails over only until the store is counted', async () => {
   const { nodes, clock } = await startSite({ nodes: 2 });
@@ -34,12 +40,43 @@ it('allows for the queue of a device that fails over only until the store is cou
   await shows(first, { storePoints: 30, storeLacks: 0, delivery: { storedRetries: 13 } });
   await second.up();
   await shows(second, { code: 0, storePoints: 30, delivery: { storedRetries: 3 } });
+  const knows = { delivery: { clearedSuspects: 10 } };
+  await shows(second, { gateways: [knows, knows] });
 
   if (!sweep(false, true)) return;
+  await first.interrupt();
+  const checkpoints = globSync(join(first.dataDir, 'gateway*', '**', 'progress.json*'));
+  expect(checkpoints).not.toEqual([]);
+  for (const path of checkpoints) rmSync(path);
+  await first.up();
+  await shows(second, { gateways: [knows, knows] });
+
   for (const node of nodes) await node.interrupt();
-  for (const { dataDir } of nodes)
-    for (const name of readdirSync(dataDir))
-      if (name.startsWith('store')) rmSync(join(dataDir, name), { recursive: true });
+  removeStores(nodes);
   await Promise.all(nodes.map((node) => node.up()));
   await shows(first, { code: 1, storeLacks: 30 });
+});
+
+it.each(firstOf(['reported', 'acknowledged']))('does not take a loss that was %s for retries', async (known) => {
+  const { nodes, clock } = await startSite({ nodes: 2 });
+  const [first, second] = nodes as [TestNode, TestNode];
+  const startMs = Math.round(clock.wallMs());
+  const timesMs = Array.from({ length: 30 }, (_, at) => startMs - 30_000 + at * 1_000);
+  await publish(second, timesMs.slice(0, 4));
+  await shows(first, { code: 0, storePoints: 4, delivery: { counts: { stored: 4 } } });
+  for (const node of nodes) await node.interrupt();
+  removeStores(nodes);
+  await Promise.all(nodes.map((node) => node.up()));
+  await shows(first, { code: 1, storeLacks: 4, gatewaysDown: [], brokersDown: [] });
+  if (known === 'acknowledged') await first.cli('gap ack store');
+  await publish(second, timesMs.slice(4, 20));
+  await shows(first, { storePoints: 16, delivery: { counts: { stored: 20 } } });
+  await second.interrupt();
+  await first.interrupt();
+  await first.up();
+  await publish(first, timesMs.slice(20));
+  await shows(first, { storePoints: 26, delivery: { storedRetries: 10 } });
+  await second.up();
+  const code = known === 'acknowledged' ? 0 : 1;
+  await shows(first, { code, storePoints: 26, storeLacks: 4, delivery: { storedRetries: 0 } });
 });
