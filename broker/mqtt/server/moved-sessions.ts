@@ -184,6 +184,11 @@ export class MovedSessions implements MoveStore {
       return this.#store.commit({ kind: 'moveBegin', clientId, from, ...nothing, ...parts });
     };
     await Promise.all([
+      // The merge keeps the messages in flight, so a replay must know those of QoS 1 too.
+      ...[...(subscriptions.length > 0 ? (session?.queue.inflight ?? []) : [])].map(
+        ({ id, qos, messageId }) =>
+          qos === 1 && messageId && this.#store.commit({ kind: 'sent', clientId, id, messageId }),
+      ),
       commit({ inflight }),
       ...chunksOf(incoming, IDS_PER_RECORD).map((some, at) =>
         commit({ incoming: some, digests: digests.slice(at * IDS_PER_RECORD, (at + 1) * IDS_PER_RECORD) }),

@@ -193,7 +193,7 @@ export class Roaming {
     }
   }
 
-  /** Adds to `holders` the brokers that may have a copy of the session, and have returned since the client's claim. */
+  /** Adds to `holders` the brokers that may have a copy of the session, and have returned or answered since the client's claim. */
   withReturned({ clientId, move }: Session, holders: readonly string[]): readonly string[] {
     if (move === undefined || holders.includes(STAND_IN)) return holders;
     const claimMs = this.claimMsOf(clientId) ?? 0;
@@ -202,7 +202,7 @@ export class Roaming {
       .filter(
         (from) =>
           move.from.has(from) &&
-          (this.#joinedMs.get(from) ?? 0) > claimMs &&
+          ((this.#joinedMs.get(from) ?? 0) > claimMs || !this.#claims.unansweredOf(clientId).includes(from)) &&
           !this.failover?.isObsolete(clientId, from),
       );
     return [...new Set([...holders, ...returned])];

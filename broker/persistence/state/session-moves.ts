@@ -74,6 +74,8 @@ export function endMove(session: Session, from: string): void {
   session.move?.from.delete(from);
   if (session.move?.from.size !== 0) return;
   session.move = undefined;
+  // The original of a session that was adopted from a lost broker's journal may still exist.
+  if (from.includes('/')) return;
   for (const { isProvisional, ...settled } of session.subscriptions.values())
     if (isProvisional) session.subscriptions.set(settled.topic, settled);
 }

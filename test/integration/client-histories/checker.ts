@@ -271,7 +271,11 @@ function* onlySubscribed(history: History): Generator<Finding> {
       if (unsubscribed === undefined && requests.length > 0) continue;
       const text = `${message.payload} arrived without a subscription`;
       const unawareMs = unsubscribed
-        ? reunionMs(history, unsubscribed.connection.node, copy.connection.node, unsubscribed.sentMs)
+        ? Math.max(
+            ...[unsubscribed.sentMs, copy.connection.openedMs].map((atMs) =>
+              reunionMs(history, unsubscribed.connection.node, copy.connection.node, atMs),
+            ),
+          )
         : 0;
       const unless = {
         'the client went to a node that could not know of its UNSUBSCRIBE':
