@@ -201,9 +201,10 @@ function* noRepeat(history: History): Generator<Finding> {
             ({ kind, sentMs }) =>
               (kind === 'unsubscribe' || !members[0]?.isPersistent) && sentMs > atMs && sentMs < again.atMs,
           ),
+        // Both can reach one member, since a message gets a new id when it is reassigned from a member that disconnects.
         'a stand-in gave it to one member, and the node that returned to another':
           history.ack === 'replicated' &&
-          connection.client !== again.connection.client &&
+          clients.length > 1 &&
           history.faults.some(
             (fault) =>
               clients.some((name) =>
