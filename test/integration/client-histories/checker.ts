@@ -183,7 +183,7 @@ function* noRepeat(history: History): Generator<Finding> {
         receipt.topic === message.topic &&
         clients.includes(receipt.connection.client) &&
         receipt.atMs >= Math.max(atMs, again.atMs - IN_FLIGHT_MS) &&
-        receipt.atMs < again.atMs &&
+        history.receipts.indexOf(receipt) < history.receipts.indexOf(again) &&
         history.messages.some((each) => each.payload === receipt.payload && sentMs(each) < receipt.atMs - IN_FLIGHT_MS);
       const isLatest =
         qos === 1 && history.receipts.some(isLate) && during(history, atMs - RELINK_MS, again.atMs).length > 0;
