@@ -10,12 +10,12 @@ import type { BrokerContext } from './part.ts';
 
 /** Creates the general PUBLISH handler (`ingress`) and, unless it is disabled, the fast path. */
 export function createPublishPaths(
-  { config, brokerId, site, store, messageRouter, counters, clock, log }: BrokerContext,
+  { config, brokerId, site, store, messageRouter, counters, clock, log, stopped }: BrokerContext,
   { port, federation, shares }: Links,
   { recorder, relay, inputs, observer, held }: Feed,
   onCommand: (identity: Identity, payload: Buffer) => void,
 ): { ingress: Ingress; hotPath: FastPath | undefined } {
-  const dispatch = new ShareDispatch({ store, router: shares, counters, log });
+  const dispatch = new ShareDispatch({ store, router: shares, counters, log, clock, stopped });
   messageRouter.onOrphaned = (message, filter) => dispatch.orphaned(message, filter);
   messageRouter.onDetached = (session, isPersistent) => dispatch.memberGone(session, isPersistent);
   const shared = { site, store, messageRouter, counters, clock, recorder, inputs, observer, shares, held };

@@ -1,6 +1,7 @@
 import type { Logger } from 'pino';
 import { codeOf, messageOf } from '../../../core/errors/index.ts';
 import { getOrCreate } from '../../../core/structures/index.ts';
+import { type Clock, delay } from '../../../core/time/index.ts';
 import type { Counters } from '../../counters.ts';
 import type { BrokerStore } from '../../persistence/journal/index.ts';
 import {
@@ -9,6 +10,7 @@ import {
   type BatchMessage,
   type Delivery,
   type Message,
+  ownMessage,
   type Session,
   type ShareTarget,
 } from '../../persistence/state/index.ts';
@@ -20,7 +22,16 @@ export interface ShareDispatchOptions {
   router: ShareRouter<Session>;
   counters: Counters;
   log: Logger;
+  clock: Clock;
+  stopped: AbortSignal;
 }
+
+interface Entry {
+  message: Message;
+  filter: string;
+}
+
+const RETRY_MS = 1_000;
 
 /** Reassigns shared-subscription messages whose member is gone. Each is republished durably, to the new member only. */
 export class ShareDispatch {
@@ -36,7 +47,7 @@ export class ShareDispatch {
       this.#options.counters.dropped += 1;
       return;
     }
-    this.#publish([{ message, filter }], {}, () => {});
+    this.#publishOrRetry([{ message: ownMessage(message), filter }]);
   }
 
   /** Reassigns a disconnected member's unacknowledged messages. A persistent session keeps them if no other member is connected. */
@@ -59,19 +70,31 @@ export class ShareDispatch {
     if (going.length === 0) return;
     for (const { delivery } of going) session.queue.remove(delivery.id);
     this.#publish(going, except, (isPublished) => {
-      if (!isPersistent) return;
-      for (const { delivery } of going) {
-        if (isPublished) store.acknowledged(session.clientId, delivery.id);
-        else session.queue.push(delivery);
+      if (isPublished) {
+        if (isPersistent) for (const { delivery } of going) store.acknowledged(session.clientId, delivery.id);
+      } else if (store.state.sessions.get(session.clientId) === session) {
+        // This includes a session that was about to be deleted, since that write fails too.
+        for (const { delivery } of going) session.queue.push(delivery);
+      } else {
+        void this.#retry(going);
       }
     });
   }
 
-  #publish(
-    entries: readonly { message: Message; filter: string }[],
-    except: Except<Session>,
-    done: (isPublished: boolean) => void,
-  ): void {
+  /** Repeats a failed write of messages that no session holds. They cannot pile up, because no others arrive while writes fail. */
+  async #retry(entries: readonly Entry[]): Promise<void> {
+    const { clock, stopped } = this.#options;
+    await delay(clock, RETRY_MS, stopped);
+    if (!stopped.aborted) this.#publishOrRetry(entries);
+  }
+
+  #publishOrRetry(entries: readonly Entry[]): void {
+    this.#publish(entries, {}, (isPublished) => {
+      if (!isPublished) void this.#retry(entries);
+    });
+  }
+
+  #publish(entries: readonly Entry[], except: Except<Session>, done: (isPublished: boolean) => void): void {
     const messages: BatchMessage[] = [];
     for (const { message, filter } of entries) {
       const target = this.#options.router.targetOf(filter, message.topic, except);
