@@ -46,6 +46,8 @@ export class Rejoin {
   #changedMs: number;
   /** The clients' traffic when this broker had been alone for RELINK_MS. */
   #bytesAlone: number | undefined;
+  /** Monotonic time when that traffic was first seen to have grown. */
+  #heardMs: number | undefined;
   /** Monotonic time when this broker was last seen to refuse clients. */
   #refusedMs = Number.NEGATIVE_INFINITY;
   #isRunning = false;
@@ -73,7 +75,7 @@ export class Rejoin {
       this.#changedMs = clock.monotonicMs();
       for (const peer of joined) this.#unasked.add(peer);
       this.#mute.clear();
-      this.#bytesAlone = undefined;
+      [this.#bytesAlone, this.#heardMs] = [undefined, undefined];
       queueMicrotask(() => this.run());
     });
   }
@@ -171,8 +173,9 @@ export class Rejoin {
     this.#rejoining?.resolve();
     this.#rejoining = undefined;
     // With no peer reachable and no data from clients, this broker has probably lost its network. Keep holding the wills then, since their
-    // clients may be connected to another broker.
-    const isCutOff = isAlone && traffic.totals().bytesReceived === this.#bytesAlone;
+    // clients may be connected to another broker. When the network returns, the clients' data arrives before the links are up.
+    if (isAlone && traffic.totals().bytesReceived !== this.#bytesAlone) this.#heardMs ??= clock.monotonicMs();
+    const isCutOff = isAlone && (this.#heardMs === undefined || clock.monotonicMs() - this.#heardMs < RELINK_MS);
     // Clients that this broker has turned away get time to return.
     const hasRefused = store.refusal !== undefined || clock.monotonicMs() - this.#refusedMs < RETURN_MS;
     if ((isRelinking || isCutOff || hasRefused) && this.#held.size > 0) return this.#timer.arm();

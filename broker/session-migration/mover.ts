@@ -48,6 +48,8 @@ interface ImageBarrier {
 }
 
 const RETRY_DELAY_MS = 5_000;
+/** A source that answers `busy` gets this many timeouts. It may be waiting for a third broker, and only it knows what it has delivered. */
+const BUSY_ROUNDS = 3;
 const NO_BARRIER: ImageBarrier = { arrived: Promise.resolve() };
 
 export class Mover {
@@ -105,7 +107,10 @@ export class Mover {
     const all = Promise.all(
       holders.map((from, at) => this.#takeFrom(clientId, stampMs, from, { arrived, onImage: images[at]?.resolve })),
     );
-    await Promise.race([all, delay(clock, timeoutMs, timeout.signal)]);
+    for (let round = 0; round < BUSY_ROUNDS; round++) {
+      await Promise.race([all, delay(clock, timeoutMs, timeout.signal)]);
+      if (!holders.some((from) => this.#importers.get(clientId)?.get(from)?.isSourceBusy)) break;
+    }
     timeout.abort();
   }
 

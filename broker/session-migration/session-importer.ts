@@ -62,6 +62,8 @@ export class SessionImporter {
   #expected: Expected | undefined;
   #run = 0;
   #isReady = false;
+  /** Whether the source's latest answer was that it cannot give up the session yet. */
+  isSourceBusy = false;
 
   constructor(options: SessionImporterOptions) {
     this.#options = options;
@@ -171,6 +173,7 @@ export class SessionImporter {
       });
       timer?.cancel();
       this.#expected = undefined;
+      this.isSourceBusy = answer?.status === 'busy';
       switch (answer?.status) {
         case undefined:
           continue;

@@ -68,8 +68,8 @@ export interface Connection {
   isReported: boolean;
   /** The timestamp of its claim on the client id; undefined on a broker without peers. */
   claimMs: number | undefined;
-  /** The timestamp of its last retained message; 0 before the first. */
-  retainedMs: number;
+  /** The timestamp of its last retained message on its will's topic; 0 before the first. */
+  birthMs: number;
   /** Other brokers that hold a session for the client. */
   holders: readonly string[];
   /** Resolves once the sessions at `holders` have migrated here; undefined if no migration is pending. */
@@ -110,7 +110,7 @@ export class Connections {
       mayResend: false,
       isReported: false,
       claimMs: undefined,
-      retainedMs: 0,
+      birthMs: 0,
       holders: NO_HOLDERS,
       transfer: undefined,
     };

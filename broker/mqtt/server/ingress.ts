@@ -366,12 +366,12 @@ export class Ingress {
       record.connection = connection.number;
     }
     if (packet.retain) {
-      // A will follows the connection's own messages, also those that are not applied yet.
+      // A will follows the connection's own messages on its topic, also those that are not applied yet.
       const willMs =
         packet.stampMs &&
-        this.stamps.ofWill(packet.topic, Math.max(packet.stampMs, connection.retainedMs + 1 / HLC_COUNTS));
+        this.stamps.ofWill(packet.topic, Math.max(packet.stampMs, connection.birthMs + 1 / HLC_COUNTS));
       record.stampMs = willMs ?? this.stamps.next(connection.claimMs);
-      connection.retainedMs = record.stampMs;
+      if (packet.topic === willTopicOf(connection)) connection.birthMs = record.stampMs;
     }
     charge(connection, packet, record.receipt);
     const isBirth = isRepeatedBirth(connection, packet) && !this.retaining.earlyTopics().includes(packet.topic);
@@ -529,4 +529,9 @@ function charge(
   receipt: Receipt | undefined,
 ): void {
   if (receipt !== undefined && receipt.shard !== NO_SHARD) share?.charge(receipt.shard, topic, payload.length);
+}
+
+function willTopicOf({ client, permissions }: Connection): string | undefined {
+  const topic = client._will?.topic;
+  return topic && (permissions?.topicFor(topic) ?? topic);
 }

@@ -77,6 +77,8 @@ export class MessageRouter {
   readonly advertised: AdvertisedShares<Session>;
   /** Called when the shared-subscription member chosen for a message is not connected. */
   onOrphaned: (message: Message, filter: string) => void = () => {};
+  /** Whether a peer's QoS 0 message may be from before the client's connection, and so may have reached the client on another broker. */
+  mayBeRepeat: (session: Session, origin: string) => boolean = () => false;
   onDetached: (session: Session, isPersistent: boolean) => void = () => {};
   onDropped: (session: Session, count: number) => void = () => {};
 
@@ -283,6 +285,8 @@ export class MessageRouter {
       const sender = this.#senders.get(subscriber);
       const granted = subscriber.grantedQos(message, topic, qos);
       if (sender === undefined || granted === undefined) continue;
+      const origin = subscriber.move !== undefined && message.position < 0 ? message.marks?.origin : undefined;
+      if (origin !== undefined && this.mayBeRepeat(subscriber, origin)) continue;
       this.offer(sender, message, topic, lesserQos(message.qos, granted), sharded);
     }
   }

@@ -135,6 +135,8 @@ export class Roaming {
         this.#mergeFrom(from);
       }
     });
+    // A broker's answer to a claim follows the messages that it sent earlier.
+    messageRouter.mayBeRepeat = ({ clientId }, origin) => this.#claims.unansweredOf(clientId).includes(origin);
     options.offline.isArriving = (session) => this.#isArriving(session);
   }
 

@@ -60,7 +60,8 @@ export function beginMove(
   if (removed.length > 0) queue.removeQueued((delivery) => isUnsubscribed(session, delivery));
   if (record.subscriptions.some(({ from }) => from !== undefined)) {
     // An older copy has had these messages. It supplies those that it has not delivered, so their ids are forgotten too.
-    for (const gone of queue.removeQueued((delivery) => isFenced(session, delivery) && !isAdopted(session, delivery)))
+    // A delivery with an `identity` was handed over by some copy, which no longer has it.
+    for (const gone of queue.removeQueued((delivery) => delivery.identity === undefined && isFenced(session, delivery)))
       move.known.delete(identityOf(gone));
   }
   if (record.known.length === 0) return;
@@ -196,8 +197,13 @@ function neededOf(session: Session, offered: Delivery[]): Record<'adopted' | 're
     (each) => (each.qos === 2 && each.phase !== 'queued') || !isUnsubscribed(session, each),
   );
   const fresh = new Set(wanted.filter((delivery) => isNewToMove(move, delivery)));
-  if (fresh.size === 0 || fresh.size === wanted.length) return { adopted: [...fresh], repeated: [] };
-  const held = knownOf(session);
+  if (fresh.size === wanted.length) return { adopted: wanted, repeated: [] };
+  const held = new Map([...session.queue.deliveries()].map((delivery) => [identityOf(delivery), delivery]));
+  for (const { identity = '' } of wanted) {
+    const own = held.get(identity);
+    if (own !== undefined) own.identity = identity;
+  }
+  if (fresh.size === 0) return { adopted: [], repeated: [] };
   const isDelivered = (delivery: Delivery): boolean => !fresh.has(delivery) && !held.has(identityOf(delivery));
   const obsolete = obsoleteOf(wanted, isDelivered);
   const needed = wanted.filter((delivery) => !obsolete.has(delivery));
@@ -228,11 +234,6 @@ function obsoleteOf(deliveries: readonly Delivery[], isDelivered: (delivery: Del
 /** A shared subscription's message is kept, since no other member gets it. */
 function isUnsubscribed({ removed, subscriptions }: Session, { topic, share }: Delivery): boolean {
   return Boolean(removed?.size) && share === undefined && subscriptions.matching(topic).length === 0;
-}
-
-/** Whether another copy may have handed over the same message, and so no longer has it. */
-function isAdopted({ adopted }: Session, { message: { source = '', sequence = 0 } }: Delivery): boolean {
-  return sequence < (adopted?.[source] ?? 0);
 }
 
 /** Limit on the journals that a subscription's `from` lists. A broker's journal gets a new name after a power cut. */

@@ -120,6 +120,8 @@ it('a will that a cut-off node has published loses to the later birth message', 
   site.isolate();
   const moved = await connect(site.at('b').port, { clientId: 'd', will });
   await moved.mqtt.publishAsync('lwt/d', 'online', { qos: 1, retain: true });
+  // A message that had waited in the network.
+  await old.mqtt.publishAsync('state/d', 'late', { qos: 1, retain: true });
   old.mqtt.stream.destroy();
   await eventually(() => expect(near.payloads()).toEqual(['offline']));
   site.heal();

@@ -179,12 +179,17 @@ function* noRepeat(history: History): Generator<Finding> {
             (isCut(fault) && fault.node === connection.node && fault.fromMs > atMs) ||
             cuts(fault, connection.node, again.connection.node),
         );
+      const hasWaited = (sent: Message, { connection: { node }, atMs: arrivedMs }: Receipt): boolean =>
+        sentMs(sent) < arrivedMs - IN_FLIGHT_MS ||
+        during(history, sentMs(sent), sentMs(sent)).some((fault) =>
+          originsOf(sent).some((at) => cuts(fault, at, node)),
+        );
       const isLate = (receipt: Receipt): boolean =>
         receipt.topic === message.topic &&
         clients.includes(receipt.connection.client) &&
         receipt.atMs >= Math.max(atMs, again.atMs - IN_FLIGHT_MS) &&
         history.receipts.indexOf(receipt) < history.receipts.indexOf(again) &&
-        history.messages.some((each) => each.payload === receipt.payload && sentMs(each) < receipt.atMs - IN_FLIGHT_MS);
+        history.messages.some((each) => each.payload === receipt.payload && hasWaited(each, receipt));
       const isLatest =
         qos === 1 && history.receipts.some(isLate) && during(history, atMs - RELINK_MS, again.atMs).length > 0;
       const unless = {
