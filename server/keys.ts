@@ -1,4 +1,5 @@
 import {
+  type BuiltInUsers,
   keyStateOf,
   type MeshKeys,
   mergedKeys,
@@ -11,8 +12,8 @@ import { systemClock } from '../core/time/index.ts';
 import type { NodeSetup } from './plan.ts';
 
 /**
- * Syncs a node's keys with secrets.json, which `lattice key` writes, and with its peers, which send theirs with the roster over
- * mutual TLS. Callers must merge the roster first, so that a node learns of a removal before the key rotated in after it.
+ * Syncs a node's keys and built-in users with secrets.json, which commands write, and with its peers, which send theirs with the roster
+ * over mutual TLS. Callers must merge the roster first, so that a node learns of a removal before the key rotated in after it.
  */
 export class NodeKeys {
   readonly #setup: NodeSetup;
@@ -20,13 +21,16 @@ export class NodeKeys {
   /** Identifies the version of secrets.json that was last read. */
   #version: string | undefined;
   #hashed: { secrets: NodeSetup['secrets']; state: string } | undefined;
+  /** As in secrets.json. Those in the setup are the ones that the services were started with. */
+  #users: Pick<NodeSetup['secrets'], keyof BuiltInUsers>;
 
   constructor(setup: NodeSetup) {
     this.#setup = setup;
+    this.#users = { operator: setup.secrets.operator, reader: setup.secrets.reader };
   }
 
-  get current(): MeshKeys {
-    return meshKeysOf(this.#setup.secrets);
+  get current(): MeshKeys & BuiltInUsers {
+    return { ...meshKeysOf(this.#setup.secrets), ...this.#users };
   }
 
   get state(): string {
@@ -36,16 +40,17 @@ export class NodeKeys {
   }
 
   /** Reloads secrets.json and merges a peer's keys into it. Resolves once they are on disk. */
-  refresh(peer?: MeshKeys): Promise<void> {
+  refresh(peer?: MeshKeys & BuiltInUsers): Promise<void> {
     const setup = this.#setup;
     return this.#inTurn(async () => {
       const version = secretsVersion(setup.dataDir);
       if (peer === undefined && version === this.#version) return;
-      const saved = await updateKeys(setup.dataDir, (own) =>
-        peer ? mergedKeys(own, peer, systemClock.wallMs()) : own,
-      );
-      // Do not reload users' passwords: that would restart the node's services, and account records already update them.
-      setup.secrets = { ...setup.secrets, ...meshKeysOf(saved), consoleToken: saved.consoleToken };
+      const merge = (own: MeshKeys): MeshKeys => (peer ? mergedKeys(own, peer, systemClock.wallMs()) : own);
+      const saved = await updateKeys(setup.dataDir, merge, peer);
+      this.#users = { operator: saved.operator, reader: saved.reader };
+      // The services must never accept an old password under a new key. Otherwise account records update them, without a restart.
+      const users = saved.siteKey === setup.secrets.siteKey ? {} : this.#users;
+      setup.secrets = { ...setup.secrets, ...meshKeysOf(saved), ...users, consoleToken: saved.consoleToken };
       this.#version = version;
     });
   }

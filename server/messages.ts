@@ -1,5 +1,11 @@
 import { z } from 'zod';
-import { meshKeysSchema, savedEnginesSchema, secretsSchema, storeChoiceSchema } from '../core/local-mesh/index.ts';
+import {
+  builtInUsersSchema,
+  meshKeysSchema,
+  savedEnginesSchema,
+  secretsSchema,
+  storeChoiceSchema,
+} from '../core/local-mesh/index.ts';
 import { floatingSchema } from './floating-setting.ts';
 import { nodeSchema } from './roster.ts';
 
@@ -54,8 +60,8 @@ export const syncSchema = z.object({
   isReconfiguring: z.boolean().optional(),
   /** Identifies the site keys that the node currently runs with; see keyStateOf. */
   keyState: z.string().optional(),
-  /** The site's secret keys. Sent only to nodes that are in the roster and not removed. */
-  keys: meshKeysSchema.optional(),
+  /** The site's secret keys and built-in users. Sent only to nodes that are in the roster and not removed. */
+  keys: meshKeysSchema.extend(builtInUsersSchema.shape).optional(),
   /** The latest `--store` choice. It may contain credentials, so it too is sent only to active nodes. */
   store: storeChoiceSchema.optional(),
   floating: floatingSchema.optional(),

@@ -18,6 +18,7 @@ import { systemClock as clock, delay, repeat, type Timer, waitAtMost } from '../
 import { trustConfigured } from '../core/tls/index.ts';
 import { VERSION } from '../core/version.ts';
 import { siteAck } from './ack-setting.ts';
+import { builtInUsersTask } from './built-in-users.ts';
 import { dhcpLeaseOf } from './dhcp.ts';
 import { responderOf } from './discovery.ts';
 import { FloatingAddress } from './floating-address.ts';
@@ -151,6 +152,7 @@ export class SiteNode {
         this.#unlessQuiet(() => true),
       );
     this.#loop('read the site key', () => this.keys.refresh());
+    this.#loop('apply the built-in passwords', builtInUsersTask(this));
     this.#loop('apply the roster', () => this.apply().catch(this.#onFatal));
     this.#loop(
       'change the Raft membership',

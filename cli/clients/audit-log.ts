@@ -7,6 +7,7 @@ import { makePrivateDirectory, readProtectedFile, removeIfThere, writeProtectedF
 import { type Call, callGateways, type Operation } from '../../core/gateway-client/index.ts';
 import { loadEndpoints, readSecrets } from '../../core/local-mesh/index.ts';
 import { systemClock } from '../../core/time/index.ts';
+import { adminAccount } from '../../gateway/admin/accounts.ts';
 import { ADMIN } from '../../gateway/admin/operations.ts';
 import {
   type Act,
@@ -27,6 +28,9 @@ const UNAVAILABLE: ReadonlySet<ErrorCode> = new Set([
   'COORDINATION_UNAVAILABLE',
   'COORDINATION_TIMEOUT',
 ]);
+
+/** These restore the login of `operator`. On a node, they therefore log in with the site key instead. */
+const RECOVERY_ACTS: ReadonlySet<string> = new Set(['user.passwd', 'key.reset']);
 
 /** Holds one file for each operation that was carried out while the gateways had no quorum. */
 const PENDING_DIRECTORY = 'audit-pending';
@@ -53,7 +57,8 @@ export async function audited<T>(site: Site, act: Act, operation: (entry: number
 export async function auditedOrDeferred<T>(data: string, act: Act, operation: () => Promise<T>): Promise<T> {
   // A mesh without gateways has no audit log.
   if (loadEndpoints(resolve(data)).gateways.length === 0) return operation();
-  const site = openSite({ data, json: false });
+  const siteKey = RECOVERY_ACTS.has(act.act) ? readSecrets(resolve(data))?.siteKey : undefined;
+  const site = openSite({ data, json: false }, siteKey === undefined ? undefined : adminAccount(siteKey));
   let sequence: number;
   try {
     await assertAnyOnline(site);

@@ -28,8 +28,8 @@ export interface Site {
 
 export const DEPS = { clock: systemClock, random: systemRandom() };
 
-/** Nothing is sent before the first call. Throws UNREACHABLE when no mesh has run in the folder. */
-export function openSite({ data, gateway }: SiteOptions): Site {
+/** `login` replaces the saved one, but not the author's name. Nothing is sent before the first call. Throws UNREACHABLE when no mesh has run in the folder. */
+export function openSite({ data, gateway }: SiteOptions, login?: Pick<HttpTarget, 'username' | 'password'>): Site {
   const dataDir = resolve(data);
   const wrong = gateway?.find((url) => !/^https?:/.test(url) || !URL.canParse(url));
   if (wrong !== undefined)
@@ -39,7 +39,7 @@ export function openSite({ data, gateway }: SiteOptions): Site {
     gateway !== undefined && username !== undefined && password !== undefined
       ? { gateways: gateway, username, password }
       : targetIn(dataDir, gateway);
-  const caller = new GatewaysCaller(target, DEPS);
+  const caller = new GatewaysCaller({ ...target, ...login }, DEPS);
   return { target, caller, coordinator: new HttpCoordinator(caller), operator: target.username, dataDir };
 }
 

@@ -23,4 +23,4 @@ export { followAccounts } from './follower.ts';
 export { keyUseFilter, keyUseTopic, readKeyUse } from './key-use.ts';
 export { type AccountScope, accountFilters, applyAccountMessage, issuedSinceIn } from './messages.ts';
 export { readAccounts, writeAccounts } from './records.ts';
-export { readRetained } from './retained.ts';
+export { readRetained, readRetainedOnce } from './retained.ts';

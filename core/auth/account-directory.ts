@@ -49,7 +49,9 @@ export class AccountDirectory {
 
   /** Returns false for a stale or repeated record, which changes nothing. */
   setRecord(username: string, record: AccountRecord): boolean {
-    if (record.updatedMs <= this.updatedMs(username)) return false;
+    // A built-in user's password is configured with its record's timestamp. That record must still count, since it has the ACL.
+    const isConfigured = !this.#records.has(username) && record.updatedMs === this.#users.get(username)?.updatedMs;
+    if (record.updatedMs <= this.updatedMs(username) && !isConfigured) return false;
     this.#records.set(username, record);
     this.version += 1;
     const { isRemoved, updatedMs } = record;

@@ -154,7 +154,8 @@ export const ERROR_CODES = {
   AUTH_REQUIRED: { what: 'The client sent no username or password.', remedy: 'Connect with a username and password.' },
   AUTH_FAILED: {
     what: 'The username or password is incorrect.',
-    remedy: "Check the credentials; the operator's are printed when the site starts.",
+    remedy:
+      "Check the credentials; the operator's are printed when the site starts. If they are lost, run `lattice user passwd operator` on a node.",
   },
   SSO_FAILED: {
     what: 'The sign-on provider failed, or the person has no access.',

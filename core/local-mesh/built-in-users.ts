@@ -1,5 +1,11 @@
+import type { z } from 'zod';
 import { type Endpoints, loadEndpoints, saveEndpoints } from './endpoints.ts';
-import { type MeshSecrets, readSecrets, saveSecrets } from './secrets.ts';
+import { type MeshSecrets, secretsSchema, updateSecrets } from './secrets.ts';
+
+export const BUILT_IN_USERS = ['operator', 'reader'] as const;
+export const builtInUsersSchema = secretsSchema.pick({ operator: true, reader: true }).partial();
+export type BuiltInUsers = z.infer<typeof builtInUsersSchema>;
+type User = MeshSecrets['operator'];
 
 /** The credentials that `lattice up` prints and that commands log in with. */
 export function credentialsOf({ operator, reader }: MeshSecrets): Pick<Endpoints, 'username' | 'password' | 'reader'> {
@@ -10,16 +16,34 @@ export function credentialsOf({ operator, reader }: MeshSecrets): Pick<Endpoints
   };
 }
 
-/** Records a change to `operator` or `reader` in secrets.json and mesh.json. Other users are in neither file. */
-export async function updateBuiltInUser(
+/** Merges another node's built-in users. The later password wins, and a removal of `reader` is final. */
+export function withLaterUsers(secrets: MeshSecrets, { operator, reader }: BuiltInUsers): MeshSecrets {
+  const later = (own: User, other: User | undefined): User =>
+    other && (other.updatedMs ?? 0) > (own.updatedMs ?? 0) ? other : own;
+  const isRemoved = secrets.reader?.isRemoved || reader?.isRemoved;
+  return {
+    ...secrets,
+    operator: later(secrets.operator, operator),
+    ...(secrets.reader && { reader: { ...later(secrets.reader, reader), ...(isRemoved && { isRemoved }) } }),
+  };
+}
+
+/** Records a change to `operator` or `reader` in secrets.json. Undefined for another user, or a folder without that file. */
+export async function saveBuiltInUser(
   dataDir: string,
   username: string,
-  change: Partial<MeshSecrets['operator']>,
-): Promise<void> {
-  const secrets = readSecrets(dataDir);
-  const user = [secrets?.operator, secrets?.reader].find((each) => each?.username === username && !each.isRemoved);
-  if (secrets === undefined || user === undefined) return;
-  Object.assign(user, change);
-  await saveSecrets(dataDir, secrets);
-  await saveEndpoints(dataDir, { ...loadEndpoints(dataDir), ...credentialsOf(secrets) });
+  change: Partial<User>,
+): Promise<MeshSecrets | undefined> {
+  const role = BUILT_IN_USERS.find((each) => each === username);
+  if (role === undefined) return undefined;
+  return updateSecrets(dataDir, (secrets) => {
+    const user = secrets[role];
+    return user && !user.isRemoved ? { ...secrets, [role]: { ...user, ...change } } : secrets;
+  });
+}
+
+/** Like saveBuiltInUser, and also updates the login of commands in mesh.json. */
+export async function updateBuiltInUser(dataDir: string, username: string, change: Partial<User>): Promise<void> {
+  const secrets = await saveBuiltInUser(dataDir, username, change);
+  if (secrets !== undefined) await saveEndpoints(dataDir, { ...loadEndpoints(dataDir), ...credentialsOf(secrets) });
 }

@@ -1,4 +1,11 @@
-export { credentialsOf, updateBuiltInUser } from './built-in-users.ts';
+export {
+  BUILT_IN_USERS,
+  type BuiltInUsers,
+  builtInUsersSchema,
+  credentialsOf,
+  saveBuiltInUser,
+  updateBuiltInUser,
+} from './built-in-users.ts';
 export { certificateRenewer } from './certificates.ts';
 export {
   accountsOf,

@@ -1,9 +1,12 @@
 import { createHash } from 'node:crypto';
+import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import type { z } from 'zod';
 import { derivedPassword, keyIdOf, type PreviousSiteKey, type SiteKeyRing } from '../auth/index.ts';
 import { LatticeError } from '../errors/index.ts';
-import { type MeshSecrets, newSiteKey, readSecrets, saveSecrets, secretsSchema } from './secrets.ts';
+import { removeMirrored } from '../files/index.ts';
+import { type BuiltInUsers, withLaterUsers } from './built-in-users.ts';
+import { type MeshSecrets, newSiteKey, secretsSchema, updateSecrets } from './secrets.ts';
 
 /* The keys in secrets.json. `up` and `serve` watch that file, so writing it rotates a running site's key. */
 
@@ -73,16 +76,24 @@ function laterServerKey(own: MeshKeys['serverKey'], peer: MeshKeys['serverKey'])
     : peer;
 }
 
-/** Resolves once the change is on disk. A new key also replaces the console's login link. Throws CONFIG_UNREADABLE. */
-export async function updateKeys(dataDir: string, change: (keys: MeshKeys) => MeshKeys): Promise<MeshSecrets> {
-  const secrets = readSecrets(dataDir);
-  if (secrets === undefined) throw new LatticeError('CONFIG_UNREADABLE', `${dataDir} has no secrets.json.`);
-  const keys = meshKeysOf(change(meshKeysOf(secrets)));
-  if (isDeepStrictEqual(keys, meshKeysOf(secrets))) return secrets;
-  const consoleToken =
-    keys.siteKey === secrets.siteKey ? secrets.consoleToken : derivedPassword(keys.siteKey, 'console', 'access/token');
-  const updated = secretsSchema.parse({ ...secrets, ...keys, consoleToken });
-  await saveSecrets(dataDir, updated);
+/**
+ * Changes the keys, and merges the built-in `users` in the same write. Resolves once that is on disk. A new key also replaces the console's
+ * login link. Throws CONFIG_UNREADABLE.
+ */
+export async function updateKeys(
+  dataDir: string,
+  change: (keys: MeshKeys) => MeshKeys,
+  users: BuiltInUsers = {},
+): Promise<MeshSecrets> {
+  const updated = await updateSecrets(dataDir, async (old) => {
+    const [secrets, keys] = [withLaterUsers(old, users), meshKeysOf(change(meshKeysOf(old)))];
+    if (isDeepStrictEqual(keys, meshKeysOf(old))) return secrets;
+    if (keys.siteKey === old.siteKey) return { ...secrets, ...keys };
+    // Backups also hold the key with which `operator` signs audit entries. The next command enrols a new one.
+    if (secrets.operator !== old.operator) await removeMirrored(join(dataDir, 'operator.key'));
+    return { ...secrets, ...keys, consoleToken: derivedPassword(keys.siteKey, 'console', 'access/token') };
+  });
+  if (updated === undefined) throw new LatticeError('CONFIG_UNREADABLE', `${dataDir} has no secrets.json.`);
   return updated;
 }
 

@@ -1,10 +1,12 @@
 import { existsSync, statSync } from 'node:fs';
 import { join } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
 import { z } from 'zod';
 import { generatePassword, hashPassword, previousSiteKeysSchema, verifyPassword } from '../auth/index.ts';
 import { errnoOf, LatticeError, messageOf } from '../errors/index.ts';
 import { readMirrored, writeMirrored } from '../files/index.ts';
 import { isMeshName } from '../protocol/index.ts';
+import { serial } from '../structures/serial.ts';
 import { systemClock } from '../time/index.ts';
 import { generateRsaKey, presentServerKey } from '../tls/index.ts';
 import { SITE } from './layout.ts';
@@ -115,6 +117,21 @@ export async function saveSecrets(dataDir: string, secrets: MeshSecrets): Promis
   // default, `home`, without its users and revocations.
   const file = secrets.site === undefined ? secrets : { version: 2, ...secrets };
   await writeMirrored(secretsPath(dataDir), `${JSON.stringify(file, null, 2)}\n`);
+}
+
+const inTurn = serial();
+
+/** Changes secrets.json in one atomic write; calls in one process take turns. Undefined without that file. Throws CONFIG_UNREADABLE. */
+export function updateSecrets(
+  dataDir: string,
+  change: (secrets: MeshSecrets) => MeshSecrets | Promise<MeshSecrets>,
+): Promise<MeshSecrets | undefined> {
+  return inTurn(async () => {
+    const secrets = readSecrets(dataDir);
+    const updated = secrets && secretsSchema.parse(await change(secrets));
+    if (updated && !isDeepStrictEqual(updated, secrets)) await saveSecrets(dataDir, updated);
+    return updated;
+  });
 }
 
 async function settled(username: string, known: MeshSecrets['reader']): Promise<MeshSecrets['operator']> {

@@ -1,10 +1,23 @@
 import { setTimeout as sleep } from 'node:timers/promises';
+import { applyAccountMessage, readRetainedOnce, writeAccounts } from '../../core/accounts/index.ts';
+import { AccountDirectory, accountTopic, changedRecord } from '../../core/auth/index.ts';
 import { codeOf } from '../../core/errors/index.ts';
 import { callGateways, type Input } from '../../core/gateway-client/index.ts';
-import type { Endpoints, updateBuiltInUser } from '../../core/local-mesh/index.ts';
+import {
+  BUILT_IN_USERS,
+  type BuiltInUsers,
+  type Endpoints,
+  type updateBuiltInUser,
+} from '../../core/local-mesh/index.ts';
+import { type AccountSite, withBrokers } from './accounts.ts';
 import { ADMIN } from './operations.ts';
 
 const RETRY_DELAYS_MS = [0, 500, 2_000];
+
+/*
+ * A built-in user's password is both in secrets.json and in an account record. A change saves it in the file first, dated just after the
+ * present record, and then writes the record. After a crash between the two, publishBuiltInUsers completes the change.
+ */
 
 export type BuiltInChange = Parameters<typeof updateBuiltInUser>[2];
 
@@ -28,4 +41,21 @@ export async function shareBuiltInUser(account: Endpoints, username: string, cha
     if (fault !== undefined) missed.push(at.id);
   }
   return missed;
+}
+
+/** Writes the account record of each user whose saved password is newer. It keeps the ACL, and undoes no removal. Throws UNREACHABLE. */
+export function publishBuiltInUsers(site: Omit<AccountSite, 'accounts'>, users: BuiltInUsers): Promise<void> {
+  return withBrokers({ ...site, accounts: [] }, async (clients) => {
+    const directory = new AccountDirectory([]);
+    const topics = BUILT_IN_USERS.map((name) => accountTopic(site.site, name));
+    for (const retained of await Promise.all(clients.map((client) => readRetainedOnce(client, topics))))
+      for (const message of retained) applyAccountMessage({ ...site, directory }, ...message);
+    for (const role of BUILT_IN_USERS) {
+      const { passwordHash, updatedMs = 0, isRemoved } = users[role] ?? {};
+      const record = directory.records.get(role);
+      if (isRemoved || record?.isRemoved || updatedMs <= directory.updatedMs(role)) continue;
+      const changed = changedRecord(role, record, { role, passwordHash, updatedMs, isRemoved: false });
+      await writeAccounts(clients, site, [[role, changed]]);
+    }
+  });
 }

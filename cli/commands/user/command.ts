@@ -89,7 +89,11 @@ Examples:
     .run(async (options) => (await import('./users.ts')).userList(options));
   withPassword(meshOptions(user.command('passwd <name>')))
     .description("change a user's password and close its connections")
-    .details('\nExample:\n  $ lattice user passwd operator')
+    .details(`
+On a node, it needs only the data folder, so it also restores a lost login of \`operator\`.
+
+Example:
+  $ lattice user passwd operator`)
     .run(async (options, name) => (await import('./users.ts')).userPasswd(name, options, audited));
   meshOptions(user.command('recovery-code'))
     .description('print a code with which you can replace your forgotten password')

@@ -18,7 +18,7 @@ import {
   confirmRemoval,
   validGrants,
 } from '../../clients/account-admin.ts';
-import { updateSavedPasswords } from '../../clients/saved-passwords.ts';
+import { savePasswordAhead, updateSavedPasswords } from '../../clients/saved-passwords.ts';
 import { type AclOptions, auditedGrants, changeAcl, grantLines } from '../device/acl.ts';
 import { isDevice } from '../device/list.ts';
 import type { Audited } from '../device/lock-out.ts';
@@ -84,9 +84,14 @@ export function userSet(
 }
 
 export function userPasswd(username: string, options: PasswordOptions, audited: Audited): Promise<number> {
-  return AccountAdmin.run(options, (admin) =>
-    setPassword(admin, 'user.passwd', userOf(admin, username), options, audited),
-  );
+  return AccountAdmin.run(options, (admin) => {
+    // Also restores an `operator` whose account record was removed or demoted through the API.
+    const user =
+      username === 'operator' && admin.directory.records.has(username)
+        ? ({ username, role: username } as const)
+        : userOf(admin, username);
+    return setPassword(admin, 'user.passwd', user, options, audited);
+  });
 }
 
 export function userAcl(username: string, options: AclOptions, audited: Audited): Promise<number> {
@@ -147,8 +152,14 @@ async function setPassword(
   const added = acl && { acl, bridgeSinceMs: options.bridge ? 0 : undefined };
   const change = { role, passwordHash, isRemoved: false, ...added, ...(scope && { scope }) };
   await audited(options.data, { act, details }, async () => {
+    const dataDir = resolve(options.data);
+    await savePasswordAhead(dataDir, username, {
+      password,
+      passwordHash,
+      updatedMs: admin.directory.updatedMs(username) + 1,
+    });
     const { updatedMs } = await admin.write(username, change);
-    await updateSavedPasswords(resolve(options.data), username, { password, passwordHash, updatedMs });
+    await updateSavedPasswords(dataDir, username, { password, passwordHash, updatedMs });
   });
   const text = acl
     ? `Added the user ${username} (${accessText(user)}).${grantLines(acl)}`

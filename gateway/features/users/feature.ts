@@ -2,7 +2,7 @@ import type { FastifyInstance, FastifyRequest } from 'fastify';
 import type { AccountEditor } from '../../../core/accounts/index.ts';
 import * as auth from '../../../core/auth/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
-import { loadEndpoints, updateBuiltInUser } from '../../../core/local-mesh/index.ts';
+import { loadEndpoints, saveBuiltInUser, updateBuiltInUser } from '../../../core/local-mesh/index.ts';
 import { type ListedUser, USERS } from '../../../core/operations/users.ts';
 import { type BuiltInChange, editDevices, shareBuiltInUser } from '../../admin/index.ts';
 import { adminAccess, auditedRequest, confirmedRequest, router } from '../../api/index.ts';
@@ -62,6 +62,8 @@ function serve(
     return async (editor: AccountEditor) => {
       const { username, role, scope, isSso } = await check(editor);
       if (isSso) refuse(`${username} logs in through single sign-on, and has no password here.`);
+      const ahead = { password, passwordHash, updatedMs: editor.directory.updatedMs(username) + 1 };
+      if (config.admin?.meshDir !== undefined) await saveBuiltInUser(config.admin.meshDir, username, ahead);
       const { updatedMs } = await editor.write(username, { role, scope, passwordHash, isRemoved: false });
       return { updatedMs, missed: await saveBuiltIn(username, { password, passwordHash, updatedMs }) };
     };

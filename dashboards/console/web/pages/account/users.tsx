@@ -20,11 +20,7 @@ export const ROLES: Record<string, string> = {
 };
 
 export function Missed({ count = 0 }: { count: number | undefined }) {
-  return (
-    count > 0 && (
-      <p class="fault">Commands on an offline node still use the old password. Repeat this when it is online.</p>
-    )
-  );
+  return count > 0 && <p class="fault">An offline node keeps the old password until it is online again.</p>;
 }
 
 export function Users() {

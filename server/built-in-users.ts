@@ -1,0 +1,29 @@
+import { isDeepStrictEqual } from 'node:util';
+import { brokerUrlsOf, saveEndpoints, tlsOf } from '../core/local-mesh/index.ts';
+import { systemClock } from '../core/time/index.ts';
+import { siteLayout } from './plan.ts';
+import type { SiteNode } from './site-node.ts';
+
+/** A command that has saved a password gets this long to write the account record itself. */
+const SETTLE_MS = 3_000;
+
+/**
+ * Returns a task that puts the passwords of secrets.json in force, in the account records and then in mesh.json. It completes a change
+ * that a crash interrupted, or that this node missed while it was offline.
+ */
+export function builtInUsersTask(node: SiteNode): () => Promise<void> {
+  let seen: { stamps: unknown[]; atMs: number; isDone?: true } | undefined;
+  return async () => {
+    const { setup, keys } = node;
+    const { operator, reader } = keys.current;
+    const stamps = [operator?.updatedMs, reader?.updatedMs, reader?.isRemoved];
+    if (!seen || !isDeepStrictEqual(stamps, seen.stamps)) seen = { stamps, atMs: systemClock.monotonicMs() };
+    if (seen.isDone || !stamps.some(Boolean) || systemClock.monotonicMs() - seen.atMs < SETTLE_MS) return;
+    const { publishBuiltInUsers } = await import('../gateway/admin/built-in-users.ts');
+    const layout = siteLayout(setup);
+    const brokers = { brokers: brokerUrlsOf(layout), tls: tlsOf(layout, setup.dataDir) };
+    await publishBuiltInUsers({ site: layout.site, siteKey: setup.secrets.siteKey, ...brokers }, { operator, reader });
+    await saveEndpoints(setup.dataDir, node.endpoints());
+    seen.isDone = true;
+  };
+}
