@@ -1,5 +1,7 @@
+import { type AccountDirectory, type Authority, issuerOf } from '../core/auth/index.ts';
 import { LatticeError, messageOf } from '../core/errors/index.ts';
 import {
+  brokerUrlsOf,
   COORDINATOR_DRIVERS,
   COORDINATORS,
   type CoordinatorDriver,
@@ -8,6 +10,7 @@ import {
   SITE,
   siteDirOf,
   siteEngines,
+  tlsOf,
 } from '../core/local-mesh/index.ts';
 import { hostOf, isLoopback } from '../core/net/index.ts';
 import { keyPinOf } from '../core/net/links/index.ts';
@@ -17,6 +20,7 @@ import { systemClock } from '../core/time/index.ts';
 import { fingerprintOf, issueCertificate, readSiteAuthority } from '../core/tls/index.ts';
 import { nodeFile } from './folder.ts';
 import type { JoinRequest, JoinResponse, NodeView, OfflineNode } from './messages.ts';
+import { siteLayout } from './plan.ts';
 import { refuse } from './refuse.ts';
 import { checkRemoval } from './removal.ts';
 import { activeNodes, apiAddress, NODES_MAX, nodeName } from './roster.ts';
@@ -30,17 +34,20 @@ const QUORUM_TIMEOUT_MS = 20_000;
 
 export class Admission {
   readonly #node: SiteNode;
+  readonly #directory: AccountDirectory;
   readonly #tokens: TokenStore;
   readonly #inTurn = serial();
 
-  constructor(node: SiteNode) {
+  constructor(node: SiteNode, directory: AccountDirectory) {
+    this.#directory = directory;
     this.#node = node;
     this.#tokens = new TokenStore(nodeFile(node.setup.dataDir, 'tokens.json'), systemClock);
   }
 
-  async createToken(ttlMs: number): Promise<{ token: string; expiresAt: string }> {
+  async createToken(ttlMs: number, by: string): Promise<{ token: string; expiresAt: string }> {
     const { own, setup, tls } = this.#node;
-    const { secret, expiresMs } = await this.#inTurn(() => this.#tokens.create(ttlMs));
+    const issuer = issuerOf(by, await this.#authority());
+    const { secret, expiresMs } = await this.#inTurn(() => this.#tokens.create(ttlMs, issuer));
     const at = setup.network.deviceHosts.slice(0, TOKEN_ADDRESSES_MAX).map((host) => apiAddress({ ...own, host }));
     const token = encodeToken({ node: nodeName(own), at, ca: fingerprintOf(tls.ca), key: own.keyPin, secret });
     return { token, expiresAt: new Date(expiresMs).toISOString() };
@@ -48,7 +55,7 @@ export class Admission {
 
   /** The nodes that the holder of a valid token can replace. */
   async offline(secret: string): Promise<OfflineNode[]> {
-    await this.#inTurn(() => this.#tokens.check(secret));
+    await this.#inTurn(() => this.#tokens.check(secret, () => this.#authority()));
     const nodes = await this.#node.list();
     return nodes.flatMap(({ name, hostname, address, online }) => {
       try {
@@ -69,7 +76,7 @@ export class Admission {
     const { setup } = node;
     return this.#inTurn(async () => {
       const authority = readSiteAuthority(siteDirOf(setup.dataDir));
-      const { number, cert } = await this.#tokens.redeem(secret, async () => {
+      const { number, cert } = await this.#tokens.redeem(secret, this.#currentAuthority, async () => {
         this.#checkJoining(joining, replace);
         this.#checkSite(wanted.site);
         this.#checkEngines(joining, wanted);
@@ -107,6 +114,25 @@ export class Admission {
     await this.#node.awaitReconfiguredPeers();
     return risks;
   }
+
+  async #authority(): Promise<Authority> {
+    await this.#node.keys.refresh();
+    return { keys: this.#node.keys.current, directory: this.#directory };
+  }
+
+  /** Asks the other nodes for their keys and the brokers for their accounts, since this node may have been offline until a moment ago. */
+  readonly #currentAuthority = async (): Promise<Authority> => {
+    await this.#node.list();
+    await this.#node.apply();
+    const { setup } = this.#node;
+    const layout = siteLayout(setup);
+    const brokers = { site: layout.site, brokers: brokerUrlsOf(layout), tls: tlsOf(layout, setup.dataDir) };
+    const { listAccounts } = await import('../gateway/admin/accounts.ts');
+    // The cached accounts decide if no broker is online, as when the joining node replaces the only one.
+    const current = await listAccounts({ ...brokers, siteKey: setup.secrets.siteKey, accounts: [] }).catch(() => {});
+    for (const [name, record] of current?.records ?? []) this.#directory.setRecord(name, record);
+    return this.#authority();
+  };
 
   async #replace(name: string): Promise<void> {
     // An earlier attempt may have removed it and then failed.

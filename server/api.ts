@@ -28,10 +28,9 @@ const CONNECTIONS_MAX = 256;
 const REQUEST_TIMEOUT_MS = 10_000;
 
 /** Starts a node's HTTPS API. A joining node authenticates with its token, a peer with its certificate, a user with a password. */
-export async function startNodeApi(node: SiteNode): Promise<{ stop(): Promise<void> }> {
+export async function startNodeApi(node: SiteNode): Promise<{ admission: Admission; stop(): Promise<void> }> {
   const { setup, tls, log } = node;
   const layout = siteLayout(setup);
-  const admission = new Admission(node);
   const authenticator = new Authenticator({
     accounts: accountsOf(setup.secrets),
     get siteKey() {
@@ -39,6 +38,7 @@ export async function startNodeApi(node: SiteNode): Promise<{ stop(): Promise<vo
     },
     clock,
   });
+  const admission = new Admission(node, authenticator.directory);
   const accounts = followAccounts({
     site: layout.site,
     get siteKey() {
@@ -94,12 +94,12 @@ export async function startNodeApi(node: SiteNode): Promise<{ stop(): Promise<vo
         throw new LatticeError('AUTH_FAILED', 'Only an operator may add or remove nodes.');
     });
     users.get('/v1/nodes', async () => ({ nodes: await node.list(), floatingAddress: setup.state.floating?.address }));
-    users.post('/v1/tokens', ({ body, raw }) => {
+    users.post('/v1/tokens', ({ body, raw, identity }) => {
       // A token yields the site's keys, as a backup does. A node without a gateway has them too.
       const gateway = partConfigs(setup).gateway ?? setup.settings.sections['gateway'];
       if (Object(gateway?.['admin']).localOnly && !isLocalRequest(raw))
         refuse(`${nodeName(node.own)} has admin.localOnly set; run this command on its machine.`);
-      return admission.createToken(tokenRequestSchema.parse(body).ttlMs);
+      return admission.createToken(tokenRequestSchema.parse(body).ttlMs, identity?.username ?? '');
     });
     users.post('/v1/nodes/remove', async ({ body }) => {
       const { names, force } = removeRequestSchema.parse(body);
@@ -114,6 +114,7 @@ export async function startNodeApi(node: SiteNode): Promise<{ stop(): Promise<vo
   });
   accounts.start();
   return {
+    admission,
     async stop() {
       await Promise.all([accounts.stop(), app.close()]);
     },

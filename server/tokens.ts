@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import { z } from 'zod';
-import { generatePassword } from '../core/auth/index.ts';
+import { type Authority, generatePassword, type Issuer, issuerSchema, isVoid } from '../core/auth/index.ts';
 import { tryParseJson } from '../core/bytes/index.ts';
 import { LatticeError } from '../core/errors/index.ts';
 import { hostOf, isLoopback } from '../core/net/index.ts';
@@ -46,7 +46,7 @@ export function isLocalToken({ at }: JoinToken): boolean {
   return at.every((address) => isLoopback(hostOf(`https://${address}`)));
 }
 
-const issuedSchema = z.object({
+const issuedSchema = issuerSchema.extend({
   hash: z.string(),
   issuedMs: z.number().optional(),
   expiresMs: z.number(),
@@ -64,39 +64,52 @@ export class TokenStore {
     this.#clock = clock;
   }
 
-  async create(ttlMs: number): Promise<{ secret: string; expiresMs: number }> {
+  async create(ttlMs: number, issuer: Issuer): Promise<{ secret: string; expiresMs: number }> {
     const secret = generatePassword();
     const issuedMs = Math.round(this.#clock.wallMs());
     const expiresMs = issuedMs + ttlMs;
-    const tokens = [...(await this.#read()), { hash: hashOf(secret), issuedMs, expiresMs }].slice(-TOKENS_MAX);
+    const tokens = [...(await this.#read()), { hash: hashOf(secret), issuedMs, expiresMs, ...issuer }].slice(
+      -TOKENS_MAX,
+    );
     await writeJson(this.#path, { tokens });
     return { secret, expiresMs };
   }
 
   /** Marks the token as used if `admit` succeeds. Throws TOKEN_INVALID, TOKEN_USED, TOKEN_EXPIRED. */
-  async redeem<T extends { name: string }>(secret: string, admit: () => Promise<T>): Promise<T> {
-    const { tokens, token } = await this.check(secret);
+  async redeem<T extends { name: string }>(
+    secret: string,
+    site: () => Promise<Authority>,
+    admit: () => Promise<T>,
+  ): Promise<T> {
+    await this.check(secret, site);
     const admitted = await admit();
+    // Checks again, because a node that was offline may learn of a removal or a new key while `admit` waits for a quorum.
+    const { tokens, token } = await this.check(secret, site);
     token.usedBy = admitted.name;
     await writeJson(this.#path, { tokens });
     return admitted;
   }
 
   /** Throws as `redeem` does, without using the token. */
-  async check(secret: string): Promise<{ tokens: Issued[]; token: Issued }> {
+  async check(secret: string, site: () => Promise<Authority>): Promise<{ tokens: Issued[]; token: Issued }> {
     const tokens = await this.#read();
     const token = tokens.find(({ hash }) => hash === hashOf(secret));
     if (token === undefined) throw new LatticeError('TOKEN_INVALID', 'The site does not know this join token.');
-    if (token.usedBy !== undefined) {
-      throw new LatticeError('TOKEN_USED', `This join token was already used by ${token.usedBy}.`);
-    }
-    if (this.#clock.wallMs() >= token.expiresMs) {
-      throw new LatticeError('TOKEN_EXPIRED', `This join token expired at ${new Date(token.expiresMs).toISOString()}.`);
-    }
-    if ((token.issuedMs ?? 0) > this.#clock.wallMs() + SET_BACK_MS_MAX) {
-      throw new LatticeError('TOKEN_EXPIRED', 'This join token was issued before the clock was set back.');
-    }
-    return { tokens, token };
+    const fault = this.#faultOf(token);
+    if (fault) throw fault;
+    if (!isVoid(token, token.issuedMs ?? 0, await site())) return { tokens, token };
+    throw new LatticeError(
+      'TOKEN_INVALID',
+      "This join token is void: its issuer's account or the site key has changed.",
+    );
+  }
+
+  #faultOf({ usedBy, expiresMs, issuedMs = 0 }: Issued): LatticeError | undefined {
+    if (usedBy !== undefined) return new LatticeError('TOKEN_USED', `This join token was already used by ${usedBy}.`);
+    if (this.#clock.wallMs() >= expiresMs)
+      return new LatticeError('TOKEN_EXPIRED', `This join token expired at ${new Date(expiresMs).toISOString()}.`);
+    if (issuedMs <= this.#clock.wallMs() + SET_BACK_MS_MAX) return undefined;
+    return new LatticeError('TOKEN_EXPIRED', 'This join token was issued before the clock was set back.');
   }
 
   async #read(): Promise<Issued[]> {

@@ -46,6 +46,7 @@ export {
   NO_GRANTS,
 } from './grants.ts';
 export { isLockedOut, issuedPassword, issueOf } from './issued-passwords.ts';
+export { type Authority, type Issuer, issuerOf, issuerSchema, isVoid, tokenIdOf } from './issuer.ts';
 export { type AccountChange, changedRecord } from './limited-accounts.ts';
 export { LoginThrottle } from './login-throttle.ts';
 export { parseMosquittoHash } from './mosquitto-hash.ts';

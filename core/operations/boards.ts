@@ -51,5 +51,10 @@ export const BOARDS = {
     body: z.strictObject({ name }),
     response: z.object({ secret: z.string() }),
   }),
+  open: operation('POST /boards/:id/links/:hash/opened', 'Note that a link is in use. Only the console may call it.', {
+    console: true,
+    access: 'reader',
+    scope: 'refuse',
+  }),
   revoke: operation('DELETE /boards/:id/links/:hash', 'Revoke a link.', { ...change, audit: 'board.revoke' }),
 };

@@ -36,6 +36,11 @@ export const boardSchema = z.object({
       name: z.string(),
       by: z.string(),
       createdAtMs: z.number(),
+      byMs: z
+        .number()
+        .optional()
+        .describe("Until the link is first opened: when its issuer's account had last changed."),
+      keyId: z.string().optional().describe('The site key that the link ends with.'),
     }),
   ),
 });

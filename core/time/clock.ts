@@ -87,6 +87,22 @@ export async function waitAtMost(clock: Clock, timeoutMs: number, work: unknown)
   }
 }
 
+/** Repeats `attempt` after each failure, until it succeeds or the signal aborts. */
+export async function untilDone(
+  clock: Clock,
+  retryMs: number,
+  attempt: () => unknown,
+  signal: AbortSignal,
+): Promise<void> {
+  while (!signal.aborted) {
+    try {
+      return void (await attempt());
+    } catch {
+      await delay(clock, retryMs, signal);
+    }
+  }
+}
+
 export function aborted(signal: AbortSignal): Promise<void> {
   return new Promise((resolve) => {
     if (signal.aborted) resolve();

@@ -1,5 +1,15 @@
 export { BACKOFF, type BackoffBounds, backoffMs } from './backoff.ts';
-export { aborted, type Clock, COARSE_GRID_MS, delay, repeat, repeatAligned, type Timer, waitAtMost } from './clock.ts';
+export {
+  aborted,
+  type Clock,
+  COARSE_GRID_MS,
+  delay,
+  repeat,
+  repeatAligned,
+  type Timer,
+  untilDone,
+  waitAtMost,
+} from './clock.ts';
 export {
   compareHlc,
   decodeHlc,

@@ -65,6 +65,11 @@ export function acceptDelegation(app: FastifyInstance, keys: SiteKeyRing, parts:
   app.addHook('onError', async (request, _reply, error) => failures.get(request)?.(error));
 }
 
+export function assertConsole({ delegation }: FastifyRequest): void {
+  if (delegation?.username !== 'console')
+    throw new LatticeError('REFUSED_FOR_SAFETY', 'Only the console itself may do this.');
+}
+
 function detailsOf({ params, body }: FastifyRequest): Act['details'] {
   const { ids, weight, state } = (body ?? {}) as Act['details'];
   return {

@@ -1,13 +1,13 @@
 import type { Logger } from 'pino';
 import { followAccounts } from '../../core/accounts/index.ts';
-import { Authenticator } from '../../core/auth/index.ts';
+import { Authenticator, type Authority } from '../../core/auth/index.ts';
 import { createInputs } from '../../core/inputs/index.ts';
 import { type Liveness, livenessOf, type SilenceLimit } from '../../core/liveness/index.ts';
 import type { DecodeOptions } from '../../core/protocol/index.ts';
 import { SHARD_COUNT, shardPreference, shardsOwnedBy } from '../../core/protocol/index.ts';
 import { type Clock, waitAtMost } from '../../core/time/index.ts';
-import { LabelMirror } from '../admin/index.ts';
-import type { AdminApi } from '../api/index.ts';
+import { editDevices, LabelMirror } from '../admin/index.ts';
+import { type AdminApi, adminAccess } from '../api/index.ts';
 import type { Collections, Declaration } from '../collections/index.ts';
 import { brokersOf, type GatewayConfig } from '../config.ts';
 import type { FleetState } from '../devices/live-state/index.ts';
@@ -188,6 +188,17 @@ export class Site {
   get admin(): AdminApi {
     const { config, authenticator, cluster, deps } = this;
     return { config, authenticator, agreement: cluster.agreement, author: cluster.author, clock: deps.clock };
+  }
+
+  /** What a token's issuer is checked against. */
+  get authority(): Authority {
+    return { keys: this.config, directory: this.authenticator.directory };
+  }
+
+  /** Like `authority`, with the brokers' accounts, since this gateway's copy lags after it was offline. Rejects with UNREACHABLE. */
+  currentAuthority(): Promise<Authority> {
+    const { config: keys, deps } = this;
+    return editDevices(adminAccess(keys).accountSite(), deps.clock, async ({ directory }) => ({ keys, directory }));
   }
 
   /** Loads the saved state and joins the other gateways. */

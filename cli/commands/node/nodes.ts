@@ -21,7 +21,9 @@ interface Options {
 
 /** Standard output has the token alone, for `$(lattice token create)`. */
 export async function createToken({ data, json, ttl: ttlMs }: Options & { ttl: number }): Promise<number> {
-  const created = await issueToken(data, ttlMs);
+  const created = await auditedOrDeferred(data, { act: 'token.create', details: { ttlMs } }, () =>
+    askNodes(gatewayNodes(data), '/v1/tokens', { body: { ttlMs }, schema: tokenResponseSchema }),
+  );
   if (json) printJson(created);
   else {
     io().stdout.write(`${created.token}\n`);
@@ -81,12 +83,6 @@ export async function removeNodes({
 Readings that only a removed broker may have had are a gap: see \`lattice gap list\`, then run \`lattice gap ack --all\`.\n`);
   }
   return EXIT.ok;
-}
-
-export function issueToken(data: string, ttlMs: number, details: Record<string, string> = {}) {
-  return auditedOrDeferred(data, { act: 'token.create', details: { ttlMs, ...details } }, () =>
-    askNodes(gatewayNodes(data), '/v1/tokens', { body: { ttlMs }, schema: tokenResponseSchema }),
-  );
 }
 
 export function requestRemoval(data: string, names: string[], force: boolean, details: Record<string, string> = {}) {

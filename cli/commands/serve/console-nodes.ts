@@ -3,6 +3,7 @@ import { coordinatorIn, siteEngines } from '../../../core/local-mesh/index.ts';
 import { isLoopback } from '../../../core/net/index.ts';
 import type { Invitation, NodeAdmin, NodeList, Removal } from '../../../core/operations/nodes.ts';
 import { HOUR_MS } from '../../../core/time/index.ts';
+import type { Admission } from '../../../server/admission.ts';
 import { refuse } from '../../../server/refuse.ts';
 import { checkRemoval } from '../../../server/removal.ts';
 import { nodeName } from '../../../server/roster.ts';
@@ -12,9 +13,11 @@ import type { SiteNode } from '../../../server/site-node.ts';
 export class ConsoleNodes implements NodeAdmin {
   removal: Removal | undefined;
   readonly #node: SiteNode;
+  readonly #admission: Admission;
   #isFlushing = false;
 
-  constructor(node: SiteNode) {
+  constructor(node: SiteNode, admission: Admission) {
+    this.#admission = admission;
     this.#node = node;
   }
 
@@ -28,9 +31,10 @@ export class ConsoleNodes implements NodeAdmin {
 
   async invite(replace: string | undefined, actor: Record<string, string>): Promise<Invitation> {
     const risks = replace ? await this.#risksOf([replace]) : [];
-    const { issueToken } = await import('../node/nodes.ts');
-    const details = { ...actor, ...(replace && { replace }) };
-    const { token, expiresAt } = await issueToken(this.#node.setup.dataDir, HOUR_MS, details);
+    const { auditedOrDeferred } = await import('../../clients/audit-log.ts');
+    const act = { act: 'token.create', details: { ttlMs: HOUR_MS, ...actor, ...(replace && { replace }) } };
+    const create = () => this.#admission.createToken(HOUR_MS, actor['by'] ?? '');
+    const { token, expiresAt } = await auditedOrDeferred(this.#node.setup.dataDir, act, create);
     const sudo = process.env['LATTICE_SERVICE_DATA'] ? 'sudo ' : '';
     return {
       command: `${sudo}lattice serve --join ${token}${replace ? ` --replace ${replace}` : ''}`,

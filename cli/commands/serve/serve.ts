@@ -99,9 +99,9 @@ async function runNode(
   void awaitShutdown().then(ended.resolve);
   const node = new SiteNode(setup, createNodeLog({ level: LOG_LEVEL, base: null }), ended.resolve);
   if (runningTrial()) await confineTrial(dataDir, node.endpoints());
-  node.parts.services = { restorer, nodeAdmin: new ConsoleNodes(node) };
   restorer.onStaged = () => ended.resolve(undefined);
   const api = await startNodeApi(node);
+  node.parts.services = { restorer, nodeAdmin: new ConsoleNodes(node, api.admission) };
   const stopped = new AbortController();
   try {
     if (isJoining && !options.json) io().stdout.write(`Joined as ${nodeName(node.own)}. Copying the site's data …\n`);

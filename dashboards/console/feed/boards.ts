@@ -6,10 +6,12 @@ import { AUTOMATIONS } from '../../../core/operations/automations.ts';
 import { BOARDS } from '../../../core/operations/boards.ts';
 import type { ActiveAlert } from '../../../core/protocol/alerts/alert-rules.ts';
 import type { Board, BoardList } from '../../../core/protocol/boards.ts';
-import type { Clock } from '../../../core/time/index.ts';
+import { type Clock, waitAtMost } from '../../../core/time/index.ts';
 import type { TileData } from '../model/types.ts';
 import type { GatewayClient } from './gateways.ts';
 import { throttled } from './throttled.ts';
+
+const OPEN_WAIT_MS = 2_000;
 
 /** The boards, alerts and manual overrides, read on demand. While no gateway responds, the last ones stay in force. */
 export class BoardFeed {
@@ -18,11 +20,14 @@ export class BoardFeed {
   readonly #refreshAlerts: () => Promise<void>;
   readonly #refreshOverrides: () => Promise<void>;
   #overrides: NonNullable<TileData['overrides']> = [];
+  readonly #clock: Clock;
+  #opening: Promise<unknown> | undefined;
   #list: BoardList | undefined;
   #alerts: ActiveAlert[] = [];
 
   constructor(gateways: Pick<GatewayClient, 'read'>, clock: Clock) {
     this.#gateways = gateways;
+    this.#clock = clock;
     this.#refreshBoards = throttled(clock, () => this.read());
     this.#refreshAlerts = throttled(clock, async () => {
       this.#alerts = (await gateways.read(ALERTS.view)).active;
@@ -52,6 +57,15 @@ export class BoardFeed {
     const hash = createHash('sha256').update(secret).digest('hex');
     const board = this.#boards().find(({ links }) => links.some((link) => link.hash === hash));
     if (board === undefined) throw new LatticeError('AUTH_FAILED', 'This link is incomplete or has been revoked.');
+    if (board.links.some((link) => link.hash === hash && link.byMs !== undefined)) {
+      // Without a quorum the board is shown anyway, and a later request notes the use.
+      this.#opening ??= this.#gateways
+        .read(BOARDS.open, { params: { id: board.id, hash } })
+        .then(() => this.read())
+        .catch(() => {})
+        .finally(() => (this.#opening = undefined));
+      await waitAtMost(this.#clock, OPEN_WAIT_MS, this.#opening);
+    }
     return board;
   }
 

@@ -1,6 +1,7 @@
 import { createHash, randomBytes } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
 import { z } from 'zod';
+import { type Authority, issuerOf, isVoid, keyIdOf } from '../../../core/auth/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { BOARDS } from '../../../core/operations/boards.ts';
 import {
@@ -26,6 +27,7 @@ const pinSchema = z.object({
 });
 type Pin = z.output<typeof pinSchema>;
 type Stored = Omit<Board, 'pins'> & { pins: Pin[] };
+type Link = Board['links'][number];
 type Actor = Record<string, string>;
 
 export const BOARD_RECORDS: Declaration<Stored> = {
@@ -43,6 +45,7 @@ export const BOARD_RECORDS: Declaration<Stored> = {
 };
 
 export interface BoardsOptions extends CollectionDeps {
+  authority: Authority;
   devices: {
     ownName(device: string): string;
     /** Changes each time that the account is removed. */
@@ -72,7 +75,10 @@ export class Boards {
     const { records, revision } = await this.records.read({ consistency, timeoutMs: READ_TIMEOUT_MS });
     const viewOf = (pin: Pin) => ({ item: pin.item, isRemoved: !this.#isCurrent(pin) });
     const boards = [...records.values()].sort((a, b) => a.name.localeCompare(b.name));
-    return { revision, boards: boards.map((board) => ({ ...board, pins: board.pins.map(viewOf) })) };
+    return {
+      revision,
+      boards: boards.map((board) => ({ ...board, pins: board.pins.map(viewOf), links: this.#linksOf(board) })),
+    };
   }
 
   async add(name: string, item: BoardItem | undefined, actor: Actor): Promise<{ id: string }> {
@@ -119,10 +125,25 @@ export class Boards {
   async link(id: string, name: string, actor: Actor): Promise<{ secret: string }> {
     const secret = randomBytes(24).toString('base64url');
     const hash = createHash('sha256').update(secret).digest('hex');
-    const link = { hash, name, by: actor['by'] ?? '', createdAtMs: Math.round(this.#options.clock.wallMs()) };
-    const next = (board: Stored): Stored => ({ ...board, links: [...board.links, link] });
+    const issuer = issuerOf(actor['by'] ?? '', this.#options.authority);
+    const link = { hash, name, ...issuer, createdAtMs: Math.round(this.#options.clock.wallMs()) };
+    const next = (board: Stored): Stored => ({ ...board, links: [...this.#linksOf(board), link] });
     await this.#change(id, BOARDS.link.audit, { name, hash, ...actor }, next);
     return { secret };
+  }
+
+  /** Notes a link's first use. From then on it outlasts its issuer, so that a departure does not blank a wall tablet. */
+  async open(id: string, hash: string, authority: Authority): Promise<void> {
+    await this.#changeLinks(id, (link) =>
+      link.hash === hash && works(link, authority) ? { ...link, byMs: undefined } : link,
+    );
+  }
+
+  /** Ties the links that release 0.6.0 or earlier made to the present site key, so that they end at its next rotation. */
+  async adoptLinks(): Promise<void> {
+    const keyId = keyIdOf(this.#options.authority.keys.siteKey);
+    for (const { id, links } of (await this.records.read()).records.values())
+      if (links.some((link) => !link.keyId)) await this.#changeLinks(id, (link) => ({ keyId, ...link }));
   }
 
   revoke(id: string, hash: string, actor: Actor): Promise<void> {
@@ -130,6 +151,17 @@ export class Boards {
       const links = board.links.filter((link) => link.hash !== hash);
       if (links.length < board.links.length) return { ...board, links };
       throw new LatticeError('BOARD_UNKNOWN', 'The board has no such link.');
+    });
+  }
+
+  #linksOf({ links }: Stored): Link[] {
+    return links.filter((link) => works(link, this.#options.authority));
+  }
+
+  #changeLinks(id: string, next: (link: Link) => Link): Promise<unknown> {
+    return this.records.transact(async (draft) => {
+      const board = await draft.get(id);
+      if (board) draft.set(id, { ...board, links: board.links.map(next) });
     });
   }
 
@@ -191,6 +223,11 @@ export class Boards {
       return after;
     });
   }
+}
+
+function works(link: Link, authority: Authority): boolean {
+  if (link.byMs !== undefined) return !isVoid(link, link.createdAtMs, authority);
+  return link.keyId === undefined || link.keyId === keyIdOf(authority.keys.siteKey);
 }
 
 const indexOf = (pins: Pin[], item: BoardItem): number => pins.findIndex((pin) => isDeepStrictEqual(pin.item, item));

@@ -3,9 +3,12 @@ import { LatticeError } from '../../../core/errors/index.ts';
 import { BOARDS } from '../../../core/operations/boards.ts';
 import { visibleBoards } from '../../../core/protocol/boards.ts';
 import { SIMULATOR } from '../../../core/protocol/index.ts';
-import { actorOf, adminAccess, type Route, router } from '../../api/index.ts';
+import { untilDone } from '../../../core/time/index.ts';
+import { actorOf, adminAccess, assertConsole, type Route, router } from '../../api/index.ts';
 import { type Feature, importedAmong, type Running, type Site } from '../../wiring/index.ts';
 import { Boards } from './boards.ts';
+
+const RETRY_MS = 1_000;
 
 /** The boards on which users pin values, charts and switches. */
 export const boards: Feature = { name: 'boards', start };
@@ -32,14 +35,18 @@ function start(own: Site): Running {
       (await importedAmong(own, [device])).length > 0,
     isSimulated: (device: string) => entry(device)?.meta?.manufacturer === SIMULATOR,
   };
-  const all = collections.deps && new Boards({ ...collections.deps, devices });
+  const all = collections.deps && new Boards({ ...collections.deps, devices, authority: own.authority });
   if (all) collections.add(all.records);
+  const stopped = new AbortController();
+  void untilDone(own.deps.clock, RETRY_MS, () => all?.adoptLinks(), stopped.signal);
   return {
-    routes: (app) => serve(router(app, { assertAdmin }), () => required(all, 'agreement'), config.site),
+    routes: (app) => serve(router(app, { assertAdmin }), () => required(all, 'agreement'), own),
+    stop: () => stopped.abort(),
   };
 }
 
-function serve(route: Route, all: () => Boards, own: string): void {
+function serve(route: Route, all: () => Boards, gateway: Site): void {
+  const own = gateway.config.site;
   route(BOARDS.list, async ({ query, sees }, { identity }) => {
     const list = await all().list(query.local);
     return { ...list, boards: visibleBoards(list.boards, sees, (site) => seesSite(identity?.scope, site, own)) };
@@ -54,5 +61,9 @@ function serve(route: Route, all: () => Boards, own: string): void {
   route(BOARDS.unpin, ({ params, body }, request) => all().unpin(params.id, body.item, actorOf(request)));
   route(BOARDS.move, ({ params, body }, request) => all().move(params.id, body.item, body.position, actorOf(request)));
   route(BOARDS.link, ({ params, body }, request) => all().link(params.id, body.name, actorOf(request)));
+  route(BOARDS.open, async ({ params }, request) => {
+    assertConsole(request);
+    await all().open(params.id, params.hash, await gateway.currentAuthority());
+  });
   route(BOARDS.revoke, ({ params }, request) => all().revoke(params.id, params.hash, actorOf(request)));
 }

@@ -1,3 +1,4 @@
+import { issuerOf } from '../../../core/auth/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import type { Output } from '../../../core/gateway-client/index.ts';
 import { hubKeyOf } from '../../../core/hub/cipher.ts';
@@ -38,6 +39,7 @@ export async function invite(
       expiresMs,
       quota: { ...old?.quota, ...quota },
       replaces: old?.id,
+      ...issuerOf(actor['by'] ?? '', site.authority),
     };
   });
   const token = formatToken({ name, urls, secret, hubKey: hubKeyOf(config.siteKey).publicKey.toString('base64url') });

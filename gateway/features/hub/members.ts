@@ -1,4 +1,5 @@
 import type { z } from 'zod';
+import { isVoid } from '../../../core/auth/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import type { Greeting } from '../../../core/hub/handshake.ts';
 import { idOf } from '../../../core/hub/token.ts';
@@ -75,8 +76,14 @@ export class Members {
   }
 
   /** Registers the sender's public key for its site name, and marks the site as connected, so that its invitation cannot be used again. */
-  enrol(greeting: Greeting): Promise<Member> {
+  async enrol(greeting: Greeting): Promise<Member> {
     const { hello, publicKey } = greeting;
+    const invited = this.check(greeting);
+    if (isVoid(invited, invited.invitedMs, await this.#site.currentAuthority()))
+      throw new LatticeError(
+        'HUB_REFUSED',
+        "This token is void: its issuer's account or the hub's site key has changed.",
+      );
     return this.change(hello.name, { act: 'hub.enrol', details: { publicKey } }, (old) => ({
       connectedMs: Math.round(this.#site.clock.wallMs()),
       ...this.check(greeting, old),

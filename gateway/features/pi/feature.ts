@@ -11,18 +11,35 @@ import { quotasOf } from '../../../core/net/http/index.ts';
 import { hostOf, hostPort, isLoopback, portOf } from '../../../core/net/index.ts';
 import { keyPinOf } from '../../../core/net/links/index.ts';
 import { type InstallLine, PI } from '../../../core/operations/pi.ts';
+import { untilDone } from '../../../core/time/index.ts';
 import { serverFile } from '../../../core/tls/site-certificates.ts';
 import { editDevices } from '../../admin/index.ts';
 import { auditedRequest } from '../../api/audit.ts';
 import type { ErrorHandler } from '../../api/errors.ts';
 import { adminAccess, router } from '../../api/index.ts';
-import type { Feature, Site } from '../../wiring/index.ts';
+import type { Feature, Running, Site } from '../../wiring/index.ts';
 import { INSTALL_TOKENS, installTokens } from './tokens.ts';
 
 const REQUESTS_MAX = 32;
+const RETRY_MS = 1_000;
 
 /** Installs the shim on a running Pi, by a line that its owner pastes there. */
-export const pi: Feature = { name: 'pi', start: (site) => ({ routes: (app) => routes(app, site) }) };
+export const pi: Feature = { name: 'pi', start };
+
+const tokensOf = ({ collections, clock, config }: Site) =>
+  installTokens(collections.of(INSTALL_TOKENS), clock, config.siteKey);
+
+function start(site: Site): Running {
+  const [{ directory }, stopped] = [site.authenticator, new AbortController()];
+  const followLockOut = (login: string): void => {
+    const lockOut = directory.lockOuts.get(login);
+    if (lockOut !== undefined && site.cluster.agreement)
+      void untilDone(site.deps.clock, RETRY_MS, () => tokensOf(site).voidBefore(login, lockOut), stopped.signal);
+  };
+  directory.onChange(followLockOut);
+  for (const login of directory.lockOuts.keys()) followLockOut(login);
+  return { routes: (app) => routes(app, site), stop: () => stopped.abort() };
+}
 
 /** The Pi runs the response, so a refusal is a script too. It has status 200, or curl would discard it. */
 const refusalScript: ErrorHandler = (error, _request, reply) => {
@@ -37,7 +54,7 @@ function routes(app: FastifyInstance, parts: Site): void {
   const { required, assertAdmin, describe, accountSite } = adminAccess(config);
   const [route, scriptRoute] = [router(app, { assertAdmin }), router(app, { errorHandler: refusalScript })];
   const inFlight = quotasOf(app).of('requests of install lines', REQUESTS_MAX);
-  const tokens = () => installTokens(parts.collections.of(INSTALL_TOKENS), parts.clock, siteKey);
+  const tokens = () => tokensOf(parts);
   const installer = () => required(deps.piInstaller, 'piInstaller')();
   /** Pins both the site's certificate and the user's own, since the address that the Pi uses selects between them. */
   const pins = (): string =>
@@ -55,7 +72,7 @@ function routes(app: FastifyInstance, parts: Site): void {
   };
 
   route(PI.sensors, async ({ query }) => (await installer()).checkSensors(query.check?.match(/[^,]+/g) ?? []));
-  route(PI.line, async ({ params, body: { sensors } }, request): Promise<InstallLine> => {
+  route(PI.line, async ({ params, body: { sensors }, user }, request): Promise<InstallLine> => {
     const device = devices.inPath(params);
     const [login, entry, { gateways, deviceHosts }] = [devices.ownName(device), devices.entry(device), describe()];
     const own = required(gateways.find(({ id }) => id === config.id)?.http, 'admin.gateways');
@@ -75,7 +92,7 @@ function routes(app: FastifyInstance, parts: Site): void {
         throw new LatticeError('ACCOUNT_EXISTS', `${device} is now named ${devices.nameOf(login)}.`);
       const { token, expiresMs } = await auditedRequest(admin, request, { site, device, isNew }, async () => {
         if (isNew) await addDevice(editor, device, { acl: mergeGrants({}), ownName: login, audit: (_, add) => add() });
-        return tokens().create(login, sensors, editor.directory);
+        return tokens().create(login, sensors, user, editor.directory);
       });
       const url = `https://${hostPort(host, portOf(own) ?? config.http.port)}/pi/${login}/${token}`;
       return { device, line: `${curl} ${shellQuote(url)} | sudo sh`, expiresMs, isNew, isLoopback: isLoopback(host) };

@@ -1,12 +1,20 @@
 import { z } from 'zod';
-import { type AccountDirectory, derivedPassword, equalSecrets, generatePassword } from '../../../core/auth/index.ts';
+import {
+  type AccountDirectory,
+  derivedPassword,
+  equalSecrets,
+  generatePassword,
+  issuerOf,
+  issuerSchema,
+  isVoid,
+} from '../../../core/auth/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { type Clock, HOUR_MS } from '../../../core/time/index.ts';
 import type { Collection, Declaration } from '../../collections/index.ts';
 
 const VALID_MS = HOUR_MS;
 
-const schema = z.object({
+const schema = issuerSchema.extend({
   /** Keyed with the site key, so a rotation of that key voids the token. */
   hash: z.string(),
   expiresMs: z.number(),
@@ -41,18 +49,26 @@ export function installTokens(records: Collection<Token>, clock: Clock, siteKey:
       throw new LatticeError('TOKEN_INVALID', 'This line is mistyped or out of date.');
     if (known.isUsed) throw new LatticeError('TOKEN_USED', 'This line was already used.');
     if (isExpired(known)) throw new LatticeError('TOKEN_EXPIRED', 'This line has expired.');
+    if (isVoid(known, known.expiresMs - VALID_MS, { keys: { siteKey }, directory: accounts }))
+      throw new LatticeError('TOKEN_INVALID', "The account of this line's author has changed.");
     if (known.revocations === revocationsOf(login, accounts) && !accounts.users.has(login)) return known;
     throw new LatticeError('TOKEN_INVALID', `${login} has since been removed, locked out or given a new password.`);
   };
   return {
-    async create(login: string, sensors: string[] | undefined, accounts: AccountDirectory) {
+    async create(login: string, sensors: string[] | undefined, by: string, accounts: AccountDirectory) {
       for (const [id, each] of (await records.read()).records)
         if (isExpired(each)) await records.change(id, undefined, (now) => (now && !isExpired(now) ? now : undefined));
       const [token, expiresMs] = [generatePassword(), Math.round(clock.wallMs()) + VALID_MS];
       const record = { hash: hashOf(login, token), expiresMs, revocations: revocationsOf(login, accounts), sensors };
-      await records.change(login, undefined, () => record);
+      const issuer = issuerOf(by, { keys: { siteKey }, directory: accounts });
+      await records.change(login, undefined, () => ({ ...record, ...issuer }));
       return { token, expiresMs };
     },
+    /** Voids a line from before the given lock-out, which would otherwise work again once that is lifted. */
+    voidBefore: (login: string, lockOut: number) =>
+      records.change(login, undefined, (known) =>
+        !known || known.revocations.endsWith(`,${lockOut}`) ? known : { ...known, revocations: 'locked out' },
+      ),
     find: async (login: string, token: string, accounts: AccountDirectory): Promise<Token> =>
       checked(await records.get(login), login, token, accounts),
     /** Succeeds once in the whole site, since it is a compare-and-swap. */

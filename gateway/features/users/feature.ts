@@ -5,7 +5,7 @@ import { LatticeError } from '../../../core/errors/index.ts';
 import { loadEndpoints, saveBuiltInUser, updateBuiltInUser } from '../../../core/local-mesh/index.ts';
 import { type ListedUser, USERS } from '../../../core/operations/users.ts';
 import { type BuiltInChange, editDevices, shareBuiltInUser } from '../../admin/index.ts';
-import { adminAccess, auditedRequest, confirmedRequest, router } from '../../api/index.ts';
+import { adminAccess, assertConsole, auditedRequest, confirmedRequest, router } from '../../api/index.ts';
 import type { Feature, Site } from '../../wiring/index.ts';
 import { SESSIONS, storeSessions } from './console-sessions.ts';
 import { INVITATIONS, invitations } from './invitations.ts';
@@ -29,7 +29,7 @@ function serve(
     },
   });
   const invited = ({ directory }: Pick<AccountEditor, 'directory'>) =>
-    invitations(collections.of(INVITATIONS), clock, directory);
+    invitations(collections.of(INVITATIONS), clock, { keys: config, directory });
   const codes = ({ directory }: Pick<AccountEditor, 'directory'>) =>
     recoveryCodes(collections.of(RECOVERY_CODES), clock, directory);
   /**
@@ -172,10 +172,6 @@ function userOf({ directory }: AccountEditor, username: string): ListedUser {
   const { role, scope } = directory.users.get(username) ?? {};
   if (role === undefined) throw new LatticeError('ACCOUNT_NOT_FOUND', `There is no user named ${username}.`);
   return { username, role, scope, isSso: directory.records.get(username)?.['sso'] !== undefined };
-}
-
-function assertConsole({ delegation }: FastifyRequest): void {
-  if (delegation?.username !== 'console') refuse('Only the console itself may do this.');
 }
 
 function refuse(reason: string): never {

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import { z } from 'zod';
-import { type AccountDirectory, generatePassword } from '../../../core/auth/index.ts';
+import { type Authority, generatePassword, issuerOf, isVoid } from '../../../core/auth/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { type ListedUser, USERS } from '../../../core/operations/users.ts';
 import { type Clock, DAY_MS } from '../../../core/time/index.ts';
@@ -15,6 +15,7 @@ const schema = z.object({
   by: z.string(),
   /** When the sender's account last changed. Any later change voids the invitation for good. */
   byMs: z.number(),
+  keyId: z.string().optional(),
   /** When an account of this name last changed. Any later change voids the invitation, so it cannot undo a removal. */
   accountMs: z.number(),
 });
@@ -34,13 +35,13 @@ export const INVITATIONS: Declaration<Invitation> = {
 const hashOf = (code: string): string => createHash('sha256').update(code).digest('hex');
 
 /** One-use invitations in the KV store, one for each username. A code has 128 random bits, and only its hash is stored. */
-export function invitations(records: Collection<Invitation>, clock: Clock, directory: AccountDirectory) {
-  const isOpen = ({ user, by, byMs, accountMs }: Invitation): boolean =>
+export function invitations(records: Collection<Invitation>, clock: Clock, site: Authority) {
+  const { directory } = site;
+  const isOpen = ({ user, accountMs, ...issuer }: Invitation): boolean =>
     clock.wallMs() < user.invitedUntilMs &&
     clock.wallMs() > user.invitedUntilMs - 2 * VALID_MS &&
     directory.updatedMs(user.username) === accountMs &&
-    directory.updatedMs(by) === byMs &&
-    directory.users.get(by)?.role === 'operator';
+    !isVoid(issuer, user.invitedUntilMs - VALID_MS, site);
   const load = async () => [...(await records.read()).records.values()];
   const gone = () => new LatticeError('ACCOUNT_NOT_FOUND', 'This invitation was used or withdrawn, or has expired.');
   return {
@@ -52,7 +53,7 @@ export function invitations(records: Collection<Invitation>, clock: Clock, direc
       if (all.filter(isOpen).length >= INVITATIONS_MAX)
         throw new LatticeError('QUOTA_EXCEEDED', `A site can have at most ${INVITATIONS_MAX} open invitations.`);
       const [{ username }, code, expiresMs] = [user, generatePassword(), Math.round(clock.wallMs()) + VALID_MS];
-      const accounts = { by, byMs: directory.updatedMs(by), accountMs: directory.updatedMs(username) };
+      const accounts = { ...issuerOf(by, site), accountMs: directory.updatedMs(username) };
       const invitation: Invitation = { user: { ...user, invitedUntilMs: expiresMs }, hash: hashOf(code), ...accounts };
       await records.change(username, undefined, () => invitation);
       return { path: `/invite?${new URLSearchParams({ code, username })}`, expiresMs };

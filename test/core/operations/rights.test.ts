@@ -159,6 +159,7 @@ POST /boards/:id/pin operator console board.pin
 POST /boards/:id/unpin operator console board.unpin
 POST /boards/:id/move operator console board.move
 POST /boards/:id/links admin console board.link
+POST /boards/:id/links/:hash/opened reader console
 DELETE /boards/:id/links/:hash operator console board.revoke
 GET /artifacts reader console
 GET /artifacts/releases/:name/:version device

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import { expect, it } from 'vitest';
-import { createSigningKey } from '../../../../core/auth/index.ts';
+import { AccountDirectory, createSigningKey } from '../../../../core/auth/index.ts';
 import { BOARDS } from '../../../../core/operations/boards.ts';
 import { BOARD_LIMITS, type BoardItem } from '../../../../core/protocol/boards.ts';
 import { VirtualClock } from '../../../../core/time/index.ts';
@@ -37,13 +37,15 @@ async function open(...pinned: string[]) {
     isKnown: (device: string) => device !== 'nobody',
     isSimulated: (device: string) => simulated.has(device),
   };
-  const boards = new Boards({ ...log, devices });
+  const directory = new AccountDirectory([{ username: 'ada', role: 'operator', passwordHash: '' }]);
+  const authority = { keys: { siteKey: 'first' }, directory };
+  const boards = new Boards({ ...log, devices, authority });
   const { id } = await boards.add('Cold room', undefined, ADA);
   for (const device of pinned) await boards.pin(id, tile(device), ADA);
   const first = async () => (await boards.list()).boards[0]!;
   const pins = async () => (await first()).pins.map(({ item, isRemoved }) => item.device + (isRemoved ? ' gone' : ''));
   const dump = async () => JSON.stringify(await group.range({ prefix: '' }));
-  return { boards, id, first, pins, dump, ownNames, removals, simulated, moveAtShop };
+  return { authority, boards, id, first, pins, dump, ownNames, removals, simulated, moveAtShop };
 }
 
 it("follows a site's renamed device, but not a new one with a removed device's name", async () => {
@@ -154,4 +156,16 @@ it("does not give a removed device's pin to a later one of its name, until that 
   expect(await pins()).toEqual(['a gone', 'b gone', 'sim gone']);
   await boards.pin(id, tile('b'), ADA);
   expect(await pins()).toEqual(['a gone', 'b', 'sim gone']);
+});
+
+it("keeps a link of release 0.6.0 whose issuer is gone, until the site key's next rotation", async () => {
+  const { boards, id, first, authority } = await open();
+  const link = { hash: 'ab', name: 'hall', by: 'removed', createdAtMs: 1 };
+  await boards.records.change(id, undefined, (board) => board && { ...board, links: [link] });
+  expect((await first()).links).toMatchObject([link]);
+  await boards.adoptLinks();
+  expect((await first()).links).toMatchObject([link]);
+  authority.keys.siteKey = 'second';
+  await boards.adoptLinks();
+  expect((await first()).links).toEqual([]);
 });

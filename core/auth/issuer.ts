@@ -1,0 +1,49 @@
+import { hash } from 'node:crypto';
+import { z } from 'zod';
+import type { AccountDirectory } from './account-directory.ts';
+import { LOGIN_LINK_USER } from './delegation.ts';
+import { keyIdOf, type SiteKeyRing } from './site-keys.ts';
+
+/*
+ * Join tokens, install lines, invitations and links share one rule: an unused one is void once its issuer's account has changed or the site
+ * key has been replaced. Each stores both as it found them, and is compared on use, so voiding needs no write, quorum or clock.
+ */
+
+/** The fields are optional, because release 0.6.0 did not store them. */
+export const issuerSchema = z.object({
+  by: z.string().optional(),
+  /** When the issuer's account had last changed. */
+  byMs: z.number().optional(),
+  keyId: z.string().optional(),
+});
+export type Issuer = z.output<typeof issuerSchema>;
+
+/** The site's keys and accounts, as one process knows them. */
+export interface Authority {
+  keys: SiteKeyRing;
+  directory: AccountDirectory;
+}
+
+/** The login link has no account, and stands for the user `operator`. */
+const accountOf = (user: string): string => (user === LOGIN_LINK_USER ? 'operator' : user);
+
+export function issuerOf(by: string, { keys, directory }: Authority): { by: string; byMs: number; keyId: string } {
+  return { by, byMs: directory.updatedMs(accountOf(by)), keyId: keyIdOf(keys.siteKey) };
+}
+
+/** `issuedMs` stands in for missing fields: any later rotation, or removal of an operator, then voids the token. */
+export function isVoid({ by, byMs = 0, keyId }: Issuer, issuedMs: number, { keys, directory }: Authority): boolean {
+  const isRotated = keyId
+    ? keyId !== keyIdOf(keys.siteKey)
+    : keys.previousSiteKeys?.some(({ replacedMs }) => replacedMs >= issuedMs);
+  if (isRotated || !directory.isComplete) return true;
+  if (by === undefined)
+    return [...directory.records.values()].some(
+      ({ role, removedMs = 0 }) => role === 'operator' && removedMs > issuedMs,
+    );
+  const isOperator = by === LOGIN_LINK_USER || directory.users.get(by)?.role === 'operator';
+  return !isOperator || directory.updatedMs(accountOf(by)) > byMs;
+}
+
+/** The public name of a token, from the hash under which it is stored. */
+export const tokenIdOf = (storedHash: string): string => hash('sha256', storedHash).slice(0, 12);

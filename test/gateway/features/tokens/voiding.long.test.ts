@@ -1,0 +1,76 @@
+import { join } from 'node:path';
+import { expect, it, onTestFinished } from 'vitest';
+import { eventually } from '../../../support/eventually.ts';
+import { startSite, TestNode } from '../../../support/in-process/index.ts';
+import { addOperator, admits, atNode, direct, installs, issueAll, opens } from './support.ts';
+
+const ALL = ['join', 'install', 'invitation', 'link', 'hub'];
+
+it("voids a removed user's unused tokens and no others, also for a new user of that name and after a restart", async () => {
+  const { node } = await startSite();
+  const [ada, bob] = [await addOperator(node, 'ada'), await addOperator(node, 'bob')];
+  const [unused, opened, others] = [
+    await issueAll(node, ada, 'a'),
+    await issueAll(node, ada, 'b'),
+    await issueAll(node, bob, 'c'),
+  ];
+  expect(await opens(node, opened.secret)).toBe(true);
+  await node.cli('user remove ada --yes');
+  await addOperator(node, 'ada');
+  await node.interrupt();
+  await node.up();
+  expect(await unused.working()).toEqual([]);
+  expect(await opened.working()).toEqual(['link']);
+  expect(await others.working()).toEqual(ALL);
+});
+
+it('voids every token at a rotation of the site key, even with a grace period, and in a restored site', async () => {
+  const site = await startSite();
+  const { node } = site;
+  const issued = await issueAll(node, node.endpoints, 'a');
+  expect(await opens(node, issued.secret)).toBe(true);
+  await node.cli('key rotate --grace 7d');
+  expect(await eventually(issued.working)).toEqual([]);
+  const [fresh, ofAda] = [
+    await issueAll(node, node.endpoints, 'b'),
+    await issueAll(node, await addOperator(node, 'ada'), 'c'),
+  ];
+  await node.cli('user remove ada --yes');
+  const [restored, file] = [await TestNode.prepare(), join(node.dataDir, 'site.backup')];
+  site.nodes.push(restored);
+  await node.cli('backup', file);
+  expect(await eventually(fresh.working)).toEqual(ALL);
+  await node.interrupt();
+  await restored.cli('restore', file);
+  await restored.up();
+  const links = () => Promise.all([issued, fresh, ofAda].map(({ secret }) => opens(restored, secret)));
+  expect(await eventually(links)).toEqual([false, true, false]);
+});
+
+it('does not revive an install line when a lock-out is lifted', async () => {
+  const { node } = await startSite();
+  const lineFor = async () =>
+    (await direct(node, node.endpoints, 'POST /devices/home/shed/install-line', {})).body.line;
+  const line = await lineFor();
+  await node.cli('device lock-out shed');
+  await node.cli('device lock-out shed --undo');
+  expect(await installs(node, line)).toBe(false);
+  await node.cli('device lock-out shed');
+  expect(await installs(node, await lineFor())).toBe(true);
+});
+
+it('refuses a join at a node that was offline when the issuer was removed', async () => {
+  const { node, nodes } = await startSite({ nodes: 3 });
+  const issuing = nodes[2]!;
+  const { token } = await atNode(issuing, await addOperator(node, 'ada', issuing), '/v1/tokens', { ttlMs: 3_600_000 });
+  expect(await admits(issuing, token)).toBe(true);
+  await issuing.interrupt();
+  await node.cli('user remove ada --yes');
+  const joining = await TestNode.prepare();
+  onTestFinished(() => joining.destroy());
+  const started = issuing.up();
+  // Joins as soon as the node's API listens, which is before its broker has started.
+  await eventually(() => admits(issuing, token));
+  await expect(joining.launch('--join', token)).rejects.toThrow('void');
+  await started;
+});
