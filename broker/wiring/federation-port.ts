@@ -6,6 +6,7 @@ import type { LinkPacer, MessageRouter } from '../mqtt/server/index.ts';
 import type { ShareRouter } from '../mqtt/shared-subscriptions/index.ts';
 import type { BrokerStore, Committed } from '../persistence/journal/index.ts';
 import {
+  BATCH_MESSAGES_MAX,
   type BatchMessage,
   type BatchRecord,
   type LinkOrigin,
@@ -160,8 +161,12 @@ export class BrokerFederationPort implements FederationPort {
   async accept(messages: readonly FederatedMessage[], { origin, incarnation, until }: BatchSource): Promise<void> {
     const intake = this.#intakeOf(origin, incarnation);
     const link: LinkOrigin = { peer: origin, incarnation, position: until - 1, previous: intake.position };
-    intake.position = until - 1;
-    const batch = messages.map((message) => this.#batchMessageOf(message));
+    // The stream and a stand-in's copy of the origin's journal can bring the same records.
+    const taken = (intake.position + 1) * BATCH_MESSAGES_MAX;
+    intake.position = Math.max(intake.position, until - 1);
+    const batch = messages
+      .filter(({ sequence = taken }) => sequence >= taken)
+      .map((message) => this.#batchMessageOf(message));
     const stampMs = Math.floor(this.#clock.wallMs());
     const commit = (): Promise<void> => this.#commit({ kind: 'batch', stampMs, messages: batch, link }, intake, origin);
     await (this.#pacer?.admit(origin, batch, commit) ?? commit());

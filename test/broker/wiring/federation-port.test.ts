@@ -1,17 +1,16 @@
 import { expect, it } from 'vitest';
 import { MessageRouter } from '../../../broker/mqtt/server/index.ts';
 import type { ShareRouter } from '../../../broker/mqtt/shared-subscriptions/index.ts';
-import type { Session } from '../../../broker/persistence/state/index.ts';
+import type { BrokerStore } from '../../../broker/persistence/journal/index.ts';
+import { BATCH_MESSAGES_MAX, type Session } from '../../../broker/persistence/state/index.ts';
 import { BrokerFederationPort } from '../../../broker/wiring/federation-port.ts';
 import { codeOf, LatticeError } from '../../../core/errors/index.ts';
 import { systemClock } from '../../../core/time/index.ts';
 import { MemoryLog } from '../support/memory-log.ts';
 import { openStore } from '../support/store.ts';
 
-it('a tombstone expired here is not accepted from a neighbour that still has it, unless it deletes something', async () => {
-  const store = await openStore();
-  const { retained } = store.state;
-  const port = new BrokerFederationPort({
+const portOf = (store: BrokerStore): BrokerFederationPort =>
+  new BrokerFederationPort({
     brokerId: 'a',
     incarnation: 'ia',
     renewIncarnation: async () => 'ib',
@@ -21,6 +20,11 @@ it('a tombstone expired here is not accepted from a neighbour that still has it,
     messageRouter: new MessageRouter(store),
     shares: { localTarget: () => undefined } as unknown as ShareRouter<Session>,
   });
+
+it('a tombstone expired here is not accepted from a neighbour that still has it, unless it deletes something', async () => {
+  const store = await openStore();
+  const { retained } = store.state;
+  const port = portOf(store);
   const stampMs = Date.now() - 10_000;
   const entry = (topic: string, payload: string, laterMs = 0) => {
     return { topic, payload: Buffer.from(payload), qos: 1, stampMs: stampMs + laterMs, stampBroker: 'b' } as const;
@@ -39,16 +43,7 @@ it('a tombstone expired here is not accepted from a neighbour that still has it,
 it('a batch does not replace an earlier one whose disk write failed', async () => {
   const journal = new MemoryLog();
   const store = await openStore(journal);
-  const port = new BrokerFederationPort({
-    brokerId: 'a',
-    incarnation: 'ia',
-    renewIncarnation: async () => 'ib',
-    store,
-    noteGap() {},
-    clock: systemClock,
-    messageRouter: new MessageRouter(store),
-    shares: { localTarget: () => undefined } as unknown as ShareRouter<Session>,
-  });
+  const port = portOf(store);
   const accept = (until: number): Promise<unknown> => {
     const message = {
       topic: 'mesh/v1/home/d1/state',
@@ -97,4 +92,20 @@ it('a member of a shared subscription gets a retained message that a comparison 
   await port.accept([{ ...message, shares: [...shares] }], { origin: 'b', incarnation: 'ib', until: 1 });
   const member = store.state.sessions.get('member') as Session;
   expect([...member.queue.deliveries()].map((delivery) => delivery.message.payload.toString())).toEqual(['here']);
+});
+
+it('takes a message once if its stream and a copy of its journal bring it at the same time', async () => {
+  const store = await openStore();
+  const port = portOf(store);
+  await store.commit({ kind: 'subscribe', clientId: 'logger', subscriptions: [{ topic: 't', qos: 2 }] });
+  const accept = (...positions: number[]): Promise<void> => {
+    const messages = positions.map((at) => {
+      const sequence = at * BATCH_MESSAGES_MAX;
+      return { topic: 't', payload: Buffer.from(`${at}`), qos: 2, retain: false, sequence } as const;
+    });
+    return port.accept(messages, { origin: 'b', incarnation: 'ib', until: Math.max(...positions) + 1 });
+  };
+  await Promise.all([accept(0, 1, 2), accept(0), accept(1, 2, 3)]);
+  const { queue } = store.state.sessions.get('logger') as Session;
+  expect([...queue.deliveries()].map(({ message }) => `${message.payload}`)).toEqual(['0', '1', '2', '3']);
 });

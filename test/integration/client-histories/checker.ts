@@ -217,7 +217,7 @@ function* noRepeat(history: History): Generator<Finding> {
               ) &&
               sentMs(message) > fault.fromMs - IN_FLIGHT_MS &&
               sentMs(message) < fault.fromMs + RELINK_MS &&
-              again.atMs > fault.toMs,
+              again.atMs > (fault.restartMs ?? fault.toMs),
           ),
       };
       const isResent = !Object.values(unless).includes(true) && resends-- > 0;

@@ -43,6 +43,8 @@ export interface Fault {
   peer?: number;
   fromMs: number;
   toMs: number;
+  /** When a stopped node began to start again. Its broker runs some seconds before the start completes at `toMs`. */
+  restartMs?: number;
 }
 
 export interface Connection {

@@ -122,6 +122,7 @@ export async function record(plan: Plan, site: Site): Promise<History> {
           await elapse(startMs + planned.fromMs - recorder.nowMs());
           const fault = { ...planned, fromMs: recorder.nowMs() };
           history.faults.push(fault);
+          fault.restartMs = fault.fromMs + planned.toMs - planned.fromMs;
           await site.inject(fault, elapse(planned.toMs - planned.fromMs));
           fault.toMs = recorder.nowMs();
         };
