@@ -119,6 +119,9 @@ function assemble(config: BrokerConfig, deps: BrokerDeps, data: BrokerData): Bro
   const { ingress, hotPath } = createPublishPaths(context, links, feed, (identity, payload): void =>
     balancer.command(identity, payload),
   );
+  // Deferred, since the store is still applying the record that caused the merge.
+  data.accounts.onMerged = (topic, payload) =>
+    queueMicrotask(() => stopped.signal.aborted || ingress.publishOwn(topic, payload, { qos: 1, retain: true }));
   const monitoring = createMonitoring(context, {
     ingress,
     reports: () => parts.flatMap((part) => part.health?.() ?? []),

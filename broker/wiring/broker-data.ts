@@ -11,7 +11,7 @@ import { type BrokerConfig, PACKET_BYTES_MAX } from '../config/config.ts';
 import { WRITE_DELAYS_MS } from '../config/ingest.ts';
 import type { FederationOptions, LinkFederation } from '../federation/index.ts';
 import { DrainMark } from '../load-balancing/index.ts';
-import { followRetainedAccounts, restrictStoredSessions } from '../mqtt/auth/index.ts';
+import { followRetainedAccounts, type RetainedAccounts, restrictStoredSessions } from '../mqtt/auth/index.ts';
 import { BrokerStore, checkCheckpointFormat, openIncarnation, readIncarnation } from '../persistence/journal/index.ts';
 import { unknownRecordFormat } from '../persistence/state/index.ts';
 import { clientIdOf, sessionKey } from '../session-migration/index.ts';
@@ -41,6 +41,7 @@ export interface BrokerData {
   store: BrokerStore;
   /** Follows the account records in the store. */
   authenticator: Authenticator;
+  accounts: RetainedAccounts;
   incarnation: string;
   /** The journal's id (incarnation) as found on disk, before this start could replace it. Undefined for a new journal. */
   foundIncarnation: string | undefined;
@@ -81,7 +82,7 @@ export async function openBrokerData(config: BrokerConfig, deps: BrokerDeps): Pr
       `clock of "${peer}" is ahead of the local clock (either may be wrong); rejecting its timestamps`,
     );
   const authenticator = new Authenticator({ ...config, clock });
-  let accounts: ReturnType<typeof followRetainedAccounts> | undefined;
+  let accounts!: RetainedAccounts;
   const bounds = {
     queueMessagesMax: limits.sessionQueueMessagesMax,
     queueBytesMax: limits.sessionQueueBytesMax,
@@ -116,7 +117,7 @@ export async function openBrokerData(config: BrokerConfig, deps: BrokerDeps): Pr
     throw error;
   });
   // Re-encrypt outdated account records. A failure such as a full disk is only logged; the next start tries again.
-  await Promise.all(accounts?.upgrade().map((record) => store.commit(record)) ?? []).catch((error: unknown) =>
+  await Promise.all(accounts.upgrade().map((record) => store.commit(record))).catch((error: unknown) =>
     log.error({ reason: messageOf(error) }, 'could not re-encrypt the account records'),
   );
   // Migrates sessions that were stored under a bare client id. A bridge's session is its own account.
@@ -135,5 +136,5 @@ export async function openBrokerData(config: BrokerConfig, deps: BrokerDeps): Pr
       ? await (await import('./replication.ts')).openReplication(config, { ...deps, store, logOptions, bounds })
       : undefined;
   const wasDraining = await drainMark.isSet();
-  return { store, authenticator, incarnation, foundIncarnation, drainMark, wasDraining, replicate };
+  return { store, authenticator, accounts, incarnation, foundIncarnation, drainMark, wasDraining, replicate };
 }

@@ -72,12 +72,11 @@ export abstract class AccountEditor {
   }
 
   #changed(name: string, change: AccountChange): AccountRecord {
-    // Brokers keep the record with the latest timestamp. An edit is dated to when this editor opened, so that it loses to a removal made
-    // since then, instead of bringing the account back.
+    // An edit is dated to when this editor opened, so that it loses to a change made since then.
     const isEdit = !change.isRemoved && this.directory.records.get(name)?.isRemoved === false;
     const atMs = isEdit ? this.#openedMs : this.clock.wallMs();
     const updatedMs = Math.max(Math.round(atMs), this.directory.updatedMs(name) + 1);
-    const record = changedRecord(name, this.directory.records.get(name), { ...change, updatedMs });
+    const record = changedRecord(name, this.directory.basisOf(name), { ...change, updatedMs });
     // Clear a removed account's ACL, so that a later account of the same name inherits no permissions.
     if (record.isRemoved) Object.assign(record, { acl: undefined, isImported: undefined, poll: undefined });
     else if (change.acl !== undefined || this.directory.records.get(name)?.isRemoved !== false)

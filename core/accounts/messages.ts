@@ -15,8 +15,8 @@ export function accountFilters(site: string): string[] {
 }
 
 /**
- * Applies an account or lock-out message and ignores others. Returns whether to cache it: it changed the directory, or is the
- * same record re-encrypted. Previous site keys decrypt only cached messages, never those from the network.
+ * Applies an account or lock-out message and ignores others. Returns whether to cache it: it changed a lock-out, or is now the
+ * account's record. Previous site keys decrypt only cached messages, never those from the network.
  */
 export function applyAccountMessage(scope: AccountScope, topic: string, payload: Buffer, isCached = false): boolean {
   const { site, directory, log } = scope;
@@ -29,7 +29,8 @@ export function applyAccountMessage(scope: AccountScope, topic: string, payload:
   for (const key of accountKeysOf(scope).slice(0, isCached ? undefined : 1)) {
     try {
       const [name, record] = [decodeURIComponent(topic.slice(prefix.length)), decodeAccount(key, topic, payload)];
-      return directory.setRecord(name, record) || isDeepStrictEqual(directory.records.get(name), record);
+      directory.setRecord(name, record);
+      return isDeepStrictEqual(directory.records.get(name), record);
     } catch (error) {
       fault ??= error;
     }

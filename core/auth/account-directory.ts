@@ -1,7 +1,8 @@
 import type { AccountRecord } from './account-record.ts';
 import type { Account } from './accounts.ts';
 import { isLockedOut } from './issued-passwords.ts';
-import { loginOf } from './limited-accounts.ts';
+import { loginOf, withLogin } from './limited-accounts.ts';
+import { mergeRecords, revocationId } from './revocations.ts';
 
 type Listener = (username: string, isRemoved: boolean) => void;
 
@@ -47,11 +48,21 @@ export class AccountDirectory {
     this.#listeners.push(listener);
   }
 
-  /** Returns false for a stale or repeated record, which changes nothing. */
-  setRecord(username: string, record: AccountRecord): boolean {
+  /** The record that a change starts from. A configured user who has none counts as a password change at its `updatedMs`. */
+  basisOf(username: string): AccountRecord | undefined {
+    const [record, user] = [this.#records.get(username), this.#users.get(username)];
+    if (record !== undefined || user === undefined) return record;
+    const { updatedMs = 0 } = user;
+    const revocations = updatedMs > 0 ? [revocationId(updatedMs, 'password', username)] : [];
+    return withLogin({ role: 'client', isRemoved: false, updatedMs, revocations }, user);
+  }
+
+  /** Merges a record with the account's present one. Returns false if that changes nothing. */
+  setRecord(username: string, incoming: AccountRecord): boolean {
+    const kept = this.#records.get(username);
+    const record = kept === undefined ? incoming : mergeRecords(kept, incoming);
     // A built-in user's password is configured with its record's timestamp. That record must still count, since it has the ACL.
-    const isConfigured = !this.#records.has(username) && record.updatedMs === this.#users.get(username)?.updatedMs;
-    if (record.updatedMs <= this.updatedMs(username) && !isConfigured) return false;
+    if (record === kept || record.updatedMs < this.updatedMs(username)) return false;
     this.#records.set(username, record);
     this.version += 1;
     const { isRemoved, updatedMs } = record;

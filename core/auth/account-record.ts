@@ -51,7 +51,9 @@ export const recordSchema = z.looseObject({
   isImported: z.boolean().optional(),
   /** A removed account keeps its record, because derived and configured passwords would otherwise be valid again. */
   isRemoved: z.boolean(),
-  /** Orders the records of one account; the latest wins. */
+  /** Ids of the latest changes that took something away; see revocations.ts. */
+  revocations: z.array(z.string()).optional(),
+  /** Orders the records of one account. */
   updatedMs: z.int(),
 });
 export type AccountRecord = z.infer<typeof recordSchema>;

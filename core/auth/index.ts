@@ -1,3 +1,4 @@
+export { type AccountChange, changedRecord } from './account-change.ts';
 export { AccountDirectory } from './account-directory.ts';
 export {
   type AccountRecord,
@@ -47,7 +48,6 @@ export {
 } from './grants.ts';
 export { isLockedOut, issuedPassword, issueOf } from './issued-passwords.ts';
 export { type Authority, type Issuer, issuerOf, issuerSchema, isVoid, tokenIdOf } from './issuer.ts';
-export { type AccountChange, changedRecord } from './limited-accounts.ts';
 export { LoginThrottle } from './login-throttle.ts';
 export { parseMosquittoHash } from './mosquitto-hash.ts';
 export {
@@ -60,6 +60,7 @@ export {
   verifyPassword,
 } from './passwords.ts';
 export { isReleasePassword, releasePassword } from './release-passwords.ts';
+export { mergeRecords, tookEffect } from './revocations.ts';
 export {
   admitsScope,
   type Scope,

@@ -1,5 +1,4 @@
 import { z } from 'zod';
-import { LatticeError } from '../errors/index.ts';
 import type { AccountRecord } from './account-record.ts';
 import type { Account } from './accounts.ts';
 import { type Scope, scopeSchema } from './scope.ts';
@@ -15,40 +14,25 @@ const limitedSchema = z.strictObject({
   passwordHash: z.string().optional(),
 });
 
-/** A change to an account. Fields that the change omits keep their stored values. */
-export type AccountChange = { [Key in keyof AccountRecord as Exclude<Key, 'role'>]?: AccountRecord[Key] } & {
+export interface Login {
   role: Account['role'] | 'device';
   scope?: Scope | undefined;
-  isRemoved: boolean;
-};
+  passwordHash?: string | undefined;
+}
 
 /**
  * An account's effective role, scope and password hash. Staff and users restricted to some devices are stored as a `client` without a
  * password, with the real values in `record.limited`. If that field is invalid, the result has no password hash, so nobody can log in.
  */
-export function loginOf(record: AccountRecord): Pick<AccountChange, 'role' | 'scope' | 'passwordHash'> {
+export function loginOf(record: AccountRecord): Login {
   const { role, passwordHash, limited } = record;
   const isLimited = role === 'client' && passwordHash === undefined;
   return (isLimited && limitedSchema.safeParse(limited).data) || { role, ...(passwordHash && { passwordHash }) };
 }
 
-/** The record to store after a change. Throws USAGE. */
-export function changedRecord(
-  name: string,
-  before: AccountRecord | undefined,
-  change: AccountChange & { updatedMs: number },
-): AccountRecord {
-  const { role, scope, limited: _, ...rest } = { ...before, ...(before && loginOf(before)), ...change };
-  if (rest.isRemoved && role !== 'device') rest.removedMs = change.updatedMs;
-  if (rest.isRemoved) return { ...rest, role: role === 'staff' ? 'client' : role };
-  // The built-in users cannot be restricted. Each node's configuration also defines them, and a password change there would override this
-  // record, silently undoing the restriction.
-  const isBuiltIn = (name === 'operator' || name === 'reader') && (scope || role === 'staff' || 'scope' in change);
-  if (isBuiltIn && (scope || role !== name))
-    throw new LatticeError('USAGE', `The built-in user ${name} keeps its role and sees all devices. Add another user.`);
-  if (role !== 'staff' && scope === undefined) return { ...rest, role };
-  if (role !== 'staff' && role !== 'reader')
-    throw new LatticeError('USAGE', `Only staff and readers can be limited to some devices, not the role ${role}.`);
-  const { passwordHash, ...open } = rest;
-  return { ...open, role: 'client', limited: limitedSchema.parse({ role, scope, passwordHash }) };
+/** The reverse of `loginOf`. */
+export function withLogin(record: AccountRecord, { role, scope, passwordHash }: Login): AccountRecord {
+  const { limited: _limited, passwordHash: _hash, ...rest } = record;
+  if (role !== 'staff' && scope === undefined) return { ...rest, role, ...(passwordHash && { passwordHash }) };
+  return { ...rest, role: 'client', limited: limitedSchema.parse({ role, scope, passwordHash }) };
 }

@@ -8,11 +8,18 @@ import {
   decodeAccount,
   decodeStoredAccount,
   encodeAccount,
+  mergeRecords,
 } from '../../../core/auth/index.ts';
 import { HLC_COUNTS } from '../../../core/time/index.ts';
 import type { BrokerRecord, Retained, RetainedStore } from '../../persistence/state/index.ts';
 
 type Scope = AccountScope & { siteKey: string };
+
+export interface RetainedAccounts {
+  upgrade(): BrokerRecord[];
+  /** Called when the retained record becomes one that peers or subscribers may not have been sent. */
+  onMerged?: (topic: string, payload: Buffer) => void;
+}
 
 /**
  * Keeps the account directory in sync with the retained account records, so that logins need no other process. Call it before the
@@ -20,9 +27,9 @@ type Scope = AccountScope & { siteKey: string };
  * ones to commit.
  */
 export function followRetainedAccounts(
-  retained: Pick<RetainedStore, 'matching' | 'onChange' | 'isStale'>,
+  retained: Pick<RetainedStore, 'matching' | 'onChange' | 'resolve' | 'wins'>,
   scope: Scope,
-): { upgrade(): BrokerRecord[] } {
+): RetainedAccounts {
   const prefix = accountTopic(scope.site, '');
   let outdated: Map<Buffer, AccountRecord> | undefined = new Map();
   const apply = ({ topic, payload }: { topic: string; payload: Buffer }): void => {
@@ -33,8 +40,12 @@ export function followRetainedAccounts(
   };
   for (const filter of accountFilters(scope.site)) for (const entry of retained.matching(filter)) apply(entry);
   retained.onChange((_, added) => added && apply(added));
-  retained.isStale = (entry, present) => entry.topic.startsWith(prefix) && isStale(scope, entry, present);
-  return {
+  retained.resolve = (entry, present) => {
+    const payload = entry.topic.startsWith(prefix) ? resolve(scope, entry, present, retained.wins(entry)) : undefined;
+    if (payload !== undefined && payload !== present.payload) accounts.onMerged?.(entry.topic, payload);
+    return payload;
+  };
+  const accounts: RetainedAccounts = {
     upgrade() {
       const records = outdated;
       outdated = undefined;
@@ -47,23 +58,23 @@ export function followRetainedAccounts(
       });
     },
   };
+  return accounts;
 }
 
-/**
- * Whether the incoming account record `entry` is older than the retained one. Changes to an account start from its retained record, so
- * retaining an older one could bring a removed account back.
- */
-function isStale({ siteKey }: Scope, entry: Retained, present: Retained): boolean {
+/** The merge of two account records, or undefined if that is the record of the message with the later timestamp. */
+function resolve({ siteKey }: Scope, entry: Retained, present: Retained, isLater: boolean): Buffer | undefined {
   const decode = ({ topic, payload }: Retained) => decodeAccount(accountKeyOf(siteKey), topic, payload);
   try {
     const [next, kept] = [decode(entry), decode(present)];
-    if (next.updatedMs !== kept.updatedMs) return next.updatedMs < kept.updatedMs;
+    const merged = mergeRecords(kept, next);
+    if (merged !== kept) return merged === next && isLater ? undefined : encodeAccount(siteKey, entry.topic, merged);
     // With equal `updatedMs`, reject a differing record only if a client published it. For a peer's record the message timestamp decides:
     // if each broker kept its own record, they would keep sending them to each other.
-    return entry.publisher !== undefined && !isDeepStrictEqual(next, kept);
+    const isTie = entry.publisher === undefined ? mergeRecords(next, kept) === next : isDeepStrictEqual(next, kept);
+    return isLater && !isTie ? present.payload : undefined;
   } catch {
     // During a key rotation, one of the two records may use another site key, so they cannot be compared.
-    return false;
+    return undefined;
   }
 }
 

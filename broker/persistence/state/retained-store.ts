@@ -93,8 +93,8 @@ export class RetainedStore {
   /** Tombstones older than this have been purged. */
   #forgottenBeforeMs = Number.NEGATIVE_INFINITY;
   readonly #listeners = new Set<RetainedListener>();
-  /** For payloads that have a version of their own: whether `entry` must not replace `present`, despite its later timestamp. */
-  isStale: ((entry: Retained, present: Retained) => boolean) | undefined;
+  /** For payloads that have a version of their own: the payload to keep, or undefined if the timestamps decide. */
+  resolve: ((entry: Retained, present: Retained) => Buffer | undefined) | undefined;
 
   constructor(bounds: RetainedLimits) {
     this.#bounds = bounds;
@@ -195,11 +195,12 @@ export class RetainedStore {
 
   merge(entry: Retained, isAccepted = false): boolean {
     this.#latestStampMs = Math.max(this.#latestStampMs, entry.stampMs);
-    if (!this.wins(entry)) return false;
     const present = this.#entries.get(entry.topic);
-    if (!present || !this.isStale?.(entry, present)) return this.#put(entry, isAccepted);
-    // Keep the present payload, with a timestamp that sorts just after the stale entry's, so that it replaces that entry at the peers.
-    this.#put({ ...present, stampMs: entry.stampMs, stampBroker: `${entry.stampBroker}+` }, true);
+    const payload = present && this.resolve?.(entry, present);
+    if (!present || !payload) return this.wins(entry) && this.#put(entry, isAccepted);
+    // The timestamp sorts just after both entries', so that the payload replaces them at the peers.
+    const { stampMs, stampBroker } = this.wins(entry) ? entry : present;
+    this.#put({ ...present, payload, stampMs, stampBroker: `${stampBroker}+` }, true);
     return false;
   }
 

@@ -60,11 +60,13 @@ function allowedAmong({ provider, groups, pathGroups = [] }: SsoSettings, receiv
     .filter((group) => received.includes(group) || (paths.includes(group) && received.includes(`/${group}`)));
 }
 
+/** Counts on from the last removal instead of reading the clock, so that an operator's concurrent removal is the later one. */
 const lapse = (editor: Editor, username: string, sso: Link) =>
   editor.write(username, {
     role: 'reader',
     passwordHash: undefined,
     isRemoved: true,
+    removedMs: (editor.directory.records.get(username)?.removedMs ?? 0) + 1,
     sso: { ...sso, mayReturn: true },
   });
 

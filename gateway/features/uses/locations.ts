@@ -121,7 +121,7 @@ export async function renameLocation(site: Site, rename: Rename, actor: Record<s
     const directory = await readAccounts();
     for (const { username, role, scope, passwordHash } of directory.users.values()) {
       if (!scope?.locations.some(isOld)) continue;
-      // Raises the account's version by only 1 ms, so that a concurrent removal or password change wins over this write.
+      // Raises the account's version by only 1 ms, so that any concurrent change wins over this write.
       const updatedMs = directory.updatedMs(username) + 1;
       const moved = { role, passwordHash, scope: movedScope(scope, change), isRemoved: false, updatedMs };
       await changeAccount(accounts, username, changedRecord(username, directory.records.get(username), moved));

@@ -56,7 +56,13 @@ it('shows nothing to an empty scope, or before the facts are loaded', () => {
 
 it.each([{ scope }, { role: 'staff' as const }])('stores %j as a record that gives 0.3.0 no login', (access) => {
   const record = changed(changed(undefined, { passwordHash }), access);
-  expect(record).toEqual({ role: 'client', isRemoved: false, updatedMs: 2, limited: expect.anything() });
+  expect(record).toEqual({
+    role: 'client',
+    isRemoved: false,
+    revocations: expect.any(Array),
+    updatedMs: 2,
+    limited: expect.anything(),
+  });
   expect(userOf(record)).toMatchObject({ ...access, passwordHash });
 });
 

@@ -1,8 +1,15 @@
 import { join } from 'node:path';
-import { expect, it } from 'vitest';
+import { expect, it, onTestFinished } from 'vitest';
 import { createFederation } from '../../../../broker/federation/index.ts';
-import { readAccounts, writeAccounts } from '../../../../core/accounts/index.ts';
-import { AccountDirectory, type AccountRecord } from '../../../../core/auth/index.ts';
+import {
+  type AccountEditor,
+  addDevice,
+  followAccounts,
+  readAccounts,
+  removeDevice,
+  writeAccounts,
+} from '../../../../core/accounts/index.ts';
+import { AccountDirectory, type AccountRecord, issuedPassword, NO_GRANTS } from '../../../../core/auth/index.ts';
 import { systemClock } from '../../../../core/time/index.ts';
 import { adminAccount } from '../../../../gateway/admin/accounts.ts';
 import { editDevices } from '../../../../gateway/admin/index.ts';
@@ -61,4 +68,75 @@ it('refuses an edit that read the account before its removal', async () => {
   });
   await expect(edit).rejects.toMatchObject(REFUSED);
   expect(await read(broker)).toMatchObject({ isRemoved: true });
+});
+
+const edit = <T>({ port }: TestBroker, work: (editor: AccountEditor) => Promise<T>): Promise<T> =>
+  editDevices({ ...SITE, accounts: [], brokers: [{ host: '127.0.0.1', port }] }, systemClock, work);
+const add = (editor: AccountEditor) => addDevice(editor, 'ada', { acl: NO_GRANTS, audit: (_, action) => action() });
+const GRANTED = { role: 'device', isRemoved: false, acl: { ...NO_GRANTS, publish: ['tele/#'] } } as const;
+
+it("keeps a device removed when a broker that missed the removal changes the device's ACL", async () => {
+  const folder = await newFolder();
+  const logsIn = ({ port }: TestBroker, issue: number): Promise<boolean> =>
+    connect(port, { username: 'ada', password: issuedPassword(SITE_KEY, 'ada', issue) }).then(
+      () => true,
+      () => false,
+    );
+  const before = await startChain(2, {}, folder);
+  const { issue } = await edit(before[0] as TestBroker, add);
+  await eventually(async () => expect(await read(before[1] as TestBroker)).toBeDefined());
+  for (const broker of before) await broker.stop();
+  const changes = { b1: (it) => removeDevice(it, 'ada'), b2: (it) => it.write('ada', GRANTED) } satisfies Record<
+    string,
+    (editor: AccountEditor) => Promise<unknown>
+  >;
+  for (const [id, change] of Object.entries(changes)) {
+    const alone = await startBroker({ id }, {}, join(folder, id));
+    await edit<unknown>(alone, change);
+    await alone.stop();
+  }
+
+  const linked = await startChain(2, {}, folder);
+  for (const broker of linked) {
+    await eventually(async () => expect(await read(broker)).toMatchObject({ isRemoved: true }));
+    expect(await logsIn(broker, issue)).toBe(false);
+  }
+  const again = await edit(linked[1] as TestBroker, add);
+  for (const broker of linked) {
+    await eventually(async () => expect(await logsIn(broker, again.issue)).toBe(true));
+    expect(await logsIn(broker, issue)).toBe(false);
+  }
+});
+
+it('gives followers the merged record, which their caches and the journal keep', async () => {
+  const [broker, dataDir] = [await startBroker(), await newFolder()];
+  const user = { role: 'operator', isRemoved: false } as const;
+  await edit(broker, (editor) => editor.write('ada', { ...user, passwordHash: 'scrypt$old' }));
+  const follow = (directory: AccountDirectory) =>
+    followAccounts({
+      ...SITE,
+      directory,
+      dataDir,
+      clock: systemClock,
+      brokers: [{ host: '127.0.0.1', port: broker.port }],
+    });
+  const live = new AccountDirectory([]);
+  const follower = follow(live);
+  onTestFinished(follower.stop);
+  follower.start();
+  await eventually(() => expect(live.users.has('ada')).toBe(true));
+
+  // The password change succeeds, although the demotion is written while it runs.
+  await edit(broker, async (slow) => {
+    await edit(broker, (other) => other.write('ada', { ...user, role: 'reader' }));
+    await slow.write('ada', { ...user, passwordHash: 'scrypt$new' });
+  });
+  const merged = { role: 'reader', passwordHash: 'scrypt$new' };
+  await eventually(() => {
+    const cached = new AccountDirectory([]);
+    follow(cached);
+    expect(cached.users.get('ada')).toMatchObject(merged);
+  });
+  await broker.stop();
+  expect(await read(await startBroker({}, {}, broker.dataDir))).toMatchObject(merged);
 });

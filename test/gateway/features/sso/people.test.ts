@@ -95,3 +95,18 @@ it('matches a group that an older release allowed only by its exact name', async
   await expect(logIn({ provider, groups: RULES })).rejects.toThrow('None of your groups');
   expect(await logIn({ provider, groups: RULES, pathGroups: ['all'] })).toMatchObject({ role: 'reader' });
 });
+
+it("keeps a person out whom an operator removed while another node withdrew the person's group", async () => {
+  const [one, other] = [new MemoryAccounts('home', systemClock), new MemoryAccounts('home', systemClock)];
+  const [settings, person] = [
+    { provider, groups: RULES },
+    { issuer, subject: 'a', name: 'ada', groups: ['all'] },
+  ];
+  const { username } = await admit(one, settings, person);
+  const recordOf = ({ directory }: MemoryAccounts) => directory.records.get(username) as AccountRecord;
+  other.directory.setRecord(username, { ...recordOf(one), updatedMs: systemClock.wallMs() + 60_000 });
+  await one.write(username, { role: 'reader', passwordHash: undefined, isRemoved: true });
+  await reconcile(other, { provider, groups: [] });
+  one.directory.setRecord(username, recordOf(other));
+  await expect(admit(one, settings, person)).rejects.toThrow('An operator has removed');
+});
