@@ -32,6 +32,7 @@ export interface GatewayService extends Service {
   agreement: Consensus | undefined;
   features: Site['features'];
   switches: Site['switches'];
+  requestAudit: Site['requestAudit'];
 }
 
 /** Starts a gateway, which buffers the readings of its shards and copies them to the store. */
@@ -80,6 +81,7 @@ async function run(site: Site, features: readonly Feature[]): Promise<GatewaySer
     agreement: site.cluster.agreement,
     features: site.features,
     switches: site.switches,
+    requestAudit: site.requestAudit,
     stop: () => {
       health.cancel();
       stopping ??= site.stop(() => app.close());

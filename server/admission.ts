@@ -14,12 +14,14 @@ import {
 } from '../core/local-mesh/index.ts';
 import { hostOf, isLoopback } from '../core/net/index.ts';
 import { keyPinOf } from '../core/net/links/index.ts';
+import type { OpenToken } from '../core/operations/tokens.ts';
 import { withoutLogin } from '../core/store-client/index.ts';
 import { serial } from '../core/structures/serial.ts';
 import { systemClock } from '../core/time/index.ts';
 import { fingerprintOf, issueCertificate, readSiteAuthority } from '../core/tls/index.ts';
 import { nodeFile } from './folder.ts';
 import type { JoinRequest, JoinResponse, NodeView, OfflineNode } from './messages.ts';
+import { NODE_API } from './operations.ts';
 import { siteLayout } from './plan.ts';
 import { refuse } from './refuse.ts';
 import { checkRemoval } from './removal.ts';
@@ -44,13 +46,20 @@ export class Admission {
     this.#tokens = new TokenStore(nodeFile(node.setup.dataDir, 'tokens.json'), systemClock);
   }
 
-  async createToken(ttlMs: number, by: string): Promise<{ token: string; expiresAt: string }> {
+  async createToken(ttlMs: number, by: string): Promise<{ token: string; expiresAt: string; id: string }> {
     const { own, setup, tls } = this.#node;
     const issuer = issuerOf(by, await this.#authority());
-    const { secret, expiresMs } = await this.#inTurn(() => this.#tokens.create(ttlMs, issuer));
+    const { id, secret, expiresMs } = await this.#inTurn(() => this.#tokens.create(ttlMs, issuer));
     const at = setup.network.deviceHosts.slice(0, TOKEN_ADDRESSES_MAX).map((host) => apiAddress({ ...own, host }));
     const token = encodeToken({ node: nodeName(own), at, ca: fingerprintOf(tls.ca), key: own.keyPin, secret });
-    return { token, expiresAt: new Date(expiresMs).toISOString() };
+    return { token, expiresAt: new Date(expiresMs).toISOString(), id };
+  }
+
+  /** This node's open tokens, after revoking the one with the given id. */
+  async openTokens(revoke?: string): Promise<OpenToken[]> {
+    if (revoke !== undefined) await this.#inTurn(() => this.#tokens.revoke(revoke));
+    const open = await this.#tokens.open(await this.#authority());
+    return open.map((token) => ({ ...token, kind: 'join', subject: nodeName(this.#node.own) }));
   }
 
   /** The nodes that the holder of a valid token can replace. */
@@ -76,7 +85,12 @@ export class Admission {
     const { setup } = node;
     return this.#inTurn(async () => {
       const authority = readSiteAuthority(siteDirOf(setup.dataDir));
-      const { number, cert } = await this.#tokens.redeem(secret, this.#currentAuthority, async () => {
+      const {
+        number,
+        cert,
+        name,
+        by = null,
+      } = await this.#tokens.redeem(secret, this.#currentAuthority, async () => {
         this.#checkJoining(joining, replace);
         this.#checkSite(wanted.site);
         this.#checkEngines(joining, wanted);
@@ -85,6 +99,8 @@ export class Admission {
         const name = nodeName({ number });
         return { number, name, ...(await issueCertificate({ ...authority, name, publicKey })) };
       });
+      const details = { name, host: joining.host, replace: replace ?? null, issuer: by };
+      await node.parts.requestAudit?.record({ act: NODE_API.join.audit, details });
       // If this machine has several addresses, advertise the one that the first joining node connected to.
       if (activeNodes(setup.state.nodes).length === 1 && setup.network.deviceHosts.indexOf(reachedAt) > 0)
         await node.prefer(reachedAt);

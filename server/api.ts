@@ -3,25 +3,29 @@ import { z } from 'zod';
 import { followAccounts } from '../core/accounts/index.ts';
 import { Authenticator } from '../core/auth/index.ts';
 import { codeOf, LatticeError, messageOf } from '../core/errors/index.ts';
+import type { Operation } from '../core/gateway-client/index.ts';
 import { accountsOf, brokerUrlsOf, tlsOf } from '../core/local-mesh/index.ts';
 import { isLocalRequest, letReadersIn, limitBodyNesting } from '../core/net/http/index.ts';
 import { peerKeyPin } from '../core/net/links/index.ts';
 import { listenError } from '../core/process/index.ts';
 import { systemClock as clock } from '../core/time/index.ts';
+import type { Act } from '../gateway/cluster/audit-log/index.ts';
 import { Admission } from './admission.ts';
 import { nodeFile } from './folder.ts';
 import { unmapped } from './health-checks.ts';
 import {
   joinRequestSchema,
   offlineRequestSchema,
+  openTokensRequestSchema,
   removeRequestSchema,
   type Sync,
   syncSchema,
   tokenRequestSchema,
 } from './messages.ts';
+import { NODE_API } from './operations.ts';
 import { partConfigs, siteLayout } from './plan.ts';
 import { refuse } from './refuse.ts';
-import { activeNodes, nodeName, portsOf } from './roster.ts';
+import { activeNodes, type NodeRecord, nodeName, portsOf } from './roster.ts';
 import type { SiteNode } from './site-node.ts';
 
 const CONNECTIONS_MAX = 256;
@@ -82,11 +86,15 @@ export async function startNodeApi(node: SiteNode): Promise<{ admission: Admissi
     const reason = node.parts.checkHealth(isPeer ? 'peer' : `balancer ${unmapped(ip)}`);
     return reply.code(reason === undefined ? 200 : 503).send({ ok: reason === undefined, reason });
   });
-  app.post('/v1/join', ({ body, socket }) =>
+  app.post(NODE_API.join.path, { config: { operation: NODE_API.join } }, ({ body, socket }) =>
     admission.join(joinRequestSchema.parse(body), unmapped(socket.localAddress)),
   );
   app.post('/v1/join/offline', ({ body }) => admission.offline(offlineRequestSchema.parse(body).secret));
   app.post('/v1/sync', (request) => exchangeRoster(node, request));
+  app.post('/v1/sync/tokens', (request) => {
+    if (callerOf(node, request).isRemoved) throw new LatticeError('AUTH_FAILED', 'This node was removed.');
+    return admission.openTokens(openTokensRequestSchema.parse(request.body).revoke);
+  });
   app.register(async (users: FastifyInstance) => {
     letReadersIn(users, authenticator, '');
     users.addHook('onRequest', async ({ method, identity }) => {
@@ -94,15 +102,23 @@ export async function startNodeApi(node: SiteNode): Promise<{ admission: Admissi
         throw new LatticeError('AUTH_FAILED', 'Only an operator may add or remove nodes.');
     });
     users.get('/v1/nodes', async () => ({ nodes: await node.list(), floatingAddress: setup.state.floating?.address }));
-    users.post('/v1/tokens', ({ body, raw, identity }) => {
-      // A token yields the site's keys, as a backup does. A node without a gateway has them too.
-      const gateway = partConfigs(setup).gateway ?? setup.settings.sections['gateway'];
-      if (Object(gateway?.['admin']).localOnly && !isLocalRequest(raw))
-        refuse(`${nodeName(node.own)} has admin.localOnly set; run this command on its machine.`);
-      return admission.createToken(tokenRequestSchema.parse(body).ttlMs, identity?.username ?? '');
-    });
-    users.post('/v1/nodes/remove', async ({ body }) => {
-      const { names, force } = removeRequestSchema.parse(body);
+    const change = <Body extends Act['details']>(
+      operation: Operation,
+      schema: z.ZodType<Body>,
+      action: (body: Body, user: string) => Promise<unknown>,
+    ) =>
+      users.post(operation.path, { config: { operation } }, async (request) => {
+        const gateway = partConfigs(setup).gateway ?? setup.settings.sections['gateway'];
+        if (operation.access === 'admin' && Object(gateway?.['admin']).localOnly && !isLocalRequest(request.raw))
+          refuse(`${nodeName(node.own)} has admin.localOnly set; run this command on its machine.`);
+        const body = schema.parse(request.body);
+        // Waits for a gateway that is restarting.
+        await node.apply();
+        const audit = node.parts.requestAudit ?? refuse(`${nodeName(node.own)} runs no gateway. Ask another node.`);
+        return audit.around(request, body, () => action(body, request.identity?.username ?? ''));
+      });
+    change(NODE_API.createToken, tokenRequestSchema, ({ ttlMs }, user) => admission.createToken(ttlMs, user));
+    change(NODE_API.remove, removeRequestSchema, async ({ names, force }) => {
       const risks = await admission.remove(names, force);
       return { nodes: await node.list(), risks };
     });
@@ -121,12 +137,15 @@ export async function startNodeApi(node: SiteNode): Promise<{ admission: Admissi
   };
 }
 
+function callerOf(node: SiteNode, { socket }: FastifyRequest): NodeRecord {
+  const keyPin = peerKeyPin(socket);
+  const caller = node.setup.state.nodes.find((each) => each.keyPin === keyPin);
+  if (caller !== undefined) return caller;
+  throw new LatticeError('AUTH_FAILED', 'A node certificate with a key in the roster is required.');
+}
+
 async function exchangeRoster(node: SiteNode, request: FastifyRequest): Promise<Sync> {
-  const { state } = node.setup;
-  const keyPin = peerKeyPin(request.socket);
-  const caller = state.nodes.find((each) => each.keyPin === keyPin);
-  if (caller === undefined)
-    throw new LatticeError('AUTH_FAILED', 'A node certificate with a key in the roster is required.');
+  const [{ state }, caller] = [node.setup, callerOf(node, request)];
   const sync = syncSchema.parse(request.body);
   const { siteId, nodes, keys, store, floating } = sync;
   if (siteId !== state.siteId) throw new LatticeError('AUTH_FAILED', 'This node belongs to another site.');

@@ -5,6 +5,7 @@ import { basicAuthHeader } from '../core/auth/index.ts';
 import { tryParseJson } from '../core/bytes/index.ts';
 import { duration, oneLine } from '../core/command/output.ts';
 import { codeOf, ERROR_CODES, type ErrorCode, LatticeError, messageOf } from '../core/errors/index.ts';
+import { entryHeaders } from '../core/gateway-client/index.ts';
 import type { Endpoints } from '../core/local-mesh/index.ts';
 import { pinnedTo } from '../core/net/links/index.ts';
 
@@ -53,7 +54,7 @@ export async function askNodes<T>(endpoints: Endpoints, path: string, options: N
   if (nodes === undefined || ca === undefined) {
     throw new LatticeError('USAGE', 'This mesh has no nodes, because it was not started with `lattice serve`.');
   }
-  const headers = { authorization: basicAuthHeader(username, password) };
+  const headers = { authorization: basicAuthHeader(username, password), ...entryHeaders() };
   const reasons: string[] = [];
   for (const { url, keyPin } of nodes) {
     const trust = { ca, ...pinnedTo(keyPin) };

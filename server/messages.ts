@@ -6,6 +6,7 @@ import {
   secretsSchema,
   storeChoiceSchema,
 } from '../core/local-mesh/index.ts';
+import { openTokenSchema } from '../core/operations/tokens.ts';
 import { floatingSchema } from './floating-setting.ts';
 import { nodeSchema } from './roster.ts';
 
@@ -82,7 +83,11 @@ export const tokenRequestSchema = z.object({
     .min(1)
     .max(30 * 86_400_000),
 });
-export const tokenResponseSchema = z.object({ token: z.string(), expiresAt: z.string() });
+export const tokenResponseSchema = z.object({ token: z.string(), expiresAt: z.string(), id: z.string().optional() });
+
+/** A peer asks for a node's open tokens, and may have it revoke one first. */
+export const openTokensRequestSchema = z.object({ revoke: z.string().optional() });
+export const openTokensSchema = z.array(openTokenSchema);
 
 export const removeRequestSchema = z.object({ names: z.array(z.string()).min(1), force: z.boolean() });
 

@@ -37,6 +37,7 @@ interface Part {
   broker?: Broker;
   agreement?: Consensus | undefined;
   switches?: GatewayService['switches'];
+  requestAudit?: GatewayService['requestAudit'];
 }
 
 /** Runs this node's parts: its broker, gateway, store and console. Each part's code is imported when it first starts. */
@@ -69,6 +70,11 @@ export class Parts {
   /** The gateway's consensus service (Raft, etcd or ZooKeeper). Undefined if the node has no gateway, or while that restarts. */
   get agreement(): Consensus | undefined {
     return this.#running.get('gateway')?.agreement;
+  }
+
+  /** Undefined if the node has no gateway, or while that restarts. */
+  get requestAudit(): Part['requestAudit'] {
+    return this.#running.get('gateway')?.requestAudit;
   }
 
   /** Undefined if the node has no broker, or while that starts or restarts. */

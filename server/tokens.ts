@@ -1,9 +1,10 @@
 import { createHash } from 'node:crypto';
 import { z } from 'zod';
-import { type Authority, generatePassword, type Issuer, issuerSchema, isVoid } from '../core/auth/index.ts';
+import { type Authority, generatePassword, type Issuer, issuerSchema, isVoid, tokenIdOf } from '../core/auth/index.ts';
 import { tryParseJson } from '../core/bytes/index.ts';
 import { LatticeError } from '../core/errors/index.ts';
 import { hostOf, isLoopback } from '../core/net/index.ts';
+import type { OpenToken } from '../core/operations/tokens.ts';
 import type { Clock } from '../core/time/index.ts';
 import { readJson, writeJson } from './folder.ts';
 
@@ -64,7 +65,7 @@ export class TokenStore {
     this.#clock = clock;
   }
 
-  async create(ttlMs: number, issuer: Issuer): Promise<{ secret: string; expiresMs: number }> {
+  async create(ttlMs: number, issuer: Issuer): Promise<{ id: string; secret: string; expiresMs: number }> {
     const secret = generatePassword();
     const issuedMs = Math.round(this.#clock.wallMs());
     const expiresMs = issuedMs + ttlMs;
@@ -72,7 +73,21 @@ export class TokenStore {
       -TOKENS_MAX,
     );
     await writeJson(this.#path, { tokens });
-    return { secret, expiresMs };
+    return { id: tokenIdOf(hashOf(secret)), secret, expiresMs };
+  }
+
+  /** The tokens that would admit a node. It may overlap with other calls. */
+  async open(site: Authority): Promise<Pick<OpenToken, 'id' | 'by' | 'expiresMs'>[]> {
+    const open = (await this.#read()).filter((each) => !this.#faultOf(each) && !isVoid(each, each.issuedMs ?? 0, site));
+    return open.map(({ hash, by, expiresMs }) => ({ id: tokenIdOf(hash), by, expiresMs }));
+  }
+
+  /** Throws USAGE if a node has joined with it. */
+  async revoke(id: string): Promise<void> {
+    const tokens = await this.#read();
+    const token = tokens.find(({ hash }) => tokenIdOf(hash) === id);
+    if (token?.usedBy) throw new LatticeError('USAGE', `${token.usedBy} has just joined with this token.`);
+    await writeJson(this.#path, { tokens: tokens.filter((each) => each !== token) });
   }
 
   /** Marks the token as used if `admit` succeeds. Throws TOKEN_INVALID, TOKEN_USED, TOKEN_EXPIRED. */
@@ -80,14 +95,14 @@ export class TokenStore {
     secret: string,
     site: () => Promise<Authority>,
     admit: () => Promise<T>,
-  ): Promise<T> {
+  ): Promise<T & Issuer> {
     await this.check(secret, site);
     const admitted = await admit();
     // Checks again, because a node that was offline may learn of a removal or a new key while `admit` waits for a quorum.
     const { tokens, token } = await this.check(secret, site);
     token.usedBy = admitted.name;
     await writeJson(this.#path, { tokens });
-    return admitted;
+    return { ...admitted, by: token.by };
   }
 
   /** Throws as `redeem` does, without using the token. */

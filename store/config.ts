@@ -77,6 +77,17 @@ const fieldsSchema = z.strictObject({
   accounts: z.array(accountSchema).default([]).describe('User accounts that may log in.'),
   brokers: z.array(brokerUrlSchema).default([]).describe('Brokers from which the store receives account changes.'),
   tls: tlsSchema,
+  admin: z
+    .strictObject({
+      localOnly: z
+        .boolean()
+        .default(false)
+        .describe(
+          "Accept requests for backups only from this machine and the group's. `up` and `serve` copy the gateway's value.",
+        ),
+    })
+    .prefault({})
+    .describe('Remote administration.'),
   limits: storeLimitsSchema.prefault({}).describe('Resource limits.'),
   group: storeGroupSchema
     .extend({

@@ -5,6 +5,7 @@ import { followAccounts } from '../core/accounts/index.ts';
 import { Authenticator } from '../core/auth/index.ts';
 import { useEncryption } from '../core/encryption/index.ts';
 import { messageOf } from '../core/errors/index.ts';
+import { hostOf } from '../core/net/index.ts';
 import { listenError, type Service } from '../core/process/index.ts';
 import { type Clock, HOUR_MS, OnDemandTimer, repeat } from '../core/time/index.ts';
 import { secureApp, trustConfigured } from '../core/tls/index.ts';
@@ -57,7 +58,20 @@ export async function startStore(
   const running = new RunningQueries(limits.queryMemoryBytesMax);
   const shared = await openGroup(config, { engine, running, clock, log });
   const days = daysReader(engine, config, clock);
-  const appDeps = { engine, days, authenticator, limits, running, clock, site, log, shared, dataDir: config.dataDir };
+  const localHosts = config.admin.localOnly ? (config.group?.members ?? []).map(({ url }) => hostOf(url)) : undefined;
+  const appDeps = {
+    localHosts,
+    engine,
+    days,
+    authenticator,
+    limits,
+    running,
+    clock,
+    site,
+    log,
+    shared,
+    dataDir: config.dataDir,
+  };
   const app = buildStoreApp(appDeps);
   // Saves the connection listeners before TLS wraps them, since in-process connections need no TLS.
   const plainListeners = app.server.listeners('connection');

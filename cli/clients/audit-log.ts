@@ -4,7 +4,7 @@ import { join, resolve } from 'node:path';
 import { io } from '../../core/command/io.ts';
 import { codeOf, type ErrorCode, LatticeError, messageOf } from '../../core/errors/index.ts';
 import { makePrivateDirectory, readProtectedFile, removeIfThere, writeProtectedFile } from '../../core/files/index.ts';
-import { type Call, callGateways, type Operation } from '../../core/gateway-client/index.ts';
+import { auditEntry, type Call, callGateways, type Operation } from '../../core/gateway-client/index.ts';
 import { loadEndpoints, readSecrets } from '../../core/local-mesh/index.ts';
 import { systemClock } from '../../core/time/index.ts';
 import { adminAccount } from '../../gateway/admin/accounts.ts';
@@ -128,7 +128,7 @@ async function auditFailureOf<T>(
   operation: (entry: number) => Promise<T>,
 ): Promise<T> {
   try {
-    return await operation(sequence);
+    return await auditEntry.run(sequence, operation, sequence);
   } catch (error) {
     const details = { sequence, code: codeOf(error), reason: messageOf(error) };
     // The user needs the original error, even if the audit write fails.

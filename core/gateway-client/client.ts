@@ -1,4 +1,5 @@
 import { LatticeError } from '../errors/index.ts';
+import { entryHeaders } from './audit-entry.ts';
 import { tryGateways } from './failover.ts';
 import type { Input, Operation, Output, PathParams } from './operation.ts';
 import { gatewayRequest } from './request.ts';
@@ -56,7 +57,14 @@ export function openAtGateways<Op extends Operation>(account: Account, op: Op, c
 async function send(account: Account, { http }: Gateway, op: Operation, call: Call<Operation>): Promise<Response> {
   const { body, timeoutMs = op.timeoutMs ?? TIMEOUT_MS, signal } = call;
   const url = new URL(http.replace(/\/$/, '') + urlOf(op, call));
-  const response = await gatewayRequest(url, { account, method: op.method, body, timeoutMs, signal });
+  const response = await gatewayRequest(url, {
+    account,
+    method: op.method,
+    headers: entryHeaders(),
+    body,
+    timeoutMs,
+    signal,
+  });
   const warning = response.headers.get(WARNING_HEADER);
   if (warning !== null) gatewayWarnings.report?.(warning);
   return response;

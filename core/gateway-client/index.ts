@@ -1,3 +1,4 @@
+export { auditEntry, ENTRY_HEADER, entryHeaders } from './audit-entry.ts';
 export { type Call, callGateways, findAtGateways, openAtGateways } from './client.ts';
 export { neverSent, tryGateways } from './failover.ts';
 export { type Input, type Operation, type Output, objectOf, operation, type PathParams } from './operation.ts';

@@ -9,6 +9,8 @@ interface Details {
    * well as readers. `admin` needs an operator whom the gateway's `admin` settings allow.
    */
   access?: 'public' | 'device' | 'reader' | 'operator' | 'admin';
+  /** `admin.localOnly` applies, as it does with `admin` access. */
+  isLocalOnly?: true;
   /** Staff may call the operation as an operator may. */
   staff?: true;
   /** How the operation treats a user who is limited to some devices. Default: it refuses. */
@@ -18,7 +20,7 @@ interface Details {
    * site keys or backups are, the handler must use `confirmedRequest`.
    */
   console?: true;
-  /** The event to record in the audit log. The CLI records it with the user's key; for the console, the gateway does. */
+  /** The event to record in the audit log. The gateway records it, unless the request names the caller's own entry for it. */
   audit?: string;
   /** The handler records the audit event itself, for every caller. */
   isSelfAudited?: true;

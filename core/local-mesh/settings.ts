@@ -59,10 +59,18 @@ export function withSettings(
     .flatMap(({ kind, name }) => (kind === 'store' ? [sections[name], sections[kind]] : []))
     .map((section) => Object(section?.['retention'])['durationHours'])
     .find((hours) => typeof hours === 'number' && hours > 0);
+  // A store writes backups to the machine's folders, so it follows the gateways' restriction.
+  const localOnly = configs.some(
+    ({ kind, name }) =>
+      kind === 'gateway' && Object(merged(sections[kind] ?? {}, sections[name] ?? {})['admin']).localOnly,
+  );
+  const derived: Record<string, Settings> = {
+    gateway: storeHours ? { retention: { storeHours } } : {},
+    store: localOnly ? { admin: { localOnly } } : {},
+  };
   return configs.map((process) => {
     const { kind, name } = process;
-    const config =
-      kind === 'gateway' && storeHours ? merged(process.config, { retention: { storeHours } }) : process.config;
+    const config = merged(process.config, derived[kind] ?? {});
     const byKind = merged(
       inputs && (kind === 'broker' || kind === 'gateway') ? { ...config, inputs } : config,
       sections[kind] ?? {},

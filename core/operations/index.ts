@@ -27,6 +27,7 @@ import { SETTINGS } from './settings.ts';
 import { SITE } from './site.ts';
 import { SITES } from './sites.ts';
 import { SSO } from './sso.ts';
+import { TOKENS } from './tokens.ts';
 import { ARTIFACTS, ROLLOUTS } from './updates.ts';
 import { USERS } from './users.ts';
 import { USES } from './uses.ts';
@@ -50,6 +51,7 @@ const AREAS = [
   BOARDS,
   NOTES,
   USERS,
+  TOKENS,
   USES,
   CLIENTS,
   ARTIFACTS,

@@ -1,5 +1,6 @@
 import { z } from 'zod';
 import { objectOf, operation } from '../gateway-client/index.ts';
+import type { Revocable } from './tokens.ts';
 
 export interface NodeList {
   nodes: { name: string; hostname: string; address: string; online: boolean; history?: string | undefined }[];
@@ -29,6 +30,8 @@ export interface NodeAdmin {
   /** The last removal that was started on this node. */
   readonly removal: Removal | undefined;
   list(): Promise<NodeList>;
+  /** The open join tokens of all nodes, and the names of those that did not respond. */
+  tokens(): Promise<{ tokens: Revocable[]; unreachable: string[] }>;
   invite(replace: string | undefined, actor: Record<string, string>): Promise<Invitation>;
   startRemoval(names: string[], accepted: string[], actor: Record<string, string>): void;
 }

@@ -57,6 +57,7 @@ export const USERS = {
   accept: operation('POST /account', 'Accept an invitation. Only the console may call it.', {
     ...byConsole,
     isSelfAudited: true,
+    isLocalOnly: true,
     audit: 'user.accept',
     body: z.strictObject({ username, code: password, password }),
     response: written,
@@ -65,6 +66,7 @@ export const USERS = {
     ...manage,
     access: 'reader',
     scope: 'open',
+    isLocalOnly: true,
     audit: 'user.passwd',
     body: z.strictObject({ current: password, password }),
     response: written,
@@ -72,6 +74,7 @@ export const USERS = {
   addOwn: operation('POST /account/own', 'Add an operator with a chosen password.', {
     ...manage,
     access: 'operator',
+    isLocalOnly: true,
     audit: 'user.add',
     body: z.strictObject({
       username,
@@ -94,6 +97,7 @@ export const USERS = {
   recover: operation('POST /account/recover', 'Set a password with a recovery code. Only the console may call it.', {
     ...byConsole,
     isSelfAudited: true,
+    isLocalOnly: true,
     audit: 'user.recover',
     body: z.strictObject({ code: password, password }),
     response: written.extend({ username }),

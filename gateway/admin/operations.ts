@@ -55,6 +55,7 @@ export const ADMIN = {
   }),
   devicePassword: operation('POST /v1/admin/device-passwords', "Derive a device's password.", {
     access,
+    audit: 'device.password',
     body: z.strictObject({ device, issue: z.int().min(0).optional() }),
     response: z.object({ password: z.string() }),
   }),
@@ -63,6 +64,7 @@ export const ADMIN = {
     "Sign a device's client certificate with the site CA.",
     {
       access,
+      audit: 'device.certificate',
       body: z.strictObject({
         device,
         issue: z.int().min(0).max(999_999_999_999),
@@ -74,6 +76,7 @@ export const ADMIN = {
   ),
   sign: operation('POST /v1/admin/signatures', "Sign a release with the site's key.", {
     access,
+    audit: 'artifact.sign',
     bodyLimit,
     body: z.strictObject({
       manifest: manifestSchema.omit({ root: true, chunkBytes: true }),
@@ -91,11 +94,13 @@ export const ADMIN = {
   }),
   writeAccount: operation('POST /v1/admin/accounts', 'Write an account record to the brokers.', {
     access,
+    audit: 'account.write',
     bodyLimit,
     body: z.strictObject({ name: z.string().min(1).max(256), record: accountRecordSchema }),
   }),
   builtInUser: operation('POST /v1/admin/built-in-users', "Update `operator` or `reader` in this node's data folder.", {
     access,
+    audit: 'account.built-in',
     isIdempotent: true,
     timeoutMs: 3_000,
     body: z.strictObject({

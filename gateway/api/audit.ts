@@ -1,8 +1,18 @@
 import type { FastifyRequest } from 'fastify';
 import { codeOf, LatticeError, messageOf } from '../../core/errors/index.ts';
+import { ENTRY_HEADER } from '../../core/gateway-client/index.ts';
 import type { Clock } from '../../core/time/index.ts';
-import { type Act, type AuditAuthor, auditedTransaction } from '../cluster/audit-log/index.ts';
+import {
+  type Act,
+  type AuditAuthor,
+  type AuditEntry,
+  auditedTransaction,
+  entryAt,
+} from '../cluster/audit-log/index.ts';
 import type { Consensus } from '../cluster/bootstrap/index.ts';
+
+/** A caller's own entry stands for its requests for this long. */
+const ENTRY_AGE_MS_MAX = 600_000;
 
 export interface AuditParts {
   /** Undefined on a gateway without consensus. */
@@ -20,6 +30,24 @@ export function actorOf({ identity, delegation }: FastifyRequest): Record<string
   return { by: identity?.username ?? '', ...(delegation && { via: 'console' }) };
 }
 
+/** The entry that the request names, if its caller has written it recently. */
+export async function callersEntry(
+  { agreement, clock }: AuditParts,
+  request: FastifyRequest,
+): Promise<AuditEntry | undefined> {
+  const sequence = Number(request.headers[ENTRY_HEADER]);
+  const entry = agreement && (await entryAt(agreement.coordinator, sequence).catch(() => undefined));
+  // A remote user's author name ends in the start of its key.
+  const isOwn = entry?.author.replace(/@[\da-f]{8}$/, '') === request.identity?.username;
+  return entry && isOwn && Math.abs(clock.wallMs() - entry.atMs) < ENTRY_AGE_MS_MAX ? entry : undefined;
+}
+
+/** `sequence` is that of the operation's own entry, unless that is deferred. */
+export function failureOf(act: string, sequence: number | undefined, error: unknown, request: FastifyRequest): Act {
+  const failure = { ...(sequence && { sequence }), code: codeOf(error), reason: messageOf(error).slice(0, 500) };
+  return { act: `${act}.failed`, details: { ...failure, ...actorOf(request) } };
+}
+
 /**
  * Writes a request's audit event before the operation runs. Resolves with a function that records a failure, or undefined on a
  * gateway without consensus.
@@ -31,9 +59,8 @@ export async function beginAudit(parts: AuditParts, request: FastifyRequest, det
   const entered = await auditedTransaction(log, { act, details: { ...details, ...who } });
   if (!entered.succeeded) throw new LatticeError('COORDINATION_REJECTED', 'The audit entry could not be written.');
   return async (error: unknown): Promise<void> => {
-    const failure = { sequence: entered.entry.sequence, code: codeOf(error), reason: messageOf(error).slice(0, 500) };
     // Ignores a failed audit write, so that the user still gets the original error.
-    await auditedTransaction(log, { act: `${act}.failed`, details: { ...failure, ...who } }).catch(() => {});
+    await auditedTransaction(log, failureOf(act, entered.entry.sequence, error, request)).catch(() => {});
   };
 }
 

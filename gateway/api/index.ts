@@ -4,6 +4,7 @@ export { actorOf, auditedRequest, auditLogOf } from './audit.ts';
 export type { ShardsApi, TimeService } from './cluster.ts';
 export { confirmedRequest, confirmOperator } from './confirm-operator.ts';
 export { assertConsole } from './delegation.ts';
+export { RequestAudit } from './request-audit.ts';
 export { type Route, router } from './router.ts';
 export { type ApiOptions, createApi } from './server.ts';
 export { fillFieldMetrics, fillStatisticsMetrics } from './statistics-metrics.ts';

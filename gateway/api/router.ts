@@ -52,7 +52,7 @@ export function router(app: FastifyInstance, options: RouterOptions = {}): Route
       async onRequest(request) {
         const isForStaff = op.staff && request.identity?.role === 'staff';
         if ((op.access === 'operator' || op.access === 'admin') && !isForStaff) requireOperator(request);
-        if (op.access === 'admin') assertAdmin(request);
+        if (op.access === 'admin' || op.isLocalOnly) assertAdmin(request);
       },
       async handler(request, reply) {
         const [params, query] = [parse(op.params, request.params), parse(op.query, request.query)];

@@ -11,6 +11,7 @@ import { inSlices } from '../../core/structures/index.ts';
 import type { Answer } from '../analytics/queries/index.ts';
 import { COORDINATION_PATH } from '../cluster/coordination/drivers/http/index.ts';
 import type { DeviceEntry } from '../devices/registry/index.ts';
+import { auditOperations } from './audit-hooks.ts';
 import { type ClusterApi, clusterRoutes } from './cluster.ts';
 import { type CoordinationApi, coordinationRoutes } from './coordination/routes.ts';
 import { acceptDelegation } from './delegation.ts';
@@ -18,6 +19,7 @@ import { type DeliveryApi, deliveryRoutes } from './delivery.ts';
 import { type Fleet, fleetRoutes, type ShadowsApi, shadowRoutes } from './desired-state.ts';
 import { notFound } from './errors.ts';
 import { fillMetrics } from './metrics.ts';
+import type { RequestAudit } from './request-audit.ts';
 import { router } from './router.ts';
 import { applyScopes, type ScopesApi, visibleEntry } from './scopes.ts';
 import { keepSessions, type SessionState } from './sessions.ts';
@@ -44,6 +46,7 @@ export interface ApiOptions extends ClusterApi, CoordinationApi {
   delivery?: DeliveryApi;
   trace?: { rejections(inquiry: Inquiry): Promise<DeviceRejections>; trace(inquiry: Inquiry): Promise<TraceView> };
   keys?: SiteKeyRing;
+  requestAudit?: RequestAudit;
   scopes?: ScopesApi;
 }
 
@@ -61,7 +64,8 @@ export function createApi(options: ApiOptions): FastifyInstance {
   });
 
   letReadersIn(app, options.authenticator, GATEWAY.health.path);
-  if (keys !== undefined) acceptDelegation(app, keys, options);
+  if (keys !== undefined) acceptDelegation(app, keys, options.authenticator);
+  auditOperations(app, options);
   applyScopes(app, options.scopes);
   limitBodies(app, ({ identity }) => identity?.username);
   limitBodyNesting(app);

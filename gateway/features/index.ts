@@ -32,6 +32,7 @@ import { sensorList } from './sensor-list/feature.ts';
 import { siteSettings } from './settings/feature.ts';
 import { sites } from './sites/feature.ts';
 import { sso } from './sso/feature.ts';
+import { tokens } from './tokens/feature.ts';
 import { updates } from './updates/feature.ts';
 import { uplink } from './uplink/feature.ts';
 import { users } from './users/feature.ts';
@@ -55,6 +56,7 @@ export const FEATURES: readonly Feature[] = [
   notes,
   sso,
   users,
+  tokens,
   checklist,
   uses,
   clients,

@@ -1,7 +1,9 @@
 import type { FastifyInstance } from 'fastify';
 import type { Registry } from 'prom-client';
+import type { Revocable } from '../../core/operations/tokens.ts';
 import type { GatewayStatus } from '../../core/protocol/index.ts';
 import type { BackupSource } from '../admin/index.ts';
+import type { ReadOptions } from '../cluster/coordination/index.ts';
 import type { DeviceEntry } from '../devices/registry/index.ts';
 import type { EditEvent } from '../edits/index.ts';
 import type { ReadingBatch } from '../series/index.ts';
@@ -38,6 +40,8 @@ export interface Running {
   alarmAfterMs?(entry: DeviceEntry): number | undefined;
   /** Called when a device or its history changes. A returned promise is awaited. */
   onEdit?(event: EditEvent): unknown;
+  /** The feature's tokens and links that still work, for `lattice token list`. */
+  tokens?(read: ReadOptions): Promise<Revocable[]>;
   findings?(): Finding[];
   /** The feature's own sections of `GET /status`. The `limits` of all features are joined. */
   status?(): Partial<GatewayStatus>;

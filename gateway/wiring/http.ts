@@ -27,6 +27,7 @@ export async function listen(site: Site): Promise<{ app: FastifyInstance; url: s
   const app = createApi({
     ...admin,
     keys: config,
+    requestAudit: site.requestAudit,
     scopes: site.scopes,
     shared,
     trace: {

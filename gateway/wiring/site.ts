@@ -1,3 +1,4 @@
+import { join } from 'node:path';
 import type { Logger } from 'pino';
 import { followAccounts } from '../../core/accounts/index.ts';
 import { Authenticator, type Authority } from '../../core/auth/index.ts';
@@ -7,7 +8,7 @@ import type { DecodeOptions } from '../../core/protocol/index.ts';
 import { SHARD_COUNT, shardPreference, shardsOwnedBy } from '../../core/protocol/index.ts';
 import { type Clock, waitAtMost } from '../../core/time/index.ts';
 import { editDevices, LabelMirror } from '../admin/index.ts';
-import { type AdminApi, adminAccess } from '../api/index.ts';
+import { type AdminApi, adminAccess, RequestAudit } from '../api/index.ts';
 import type { Collections, Declaration } from '../collections/index.ts';
 import { brokersOf, type GatewayConfig } from '../config.ts';
 import type { FleetState } from '../devices/live-state/index.ts';
@@ -69,6 +70,8 @@ export class Site {
   shards: ShardParts | undefined;
   /** Asks the site's other gateways and its brokers about a device or topic. Set by `open`. */
   inspector!: SiteInspector;
+  /** Set by `open`. */
+  requestAudit!: RequestAudit;
   /** Set by the hub feature as it starts. */
   connected: ConnectedSites | undefined;
   /** Set by the automations feature as it starts. Undefined without consensus. */
@@ -216,6 +219,8 @@ export class Site {
       lateFromMs: (sinceMs) => lateFromMs(this, sinceMs),
       edits: fleet.edits,
     });
+    this.requestAudit = new RequestAudit(this.admin, join(config.dataDir, 'audit-pending.json'), deps.log);
+    await this.requestAudit.start();
     await fleet.open();
     this.state.devices.silentAfterMsOf = (site, device) =>
       site === config.site ? devices.labels.silentAfterMsOf(device) : undefined;
@@ -283,6 +288,7 @@ export class Site {
       () => this.shards?.stop(),
       () => readings.stop(),
       closeApi,
+      () => this.requestAudit.stop(),
       () => this.fleet.stop(),
       () => this.cluster.stop(),
       () => readings.buffer.log.close(),

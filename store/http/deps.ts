@@ -18,6 +18,8 @@ export interface StoreAppDeps {
   site: string;
   log: FastifyBaseLogger;
   days?: ReadDays;
+  /** Set under `admin.localOnly`: the hosts of the store's group, which count as local. */
+  localHosts?: string[] | undefined;
   /** Undefined for a standalone store. */
   shared?: SharedStore | undefined;
   /** Lets the store ask a gateway in the same process for its postponed writes before a query. Set once such a gateway connects. */

@@ -3,6 +3,7 @@ import { Readable } from 'node:stream';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import { tryParseJson } from '../../core/bytes/index.ts';
 import { keepBytesFor } from '../../core/files/index.ts';
+import { isLocalRequest } from '../../core/net/http/index.ts';
 import { MEASUREMENTS } from '../../core/protocol/index.ts';
 import { DAYS_PATH, LOST_HOURS_PATH, lostHoursSchema } from '../../core/store-client/index.ts';
 import { exportDatabase, exportedLines, type Maintenance } from '../engine/index.ts';
@@ -12,6 +13,13 @@ import { sendError } from './errors.ts';
 import { idOf, lastSnapshotOf, problemsOf } from './losses.ts';
 import { parametersOf } from './parameters.ts';
 import { listForSnapshot } from './snapshot.ts';
+
+declare module 'fastify' {
+  interface FastifyContextConfig {
+    /** `admin.localOnly` applies to this route of a store. */
+    isLocalOnly?: boolean;
+  }
+}
 
 /**
  * Operator-only routes for `lattice store`: POST /store/compact, /store/check, /store/damage/accept and /store/backup?dir= (a
@@ -27,6 +35,9 @@ export function maintenanceRoutes(app: FastifyInstance, deps: StoreAppDeps): voi
       const identity = await authenticate(authenticator, request, reply, parameters);
       if (identity === undefined) return reply;
       if (identity.role !== 'operator') return sendError(reply, 403, `"${identity.username}" is not an operator`);
+      const { localHosts } = deps;
+      if (request.routeOptions.config.isLocalOnly && localHosts && !isLocalRequest(request.raw, localHosts))
+        return sendError(reply, 403, 'this store has admin.localOnly set; run this command on a node');
       await deps.deferral?.flush();
       return answer(parameters, reply);
     };
@@ -115,6 +126,7 @@ export function maintenanceRoutes(app: FastifyInstance, deps: StoreAppDeps): voi
   );
   app.post(
     '/store/backup',
+    { config: { isLocalOnly: true } },
     asOperator(async (parameters, reply) => {
       const directory = parameters.get('dir') ?? '';
       if (!isAbsolute(directory)) return sendError(reply, 400, 'dir must be an absolute path');

@@ -5,6 +5,8 @@ export type RemoteCommand = [line: string, output: RegExp, exit?: number | numbe
 export const REMOTE_COMMANDS: RemoteCommand[] = [
   ['node list', /node-1.*OFFLINE/],
   ['token create --json', /"token"/],
+  ['token list', /join token/],
+  ['token revoke 000000000000', /no open token/, 2],
   ['ca export', /^-----BEGIN CERTIFICATE-----/],
   ['status', /broker-2 +up.*broker-1 +DOWN/s, 1],
   ['top --iterations 1', /gateway-3 +up/],

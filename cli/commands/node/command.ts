@@ -11,7 +11,10 @@ online for the join.
 Examples:
   $ lattice token create
   $ lattice token create --ttl 10m --json`;
-  const token = program.command('token').description('create tokens for joining a site').details(help);
+  const token = program
+    .command('token')
+    .description('create join tokens, and list or revoke all tokens and links')
+    .details('\nExamples:\n  $ lattice token create\n  $ lattice token list\n  $ lattice token revoke 3f9a1c07be52');
   meshOptions(token.command('create'))
     .description('print a single-use token for `lattice serve --join`')
     .addOption(
@@ -21,6 +24,19 @@ Examples:
     )
     .details(help)
     .run(async (options) => (await import('./nodes.ts')).createToken(options));
+  meshOptions(token.command('list'))
+    .description('list the join tokens, install lines, invitations and board links that still work')
+    .details(`
+An unused one ends when its issuer is removed, or gets another password or role. All end with \`lattice key rotate\`.
+
+Examples:
+  $ lattice token list
+  $ lattice token list --json`)
+    .run(async (options) => (await import('./tokens.ts')).listTokens(options));
+  meshOptions(token.command('revoke <id>'))
+    .description('revoke a token or link, by its id in `lattice token list`')
+    .details('\nExamples:\n  $ lattice token revoke 3f9a1c07be52\n  $ lattice token revoke 3f9a1c07be52 --json')
+    .run(async (options, id) => (await import('./tokens.ts')).revokeToken(options, id));
 }
 
 export function addNodeCommands(program: Command): void {

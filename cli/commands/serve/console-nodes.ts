@@ -1,15 +1,19 @@
 import { messageOf } from '../../../core/errors/index.ts';
 import { coordinatorIn, siteEngines } from '../../../core/local-mesh/index.ts';
 import { isLoopback } from '../../../core/net/index.ts';
+import { pinnedTo } from '../../../core/net/links/index.ts';
 import type { Invitation, NodeAdmin, NodeList, Removal } from '../../../core/operations/nodes.ts';
+import type { OpenToken, Revocable } from '../../../core/operations/tokens.ts';
 import { HOUR_MS } from '../../../core/time/index.ts';
 import type { Admission } from '../../../server/admission.ts';
+import { nodeRequest } from '../../../server/client.ts';
+import { openTokensSchema } from '../../../server/messages.ts';
 import { refuse } from '../../../server/refuse.ts';
 import { checkRemoval } from '../../../server/removal.ts';
-import { nodeName } from '../../../server/roster.ts';
+import { activeNodes, apiAddress, type NodeRecord, nodeName } from '../../../server/roster.ts';
 import type { SiteNode } from '../../../server/site-node.ts';
 
-/** `lattice token create` and `lattice node remove` for the console. It forces only the risks that the user accepted. */
+/** The gateway's way to join tokens and `lattice node remove`. It forces only the risks that the user accepted. */
 export class ConsoleNodes implements NodeAdmin {
   removal: Removal | undefined;
   readonly #node: SiteNode;
@@ -27,6 +31,28 @@ export class ConsoleNodes implements NodeAdmin {
     void this.#flushAudit();
     const hasFloatingAddress = setup.state.floating?.address !== undefined;
     return { nodes, own: nodeName(own), isLoopback: isLoopback(own.host), hasFloatingAddress };
+  }
+
+  async tokens(): ReturnType<NodeAdmin['tokens']> {
+    const [tokens, unreachable] = [[] as Revocable[], [] as string[]];
+    const listAt = async (at: NodeRecord): Promise<void> => {
+      for (const token of await this.#openTokens(at))
+        tokens.push({ ...token, revoke: () => this.#openTokens(at, token.id) });
+    };
+    // Only a node with a gateway admits others.
+    const nodes = activeNodes(this.#node.setup.state.nodes, 'gateway');
+    await Promise.all(nodes.map((at) => listAt(at).catch(() => unreachable.push(nodeName(at)))));
+    return { tokens, unreachable: unreachable.sort() };
+  }
+
+  #openTokens(at: NodeRecord, revoke?: string): Promise<OpenToken[]> {
+    if (at.number === this.#node.own.number) return this.#admission.openTokens(revoke);
+    const trust = { ...this.#node.tls, servername: nodeName(at), ...pinnedTo(at.keyPin) };
+    return nodeRequest(`https://${apiAddress(at)}/v1/sync/tokens`, {
+      ...trust,
+      body: { revoke },
+      schema: openTokensSchema,
+    });
   }
 
   async invite(replace: string | undefined, actor: Record<string, string>): Promise<Invitation> {

@@ -8,8 +8,9 @@ export function isForwarded({ headers, httpVersion }: IncomingMessage): boolean 
   return httpVersion === '1.0' || Object.keys(headers).some((name) => PROXY_HEADER.test(name));
 }
 
-/** Whether a request comes from this machine, and shows no sign of a proxy. */
-export function isLocalRequest(request: IncomingMessage): boolean {
+/** Whether a request comes from this machine or one of `others`, and shows no sign of a proxy. */
+export function isLocalRequest(request: IncomingMessage, others: readonly string[] = []): boolean {
   const { remoteAddress = '', localAddress } = request.socket;
-  return !isForwarded(request) && (isLoopback(remoteAddress) || remoteAddress === localAddress);
+  const isOther = others.includes(remoteAddress.replace(/^::ffff:/, ''));
+  return !isForwarded(request) && (isLoopback(remoteAddress) || remoteAddress === localAddress || isOther);
 }

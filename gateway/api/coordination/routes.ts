@@ -3,9 +3,8 @@ import { LatticeError } from '../../../core/errors/index.ts';
 import { quotasOf } from '../../../core/net/http/index.ts';
 import { SITE } from '../../../core/operations/site.ts';
 import type { ConsensusStatus } from '../../../core/protocol/index.ts';
-import { type Act, auditedTransaction, auditLogLines, checkedAppend, entryAt } from '../../cluster/audit-log/index.ts';
-import { ENTRY_HEADER } from '../../cluster/coordination/drivers/http/index.ts';
-import { type AuditParts, actorOf, auditLogOf } from '../audit.ts';
+import { type Act, auditedTransaction, auditLogLines, checkedAppend } from '../../cluster/audit-log/index.ts';
+import { type AuditParts, actorOf, auditLogOf, callersEntry } from '../audit.ts';
 import { sendError } from '../errors.ts';
 import { requireOperator, router } from '../router.ts';
 import { COORDINATION } from './operations.ts';
@@ -40,10 +39,10 @@ export function coordinationRoutes(api: CoordinationApi): FastifyPluginAsync {
     }
     const { coordinator } = agreement;
     const optionsOf = ({ headers }: FastifyRequest) => changeOptions(coordinator, headers);
-    /** Writes an audit log entry for a membership change, unless ENTRY_HEADER names an entry that the caller already wrote for it. */
+    /** Writes an audit log entry for a membership change, unless the caller has. */
     const audit = async (request: FastifyRequest, name: string, details: Act['details']): Promise<void> => {
-      const [log, entry] = [auditLogOf(api), await entryAt(coordinator, Number(request.headers[ENTRY_HEADER]))];
-      if (log === undefined || entry?.details['name'] === name) return;
+      const [log, entry] = [auditLogOf(api), await callersEntry(api, request)];
+      if (log === undefined || (entry?.act.startsWith('gateway.') && entry.details['name'] === name)) return;
       await auditedTransaction(log, { act: COORDINATION.members.audit, details: { ...details, ...actorOf(request) } });
     };
 

@@ -6,10 +6,10 @@ export {
   beginAuditLog,
   revokeAuditAuthor,
 } from './append.ts';
-export type { AuditAuthor } from './chain.ts';
+export { type AuditAuthor, checkedAct } from './chain.ts';
 export { checkedAppend } from './check-append.ts';
 export { enrolAuthor, enrolInBackground, ROOT_AUTHOR, replaceAuditRoot, selfEnrolling, siteRootKey } from './enrol.ts';
-export type { Act, AuditEntry } from './entry.ts';
+export { type Act, type AuditEntry, actSchema } from './entry.ts';
 export { authorKey, HEAD_KEY } from './keys.ts';
 export { lossesOf, lossMark, markRollback } from './losses.ts';
 export { verifyAuditLogBytes, verifyAuditLogFile } from './ndjson.ts';

@@ -1,9 +1,10 @@
 import { createHash, randomBytes } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
 import { z } from 'zod';
-import { type Authority, issuerOf, isVoid, keyIdOf } from '../../../core/auth/index.ts';
+import { type Authority, issuerOf, isVoid, keyIdOf, tokenIdOf } from '../../../core/auth/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { BOARDS } from '../../../core/operations/boards.ts';
+import type { Revocable } from '../../../core/operations/tokens.ts';
 import {
   BOARD_LIMITS,
   type Board,
@@ -13,6 +14,7 @@ import {
   boardSchema,
 } from '../../../core/protocol/boards.ts';
 import type { Act } from '../../cluster/audit-log/index.ts';
+import type { ReadOptions } from '../../cluster/coordination/index.ts';
 import { Collection, type CollectionDeps, type Declaration, type NameChange } from '../../collections/index.ts';
 
 const READ_TIMEOUT_MS = 2_000;
@@ -130,6 +132,18 @@ export class Boards {
     const next = (board: Stored): Stored => ({ ...board, links: [...this.#linksOf(board), link] });
     await this.#change(id, BOARDS.link.audit, { name, hash, ...actor }, next);
     return { secret };
+  }
+
+  async tokens(read: ReadOptions): Promise<Revocable[]> {
+    return [...(await this.records.read(read)).records.values()].flatMap((board) =>
+      this.#linksOf(board).map(({ hash, name, by }) => ({
+        id: tokenIdOf(hash),
+        kind: 'link',
+        subject: `${board.name}: ${name}`,
+        by,
+        revoke: (actor: Actor) => this.revoke(board.id, hash, actor),
+      })),
+    );
   }
 
   /** Notes a link's first use. From then on it outlasts its issuer, so that a departure does not blank a wall tablet. */

@@ -41,6 +41,7 @@ function start(own: Site): Running {
   void untilDone(own.deps.clock, RETRY_MS, () => all?.adoptLinks(), stopped.signal);
   return {
     routes: (app) => serve(router(app, { assertAdmin }), () => required(all, 'agreement'), own),
+    tokens: (read) => required(all, 'agreement').tokens(read),
     stop: () => stopped.abort(),
   };
 }

@@ -1,11 +1,16 @@
 import type { FastifyInstance, FastifyRequest } from 'fastify';
+import { isVoid, tokenIdOf } from '../../../core/auth/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { quotasOf } from '../../../core/net/http/index.ts';
 import { HUB, HUB_KEYS, HUB_MEMBERS, type HubMember, hubMemberSchema } from '../../../core/operations/hub.ts';
+import type { Revocable } from '../../../core/operations/tokens.ts';
 import { actorOf, adminAccess, router } from '../../api/index.ts';
+import type { ReadOptions } from '../../cluster/coordination/index.ts';
 import { type Feature, type OnDemand, onDemand, type Site } from '../../wiring/index.ts';
+import { MEMBERS } from './collection.ts';
 import { deletionRoutes } from './deletions/routes.ts';
 import type { Hub } from './hub.ts';
+import type { Member } from './members.ts';
 import type { ReceiverFactory } from './receiver.ts';
 
 export const hubWith = (receivers?: readonly ReceiverFactory[]): Feature<OnDemand<Hub>> => ({
@@ -24,7 +29,10 @@ export const hubWith = (receivers?: readonly ReceiverFactory[]): Feature<OnDeman
         return member && loaded.current?.sites?.view(member);
       },
     };
-    return Object.assign(loaded, { routes: (app: FastifyInstance) => serve(app, site, loaded) });
+    return Object.assign(loaded, {
+      routes: (app: FastifyInstance) => serve(app, site, loaded),
+      tokens: (read: ReadOptions) => openInvitations(site, loaded, read),
+    });
   },
 });
 
@@ -43,6 +51,26 @@ export const hubGrafana: Feature = {
       });
     }),
 };
+
+async function openInvitations(site: Site, loaded: OnDemand<Hub>, read: ReadOptions): Promise<Revocable[]> {
+  const { records } = await site.collections.of<Member>(MEMBERS).read(read);
+  const isOpen = (each: Member): boolean =>
+    each.state === 'invited' && site.clock.wallMs() <= each.expiresMs && !isVoid(each, each.invitedMs, site.authority);
+  return [...records.values()].filter(isOpen).map(({ id, name, by, expiresMs }) => ({
+    id: tokenIdOf(id),
+    kind: 'hub',
+    subject: name,
+    by,
+    expiresMs,
+    async revoke(details) {
+      const { members } = (await loaded.refresh()) as Hub;
+      await members.change(name, { act: HUB.revoke.audit, details }, (old) => {
+        if (old?.id === id && old.state === 'invited') return { ...old, state: 'revoked' };
+        throw new LatticeError('USAGE', 'This invitation has just been used or replaced.');
+      });
+    },
+  }));
+}
 
 function serve(app: FastifyInstance, site: Site, loaded: OnDemand<Hub>): void {
   const route = router(app, adminAccess(site.config));

@@ -38,7 +38,11 @@ function start(site: Site): Running {
   };
   directory.onChange(followLockOut);
   for (const login of directory.lockOuts.keys()) followLockOut(login);
-  return { routes: (app) => routes(app, site), stop: () => stopped.abort() };
+  return {
+    routes: (app) => routes(app, site),
+    tokens: (read) => tokensOf(site).list(read, directory),
+    stop: () => stopped.abort(),
+  };
 }
 
 /** The Pi runs the response, so a refusal is a script too. It has status 200, or curl would discard it. */

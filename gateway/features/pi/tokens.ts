@@ -7,9 +7,12 @@ import {
   issuerOf,
   issuerSchema,
   isVoid,
+  tokenIdOf,
 } from '../../../core/auth/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
+import type { Revocable } from '../../../core/operations/tokens.ts';
 import { type Clock, HOUR_MS } from '../../../core/time/index.ts';
+import type { ReadOptions } from '../../cluster/coordination/index.ts';
 import type { Collection, Declaration } from '../../collections/index.ts';
 
 const VALID_MS = HOUR_MS;
@@ -44,15 +47,20 @@ export function installTokens(records: Collection<Token>, clock: Clock, siteKey:
   // A clock that was set far back must not extend a token's life.
   const isExpired = ({ expiresMs }: Token): boolean =>
     clock.wallMs() >= expiresMs || clock.wallMs() < expiresMs - 2 * VALID_MS;
+  const faultOf = (known: Token, login: string, accounts: AccountDirectory): LatticeError | undefined => {
+    if (known.isUsed) return new LatticeError('TOKEN_USED', 'This line was already used.');
+    if (isExpired(known)) return new LatticeError('TOKEN_EXPIRED', 'This line has expired.');
+    if (isVoid(known, known.expiresMs - VALID_MS, { keys: { siteKey }, directory: accounts }))
+      return new LatticeError('TOKEN_INVALID', "The account of this line's author has changed.");
+    if (known.revocations === revocationsOf(login, accounts) && !accounts.users.has(login)) return undefined;
+    return new LatticeError('TOKEN_INVALID', `${login} has since been removed, locked out or given a new password.`);
+  };
   const checked = (known: Token | undefined, login: string, token: string, accounts: AccountDirectory): Token => {
     if (known === undefined || !equalSecrets(known.hash, hashOf(login, token)))
       throw new LatticeError('TOKEN_INVALID', 'This line is mistyped or out of date.');
-    if (known.isUsed) throw new LatticeError('TOKEN_USED', 'This line was already used.');
-    if (isExpired(known)) throw new LatticeError('TOKEN_EXPIRED', 'This line has expired.');
-    if (isVoid(known, known.expiresMs - VALID_MS, { keys: { siteKey }, directory: accounts }))
-      throw new LatticeError('TOKEN_INVALID', "The account of this line's author has changed.");
-    if (known.revocations === revocationsOf(login, accounts) && !accounts.users.has(login)) return known;
-    throw new LatticeError('TOKEN_INVALID', `${login} has since been removed, locked out or given a new password.`);
+    const fault = faultOf(known, login, accounts);
+    if (fault) throw fault;
+    return known;
   };
   return {
     async create(login: string, sensors: string[] | undefined, by: string, accounts: AccountDirectory) {
@@ -63,6 +71,21 @@ export function installTokens(records: Collection<Token>, clock: Clock, siteKey:
       const issuer = issuerOf(by, { keys: { siteKey }, directory: accounts });
       await records.change(login, undefined, () => ({ ...record, ...issuer }));
       return { token, expiresMs };
+    },
+    async list(read: ReadOptions, accounts: AccountDirectory): Promise<Revocable[]> {
+      const open = [...(await records.read(read)).records].filter(([login, each]) => !faultOf(each, login, accounts));
+      return open.map(([login, { hash, by, expiresMs }]) => ({
+        id: tokenIdOf(hash),
+        kind: 'install',
+        subject: login,
+        by,
+        expiresMs,
+        revoke: () =>
+          records.change(login, undefined, (known) => {
+            if (known?.hash === hash && !known.isUsed) return undefined;
+            throw new LatticeError('USAGE', 'This line has just been used or replaced.');
+          }),
+      }));
     },
     /** Voids a line from before the given lock-out, which would otherwise work again once that is lifted. */
     voidBefore: (login: string, lockOut: number) =>

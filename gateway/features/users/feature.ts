@@ -12,7 +12,13 @@ import { INVITATIONS, invitations } from './invitations.ts';
 import { RECOVERY_CODES, recoveryCodes } from './recovery-codes.ts';
 
 /** People's accounts, invitations, recovery codes and console sessions. */
-export const users: Feature = { name: 'users', start: (site) => ({ routes: (app) => serve(app, site) }) };
+export const users: Feature = {
+  name: 'users',
+  start: (site) => ({
+    routes: (app) => serve(app, site),
+    tokens: (read) => invitations(site.collections.of(INVITATIONS), site.clock, site.authority).tokens(read),
+  }),
+};
 
 function serve(
   app: FastifyInstance,
@@ -28,6 +34,7 @@ function serve(
         refuse('The login link cannot change users. Log in with a username and password.');
     },
   });
+  const ownRoute = router(app, { assertAdmin });
   const invited = ({ directory }: Pick<AccountEditor, 'directory'>) =>
     invitations(collections.of(INVITATIONS), clock, { keys: config, directory });
   const codes = ({ directory }: Pick<AccountEditor, 'directory'>) =>
@@ -104,9 +111,8 @@ function serve(
   route(USERS.withdraw, async ({ params }, request) => {
     await edit(request, params, async (editor) => (await invited(editor).find(params.username, null)).take());
   });
-  route(USERS.accept, async ({ body: { username, code, password } }, request) => {
+  ownRoute(USERS.accept, async ({ body: { username, code, password } }, request) => {
     assertConsole(request);
-    assertAdmin(request);
     // Checks the code here as well as in the edit, so that a wrong code causes no password hashing and no audit entry.
     const { user } = await invited(authenticator).find(username, code);
     return setPassword(request, user, password, async (editor) => {
@@ -115,8 +121,7 @@ function serve(
       return user;
     });
   });
-  route(USERS.changePassword, async ({ body: { current, password }, user: username }, request) => {
-    assertAdmin(request);
+  ownRoute(USERS.changePassword, async ({ body: { current, password }, user: username }, request) => {
     if (username === 'reader') refuse('The user reader is shared, so only an operator can change its password.');
     const checkedHash = authenticator.directory.users.get(username)?.passwordHash;
     const { outcome } = await authenticator.login({ address: request.ip, username, password: current });
@@ -127,8 +132,7 @@ function serve(
       return userOf(editor, username);
     });
   });
-  route(USERS.addOwn, async ({ body: { username, password, current }, user: caller }, request) => {
-    assertAdmin(request);
+  ownRoute(USERS.addOwn, async ({ body: { username, password, current }, user: caller }, request) => {
     const user = { username, role: 'operator' } as const;
     const check: Check = (editor) => assertNew(editor, user);
     if (caller !== auth.LOGIN_LINK_USER) return setPassword(request, user, password, check);
@@ -148,9 +152,8 @@ function serve(
       code: await confirmedRequest(admin, request, body.password, () => create(username, credential)),
     };
   });
-  route(USERS.recover, async ({ body: { code, password } }, request) => {
+  ownRoute(USERS.recover, async ({ body: { code, password } }, request) => {
     assertConsole(request);
-    assertAdmin(request);
     const username = await codes(authenticator).userOf(code);
     const written = await setPassword(request, { username }, password, async (editor) => {
       await codes(editor).claim(username, code);

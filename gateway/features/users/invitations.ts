@@ -1,9 +1,11 @@
 import { createHash } from 'node:crypto';
 import { z } from 'zod';
-import { type Authority, generatePassword, issuerOf, isVoid } from '../../../core/auth/index.ts';
+import { type Authority, generatePassword, issuerOf, isVoid, tokenIdOf } from '../../../core/auth/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
+import type { Revocable } from '../../../core/operations/tokens.ts';
 import { type ListedUser, USERS } from '../../../core/operations/users.ts';
 import { type Clock, DAY_MS } from '../../../core/time/index.ts';
+import type { ReadOptions } from '../../cluster/coordination/index.ts';
 import { type Collection, type Declaration, movedScope, scopeRefs } from '../../collections/index.ts';
 
 const VALID_MS = 7 * DAY_MS;
@@ -42,9 +44,20 @@ export function invitations(records: Collection<Invitation>, clock: Clock, site:
     clock.wallMs() > user.invitedUntilMs - 2 * VALID_MS &&
     directory.updatedMs(user.username) === accountMs &&
     !isVoid(issuer, user.invitedUntilMs - VALID_MS, site);
-  const load = async () => [...(await records.read()).records.values()];
+  const load = async (read?: ReadOptions) => [...(await records.read(read)).records.values()];
   const gone = () => new LatticeError('ACCOUNT_NOT_FOUND', 'This invitation was used or withdrawn, or has expired.');
+  const take = ({ user, hash }: Invitation) =>
+    records.change(user.username, undefined, (latest) => (latest?.hash === hash ? undefined : Promise.reject(gone())));
+  const tokenOf = (each: Invitation): Revocable => ({
+    id: tokenIdOf(each.hash),
+    kind: 'invitation',
+    subject: `${each.user.username} (${each.user.role})`,
+    by: each.by,
+    expiresMs: each.user.invitedUntilMs,
+    revoke: () => take(each),
+  });
   return {
+    tokens: async (read: ReadOptions) => (await load(read)).filter(isOpen).map(tokenOf),
     list: async (): Promise<ListedUser[]> => (await load()).filter(isOpen).map(({ user }) => user),
     async create(user: ListedUser, by: string): Promise<{ path: string; expiresMs: number }> {
       const all = await load();
@@ -62,8 +75,7 @@ export function invitations(records: Collection<Invitation>, clock: Clock, site:
     async find(username: string, code: string | null) {
       const found = (await load()).find(({ user }) => user.username === username);
       if (found === undefined || !isOpen(found) || (code !== null && found.hash !== hashOf(code))) throw gone();
-      const taken = (latest?: Invitation) => (latest?.hash === found.hash ? undefined : Promise.reject(gone()));
-      return { ...found, take: () => records.change(username, undefined, taken) };
+      return { ...found, take: () => take(found) };
     },
   };
 }

@@ -26,6 +26,8 @@ POST /users/:username/password admin console user.passwd
 DELETE /users/:username admin console user.remove
 POST /invitations admin console user.invite
 DELETE /invitations/:username admin console user.uninvite
+GET /tokens admin console
+DELETE /tokens/:id admin console token.revoke
 POST /account reader console user.accept
 POST /account/password reader console user.passwd
 POST /account/own operator console user.add
@@ -226,12 +228,12 @@ GET /v1/admin/key admin
 POST /v1/admin/key/rotate admin key.rotate
 POST /v1/admin/key/end-grace admin key.end-grace
 POST /v1/admin/authors operator
-POST /v1/admin/device-passwords admin
-POST /v1/admin/device-certificates admin
-POST /v1/admin/signatures admin
+POST /v1/admin/device-passwords admin device.password
+POST /v1/admin/device-certificates admin device.certificate
+POST /v1/admin/signatures admin artifact.sign
 GET /v1/admin/accounts admin
-POST /v1/admin/accounts admin
-POST /v1/admin/built-in-users admin
+POST /v1/admin/accounts admin account.write
+POST /v1/admin/built-in-users admin account.built-in
 POST /v1/admin/snapshot admin site.backup
 `;
 
@@ -268,10 +270,13 @@ it('refuses a caller without the role before it looks at the request', async () 
     },
   });
   for (const op of GATEWAY_OPERATIONS) route(op, () => ({}));
-  for (const { name, method, path, access } of GATEWAY_OPERATIONS) {
+  for (const { name, method, path, access, isLocalOnly = false } of GATEWAY_OPERATIONS) {
     const statusOf = async (role: Role) =>
       (await app.inject({ method, url: urlOf(path), headers: { role } })).statusCode;
     const refused = [(await statusOf('reader')) === 403, (await statusOf('operator')) === 403];
-    expect(refused, name).toEqual([access === 'operator' || access === 'admin', access === 'admin']);
+    expect(refused, name).toEqual([
+      access === 'operator' || access === 'admin' || isLocalOnly,
+      access === 'admin' || isLocalOnly,
+    ]);
   }
 });

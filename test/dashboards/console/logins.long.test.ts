@@ -9,7 +9,7 @@ import { describeWithPeers } from '../../support/peers.ts';
 import { type Browser, launchBrowser } from '../support/browser.ts';
 import { startTestConsole } from '../support/fleet.ts';
 import { auditPage } from '../support/page-audit.ts';
-import { type ConsoleSession, consoleUrlOf, logIn } from '../support/session.ts';
+import { type ConsoleSession, consoleUrlOf, logIn, loginLinkOf } from '../support/session.ts';
 
 const POLL = { timeout: 20_000, interval: 100 };
 const GROWER = { username: 'grower', password: 'tomatoes in May' };
@@ -163,4 +163,17 @@ describeWithPeers('logins and invitations', ['chromium'], () => {
     expect(stderr).toBe('');
     expect(await accept(JSON.parse(stdout).url)).toBe(303);
   });
+
+  it('lists an invitation with its issuer under Tokens and links, and revokes it there', async () => {
+    const link = (await mesh.json('user invite visitor')).url;
+    await page.goto(loginLinkOf(mesh));
+    await page.goto(`${url}/settings`);
+    const row = page.getByRole('table', { name: 'Tokens and links' }).getByRole('row', { name: 'visitor' });
+    expect(await row.innerText()).toMatch(/user invitation.*operator/s);
+    await auditPage(page, 'tokens');
+    await row.getByRole('button').click();
+    await press('Revoke');
+    await row.waitFor({ state: 'detached' });
+    expect(await accept(link)).toBe(400);
+  }, 90_000);
 });

@@ -10,7 +10,6 @@ import {
 } from '../../../gateway/cluster/audit-log/index.ts';
 import { HttpSite, OPERATOR, SITE_KEY } from '../cluster/coordination/http-cluster.ts';
 
-const authors = new Map<string, AuditAuthor>();
 let site: HttpSite;
 beforeAll(async () => {
   site = await HttpSite.start(3, undefined, async ({ name }) => {
@@ -18,7 +17,6 @@ beforeAll(async () => {
     const enrol = () =>
       enrolAuthor({ group: site.raft.member(name).coordinator, clock: systemClock }, SITE_KEY, author);
     const author: AuditAuthor = { name, key: createSigningKey(), enrol };
-    authors.set(name, author);
     return { author };
   });
 });
@@ -50,7 +48,8 @@ it('the gateway audits an API operation unless the caller already has', async ()
   expect(await transfer('gateway-2')).toBe(200);
   const byGateway = ['gateway-1', 'gateway.members', { lead: 'gateway-2', by: OPERATOR.username }];
   expect(await acts()).toEqual([byGateway]);
-  const author = authors.get('gateway-3') as AuditAuthor;
+  const author = { name: OPERATOR.username, key: createSigningKey() };
+  await enrolAuthor({ group: site.raft.member('gateway-1').coordinator, clock: systemClock }, SITE_KEY, author);
   const act = { act: 'gateway.transfer', details: { name: 'gateway-3' } };
   const own = await auditedTransaction(
     { group: site.raft.member('gateway-1').coordinator, clock: systemClock, author },
@@ -58,7 +57,7 @@ it('the gateway audits an API operation unless the caller already has', async ()
   );
   const entry = own.succeeded ? String(own.entry.sequence) : '';
   expect(await transfer('gateway-3', { 'lattice-entry': entry })).toBe(200);
-  expect(await acts()).toEqual([byGateway, ['gateway-3', 'gateway.transfer', { name: 'gateway-3' }]]);
+  expect(await acts()).toEqual([byGateway, [OPERATOR.username, 'gateway.transfer', { name: 'gateway-3' }]]);
   // The header names the audit entry of a different operation, so the gateway must write an entry of its own.
   expect(await transfer('gateway-2', { 'lattice-entry': entry })).toBe(200);
   expect(await acts()).toHaveLength(3);

@@ -7,6 +7,7 @@ import { HubClient } from '../../../../core/hub/client.ts';
 import { credentialOf, parseToken } from '../../../../core/hub/token.ts';
 import { pinnedTo } from '../../../../core/net/links/index.ts';
 import { systemClock } from '../../../../core/time/index.ts';
+import type { AuditEntry } from '../../../../gateway/cluster/audit-log/index.ts';
 import { nodeRequest } from '../../../../server/client.ts';
 import { decodeToken } from '../../../../server/tokens.ts';
 import { consoleUrlOf } from '../../../dashboards/support/session.ts';
@@ -104,4 +105,9 @@ export async function issueAll(node: TestNode, user: User, name: string) {
       hub: await enrols(hub.token),
     }).flatMap(([kind, works]) => (works ? kind : []));
   return { token, line, secret, working };
+}
+
+export async function auditEntries(node: TestNode): Promise<AuditEntry[]> {
+  const { body } = await direct(node, node.endpoints, 'GET /v1/coordination/range?prefix=lattice/ledger/entries/');
+  return body.keyValues.map(({ value }: { value: string }) => JSON.parse(value));
 }

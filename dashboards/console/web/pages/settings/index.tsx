@@ -16,6 +16,7 @@ import { SettingsForm } from './form.tsx';
 import { Locations } from './locations.tsx';
 import { Prices } from './prices.tsx';
 import { SignOnLogins } from './sign-on.tsx';
+import { Tokens } from './tokens.tsx';
 
 const REFRESH_MS = 15_000;
 const COLUMNS = [
@@ -63,6 +64,7 @@ export function SettingsPage() {
       <ReportMails mails={mails.data} onChange={mails.reload} />
       {isOperator && <Locations onRenamed={() => setRenames(renames + 1)} />}
       {isOperator && <Users key={renames} />}
+      {isOperator && <Tokens />}
       {isOperator && <SignOnLogins />}
       {!isScoped && <Backups />}
       {!isScoped && <UplinkCard />}

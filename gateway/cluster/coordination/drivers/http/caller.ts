@@ -1,13 +1,13 @@
 import { randomBytes } from 'node:crypto';
 import type { z } from 'zod';
 import { LatticeError } from '../../../../../core/errors/index.ts';
-import { gatewayRequest } from '../../../../../core/gateway-client/index.ts';
+import { ENTRY_HEADER, gatewayRequest } from '../../../../../core/gateway-client/index.ts';
 import type { Random } from '../../../../../core/random/index.ts';
 import { backoffMs, type Clock, delay } from '../../../../../core/time/index.ts';
 import type { CallOptions } from '../../types.ts';
 import { type RequestTimes, RequestWindow } from '../request-window.ts';
 import { answerFault, type Fault, transportFault } from './faults.ts';
-import { COORDINATION_PATH, ENTRY_HEADER, REPEATED_HEADER, REQUEST_HEADER, TIMEOUT_HEADER } from './wire.ts';
+import { COORDINATION_PATH, REPEATED_HEADER, REQUEST_HEADER, TIMEOUT_HEADER } from './wire.ts';
 
 const TIMEOUT_MS_DEFAULT = 5_000;
 /** Time to wait for one gateway before trying the next. */

@@ -2,7 +2,6 @@ export { GatewaysCaller, type HttpTarget } from './caller.ts';
 export { HttpCoordinator } from './coordinator.ts';
 export {
   COORDINATION_PATH,
-  ENTRY_HEADER,
   HEARTBEAT_MS,
   membersAnswerSchema,
   REPEATED_HEADER,

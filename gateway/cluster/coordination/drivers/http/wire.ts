@@ -10,11 +10,6 @@ export const COORDINATION_PATH = '/v1/coordination';
 export const REQUEST_HEADER = 'lattice-request';
 /** `true` on a retry of a change that may already have been applied. */
 export const REPEATED_HEADER = 'lattice-request-repeated';
-/**
- * Sequence of the audit log entry that the caller wrote for this operation. Without it, the gateway logs the operation under its
- * own name.
- */
-export const ENTRY_HEADER = 'lattice-entry';
 /** The time that the gateway may take to respond. */
 export const TIMEOUT_HEADER = 'lattice-timeout-ms';
 /** Heartbeat interval of an idle watch. */

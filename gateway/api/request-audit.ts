@@ -1,0 +1,108 @@
+import type { FastifyRequest } from 'fastify';
+import type { Logger } from 'pino';
+import { z } from 'zod';
+import { LatticeError, messageOf } from '../../core/errors/index.ts';
+import { type StateFile, stateFile } from '../../core/files/index.ts';
+import { serial } from '../../core/structures/index.ts';
+import { untilDone, waitAtMost } from '../../core/time/index.ts';
+import { type Act, actSchema, auditedTransaction, checkedAct } from '../cluster/audit-log/index.ts';
+import { type AuditParts, actorOf, auditLogOf, callersEntry, failureOf } from './audit.ts';
+
+const WAIT_MS = 2_000;
+const RETRY_MS = 1_000;
+const PENDING_MAX = 1_000;
+
+/**
+ * Audits requests that must also work without a quorum, such as a revocation or stopping a pump. An entry that does not commit in time
+ * waits in a file, and is appended at least once.
+ */
+export class RequestAudit {
+  readonly #parts: AuditParts;
+  readonly #file: StateFile<Act[]>;
+  readonly #log: Logger;
+  readonly #pending = new Set<Act>();
+  readonly #appending = serial();
+  readonly #saving = serial();
+  readonly #stopped = new AbortController();
+  /** Whether the file has entries. Requests then do not wait for a commit. */
+  #isDeferring = false;
+
+  constructor(parts: AuditParts, path: string, log: Logger) {
+    this.#parts = parts;
+    this.#file = stateFile(path, z.array(actSchema), { log });
+    this.#log = log;
+  }
+
+  async start(): Promise<void> {
+    const saved = (await this.#file.load()) ?? [];
+    this.#isDeferring = saved.length > 0;
+    for (const act of saved) void this.#append(act);
+  }
+
+  stop(): Promise<void> {
+    const saved = this.#pending.size > 0 ? this.#save() : this.#saving.idle();
+    this.#stopped.abort();
+    return saved;
+  }
+
+  /** Records the event of the request's operation, unless the caller has. Resolves with a function that records a failure. */
+  async begin(request: FastifyRequest, details: Act['details']): Promise<(error: unknown) => Promise<unknown>> {
+    const { audit: act, staff } = request.routeOptions.config.operation ?? {};
+    const isEntered = async () => !this.#isDeferring && (await callersEntry(this.#parts, request))?.act === act;
+    if (act === undefined || !auditLogOf(this.#parts) || (await isEntered())) return async () => {};
+    if (this.#pending.size >= PENDING_MAX) {
+      // What staff may do, such as stopping a pump, can be urgent.
+      if (!staff) throw new LatticeError('COORDINATION_UNAVAILABLE', 'Too many audit entries wait for a quorum.');
+      this.#log.warn({ act, ...actorOf(request) }, 'dropped an audit entry, since too many wait for a quorum');
+      return async () => {};
+    }
+    if (this.#stopped.signal.aborted) throw new LatticeError('UNREACHABLE', 'The gateway is stopping.');
+    const sequence = await this.record({ act, details: { ...details, ...actorOf(request) } });
+    return (error) => this.record(failureOf(act, sequence, error, request));
+  }
+
+  /** Runs an action between `begin` and, if it fails, the entry for that. */
+  async around<T>(request: FastifyRequest, details: Act['details'], action: () => Promise<T>): Promise<T> {
+    const auditFailure = await this.begin(request, details);
+    return action().catch(async (error: unknown) => {
+      await auditFailure(error);
+      throw error;
+    });
+  }
+
+  /** Resolves with the entry's sequence number, or with undefined once it is deferred. Throws COORDINATION_REJECTED if it is malformed. */
+  async record(given: Act): Promise<number | undefined> {
+    const [act, { clock }] = [checkedAct(given), this.#parts];
+    const performedMs = Math.round(clock.wallMs());
+    let sequence: number | undefined;
+    const appended = this.#append(act, (committed) => (sequence = committed));
+    if (!this.#isDeferring) await waitAtMost(clock, WAIT_MS, appended);
+    if (sequence !== undefined) return sequence;
+    act.details = { ...act.details, performedMs };
+    this.#isDeferring = true;
+    await this.#save();
+    return undefined;
+  }
+
+  #append(act: Act, onCommit?: (sequence: number) => unknown): Promise<void> {
+    const log = auditLogOf(this.#parts);
+    const attempt = async (): Promise<void> => {
+      const outcome = log && (await auditedTransaction(log, act));
+      if (!outcome?.succeeded) return;
+      this.#pending.delete(act);
+      onCommit?.(outcome.entry.sequence);
+      if (this.#isDeferring) await this.#save();
+    };
+    this.#pending.add(act);
+    return this.#appending(() => untilDone(this.#parts.clock, RETRY_MS, attempt, this.#stopped.signal));
+  }
+
+  #save(): Promise<void> {
+    // After a restart, the file belongs to the next gateway.
+    if (this.#stopped.signal.aborted) return Promise.resolve();
+    return this.#saving(async () => {
+      this.#isDeferring = this.#pending.size > 0;
+      await this.#file.save([...this.#pending]);
+    }).catch((error: unknown) => this.#log.warn({ reason: messageOf(error) }, 'failed to save deferred audit entries'));
+  }
+}

@@ -1,0 +1,42 @@
+import type { FastifyInstance } from 'fastify';
+import { LatticeError } from '../../../core/errors/index.ts';
+import { unreachableText } from '../../../core/operations/tokens.text.ts';
+import { type Revocable, TOKENS, type TokenList } from '../../../core/operations/tokens.ts';
+import { actorOf, adminAccess, router } from '../../api/index.ts';
+import type { Feature, Site } from '../../wiring/index.ts';
+
+const QUORUM_WAIT_MS = 2_000;
+
+/** Lists and revokes the nodes' join tokens, and the tokens and links of every feature. */
+export const tokens: Feature = { name: 'tokens', start: (site) => ({ routes: (app) => serve(app, site) }) };
+
+function serve(app: FastifyInstance, site: Site): void {
+  const route = router(app, adminAccess(site.config));
+  route(TOKENS.list, async (): Promise<TokenList> => {
+    const { tokens, unreachable } = await gather(site);
+    return { tokens: tokens.map(({ revoke: _, ...token }) => token), unreachable };
+  });
+  route(TOKENS.revoke, async ({ params: { id } }, request) => {
+    const { tokens, unreachable } = await gather(site);
+    const found = tokens.find((each) => each.id === id);
+    const doubt = unreachable.length > 0 ? ` ${unreachableText(unreachable)}` : '';
+    if (found === undefined) throw new LatticeError('USAGE', `There is no open token with the id ${id}.${doubt}`);
+    const { revoke, ...token } = found;
+    const details = { id, kind: token.kind, subject: token.subject, issuer: token.by ?? null };
+    await site.requestAudit.around(request, details, () => revoke(actorOf(request)));
+    return token;
+  });
+}
+
+async function gather({ features, deps, cluster }: Site): Promise<{ tokens: Revocable[]; unreachable: string[] }> {
+  // Falls back to this gateway's copy, so that a join token can be revoked without a quorum.
+  const stored = (cluster.agreement ? features.with('tokens') : []).map((each) =>
+    each
+      .tokens({ timeoutMs: QUORUM_WAIT_MS })
+      .catch(() => each.tokens({ timeoutMs: QUORUM_WAIT_MS, consistency: 'serializable' })),
+  );
+  const [joins, ...others] = await Promise.all([deps.nodeAdmin?.tokens(), ...stored]);
+  const tokens = [...(joins?.tokens ?? []), ...others.flat()];
+  tokens.sort((a, b) => a.kind.localeCompare(b.kind) || a.subject.localeCompare(b.subject));
+  return { tokens, unreachable: joins?.unreachable ?? [] };
+}
