@@ -24,7 +24,7 @@ import type { KeyValue } from '../../../gateway/cluster/coordination/index.ts';
 import { restored } from '../../../gateway/features/restore.ts';
 import type { BackupRecord } from '../archive.ts';
 import { restoreSequences } from './sequences.ts';
-import { markTrial } from './trial.ts';
+import { markTrial, rekeyTrial } from './trial.ts';
 
 const ONE_NODE = { brokers: 1, gateways: 1, stores: 1 };
 /** Files that stay unencrypted even in an encrypted data folder. */
@@ -77,6 +77,7 @@ export async function rebuildFolder(
   await restoreSequences(dataDir, gateways, hasExternalStore && !options.trial);
   // Restores the retained messages to every broker, so that each knows the revoked passwords before it accepts a client.
   for (const { id } of brokers) await restoreRetained(dataDir, id, retained);
+  if (options.trial) await rekeyTrial(dataDir);
 }
 
 async function restoreRetained(dataDir: string, id: string, records: readonly Buffer[]): Promise<void> {
