@@ -33,6 +33,7 @@ import { siteSettings } from './settings/feature.ts';
 import { sites } from './sites/feature.ts';
 import { sso } from './sso/feature.ts';
 import { tokens } from './tokens/feature.ts';
+import { trustedProxies } from './trusted-proxies/feature.ts';
 import { updates } from './updates/feature.ts';
 import { uplink } from './uplink/feature.ts';
 import { users } from './users/feature.ts';
@@ -64,6 +65,7 @@ export const FEATURES: readonly Feature[] = [
   nodes,
   prometheus,
   scopeFacts,
+  trustedProxies,
   prices,
   dataExport,
   energy,

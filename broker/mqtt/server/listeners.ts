@@ -1,10 +1,12 @@
 import { once } from 'node:events';
-import { createServer, type Server } from 'node:http';
+import { createServer, type IncomingMessage, type Server } from 'node:http';
 import net from 'node:net';
 import type { Duplex } from 'node:stream';
 import type { Logger } from 'pino';
 import { createWebSocketStream, WebSocketServer } from 'ws';
+import type { AccountDirectory } from '../../../core/auth/index.ts';
 import { codeOf, type ErrorCode, LatticeError, messageOf } from '../../../core/errors/index.ts';
+import { clientAddressOf, PROXIES_ACCOUNT } from '../../../core/net/http/trusted-proxies.ts';
 import { listenError } from '../../../core/process/index.ts';
 import type { Quota } from '../../../core/structures/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
@@ -32,6 +34,13 @@ const UNFINISHED = { packets: 32, bytesMin: 64 * 1_024 * 1_024 };
 
 type Served = Pick<Connection, 'identity' | 'socket'>;
 
+interface ServeOptions {
+  onChunk?: SharedRead['onChunk'];
+  onClient?: () => void;
+  /** Replaces the socket's address, which may be a proxy's. */
+  clientAddress?: string;
+}
+
 export interface ListenersOptions<C extends Served = Connection> {
   config: BrokerConfig;
   clock: Clock;
@@ -39,6 +48,8 @@ export interface ListenersOptions<C extends Served = Connection> {
   serve: (stream: StrictStream, address: string, certificate: ClientCertificate | undefined) => C;
   observer: Pick<DeviceObserver, 'loginRefused' | 'publishRefused'>;
   counters: Counters;
+  /** Has the site's trusted proxies. */
+  directory?: Pick<AccountDirectory, 'records'>;
   onSocket?: (socket: net.Socket) => void;
   /** Called for each connection closed before it reaches Aedes. */
   onRefused: () => void;
@@ -92,10 +103,10 @@ export async function openListeners<C extends Served>(options: ListenersOptions<
   const serve = (
     stream: Duplex,
     socket: net.Socket | undefined,
-    { onChunk, onClient = () => {} }: { onChunk?: SharedRead['onChunk']; onClient?: () => void } = {},
+    { onChunk, onClient = () => {}, clientAddress }: ServeOptions = {},
   ): C => {
     if (socket !== undefined) options.onSocket?.(socket);
-    const address = socket === undefined ? 'in-process' : (socket.remoteAddress ?? 'unknown');
+    const address = socket === undefined ? 'in-process' : (clientAddress ?? socket.remoteAddress ?? 'unknown');
     const onViolation = (error: LatticeError, { clientId, username }: ViolationContext): void => {
       options.onRefused();
       throttled.warn({ code: error.code, clientId, address }, error.message);
@@ -204,7 +215,10 @@ export async function openListeners<C extends Served>(options: ListenersOptions<
     return portOf(server);
   };
   const openWebSocket = (at: number): Promise<number> => {
-    const http = webSocketServer(limits, serve);
+    const http = webSocketServer(limits, (stream, request, onClient) => {
+      const proxies = options.directory?.records.get(PROXIES_ACCOUNT)?.['proxies'] as string[] | undefined;
+      serve(stream, request.socket, { onClient, clientAddress: clientAddressOf(request, proxies ?? []) });
+    });
     if (tls !== undefined) acceptTls(http, tls, limits.connectTimeoutMs);
     http.prependListener('connection', (socket: net.Socket) => admission.admit(socket));
     return open(http, at);
@@ -252,7 +266,7 @@ interface WebSocketInternals {
 /** An HTTP server that accepts only WebSocket upgrades with an MQTT subprotocol [MQTT-6.0.0-3]. */
 function webSocketServer(
   limits: BrokerLimits,
-  serve: (stream: Duplex, socket: net.Socket, callbacks: { onClient: () => void }) => void,
+  serve: (stream: Duplex, request: IncomingMessage, onClient: () => void) => void,
 ): Server {
   const http = createServer(
     { headersTimeout: limits.connectTimeoutMs, requestTimeout: limits.connectTimeoutMs },
@@ -283,7 +297,7 @@ function webSocketServer(
           MESSAGE_BYTES_MAX,
         );
       };
-      serve(stream, request.socket, { onClient });
+      serve(stream, request, onClient);
     });
   });
   return http;

@@ -3,3 +3,4 @@ export { isForwarded, isLocalRequest } from './forwarded.ts';
 export { addCounter, addGauge, fillHlcMetrics, type MetricsPage, metricsNamed, metricsPage } from './metrics-page.ts';
 export { limitBodies, quotasOf } from './quotas.ts';
 export { letReadersIn } from './readers.ts';
+export { clientAddressOf, isTrustedProxy, PROXIES_ACCOUNT } from './trusted-proxies.ts';

@@ -1,7 +1,6 @@
-import { BlockList, isIPv6 } from 'node:net';
 import type { FastifyInstance, FastifyRequest, FastifyServerOptions } from 'fastify';
 import { LatticeError } from '../../../core/errors/index.ts';
-import { isForwarded, isLocalRequest } from '../../../core/net/http/index.ts';
+import { isForwarded, isLocalRequest, isTrustedProxy } from '../../../core/net/http/index.ts';
 import { withoutBase } from '../model/base-path.ts';
 import { rebaseHtml } from './html.ts';
 import { isKnownHost, isSameOrigin } from './origin.ts';
@@ -39,20 +38,12 @@ const NOT_LOADED = 'The site settings, which hold the public URL, are not loaded
 
 const baseOf = ({ current }: ProxySettings): string =>
   URL.parse(current?.publicUrl ?? '')?.pathname.replace(/\/$/, '') ?? '';
-const familyOf = (address: string) => (isIPv6(address) ? 'ipv6' : 'ipv4');
 
 /** Fastify options that strip the public URL's path before routing, and take `request.ip` from a trusted proxy's X-Forwarded-For. */
 export function proxyOptions(settings: ProxySettings): Pick<FastifyServerOptions, 'rewriteUrl' | 'trustProxy'> {
   return {
     rewriteUrl: ({ url = '/' }) => withoutBase(baseOf(settings), url),
-    trustProxy(address = '') {
-      const trusted = new BlockList();
-      for (const proxy of settings.current?.trustedProxies ?? []) {
-        const [network = '', bits = isIPv6(network) ? 128 : 32] = proxy.split('/');
-        trusted.addSubnet(network, Number(bits), familyOf(network));
-      }
-      return trusted.check(address, familyOf(address));
-    },
+    trustProxy: (address = '') => isTrustedProxy(settings.current?.trustedProxies ?? [], address),
   };
 }
 
