@@ -7,7 +7,7 @@ import type { AccountEditor } from './editor.ts';
 /** Records the details in the audit log, then runs the action. */
 export type Audit = <T>(details: Record<string, string>, action: () => Promise<T>) => Promise<T>;
 
-type Certificate = { fingerprint: string; expiresAt: string };
+type Certificate = { fingerprint: string; expiresAt: string; expiresMs: number };
 
 export interface IssueOptions<C extends Certificate> {
   audit: Audit;
@@ -59,7 +59,9 @@ async function issueCredentials<C extends Certificate>(
   const certificate = await certify?.(issue);
   const details = { site: editor.site, device, ...(certificate && { certificateExpiresAt: certificate.expiresAt }) };
   await audit(details, async () => {
-    await editor.write(device, { role: 'device', isRemoved: false, certificate: certificate?.fingerprint, ...change });
+    const certificateExpiry = certificate && { issue, atMs: certificate.expiresMs };
+    const certified = { certificate: certificate?.fingerprint, certificateExpiry };
+    await editor.write(device, { role: 'device', isRemoved: false, ...certified, ...change });
     await untilIssue(editor.clock, issue);
   });
   return { issue, certificate };

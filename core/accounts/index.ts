@@ -7,6 +7,7 @@ export {
   markAccountsPending,
   readAccountCache,
 } from './cache.ts';
+export { certificateExpiryMs, EXPIRY_WARNING_MS } from './certificates.ts';
 export {
   type Audit,
   addDevice,

@@ -38,6 +38,8 @@ export const recordSchema = z.looseObject({
   /** When the user was last removed. It distinguishes the user from an earlier one of the same name. */
   removedMs: z.int().optional(),
   certificate: z.string().optional(),
+  /** When the certificate with this issue number expires. Release 0.6.0 keeps the field when it replaces the certificate. */
+  certificateExpiry: z.object({ issue: z.int(), atMs: z.int() }).optional(),
   acl: grantsSchema.optional(),
   /** Set for a device that has an upload URL: the kind of sender. */
   httpKind: z.string().optional(),

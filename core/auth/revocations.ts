@@ -91,8 +91,8 @@ function mergeParts(earlier: AccountRecord, later: AccountRecord): AccountRecord
   const acl = ofAcl ? ofAcl.acl : commonAcl(aclOf(later), aclOf(earlier));
   const merged = { ...later, acl, ...(revocations.length > 0 && { revocations }) };
   if (later.role === 'device' || earlier.role === 'device') {
-    const { issue, certificate } = (earlier.issue ?? 0) > (later.issue ?? 0) ? earlier : later;
-    return { ...merged, issue, certificate };
+    const { issue, certificate, certificateExpiry } = (earlier.issue ?? 0) > (later.issue ?? 0) ? earlier : later;
+    return { ...merged, issue, certificate, certificateExpiry };
   }
   // Release 0.6.0 also drops a built-in user's ids. Its password stands unless an id names it as replaced.
   const digest = digestOf(loginOf(later).passwordHash);

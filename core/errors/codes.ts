@@ -298,6 +298,10 @@ export const ERROR_CODES = {
     what: 'The peer broker violated the federation protocol.',
     remedy: 'Check that both brokers run the same version.',
   },
+  CERTIFICATE_EXPIRING: {
+    what: "A device's client certificate has expired, or expires within 30 days.",
+    remedy: 'Run `lattice device rotate NAME --certificate` and install the new files, or remove the device.',
+  },
   CERTIFICATE_INVALID: {
     what: 'A certificate, key or CA file is unreadable or invalid, or a server has another CA than expected.',
     remedy: 'Use PEM files with an unencrypted key that matches the certificate. `lattice ca export` prints the CA.',

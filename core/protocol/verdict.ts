@@ -80,9 +80,9 @@ export function* reportedProblems(site: SiteFacts): Generator<Problem> {
   for (const { id, problems = [] } of [...brokers, ...gateways]) {
     for (const problem of problems) {
       const { code, reason } = problem;
-      const line = isDeviceProblem(problem)
-        ? `${reason} (${code}, on ${id})`
-        : `${id} is unhealthy (${code}): ${reason}`;
+      // Every gateway reports the fleet's certificates, and equal lines are shown once.
+      const source = code === 'CERTIFICATE_EXPIRING' ? code : `${code}, on ${id}`;
+      const line = isDeviceProblem(problem) ? `${reason} (${source})` : `${id} is unhealthy (${code}): ${reason}`;
       yield { ...problem, part: id, line };
     }
   }

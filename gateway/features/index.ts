@@ -4,6 +4,7 @@ import { alerts } from './alerts/feature.ts';
 import { automations } from './automations/feature.ts';
 import { boards } from './boards/feature.ts';
 import { bridgedNames } from './bridged-names/feature.ts';
+import { certificates } from './certificates/feature.ts';
 import { checklist } from './checklist/feature.ts';
 import { clients } from './clients/feature.ts';
 import { consumption } from './consumption/feature.ts';
@@ -66,6 +67,7 @@ export const FEATURES: readonly Feature[] = [
   prometheus,
   scopeFacts,
   trustedProxies,
+  certificates,
   prices,
   dataExport,
   energy,

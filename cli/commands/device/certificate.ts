@@ -24,6 +24,7 @@ export interface DeviceCertificate {
   ca: string;
   fingerprint: string;
   expiresAt: string;
+  expiresMs: number;
   /** Undefined to print the PEM text instead of writing files. */
   files: CertificateFiles | undefined;
 }
@@ -52,6 +53,7 @@ export async function requestCertificate(
   const { cert } = isContext(data)
     ? await callGateways(endpoints, ADMIN.deviceCertificate, { body: request })
     : await issueDeviceCertificate(resolve(data), request, systemClock.wallMs());
-  const expiresAt = new X509Certificate(cert).validToDate.toISOString();
-  return { cert, key: privateKey, ca, fingerprint: fingerprintOf(cert), expiresAt, files };
+  const { validToDate } = new X509Certificate(cert);
+  const expiry = { expiresAt: validToDate.toISOString(), expiresMs: validToDate.getTime() };
+  return { cert, key: privateKey, ca, fingerprint: fingerprintOf(cert), ...expiry, files };
 }

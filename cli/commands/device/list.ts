@@ -1,3 +1,4 @@
+import { certificateExpiryMs, EXPIRY_WARNING_MS } from '../../../core/accounts/index.ts';
 import { io } from '../../../core/command/io.ts';
 import { ago, oneLine, table } from '../../../core/command/output.ts';
 import { pasteableText } from '../../../core/command/pasteable-command.ts';
@@ -36,6 +37,8 @@ interface Device extends LiveDevice, DeviceLabel {
   /** The time of the last imported reading, for a device with no live readings. */
   importedUntilMs?: number;
   poll?: PollState | undefined;
+  /** When its client certificate expires, in ISO 8601. */
+  certificateExpiresAt?: string;
 }
 
 type ListOptions = AccountOptions & { site?: string | undefined };
@@ -62,15 +65,21 @@ export function deviceList(options: ListOptions): Promise<number> {
       io().stderr.write(`A replaced sensor can still log in. To revoke that: lattice device remove ${device}\n`);
     const hasLabels = devices.some((each) => labelOf(each) ?? each.location);
     const hasPolled = devices.some(({ poll }) => poll);
+    const hasCertificates = devices.some((each) => each.certificateExpiresAt);
     const rows = devices.map((each) => [
       ...rowOf(each),
       ...(hasLabels ? [labelOf(each) ?? '-', each.location ?? '-'] : []),
+      ...(hasCertificates ? [expiryText(each.certificateExpiresAt)] : []),
       ...(hasPolled ? pollCells(each.poll) : []),
     ]);
+    const headings = [
+      ...HEADINGS,
+      ...(hasLabels ? ['LABEL', 'LOCATION'] : []),
+      ...(hasCertificates ? ['CERTIFICATE UNTIL'] : []),
+      ...(hasPolled ? POLL_HEADINGS : []),
+    ];
     const text =
-      devices.length === 0
-        ? pasteableText('No devices yet. Add one: lattice device add NAME')
-        : table([...HEADINGS, ...(hasLabels ? ['LABEL', 'LOCATION'] : []), ...(hasPolled ? POLL_HEADINGS : [])], rows);
+      devices.length === 0 ? pasteableText('No devices yet. Add one: lattice device add NAME') : table(headings, rows);
     return { json: devices, text };
   });
 }
@@ -90,6 +99,9 @@ export function deviceShow(name: string, options: ListOptions): Promise<number> 
       ),
       ...(await unwatchedNotes(admin, device)),
       ...(device.overdue ? [oneLine(`No longer arriving: ${device.overdue.join(', ')}.`, 300)] : []),
+      ...(device.certificateExpiresAt
+        ? [`Its client certificate is valid until ${expiryText(device.certificateExpiresAt)}.`]
+        : []),
       ...(device.silence ? [silenceText(device.silence)] : []),
       ...(device.poll ? [pollingLines(device.poll, systemClock.wallMs()).join('\n')] : []),
     ];
@@ -147,6 +159,12 @@ function named(devices: Device[], name: string): Device | undefined {
 /** The user's label, or else the name of a device that was renamed at its bridge. */
 function labelOf({ label, route, meta }: Device): string | undefined {
   return label ?? (route?.named === route?.from ? undefined : oneLine(String(meta?.['name'] ?? '-'), 60));
+}
+
+function expiryText(expiresAt: string | undefined): string {
+  if (expiresAt === undefined) return '-';
+  const leftMs = Date.parse(expiresAt) - systemClock.wallMs();
+  return `${expiresAt.slice(0, 10)}${leftMs < 0 ? ' (expired)' : leftMs <= EXPIRY_WARNING_MS ? ' (expires soon)' : ''}`;
 }
 
 function pollCells(poll: PollState | undefined): string[] {
@@ -232,7 +250,9 @@ export async function devicesOf({ endpoints, directory }: AccountAdmin, only?: s
     const polled = live.get(device)?.meta?.['poll'];
     const poll = isLockedOut || polled === undefined ? undefined : pollStateSchema.safeParse(polled).data;
     const topic = meshTopic(site, own, 'state');
-    return [{ site, device, account, topic, metrics: {}, ...live.get(device), ...mark, poll }];
+    const expiresMs = certificateExpiryMs(directory, own);
+    const expiry = typeof expiresMs === 'number' && { certificateExpiresAt: new Date(expiresMs).toISOString() };
+    return [{ site, device, account, topic, metrics: {}, ...live.get(device), ...mark, ...expiry, poll }];
   });
 }
 

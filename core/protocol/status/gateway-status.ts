@@ -224,6 +224,7 @@ export function isDeviceProblem({ code }: { code: string }): boolean {
     'ALERT_NO_DATA',
     'ALERT_UNDELIVERED',
     'DEVICE_CLOCK_WRONG',
+    'CERTIFICATE_EXPIRING',
     'SITE_MOVED',
   ].includes(code);
 }

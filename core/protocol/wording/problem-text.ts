@@ -71,6 +71,12 @@ const BY_CODE: Record<string, Wording> = {
     `Two devices are named ${name}.`,
     `The readings from ${source} are stored as ${storedAs}.${until ? ` Those before ${until} are under ${name}.` : ''}`,
   ],
+  CERTIFICATE_EXPIRING: ({ count, names, date, state }) => [
+    count === 1
+      ? `The client certificate of ${names} ${state} on ${date}.`
+      : `The client certificates of ${count} devices need renewing; the first ${state} on ${date}: ${names}.`,
+    'A device cannot log in with an expired one.',
+  ],
   ROLLOUT_HALTED: ({ rollout, updated, devices, failed, cause }) => [
     `The rollout ${rollout} is halted (${updated} of ${devices} updated, ${failed} failed).`,
     text(cause),

@@ -1,0 +1,56 @@
+import { certificateExpiryMs, EXPIRY_WARNING_MS } from '../../../core/accounts/index.ts';
+import { messageOf } from '../../../core/errors/index.ts';
+import { findingOf } from '../../../core/protocol/wording/problem-text.ts';
+import { OnDemandTimer } from '../../../core/time/index.ts';
+import type { Feature, Finding, Running, Site } from '../../wiring/index.ts';
+import { recordAuditedExpiries } from './audited-expiries.ts';
+
+const LISTED_MAX = 5;
+const LOOK_UP_AFTER_MS = 10_000;
+const ADVICE = ' Renew with `lattice device rotate NAME --certificate`; `lattice device list` shows every date.';
+
+/** Reports the devices' client certificates that have expired or soon will, as one problem. It has no work without certificates. */
+export const certificates: Feature = { name: 'certificates', start };
+
+function start(site: Site): Running {
+  const { clock, log, devices } = site;
+  const { directory } = site.authenticator;
+  const [expiriesMs, unknown] = [new Map<string, number>(), new Set<string>()];
+  const lookUp: OnDemandTimer = new OnDemandTimer(clock, LOOK_UP_AFTER_MS, async () => {
+    const names = [...unknown];
+    unknown.clear();
+    try {
+      await recordAuditedExpiries(site, names);
+    } catch (error) {
+      log.debug({ reason: messageOf(error) }, 'could not look up when certificates expire; retrying');
+      for (const name of names) note(name);
+    }
+  });
+  const note = (name: string): void => {
+    const expiresMs = certificateExpiryMs(directory, name);
+    expiriesMs.delete(name);
+    unknown.delete(name);
+    if (typeof expiresMs === 'number') expiriesMs.set(name, expiresMs);
+    if (expiresMs !== 'unknown') return;
+    unknown.add(name);
+    lookUp.arm();
+  };
+  for (const name of directory.records.keys()) note(name);
+  directory.onChange(note);
+
+  const findings = (): Finding[] => {
+    const nowMs = clock.wallMs();
+    const due = [...expiriesMs].filter(([, atMs]) => atMs - nowMs <= EXPIRY_WARNING_MS);
+    const [first] = due.sort(([a, aMs], [b, bMs]) => aMs - bMs || (a < b ? -1 : 1));
+    if (first === undefined) return [];
+    const names = due.slice(0, LISTED_MAX).map(([name]) => devices.nameOf(name));
+    const values = {
+      count: due.length,
+      names: names.join(', ') + (due.length > LISTED_MAX ? ' and more' : ''),
+      date: new Date(first[1]).toISOString().slice(0, 10),
+      state: first[1] < nowMs ? 'expired' : 'expires',
+    };
+    return [findingOf('CERTIFICATE_EXPIRING', {}, values, ADVICE)];
+  };
+  return { findings, stop: () => lookUp.cancel() };
+}
