@@ -9,6 +9,7 @@ import {
   readAccountCache,
 } from '../../core/accounts/index.ts';
 import { accountTopic, allSiteKeys, decodeStoredAccount } from '../../core/auth/index.ts';
+import { shellQuote } from '../../core/command/shell-quote.ts';
 import { LatticeError } from '../../core/errors/index.ts';
 import { parseMeshTopic } from '../../core/protocol/index.ts';
 import { type Clock, HLC_COUNTS } from '../../core/time/index.ts';
@@ -46,7 +47,7 @@ export class AccountCopy {
   #assertRecoverable(): void {
     if (this.#own !== undefined || this.#others.length > 0) return;
     const { dataDir } = this.#scope;
-    const command = `echo '{"version":1,"messages":{}}' > '${join(dataDir, ACCOUNTS_FILE)}'`;
+    const command = `echo '{"version":1,"messages":{}}' > ${shellQuote(join(dataDir, ACCOUNTS_FILE))}`;
     throw new LatticeError(
       'DATA_DAMAGED',
       `The journal or checkpoint in ${dataDir} is damaged, and may have held revocations.`,

@@ -2,6 +2,7 @@ import { readFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { io } from '../../core/command/io.ts';
+import { shellQuote } from '../../core/command/shell-quote.ts';
 import { codeOf, LatticeError } from '../../core/errors/index.ts';
 import { writeFileAtomic } from '../../core/files/index.ts';
 import { gatewayRequest, readResponse, tryGateways } from '../../core/gateway-client/index.ts';
@@ -91,7 +92,7 @@ export async function refreshContext(dataDir: string): Promise<void> {
     if (!(error instanceof LatticeError)) throw error;
     if (error.code === 'AUTH_FAILED')
       io().stderr.write(
-        `The saved password was rejected. Run: lattice login ${saved.gateways[0]?.http} --name ${basename(dataDir)} --username ${username}\n`,
+        `The saved password was rejected. Run: lattice login ${shellQuote(saved.gateways[0]?.http ?? 'URL')} --name ${shellQuote(basename(dataDir))} --username ${shellQuote(username)}\n`,
       );
   }
 }

@@ -1,4 +1,5 @@
 import { count, duration, table } from '../../core/command/output.ts';
+import { shellQuote } from '../../core/command/shell-quote.ts';
 import type { ConsensusStatus } from '../../core/protocol/index.ts';
 
 /** The most informed status: the leader's, or else the one with the newest term. */
@@ -31,7 +32,7 @@ export function consensusText(statuses: readonly ConsensusStatus[]): string | un
     ...(driver === 'raft' ? roomLine(members, leader) : []),
     ...found.map(
       ({ name, address, by }) =>
-        `Found ${name} at ${address} (${by}), not a member: lattice gateway add ${name} ${address}`,
+        `Found ${name} at ${address} (${by}), not a member: lattice gateway add ${name} ${shellQuote(address)}`,
     ),
   ].join('\n');
 }

@@ -1,3 +1,4 @@
+import { shellQuote } from '../../core/command/shell-quote.ts';
 import type { ConsensusStatus } from '../../core/protocol/index.ts';
 import { bestConsensusStatus } from './cluster-table.ts';
 
@@ -18,7 +19,7 @@ export function memberWarnings(
       .filter(({ id }) => !members.has(id))
       .map(
         ({ id, address }) =>
-          `${id} is not a member and gets no devices until added: lattice gateway add ${id} ${address}`,
+          `${id} is not a member and gets no devices until added: lattice gateway add ${id} ${shellQuote(address)}`,
       ),
     ...[...members]
       .filter((name) => !running.has(name))

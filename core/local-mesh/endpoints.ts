@@ -1,6 +1,7 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { z } from 'zod';
+import { shellQuote } from '../command/shell-quote.ts';
 import { errnoOf, LatticeError, messageOf } from '../errors/index.ts';
 import { hasLock, readProtectedFileSync, writeProtectedFile } from '../files/index.ts';
 import { bracketed, hostOf, hostPort, isLoopback } from '../net/index.ts';
@@ -117,7 +118,7 @@ function refuseCopy(dataDir: string, { dataDir: original, isTrial }: Endpoints):
   if (original === dataDir || !existsSync(join(dataDir, 'secrets.json')) || hasLock(dataDir) || !hasLock(original))
     return;
   throw new LatticeError('UNREACHABLE', `${dataDir} is a copy of ${original}, and has not been started.`, {
-    remedy: `For the original, use --data ${original}. To make the copy a site of its own, run \`lattice site separate\` on it.`,
+    remedy: `For the original, use --data ${shellQuote(original)}. To make the copy a site of its own, run \`lattice site separate\` on it.`,
   });
 }
 

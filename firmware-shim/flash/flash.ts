@@ -4,6 +4,7 @@ import { io } from '../../core/command/io.ts';
 import { bytes } from '../../core/command/output.ts';
 import { pasteableText } from '../../core/command/pasteable-command.ts';
 import { type Prompter, TerminalPrompter } from '../../core/command/prompter.ts';
+import { shellQuote } from '../../core/command/shell-quote.ts';
 import { codeOf, EXIT, LatticeError, messageOf } from '../../core/errors/index.ts';
 import { type BootFiles, bootFilesOf } from './boot-files.ts';
 import { isFolder, readBootFolder, writeBootFolder } from './boot-folder.ts';
@@ -244,7 +245,7 @@ async function lockOutBefore(
   try {
     await lockOut({ data, site, device: node }, issuedSince);
   } catch (cause) {
-    const again = `lattice device lock-out ${presentName} --site ${site} --issued-since ${issuedSince} --data ${data}`;
+    const again = `lattice device lock-out ${presentName} --site ${site} --issued-since ${issuedSince} --data ${shellQuote(data)}`;
     const detail = `The card for ${node} is ready, but the old identity still has access (${messageOf(cause)}). Lock it out with: ${again}\n`;
     throw new LatticeError(codeOf(cause), detail, { cause });
   }

@@ -22,6 +22,7 @@ const PEERS = {
   [ZOOKEEPER_JAR]: 'zookeeper',
   java: 'default-jre-headless',
   curl: 'curl',
+  zsh: 'zsh',
   prometheus: 'prometheus',
   promtool: 'prometheus',
   openssl: 'openssl',

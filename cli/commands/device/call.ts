@@ -1,6 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { resolve } from 'node:path';
 import { printResult } from '../../../core/command/output.ts';
+import { shellQuote } from '../../../core/command/shell-quote.ts';
 import { callDevice } from '../../../core/device/calls/index.ts';
 import { LatticeError, otherSiteAdvice } from '../../../core/errors/index.ts';
 import { loadEndpoints } from '../../../core/local-mesh/index.ts';
@@ -58,7 +59,7 @@ export async function deviceCall(options: DeviceCallOptions): Promise<number> {
     if (!(error instanceof LatticeError) || !error.code.startsWith('DEVICE_')) throw error;
     const advice =
       options.site !== undefined && ['DEVICE_UNKNOWN', 'DEVICE_CALL_LATE'].includes(error.code)
-        ? ` Calls may not reach another site. ${otherSiteAdvice(site, `\`lattice device call ${device} ${method}\``)}`
+        ? ` Calls may not reach another site. ${otherSiteAdvice(site, `\`lattice device call ${device} ${shellQuote(method)}\``)}`
         : '';
     throw new LatticeError(error.code, `${device}, call ${id}: ${error.message}${advice}`, { cause: error });
   } finally {

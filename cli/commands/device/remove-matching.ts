@@ -1,5 +1,6 @@
 import { publishRemovals, revokeDevices, untilIssue } from '../../../core/accounts/index.ts';
 import { io } from '../../../core/command/io.ts';
+import { shellQuote } from '../../../core/command/shell-quote.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { matchesPattern, nearNames } from '../../../core/history/index.ts';
 import { hearsPassersBy } from '../../../core/inputs/index.ts';
@@ -55,6 +56,6 @@ export async function removeMatching(
     });
   }
   await untilIssue(admin.clock, issue);
-  const text = `Removed ${devices.length}. To delete their history too: lattice data delete --device '${pattern}'`;
+  const text = `Removed ${devices.length}. To delete their history too: lattice data delete --device ${shellQuote(pattern)}`;
   return { json: { site, devices, isRemoved: true }, text };
 }

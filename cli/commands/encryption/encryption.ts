@@ -5,6 +5,7 @@ import { dirname, resolve } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { io } from '../../../core/command/io.ts';
 import { printResult } from '../../../core/command/output.ts';
+import { shellQuote } from '../../../core/command/shell-quote.ts';
 import { EXIT, errnoOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
 import {
   decryptStream,
@@ -27,7 +28,7 @@ export async function generateKey(path: string, { json }: { json: boolean }): Pr
     throw new LatticeError('REFUSED_FOR_SAFETY', `${file} exists, and data may depend on it; choose another name.`);
   }
   const text = `Wrote a new key to ${file}. Keep a copy elsewhere: without it, the data cannot be recovered.
-Use it with: lattice serve --encryption-key-file ${file}`;
+Use it with: lattice serve --encryption-key-file ${shellQuote(file)}`;
   return printResult(json, { file, keyId: readKeyFile(file).id.toString('hex') }, text);
 }
 

@@ -2,6 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
 import { z } from 'zod';
 import { oneLine } from '../../../core/command/output.ts';
+import { shellQuote } from '../../../core/command/shell-quote.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import type { Endpoints } from '../../../core/local-mesh/index.ts';
 import { hostOf, isLoopback } from '../../../core/net/index.ts';
@@ -136,7 +137,7 @@ function accessOf({ grafana, endpoints, options }: Push, found: DataSource | und
   if (given === undefined && isLoopback(hostOf(url)) && !isLoopback(hostOf(grafana.url))) {
     throw new LatticeError(
       'GRAFANA_NO_STORE',
-      `The store is at ${url}, which a Grafana at ${oneLine(hostOf(grafana.url))} can reach only if it runs on this machine. If it does, add --store-url ${url}.`,
+      `The store is at ${url}, which a Grafana at ${oneLine(hostOf(grafana.url))} can reach only if it runs on this machine. If it does, add --store-url ${shellQuote(url)}.`,
     );
   }
   const ca = options.storeCa === undefined ? kept?.ca : options.storeCa === 'system' ? 'system' : 'file';

@@ -1,5 +1,6 @@
 import { access, constants, glob, stat } from 'node:fs/promises';
 import { dirname, isAbsolute, join } from 'node:path';
+import { shellQuote } from '../../../core/command/shell-quote.ts';
 import { errnoOf } from '../../../core/errors/index.ts';
 import { isRemoteAddress } from '../../../core/operations/backup-remote.ts';
 import type { FoundBackup, RestoreRequest } from '../../../core/operations/recovery.ts';
@@ -43,7 +44,7 @@ export async function findBackups(job: Job): Promise<FoundBackup[]> {
     // The folder may be unreadable, because the service's user may have had another uid on the old machine.
     else
       await access(path, constants.R_OK).catch(() =>
-        refuse(`Lattice's user cannot read ${path}. Run: sudo chown -R lattice ${path}`),
+        refuse(`Lattice's user cannot read ${path}. Run: sudo chown -R lattice ${shellQuote(path)}`),
       );
   }
   for (const folder of folders)

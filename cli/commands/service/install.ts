@@ -12,6 +12,7 @@ import {
 } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
 import { io } from '../../../core/command/io.ts';
+import { shellQuote } from '../../../core/command/shell-quote.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { findKeyNote, readKeyFile, requireKey, serviceFolder, writeFileAtomic } from '../../../core/files/index.ts';
 import { checkSiteName, LOOPBACK, loadEndpoints } from '../../../core/local-mesh/index.ts';
@@ -187,7 +188,9 @@ function nextSteps({ service, placeOf }: ServiceTarget, files: ServiceFile[], us
     ...(units.length > 1 && !existsSync('/usr/sbin/keepalived') ? ['sudo apt install keepalived'] : []),
     ...files
       .filter(({ path }) => placeOf(path) !== path)
-      .map(({ path, mode }) => `sudo install -D -m ${mode.toString(8)} ${JSON.stringify(placeOf(path))} ${path}`),
+      .map(
+        ({ path, mode }) => `sudo install -D -m ${mode.toString(8)} ${shellQuote(placeOf(path))} ${shellQuote(path)}`,
+      ),
     'sudo systemctl daemon-reload',
     `sudo systemctl enable ${units.join(' ')}`,
     `sudo systemctl restart ${units.join(' ')}`,

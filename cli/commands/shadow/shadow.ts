@@ -3,6 +3,7 @@ import { resolve } from 'node:path';
 import { tryParseJson } from '../../../core/bytes/index.ts';
 import { io } from '../../../core/command/io.ts';
 import { oneLine, printResult, table } from '../../../core/command/output.ts';
+import { shellQuote } from '../../../core/command/shell-quote.ts';
 import {
   codeOf,
   EXIT,
@@ -119,7 +120,7 @@ export function shadowLines({ state, version, waiting = [], conflicts = {} }: Sh
     ...Object.entries(conflicts).flatMap(([setting, { agreed, written }]) => [
       `${setting}: committed value ${told(agreed)}; conflicting writes:`,
       ...written.map(({ value, by, gateway }) => `  ${told(value)}  by ${by} at ${gateway}`),
-      `  Resolve it with: lattice shadow settle DEVICE ${setting} VALUE`,
+      `  Resolve it with: lattice shadow settle DEVICE ${shellQuote(setting)} VALUE`,
     ]),
   ];
 }

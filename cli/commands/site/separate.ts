@@ -4,6 +4,7 @@ import { tryParseJson } from '../../../core/bytes/index.ts';
 import { io } from '../../../core/command/io.ts';
 import { printResult } from '../../../core/command/output.ts';
 import { pasteableCommand } from '../../../core/command/pasteable-command.ts';
+import { shellQuote } from '../../../core/command/shell-quote.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { serviceFolder, syncDirectory, writeFileAtomic } from '../../../core/files/index.ts';
 import {
@@ -40,7 +41,7 @@ export async function separate(options: Options): Promise<number> {
   const { uid } = statSync(dataDir);
   // Root would leave files that the folder's owner cannot use. The Debian service's folder is exempt, since it is chowned at each start.
   if (process.getuid?.() === 0 && uid !== 0 && dataDir !== serviceFolder())
-    refuse(`Run this as the folder's owner: sudo -u '#${uid}' lattice site separate --data ${dataDir}`);
+    refuse(`Run this as the folder's owner: sudo -u '#${uid}' lattice site separate --data ${shellQuote(dataDir)}`);
   async function work(): Promise<number> {
     const network = await settleNetwork(dataDir, { listen: LOOPBACK });
     const state = (await readState(dataDir)) ?? firstState({}, network);

@@ -1,4 +1,5 @@
 import { pasteableCommand } from '../../../core/command/pasteable-command.ts';
+import { shellQuote } from '../../../core/command/shell-quote.ts';
 import { coordinatorIn, deviceBrokerUrls, type Endpoints, storeTitle } from '../../../core/local-mesh/index.ts';
 import { hostOf, hostPort, isLoopback, withHost } from '../../../core/net/index.ts';
 import { outputOf } from '../../../core/store-client/index.ts';
@@ -36,7 +37,7 @@ export function banner(all: Endpoints, command = pasteableCommand(all.dataDir)):
 
   Add device:  ${command('device add NAME')}${nodes ? `\n  Add node:    ${command('token create')}` : ''}
   Subscribe:   ${command('sub')}
-               mosquitto_sub -h ${host} -p ${brokers[0]?.port}${isTls ? ' --cafile ca.pem' : ''} -u ${username} -P ${password} -t '$readings/${site}/+' -v
+               mosquitto_sub -h ${host} -p ${brokers[0]?.port}${isTls ? ' --cafile ca.pem' : ''} -u ${shellQuote(username)} -P ${shellQuote(password)} -t '$readings/${site}/+' -v
   Check:       ${command('status')}     ${command('doctor')}
   Stop:        Ctrl-C
 `;

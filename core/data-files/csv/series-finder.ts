@@ -1,3 +1,4 @@
+import { shellQuote } from '../../command/shell-quote.ts';
 import { converterOf } from '../../protocol/index.ts';
 import { getOrCreate } from '../../structures/index.ts';
 import { isQuantity, recognize, standardUnit } from '../quantities.ts';
@@ -190,7 +191,7 @@ export class SeriesFinder {
   /** Throws FILE_INVALID if the rows may still be of several series. */
   check(report: FileReport): void {
     const advice = (column: string): string =>
-      `set --device-column ${column} to separate them, or --one-series if they are one`;
+      `set --device-column ${shellQuote(column)} to separate them, or --one-series if they are one`;
     for (const candidate of this.#candidates) {
       if (new Set([...candidate.labels].map((label) => label.normalize())).size < 2) continue;
       const verdict = this.#verdict(candidate);

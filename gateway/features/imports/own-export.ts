@@ -1,5 +1,6 @@
 /* Converts Lattice's own exports to line protocol. Unlike in other files, no name is recognized and no value converted, unless the user asks. */
 
+import { shellQuote } from '../../../core/command/shell-quote.ts';
 import { ColumnChoices, type FileReport, parseNumber, standardUnit } from '../../../core/data-files/index.ts';
 import type { MetricUnit } from '../../../core/data-files/units.ts';
 import { converterOf, deviceId, fieldName, metricOf, textField } from '../../../core/protocol/index.ts';
@@ -131,7 +132,7 @@ async function survey(own: OwnExport, options: MappingOptions, choices: ColumnCh
       report.warn(`"${name}" has numbers, but is read as text; --decimal and --missing override this`);
     // Decoders keep a numeral as text under such a name, and releases up to 0.5.0 exported it without quotes.
     else if (pathOf(name).isIdentifier)
-      report.warn(`"${name}" is read as numbers; for text, use --rename ${name}=${name}_text`);
+      report.warn(`"${name}" is read as numbers; for text, use --rename ${shellQuote(`${name}=${name}_text`)}`);
   if (options.device !== undefined && devices.size > 1)
     throw report.error(`--device would merge the rows of ${devices.size} devices; omit it`);
   const names = [...metrics].flatMap((name) => (choices.of(name).isDropped ? [] : (choices.of(name).name ?? name)));

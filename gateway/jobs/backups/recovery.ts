@@ -1,4 +1,5 @@
 import { createHash, randomBytes } from 'node:crypto';
+import { shellQuote } from '../../../core/command/shell-quote.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { EncryptionKey } from '../../../core/files/index.ts';
 import { addressOf, type RemoteLogin } from '../../../core/operations/backup-remote.ts';
@@ -46,7 +47,7 @@ export function sheetOf(site: string, login: RemoteLogin, recoveryKey: string, h
   const address = addressOf(login) + (hostKeys ? HOST_KEY_MARK + fingerprintOf(hostKeys) : '');
   const steps = [
     "Install Lattice and rclone on the new machine. Give it the old one's network address, so that devices reconnect.",
-    `Open its console, choose to restore a backup, and enter the address, the password and the recovery key. Or run, with sudo if it is the Debian package: lattice restore '${address}'`,
+    `Open its console, choose to restore a backup, and enter the address, the password and the recovery key. Or run, with sudo if it is the Debian package: lattice restore ${shellQuote(address)}`,
     'Log in with your old password.',
     'Unless this is a trial, resume the backups in the console, or run `lattice backups --resume`. This sheet stays valid.',
   ];

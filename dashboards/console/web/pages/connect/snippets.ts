@@ -1,9 +1,10 @@
+import { shellQuote } from '../../../../../core/command/shell-quote.ts';
+
 export interface Login {
   username: string;
   password: string;
 }
 
-const shellWord = (word: string): string => (/^[\w@:.-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`);
 /** A JSON string is also a string literal in JavaScript and Python. */
 const literal = JSON.stringify;
 
@@ -14,7 +15,7 @@ export function snippetsOf(url: string, topic: string, { username, password }: L
   const [, host = '', port = ''] = /\/\/\[?(.*?)\]?:(\d+)$/.exec(url) ?? [];
   const options = ['-h', host, '-p', port, ...(isTls ? ['--cafile', 'ca.pem'] : []), '-u', username, '-P', password];
   return {
-    mosquitto_sub: ['mosquitto_sub', ...options, '-t', topic, '-v'].map(shellWord).join(' '),
+    mosquitto_sub: ['mosquitto_sub', ...options, '-t', topic, '-v'].map(shellQuote).join(' '),
     'Node.js': `${isTls ? 'import { readFileSync } from "node:fs";\n' : ''}import mqtt from "mqtt";
 
 const client = await mqtt.connectAsync(${literal(url)}, {
