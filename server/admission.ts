@@ -1,6 +1,7 @@
 import { type AccountDirectory, type Authority, issuerOf } from '../core/auth/index.ts';
 import { LatticeError, messageOf } from '../core/errors/index.ts';
 import {
+  assertKeyNotReplaced,
   brokerUrlsOf,
   COORDINATOR_DRIVERS,
   COORDINATORS,
@@ -91,11 +92,14 @@ export class Admission {
         name,
         by = null,
       } = await this.#tokens.redeem(secret, this.#currentAuthority, async () => {
+        const { siteKey } = setup.secrets;
         this.#checkJoining(joining, replace);
         this.#checkSite(wanted.site);
         this.#checkEngines(joining, wanted);
         if (replace !== undefined) await this.#replace(replace);
         const number = await this.#claimNumber();
+        // Waiting for a quorum can outlast the token's site key.
+        assertKeyNotReplaced(setup.dataDir, siteKey);
         const name = nodeName({ number });
         return { number, name, ...(await issueCertificate({ ...authority, name, publicKey })) };
       });

@@ -25,6 +25,7 @@ import {
 import { NODE_API } from './operations.ts';
 import { partConfigs, siteLayout } from './plan.ts';
 import { refuse } from './refuse.ts';
+import { refuseReplacedLogins } from './replaced-logins.ts';
 import { activeNodes, type NodeRecord, nodeName, portsOf } from './roster.ts';
 import type { SiteNode } from './site-node.ts';
 
@@ -96,6 +97,7 @@ export async function startNodeApi(node: SiteNode): Promise<{ admission: Admissi
     return admission.openTokens(openTokensRequestSchema.parse(request.body).revoke);
   });
   app.register(async (users: FastifyInstance) => {
+    refuseReplacedLogins(users, setup, authenticator.directory);
     letReadersIn(users, authenticator, '');
     users.addHook('onRequest', async ({ method, identity }) => {
       if (method !== 'GET' && identity?.role !== 'operator')

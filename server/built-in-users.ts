@@ -19,10 +19,12 @@ export function builtInUsersTask(node: SiteNode): () => Promise<void> {
     const stamps = [operator?.updatedMs, reader?.updatedMs, reader?.isRemoved];
     if (!seen || !isDeepStrictEqual(stamps, seen.stamps)) seen = { stamps, atMs: systemClock.monotonicMs() };
     if (seen.isDone || !stamps.some(Boolean) || systemClock.monotonicMs() - seen.atMs < SETTLE_MS) return;
+    const { withBrokers } = await import('../gateway/admin/accounts.ts');
     const { publishBuiltInUsers } = await import('../gateway/admin/built-in-users.ts');
     const layout = siteLayout(setup);
-    const brokers = { brokers: brokerUrlsOf(layout), tls: tlsOf(layout, setup.dataDir) };
-    await publishBuiltInUsers({ site: layout.site, siteKey: setup.secrets.siteKey, ...brokers }, { operator, reader });
+    const site = { site: layout.site, siteKey: setup.secrets.siteKey };
+    const access = { ...site, accounts: [], brokers: brokerUrlsOf(layout), tls: tlsOf(layout, setup.dataDir) };
+    await withBrokers(access, (clients) => publishBuiltInUsers(clients, site, { operator, reader }));
     await saveEndpoints(setup.dataDir, node.endpoints());
     seen.isDone = true;
   };

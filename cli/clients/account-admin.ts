@@ -32,6 +32,7 @@ import {
 } from '../../core/local-mesh/index.ts';
 import { systemClock } from '../../core/time/index.ts';
 import { adminAccount } from '../../gateway/admin/accounts.ts';
+import { publishBuiltInUsers } from '../../gateway/admin/built-in-users.ts';
 import { ADMIN } from '../../gateway/admin/operations.ts';
 import type { SiteKeys } from '../../gateway/admin/site-keys.ts';
 import { isContext } from './contexts.ts';
@@ -114,6 +115,14 @@ export class AccountAdmin extends AccountEditor {
           remedy: own === name ? 'Give the device another name.' : `To replace it, use --name ${name} --reprovision.`,
         });
     }
+  }
+
+  /** Puts the passwords of secrets.json in force; see publishBuiltInUsers. */
+  publishPasswords(secrets: MeshSecrets): Promise<void> {
+    return Promise.race([
+      publishBuiltInUsers(this.clients, { site: this.site, siteKey: secrets.siteKey }, secrets),
+      ...this.disconnects,
+    ]);
   }
 
   protected save(name: string, record: AccountRecord): Promise<unknown> {

@@ -33,6 +33,7 @@ export {
 export { EndpointsFile, type EndpointsFileOptions } from './endpoints-file.ts';
 export { runsEmbeddedStore, type SiteEngines, siteEngines } from './engines.ts';
 export {
+  assertKeyNotReplaced,
   keyStateOf,
   type MeshKeys,
   mergedKeys,

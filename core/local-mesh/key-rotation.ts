@@ -6,7 +6,7 @@ import { derivedPassword, keyIdOf, type PreviousSiteKey, type SiteKeyRing } from
 import { LatticeError } from '../errors/index.ts';
 import { removeMirrored } from '../files/index.ts';
 import { type BuiltInUsers, withLaterUsers } from './built-in-users.ts';
-import { type MeshSecrets, newSiteKey, secretsSchema, updateSecrets } from './secrets.ts';
+import { type MeshSecrets, newSiteKey, readSecrets, secretsSchema, updateSecrets } from './secrets.ts';
 
 /* The keys in secrets.json. `up` and `serve` watch that file, so writing it rotates a running site's key. */
 
@@ -95,6 +95,17 @@ export async function updateKeys(
   });
   if (updated === undefined) throw new LatticeError('CONFIG_UNREADABLE', `${dataDir} has no secrets.json.`);
   return updated;
+}
+
+/**
+ * Throws UNREACHABLE if secrets.json has replaced `siteKey`. Until its restart, a part accepts the old credentials, so it calls this after
+ * it has read or made a secret, and before it sends it.
+ */
+export function assertKeyNotReplaced(dataDir: string, siteKey: string | undefined): void {
+  if (readSecrets(dataDir)?.previousSiteKeys?.some((each) => each.siteKey === siteKey))
+    throw new LatticeError('UNREACHABLE', 'The site key has just been replaced.', {
+      remedy: 'Try again in some seconds.',
+    });
 }
 
 /** Caps the key's grace period; an undefined limit removes it. */

@@ -1,4 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
+import type { MqttClient } from 'mqtt';
 import { applyAccountMessage, readRetainedOnce, writeAccounts } from '../../core/accounts/index.ts';
 import { AccountDirectory, accountTopic, changedRecord } from '../../core/auth/index.ts';
 import { codeOf } from '../../core/errors/index.ts';
@@ -9,7 +10,6 @@ import {
   type Endpoints,
   type updateBuiltInUser,
 } from '../../core/local-mesh/index.ts';
-import { type AccountSite, withBrokers } from './accounts.ts';
 import { ADMIN } from './operations.ts';
 
 const RETRY_DELAYS_MS = [0, 500, 2_000];
@@ -43,19 +43,21 @@ export async function shareBuiltInUser(account: Endpoints, username: string, cha
   return missed;
 }
 
-/** Writes the account record of each user whose saved password is newer. It keeps the ACL, and undoes no removal. Throws UNREACHABLE. */
-export function publishBuiltInUsers(site: Omit<AccountSite, 'accounts'>, users: BuiltInUsers): Promise<void> {
-  return withBrokers({ ...site, accounts: [] }, async (clients) => {
-    const directory = new AccountDirectory([]);
-    const topics = BUILT_IN_USERS.map((name) => accountTopic(site.site, name));
-    for (const retained of await Promise.all(clients.map((client) => readRetainedOnce(client, topics))))
-      for (const message of retained) applyAccountMessage({ ...site, directory }, ...message);
-    for (const role of BUILT_IN_USERS) {
-      const { passwordHash, updatedMs = 0, isRemoved } = users[role] ?? {};
-      const record = directory.records.get(role);
-      if (isRemoved || record?.isRemoved || updatedMs <= directory.updatedMs(role)) continue;
-      const changed = changedRecord(role, record, { role, passwordHash, updatedMs, isRemoved: false });
-      await writeAccounts(clients, site, [[role, changed]]);
-    }
-  });
+/** Writes the account record of each user whose saved password is newer. It keeps the ACL, and a removal of `reader`. */
+export async function publishBuiltInUsers(
+  clients: readonly MqttClient[],
+  site: { site: string; siteKey: string },
+  users: BuiltInUsers,
+): Promise<void> {
+  const directory = new AccountDirectory([]);
+  const topics = BUILT_IN_USERS.map((name) => accountTopic(site.site, name));
+  for (const retained of await Promise.all(clients.map((client) => readRetainedOnce(client, topics))))
+    for (const message of retained) applyAccountMessage({ ...site, directory }, ...message);
+  for (const role of BUILT_IN_USERS) {
+    const { passwordHash, updatedMs = 0, isRemoved } = users[role] ?? {};
+    const record = directory.records.get(role);
+    if (isRemoved || (record?.isRemoved && role === 'reader') || updatedMs <= directory.updatedMs(role)) continue;
+    const changed = changedRecord(role, record, { role, passwordHash, updatedMs, isRemoved: false });
+    await writeAccounts(clients, site, [[role, changed]]);
+  }
 }

@@ -6,7 +6,7 @@ import { hashSchema } from '../../core/device/artifacts/index.ts';
 import { LatticeError } from '../../core/errors/index.ts';
 import { readMirrored } from '../../core/files/index.ts';
 import { gatewayRequest } from '../../core/gateway-client/index.ts';
-import { loadEndpoints } from '../../core/local-mesh/index.ts';
+import { assertKeyNotReplaced, loadEndpoints } from '../../core/local-mesh/index.ts';
 import { runningTrial, trialRefusal } from '../../core/trial/index.ts';
 import type { Coordinator } from '../cluster/coordination/index.ts';
 import type { SharedState } from '../cluster/crdt/index.ts';
@@ -72,11 +72,13 @@ export async function snapshotSite(site: SnapshotSources): Promise<AsyncIterable
   const state = await shared.exportCheckpoint('gateway-1');
   const { keyValues, revision } = await coordinator.range({ prefix: '' });
   const ofFeatures = await Promise.all(sources.map((open) => open()));
+  const files = SITE_FILES.filter((name) => existsSync(join(meshDir, name))).map(
+    (name): SnapshotRecord => ({ type: 'file', name, data: readMirrored(join(meshDir, name)).toString('base64') }),
+  );
+  assertKeyNotReplaced(meshDir, site.siteKey);
   const retained = await openRetained(site);
   return (async function* (): AsyncGenerator<SnapshotRecord> {
-    for (const name of SITE_FILES.filter((each) => existsSync(join(meshDir, each)))) {
-      yield { type: 'file', name, data: readMirrored(join(meshDir, name)).toString('base64') };
-    }
+    yield* files;
     for await (const data of splitLines(retained)) yield { type: 'retained', data };
     for (const frame of state) yield { type: 'state', data: frame.toString('base64') };
     yield { type: 'revision', revision };

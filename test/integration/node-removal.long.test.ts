@@ -1,11 +1,9 @@
 import { pino } from 'pino';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { dial, shakeHands } from '../../broker/federation/transport/index.ts';
 import { linkKey } from '../../broker/federation/wire/index.ts';
 import type { TlsFiles } from '../../core/files/index.ts';
 import { loadEndpoints, loadSecrets, siteDirOf } from '../../core/local-mesh/index.ts';
 import { pinnedTo, readTlsFiles } from '../../core/net/links/index.ts';
-import { systemClock as clock } from '../../core/time/index.ts';
 import { readSiteAuthority } from '../../core/tls/index.ts';
 import { nodeRequest } from '../../server/client.ts';
 import { credentialFile, type NodeState, readState } from '../../server/folder.ts';
@@ -17,6 +15,7 @@ import { eventually } from '../support/eventually.ts';
 import { TestSite } from '../support/in-process/index.ts';
 import type { TestMesh } from '../support/mesh.ts';
 import { nodeCertificate } from '../support/node-certificates.ts';
+import { linkAs } from '../support/node-links.ts';
 
 /* The test takes the place of node-3, with everything on that node's disk, and connects to node-1. */
 describe('a removed node', () => {
@@ -49,30 +48,6 @@ describe('a removed node', () => {
     return () => (transport.isUp('gateway-1') ? 'accepted' : transport.peers()[0]?.lastError);
   }
 
-  function asBroker(node: string, tls: TlsFiles, key: Buffer, isLeaf = false): Promise<string> {
-    const address = {
-      host: target.host,
-      port: portsOf(target).broker.linkPort,
-      isTls: true,
-      isWebSocket: false,
-      path: '/',
-    };
-    const connection = dial(address, { clock, tls, keyPin: target.keyPin });
-    return new Promise<string>((resolve) =>
-      shakeHands({
-        connection,
-        role: 'dialer',
-        key,
-        clock,
-        timeoutMs: 30_000,
-        objection: () => undefined,
-        own: { node, incarnation: 'test', nonce: 'test', isLeaf, accepts: [] },
-        onEstablished: () => resolve('accepted'),
-        onFailed: ({ message }) => resolve(message),
-      }),
-    ).finally(() => connection.close());
-  }
-
   const message = (nodes: NodeRecord[]) => ({ siteId: state.siteId, nodes, version: '', settingsHash: '' });
   const sync = (files: TlsFiles, nodes: NodeRecord[]) =>
     nodeRequest(`https://${apiAddress(target)}/v1/sync`, {
@@ -85,7 +60,7 @@ describe('a removed node', () => {
   it('is accepted until its removal, which closes its connection', async () => {
     const gateway = await asGateway('gateway-3', own);
     await expect.poll(gateway).toBe('accepted');
-    await expect.poll(() => asBroker('broker-3', own, Buffer.alloc(32))).toBe('accepted');
+    await expect.poll(() => linkAs(target, 'broker-3', own, Buffer.alloc(32))).toBe('accepted');
     expect((await sync(own, [])).nodes).toHaveLength(3);
     await eventually(() => site.node.cli('node remove node-3 --force'), 60_000, 500);
     // A node saves its endpoints last when the membership changes, after restarting its components. Up-to-date endpoints therefore show
@@ -93,15 +68,15 @@ describe('a removed node', () => {
     for (const { dataDir } of site.nodes.slice(0, 2))
       expect(loadEndpoints(dataDir).gateways.map(({ id }) => id)).not.toContain('gateway-3');
     await expect.poll(gateway).toMatch(/not accepted|not a peer/);
-    expect(await asBroker('broker-3', own, Buffer.alloc(32))).toContain('not a peer');
+    expect(await linkAs(target, 'broker-3', own, Buffer.alloc(32))).toContain('not a peer');
   });
 
   it("is refused with the site key and a self-made certificate in another node's name", async () => {
     const { files } = await nodeCertificate(third.dataDir, 'node-2', readSiteAuthority(siteDirOf(third.dataDir)));
     await expect.poll(await asGateway('gateway-2', files)).toContain('This key is not accepted for gateway-2');
     await expect.poll(await asGateway('gateway-2')).toContain('TLS handshake failed');
-    expect(await asBroker('broker-2', files, linkKey(siteKey))).toContain('not pinned for broker-2');
-    expect(await asBroker('leaf', files, linkKey(siteKey), true)).toContain('does not accept leaf nodes');
+    expect(await linkAs(target, 'broker-2', files, linkKey(siteKey))).toContain('not pinned for broker-2');
+    expect(await linkAs(target, 'leaf', files, linkKey(siteKey), true)).toContain('does not accept leaf nodes');
     await expect(sync(files, [])).rejects.toMatchObject({ code: 'AUTH_FAILED' });
   });
 

@@ -1,11 +1,21 @@
 import { callGateways } from '../../../core/gateway-client/index.ts';
 import type { Endpoints } from '../../../core/local-mesh/index.ts';
+import { systemClock as clock, delay } from '../../../core/time/index.ts';
 import { ADMIN } from '../../../gateway/admin/operations.ts';
 import { askNodes } from '../../../server/client.ts';
 import { nodeListSchema } from '../../../server/messages.ts';
 
+const WAIT_MS = 120_000;
+const POLL_MS = 500;
+
+interface KeyHolder {
+  name: string;
+  keyState?: string | undefined;
+  version?: string | undefined;
+}
+
 /** The key state of each node of a `serve` site, or else of each gateway. Undefined for one that does not respond. */
-export async function keyHolders(endpoints: Endpoints): Promise<{ name: string; keyState?: string | undefined }[]> {
+export async function keyHolders(endpoints: Endpoints): Promise<KeyHolder[]> {
   const { nodes, gateways } = endpoints;
   if (nodes !== undefined) {
     const list = await askNodes(endpoints, '/v1/nodes', { schema: nodeListSchema }).catch(() => undefined);
@@ -17,4 +27,17 @@ export async function keyHolders(endpoints: Endpoints): Promise<{ name: string; 
       return { name: at.id, keyState: answer?.keyState };
     }),
   );
+}
+
+/** Waits for the `online` holders to run with `keyState`. `pending` names all that do not, and `isLate` says whether one was online. */
+export async function awaitHolders(
+  endpoints: Endpoints,
+  online: readonly KeyHolder[],
+  keyState: string,
+): Promise<{ pending: string[]; isLate: boolean }> {
+  for (const deadlineMs = clock.monotonicMs() + WAIT_MS; ; await delay(clock, POLL_MS)) {
+    const pending = (await keyHolders(endpoints)).flatMap((each) => (each.keyState === keyState ? [] : each.name));
+    const isLate = online.some(({ name }) => pending.includes(name));
+    if (!isLate || clock.monotonicMs() >= deadlineMs) return { pending, isLate };
+  }
 }

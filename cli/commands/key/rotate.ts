@@ -5,13 +5,13 @@ import { callGateways } from '../../../core/gateway-client/index.ts';
 import { loadEndpoints, type MeshKeys, rotatedKeys, updateKeys, withoutGrace } from '../../../core/local-mesh/index.ts';
 import { BACKUPS } from '../../../core/operations/backups.ts';
 import { GATEWAY } from '../../../core/operations/gateway.ts';
-import { systemClock as clock, delay } from '../../../core/time/index.ts';
+import { systemClock as clock } from '../../../core/time/index.ts';
 import { summarizeKeys } from '../../../gateway/admin/key-status.ts';
 import { ADMIN } from '../../../gateway/admin/operations.ts';
 import { auditedOrDeferred } from '../../clients/audit-log.ts';
 import { isContext } from '../../clients/contexts.ts';
 import { printJson } from '../../clients/site.ts';
-import { keyHolders } from './holders.ts';
+import { awaitHolders, keyHolders } from './holders.ts';
 import { summaryLines } from './status.ts';
 
 interface Options {
@@ -19,8 +19,6 @@ interface Options {
   json: boolean;
 }
 
-const WAIT_MS = 120_000;
-const POLL_MS = 500;
 const HUB_NOTE =
   'Links between sites and their hub keep working, and still rely on the old key. After a theft, renew each: lattice hub invite NAME --replace';
 const BACKUP_NOTE = 'Backups to the remote are paused. To continue them: lattice backups --new-key';
@@ -52,14 +50,7 @@ async function changeKeys(
       ? callGateways(endpoints, op, { body: details as { graceMs: number } })
       : summarizeKeys(await updateKeys(dataDir, change), clock.wallMs()),
   );
-  const isLate = ({ name }: { name: string }): boolean => online.some((each) => each.name === name);
-  const behind = async () => (await keyHolders(endpoints)).filter(({ keyState }) => keyState !== summary.keyState);
-  let pending = await behind();
-  for (const deadlineMs = clock.monotonicMs() + WAIT_MS; pending.some(isLate) && clock.monotonicMs() < deadlineMs; ) {
-    await delay(clock, POLL_MS);
-    pending = await behind();
-  }
-  const names = pending.map(({ name }) => name);
+  const { pending: names, isLate } = await awaitHolders(endpoints, online, summary.keyState);
   if (json) printJson({ ...summary, pending: names });
   else {
     const waiting = names.length === 0 ? [] : [`Not applied yet on ${names.join(', ')}; each catches up when it runs.`];
@@ -68,5 +59,5 @@ async function changeKeys(
     const paused = backups?.remote ? [BACKUP_NOTE] : [];
     io().stdout.write(`${[...summaryLines(summary), ...waiting, ...hub, ...paused, next].join('\n')}\n`);
   }
-  return pending.some(isLate) ? EXIT.failed : EXIT.ok;
+  return isLate ? EXIT.failed : EXIT.ok;
 }

@@ -9,7 +9,17 @@ import type { Command } from '../../arguments/lattice-command.ts';
 import { assertContext, contextDir, currentContext, LOCAL } from '../../clients/contexts.ts';
 
 /** Commands whose --data is always a local folder. */
-const LOCAL_COMMANDS = ['up', 'serve', 'restore', 'config', 'service', 'chaos', 'site separate', 'key rotate-server'];
+const LOCAL_COMMANDS = [
+  'up',
+  'serve',
+  'restore',
+  'config',
+  'service',
+  'chaos',
+  'site separate',
+  'key rotate-server',
+  'key reset',
+];
 
 export function addLoginCommands(program: Command): void {
   program

@@ -31,6 +31,9 @@ interface PasswordOptions extends AccountOptions {
 
 type User = Pick<Account, 'username' | 'role' | 'scope'>;
 
+const OPERATOR_ADVICE =
+  "An operator can have kept the site's secrets, as in a backup. To replace them, run on a node: lattice key reset";
+
 export function userAdd(
   username: string,
   options: PasswordOptions & ScopeOptions & Partial<Pick<User, 'role'> & Grants> & { bridge?: boolean },
@@ -123,7 +126,8 @@ export function userRemove(
       await admin.write(username, { role: user.role, passwordHash: undefined, isRemoved: true });
       await updateSavedPasswords(resolve(options.data), username, { isRemoved: true });
     });
-    return { json: { username, isRemoved: true }, text: `Removed the user ${username}.` };
+    const advice = user.role === 'operator' ? `\n${OPERATOR_ADVICE}` : '';
+    return { json: { username, isRemoved: true }, text: `Removed the user ${username}.${advice}` };
   });
 }
 

@@ -1,5 +1,6 @@
 import type { FastifyInstance, FastifyRequest } from 'fastify';
 import { LatticeError } from '../../../core/errors/index.ts';
+import { assertKeyNotReplaced } from '../../../core/local-mesh/index.ts';
 import { NODES, type NodeAdmin } from '../../../core/operations/nodes.ts';
 import { actorOf, adminAccess, auditedRequest, confirmOperator, router } from '../../api/index.ts';
 import type { Feature, Site } from '../../wiring/index.ts';
@@ -22,9 +23,11 @@ function serve(app: FastifyInstance, { config, admin, deps }: Site): void {
     throw refusal;
   };
   route(NODES.list, () => nodeAdmin().list());
-  route(NODES.invite, async ({ body }, request) =>
-    nodeAdmin().invite(body.replace, await confirmedActor(request, body.password)),
-  );
+  route(NODES.invite, async ({ body }, request) => {
+    const invitation = await nodeAdmin().invite(body.replace, await confirmedActor(request, body.password));
+    if (config.admin?.meshDir !== undefined) assertKeyNotReplaced(config.admin.meshDir, config.siteKey);
+    return invitation;
+  });
   route(NODES.remove, async ({ body }, request) => {
     nodeAdmin().startRemoval(body.names, body.accepted, await confirmedActor(request, body.password));
     return { gateway: config.id };

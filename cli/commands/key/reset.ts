@@ -1,0 +1,156 @@
+import { resolve } from 'node:path';
+import { generatePassword, hashPassword, keyIdOf } from '../../../core/auth/index.ts';
+import { io } from '../../../core/command/io.ts';
+import { duration, oneLine, printResult } from '../../../core/command/output.ts';
+import { EXIT, LatticeError, messageOf } from '../../../core/errors/index.ts';
+import * as mesh from '../../../core/local-mesh/index.ts';
+import { systemClock as clock, delay } from '../../../core/time/index.ts';
+import { VERSION } from '../../../core/version.ts';
+import { adminAccount } from '../../../gateway/admin/accounts.ts';
+import { refuse } from '../../../server/refuse.ts';
+import { AccountAdmin } from '../../clients/account-admin.ts';
+import { auditedOrDeferred } from '../../clients/audit-log.ts';
+import { confirm, type EditOptions } from '../../clients/edits.ts';
+import { type Exposure, exposuresOf } from './exposure.ts';
+import { awaitHolders, keyHolders } from './holders.ts';
+
+/*
+ * The old site key and the old password of `operator` can each fetch the other's replacement, so neither can go first. One write of
+ * secrets.json replaces both, and nodes pass them on together. After a crash, either nothing has changed or the nodes finish by themselves.
+ */
+
+const NAMES_SHOWN_MAX = 20;
+const RETRY_MS = 500;
+const RETRIES_MAX = 40;
+
+/** Exit code 1 if a node that was online has not applied the new secrets in time. */
+export async function resetKeys({
+  data,
+  json,
+  yes,
+  dryRun,
+  grace: graceMs,
+}: EditOptions & { grace: number }): Promise<number> {
+  const dataDir = resolve(data);
+  const old = mesh.readSecrets(dataDir);
+  if (old === undefined) throw new LatticeError('USAGE', `${dataDir} has no site key. Run this command on a node.`);
+  // Logs in with the site key, because an intruder may have changed the password of `operator`.
+  const endpoints = { ...mesh.loadEndpoints(dataDir), ...adminAccount(old.siteKey) };
+  const before = await AccountAdmin.use(data, (admin) => exposuresOf(admin, endpoints, graceMs > 0));
+  const stops = whatStops(graceMs, before);
+  const preview = `This will stop working:\n${stops.map((line) => `- ${line}\n`).join('')}`;
+  if (dryRun)
+    return printResult(json, { stops, exposed: before }, `${preview}\nThis will stay exposed:\n${listed(before)}`);
+  const first = before.filter(({ kind }) => kind === 'nodes' || kind === 'operators');
+  io().stderr.write(`${preview}${first.length > 0 ? `\nCheck these first:\n${listed(first)}\n` : ''}\n`);
+  const online = (await keyHolders(endpoints)).filter(({ keyState }) => keyState !== undefined);
+  const other = online.find(({ version }) => version !== undefined && version !== VERSION);
+  if (other)
+    refuse(
+      `${other.name} runs ${other.version}, and might keep the old passwords. Finish the upgrade or stop it first.`,
+    );
+  await confirm("Replace the site's secrets?", yes);
+
+  const secrets = await auditedOrDeferred(data, { act: 'key.reset', details: { graceMs } }, async () => {
+    const users = await AccountAdmin.use(data, (admin) => newUsers(admin, dataDir));
+    return mesh.updateKeys(dataDir, (keys) => mesh.rotatedKeys(keys, clock.wallMs(), graceMs), users);
+  });
+  const { username, password, reader } = mesh.credentialsOf(secrets);
+  const renewed = { ...endpoints, ...adminAccount(secrets.siteKey) };
+  const { pending, isLate } = await awaitHolders(renewed, online, mesh.keyStateOf(secrets));
+  const exposed = await onceRestarted(() => finish(renewed, secrets, dataDir, graceMs > 0));
+  const link = new URL(endpoints.console);
+  link.searchParams.set('token', secrets.consoleToken);
+  const keyId = keyIdOf(secrets.siteKey);
+  printResult(
+    json,
+    { keyId, username, password, reader, console: link.href, pending, stops, exposed },
+    [
+      `Replaced the site's secrets. The site key is ${keyId}.`,
+      ...(pending.length > 0 ? [`Not applied yet on ${pending.join(', ')}; each catches up when it runs.`] : []),
+      `Password of operator: ${password}`,
+      ...(reader ? [`Password of reader: ${reader.password}`] : []),
+      `Login link: ${link.href}`,
+      'Make a new backup, because an older one brings the old secrets back.',
+      `\nStill exposed:\n${listed(exposed)}`,
+    ].join('\n'),
+  );
+  return isLate ? EXIT.failed : EXIT.ok;
+}
+
+function whatStops(graceMs: number, exposed: readonly Exposure[]): string[] {
+  return [
+    'The password of operator, in scripts and in logins saved by `lattice login`, and its recovery code.',
+    'The password of reader, as in a Grafana that uses this account.',
+    'The login link, and every console session.',
+    "Unused join tokens, install lines and invitations, and boards' links.",
+    graceMs > 0
+      ? `Device passwords and upload URLs, in ${duration(graceMs)}. Pis and library devices that connect before then renew theirs.`
+      : 'Every device password and upload URL, at once. Each device is offline until you give it a new one.',
+    ...(exposed.some(({ kind }) => kind === 'backup-server') ? ['Backups to a server, until you set it again.'] : []),
+    'Every connection, for some seconds.',
+  ];
+}
+
+/** New passwords, dated after every earlier one. */
+async function newUsers({ directory }: AccountAdmin, dataDir: string): Promise<mesh.BuiltInUsers> {
+  const saved = mesh.readSecrets(dataDir);
+  const renewed = async (username: 'operator' | 'reader') => {
+    const password = generatePassword();
+    const lastMs = Math.max(directory.updatedMs(username), saved?.[username]?.updatedMs ?? 0);
+    const updatedMs = Math.max(Math.round(clock.wallMs()), lastMs + 1);
+    return { username, password, passwordHash: await hashPassword(password), updatedMs };
+  };
+  const isRemoved = directory.records.get('reader')?.isRemoved;
+  return {
+    operator: await renewed('operator'),
+    reader: { ...(await renewed('reader')), ...(isRemoved && { isRemoved }) },
+  };
+}
+
+/**
+ * Puts the new passwords in force. An intruder could act until the last node had restarted, so it then checks that they still are, and
+ * lists the exposures again.
+ */
+async function finish(
+  endpoints: mesh.Endpoints,
+  secrets: mesh.MeshSecrets,
+  dataDir: string,
+  hasGrace: boolean,
+): Promise<Exposure[]> {
+  await AccountAdmin.use(dataDir, (admin) => admin.publishPasswords(secrets));
+  await mesh.saveEndpoints(dataDir, { ...mesh.loadEndpoints(dataDir), ...mesh.credentialsOf(secrets) });
+  return AccountAdmin.use(dataDir, async (admin) => {
+    const exposed = await exposuresOf(admin, endpoints, hasGrace);
+    const present = [...mesh.accountsOf(mesh.readSecrets(dataDir) ?? secrets), ...admin.directory.users.values()];
+    for (const { username, passwordHash } of mesh.accountsOf(secrets))
+      if (present.some((user) => user.username === username && user.passwordHash !== passwordHash))
+        throw new Error(`Someone else has changed the password of ${username}.`);
+    return exposed;
+  });
+}
+
+async function onceRestarted<T>(work: () => Promise<T>): Promise<T> {
+  for (let retries = 0; ; retries++) {
+    try {
+      return await work();
+    } catch (cause) {
+      if (retries < RETRIES_MAX) await delay(clock, RETRY_MS);
+      else
+        throw new LatticeError(
+          'UNREACHABLE',
+          `The new secrets are saved, but could not be confirmed: ${messageOf(cause)}`,
+          { cause, remedy: 'When the site runs, repeat this command.' },
+        );
+    }
+  }
+}
+
+function listed(exposures: readonly Exposure[]): string {
+  const lines = exposures.map(({ names, risk, remedy }) => {
+    const more = names.length > NAMES_SHOWN_MAX ? `, and ${names.length - NAMES_SHOWN_MAX} more (see --json)` : '';
+    const shown = names.slice(0, NAMES_SHOWN_MAX).map((name) => oneLine(name));
+    return `- ${risk}${shown.length > 0 ? `\n  ${shown.join(', ')}${more}` : ''}\n  ${remedy}`;
+  });
+  return lines.join('\n');
+}
