@@ -26,6 +26,8 @@ export class RequestAudit {
   readonly #stopped = new AbortController();
   /** Whether the file has entries. Requests then do not wait for a commit. */
   #isDeferring = false;
+  /** A write that has not begun, which later callers share. */
+  #nextSave: Promise<void> | undefined;
 
   constructor(parts: AuditParts, path: string, log: Logger) {
     this.#parts = parts;
@@ -100,9 +102,11 @@ export class RequestAudit {
   #save(): Promise<void> {
     // After a restart, the file belongs to the next gateway.
     if (this.#stopped.signal.aborted) return Promise.resolve();
-    return this.#saving(async () => {
+    this.#nextSave ??= this.#saving(async () => {
+      this.#nextSave = undefined;
       this.#isDeferring = this.#pending.size > 0;
       await this.#file.save([...this.#pending]);
     }).catch((error: unknown) => this.#log.warn({ reason: messageOf(error) }, 'failed to save deferred audit entries'));
+    return this.#nextSave;
   }
 }

@@ -56,8 +56,9 @@ async function changeKeys(
     const waiting = names.length === 0 ? [] : [`Not applied yet on ${names.join(', ')}; each catches up when it runs.`];
     const next = '`lattice key status` lists the devices that are still on old credentials.';
     const hub = status?.sites || status?.uplink ? [HUB_NOTE] : [];
+    const ended = op === ADMIN.rotateKey ? ['Any open tokens, invitations and board links no longer work.'] : [];
     const paused = backups?.remote ? [BACKUP_NOTE] : [];
-    io().stdout.write(`${[...summaryLines(summary), ...waiting, ...hub, ...paused, next].join('\n')}\n`);
+    io().stdout.write(`${[...summaryLines(summary), ...waiting, ...hub, ...paused, ...ended, next].join('\n')}\n`);
   }
   return isLate ? EXIT.failed : EXIT.ok;
 }

@@ -85,8 +85,8 @@ Readings that only a removed broker may have had are a gap: see \`lattice gap li
   return EXIT.ok;
 }
 
-export function requestRemoval(data: string, names: string[], force: boolean, details: Record<string, string> = {}) {
-  return auditedOrDeferred(data, { act: 'node.remove', details: { names, force, ...details } }, () =>
+function requestRemoval(data: string, names: string[], force: boolean) {
+  return auditedOrDeferred(data, { act: 'node.remove', details: { names, force } }, () =>
     askNodes(gatewayNodes(data, names), '/v1/nodes/remove', { body: { names, force }, schema: removeResponseSchema }),
   );
 }

@@ -13,7 +13,7 @@ import { checkRemoval } from '../../../server/removal.ts';
 import { activeNodes, apiAddress, type NodeRecord, nodeName } from '../../../server/roster.ts';
 import type { SiteNode } from '../../../server/site-node.ts';
 
-/** The gateway's way to join tokens and `lattice node remove`. It forces only the risks that the user accepted. */
+/** Join tokens and `lattice node remove`, for the gateway's API. It forces only the risks that the user accepted. */
 export class ConsoleNodes implements NodeAdmin {
   removal: Removal | undefined;
   readonly #node: SiteNode;
@@ -88,7 +88,9 @@ export class ConsoleNodes implements NodeAdmin {
       risks = [...((await warnOfOnlyCopies(dataDir, names)) ? [damage] : []), ...(await this.#risksOf(names))];
     }
     if (!isAccepted()) return { names, state: 'unconfirmed', risks };
-    await (await import('../node/nodes.ts')).requestRemoval(dataDir, names, risks.length > 0, actor);
+    const [{ auditedOrDeferred }, force] = [await import('../../clients/audit-log.ts'), risks.length > 0];
+    const act = { act: 'node.remove', details: { names, force, ...actor } };
+    await auditedOrDeferred(dataDir, act, () => this.#admission.remove(names, force));
     void this.#flushAudit();
     return { names, state: 'removed' };
   }

@@ -6,6 +6,7 @@ import { gatewayRequest } from '../../../core/gateway-client/index.ts';
 import { GATEWAY_OPERATIONS } from '../../docs/reference/gateway-routes.ts';
 import { APIS, UPLOAD_ROUTES } from '../../docs/reference/routes.ts';
 import { addOperator, atNode, auditEntries, direct, type User } from '../../gateway/features/tokens/support.ts';
+import { eventually } from '../../support/eventually.ts';
 import { TestSite } from '../../support/in-process/index.ts';
 import { UNAUDITED } from '../../support/unaudited-routes.ts';
 
@@ -26,7 +27,7 @@ beforeAll(async () => {
   );
   ada = await addOperator(site.node, 'ada');
 });
-afterAll(() => site.destroy());
+afterAll(() => site?.destroy());
 
 const urlOf = (name: string): string => name.replace(/:\w+/g, '1');
 const actsOfAda = async (after = 0): Promise<string[]> =>
@@ -100,4 +101,11 @@ it('names the direct caller of each operation that the handler does not audit it
   for (const { name } of audited) await direct(site.node, ada, urlOf(name), { invalid: true });
   const acts = (await actsOfAda(before)).filter((act) => !act.endsWith('.failed'));
   expect(acts).toEqual(audited.map(({ audit }) => audit));
+});
+
+it('keeps the entry of a direct key rotation, which restarts the gateway', async () => {
+  expect((await direct(site.node, ada, 'POST /v1/admin/key/rotate', { graceMs: 7 })).status).toBe(200);
+  const entry = expect.objectContaining({ act: 'key.rotate', details: { by: 'ada', graceMs: 7 } });
+  const root = expect.objectContaining({ act: 'ledger.root.confirm' });
+  await eventually(async () => expect(await auditEntries(site.node)).toEqual(expect.arrayContaining([entry, root])));
 });

@@ -2,6 +2,7 @@ import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { eventually } from '../../../support/eventually.ts';
 import { startSite, TestNode } from '../../../support/in-process/index.ts';
+import { firstOf } from '../../../support/tier.ts';
 import { addOperator, admits, atNode, direct, installs, issueAll, opens } from './support.ts';
 
 const ALL = ['join', 'install', 'invitation', 'link', 'hub'];
@@ -29,7 +30,7 @@ it('voids every token at a rotation of the site key, even with a grace period, a
   const { node } = site;
   const issued = await issueAll(node, node.endpoints, 'a');
   expect(await opens(node, issued.secret)).toBe(true);
-  await node.cli('key rotate --grace 7d');
+  expect(await node.cli('key rotate --grace 7d')).toContain('board links no longer work');
   expect(await eventually(issued.working)).toEqual([]);
   const [fresh, ofAda] = [
     await issueAll(node, node.endpoints, 'b'),
@@ -45,6 +46,7 @@ it('voids every token at a rotation of the site key, even with a grace period, a
   await restored.up();
   const links = () => Promise.all([issued, fresh, ofAda].map(({ secret }) => opens(restored, secret)));
   expect(await eventually(links)).toEqual([false, true, false]);
+  expect((await restored.json('token list')).tokens).toMatchObject([{ kind: 'link', subject: 'b: Hall' }]);
 });
 
 it('does not revive an install line when a lock-out is lifted', async () => {
@@ -59,18 +61,23 @@ it('does not revive an install line when a lock-out is lifted', async () => {
   expect(await installs(node, await lineFor())).toBe(true);
 });
 
-it('refuses a join at a node that was offline when the issuer was removed', async () => {
-  const { node, nodes } = await startSite({ nodes: 3 });
-  const issuing = nodes[2]!;
-  const { token } = await atNode(issuing, await addOperator(node, 'ada', issuing), '/v1/tokens', { ttlMs: 3_600_000 });
-  expect(await admits(issuing, token)).toBe(true);
-  await issuing.interrupt();
-  await node.cli('user remove ada --yes');
-  const joining = await TestNode.prepare();
-  onTestFinished(() => joining.destroy());
-  const started = issuing.up();
-  // Joins as soon as the node's API listens, which is before its broker has started.
-  await eventually(() => admits(issuing, token));
-  await expect(joining.launch('--join', token)).rejects.toThrow('void');
-  await started;
-});
+it.each(firstOf(['user remove ada --yes', 'key rotate']))(
+  'refuses a join at a node that was offline during %s',
+  async (command) => {
+    const { node, nodes } = await startSite({ nodes: 3 });
+    const issuing = nodes[2]!;
+    const { token } = await atNode(issuing, await addOperator(node, 'ada', issuing), '/v1/tokens', {
+      ttlMs: 3_600_000,
+    });
+    expect(await admits(issuing, token)).toBe(true);
+    await issuing.interrupt();
+    await node.cli(command);
+    const joining = await TestNode.prepare();
+    onTestFinished(() => joining.destroy());
+    const started = issuing.up();
+    // Joins as soon as the node's API listens, which is before its broker has started.
+    await eventually(() => admits(issuing, token));
+    await expect(joining.launch('--join', token)).rejects.toThrow('void');
+    await started;
+  },
+);

@@ -25,7 +25,7 @@ export function LinksDialog({ board, onDone, onClose }: { board: Board; onDone: 
   return (
     <Dialog title={`Links to ${board.name}`} onClose={onClose}>
       <Form action={action} onSubmit={create}>
-        <p>Anyone with a link sees this board, without a login, until you revoke the link.</p>
+        <p>Anyone with a link sees this board, without a login, until you revoke the link or replace the site key.</p>
         {board.links.map(({ hash, name, by, createdAtMs }) => (
           <p key={hash} class="board-link">
             <span>
