@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
-import { brokerUrlsOf, saveEndpoints, tlsOf } from '../core/local-mesh/index.ts';
+import { brokerUrlsOf, loadEndpoints, saveEndpoints, tlsOf } from '../core/local-mesh/index.ts';
 import { systemClock } from '../core/time/index.ts';
 import { siteLayout } from './plan.ts';
 import type { SiteNode } from './site-node.ts';
@@ -25,7 +25,10 @@ export function builtInUsersTask(node: SiteNode): () => Promise<void> {
     const site = { site: layout.site, siteKey: setup.secrets.siteKey };
     const access = { ...site, accounts: [], brokers: brokerUrlsOf(layout), tls: tlsOf(layout, setup.dataDir) };
     await withBrokers(access, (clients) => publishBuiltInUsers(clients, site, { operator, reader }));
-    await saveEndpoints(setup.dataDir, node.endpoints());
+    const [saved, endpoints] = [loadEndpoints(setup.dataDir), node.endpoints()];
+    // Writes only a change, since the disk may be full.
+    if (saved.password !== endpoints.password || saved.reader?.password !== endpoints.reader?.password)
+      await saveEndpoints(setup.dataDir, endpoints);
     seen.isDone = true;
   };
 }

@@ -1,9 +1,10 @@
 import { join } from 'node:path';
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { gatewayRequest } from '../../core/gateway-client/index.ts';
 import { loadEndpoints, readSecrets } from '../../core/local-mesh/index.ts';
 import { eventually } from '../support/eventually.ts';
 import { type TestNode, TestSite } from '../support/in-process/index.ts';
+import { Laptop } from '../support/laptop.ts';
 import { interruptedAt } from '../support/power-failure.ts';
 
 let site: TestSite;
@@ -42,6 +43,25 @@ it.each([
   await expect(changing).rejects.toThrow('power failure');
   if (step.restarts) await restart(first);
   expect((await agreedPassword()) !== old).toBe(step.isChanged);
+});
+
+it('saves the password first for the console and for a login context too', async () => {
+  const [old, file] = [await agreedPassword(), join(first.dataDir, 'secrets.json')];
+  const account = loadEndpoints(first.dataDir);
+  const url = account.gateways[0]?.http;
+  const reset = () => gatewayRequest(`${url}/users/operator/password`, { account, method: 'POST', body: {} });
+  expect((await interruptedAt('before', file, reset)).ok).toBe(false);
+  expect(await agreedPassword()).toBe(old);
+
+  const laptop = new Laptop({ inProcess: true });
+  onTestFinished(() => laptop.destroy());
+  await laptop.output(`login ${url} --name site --password ${old}`);
+  const saved = join(laptop.folder, 'config/lattice/contexts/site/mesh.json');
+  const { stderr } = await interruptedAt('before', saved, () =>
+    laptop.run('user passwd operator --password from-a-laptop'),
+  );
+  expect(stderr).toContain('power failure');
+  expect(await agreedPassword()).toBe('from-a-laptop');
 });
 
 it('gives a new password to a node that was offline', async () => {
