@@ -281,3 +281,13 @@ it('names an offline node, which takes the new key and passwords together, and k
   expect(await second.cli('user list')).not.toMatch(/^reader/m);
   expect(await second.cli('user acl operator')).toContain('tele/safe/#');
 }, 240_000);
+
+it('works without a quorum, and defers its audit entry', async () => {
+  const old = secretsOf(first);
+  await hurried(first.interrupt());
+  const { code, stdout, stderr } = await hurried(lattice('key', 'reset', '--yes', '--data', second.dataDir));
+  expect({ code, stderr }).toEqual({ code: 0, stderr: expect.stringContaining('(key.reset) is deferred') });
+  expect(stdout).toMatch(/Not applied yet on node-1.*Still exposed.*offline node[^\n]*\n +node-1/s);
+  expect(Object.values(await listeners[1].password(old.operator))).not.toContain(true);
+  expect(Object.values(await listeners[1].password(secretsOf(second).operator))).not.toContain(false);
+}, 240_000);
