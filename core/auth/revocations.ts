@@ -56,7 +56,9 @@ export function mergeRecords(kept: AccountRecord, incoming: AccountRecord): Acco
   const issuedSince = Math.max(loser.issuedSince ?? 0, isOutlived ? (loser.issue as number) + 1 : 0);
   if (issuedSince > (merged.issuedSince ?? 0))
     Object.assign(merged, { issuedSince, issue: Math.max(issuedSince, merged.issue ?? 0) });
-  return !isTie && isSame(merged, later) ? later : asStored({ ...merged, updatedMs: later.updatedMs + 1 });
+  // Release 0.6.0 reports a failure unless its record is kept as written, so missing ids alone do not replace that.
+  const stands = !isTie && isSame({ ...merged, revocations: later.revocations && merged.revocations }, later);
+  return stands ? later : asStored({ ...merged, updatedMs: later.updatedMs + 1 });
 }
 
 /** Whether a write took effect, although a broker has merged it with another record into `kept`. */
