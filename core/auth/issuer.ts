@@ -5,7 +5,7 @@ import { LOGIN_LINK_USER } from './delegation.ts';
 import { keyIdOf, type SiteKeyRing } from './site-keys.ts';
 
 /*
- * Join tokens, install lines, invitations and links share one rule: an unused one is void once its issuer's account has changed or the site
+ * Join tokens, install lines, invitations and links share one rule: an unused one is void once its issuer's login has changed or the site
  * key has been replaced. Each stores both as it found them, and is compared on use, so voiding needs no write, quorum or clock.
  */
 
@@ -14,6 +14,8 @@ export const issuerSchema = z.object({
   by: z.string().optional(),
   /** When the issuer's account had last changed. */
   byMs: z.number().optional(),
+  /** A digest of the issuer's login. Without it, any change of the account voids the token. */
+  loginId: z.string().optional(),
   keyId: z.string().optional(),
 });
 export type Issuer = z.output<typeof issuerSchema>;
@@ -27,12 +29,29 @@ export interface Authority {
 /** The login link has no account, and stands for the user `operator`. */
 const accountOf = (user: string): string => (user === LOGIN_LINK_USER ? 'operator' : user);
 
-export function issuerOf(by: string, { keys, directory }: Authority): { by: string; byMs: number; keyId: string } {
-  return { by, byMs: directory.updatedMs(accountOf(by)), keyId: keyIdOf(keys.siteKey) };
+/** Changes for good with a new password, a lower role or a removal, but not when a single sign-on or a merge rewrites the record. */
+function loginIdOf(account: string, { users, records }: AccountDirectory): string {
+  const { revocations = [], removedMs } = records.get(account) ?? {};
+  const demotions = revocations.filter((id) => id.includes(' access '));
+  return tokenIdOf(JSON.stringify([users.get(account)?.passwordHash, demotions, removedMs]));
+}
+
+export function issuerOf(by: string, { keys, directory }: Authority): Issuer & { by: string; byMs: number } {
+  const account = accountOf(by);
+  return {
+    by,
+    byMs: directory.updatedMs(account),
+    loginId: loginIdOf(account, directory),
+    keyId: keyIdOf(keys.siteKey),
+  };
 }
 
 /** `issuedMs` stands in for missing fields: any later rotation, or removal of an operator, then voids the token. */
-export function isVoid({ by, byMs = 0, keyId }: Issuer, issuedMs: number, { keys, directory }: Authority): boolean {
+export function isVoid(
+  { by, byMs = 0, loginId, keyId }: Issuer,
+  issuedMs: number,
+  { keys, directory }: Authority,
+): boolean {
   const isRotated = keyId
     ? keyId !== keyIdOf(keys.siteKey)
     : keys.previousSiteKeys?.some(({ replacedMs }) => replacedMs >= issuedMs);
@@ -42,7 +61,8 @@ export function isVoid({ by, byMs = 0, keyId }: Issuer, issuedMs: number, { keys
       ({ role, removedMs = 0 }) => role === 'operator' && removedMs > issuedMs,
     );
   const isOperator = by === LOGIN_LINK_USER || directory.users.get(by)?.role === 'operator';
-  return !isOperator || directory.updatedMs(accountOf(by)) > byMs;
+  const account = accountOf(by);
+  return !isOperator || (directory.updatedMs(account) > byMs && loginIdOf(account, directory) !== loginId);
 }
 
 /** The public name of a token, from the hash under which it is stored. */

@@ -40,6 +40,7 @@ export const boardSchema = z.object({
         .number()
         .optional()
         .describe("Until the link is first opened: when its issuer's account had last changed."),
+      loginId: z.string().optional().describe("Until then, too: a digest of its issuer's login."),
       keyId: z.string().optional().describe('The site key that the link ends with.'),
     }),
   ),

@@ -149,7 +149,7 @@ export class Boards {
   /** Notes a link's first use. From then on it outlasts its issuer, so that a departure does not blank a wall tablet. */
   async open(id: string, hash: string, authority: Authority): Promise<void> {
     await this.#changeLinks(id, (link) =>
-      link.hash === hash && works(link, authority) ? { ...link, byMs: undefined } : link,
+      link.hash === hash && works(link, authority) ? { ...link, byMs: undefined, loginId: undefined } : link,
     );
   }
 

@@ -1,6 +1,13 @@
 import { createHash } from 'node:crypto';
 import { z } from 'zod';
-import { type Authority, generatePassword, issuerOf, isVoid, tokenIdOf } from '../../../core/auth/index.ts';
+import {
+  type Authority,
+  generatePassword,
+  issuerOf,
+  issuerSchema,
+  isVoid,
+  tokenIdOf,
+} from '../../../core/auth/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import type { Revocable } from '../../../core/operations/tokens.ts';
 import { type ListedUser, USERS } from '../../../core/operations/users.ts';
@@ -11,13 +18,11 @@ import { type Collection, type Declaration, movedScope, scopeRefs } from '../../
 const VALID_MS = 7 * DAY_MS;
 const INVITATIONS_MAX = 200;
 
-const schema = z.object({
+const schema = issuerSchema.extend({
   user: USERS.list.response.element.extend({ invitedUntilMs: z.number() }),
   hash: z.string(),
   by: z.string(),
-  /** When the sender's account last changed. Any later change voids the invitation for good. */
   byMs: z.number(),
-  keyId: z.string().optional(),
   /** When an account of this name last changed. Any later change voids the invitation, so it cannot undo a removal. */
   accountMs: z.number(),
 });

@@ -1,19 +1,48 @@
 import { expect, it } from 'vitest';
-import { AccountDirectory, changedRecord, issuerOf, isVoid, LOGIN_LINK_USER } from '../../../core/auth/index.ts';
+import {
+  type AccountChange,
+  AccountDirectory,
+  changedRecord,
+  issuerOf,
+  isVoid,
+  LOGIN_LINK_USER,
+} from '../../../core/auth/index.ts';
 
 function open() {
   const directory = new AccountDirectory([]);
   let updatedMs = 100;
-  const write = (name: string, role: 'operator' | 'reader', isRemoved = false) =>
-    directory.setRecord(
-      name,
-      changedRecord(name, undefined, { role, isRemoved, passwordHash: 'x', updatedMs: ++updatedMs }),
-    );
-  for (const name of ['operator', 'ada', 'bob']) write(name, 'operator');
-  return { site: { keys: { siteKey: 'first' }, directory }, write };
+  const edit = (name: string, change: Partial<AccountChange>) => {
+    const all = { role: 'operator', isRemoved: false, ...change, updatedMs: ++updatedMs } as const;
+    directory.setRecord(name, changedRecord(name, directory.basisOf(name), all));
+  };
+  const write = (name: string, role: 'operator' | 'reader', isRemoved = false) => edit(name, { role, isRemoved });
+  for (const name of ['operator', 'ada', 'bob']) edit(name, { passwordHash: 'x' });
+  return { site: { keys: { siteKey: 'first' }, directory }, write, edit };
 }
 
-it("voids a token for good at any change of its issuer's account, but not of another", () => {
+it("keeps a token when its issuer's account is rewritten with the same login, as at a single sign-on", () => {
+  const { site, edit } = open();
+  const issuer = issuerOf('ada', site);
+  edit('ada', { sso: { groups: ['admins', 'choir'] } });
+  expect(isVoid(issuer, 0, site)).toBe(false);
+});
+
+it('voids a token when its issuer is removed and added again with the same password hash', () => {
+  const { site, write } = open();
+  const issuer = issuerOf('ada', site);
+  write('ada', 'operator', true);
+  write('ada', 'operator');
+  expect(isVoid(issuer, 0, site)).toBe(true);
+});
+
+it('voids a token at a password change by release 0.6.0, which notes no revocation', () => {
+  const { site } = open();
+  const issuer = issuerOf('ada', site);
+  site.directory.setRecord('ada', { ...site.directory.records.get('ada')!, passwordHash: 'y', updatedMs: 200 });
+  expect(isVoid(issuer, 0, site)).toBe(true);
+});
+
+it("voids a token for good at a change of its issuer's role, but not of another account", () => {
   const { site, write } = open();
   const issuer = issuerOf('ada', site);
   write('bob', 'operator', true);
@@ -24,10 +53,10 @@ it("voids a token for good at any change of its issuer's account, but not of ano
 });
 
 it("voids the login link's tokens at a new password of operator", () => {
-  const { site, write } = open();
+  const { site, edit } = open();
   const issuer = issuerOf(LOGIN_LINK_USER, site);
   expect(isVoid(issuer, 0, site)).toBe(false);
-  write('operator', 'operator');
+  edit('operator', { passwordHash: 'y' });
   expect(isVoid(issuer, 0, site)).toBe(true);
 });
 
