@@ -11,7 +11,7 @@ import {
 } from '../cluster/audit-log/index.ts';
 import type { Consensus } from '../cluster/bootstrap/index.ts';
 
-/** A caller's own entry stands for its requests for this long. */
+/** A caller's own entry can stand for a request for this long. */
 const ENTRY_AGE_MS_MAX = 600_000;
 
 export interface AuditParts {

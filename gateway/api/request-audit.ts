@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util';
 import type { FastifyRequest } from 'fastify';
 import type { Logger } from 'pino';
 import { z } from 'zod';
@@ -10,6 +11,7 @@ import { type AuditParts, actorOf, auditLogOf, callersEntry, failureOf } from '.
 
 const WAIT_MS = 2_000;
 const RETRY_MS = 1_000;
+/** For each event, so that a script's many requests cannot block the node removal that restores the quorum. */
 const PENDING_MAX = 1_000;
 
 /**
@@ -28,6 +30,9 @@ export class RequestAudit {
   #isDeferring = false;
   /** A write that has not begun, which later callers share. */
   #nextSave: Promise<void> | undefined;
+  /** The sequence number of the last caller's entry that stood for a request. */
+  #acceptedSequence = 0;
+  #isFailing = false;
 
   constructor(parts: AuditParts, path: string, log: Logger) {
     this.#parts = parts;
@@ -50,9 +55,9 @@ export class RequestAudit {
   /** Records the event of the request's operation, unless the caller has. Resolves with a function that records a failure. */
   async begin(request: FastifyRequest, details: Act['details']): Promise<(error: unknown) => Promise<unknown>> {
     const { audit: act, staff } = request.routeOptions.config.operation ?? {};
-    const isEntered = async () => !this.#isDeferring && (await callersEntry(this.#parts, request))?.act === act;
-    if (act === undefined || !auditLogOf(this.#parts) || (await isEntered())) return async () => {};
-    if (this.#pending.size >= PENDING_MAX) {
+    if (act === undefined || !auditLogOf(this.#parts) || (await this.#isEntered(request, details)))
+      return async () => {};
+    if ([...this.#pending].filter((each) => each.act === act).length >= PENDING_MAX) {
       // What staff may do, such as stopping a pump, can be urgent.
       if (!staff) throw new LatticeError('COORDINATION_UNAVAILABLE', 'Too many audit entries wait for a quorum.');
       this.#log.warn({ act, ...actorOf(request) }, 'dropped an audit entry, since too many wait for a quorum');
@@ -86,17 +91,35 @@ export class RequestAudit {
     return undefined;
   }
 
+  /** A caller's entry stands for one request. Callers word their own entries, so that of an admin operation must also have its details. */
+  async #isEntered(request: FastifyRequest, details: Act['details']): Promise<boolean> {
+    const { audit, access } = request.routeOptions.config.operation ?? {};
+    const entry = this.#isDeferring ? undefined : await callersEntry(this.#parts, request);
+    if (!entry || entry.act !== audit || entry.sequence <= this.#acceptedSequence) return false;
+    if (access === 'admin' && !isDeepStrictEqual(entry.details, { ...entry.details, ...details })) return false;
+    this.#acceptedSequence = entry.sequence;
+    return true;
+  }
+
   #append(act: Act, onCommit?: (sequence: number) => unknown): Promise<void> {
     const log = auditLogOf(this.#parts);
     const attempt = async (): Promise<void> => {
-      const outcome = log && (await auditedTransaction(log, act));
+      const outcome = log && (await auditedTransaction(log, act).catch((error: unknown) => this.#report(error)));
       if (!outcome?.succeeded) return;
+      this.#isFailing = false;
       this.#pending.delete(act);
       onCommit?.(outcome.entry.sequence);
       if (this.#isDeferring) await this.#save();
     };
     this.#pending.add(act);
     return this.#appending(() => untilDone(this.#parts.clock, RETRY_MS, attempt, this.#stopped.signal));
+  }
+
+  /** Logs the first failure since the last commit, and rethrows. */
+  #report(error: unknown): never {
+    if (!this.#isFailing) this.#log.warn({ reason: messageOf(error) }, 'audit entries are deferred');
+    this.#isFailing = true;
+    throw error;
   }
 
   #save(): Promise<void> {

@@ -8,11 +8,16 @@ import { createSigningKey } from '../../../core/auth/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { VirtualClock } from '../../../core/time/index.ts';
 import { RequestAudit } from '../../../gateway/api/index.ts';
-import { auditLogLines, beginAuditLog } from '../../../gateway/cluster/audit-log/index.ts';
+import {
+  addAuditAuthor,
+  auditedTransaction,
+  auditLogLines,
+  beginAuditLog,
+} from '../../../gateway/cluster/audit-log/index.ts';
 import { MemoryCoordinator, MemoryStore } from '../../support/memory-coordinator.ts';
 
-const requestOf = (operation: object) =>
-  ({ headers: {}, identity: { username: 'ada' }, routeOptions: { config: { operation } } }) as FastifyRequest;
+const requestOf = (operation: object, headers = {}) =>
+  ({ headers, identity: { username: 'ada' }, routeOptions: { config: { operation } } }) as FastifyRequest;
 const OFFLINE = { get: () => Promise.reject(new LatticeError('COORDINATION_UNAVAILABLE', 'No quorum.')) };
 
 async function open() {
@@ -21,9 +26,14 @@ async function open() {
   const [clock, author] = [new VirtualClock(), { name: 'gateway-1', key: createSigningKey() }];
   const group = new MemoryCoordinator(new MemoryStore(clock));
   await beginAuditLog({ group, clock, author });
+  const logged: string[] = [];
   const start = async (coordinator: object) => {
     const parts = { agreement: { coordinator } as never, clock, author };
-    const audit = new RequestAudit(parts, join(folder, 'audit-pending.json'), pino({ enabled: false }));
+    const audit = new RequestAudit(
+      parts,
+      join(folder, 'audit-pending.json'),
+      pino({}, { write: (line) => logged.push(line) }),
+    );
     onTestFinished(() => audit.stop());
     await audit.start();
     return audit;
@@ -40,7 +50,14 @@ async function open() {
     expect(await recorded).toBeUndefined();
     return audit;
   };
-  return { group, start, entries, deferring };
+  /** Writes an entry as the user's command does, and returns the header that names it. */
+  const enter = async (act: string, details: Record<string, string>) => {
+    const ada = { name: 'ada', key: createSigningKey() };
+    await addAuditAuthor({ group, clock, author }, ada.name, ada.key.publicKey);
+    const own = await auditedTransaction({ group, clock, author: ada }, { act, details });
+    return { 'lattice-entry': String(own.succeeded && own.entry.sequence) };
+  };
+  return { group, start, entries, deferring, enter, logged };
 }
 
 it('appends deferred entries after a restart, in order, with the time of the request, and only once', async () => {
@@ -61,9 +78,33 @@ it('appends deferred entries after a restart, in order, with the time of the req
   ]);
 });
 
-it('refuses requests while too many entries wait, except those that staff may make', async () => {
+it('logs why an entry is deferred', async () => {
+  const { deferring, logged } = await open();
+  await deferring();
+  expect(logged).toEqual([expect.stringContaining('No quorum.')]);
+});
+
+it('refuses an event while too many of its entries wait, unless staff may cause it', async () => {
   const audit = await (await open()).deferring();
-  await Promise.all(Array.from({ length: 999 }, () => audit.record({ act: 'device.password', details: {} })));
-  await expect(audit.begin(requestOf({ audit: 'key.rotate' }), {})).rejects.toThrow('Too many');
+  for (const act of ['device.password', 'device.switch'])
+    await Promise.all(Array.from({ length: 1_000 }, () => audit.record({ act, details: {} })));
+  await expect(audit.begin(requestOf({ audit: 'device.password' }), {})).rejects.toThrow('Too many');
   await audit.begin(requestOf({ audit: 'device.switch', staff: true }), {});
+  // This one restores the quorum.
+  await audit.begin(requestOf({ audit: 'node.remove' }), {});
+});
+
+it("accepts a caller's own entry for one request only", async () => {
+  const { group, start, entries, enter } = await open();
+  const [audit, request] = [await start(group), requestOf({ audit: 'job.run' }, await enter('job.run', {}))];
+  for (const name of ['first', 'second']) await audit.begin(request, { name });
+  expect((await entries()).slice(2)).toMatchObject([{ details: { name: 'second', by: 'ada' } }]);
+});
+
+it("accepts a caller's own entry for an admin operation only if it has the request's details", async () => {
+  const { group, start, entries, enter } = await open();
+  const [audit, header] = [await start(group), await enter('device.password', { device: 'lamp' })];
+  const request = requestOf({ audit: 'device.password', access: 'admin' }, header);
+  for (const device of ['pump', 'lamp']) await audit.begin(request, { device });
+  expect((await entries()).slice(2)).toMatchObject([{ details: { device: 'pump', by: 'ada' } }]);
 });
