@@ -32,8 +32,14 @@ import type { SiteNode } from './site-node.ts';
 const CONNECTIONS_MAX = 256;
 const REQUEST_TIMEOUT_MS = 10_000;
 
+/** Runs an action with an entry in the site's audit log, written through any gateway. */
+export type Audited = <T>(act: Act, action: () => Promise<T>) => Promise<T>;
+
 /** Starts a node's HTTPS API. A joining node authenticates with its token, a peer with its certificate, a user with a password. */
-export async function startNodeApi(node: SiteNode): Promise<{ admission: Admission; stop(): Promise<void> }> {
+export async function startNodeApi(
+  node: SiteNode,
+  audited: Audited,
+): Promise<{ admission: Admission; stop(): Promise<void> }> {
   const { setup, tls, log } = node;
   const layout = siteLayout(setup);
   const authenticator = new Authenticator({
@@ -105,7 +111,7 @@ export async function startNodeApi(node: SiteNode): Promise<{ admission: Admissi
     });
     users.get('/v1/nodes', async () => ({ nodes: await node.list(), floatingAddress: setup.state.floating?.address }));
     const change = <Body extends Act['details']>(
-      operation: Operation,
+      operation: Operation & { audit: string },
       schema: z.ZodType<Body>,
       action: (body: Body, user: string) => Promise<unknown>,
     ) =>
@@ -116,8 +122,12 @@ export async function startNodeApi(node: SiteNode): Promise<{ admission: Admissi
         const body = schema.parse(request.body);
         // Waits for a gateway that is restarting.
         await node.apply();
-        const audit = node.parts.requestAudit ?? refuse(`${nodeName(node.own)} runs no gateway. Ask another node.`);
-        return audit.around(request, body, () => action(body, request.identity?.username ?? ''));
+        const by = request.identity?.username ?? '';
+        const run = () => action(body, by);
+        return (
+          node.parts.requestAudit?.around(request, body, run) ??
+          audited({ act: operation.audit, details: { ...body, by } }, run)
+        );
       });
     change(NODE_API.createToken, tokenRequestSchema, ({ ttlMs }, user) => admission.createToken(ttlMs, user));
     change(NODE_API.remove, removeRequestSchema, async ({ names, force }) => {

@@ -6,6 +6,7 @@ import type { Invitation, NodeAdmin, NodeList, Removal } from '../../../core/ope
 import type { OpenToken, Revocable } from '../../../core/operations/tokens.ts';
 import { HOUR_MS } from '../../../core/time/index.ts';
 import type { Admission } from '../../../server/admission.ts';
+import type { Audited } from '../../../server/api.ts';
 import { nodeRequest } from '../../../server/client.ts';
 import { openTokensSchema } from '../../../server/messages.ts';
 import { refuse } from '../../../server/refuse.ts';
@@ -18,9 +19,11 @@ export class ConsoleNodes implements NodeAdmin {
   removal: Removal | undefined;
   readonly #node: SiteNode;
   readonly #admission: Admission;
+  readonly #audited: Audited;
   #isFlushing = false;
 
-  constructor(node: SiteNode, admission: Admission) {
+  constructor(node: SiteNode, admission: Admission, audited: Audited) {
+    this.#audited = audited;
     this.#admission = admission;
     this.#node = node;
   }
@@ -39,8 +42,7 @@ export class ConsoleNodes implements NodeAdmin {
       for (const token of await this.#openTokens(at))
         tokens.push({ ...token, revoke: () => this.#openTokens(at, token.id) });
     };
-    // Only a node with a gateway admits others.
-    const nodes = activeNodes(this.#node.setup.state.nodes, 'gateway');
+    const nodes = activeNodes(this.#node.setup.state.nodes);
     await Promise.all(nodes.map((at) => listAt(at).catch(() => unreachable.push(nodeName(at)))));
     return { tokens, unreachable: unreachable.sort() };
   }
@@ -57,10 +59,9 @@ export class ConsoleNodes implements NodeAdmin {
 
   async invite(replace: string | undefined, actor: Record<string, string>): Promise<Invitation> {
     const risks = replace ? await this.#risksOf([replace]) : [];
-    const { auditedOrDeferred } = await import('../../clients/audit-log.ts');
     const act = { act: 'token.create', details: { ttlMs: HOUR_MS, ...actor, ...(replace && { replace }) } };
     const create = () => this.#admission.createToken(HOUR_MS, actor['by'] ?? '');
-    const { token, expiresAt } = await auditedOrDeferred(this.#node.setup.dataDir, act, create);
+    const { token, expiresAt } = await this.#audited(act, create);
     const sudo = process.env['LATTICE_SERVICE_DATA'] ? 'sudo ' : '';
     return {
       command: `${sudo}lattice serve --join ${token}${replace ? ` --replace ${replace}` : ''}`,
@@ -88,9 +89,9 @@ export class ConsoleNodes implements NodeAdmin {
       risks = [...((await warnOfOnlyCopies(dataDir, names)) ? [damage] : []), ...(await this.#risksOf(names))];
     }
     if (!isAccepted()) return { names, state: 'unconfirmed', risks };
-    const [{ auditedOrDeferred }, force] = [await import('../../clients/audit-log.ts'), risks.length > 0];
+    const force = risks.length > 0;
     const act = { act: 'node.remove', details: { names, force, ...actor } };
-    await auditedOrDeferred(dataDir, act, () => this.#admission.remove(names, force));
+    await this.#audited(act, () => this.#admission.remove(names, force));
     void this.#flushAudit();
     return { names, state: 'removed' };
   }

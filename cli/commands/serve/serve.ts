@@ -7,7 +7,7 @@ import { codeOf, EXIT, LatticeError, messageOf } from '../../../core/errors/inde
 import { diskFailureOf } from '../../../core/files/index.ts';
 import { systemClock as clock, delay } from '../../../core/time/index.ts';
 import { runningTrial } from '../../../core/trial/index.ts';
-import { startNodeApi } from '../../../server/api.ts';
+import { type Audited, startNodeApi } from '../../../server/api.ts';
 import { nodeFile } from '../../../server/folder.ts';
 import { growHeapWhenBusy } from '../../../server/heap-growth.ts';
 import { createNodeLog } from '../../../server/log.ts';
@@ -100,8 +100,10 @@ async function runNode(
   const node = new SiteNode(setup, createNodeLog({ level: LOG_LEVEL, base: null }), ended.resolve);
   if (runningTrial()) await confineTrial(dataDir, node.endpoints());
   restorer.onStaged = () => ended.resolve(undefined);
-  const api = await startNodeApi(node);
-  node.parts.services = { restorer, nodeAdmin: new ConsoleNodes(node, api.admission) };
+  const audited: Audited = async (act, action) =>
+    (await import('../../clients/audit-log.ts')).auditedOrDeferred(dataDir, act, action);
+  const api = await startNodeApi(node, audited);
+  node.parts.services = { restorer, nodeAdmin: new ConsoleNodes(node, api.admission, audited) };
   const stopped = new AbortController();
   try {
     if (isJoining && !options.json) io().stdout.write(`Joined as ${nodeName(node.own)}. Copying the site's data …\n`);

@@ -1,4 +1,5 @@
 import type { FastifyInstance } from 'fastify';
+import { LOGIN_LINK_USER } from '../../../core/auth/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { unreachableText } from '../../../core/operations/tokens.text.ts';
 import { type Revocable, TOKENS, type TokenList } from '../../../core/operations/tokens.ts';
@@ -16,11 +17,16 @@ function serve(app: FastifyInstance, site: Site): void {
     const { tokens, unreachable } = await gather(site);
     return { tokens: tokens.map(({ revoke: _, ...token }) => token), unreachable };
   });
-  route(TOKENS.revoke, async ({ params: { id } }, request) => {
+  route(TOKENS.revoke, async ({ params: { id }, user }, request) => {
     const { tokens, unreachable } = await gather(site);
     const found = tokens.find((each) => each.id === id);
     const doubt = unreachable.length > 0 ? ` ${unreachableText(unreachable)}` : '';
     if (found === undefined) throw new LatticeError('USAGE', `There is no open token with the id ${id}.${doubt}`);
+    if (found.kind === 'invitation' && user === LOGIN_LINK_USER)
+      throw new LatticeError(
+        'REFUSED_FOR_SAFETY',
+        'The login link cannot change users. Log in with a username and password.',
+      );
     const { revoke, ...token } = found;
     const details = { id, kind: token.kind, subject: token.subject, issuer: token.by ?? null };
     await site.requestAudit.around(request, details, () => revoke(actorOf(request)));

@@ -47,6 +47,14 @@ it("names the console's user as the issuer of a join token", async () => {
   expect(await listed(node)).toEqual([]);
 });
 
+it('does not let the login link withdraw an invitation, since it may not change users', async () => {
+  const { node } = await startSite();
+  await node.cli('user invite guest');
+  const [session, tokens] = [await logIn(node), await listed(node)];
+  const { body } = await session.send('DELETE', `/api/gateway/tokens/${tokens[0]?.id}`);
+  expect([body.code, await listed(node)]).toEqual(['REFUSED_FOR_SAFETY', tokens]);
+});
+
 it("revokes another node's join token, and without a quorum its own, and audits that after a restart", async () => {
   const { node, nodes } = await startSite({ nodes: 2 });
   const other = nodes[1]!;
@@ -71,4 +79,22 @@ it("revokes another node's join token, and without a quorum its own, and audits 
       ]),
     ),
   );
+});
+
+it('issues, lists and audits at a node without a gateway, and removes a node there', async () => {
+  const site = await startSite();
+  const [{ node }, broker] = [site, await site.addNode('--roles', 'broker')];
+  const ada = await addOperator(node, 'ada');
+  const atBroker = (path: string, body?: object) => {
+    const nodes = broker.endpoints.nodes?.filter(({ name }) => name === 'node-2');
+    return atNode({ endpoints: { ...broker.endpoints, nodes } } as TestNode, ada, path, body);
+  };
+  await eventually(() => atBroker('/v1/nodes'));
+  const { id } = await atBroker('/v1/tokens', { ttlMs: 3_600_000 });
+  expect(await listed(node)).toMatchObject([{ id, subject: 'node-2', by: 'ada' }]);
+  await (await site.addNode('--roles', 'broker')).interrupt();
+  await eventually(async () => expect((await atBroker('/v1/nodes')).nodes).toHaveLength(3));
+  expect((await atBroker('/v1/nodes/remove', { names: ['node-3'], force: true })).nodes).toHaveLength(2);
+  const ofAda = (await eventually(() => auditEntries(node))).filter(({ details }) => details['by'] === 'ada');
+  expect(ofAda.map(({ act }) => act)).toEqual(['token.create', 'node.remove']);
 });
