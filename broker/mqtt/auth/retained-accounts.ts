@@ -40,9 +40,29 @@ export function followRetainedAccounts(
   };
   for (const filter of accountFilters(scope.site)) for (const entry of retained.matching(filter)) apply(entry);
   retained.onChange((_, added) => added && apply(added));
+  const decode = ({ topic, payload }: Retained): AccountRecord | undefined => {
+    try {
+      return decodeAccount(accountKeyOf(scope.siteKey), topic, payload);
+    } catch {
+      return outdated && outdatedRecord(scope, topic, payload);
+    }
+  };
   retained.resolve = (entry, present) => {
-    const payload = entry.topic.startsWith(prefix) ? resolve(scope, entry, present, retained.wins(entry)) : undefined;
-    if (payload !== undefined && payload !== present.payload) accounts.onMerged?.(entry.topic, payload);
+    const kept = entry.topic.startsWith(prefix) && entry.payload.length > 0 ? decode(present) : undefined;
+    if (kept === undefined) return undefined;
+    const next = decode(entry);
+    // A peer's stream may still hold records under a previous site key. The peer has re-encrypted them, and anti-entropy brings those.
+    if (next === undefined) return 'ignore';
+    const [merged, isLater] = [mergeRecords(kept, next), retained.wins(entry)];
+    if (merged === kept) {
+      // With equal `updatedMs`, reject a differing record only if a client published it. For a peer's record the message timestamp decides:
+      // if each broker kept its own record, they would keep sending them to each other.
+      const isTie = entry.publisher === undefined ? mergeRecords(next, kept) === next : isDeepStrictEqual(next, kept);
+      return isLater && !isTie ? present.payload : undefined;
+    }
+    if (merged === next && isLater) return undefined;
+    const payload = encodeAccount(scope.siteKey, entry.topic, merged);
+    accounts.onMerged?.(entry.topic, payload);
     return payload;
   };
   const accounts: RetainedAccounts = {
@@ -59,23 +79,6 @@ export function followRetainedAccounts(
     },
   };
   return accounts;
-}
-
-/** The merge of two account records, or undefined if that is the record of the message with the later timestamp. */
-function resolve({ siteKey }: Scope, entry: Retained, present: Retained, isLater: boolean): Buffer | undefined {
-  const decode = ({ topic, payload }: Retained) => decodeAccount(accountKeyOf(siteKey), topic, payload);
-  try {
-    const [next, kept] = [decode(entry), decode(present)];
-    const merged = mergeRecords(kept, next);
-    if (merged !== kept) return merged === next && isLater ? undefined : encodeAccount(siteKey, entry.topic, merged);
-    // With equal `updatedMs`, reject a differing record only if a client published it. For a peer's record the message timestamp decides:
-    // if each broker kept its own record, they would keep sending them to each other.
-    const isTie = entry.publisher === undefined ? mergeRecords(next, kept) === next : isDeepStrictEqual(next, kept);
-    return isLater && !isTie ? present.payload : undefined;
-  } catch {
-    // During a key rotation, one of the two records may use another site key, so they cannot be compared.
-    return undefined;
-  }
 }
 
 /** Decodes an account record that needs rewriting: it has format version 1 or was encoded with a previous site key. */

@@ -93,8 +93,8 @@ export class RetainedStore {
   /** Tombstones older than this have been purged. */
   #forgottenBeforeMs = Number.NEGATIVE_INFINITY;
   readonly #listeners = new Set<RetainedListener>();
-  /** For payloads that have a version of their own: the payload to keep, or undefined if the timestamps decide. */
-  resolve: ((entry: Retained, present: Retained) => Buffer | undefined) | undefined;
+  /** For payloads that have a version of their own: the payload to keep, `ignore` to drop `entry`, or undefined if the timestamps decide. */
+  resolve: ((entry: Retained, present: Retained) => Buffer | 'ignore' | undefined) | undefined;
 
   constructor(bounds: RetainedLimits) {
     this.#bounds = bounds;
@@ -197,6 +197,7 @@ export class RetainedStore {
     this.#latestStampMs = Math.max(this.#latestStampMs, entry.stampMs);
     const present = this.#entries.get(entry.topic);
     const payload = present && this.resolve?.(entry, present);
+    if (payload === 'ignore') return false;
     if (!present || !payload) return this.wins(entry) && this.#put(entry, isAccepted);
     // The timestamp sorts just after both entries', so that the payload replaces them at the peers.
     const { stampMs, stampBroker } = this.wins(entry) ? entry : present;
