@@ -93,11 +93,15 @@ export function stateInWords(parts: Parts): Pick<Overview, 'tone' | 'words' | 'p
       return count ? [{ tone, subject: 'sites', text: `${counted(count, 'site')} ${words}` }] : [];
     }),
     ...warn.map((text) => ({ tone: 'warn', subject: 'cluster', text }) as const),
-    ...parts.gateways.flatMap(({ state, status }) =>
-      (state === 'up' ? (status?.deviceProblems ?? []) : []).map(
-        (text): Problem => ({ tone: 'warn', subject: 'devices', text, faults: status?.automationFaults?.[text] }),
+    // Several gateways may report the same problem.
+    ...new Map(
+      parts.gateways.flatMap(({ state, status }) =>
+        (state === 'up' ? (status?.deviceProblems ?? []) : []).map((text): [string, Problem] => [
+          text,
+          { tone: 'warn', subject: 'devices', text, faults: status?.automationFaults?.[text] },
+        ]),
       ),
-    ),
+    ).values(),
     ...(parts.delivery?.hasDeadLetters
       ? [{ tone: 'warn', subject: 'delivery', text: 'Rejected readings need review' } as const]
       : []),

@@ -263,7 +263,7 @@ describe('the overview', () => {
   it('warns of a dead polled device without calling its gateway unhealthy', () => {
     const { apply, overview } = modelWithClock();
     const problems = [{ code: 'POLL_FAILED', reason: 'meter: no response.' }];
-    apply({ type: 'gatewayStatus', id: 'g1', status: { ...status('g1'), problems } });
+    for (const id of ['g1', 'g2']) apply({ type: 'gatewayStatus', id, status: { ...status(id), problems } });
     expect(overview().problems.filter(({ text }) => text.includes('meter'))).toEqual([
       { tone: 'warn', subject: 'devices', text: 'meter: no response.' },
     ]);
