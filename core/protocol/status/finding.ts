@@ -13,7 +13,7 @@ export const findingSchema = z.object({
   reason: z.string(),
   /** The code and the subject identify the problem, whichever node reports it. Release 0.5.0 omits this field and the next. */
   subject: z.record(z.string(), z.string()).optional(),
-  /** The other facts that its wording needs. They may change while the problem lasts. */
+  /** The other facts that its wording needs. They may change while the problem lasts. A later `worsenedMs` notifies the contact again. */
   values: z.record(z.string(), z.union([z.string(), z.number()])).optional(),
 });
 export type Finding = z.infer<typeof findingSchema>;

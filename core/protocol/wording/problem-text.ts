@@ -71,11 +71,11 @@ const BY_CODE: Record<string, Wording> = {
     `Two devices are named ${name}.`,
     `The readings from ${source} are stored as ${storedAs}.${until ? ` Those before ${until} are under ${name}.` : ''}`,
   ],
-  CERTIFICATE_EXPIRING: ({ count, names, date, state }) => [
+  CERTIFICATE_EXPIRING: ({ count, expired, names, date }) => [
     count === 1
-      ? `The client certificate of ${names} ${state} on ${date}.`
-      : `The client certificates of ${count} devices need renewing; the first ${state} on ${date}: ${names}.`,
-    'A device cannot log in with an expired one.',
+      ? `The client certificate of ${names} ${expired ? 'expired' : 'expires'} on ${date}.`
+      : `The client certificates of ${count} devices need renewing; the first ${expired ? 'expired' : 'expires'} on ${date}: ${names}.`,
+    count !== 1 && expired ? `${expired} can no longer log in.` : 'A device cannot log in with an expired one.',
   ],
   ROLLOUT_HALTED: ({ rollout, updated, devices, failed, cause }) => [
     `The rollout ${rollout} is halted (${updated} of ${devices} updated, ${failed} failed).`,

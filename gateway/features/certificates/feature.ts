@@ -44,11 +44,13 @@ function start(site: Site): Running {
     const [first] = due.sort(([a, aMs], [b, bMs]) => aMs - bMs || (a < b ? -1 : 1));
     if (first === undefined) return [];
     const names = due.slice(0, LISTED_MAX).map(([name]) => devices.nameOf(name));
+    const expired = due.filter(([, atMs]) => atMs < nowMs);
     const values = {
       count: due.length,
+      expired: expired.length,
+      worsenedMs: Math.max((due.at(-1) ?? first)[1] - EXPIRY_WARNING_MS, expired.at(-1)?.[1] ?? 0),
       names: names.join(', ') + (due.length > LISTED_MAX ? ' and more' : ''),
       date: new Date(first[1]).toISOString().slice(0, 10),
-      state: first[1] < nowMs ? 'expired' : 'expires',
     };
     return [findingOf('CERTIFICATE_EXPIRING', {}, values, ADVICE)];
   };

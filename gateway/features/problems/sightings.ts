@@ -26,7 +26,7 @@ export function sightingsOf(
   coverOf: (problem: Problem) => Sighting['cover'],
 ): Sighting[] {
   const identified = problems.filter(hasFacts).flatMap((problem) => {
-    const { code, part, automationFaults } = problem;
+    const { code, part, automationFaults, values } = problem;
     const all = automationFaults?.map((fault) => wordFault(fault, problem, names)) ?? [wordProblem(problem, names)];
     return all.map(({ subject, headline, text }) => ({
       id: idOf(code, subject),
@@ -34,6 +34,7 @@ export function sightingsOf(
       headline: shown(headline),
       part,
       isIdentified: true,
+      ...(values?.['worsenedMs'] !== undefined && { worsenedMs: Number(values['worsenedMs']) }),
       cover: coverOf(problem),
     }));
   });

@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { HOUR_MS } from '../../../core/time/units.ts';
+import { DAY_MS, HOUR_MS } from '../../../core/time/units.ts';
 
 /*
  * Decides when to notify the contact that a problem has begun or ended. A problem begins once enough checks have seen it, and ends once
@@ -41,6 +41,8 @@ const sightingSchema = z.object({
    * may change while the problem lasts.
    */
   isIdentified: z.boolean().optional(),
+  /** When the problem last got worse. An open problem is then reported again, at most once a day. */
+  worsenedMs: z.number().optional(),
 });
 /**
  * A problem seen in one check. `id` is CODE/SUBJECT. `cover` suppresses its notification: it is `told` if an alert rule has already
@@ -92,6 +94,7 @@ export class Tracker {
     const news: News = { begun: [], ended: [], writes: new Map() };
     this.#begin(seen, check, news);
     this.#end(seen, check, news);
+    repeatWorsened(seen, check, news);
     return news;
   }
 
@@ -155,6 +158,18 @@ export class Tracker {
       } else if (sighting && (record.state === 'absent' || sighting.part !== record.part))
         writes.set(id, { ...record, state: 'open', part: sighting.part, atMs: nowMs });
     }
+  }
+}
+
+function repeatWorsened(seen: Map<string, Sighting>, { told, nowMs }: Check, { begun, writes }: News): void {
+  for (const [id, record] of told) {
+    const { worsenedMs = 0, ...sighting } = seen.get(id) ?? {};
+    const isWorse = record.state === 'open' && worsenedMs > (record.worsenedMs ?? 0);
+    if (!isWorse || Math.abs(nowMs - record.atMs) < DAY_MS) continue;
+    const repeated = toldSchema.parse({ ...record, ...sighting, worsenedMs, atMs: nowMs });
+    writes.set(id, repeated);
+    // A notification's id derives from `sinceMs`, and must differ from that of the first one.
+    begun.push({ ...repeated, id, sinceMs: worsenedMs });
   }
 }
 

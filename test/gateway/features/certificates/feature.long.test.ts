@@ -41,7 +41,15 @@ it('reports the certificates that expire within 30 days as one problem, until th
   expect(String(phone.requests[0]?.body)).toContain('client certificates of 3 devices');
 
   await clock.advance(3 * DAY_MS, { stepMs: 6 * HOUR_MS });
-  await eventually(async () => expect(await warnings(node)).toEqual([expect.stringMatching(/4 devices.*expired/)]));
+  await eventually(async () =>
+    expect(await warnings(node)).toEqual([expect.stringMatching(/4 devices.*first expired/)]),
+  );
+  // The contact hears that it got worse, and never that it is resolved.
+  await clock.advance(3 * DAY_MS, { stepMs: 6 * HOUR_MS });
+  const messages = (): string[] =>
+    phone.requests.flatMap(({ body }) => /[^"]*client certificate[^"]*/.exec(String(body)) ?? []);
+  await eventually(() => expect(messages().at(-1)).toMatch(/4 devices.*first expired.*3 can no longer log in/));
+  expect(messages().join()).not.toContain('Resolved: The client');
   expect(await node.cli('device list')).toMatch(/meter .* 2031-03-02 \(expired\)/);
 
   await certify(node, 'rotate later', 365);

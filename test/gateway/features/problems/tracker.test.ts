@@ -53,6 +53,21 @@ it('reports a problem once while its text and gateway change, and then forgets i
   expect([messages, told.size]).toEqual([['+late by 1 h', '-late by 1 h'], 0]);
 });
 
+it('reports an open problem again when it has worsened, at most once a day', () => {
+  const { pass, restart, messages } = site();
+  const stage = (worsenedMs: number) => [problem(`stage ${worsenedMs}`, { id: 'CODE/fleet', worsenedMs })];
+  pass(3, stage(1));
+  pass(60, stage(2));
+  expect(messages).toEqual(['+stage 1']);
+  pass(24 * 60, stage(3));
+  restart();
+  pass(49 * 60, stage(3));
+  // A partial fix is no news.
+  pass(49 * 60, stage(2));
+  pass(3);
+  expect(messages).toEqual(['+stage 1', '+stage 3', '-stage 3']);
+});
+
 it('distinguishes devices whose names differ in a number', () => {
   const { pass, messages } = site();
   const slow = (room: number, minutes: number) =>
