@@ -9,7 +9,7 @@ import { describeWithPeers } from '../../support/peers.ts';
 import { type Browser, launchBrowser } from '../support/browser.ts';
 import { startTestConsole } from '../support/fleet.ts';
 import { auditPage } from '../support/page-audit.ts';
-import { type ConsoleSession, consoleUrlOf, logIn, loginLinkOf } from '../support/session.ts';
+import { type ConsoleSession, consoleUrlOf, logIn } from '../support/session.ts';
 
 const POLL = { timeout: 20_000, interval: 100 };
 const GROWER = { username: 'grower', password: 'tomatoes in May' };
@@ -166,8 +166,13 @@ describeWithPeers('logins and invitations', ['chromium'], () => {
 
   it('lists an invitation with its issuer under Tokens and links, and revokes it there', async () => {
     const link = (await mesh.json('user invite visitor')).url;
-    await page.goto(loginLinkOf(mesh));
+    const { username, password } = await mesh.json('user add warden --role operator');
+    await eventually(() => logIn(mesh, { username, password }));
+    await browser.context.clearCookies();
     await page.goto(`${url}/settings`);
+    await page.getByLabel('Username').fill(username);
+    await page.getByLabel('Password').fill(password);
+    await press('Log in');
     const row = page.getByRole('table', { name: 'Tokens and links' }).getByRole('row', { name: 'visitor' });
     expect(await row.innerText()).toMatch(/user invitation.*operator/s);
     await auditPage(page, 'tokens');

@@ -56,8 +56,8 @@ it('does not let the login link withdraw an invitation, since it may not change 
 });
 
 it("revokes another node's join token, and without a quorum its own, and audits that after a restart", async () => {
-  const { node, nodes } = await startSite({ nodes: 2 });
-  const other = nodes[1]!;
+  // Of two nodes, only the first votes.
+  const [other, node] = (await startSite({ nodes: 2 })).nodes as [TestNode, TestNode];
   const [far, kept] = [await other.json('token create'), await other.json('token create')];
   await node.cli('token revoke', far.id);
   expect([await admits(other, far.token), await admits(other, kept.token)]).toEqual([false, true]);
@@ -65,8 +65,8 @@ it("revokes another node's join token, and without a quorum its own, and audits 
 
   await other.interrupt();
   const own = await atNode(node, node.endpoints, '/v1/tokens', { ttlMs: 3_600_000 });
-  expect(await node.json('token list')).toMatchObject({ tokens: [{ id: own.id }], unreachable: ['node-2'] });
-  await expect(node.cli('token revoke', kept.id)).rejects.toThrow('node-2');
+  expect(await node.json('token list')).toMatchObject({ tokens: [{ id: own.id }], unreachable: ['node-1'] });
+  await expect(node.cli('token revoke', kept.id)).rejects.toThrow('node-1');
   await node.cli('token revoke', own.id);
   expect(await admits(node, own.token)).toBe(false);
   await node.interrupt();
@@ -75,7 +75,10 @@ it("revokes another node's join token, and without a quorum its own, and audits 
     expect(await auditEntries(node)).toEqual(
       expect.arrayContaining([
         expect.objectContaining({ act: 'token.create', details: expect.objectContaining({ by: 'operator' }) }),
-        expect.objectContaining({ act: 'token.revoke', details: expect.objectContaining({ id: own.id }) }),
+        expect.objectContaining({
+          act: 'token.revoke',
+          details: expect.objectContaining({ id: own.id, performedMs: expect.any(Number) }),
+        }),
       ]),
     ),
   );
