@@ -70,7 +70,7 @@ export class MessageRouter {
   readonly clean: SubscriptionIndex<Session>;
   /** The last message of each `$SYS/` topic. */
   readonly #system = new Map<string, Buffer>();
-  /** Messages dropped at session queue limits. */
+  /** Messages dropped at session queue limits, or as possible repeats. */
   dropped = 0;
   /** Connected sessions whose queue may be backed up. `LinkPacer` removes those that are empty. */
   readonly backedUp = new Set<Session>();
@@ -286,8 +286,8 @@ export class MessageRouter {
       const granted = subscriber.grantedQos(message, topic, qos);
       if (sender === undefined || granted === undefined) continue;
       const origin = subscriber.move !== undefined && message.position < 0 ? message.marks?.origin : undefined;
-      if (origin !== undefined && this.mayBeRepeat(subscriber, origin)) continue;
-      this.offer(sender, message, topic, lesserQos(message.qos, granted), sharded);
+      if (origin !== undefined && this.mayBeRepeat(subscriber, origin)) this.dropped += 1;
+      else this.offer(sender, message, topic, lesserQos(message.qos, granted), sharded);
     }
   }
 }
