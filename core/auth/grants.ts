@@ -1,7 +1,7 @@
 import { z } from 'zod';
 
 const FILTER_BYTES_MAX = 1_024;
-const GRANT_FILTERS_MAX = 1_000;
+export const GRANT_FILTERS_MAX = 1_000;
 
 /** Returns why the filter is invalid in an ACL, or undefined. */
 export function aclFilterFault(filter: string): string | undefined {

@@ -1,7 +1,7 @@
 import { hash } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
 import type { AccountRecord } from './account-record.ts';
-import { type Grants, NO_GRANTS } from './grants.ts';
+import { GRANT_FILTERS_MAX, type Grants, NO_GRANTS } from './grants.ts';
 import { type Login, loginOf, withLogin } from './limited-accounts.ts';
 import type { Scope } from './scope.ts';
 
@@ -114,7 +114,9 @@ function commonAccess(one: Access, other: Access): Access {
 }
 
 function commonAcl(one: Grants, other: Grants): Grants {
-  const deny = [...new Set([...one.deny, ...other.deny])];
+  const both = [...new Set([...one.deny, ...other.deny])];
+  // A longer list would make the record unreadable.
+  const deny = both.length > GRANT_FILTERS_MAX ? ['#'] : both;
   return { publish: common(one.publish, other.publish), subscribe: common(one.subscribe, other.subscribe), deny };
 }
 

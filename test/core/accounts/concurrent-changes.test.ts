@@ -301,3 +301,10 @@ it.each(['user', 'device'])('never returns a right to a %s through a concurrent 
       expect(wire(node.record), `seed ${seed}`).toEqual(wire(nodes[0]?.record as AccountRecord));
   }
 });
+
+it('denies everything if two concurrent deny lists together exceed the limit', async () => {
+  const denying = (prefix: string): Step =>
+    changing({ acl: { ...NO_GRANTS, deny: Array.from({ length: 600 }, (_, at) => `${prefix}/${at}`) } });
+  const [one] = await partitioned((node) => node.addDevice(), denying('a'), denying('b'));
+  expect(one.record.acl?.deny).toEqual(['#']);
+});
