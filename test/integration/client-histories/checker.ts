@@ -162,10 +162,21 @@ function* noRepeat(history: History): Generator<Finding> {
   for (const { members, clients, message, copies: all } of deliveries(history)) {
     const copies = all.filter(({ isDiscarded }) => !isDiscarded);
     const qos = Math.min(message.qos, ...members.map((member) => member.qos));
-    // A node recognizes a QoS 2 resend only within a session.
+    // A node recognizes a QoS 2 resend only within a session, and not if the session's packet ids have moved to a node that then failed.
+    const wasStranded = (previous: Connection, next: Connection): boolean =>
+      acceptedOf(history, next.client).some(
+        ({ node, openedMs }) =>
+          openedMs > previous.openedMs &&
+          openedMs < next.openedMs &&
+          during(history, next.openedMs, next.openedMs).some(
+            (fault) => node !== next.node && separates(fault, node, next.node),
+          ),
+      );
     let resends = message.sends.filter(({ connection }, index) => {
       const previous = message.sends[index - 1]?.connection;
-      return previous && (message.qos === 1 || !connection.isSessionPresent || connection.node !== previous.node);
+      if (previous === undefined) return false;
+      const isUnknown = !connection.isSessionPresent || connection.node !== previous.node;
+      return message.qos === 1 || isUnknown || wasStranded(previous, connection);
     }).length;
     for (const [index, again] of copies.slice(1).entries()) {
       const { connection, atMs } = copies[index] as Receipt;
@@ -184,18 +195,27 @@ function* noRepeat(history: History): Generator<Finding> {
         during(history, sentMs(sent), sentMs(sent)).some((fault) =>
           originsOf(sent).some((at) => cuts(fault, at, node)),
         );
-      const isLate = (receipt: Receipt): boolean =>
-        receipt.topic === message.topic &&
-        clients.includes(receipt.connection.client) &&
-        receipt.atMs >= Math.max(atMs, again.atMs - IN_FLIGHT_MS) &&
-        history.receipts.indexOf(receipt) < history.receipts.indexOf(again) &&
-        history.messages.some((each) => each.payload === receipt.payload && hasWaited(each, receipt));
+      const follows =
+        (isLate: (sent: Message, receipt: Receipt) => boolean) =>
+        (receipt: Receipt): boolean =>
+          receipt.topic === message.topic &&
+          clients.includes(receipt.connection.client) &&
+          receipt.atMs >= Math.max(atMs, again.atMs - IN_FLIGHT_MS) &&
+          history.receipts.indexOf(receipt) < history.receipts.indexOf(again) &&
+          history.messages.some((each) => each.payload === receipt.payload && isLate(each, receipt));
       const isLatest =
-        qos === 1 && history.receipts.some(isLate) && during(history, atMs - RELINK_MS, again.atMs).length > 0;
+        qos === 1 &&
+        history.receipts.some(follows(hasWaited)) &&
+        during(history, atMs - RELINK_MS, again.atMs).length > 0;
+      const wasUnsubscribed = (sent: Message): boolean =>
+        requestsOf(history, connection.client, sent.topic).findLast((each) => each.sentMs < sentMs(sent))?.kind ===
+        'unsubscribe';
       const unless = {
         'the connection closed with the PUBACK in flight': isInFlight,
         'the node that delivered it failed before it recorded or passed on the acknowledgement': isUnrecorded,
         'it follows a late message on its topic': isLatest,
+        'it follows a message that an older copy of the session queued while the client was unsubscribed':
+          qos === 1 && history.receipts.some(follows(wasUnsubscribed)),
         'the node that had delivered it was unreachable': during(history, again.atMs - IN_FLIGHT_MS, again.atMs).some(
           (fault) =>
             connection.node !== again.connection.node && separates(fault, connection.node, again.connection.node),
