@@ -2,7 +2,7 @@ import type { AccountRecord } from './account-record.ts';
 import type { Account } from './accounts.ts';
 import { isLockedOut } from './issued-passwords.ts';
 import { loginOf, withLogin } from './limited-accounts.ts';
-import { mergeRecords, revocationId } from './revocations.ts';
+import { mergeRecords, revocationId, withoutIgnoredGrants } from './revocations.ts';
 
 type Listener = (username: string, isRemoved: boolean) => void;
 
@@ -60,7 +60,7 @@ export class AccountDirectory {
   /** Merges a record with the account's present one. Returns false if that changes nothing. */
   setRecord(username: string, incoming: AccountRecord): boolean {
     const kept = this.#records.get(username);
-    const record = kept === undefined ? incoming : mergeRecords(kept, incoming);
+    const record = kept ? mergeRecords(kept, incoming) : withoutIgnoredGrants(incoming, this.updatedMs(username));
     // A built-in user's password is configured with its record's timestamp. That record must still count, since it has the ACL.
     if (record === kept || record.updatedMs < this.updatedMs(username)) return false;
     this.#records.set(username, record);

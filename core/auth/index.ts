@@ -60,7 +60,7 @@ export {
   verifyPassword,
 } from './passwords.ts';
 export { isReleasePassword, releasePassword } from './release-passwords.ts';
-export { mergeRecords, tookEffect } from './revocations.ts';
+export { mergeRecords, tookEffect, withoutIgnoredGrants } from './revocations.ts';
 export {
   admitsScope,
   type Scope,

@@ -36,6 +36,15 @@ export function withRevocations(before: AccountRecord | undefined, record: Accou
   return { ...record, revocations: latest(ids) };
 }
 
+/**
+ * Release 0.6.0, which wrote no `revocations`, ignored a built-in user's record unless it was later than the configured password. The grants
+ * of such a record must not return with an upgrade; its denies may.
+ */
+export function withoutIgnoredGrants(record: AccountRecord, configuredMs = 0): AccountRecord {
+  const isIgnored = record.revocations === undefined && record.updatedMs <= configuredMs;
+  return isIgnored && record.acl ? { ...record, acl: { ...NO_GRANTS, deny: record.acl.deny } } : record;
+}
+
 /** `value` separates changes of the same millisecond. For a password it is the hash that was replaced. */
 export function revocationId(atMs: number, part: Part, value: unknown): string {
   return `${String(atMs).padStart(14, '0')} ${part} ${digestOf(value)}`;

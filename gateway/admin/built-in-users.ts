@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { MqttClient } from 'mqtt';
 import { applyAccountMessage, readRetainedOnce, writeAccounts } from '../../core/accounts/index.ts';
-import { AccountDirectory, accountTopic, changedRecord } from '../../core/auth/index.ts';
+import { AccountDirectory, accountTopic, changedRecord, withoutIgnoredGrants } from '../../core/auth/index.ts';
 import { codeOf } from '../../core/errors/index.ts';
 import { callGateways, type Input } from '../../core/gateway-client/index.ts';
 import {
@@ -57,7 +57,8 @@ export async function publishBuiltInUsers(
     const { passwordHash, updatedMs = 0, isRemoved } = users[role] ?? {};
     const record = directory.records.get(role);
     if (isRemoved || (record?.isRemoved && role === 'reader') || updatedMs <= directory.updatedMs(role)) continue;
-    const changed = changedRecord(role, record, { role, passwordHash, updatedMs, isRemoved: false });
+    const basis = record && withoutIgnoredGrants(record, updatedMs);
+    const changed = changedRecord(role, basis, { role, passwordHash, updatedMs, isRemoved: false });
     await writeAccounts(clients, site, [[role, changed]]);
   }
 }

@@ -93,11 +93,16 @@ function whatStops(graceMs: number, exposed: readonly Exposure[]): string[] {
 }
 
 /** New passwords, dated after every earlier one. */
-async function newUsers({ directory }: AccountAdmin, dataDir: string): Promise<mesh.BuiltInUsers> {
+async function newUsers(admin: AccountAdmin, dataDir: string): Promise<mesh.BuiltInUsers> {
+  const { directory } = admin;
   const saved = mesh.readSecrets(dataDir);
   const renewed = async (username: 'operator' | 'reader') => {
     const password = generatePassword();
-    const lastMs = Math.max(directory.updatedMs(username), saved?.[username]?.updatedMs ?? 0);
+    let record = directory.records.get(username);
+    // A record of release 0.6.0 would lose its grants to a later saved password; see withoutIgnoredGrants.
+    if (record?.acl && !record.revocations)
+      record = await admin.write(username, { role: record.role, isRemoved: record.isRemoved });
+    const lastMs = Math.max(record?.updatedMs ?? 0, saved?.[username]?.updatedMs ?? 0);
     const updatedMs = Math.max(Math.round(clock.wallMs()), lastMs + 1);
     return { username, password, passwordHash: await hashPassword(password), updatedMs };
   };

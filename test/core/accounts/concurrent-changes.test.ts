@@ -198,6 +198,18 @@ describe('a configured user', () => {
     // That release reports a failure unless its record is kept as written.
     expect(node.record).toEqual(record);
   });
+
+  it('does not regain the grants that release 0.6.0 ignored after a restart', async () => {
+    const user = { role: 'reader', passwordHash: 'scrypt$old', updatedMs: nowMs } as const;
+    const acl = { publish: ['cmnd/#'], subscribe: ['$share/#'], deny: ['tele/safe/#'] };
+    const node = new Node(0, [{ username: NAME, ...user }]);
+    for (let deliveries = 0; deliveries < 2; deliveries++) {
+      node.directory.setRecord(NAME, { ...user, isRemoved: false, acl });
+      expect(node.record.acl).toEqual({ ...NO_GRANTS, deny: acl.deny });
+    }
+    await node.write({ passwordHash: 'scrypt$new' });
+    expect(node.record.acl).toEqual({ ...NO_GRANTS, deny: acl.deny });
+  });
 });
 
 it('applies every change of a long history, and ignores its earlier records', async () => {
