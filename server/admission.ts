@@ -90,6 +90,7 @@ export class Admission {
         number,
         cert,
         name,
+        siteKey,
         by = null,
       } = await this.#tokens.redeem(secret, this.#currentAuthority, async () => {
         const { siteKey } = setup.secrets;
@@ -98,16 +99,16 @@ export class Admission {
         this.#checkEngines(joining, wanted);
         if (replace !== undefined) await this.#replace(replace);
         const number = await this.#claimNumber();
-        // Waiting for a quorum can outlast the token's site key.
-        assertKeyNotReplaced(setup.dataDir, siteKey);
         const name = nodeName({ number });
-        return { number, name, ...(await issueCertificate({ ...authority, name, publicKey })) };
+        return { number, name, siteKey, ...(await issueCertificate({ ...authority, name, publicKey })) };
       });
       const details = { name, host: joining.host, replace: replace ?? null, issuer: by };
       await node.parts.requestAudit?.record({ act: NODE_API.join.audit, details });
       // If this machine has several addresses, advertise the one that the first joining node connected to.
       if (activeNodes(setup.state.nodes).length === 1 && setup.network.deviceHosts.indexOf(reachedAt) > 0)
         await node.prefer(reachedAt);
+      // The audit entry waits for a quorum, which can outlast the token's site key.
+      assertKeyNotReplaced(setup.dataDir, siteKey);
       await node.merge([{ number, revision: 0, ...joining, keyPin: keyPinOf(publicKey) }]);
       const { siteId, nodes, floating } = setup.state;
       const secrets = readSecrets(setup.dataDir) ?? setup.secrets;
