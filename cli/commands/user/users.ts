@@ -32,7 +32,7 @@ interface PasswordOptions extends AccountOptions {
 type User = Pick<Account, 'username' | 'role' | 'scope'>;
 
 const OPERATOR_ADVICE =
-  "An operator can have kept the site's secrets, as in a backup. To replace them, run on a node: lattice key reset";
+  "An operator may have kept the site's secrets, as in a backup. To replace them, run on a node: lattice key reset";
 
 export function userAdd(
   username: string,

@@ -164,6 +164,16 @@ describeWithPeers('logins and invitations', ['chromium'], () => {
     expect(await accept(JSON.parse(stdout).url)).toBe(303);
   });
 
+  it('recommends `key reset` when an operator is removed', async () => {
+    await page.context().clearCookies();
+    await page.goto(`${url}/settings`);
+    await page.getByLabel('Username').fill('operator');
+    await page.getByLabel('Password').fill(String(readSecrets(mesh.dataDir)?.operator.password));
+    await press('Log in');
+    await press('Remove deputy');
+    expect(await page.getByRole('dialog').innerText()).toContain('lattice key reset');
+  }, 90_000);
+
   it('lists an invitation with its issuer under Tokens and links, and revokes it there', async () => {
     const link = (await mesh.json('user invite visitor')).url;
     const { username, password } = await mesh.json('user add warden --role operator');

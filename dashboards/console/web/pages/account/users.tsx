@@ -19,6 +19,9 @@ export const ROLES: Record<string, string> = {
   client: 'MQTT only',
 };
 
+const OPERATOR_ADVICE =
+  "An operator may have kept the site's secrets, as in a backup. To replace them, run on a node: lattice key reset";
+
 export function Missed({ count = 0 }: { count: number | undefined }) {
   return count > 0 && <p class="fault">An offline node keeps the old password until it is online again.</p>;
 }
@@ -60,10 +63,11 @@ export function Users() {
     const isFixed = isSso || role === 'client' || username === 'operator' || username === 'reader';
     const reset = async () => showPassword(username, await gateway(USERS.reset, { params }));
     const effect = 'This logs the user out everywhere, and disconnects programs that use the password.';
+    const advice = role === 'operator' ? ` ${OPERATOR_ADVICE}` : '';
     return [
       !isFixed && form('Edit', ({ role, scope }) => gateway(USERS.set, { params, body: { role, scope } }), user),
       !isSso && confirm('Reset password', effect, reset),
-      username !== 'operator' && confirm('Remove', effect, () => gateway(USERS.remove, { params })),
+      username !== 'operator' && confirm('Remove', effect + advice, () => gateway(USERS.remove, { params })),
     ];
   };
   const isLink = me === LINK_USER;
