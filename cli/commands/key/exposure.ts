@@ -1,5 +1,5 @@
 import { callGateways } from '../../../core/gateway-client/index.ts';
-import { BUILT_IN_USERS, type Endpoints } from '../../../core/local-mesh/index.ts';
+import type { Endpoints } from '../../../core/local-mesh/index.ts';
 import { BACKUPS } from '../../../core/operations/backups.ts';
 import { GATEWAY } from '../../../core/operations/gateway.ts';
 import type { AccountAdmin } from '../../clients/account-admin.ts';
@@ -73,8 +73,9 @@ export async function exposuresOf(
     // This needs a quorum, which a stolen node may have taken with it.
     callGateways(endpoints, BACKUPS.get).catch(() => undefined),
   ]);
+  // A `reader` that was removed and added again is an ordinary user.
   const users = [...directory.users.values()].filter(
-    ({ username }) => !BUILT_IN_USERS.some((name) => name === username),
+    ({ username }) => username !== 'operator' && username !== endpoints.reader?.username,
   );
   const found: Record<Exposure['kind'], string[] | boolean> = {
     nodes: nodes.length > 1 && nodes.map(({ name }) => name),

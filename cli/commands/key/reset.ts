@@ -20,6 +20,7 @@ import { awaitHolders, keyHolders } from './holders.ts';
  */
 
 const NAMES_SHOWN_MAX = 20;
+const RESTART_MS = 60_000;
 const RETRY_MS = 500;
 const RETRIES_MAX = 40;
 
@@ -36,14 +37,20 @@ export async function resetKeys({
   if (old === undefined) throw new LatticeError('USAGE', `${dataDir} has no site key. Run this command on a node.`);
   // Logs in with the site key, because an intruder may have changed the password of `operator`.
   const endpoints = { ...mesh.loadEndpoints(dataDir), ...adminAccount(old.siteKey) };
-  const before = await AccountAdmin.use(data, (admin) => exposuresOf(admin, endpoints, graceMs > 0));
-  const stops = whatStops(graceMs, before);
+  const survey = () => AccountAdmin.use(data, (admin) => exposuresOf(admin, endpoints, graceMs > 0));
+  // After an interrupted run, the nodes may not have restarted with its key yet.
+  if (Math.abs(clock.wallMs() - (old.previousSiteKeys?.[0]?.replacedMs ?? 0)) < RESTART_MS) {
+    await onceRestarted(survey);
+    await awaitHolders(endpoints, await onlineHolders(endpoints), mesh.keyStateOf(old));
+  }
+  const before = await survey();
+  const stops = whatStops(graceMs, before, endpoints.reader !== undefined);
   const preview = `This will stop working:\n${stops.map((line) => `- ${line}\n`).join('')}`;
   if (dryRun)
     return printResult(json, { stops, exposed: before }, `${preview}\nThis will stay exposed:\n${listed(before)}`);
   const first = before.filter(({ kind }) => kind === 'nodes' || kind === 'operators');
   io().stderr.write(`${preview}${first.length > 0 ? `\nCheck these first:\n${listed(first)}\n` : ''}\n`);
-  const online = (await keyHolders(endpoints)).filter(({ keyState }) => keyState !== undefined);
+  const online = await onlineHolders(endpoints);
   const other = online.find(({ version }) => version !== undefined && version !== VERSION);
   if (other)
     refuse(
@@ -55,6 +62,7 @@ export async function resetKeys({
     const users = await AccountAdmin.use(data, (admin) => newUsers(admin, dataDir));
     return mesh.updateKeys(dataDir, (keys) => mesh.rotatedKeys(keys, clock.wallMs(), graceMs), users);
   });
+  io().stderr.write('Saved the new secrets. Waiting up to 2 minutes for the nodes to restart.\n');
   const { username, password, reader } = mesh.credentialsOf(secrets);
   const renewed = { ...endpoints, ...adminAccount(secrets.siteKey) };
   const { pending, isLate } = await awaitHolders(renewed, online, mesh.keyStateOf(secrets));
@@ -78,10 +86,13 @@ export async function resetKeys({
   return isLate ? EXIT.failed : EXIT.ok;
 }
 
-function whatStops(graceMs: number, exposed: readonly Exposure[]): string[] {
+const onlineHolders = async (endpoints: mesh.Endpoints) =>
+  (await keyHolders(endpoints)).filter(({ keyState }) => keyState !== undefined);
+
+function whatStops(graceMs: number, exposed: readonly Exposure[], hasReader: boolean): string[] {
   return [
     'The password of operator, in scripts and in logins saved by `lattice login`, and its recovery code.',
-    'The password of reader, as in a Grafana that uses this account.',
+    ...(hasReader ? ['The password of reader, as in a Grafana that uses this account.'] : []),
     'The login link, and every console session.',
     "Unused join tokens, install lines and invitations, and boards' links.",
     graceMs > 0

@@ -2,7 +2,7 @@ import { createPrivateKey, createPublicKey } from 'node:crypto';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
 import type { Exposure } from '../../../../cli/commands/key/exposure.ts';
 import * as auth from '../../../../core/auth/index.ts';
 import { gatewayRequest } from '../../../../core/gateway-client/index.ts';
@@ -12,6 +12,7 @@ import { LINK_HEADER } from '../../../../dashboards/console/model/boards.ts';
 import { adminAccount } from '../../../../gateway/admin/accounts.ts';
 import { loadOrCreateSigningKey } from '../../../../gateway/cluster/audit-log/index.ts';
 import { readArchive } from '../../../../server/backup/archive.ts';
+import { SiteNode } from '../../../../server/site-node.ts';
 import { logIn } from '../../../dashboards/support/session.ts';
 import { eventually } from '../../../support/eventually.ts';
 import { type TestNode, TestSite } from '../../../support/in-process/index.ts';
@@ -230,6 +231,22 @@ it('shows what will stop working, and changes nothing without a confirmation', a
   expect(secretsOf(first)).toEqual(before);
 });
 
+it('refuses while a node of another version is online', async () => {
+  const [before, { status }] = [secretsOf(first), SiteNode.prototype];
+  const spy = vi.spyOn(SiteNode.prototype, 'status').mockImplementation(function (this: SiteNode) {
+    return { ...status.call(this), ...(this.own.number === 2 && { version: '0.6.0' }) };
+  });
+  onTestFinished(() => spy.mockRestore());
+  await expect(first.cli('key reset --yes')).rejects.toThrow('node-2 runs 0.6.0');
+  expect(secretsOf(first)).toEqual(before);
+});
+
+it('can be repeated at once after a crash', async () => {
+  const crashed = interruptedAt('after', join(first.dataDir, 'secrets.json'), () => first.cli('key reset --yes'));
+  await expect(crashed).rejects.toThrow('power failure');
+  expect(await hurried(first.json('key reset --yes'))).toMatchObject({ pending: [] });
+}, 240_000);
+
 it('gives old credentials no new secret while the nodes restart, and finishes after a crash', async () => {
   const old = secretsOf(first);
   const session = await logIn(first, { username: 'operator', password: old.operator.password });
@@ -281,6 +298,13 @@ it('names an offline node, which takes the new key and passwords together, and k
   expect(await second.cli('user list')).not.toMatch(/^reader/m);
   expect(await second.cli('user acl operator')).toContain('tele/safe/#');
 }, 240_000);
+
+it('names a user who was added under the name of the removed `reader`', async () => {
+  await first.cli('user add reader');
+  const { stops, exposed } = await first.json('key reset --dry-run');
+  expect(stops.join()).not.toContain('reader');
+  expect(exposed).toContainEqual(expect.objectContaining({ kind: 'users', names: expect.arrayContaining(['reader']) }));
+});
 
 it('works without a quorum, and defers its audit entry', async () => {
   const old = secretsOf(first);

@@ -1,13 +1,11 @@
-import { expect, it, onTestFinished } from 'vitest';
+import { expect, it } from 'vitest';
 import { gatewayRequest } from '../../../../core/gateway-client/index.ts';
 import { loadEndpoints, readSecrets, updateBuiltInUser } from '../../../../core/local-mesh/index.ts';
 import { eventually } from '../../../support/eventually.ts';
-import { type TestNode, TestSite } from '../../../support/in-process/index.ts';
+import { startSite } from '../../../support/in-process/index.ts';
 
 it('keeps the grants of built-in users from release 0.6.0, unless that release ignored them', async () => {
-  const site = await TestSite.start({ nodes: 1 });
-  onTestFinished(() => site.destroy());
-  const node = site.nodes[0] as TestNode;
+  const { node } = await startSite();
   const account = loadEndpoints(node.dataDir);
   const [updatedMs, acl] = [Date.now(), { publish: ['granted/#'], subscribe: [], deny: ['denied/#'] }];
   for (const name of ['operator', 'reader'] as const) {
