@@ -16,10 +16,15 @@ export function credentialsOf({ operator, reader }: MeshSecrets): Pick<Endpoints
   };
 }
 
+/** A password that missed a reset loses regardless of its date. The winner is then dated after it, so that it replaces its account record. */
+function later(own: User, other = own): User {
+  const resets = (other.resets ?? 0) - (own.resets ?? 0);
+  const [winner, loser] = (resets || (other.updatedMs ?? 0) - (own.updatedMs ?? 0)) > 0 ? [other, own] : [own, other];
+  return resets === 0 ? winner : { ...winner, updatedMs: Math.max(winner.updatedMs ?? 0, (loser.updatedMs ?? 0) + 1) };
+}
+
 /** Merges another node's built-in users. The later password wins, and a removal of `reader` is final. */
 export function withLaterUsers(secrets: MeshSecrets, { operator, reader }: BuiltInUsers): MeshSecrets {
-  const later = (own: User, other: User | undefined): User =>
-    other && (other.updatedMs ?? 0) > (own.updatedMs ?? 0) ? other : own;
   const isRemoved = secrets.reader?.isRemoved || reader?.isRemoved;
   return {
     ...secrets,

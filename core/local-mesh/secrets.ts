@@ -18,6 +18,8 @@ const accountSchema = z.object({
   passwordHash: z.string(),
   updatedMs: z.int().optional(),
   isRemoved: z.boolean().optional(),
+  /** How often `key reset` has replaced the password. */
+  resets: z.int().optional(),
 });
 
 export const secretsSchema = z.object({

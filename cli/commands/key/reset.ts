@@ -115,7 +115,8 @@ async function newUsers(admin: AccountAdmin, dataDir: string): Promise<mesh.Buil
       record = await admin.write(username, { role: record.role, isRemoved: record.isRemoved });
     const lastMs = Math.max(record?.updatedMs ?? 0, saved?.[username]?.updatedMs ?? 0);
     const updatedMs = Math.max(Math.round(clock.wallMs()), lastMs + 1);
-    return { username, password, passwordHash: await hashPassword(password), updatedMs };
+    const resets = (saved?.[username]?.resets ?? 0) + 1;
+    return { username, password, passwordHash: await hashPassword(password), updatedMs, resets };
   };
   const isRemoved = directory.records.get('reader')?.isRemoved;
   return {

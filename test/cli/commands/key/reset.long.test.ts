@@ -6,7 +6,7 @@ import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
 import type { Exposure } from '../../../../cli/commands/key/exposure.ts';
 import * as auth from '../../../../core/auth/index.ts';
 import { gatewayRequest } from '../../../../core/gateway-client/index.ts';
-import { loadEndpoints, type MeshSecrets, readSecrets } from '../../../../core/local-mesh/index.ts';
+import { loadEndpoints, type MeshSecrets, readSecrets, saveBuiltInUser } from '../../../../core/local-mesh/index.ts';
 import { trustCa } from '../../../../core/tls/index.ts';
 import { LINK_HEADER } from '../../../../dashboards/console/model/boards.ts';
 import { adminAccount } from '../../../../gateway/admin/accounts.ts';
@@ -283,6 +283,8 @@ it('names an offline node, which takes the new key and passwords together, and k
   await first.cli('user remove reader --yes');
   const old = secretsOf(second);
   await second.interrupt();
+  // Its password has a later date than the new one, as after a change under a fast clock.
+  await saveBuiltInUser(second.dataDir, 'operator', { updatedMs: Date.now() + 86_400_000 });
   const { pending, exposed, password, reader } = await hurried(first.json('key reset --yes --grace 0'));
   expect({ pending, reader }).toEqual({ pending: ['node-2'], reader: undefined });
   expect(exposed).toContainEqual(expect.objectContaining({ kind: 'offline-nodes', names: ['node-2'] }));
