@@ -191,15 +191,16 @@ export class SeriesFinder {
   /** Throws FILE_INVALID if the rows may still be of several series. */
   check(report: FileReport): void {
     const advice = (column: string): string =>
-      `set --device-column ${shellQuote(column)} to separate them, or --one-series if they are one`;
+      `set --device-column ${column} to separate them, or --one-series if they are one`;
     for (const candidate of this.#candidates) {
       if (new Set([...candidate.labels].map((label) => label.normalize())).size < 2) continue;
       const verdict = this.#verdict(candidate);
       const names = [...this.#columns.device, candidate.at].map((at) => this.#headings[at]);
       const column = `column "${names.at(-1)}" (${[...candidate.labels].slice(0, 3).join(', ')})`;
-      if (verdict === 'suspect') throw report.error(`${column} seems to name several series; ${advice(`"${names}"`)}`);
-      if (verdict === 'possible')
-        report.warn(`${column} was read as a state, but may name series; ${advice(`"${names}"`)}`);
+      // A shell expands some characters within double quotes.
+      const value = /["$`\\!]/.test(`${names}`) ? shellQuote(`${names}`) : `"${names}"`;
+      if (verdict === 'suspect') throw report.error(`${column} seems to name several series; ${advice(value)}`);
+      if (verdict === 'possible') report.warn(`${column} was read as a state, but may name series; ${advice(value)}`);
     }
     if (this.#last.size === 1 && this.#otherTitle !== undefined) {
       const { text, line } = this.#otherTitle;

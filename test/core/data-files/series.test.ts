@@ -153,6 +153,7 @@ describe('series', () => {
   it('need an option if labels only take turns, or nothing names them', async () => {
     const turns = table('box,v', '0,a,20.5 1,b,4.5 2,a,20.6 3,b,4.6');
     await expect(read(turns)).rejects.toThrow(/--device-column "box".*--one-series/);
+    await expect(read(turns.replace('box', '$box'))).rejects.toThrow("--device-column '$box' ");
     expect(await seriesOf(turns, { deviceColumn: 'box' })).toEqual(APART);
     expect(await seriesOf(turns, { metricColumn: 'box' })).toEqual({ 'a.v': APART['a v'], 'b.v': APART['b v'] });
     expect(Object.keys(await seriesOf(turns, { oneSeries: true }))).toEqual(['box', 'v']);
