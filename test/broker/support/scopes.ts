@@ -1,4 +1,11 @@
-import { changedRecord, FACTS_ACCOUNT, hashPassword, type Scope, type ScopeFacts } from '../../../core/auth/index.ts';
+import {
+  type AccountRecord,
+  changedRecord,
+  FACTS_ACCOUNT,
+  hashPassword,
+  type Scope,
+  type ScopeFacts,
+} from '../../../core/auth/index.ts';
 import { accountWriter } from './accounts.ts';
 
 export const STAFF = { username: 'sam', password: 'tomatoes and basil' };
@@ -22,10 +29,13 @@ export async function scopeWriter(port: number) {
   const write = await accountWriter(port);
   passwordHash ??= hashPassword(STAFF.password);
   const login = { role: 'staff', passwordHash: await passwordHash, isRemoved: false, updatedMs: 0 } as const;
+  let last: AccountRecord | undefined;
   return {
     setFacts: (facts: unknown) => write(FACTS_ACCOUNT, { role: 'client', isRemoved: true, facts }),
     setScope(scope: Scope | undefined) {
-      const { updatedMs: _, ...record } = changedRecord(STAFF.username, undefined, { ...login, scope });
+      // Each change builds on the last, or the broker would take them for concurrent ones and keep only what both allow.
+      last = changedRecord(STAFF.username, last, { ...login, scope });
+      const { updatedMs: _, ...record } = last;
       return write(STAFF.username, record);
     },
   };

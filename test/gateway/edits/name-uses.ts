@@ -240,6 +240,7 @@ export const NO_NAMES = [
   'sim',
   'detect',
   'key rotate',
+  'key reset',
   'hub invite',
   'hub quota',
   'hub sites',
