@@ -173,7 +173,13 @@ export class MovedSessions implements MoveStore {
       const own = session?.subscriptions.get(theirs.topic);
       if (own?.qos && !own.isProvisional && isProvisional) filters.add(theirs.topic);
       const isFenced = !own?.qos || (own.isProvisional && !isProvisional && theirs.qos > 0);
-      return { ...storedSubscription(theirs), from: isFenced ? starts : undefined };
+      // A copy that continues such a copy from its watermarks is as complete, unless that is a lost broker's, which may have had more.
+      const isContinued = isFenced && starts !== undefined && !isProvisional && theirs.qos > 0 && !from.includes('/');
+      return {
+        ...storedSubscription(theirs),
+        from: isFenced ? starts : undefined,
+        ...(isContinued && { isProvisional: false }),
+      };
     });
     if (session !== undefined && adopted !== undefined)
       this.#overlaps.set(session, (this.#overlaps.get(session) ?? new Map()).set(from, { filters, adopted }));

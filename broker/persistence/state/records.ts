@@ -71,7 +71,7 @@ export interface StoredSubscription {
   subscriptionIdentifier?: number;
   /** Orders a client's changes of a filter across brokers: the claim of the connection that sent it, plus a count. */
   stampMs?: number | undefined;
-  /** It was added to this copy of the session while another copy may exist, which may have had it for longer. */
+  /** It was added to this copy of the session while another copy may exist, which may have had it for longer and more of its messages. */
   isProvisional?: boolean | undefined;
   /** The first messages that this copy takes from links. An older copy of the session has had those before them. */
   from?: Sequences | undefined;

@@ -44,7 +44,7 @@ export function beginMove(
     const own = subscriptions.get(theirs.topic);
     const isLater = (theirs.stampMs ?? 0) > changedMsOf(session, theirs.topic);
     if (own === undefined && !isLater) continue;
-    const isProvisional = own?.qos ? own.isProvisional : true;
+    const isProvisional = theirs.isProvisional ?? (own?.qos ? own.isProvisional : true);
     edits.set({
       ...(isLater || own === undefined ? theirs : own),
       isProvisional,

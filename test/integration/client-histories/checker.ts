@@ -187,7 +187,7 @@ function* noRepeat(history: History): Generator<Finding> {
         during(history, atMs, atMs + UNRECORDED_MS).some(
           (fault) =>
             stops(fault, connection.node) ||
-            (isCut(fault) && fault.node === connection.node && fault.fromMs > atMs) ||
+            (isCut(fault) && fault.node === connection.node && fault.fromMs > atMs - IN_FLIGHT_MS) ||
             cuts(fault, connection.node, again.connection.node),
         );
       const hasWaited = (sent: Message, { connection: { node }, atMs: arrivedMs }: Receipt): boolean =>
