@@ -21,6 +21,18 @@ const FILTERS_MAX = 65_536;
 export const nameOf = ({ origin, incarnation }: Pick<Copy, 'origin' | 'incarnation'>): string =>
   `${origin}/${incarnation}`;
 
+/**
+ * Gives a recovered message to the groups in `state` that its origin did not know when it was published. The origin's stream would have
+ * done so (see `LateShares`), had it reached `broker`.
+ */
+export function assignLateShares(message: FederatedMessage, state: BrokerState, broker: string): void {
+  if (message.isForShareOnly) return;
+  for (const { filter } of state.shares.match(message.topic)) {
+    const { shares = [] } = message;
+    if (!shares.some((share) => share.filter === filter)) message.shares = [...shares, { filter, broker }];
+  }
+}
+
 /** Recovers the messages that were in flight between a lost broker and the remaining brokers, in both directions. */
 export class Undelivered {
   readonly #parts: FailoverParts;
@@ -95,6 +107,7 @@ export class Undelivered {
       return retain || shares !== undefined || starts.length === 0 || Math.min(...starts) <= sequence;
     };
     for await (const [all, until] of this.#messages(holder, { origin, incarnation, from })) {
+      if (origin !== port.brokerId) for (const message of all) assignLateShares(message, store.state, port.brokerId);
       const messages = all.filter(isDue);
       for (const message of messages)
         message.shares &&= message.shares.filter(({ broker }) => broker === port.brokerId);

@@ -55,6 +55,30 @@ describe('a shared subscription', () => {
     expect(await untilEnd(await connect(site.at('a').port, KEPT), site.at('b'))).toEqual(numbers(50));
   });
 
+  it("gets what such a node took before it adopted the member's session", async () => {
+    const site = await Site.start(['a', 'b'], { ack: 'replicated' });
+    await (await subscriber(site.at('a'), SHARED)).mqtt.endAsync();
+    await site.kill();
+    await site.at('b').stop();
+    await site.boot('b');
+    await publish(site.at('b'), 't/x', numbers(50));
+    await logged(site.at('b'), 'adopted the persistent sessions');
+    expect(await untilEnd(await connect(site.at('b').port, KEPT), site.at('b'))).toEqual(numbers(50));
+  });
+
+  it('gets the messages of such a node from its copy, if it fails too', async () => {
+    const site = await Site.start(['a', 'b', 'c'], { ack: 'replicated' });
+    await (await subscriber(site.at('b'), SHARED)).mqtt.endAsync();
+    await Promise.all(['a', 'b', 'c'].map((id) => site.at(id).stop()));
+    await Promise.all(['a', 'c'].map((id) => site.boot(id)));
+    await logged(site.at('a'), 'with two copies');
+    await publish(site.at('a'), 't/x', numbers(50));
+    await site.kill();
+    await site.boot('b');
+    await logged(site.at('c'), 'adopted the persistent sessions');
+    expect(await untilEnd(await connect(site.at('b').port, KEPT), site.at('c'))).toEqual(numbers(50));
+  });
+
   it('gets each message once if it was made on two nodes that the publisher could not reach', async () => {
     const site = await Site.start(['a', 'b', 'c']);
     site.isolate();
