@@ -104,10 +104,10 @@ describeWithPeers('the consoles of a hub and its site', ['chromium'], () => {
 
     await open(shop, '/settings');
     await click('Connect to a hub');
-    await page.getByLabel('Token').fill(token.slice(0, 30));
+    await page.getByRole('textbox', { name: 'Token' }).fill(token.slice(0, 30));
     await click('Connect');
     await shows(/token/, 'dialog [role=alert]');
-    await page.getByLabel('Token').fill(`${token}\n`);
+    await page.getByRole('textbox', { name: 'Token' }).fill(`${token}\n`);
     await submit('Connect');
     await shows('Connected', '#hub');
     await publish(shop, { temperature: 9.5, stock: 12, energy: 102.75 });

@@ -39,6 +39,8 @@ function valueFor(schema: z.core.$ZodType, field: string, names: Names): unknown
     case 'optional':
     case 'default': {
       const value = valueFor(def.innerType, field, names);
+      // A starting gateway would add a missing `keyId` while a test compares the record.
+      if (field === 'keyId') return value;
       return Object.values(names).some((name) => JSON.stringify(value)?.includes(name)) ? value : undefined;
     }
     default: {
