@@ -63,6 +63,8 @@ export interface LinkFederation extends Federation {
    * records are then not forwarded to `witness`, nor to the peers whose streams have yet to resume.
    */
   dropRolledBack?(witness: string, copyEnd: number): void;
+  /** The broker that gets a local message for a share group that was unknown at its publication: `broker`, unless one was chosen before. */
+  chooseLateShare?(filter: string, sequence: number, broker: string): string;
   /** The incarnation that a broker last advertised. */
   incarnationOf?(node: string): string | undefined;
   /** The bound address; undefined if not listening. */
@@ -184,6 +186,10 @@ class LinkedFederation implements LinkFederation {
 
   listening(): { host: string; port: number } | undefined {
     return this.#listener === undefined ? undefined : { host: this.#listener.host, port: this.#listener.port };
+  }
+
+  chooseLateShare(filter: string, sequence: number, broker: string): string {
+    return this.#node.chooseLateShare(filter, sequence, broker);
   }
 
   incarnationOf(node: string): string | undefined {

@@ -81,6 +81,8 @@ const DROP_CAUSES = [
   'hops',
   /** Excluded by a link's import or export filter. */
   'filtered',
+  /** Withheld from a share group that was unknown at publication, because one batch could not name all such groups. */
+  'shares',
 ] as const;
 export type DropCause = (typeof DROP_CAUSES)[number];
 

@@ -322,6 +322,10 @@ export class FederationNode {
     return open;
   }
 
+  chooseLateShare(filter: string, sequence: number, broker: string): string {
+    return this.#streams.outflow.chooseLateShare(filter, sequence, broker);
+  }
+
   mustFollow(topic: string): boolean {
     return this.#streams.followed.has(topic);
   }

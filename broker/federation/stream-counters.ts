@@ -53,7 +53,8 @@ export class StreamCounters {
   }
 
   #countDropped(node: string, cause: DropCause, count: number): void {
-    this.#options.port.noteGap(node, cause, count);
+    // A message that only a share group misses leaves no gap in the readings.
+    if (cause !== 'shares') this.#options.port.noteGap(node, cause, count);
     const counters = this.#countersTo(node);
     if (counters !== undefined) {
       counters.dropped[cause] += count;

@@ -19,7 +19,7 @@ import type { ClaimLog, Departure } from './claim-log.ts';
 import { type Handovers, handoverName } from './handovers.ts';
 import { Notes, userSessionKeys } from './notes.ts';
 import { type FailoverParts, livePeers } from './parts.ts';
-import { assignLateShares, nameOf, type Undelivered } from './undelivered.ts';
+import { nameOf, type Undelivered } from './undelivered.ts';
 
 /** `sinceMs`: the lost broker may have missed the claims after this timestamp. */
 const adoptionSchema = lineageSchema.extend({
@@ -274,8 +274,7 @@ export class StandIn {
       state.apply(0, { kind: 'session', clientId, username: accountOf(clientId) });
       state.apply(0, { kind: 'subscribe', clientId, subscriptions: [...subscriptions.values()] });
     }
-    for await (const [all, { origin: peer, incarnation }] of this.#undelivered.toLost(copy, lost)) {
-      for (const message of all) assignLateShares(message, state, copy.origin);
+    for await (const [all, { origin: peer, incarnation }] of this.#undelivered.toLost(copy, lost, state)) {
       const messages = all.map(({ stamp, shares, ...message }): BatchMessage => {
         const targets = shares?.map((share) => {
           const clientId = state.shares.get(share.filter)?.members[0]?.subscriber.clientId;

@@ -1,15 +1,16 @@
 import { z } from 'zod';
 import { LatticeError } from '../../core/errors/index.ts';
-import { serial } from '../../core/structures/index.ts';
+import { getOrCreate, serial } from '../../core/structures/index.ts';
 import { type FederatedMessage, messagesAt } from '../federation/index.ts';
 import { BATCH_MESSAGES_MAX, type BrokerState, formerPeer } from '../persistence/state/index.ts';
 import type { Copy } from '../replication/index.ts';
-import { FilterTree } from '../topic-filters/index.ts';
+import { FilterTree, fromOfflineFilter } from '../topic-filters/index.ts';
 import { type FailoverParts, livePeers } from './parts.ts';
 import type { Requests } from './requests.ts';
 
 const journalSchema = z.object({ origin: z.string(), incarnation: z.string() });
 const readSchema = journalSchema.extend({ from: z.number(), lost: z.string().optional() });
+const chooseSchema = z.object({ filter: z.string(), sequences: z.array(z.number()), broker: z.string() });
 type Read = z.infer<typeof readSchema>;
 /** The records that have local messages, in base64. */
 type Page = { records: [position: number, bytes: string][]; next: number; end: number };
@@ -21,27 +22,24 @@ const FILTERS_MAX = 65_536;
 export const nameOf = ({ origin, incarnation }: Pick<Copy, 'origin' | 'incarnation'>): string =>
   `${origin}/${incarnation}`;
 
-/**
- * Gives a recovered message to the groups in `state` that its origin did not know when it was published. The origin's stream would have
- * done so (see `LateShares`), had it reached `broker`.
- */
-export function assignLateShares(message: FederatedMessage, state: BrokerState, broker: string): void {
-  if (message.isForShareOnly) return;
-  for (const { filter } of state.shares.match(message.topic)) {
-    const { shares = [] } = message;
-    if (!shares.some((share) => share.filter === filter)) message.shares = [...shares, { filter, broker }];
-  }
+/** The groups in `state` that match a message, but that its origin did not know when it was published. See `LateShares`. */
+function unknownGroups({ topic, shares, isForShareOnly }: FederatedMessage, state: BrokerState): string[] {
+  const groups = isForShareOnly ? [] : state.shares.match(topic);
+  return groups.map(({ filter }) => filter).filter((filter) => !shares?.some((share) => share.filter === filter));
 }
 
 /** Recovers the messages that were in flight between a lost broker and the remaining brokers, in both directions. */
 export class Undelivered {
   readonly #parts: FailoverParts;
   readonly #read: (to: string, request: Read) => Promise<Page>;
+  readonly #choose: (to: string, request: z.infer<typeof chooseSchema>) => Promise<string[]>;
   readonly #drain: (to: string, lost: z.infer<typeof journalSchema> & { isEnded: boolean }) => Promise<void>;
   /** The journal position up to which each broker had received messages when its link went down, keyed by `nameOf`. */
   readonly #streamedUntil = new Map<string, number>();
   /** For each origin, the filters added since its stream last advanced, and the first position that each is entitled to. */
   readonly #added = new Map<string, { accepted: number; from: Map<string, number> }>();
+  /** The local share groups, each with the filter that advertises it. That changes whenever the group goes online or offline. */
+  readonly #groups = new Map<string, string>();
   readonly #work = serial();
 
   constructor(parts: FailoverParts, requests: Requests) {
@@ -51,7 +49,13 @@ export class Undelivered {
     this.#drain = requests.define('drain', journalSchema.extend({ isEnded: z.boolean() }), (lost, holder) =>
       this.exclusively(() => this.#finishStream(holder, lost, lost.isEnded)),
     );
-    port.onLocalFilter((filter, isWanted) => isWanted && this.#noteFilter(filter));
+    this.#choose = requests.define('choose', chooseSchema, async ({ filter, sequences, broker }) =>
+      sequences.map((sequence) => federation.chooseLateShare?.(filter, sequence, broker) ?? broker),
+    );
+    for (const filter of port.localFilters()) this.#track(filter, true);
+    port.onLocalFilter(
+      (filter, isWanted) => this.#track(filter, isWanted) && this.#noteFilter(fromOfflineFilter(filter)),
+    );
     federation.onReachableChanged((_, left) => {
       for (const id of left) this.#streamedUntil.set(`${id}/${federation.incarnationOf?.(id)}`, this.#cursorOf(id));
     });
@@ -69,15 +73,39 @@ export class Undelivered {
     for (const id of [...survivors, this.#parts.port.brokerId]) await this.#drain(id, { origin, incarnation, isEnded });
   }
 
-  /** The messages that the survivors have published since the lost broker last accepted any, each with its source. */
-  async *toLost(copy: Copy, { accepted }: BrokerState): AsyncGenerator<[FederatedMessage[], Read]> {
+  /**
+   * The messages that the survivors have published since the lost broker last accepted any, each with its source. `adopted` holds the sessions
+   * that they are for.
+   */
+  async *toLost(
+    copy: Copy,
+    { accepted }: BrokerState,
+    adopted: BrokerState,
+  ): AsyncGenerator<[FederatedMessage[], Read]> {
     const { port, federation } = this.#parts;
     for (const origin of [port.brokerId, ...livePeers(this.#parts)]) {
       const incarnation = federation.incarnationOf?.(origin) ?? port.incarnation;
       const known = accepted.get(origin);
       const from = known?.incarnation === incarnation ? known.position + 1 : 0;
       const source = { origin, incarnation, from, lost: nameOf(copy) };
-      for await (const [messages] of this.#messages(origin, source)) yield [messages, source];
+      for await (const [messages] of this.#messages(origin, source)) {
+        await this.#assignShares(messages, origin, copy.origin, adopted);
+        yield [messages, source];
+      }
+    }
+  }
+
+  /** Offers the `lost` broker for the groups that `origin` did not know. The origin chooses, so that its stream agrees with the choice. */
+  async #assignShares(messages: FederatedMessage[], origin: string, lost: string, adopted: BrokerState): Promise<void> {
+    const byGroup = new Map<string, FederatedMessage[]>();
+    for (const message of messages)
+      for (const filter of unknownGroups(message, adopted)) getOrCreate(byGroup, filter, () => []).push(message);
+    for (const [filter, unassigned] of byGroup) {
+      const sequences = unassigned.map(({ sequence = 0 }) => sequence);
+      // Release 0.6.0 does not know this request. Without an answer, risk a duplicate rather than a loss.
+      const brokers = await this.#choose(origin, { filter, sequences, broker: lost }).catch(() => []);
+      for (const [index, message] of unassigned.entries())
+        message.shares = [...(message.shares ?? []), { filter, broker: brokers[index] ?? lost }];
     }
   }
 
@@ -96,21 +124,27 @@ export class Undelivered {
     // got those at its old broker. To avoid duplicates, apply each new filter only from its position in `#added`.
     const added = this.#added.get(origin);
     const filters = new FilterTree<number>();
-    for (const filter of port.localFilters())
-      filters.set(filter, (added?.accepted === from ? added.from.get(filter) : undefined) ?? 0);
+    const startOf = (filter: string): number =>
+      ((added?.accepted === from ? added.from.get(filter) : undefined) ?? 0) * BATCH_MESSAGES_MAX;
+    for (const filter of port.localFilters()) filters.set(filter, startOf(filter));
     const isDue = ({ topic, retain, shares, sequence = 0 }: FederatedMessage): boolean => {
       // From this broker's own former journal, recover only retained messages. The rest were routed before the wipe or restore, and a
       // replay could repeat an old command.
       if (origin === port.brokerId) return retain;
       const starts: number[] = [];
-      filters.match(topic, (position) => starts.push(position * BATCH_MESSAGES_MAX));
+      filters.match(topic, (start) => starts.push(start));
       return retain || shares !== undefined || starts.length === 0 || Math.min(...starts) <= sequence;
     };
     for await (const [all, until] of this.#messages(holder, { origin, incarnation, from })) {
-      if (origin !== port.brokerId) for (const message of all) assignLateShares(message, store.state, port.brokerId);
-      const messages = all.filter(isDue);
-      for (const message of messages)
-        message.shares &&= message.shares.filter(({ broker }) => broker === port.brokerId);
+      const messages = all.flatMap((message): FederatedMessage[] => {
+        const { sequence = 0, shares = [] } = message;
+        const late = (origin === port.brokerId ? [] : unknownGroups(message, store.state))
+          .filter((filter) => startOf(filter) <= sequence)
+          .map((filter) => ({ filter, broker: port.brokerId }));
+        if (!isDue(message)) return late.length === 0 ? [] : [{ ...message, shares: late, isForShareOnly: true }];
+        if (shares.length + late.length === 0) return [message];
+        return [{ ...message, shares: [...shares.filter(({ broker }) => broker === port.brokerId), ...late] }];
+      });
       // Stop if the lost broker is back online, because it sends the remaining messages itself.
       if (!isEnded && !peers.isLost(origin)) throw new LatticeError('UNREACHABLE', `${origin} is back.`);
       await port.accept(messages, { origin: peer, incarnation, until });
@@ -122,6 +156,16 @@ export class Undelivered {
     const { federation, port } = this.#parts;
     const stream = federation.streams().find(({ to, isReachable }) => to === id && !isReachable);
     return stream === undefined ? 0 : port.journal.nextPosition - stream.backlogMessages;
+  }
+
+  /** Whether a change of the local filters adds a subscription. A group that only goes online or offline is not new. */
+  #track(filter: string, isWanted: boolean): boolean {
+    const group = fromOfflineFilter(filter);
+    if (!group.startsWith('$share/')) return isWanted;
+    const before = this.#groups.get(group);
+    if (isWanted) this.#groups.set(group, filter);
+    else if (before === filter) this.#groups.delete(group);
+    return isWanted && before === undefined;
   }
 
   #noteFilter(filter: string): void {

@@ -10,6 +10,7 @@ import {
   type BatchMessage,
   type BatchRecord,
   type LinkOrigin,
+  messageBytesMax,
   messagesOf,
   type Session,
   type ShareTarget,
@@ -17,6 +18,8 @@ import {
   volatileMessage,
 } from '../persistence/state/index.ts';
 import type { WithReceiveTime } from '../properties/index.ts';
+
+const RECORD_BYTES_MAX = 4 * 1_024 * 1_024;
 
 export interface BrokerFederationPortOptions {
   brokerId: string;
@@ -35,6 +38,8 @@ export interface BrokerFederationPortOptions {
 
 /** An origin's accepted position, including writes not yet synced. */
 interface Intake {
+  /** The last batch that is written in parts, or waits for one. */
+  writing?: Promise<void> | undefined;
   incarnation: string;
   position: number;
   /** Incremented on failure, so that a late failure does not reset a newer attempt. */
@@ -168,7 +173,7 @@ export class BrokerFederationPort implements FederationPort {
       .filter(({ sequence = taken }) => sequence >= taken)
       .map((message) => this.#batchMessageOf(message));
     const stampMs = Math.floor(this.#clock.wallMs());
-    const commit = (): Promise<void> => this.#commit({ kind: 'batch', stampMs, messages: batch, link }, intake, origin);
+    const commit = (): Promise<void> => this.#commitInParts({ kind: 'batch', stampMs, messages: batch, link }, intake);
     await (this.#pacer?.admit(origin, batch, commit) ?? commit());
   }
 
@@ -252,6 +257,27 @@ export class BrokerFederationPort implements FederationPort {
     for (const callback of this.#filterCallbacks) callback(filter, isWanted);
   }
 
+  /**
+   * The members of share groups can make a batch too large for one journal record. Its parts are then written one after another, and only the
+   * last advances the link's position. The origin's later batches wait for them.
+   */
+  #commitInParts(record: BatchRecord & { link: LinkOrigin }, intake: Intake): Promise<void> {
+    const { link } = record;
+    const parts = partsOf(record.messages);
+    if (parts.length === 1 && intake.writing === undefined) return this.#commit(record, intake, link.peer);
+    const write = async (): Promise<void> => {
+      for (const messages of parts) {
+        const position = messages === parts.at(-1) ? link.position : link.previous;
+        await this.#commit({ ...record, messages, link: { ...link, position } }, intake, link.peer);
+      }
+    };
+    const writing = (intake.writing?.then(write, write) ?? write()).finally(() => {
+      if (intake.writing === writing) intake.writing = undefined;
+    });
+    intake.writing = writing;
+    return writing;
+  }
+
   async #commit(record: BatchRecord, intake: Intake, origin: string): Promise<void> {
     const { attempt } = intake;
     let committed: Committed | undefined;
@@ -278,4 +304,19 @@ export class BrokerFederationPort implements FederationPort {
     }
     return intake;
   }
+}
+
+function partsOf(messages: BatchMessage[]): BatchMessage[][] {
+  if (messages.every(({ shares }) => shares === undefined)) return [messages];
+  const parts: BatchMessage[][] = [];
+  let bytes = Number.POSITIVE_INFINITY;
+  for (const message of messages) {
+    bytes += messageBytesMax(message);
+    if (bytes > RECORD_BYTES_MAX) {
+      parts.push([]);
+      bytes = messageBytesMax(message);
+    }
+    parts.at(-1)?.push(message);
+  }
+  return parts;
 }

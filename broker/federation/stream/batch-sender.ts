@@ -12,14 +12,14 @@ export class BatchSender {
   readonly #journal: DurableLog;
   readonly #destinations: ReadonlyMap<string, Destination>;
   readonly #signal: AbortSignal;
-  readonly #lateShares: LateShares;
+  readonly lateShares: LateShares;
 
   constructor(options: OutflowOptions, destinations: ReadonlyMap<string, Destination>, signal: AbortSignal) {
     this.#options = options;
     this.#journal = options.port.journal;
     this.#destinations = destinations;
     this.#signal = signal;
-    this.#lateShares = new LateShares(options);
+    this.lateShares = new LateShares(options);
   }
 
   /** Sends one batch to each group of destinations that are at the same journal position; false if none was ready. */
@@ -73,13 +73,16 @@ export class BatchSender {
     const limit = Math.min(this.#meetingPoint(start), this.#end);
     let until = start;
     const messages: FederatedMessage[] = [];
+    const nodes = present.map(({ node }) => node);
+    let shareBytes = 0;
     for (const { position, payload } of records) {
-      if (position >= limit) break;
+      if (position >= limit || shareBytes > limits.batchBytes) break;
       const found = messagesAt(port, position, payload);
       // End the batch at the per-record message limit, because the receiver writes it as one journal record.
       if (messages.length > 0 && messages.length + found.length > BATCH_MESSAGES_MAX) break;
       this.#dropMissing(present, position - until);
       until = position + 1;
+      shareBytes += this.lateShares.assign(found, nodes);
       messages.push(...found);
     }
     if (until === start) {
@@ -109,7 +112,6 @@ export class BatchSender {
     const nowMs = clock.monotonicMs();
     const nodes = group.map(({ node }) => node);
     const hops = groupBy(nodes, (node) => routes().nextHop(node));
-    this.#lateShares.assign(messages, nodes);
     const addressed = address(nodes, hops, messages, this.#options);
     for (const [hop, indexes] of hops) {
       const wanting = indexes.filter((index) => (addressed.anyTo & (1 << index)) !== 0);

@@ -1,6 +1,7 @@
 import { Cache, getOrCreate } from '../../../core/structures/index.ts';
 import { fromOfflineFilter } from '../../topic-filters/index.ts';
 import type { FederatedMessage } from '../port.ts';
+import { SHARES_MAX } from '../wire/index.ts';
 import type { OutflowOptions } from './outflow-options.ts';
 
 /** A broker was chosen for a group's messages with these sequences, inclusive. */
@@ -10,10 +11,16 @@ interface Choice {
   last: number;
 }
 
+type Options = Pick<OutflowOptions, 'interest' | 'outlet' | 'routes' | 'onDropped'>;
+
 const GROUPS_MAX = 10_000;
 const CHOICES_PER_GROUP_MAX = 64;
-/** Limit on the total length of a message's share filters, which must fit in a link frame. */
+/** Limit on the total length of a message's share filters, as at its publication. */
 const FILTER_CHARS_MAX = 64 * 1_024;
+/** Limit on the share filters that are added to one journal record's messages, which must fit in one link frame. */
+const ADDED_BYTES_MAX = 2.5 * 1_024 * 1_024;
+/** Room for a share's other fields. */
+const SHARE_BYTES = 8;
 
 /**
  * Gives a message to the shared subscriptions that its origin did not know when it was published, as after a start while their members'
@@ -21,18 +28,20 @@ const FILTER_CHARS_MAX = 64 * 1_024;
  * that a second broker with members does not get it too.
  */
 export class LateShares {
-  readonly #options: Pick<OutflowOptions, 'interest' | 'outlet' | 'routes'>;
+  readonly #options: Options;
   /** By share filter. */
   readonly #choices = new Cache<string, Choice[]>(GROUPS_MAX);
 
-  constructor(options: Pick<OutflowOptions, 'interest' | 'outlet' | 'routes'>) {
+  constructor(options: Options) {
     this.#options = options;
   }
 
-  /** Completes the `shares` of messages that are about to be sent to `nodes`. */
-  assign(messages: readonly FederatedMessage[], nodes: readonly string[]): void {
-    const { interest, outlet, routes } = this.#options;
-    if (!interest.hasShares) return;
+  /** Completes the `shares` of a journal record's messages, which are about to be sent to `nodes`. Returns the bytes that this adds. */
+  assign(messages: readonly FederatedMessage[], nodes: readonly string[]): number {
+    const { interest, outlet, routes, onDropped } = this.#options;
+    if (!interest.hasShares) return 0;
+    let addedBytes = 0;
+    let dropped: Map<string, number> | undefined;
     for (const message of messages) {
       const { topic, sequence = 0, isForShareOnly } = message;
       if (isForShareOnly) continue;
@@ -42,12 +51,23 @@ export class LateShares {
         if (shares.some((share) => share.filter === filter)) continue;
         if (shares.reduce((chars, share) => chars + share.filter.length, filter.length) > FILTER_CHARS_MAX) break;
         const open = members.find((node) => nodes.includes(node) && outlet.allows(routes().nextHop(node) ?? '', topic));
-        if (open !== undefined) message.shares = [...shares, { filter, broker: this.#choose(filter, sequence, open) }];
+        if (open === undefined) continue;
+        const bytes = Buffer.byteLength(filter) + SHARE_BYTES;
+        if (shares.length < SHARES_MAX && addedBytes + bytes <= ADDED_BYTES_MAX) {
+          addedBytes += bytes;
+          message.shares = [...shares, { filter, broker: this.choose(filter, sequence, open) }];
+        } else {
+          dropped ??= new Map();
+          dropped.set(open, (dropped.get(open) ?? 0) + 1);
+        }
       }
     }
+    for (const [node, count] of dropped ?? []) onDropped(node, 'shares', count);
+    return addedBytes;
   }
 
-  #choose(filter: string, sequence: number, broker: string): string {
+  /** The broker that gets a group's message: `broker`, unless another was chosen before. */
+  choose(filter: string, sequence: number, broker: string): string {
     const choices = getOrCreate(this.#choices, filter, (): Choice[] => []);
     const before = choices.findLastIndex(({ first }) => first <= sequence);
     const choice = choices[before];

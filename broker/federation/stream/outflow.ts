@@ -203,6 +203,10 @@ export class Outflow {
     return this.#hasUnknownPeers;
   }
 
+  chooseLateShare(filter: string, sequence: number, broker: string): string {
+    return this.#sender.lateShares.choose(filter, sequence, broker);
+  }
+
   #findUnknownPeers(): boolean {
     if (this.#running === undefined || this.#opening.size > 0) return true;
     for (const { node, path } of this.#destinations.values()) {

@@ -187,7 +187,7 @@ function linkBytesMax(link: LinkOrigin | undefined): number {
   return 10 + (link === undefined ? 0 : 18 + UTF8_BYTES_PER_UNIT_MAX * (link.peer.length + link.incarnation.length));
 }
 
-function messageBytesMax({ topic, payload, stampBroker = '', shares = [] }: BatchMessage): number {
+export function messageBytesMax({ topic, payload, stampBroker = '', shares = [] }: BatchMessage): number {
   let units = topic.length + stampBroker.length;
   for (const { filter, broker, clientId = '' } of shares) units += 2 + filter.length + broker.length + clientId.length;
   return 26 + payload.length + UTF8_BYTES_PER_UNIT_MAX * units;

@@ -5,6 +5,7 @@ export {
   BATCH_MESSAGES_MAX,
   type BatchMessage,
   type BatchRecord,
+  messageBytesMax,
   type ShareTarget,
 } from './batch.ts';
 export { type FeedMark, zeroPerShard } from './feed-state.ts';

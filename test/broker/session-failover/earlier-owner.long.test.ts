@@ -79,6 +79,48 @@ describe('a shared subscription', () => {
     expect(await untilEnd(await connect(site.at('b').port, KEPT), site.at('c'))).toEqual(numbers(50));
   });
 
+  it('gets each message once if one member returns and the other is adopted', async () => {
+    const site = await Site.start(['a', 'b', 'c', 'd', 'e'], { ack: 'replicated' });
+    const members = ['a', 'b'].map((id) => ({ id, options: { clientId: `member-${id}`, clean: false } }));
+    for (const { id, options } of members)
+      await (await subscriber(site.at(id), [SHARED, 'end'], options)).mqtt.endAsync();
+    await Promise.all([...site.brokers.values()].map(({ stop }) => stop()));
+    await Promise.all(['c', 'd', 'e'].map((id) => site.boot(id)));
+    await logged(site.at('d'), 'with two copies');
+    await publish(site.at('d'), 't/x', numbers(50));
+    await site.boot('b');
+    const logs = (): string => JSON.stringify(['b', 'c', 'd', 'e'].map((id) => site.at(id).log));
+    await eventually(() => expect(logs()).toMatch(/"broker":"a","sessions":1/));
+    const received: string[] = [];
+    for (const { options } of members)
+      received.push(...(await untilEnd(await connect(site.at('d').port, options), site.at('d'), 'end')));
+    expect(received.toSorted()).toEqual(numbers(50).toSorted());
+  });
+
+  it("does not get a failed node's messages from before it was made", async () => {
+    const site = await Site.start(['a', 'b'], { ack: 'replicated' });
+    await publish(site.at('a'), 't/x', numbers(50));
+    const [member, ordinary] = [await subscriber(site.at('b'), SHARED), await subscriber(site.at('b'), 't/#', {})];
+    await site.kill();
+    await logged(site.at('b'), 'adopted the persistent sessions');
+    expect(await untilEnd(member, site.at('b'))).toEqual([]);
+    await eventually(() => expect(ordinary.payloads()).toEqual(['end']));
+  });
+
+  it.each(['stream', 'copy'])('gets a backlog from the %s although many groups were unknown', async (source) => {
+    const site = await Site.start(['a', 'b', 'c'], { ack: 'replicated' });
+    const groups = numbers(20, 'g'.repeat(1_000)).map((name) => `$share/${name}/t/#`);
+    await (await subscriber(site.at('b'), groups)).mqtt.endAsync();
+    await Promise.all(['a', 'b', 'c'].map((id) => site.at(id).stop()));
+    await Promise.all(['a', 'c'].map((id) => site.boot(id)));
+    await logged(site.at('a'), 'with two copies');
+    await publish(site.at('a'), 't/x', numbers(300));
+    if (source === 'copy') await site.kill();
+    await site.boot('b');
+    const member = await connect(site.at('b').port, KEPT);
+    await eventually(() => expect(new Set(member.payloads()).size).toBe(300));
+  });
+
   it('gets each message once if it was made on two nodes that the publisher could not reach', async () => {
     const site = await Site.start(['a', 'b', 'c']);
     site.isolate();
