@@ -261,21 +261,24 @@ export class BrokerFederationPort implements FederationPort {
    * The members of share groups can make a batch too large for one journal record. Its parts are then written one after another, and only the
    * last advances the link's position. The origin's later batches wait for them.
    */
-  #commitInParts(record: BatchRecord & { link: LinkOrigin }, intake: Intake): Promise<void> {
+  async #commitInParts(record: BatchRecord & { link: LinkOrigin }, intake: Intake): Promise<void> {
     const { link } = record;
     const parts = partsOf(record.messages);
-    if (parts.length === 1 && intake.writing === undefined) return this.#commit(record, intake, link.peer);
-    const write = async (): Promise<void> => {
-      for (const messages of parts) {
-        const position = messages === parts.at(-1) ? link.position : link.previous;
-        await this.#commit({ ...record, messages, link: { ...link, position } }, intake, link.peer);
-      }
-    };
-    const writing = (intake.writing?.then(write, write) ?? write()).finally(() => {
-      if (intake.writing === writing) intake.writing = undefined;
-    });
+    if (parts.length === 1 && intake.writing === undefined) return await this.#commit(record, intake, link.peer);
+    const commit = (messages: BatchMessage[], position: number): Promise<void> =>
+      this.#commit({ ...record, messages, link: { ...link, position } }, intake, link.peer);
+    const { promise: writing, resolve } = Promise.withResolvers<void>();
+    const earlier = intake.writing;
     intake.writing = writing;
-    return writing;
+    try {
+      await earlier;
+      for (const messages of parts.slice(0, -1)) await commit(messages, link.previous);
+      // Not awaited here: later batches may share the sync of the last part.
+      return commit(parts.at(-1) ?? [], link.position);
+    } finally {
+      if (intake.writing === writing) intake.writing = undefined;
+      resolve();
+    }
   }
 
   async #commit(record: BatchRecord, intake: Intake, origin: string): Promise<void> {

@@ -1,4 +1,5 @@
 import { getOrCreate } from '../../../core/structures/index.ts';
+import { fromOfflineFilter, toOfflineFilter } from '../../topic-filters/index.ts';
 import { SetHash } from '../set-hash.ts';
 import { FILTERS_MAX, type InterestFrame, type InterestVersion, interestFrames } from './frame.ts';
 import { InterestRoutes, type TopicRoute } from './interest-routes.ts';
@@ -44,6 +45,7 @@ export class InterestTable {
   readonly #routes = new InterestRoutes();
   #damaged = 0;
   #refused = 0;
+  #groupsWithdrawn = 0;
 
   /** `bootOf`: a broker's advertised boot. Frames of unadvertised brokers are ignored, which limits the table's size. */
   constructor(bootOf: (node: string) => string | undefined) {
@@ -56,6 +58,11 @@ export class InterestTable {
 
   get refused(): number {
     return this.#refused;
+  }
+
+  /** How often a broker has lost the last member of a share group. */
+  get groupsWithdrawn(): number {
+    return this.#groupsWithdrawn;
   }
 
   /** The frame must already be validated. */
@@ -135,6 +142,9 @@ export class InterestTable {
       filters.add(filter);
       this.#routes.add(filter, node);
     }
+    for (const group of leaving.map(fromOfflineFilter))
+      if (group.startsWith('$share/') && !filters.has(group) && !filters.has(toOfflineFilter(group)))
+        this.#groupsWithdrawn += 1;
     interest.hash = next;
     interest.boot = change.boot;
     interest.version = change.version;

@@ -9,6 +9,8 @@ interface Choice {
   broker: string;
   first: number;
   last: number;
+  /** `groupsWithdrawn` at the time. */
+  withdrawn: number;
 }
 
 type Options = Pick<OutflowOptions, 'interest' | 'outlet' | 'routes' | 'onDropped'>;
@@ -72,8 +74,10 @@ export class LateShares {
     const before = choices.findLastIndex(({ first }) => first <= sequence);
     const choice = choices[before];
     if (choice !== undefined && sequence <= choice.last) return choice.broker;
-    if (choice?.broker === broker) choice.last = sequence;
-    else choices.splice(before + 1, 0, { broker, first: sequence, last: sequence });
+    // A broker that left the group in between has not had the messages since `last`, so the range must not grow over them.
+    const withdrawn = this.#options.interest.groupsWithdrawn;
+    if (choice?.broker === broker && choice.withdrawn === withdrawn) choice.last = sequence;
+    else choices.splice(before + 1, 0, { broker, first: sequence, last: sequence, withdrawn });
     if (choices.length > CHOICES_PER_GROUP_MAX) choices.shift();
     return broker;
   }

@@ -237,3 +237,15 @@ describe('the interest of other brokers', () => {
     expect(table.routeOf('a')).not.toBe(route);
   });
 });
+
+it('counts a share group as withdrawn when its last member leaves, but not when it goes offline', () => {
+  const table = tableOf();
+  const own = tell(table, 'b', '$share/g/t', 't');
+  const change = (add: string[], remove: string[]): number => {
+    own.update({ add, remove });
+    for (const frame of own.snapshot()) table.apply(frame);
+    return table.groupsWithdrawn;
+  };
+  expect(change(['$share/~g/t'], ['$share/g/t', 't'])).toBe(0);
+  expect(change([], ['$share/~g/t'])).toBe(1);
+});
