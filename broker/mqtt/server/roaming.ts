@@ -153,7 +153,7 @@ export class Roaming {
     const { cluster, store } = this.#options;
     if (!isUserKey(clientId)) return;
     const session = store.state.sessions.get(clientId);
-    const missing = isClean ? cluster.unreachable() : this.#missingOf(clientId);
+    const missing = isClean ? cluster.unreachable() : this.missingOf(clientId);
     const added = missing.filter((from) => !session?.move?.from.has(from));
     if (added.length === 0) return;
     await Promise.allSettled(added.map((from) => this.sessions.install(clientId, from, EMPTY)));
@@ -162,11 +162,11 @@ export class Roaming {
 
   noteCleanStart(clientId: string): void {
     if (isUserKey(clientId) && this.isClaimed(clientId))
-      this.cleanStarts.note(clientId, this.#missingOf(clientId), this.#options.clock.monotonicMs());
+      this.cleanStarts.note(clientId, this.missingOf(clientId), this.#options.clock.monotonicMs());
   }
 
   /** The brokers that have not answered the client's claim. */
-  #missingOf(clientId: string): string[] {
+  missingOf(clientId: string): string[] {
     return [...this.#options.cluster.unreachable(), ...this.#claims.unansweredOf(clientId)];
   }
 

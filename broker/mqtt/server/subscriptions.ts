@@ -36,7 +36,7 @@ export interface SubscriptionsOptions {
   log: ThrottledLog;
   keyRotation: KeyRotation;
   switches: SwitchConnections;
-  roaming: { hasPeers: boolean };
+  roaming: { hasPeers: boolean; missingOf(clientId: string): string[] };
   interestSettled: () => Promise<unknown>;
 }
 
@@ -176,7 +176,9 @@ export class Subscriptions {
     if (!isCommandOnly || identity?.role === 'gateway') return true;
     const stored = isResumed || expiryS ? store.state.sessions.get(client.id) : undefined;
     if (stored !== undefined && stored.subscriptions.get(filter)?.qos !== qos) return false;
-    if (stored !== undefined && qos !== undefined) return true;
+    // An UNSUBSCRIBE in another copy of the session would overrule the stored subscription.
+    const isOnlyCopy = connection.holders.length === 0 && roaming.missingOf(client.id).length === 0;
+    if (stored !== undefined && qos !== undefined && isOnlyCopy) return true;
     // Another broker may have the session. A switch is acknowledged anyway, since it may take no commands until then.
     return client._cleanStart || !roaming.hasPeers || permissions?.isDevice === true || switches.isCommand(filter);
   }
