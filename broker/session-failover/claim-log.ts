@@ -25,6 +25,11 @@ export class ClaimLog {
     return this.#entries.get(key)?.stampsMs.get(broker) ?? 0;
   }
 
+  /** Whether the client has connected to any broker but `broker` after `sinceMs`, even if it has come back since. */
+  wasElsewhere(key: string, broker: string, sinceMs = 0): boolean {
+    return [...(this.#entries.get(key)?.stampsMs ?? [])].some(([at, stampMs]) => at !== broker && stampMs > sinceMs);
+  }
+
   /** Undefined unless the client has left `broker` after `sinceMs`. */
   left(key: string, broker: string, sinceMs = 0): Departure | undefined {
     const { stampsMs = [], cleanMs = 0 } = this.#entries.get(key) ?? {};

@@ -73,7 +73,11 @@ export class SessionFailover implements Failover {
         if (store.state.wills.has(key)) store.commit({ kind: 'willGone', clientId: key }).catch(() => {});
         if (hasSessionMoved) await offline.end(key);
         // Later messages and changes exist only here, so the rest of the session is merged like any other copy.
-        else if (adoptedUntil !== undefined) await roaming.sessions.forgetBelow(key, adoptedUntil);
+        else if (adoptedUntil !== undefined) {
+          await roaming.sessions.forgetBelow(key, adoptedUntil);
+          // That includes a session on standby. Dropping it would pass on shared messages that the other broker has adopted too.
+          for (const from of standbyFor(store.state.sessions.get(key))) await roaming.endAdoption(key, from);
+        }
         if (hasSessionMoved || adoptedUntil !== undefined)
           log.info({ clientId: key }, 'persistent session given up; another broker has adopted it');
       }

@@ -122,7 +122,8 @@ export class StandIn {
       const left = this.#claims.left(key, origin, this.#adoptions.get(name)?.sinceMs);
       if (!isBack) this.#superseded.delete(session);
       else if (left === undefined) this.#superseded.add(session);
-      if (this.#superseded.has(session) && copy !== undefined && !this.#isIntact(copy)) {
+      // A broker that is rejoining has yet to learn which of the session's messages its own stand-in has passed on.
+      if (this.#superseded.has(session) && ((copy !== undefined && !this.#isIntact(copy)) || roaming.isRejoining())) {
         this.#timer.arm();
       } else if (this.#superseded.has(session)) {
         offline.discardWill(key);
@@ -153,6 +154,23 @@ export class StandIn {
   #isIntact(copy: Copy): boolean {
     const { peers } = this.#parts;
     return copy.isConfirmed || peers.isMute(copy.origin) || !peers.has(copy.origin);
+  }
+
+  /**
+   * Whether a lost broker's session was itself on standby, for brokers that are back with their journals, and its client has not moved.
+   * `survivors` are the peers that have got the lost broker's unsent messages.
+   */
+  #isOriginalBack(session: Session, survivors: readonly string[]): boolean {
+    const { copies, port, store } = this.#parts;
+    const names = standbyFor(session);
+    const isBack = (name: string): boolean => {
+      if (name === `${port.brokerId}/${port.incarnation}`) return store.state.sessions.has(session.clientId);
+      const copy = copies.list().find((each) => nameOf(each) === name);
+      return copy?.state === 'live' && this.#isBack(name) && copy.isConfirmed && survivors.includes(copy.origin);
+    };
+    const hasStayed = (name: string): boolean =>
+      !this.#claims.wasElsewhere(session.clientId, name.split('/')[0] as string, this.#adoptions.get(name)?.sinceMs);
+    return names.length > 0 && names.every((name) => isBack(name) && hasStayed(name));
   }
 
   #adoptionOf(copy: Copy): Adoption | undefined {
@@ -199,15 +217,24 @@ export class StandIn {
     const { origin, end, runs } = copy;
     const name = nameOf(copy);
     // Deliver the lost broker's unsent messages before adopting its sessions, which would otherwise receive them twice.
-    await this.#undelivered.fromLost(copy);
+    const survivors = await this.#undelivered.fromLost(copy);
     const { state } = await copy.open();
     const sinceMs = sinceMsOf(state);
     const keys = userSessionKeys(state).filter((key) => this.#isAdoptable(copy, state, key));
     const sessions = keys.map((key) => state.sessions.get(key) as Session);
     // A session that is already here is merged, and never dropped.
-    const merged = keys.filter(
-      (key) => store.state.sessions.has(key) && !standbyFor(store.state.sessions.get(key)).includes(name),
+    const merged = new Set(
+      keys.filter((key) => store.state.sessions.has(key) && !standbyFor(store.state.sessions.get(key)).includes(name)),
     );
+    // Of a session whose original is back, only the messages that a shared subscription gave to the lost broker are needed.
+    const redundant = new Set(
+      keys.filter((key) => this.#isOriginalBack(state.sessions.get(key) as Session, survivors)),
+    );
+    const neededOf = (session: Session, deliveries: MovedDelivery[]): MovedDelivery[] => {
+      if (!redundant.has(session.clientId)) return deliveries;
+      const isOwn = [...session.queue.deliveries()].map(({ share, identity }) => share !== undefined && !identity);
+      return deliveries.filter((_, index) => isOwn[index]);
+    };
     const queue = async (key: string, deliveries: MovedDelivery[]): Promise<void> => {
       const reader = new MovedReader();
       for (const page of pagesOf(deliveries.map(encodeMoved), PAGE_BYTES)) {
@@ -228,7 +255,7 @@ export class StandIn {
         roaming.sessions.install(clientId, name, image),
       ]);
       if (isNew && !roaming.isClaimed(clientId)) offline.restore(clientId);
-      await queue(clientId, deliveries());
+      await queue(clientId, neededOf(session, deliveries()));
     };
     this.#adopting = name;
     try {
@@ -239,7 +266,9 @@ export class StandIn {
         // From here on, new messages reach the sessions by their subscriptions.
         await federation.interestSettled(SETTLE_TIMEOUT_MS);
         const missed = await this.#missedBy(sessions, copy, state);
-        await Promise.all(missed.map((each) => queue(each.clientId, roaming.sessions.export(each).deliveries())));
+        await Promise.all(
+          missed.map((each) => queue(each.clientId, neededOf(each, roaming.sessions.export(each).deliveries()))),
+        );
         // A message may arrive both ways, which the sessions detect only while on standby.
         if (livePeers(this.#parts).length > 0) await federation.caughtUp(port.brokerId, SETTLE_TIMEOUT_MS);
       }
@@ -247,12 +276,16 @@ export class StandIn {
       const isAway = copy.state === 'unreachable' && !this.#isBack(name);
       await Promise.all(
         userSessionKeys(state).map(async (key) => {
-          const left = this.#claims.left(key, origin, sinceMs);
+          // The lost broker would pass on a standby session's messages again, after they were merged here.
+          const isTaken = standbyFor(state.sessions.get(key)).length > 0 && merged.has(key);
+          const left =
+            this.#claims.left(key, origin, sinceMs) ??
+            (isTaken ? { stampMs: store.hlc.now(), isClean: false } : undefined);
           if (left?.isClean && standbyFor(store.state.sessions.get(key)).includes(name)) await offline.end(key);
           if (left !== undefined && isAway) await this.#handOver(origin, key, left, adopted.has(key) ? end : undefined);
         }),
       );
-      await Promise.all(merged.map((key) => roaming.endAdoption(key, name)));
+      await Promise.all([...merged].map((key) => roaming.endAdoption(key, name)));
       const hasWills = [...state.wills.keys()].some(isUserKey);
       this.#willsDueMs.delete(name);
       const forks = branchesOf(this.#adoptions.get(name)).filter((each) => isForked(each, copy));

@@ -66,11 +66,12 @@ export class Undelivered {
     return this.#work(work).then(() => {});
   }
 
-  /** Delivers the lost broker's unsent messages to every remaining broker. Rejects if one of them still gets its heartbeats. */
-  async fromLost({ origin, incarnation, state }: Copy): Promise<void> {
+  /** Delivers the lost broker's unsent messages here and to the peers that it returns. Rejects if one still gets its heartbeats. */
+  async fromLost({ origin, incarnation, state }: Copy): Promise<string[]> {
     const isEnded = state === 'ended';
     const survivors = livePeers(this.#parts).filter((id) => isEnded || id !== origin);
     for (const id of [...survivors, this.#parts.port.brokerId]) await this.#drain(id, { origin, incarnation, isEnded });
+    return survivors;
   }
 
   /**

@@ -8,19 +8,20 @@ import type { Site } from './sites.ts';
 
 /**
  * Defines a test for each seed. LATTICE_HISTORY_SEEDS, such as `7` or `1-50,90`, chooses others. LATTICE_HISTORY_MINUTES skips those that
- * have not begun by then. LATTICE_HISTORY_LOGS names a folder for each seed's whole history and its nodes' logs.
+ * have not begun by then. LATTICE_HISTORY_LOGS names a folder for each seed's whole history and its nodes' logs. `fixed` replaces parts
+ * of every seed's plan.
  */
 export function testHistories(
   file: string,
   seeds: string,
   newSite: (plan: Plan) => Promise<Site>,
-  { concurrent = false } = {},
+  { concurrent = false, fixed = {} as Partial<Plan> } = {},
 ): void {
   const { LATTICE_HISTORY_SEEDS = seeds, LATTICE_HISTORY_MINUTES = 'Infinity', LATTICE_HISTORY_LOGS } = process.env;
   const endMs = performance.now() + Number(LATTICE_HISTORY_MINUTES) * 60_000;
   const plans = LATTICE_HISTORY_SEEDS.split(',').flatMap((range) => {
     const [first, last = first] = range.split('-').map(Number) as [number, number?];
-    return Array.from({ length: last - first + 1 }, (_, index) => planOf(first + index));
+    return Array.from({ length: last - first + 1 }, (_, index) => ({ ...planOf(first + index), ...fixed }));
   });
   for (const plan of plans)
     it(`seed ${plan.seed}: clients see one broker on ${plan.nodes} nodes with --ack ${plan.ack}`, {
