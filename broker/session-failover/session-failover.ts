@@ -75,8 +75,10 @@ export class SessionFailover implements Failover {
         // Later messages and changes exist only here, so the rest of the session is merged like any other copy.
         else if (adoptedUntil !== undefined) {
           await roaming.sessions.forgetBelow(key, adoptedUntil);
-          // That includes a session on standby. Dropping it would pass on shared messages that the other broker has adopted too.
-          for (const from of standbyFor(store.state.sessions.get(key))) await roaming.endAdoption(key, from);
+          // So is a session on standby that holds shared messages. Dropping it would pass them on, although they were adopted too.
+          const session = store.state.sessions.get(key);
+          if ([...(session?.queue.deliveries() ?? [])].some(({ share }) => share !== undefined))
+            for (const from of standbyFor(session)) await roaming.endAdoption(key, from);
         }
         if (hasSessionMoved || adoptedUntil !== undefined)
           log.info({ clientId: key }, 'persistent session given up; another broker has adopted it');

@@ -280,7 +280,7 @@ export class StandIn {
           const isTaken = standbyFor(state.sessions.get(key)).length > 0 && merged.has(key);
           const left =
             this.#claims.left(key, origin, sinceMs) ??
-            (isTaken ? { stampMs: store.hlc.now(), isClean: false } : undefined);
+            (isTaken ? { stampMs: Math.max(sinceMs, 1), isClean: false } : undefined);
           if (left?.isClean && standbyFor(store.state.sessions.get(key)).includes(name)) await offline.end(key);
           if (left !== undefined && isAway) await this.#handOver(origin, key, left, adopted.has(key) ? end : undefined);
         }),

@@ -176,9 +176,10 @@ export class Subscriptions {
     if (!isCommandOnly || identity?.role === 'gateway') return true;
     const stored = isResumed || expiryS ? store.state.sessions.get(client.id) : undefined;
     if (stored !== undefined && stored.subscriptions.get(filter)?.qos !== qos) return false;
-    // An UNSUBSCRIBE in another copy of the session would overrule the stored subscription.
+    // An UNSUBSCRIBE in another copy of the session would overrule the stored subscription. A switch is exempt, as below.
     const isOnlyCopy = connection.holders.length === 0 && roaming.missingOf(client.id).length === 0;
-    if (stored !== undefined && qos !== undefined && isOnlyCopy) return true;
+    if (stored !== undefined && qos !== undefined)
+      if (isOnlyCopy || [...stored.subscriptions.keys()].some((each) => switches.isCommand(each))) return true;
     // Another broker may have the session. A switch is acknowledged anyway, since it may take no commands until then.
     return client._cleanStart || !roaming.hasPeers || permissions?.isDevice === true || switches.isCommand(filter);
   }
