@@ -46,7 +46,7 @@ it('stores the readings of an outage at the times at which the other site receiv
   await eventually(async () => expect((await stored(south)).slice(3)).toEqual(backlog));
 }, 120_000);
 
-it('stores a backlog under the name that its device got meanwhile, and does not apply an earlier deletion to it', async () => {
+it('stores a backlog under the name that its device got meanwhile, and does not apply an earlier deletion to it [full]', async () => {
   const { south, north, stored, backlog } = await outage();
   await north.interrupt();
   await south.up();

@@ -318,7 +318,7 @@ it('watches a formula and a Lattice device whose window is full, and later store
   expect(await stored(node, 'freezer-pi', '"count"')).toHaveLength(70);
 });
 
-it('sends the safe state and a message if it starts on a read-only disk, and runs once that is repaired', async () => {
+it('sends the safe state and a message if it starts on a read-only disk, and runs once that is repaired [full]', async () => {
   const { node, clock } = await startSite();
   const house = await heatedHouse(node);
   const phone = await listen();

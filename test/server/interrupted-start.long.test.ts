@@ -155,7 +155,7 @@ describe('a join that loses power', () => {
     if (IS_FULL) await expectToServe(issuer, cuts[saved]!.folder);
   });
 
-  it('is repeated with a new token if the response was lost, or 0.6.0 saved only a part of it', async () => {
+  it('is repeated with a new token if the response was lost, or 0.6.0 saved only a part of it [full]', async () => {
     const { issuer, newToken, whole, plain, choice, cuts } = await joined();
     const unfinished = [cuts[0]!, ...(await prefixesOf(whole, RELEASED_WRITES.join))];
     const another = { ...choice, join: await newToken() };

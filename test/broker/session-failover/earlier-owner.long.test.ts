@@ -8,6 +8,7 @@ import { SWITCHES_TOPIC } from '../../../core/protocol/automations/switch-list.t
 import { adminAccount } from '../../../gateway/admin/accounts.ts';
 import { eventually } from '../../support/eventually.ts';
 import { ShiftedClock } from '../../support/shifted-clock.ts';
+import { firstOf } from '../../support/tier.ts';
 import { connect, SITE_KEY, type TestBroker, type TestClient } from '../support/harness.ts';
 import { connectPacket, PacketClient, publishPacket } from '../support/packet-client.ts';
 import { Site } from './site.ts';
@@ -79,7 +80,7 @@ describe('a shared subscription', () => {
     expect(await untilEnd(await connect(site.at('b').port, KEPT), site.at('c'))).toEqual(numbers(50));
   });
 
-  it('gets each message once if one member returns and the other is adopted', async () => {
+  it('gets each message once if one member returns and the other is adopted [full]', async () => {
     const site = await Site.start(['a', 'b', 'c', 'd', 'e'], { ack: 'replicated' });
     const members = ['a', 'b'].map((id) => ({ id, options: { clientId: `member-${id}`, clean: false } }));
     for (const { id, options } of members)
@@ -107,19 +108,22 @@ describe('a shared subscription', () => {
     await eventually(() => expect(ordinary.payloads()).toEqual(['end']));
   });
 
-  it.each(['stream', 'copy'])('gets a backlog from the %s although many groups were unknown', async (source) => {
-    const site = await Site.start(['a', 'b', 'c'], { ack: 'replicated' });
-    const groups = numbers(20, 'g'.repeat(1_000)).map((name) => `$share/${name}/t/#`);
-    await (await subscriber(site.at('b'), groups)).mqtt.endAsync();
-    await Promise.all(['a', 'b', 'c'].map((id) => site.at(id).stop()));
-    await Promise.all(['a', 'c'].map((id) => site.boot(id)));
-    await logged(site.at('a'), 'with two copies');
-    await publish(site.at('a'), 't/x', numbers(300));
-    if (source === 'copy') await site.kill();
-    await site.boot('b');
-    const member = await connect(site.at('b').port, KEPT);
-    await eventually(() => expect(new Set(member.payloads()).size).toBe(300));
-  });
+  it.each(firstOf(['stream', 'copy']))(
+    'gets a backlog from the %s although many groups were unknown',
+    async (source) => {
+      const site = await Site.start(['a', 'b', 'c'], { ack: 'replicated' });
+      const groups = numbers(20, 'g'.repeat(1_000)).map((name) => `$share/${name}/t/#`);
+      await (await subscriber(site.at('b'), groups)).mqtt.endAsync();
+      await Promise.all(['a', 'b', 'c'].map((id) => site.at(id).stop()));
+      await Promise.all(['a', 'c'].map((id) => site.boot(id)));
+      await logged(site.at('a'), 'with two copies');
+      await publish(site.at('a'), 't/x', numbers(300));
+      if (source === 'copy') await site.kill();
+      await site.boot('b');
+      const member = await connect(site.at('b').port, KEPT);
+      await eventually(() => expect(new Set(member.payloads()).size).toBe(300));
+    },
+  );
 
   it('gets each message once if it was made on two nodes that the publisher could not reach', async () => {
     const site = await Site.start(['a', 'b', 'c']);

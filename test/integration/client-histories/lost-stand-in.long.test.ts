@@ -7,7 +7,7 @@ import { simulatedSite } from './sites.ts';
 // The seeds must leave a remainder of 3 when divided by 4, which gives three nodes with --ack replicated.
 testHistories(
   'client-histories/lost-stand-in',
-  sweep('23,27', '3,7,11,15,19,23,27,31,35,39,359,531'),
+  sweep('27', '3,7,11,15,19,23,27,31,35,39,359,531'),
   ({ nodes, latencyMs }) => simulatedSite(nodes, latencyMs),
   {
     fixed: {

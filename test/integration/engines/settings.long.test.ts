@@ -165,14 +165,14 @@ describe('settings on Raft', () => {
     await site.join();
   });
 
-  it('apply on a node that was down when they changed', async () => {
+  it('apply on a node that was down when they changed [full]', async () => {
     await site.second.interrupt();
     await site.revoke('gone-later');
     await site.startSecond('launchProcess');
     await site.expectStored();
   });
 
-  it('are awaited by a node that has lost them, which says so', async () => {
+  it('are awaited by a node that has lost them, which says so [full]', async () => {
     await Promise.all([kill(site.first), kill(site.second)]);
     rmSync(join(site.second.dataDir, 'gateway-2', 'state'), { recursive: true });
     await site.startSecond();

@@ -14,7 +14,7 @@ async function publish(node: TestNode, level: number): Promise<void> {
   await client.publishAsync(TOPIC, JSON.stringify({ level }), { qos: 1 });
 }
 
-it('keeps the leader of three nodes through a stall of the machine, and elects another when it stops', async () => {
+it('keeps the leader of three nodes through a stall of the machine, and elects another when it stops [full]', async () => {
   const { node, nodes, clock } = await startSite({ nodes: 3 });
   const second = nodes[1] as TestNode;
   await publish(second, 1);

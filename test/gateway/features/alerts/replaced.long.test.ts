@@ -233,7 +233,7 @@ it.each(
     ['old', 'freezer', ['bench', 'plain']],
     ['new', 'next', ['once', 'plain']],
   ]),
-)('keeps silences through a merge that keeps the %s name', async (keep, name, loud) => {
+)('keeps silences through a merge that keeps the %s name [full]', async (keep, name, loud) => {
   const { node, clock } = await startSite({ at: '2054-01-10T02:00Z' });
   const phone = await WebhookReceiver.start();
   onTestFinished(() => phone.stop());

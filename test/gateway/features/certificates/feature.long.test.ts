@@ -60,7 +60,7 @@ it('reports the certificates that expire within 30 days as one problem, until th
   await eventually(() => node.cli('status'));
 });
 
-it('finds the expiry of a certificate from release 0.6.0 in the audit log, and reports it once for two nodes', async () => {
+it('finds the expiry of a certificate from release 0.6.0 in the audit log, and reports it once for two nodes [full]', async () => {
   const { node } = await startSite({ nodes: 2, at: '2031-03-01T12:00Z' });
   await certify(node, 'add meter', 400);
   const certificateExpiry = await AccountAdmin.use(

@@ -205,7 +205,7 @@ describe(`stored consumption in the embedded store (seed ${SEED})`, () => {
     await site.write('new', 'temperature', [[START_MS, 20]]);
   });
 
-  it('is complete on each replica of a group, and goes on while one is offline', async () => {
+  it('is complete on each replica of a group, and goes on while one is offline [full]', async () => {
     const { urls, servers, stop } = await startGroup(3);
     const group = { members: urls.map((url, at) => ({ name: `s${at + 1}`, url })), copies: 2 };
     const site = await siteOn({ url: urls[0]!, stop }, { ...LOGIN, group }, 'Pacific/Chatham');

@@ -57,7 +57,7 @@ it('allows for the queue of a device that fails over only until the store is cou
   await shows(first, { code: 1, storeLacks: 30 });
 });
 
-it.each(firstOf(['reported', 'acknowledged']))('does not take a loss that was %s for retries', async (known) => {
+it.each(firstOf(['reported', 'acknowledged']))('does not take a loss that was %s for retries [full]', async (known) => {
   const { nodes, clock } = await startSite({ nodes: 2 });
   const [first, second] = nodes as [TestNode, TestNode];
   const startMs = Math.round(clock.wallMs());

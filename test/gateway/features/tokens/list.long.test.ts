@@ -55,7 +55,7 @@ it('does not let the login link withdraw an invitation, since it may not change 
   expect([body.code, await listed(node)]).toEqual(['REFUSED_FOR_SAFETY', tokens]);
 });
 
-it("revokes another node's join token, and without a quorum its own, and audits that after a restart", async () => {
+it("revokes another node's join token, and without a quorum its own, and audits that after a restart [full]", async () => {
   // Of two nodes, only the first votes.
   const [other, node] = (await startSite({ nodes: 2 })).nodes as [TestNode, TestNode];
   const [far, kept] = [await other.json('token create'), await other.json('token create')];

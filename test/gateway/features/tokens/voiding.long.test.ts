@@ -62,7 +62,7 @@ it('does not revive an install line when a lock-out is lifted', async () => {
 });
 
 it.each(firstOf(['user remove ada --yes', 'key rotate']))(
-  'refuses a join at a node that was offline during %s',
+  'refuses a join at a node that was offline during %s [full]',
   async (command) => {
     const { node, nodes } = await startSite({ nodes: 3 });
     const issuing = nodes[2]!;

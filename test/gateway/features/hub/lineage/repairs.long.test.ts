@@ -34,7 +34,7 @@ it('lets a reinstalled site delete and rename only its own readings [full]', asy
   expect(await atHub()).toEqual([...(await rowsOf(fresh)), ...old]);
 });
 
-it('refuses a copy, even if it starts first, and says so at both ends', async () => {
+it('refuses a copy, even if it starts first, and says so at both ends [full]', async () => {
   const { estate, shop, old, atHub } = await withShop();
   const copy = await estate.copy(shop);
   await copy.up();
