@@ -86,6 +86,8 @@ export class Undelivered {
     const { port, federation } = this.#parts;
     for (const origin of [port.brokerId, ...livePeers(this.#parts)]) {
       const incarnation = federation.incarnationOf?.(origin) ?? port.incarnation;
+      // The lost broker may be back by now. Its sessions have already had the messages of its own journal.
+      if (origin === copy.origin && (copy.state !== 'ended' || incarnation === copy.incarnation)) continue;
       const known = accepted.get(origin);
       const from = known?.incarnation === incarnation ? known.position + 1 : 0;
       const source = { origin, incarnation, from, lost: nameOf(copy) };
