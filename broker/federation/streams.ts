@@ -78,7 +78,10 @@ export class Streams {
       onDropped: (hop, count) => this.counters.shed(hop, count),
       onUnreachable: (node) => this.counters.unreachable(node),
     });
-    this.followed = new FollowedTopics((until) => this.outflow.haveAllReached(until));
+    this.followed = new FollowedTopics(
+      (until) => this.outflow.haveAllReached(until),
+      (until) => this.outflow.isEverywhere(until),
+    );
     this.inflow = new Inflow({
       port,
       incarnationOf: (origin) => database.of(origin)?.incarnation,

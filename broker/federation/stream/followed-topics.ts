@@ -6,11 +6,13 @@ const TOPICS_MAX = 10_000;
  */
 export class FollowedTopics {
   readonly #haveAll: (until: number) => boolean;
+  readonly #isEverywhere: (until: number) => boolean;
   readonly #positions = new Map<string, number>();
 
-  /** `haveAll`: whether every reachable broker has the journal up to a position. */
-  constructor(haveAll: (until: number) => boolean) {
+  /** `haveAll`: whether every reachable broker has the journal up to a position. `isEverywhere`: the unreachable ones too. */
+  constructor(haveAll: (until: number) => boolean, isEverywhere: (until: number) => boolean) {
     this.#haveAll = haveAll;
+    this.#isEverywhere = isEverywhere;
   }
 
   note(topic: string, position: number): void {
@@ -24,7 +26,8 @@ export class FollowedTopics {
     const position = this.#positions.get(topic);
     if (position === undefined) return false;
     if (!this.#haveAll(position + 1)) return true;
-    this.#positions.delete(topic);
+    // An unreachable broker gets the earlier message when it returns, and later ones must follow it then.
+    if (this.#isEverywhere(position + 1)) this.#positions.delete(topic);
     return false;
   }
 

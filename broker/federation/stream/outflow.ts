@@ -239,6 +239,11 @@ export class Outflow {
     return this.#options.routes().reachable.every((node) => this.hasReached(node, position));
   }
 
+  /** Like `haveAllReached`, but includes the unreachable brokers. */
+  isEverywhere(position: number): boolean {
+    return [...this.#destinations.values()].every(({ acked }) => acked >= position);
+  }
+
   hasReached(node: string, position: number): boolean {
     const destination = this.#destinations.get(node);
     return destination?.isLive === true && destination.acked >= position;
