@@ -278,7 +278,7 @@ it('gives old credentials no new secret while the nodes restart, and finishes af
   expect(await working({ old: ofPassword(old.operator), new: ofPassword(secretsOf(first).operator) })).toEqual(['new']);
 }, 120_000);
 
-it('names an offline node, which takes the new key and passwords together, and keeps a removal and an ACL [full]', async () => {
+it('names an offline node, which takes the new key and passwords together, and keeps a removal and an ACL', async () => {
   await eventually(() => first.cli('user acl operator --deny tele/safe/#'));
   await first.cli('user remove reader --yes');
   const old = secretsOf(second);
