@@ -150,11 +150,14 @@ export class Roaming {
    * from it begins now, and ends once it is back. Never rejects, since a full disk need not block the login.
    */
   async expectCopies(clientId: string, isClean: boolean): Promise<void> {
-    const { cluster, store } = this.#options;
+    await this.#expectFrom(clientId, isClean ? this.#options.cluster.unreachable() : this.missingOf(clientId));
+  }
+
+  async #expectFrom(clientId: string, brokers: readonly string[]): Promise<void> {
+    const { store } = this.#options;
     if (!isUserKey(clientId)) return;
     const session = store.state.sessions.get(clientId);
-    const missing = isClean ? cluster.unreachable() : this.missingOf(clientId);
-    const added = missing.filter((from) => !session?.move?.from.has(from));
+    const added = brokers.filter((from) => !session?.move?.from.has(from));
     if (added.length === 0) return;
     await Promise.allSettled(added.map((from) => this.sessions.install(clientId, from, EMPTY)));
     if (session === undefined) store.state.sessions.get(clientId)?.skipMessageIds(this.claimMsOf(clientId) ?? 0);
@@ -333,7 +336,11 @@ export class Roaming {
       return this.take(clientId, [...arrival.holders]);
     }
     const stampMs = this.#claims.stampOf(clientId);
-    if (stampMs !== undefined) await this.#mover.take(clientId, stampMs, holders);
+    if (stampMs === undefined) return;
+    await this.#mover.take(clientId, stampMs, holders);
+    // A holder that answered the claim and then fell silent keeps its copy, which must not repeat what is delivered from now on.
+    const unfinished = holders.filter((from) => this.isTaking(clientId, from));
+    if (this.#claims.stampOf(clientId) === stampMs) await this.#expectFrom(clientId, unfinished);
   }
 
   /** Fetches any remaining session state from `from` in the background. */
