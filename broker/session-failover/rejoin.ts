@@ -89,10 +89,11 @@ export class Rejoin {
    * replace, by default the one on its topic.
    */
   hold(will: DueWill, afterMs?: number): boolean {
-    const { store, roaming, ingress, clock, config, stopped } = this.#parts;
+    const { store, roaming, federation, ingress, clock, config, stopped } = this.#parts;
     const { clientId, topic, claimMs = 0 } = will;
-    // A broker that stops still has its links only if it replicates. Otherwise the will stays stored until the next start.
-    if (!isUserKey(clientId) || !roaming.hasPeers || (stopped.aborted && config.ack === 'replicated')) return false;
+    // A broker that stops keeps its links only if it replicates. Without a link, the will stays stored until the next start.
+    const isLastChance = stopped.aborted && config.ack === 'replicated' && federation.reachable().length > 0;
+    if (!isUserKey(clientId) || !roaming.hasPeers || isLastChance) return false;
     const stampMs = Math.max(afterMs ?? store.state.retained.stampOf(topic), claimMs) + 1 / HLC_COUNTS;
     const isOld = afterMs !== undefined || ingress.stamps.wasFrozen(RELINK_MS);
     this.#held.set(clientId, { ...will, dueMs: clock.monotonicMs(), stampMs, isOld });
