@@ -165,10 +165,11 @@ export class Presence {
     if (connection.isReturning && sender?.isPersistent === false)
       for (const filter of sender.session.subscriptions.keys()) this.#options.linger(filter);
     if (sender !== undefined) messageRouter.detach(sender);
-    // A client that asked for a stored session but got one in memory cannot finish a QoS 2 exchange later, so its group gets the message.
+    // A client that asked for a stored session but got one in memory cannot finish a QoS 2 exchange later, so its group gets the message,
+    // unless the client has confirmed it with PUBREC.
     if (connection.isCommandOnly && sender?.isPersistent === false && !connection.client._cleanStart)
-      for (const { share, qos, message } of sender.session.queue.inflight)
-        if (share !== undefined && qos === 2) messageRouter.onOrphaned(message, share);
+      for (const { share, qos, phase, message } of sender.session.queue.inflight)
+        if (share !== undefined && qos === 2 && phase !== 'released') messageRouter.onOrphaned(message, share);
     if (this.#claimed.delete(connection.number)) {
       roaming.gone(client.id, connection.number);
       const left = (this.#claims.get(client.id) as number) - 1;
