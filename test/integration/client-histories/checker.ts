@@ -221,7 +221,7 @@ function* noRepeat(history: History): Generator<Finding> {
             connection.node !== again.connection.node && separates(fault, connection.node, again.connection.node),
         ),
         'a backlog repeated it for a new subscription':
-          during(history, atMs, again.atMs).length > 0 &&
+          during(history, atMs - RELINK_MS, again.atMs).length > 0 &&
           requestsOf(history, connection.client, message.topic).some(
             ({ kind, sentMs }) =>
               (kind === 'unsubscribe' || !members[0]?.isPersistent) && sentMs > atMs && sentMs < again.atMs,
