@@ -178,8 +178,7 @@ function* noRepeat(history: History): Generator<Finding> {
       const isUnknown = !connection.isSessionPresent || connection.node !== previous.node;
       return message.qos === 1 || isUnknown || wasStranded(previous, connection);
     }).length;
-    for (const [index, again] of copies.slice(1).entries()) {
-      const { connection, atMs } = copies[index] as Receipt;
+    const exceptionsOf = ({ connection, atMs }: Receipt, again: Receipt): Record<string, boolean> => {
       const isNewConnection = again.connection !== connection && (qos > 0 || !again.connection.isSessionPresent);
       const isInFlight = isNewConnection && qos === 1 && (connection.closedMs ?? NEVER) < atMs + IN_FLIGHT_MS;
       const isUnrecorded =
@@ -210,7 +209,7 @@ function* noRepeat(history: History): Generator<Finding> {
       const wasUnsubscribed = (sent: Message): boolean =>
         requestsOf(history, connection.client, sent.topic).findLast((each) => each.sentMs < sentMs(sent))?.kind ===
         'unsubscribe';
-      const unless = {
+      return {
         'the connection closed with the PUBACK in flight': isInFlight,
         'the node that delivered it failed before it recorded or passed on the acknowledgement': isUnrecorded,
         'it follows a late message on its topic': isLatest,
@@ -240,7 +239,15 @@ function* noRepeat(history: History): Generator<Finding> {
               again.atMs > (fault.restartMs ?? fault.toMs),
           ),
       };
-      const isResent = !Object.values(unless).includes(true) && resends-- > 0;
+    };
+    // Each resend is a message of its own to the nodes, and their copies can interleave.
+    const published = resends + 1;
+    for (const [index, again] of copies.slice(1).entries()) {
+      const earlier = copies.slice(0, index + 1).slice(-published);
+      const unless = earlier
+        .map((each) => exceptionsOf(each, again))
+        .findLast((all) => Object.values(all).includes(true));
+      const isResent = unless === undefined && resends-- > 0;
       yield {
         rule: `QoS ${qos} repeated`,
         clients,
