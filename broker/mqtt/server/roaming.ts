@@ -253,6 +253,9 @@ export class Roaming {
   claim(request: ClaimRequest): Promise<string[]> {
     // Abort any session migration for an older connection, which would continue under an obsolete claim.
     this.#mover.abort(request.clientId);
+    // End its wait for a stand-in too, which holds back its packets, and perhaps a DISCONNECT that cancels its will.
+    this.#arrivals.get(request.clientId)?.resolve();
+    this.#arrivals.delete(request.clientId);
     this.evacuation?.withdraw(request.clientId);
     const claimed = this.#claims.claim(request);
     const { failover } = this;
@@ -329,7 +332,8 @@ export class Roaming {
   /** Migrates the client's session here from the brokers in `holders`. Resolves once delivery may start. */
   async take(clientId: string, holders: readonly string[]): Promise<void> {
     const arrival = this.#arrivals.get(clientId);
-    if (arrival !== undefined && holders.includes(STAND_IN)) {
+    if (holders.includes(STAND_IN)) {
+      if (arrival === undefined) return;
       await waitAtMost(this.#options.clock, this.#options.transferTimeoutMs, arrival.promise);
       if (this.#arrivals.get(clientId) !== arrival) return;
       this.#arrivals.delete(clientId);
