@@ -330,10 +330,18 @@ function* latestRetained(history: History): Generator<Finding> {
         .slice(0, -1)
         .flatMap(({ atMs }) => during(history, atMs, atMs + IN_FLIGHT_MS).map(({ toMs }) => toMs + IN_FLIGHT_MS)),
     );
+  // A frozen node cannot tell when a message arrived, and dates it before the freeze.
+  const datedMs = (message: Message): number =>
+    Math.min(
+      sentMs(message),
+      ...during(history, sentMs(message), sentMs(message))
+        .filter(({ kind, node }) => kind === 'pause' && node === message.sends[0].connection.node)
+        .map(({ fromMs }) => fromMs - IN_FLIGHT_MS),
+    );
   for (const [topic, writes] of Map.groupBy(retained, (message) => message.topic)) {
     const last = writes.findLast(({ ackedMs }) => ackedMs !== undefined);
     // Within one millisecond, the node's name decides.
-    const latest = writes.filter((write) => last === undefined || takenMs(write) + 1 > sentMs(last));
+    const latest = writes.filter((write) => last === undefined || takenMs(write) + 1 > datedMs(last));
     const ends = history.retained.map((each) => each[topic] ?? '');
     if (new Set(ends).size === 1 && (last === undefined || latest.some(({ payload }) => payload === ends[0]))) continue;
     const events = [...writes.filter(({ payload }) => payload !== '' && ends.includes(payload)), ...writes.slice(-2)];
