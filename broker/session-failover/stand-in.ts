@@ -277,7 +277,8 @@ export class StandIn {
       await Promise.all(
         userSessionKeys(state).map(async (key) => {
           // The lost broker would pass on a standby session's messages again, after they were merged here.
-          const isTaken = standbyFor(state.sessions.get(key)).length > 0 && merged.has(key);
+          // A handover also cancels the will, so there is none for a client that was connected there.
+          const isTaken = standbyFor(state.sessions.get(key)).length > 0 && merged.has(key) && !state.wills.has(key);
           const left =
             this.#claims.left(key, origin, sinceMs) ??
             (isTaken ? { stampMs: Math.max(sinceMs, 1), isClean: false } : undefined);
