@@ -95,23 +95,28 @@ export class Mover {
   }
 
   /**
-   * Imports a session from each holder. Resolves once delivery may start, or at the timeout; the import then continues in the
-   * background.
+   * Imports a session from each holder. Resolves once delivery may start, or at the timeout with the holders whose import
+   * continues in the background.
    */
-  async take(clientId: string, stampMs: number, holders: readonly string[]): Promise<void> {
-    if (holders.length === 0) return;
+  async take(clientId: string, stampMs: number, holders: readonly string[]): Promise<string[]> {
+    if (holders.length === 0) return [];
     const { clock, timeoutMs } = this.#options;
     const timeout = new AbortController();
     const images = holders.map(() => Promise.withResolvers<void>());
     const arrived = Promise.all(images.map(({ promise }) => promise));
+    const unfinished = new Set(holders);
     const all = Promise.all(
-      holders.map((from, at) => this.#takeFrom(clientId, stampMs, from, { arrived, onImage: images[at]?.resolve })),
+      holders.map(async (from, at) => {
+        await this.#takeFrom(clientId, stampMs, from, { arrived, onImage: images[at]?.resolve });
+        unfinished.delete(from);
+      }),
     );
     for (let round = 0; round < BUSY_ROUNDS; round++) {
       await Promise.race([all, delay(clock, timeoutMs, timeout.signal)]);
       if (!holders.some((from) => this.#importers.get(clientId)?.get(from)?.isSourceBusy)) break;
     }
     timeout.abort();
+    return [...unfinished];
   }
 
   /** Imports a session from a holder that was discovered late. */

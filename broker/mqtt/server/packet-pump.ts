@@ -1,5 +1,5 @@
 import { type Packet, type Parser, parser } from 'mqtt-packet';
-import { varintValue } from '../../properties/index.ts';
+import { varintEnd, varintValue } from '../../properties/index.ts';
 import { DISCONNECT, PUBLISH, PUBREL, SUBSCRIBE, UNSUBSCRIBE } from '../validation/index.ts';
 import type { Connection } from './connection.ts';
 import { disconnectFor } from './replies.ts';
@@ -139,6 +139,17 @@ export class PacketPump {
     if (handling === undefined) client.handle(parsed);
     else this.#await(handling);
   }
+}
+
+/** Discards the packets that a closing connection has not read yet. Returns whether a normal DISCONNECT was among them. */
+export function dropUnread({ stream }: Connection): boolean {
+  for (let chunk: Buffer | null = stream.read(); chunk !== null; chunk = stream.read())
+    for (let at = 0; at < chunk.length; at = packetEnd(chunk, at))
+      if (chunk[at] === DISCONNECT << 4) {
+        const reasonAt = varintEnd(chunk, at + 1);
+        return reasonAt === packetEnd(chunk, at) || chunk[reasonAt] === 0;
+      }
+  return false;
 }
 
 /** The only state that the parser keeps from a connection's CONNECT. */

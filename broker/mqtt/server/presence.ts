@@ -11,6 +11,7 @@ import type { AedesClient } from './aedes-types.ts';
 import type { Connection, Connections } from './connection.ts';
 import type { MessageRouter } from './message-router.ts';
 import type { OfflineSessions } from './offline-sessions.ts';
+import { dropUnread } from './packet-pump.ts';
 import { disconnect } from './replies.ts';
 import type { Roaming } from './roaming.ts';
 import { SessionSender, type SessionSenderOptions } from './session-sender.ts';
@@ -66,7 +67,11 @@ export class Presence {
     if (claimed === undefined) return;
     connection.holders = await claimed;
     const previous = client.closed ? undefined : clientOf(client.id);
-    if (previous !== undefined) disconnect(connections.get(previous), REASON.sessionTakenOver);
+    if (previous === undefined) return;
+    const replaced = connections.get(previous);
+    // Its DISCONNECT may be behind a packet that waits for the session.
+    if (replaced.transfer !== undefined && dropUnread(replaced)) this.discardWill(previous);
+    disconnect(replaced, REASON.sessionTakenOver);
   }
 
   /** The client has connected to another broker. Its will is discarded unless `sessions.moveFiresWill` is set. */

@@ -253,9 +253,6 @@ export class Roaming {
   claim(request: ClaimRequest): Promise<string[]> {
     // Abort any session migration for an older connection, which would continue under an obsolete claim.
     this.#mover.abort(request.clientId);
-    // End its wait for a stand-in too, which holds back its packets, and perhaps a DISCONNECT that cancels its will.
-    this.#arrivals.get(request.clientId)?.resolve();
-    this.#arrivals.delete(request.clientId);
     this.evacuation?.withdraw(request.clientId);
     const claimed = this.#claims.claim(request);
     const { failover } = this;
@@ -332,8 +329,7 @@ export class Roaming {
   /** Migrates the client's session here from the brokers in `holders`. Resolves once delivery may start. */
   async take(clientId: string, holders: readonly string[]): Promise<void> {
     const arrival = this.#arrivals.get(clientId);
-    if (holders.includes(STAND_IN)) {
-      if (arrival === undefined) return;
+    if (arrival !== undefined && holders.includes(STAND_IN)) {
       await waitAtMost(this.#options.clock, this.#options.transferTimeoutMs, arrival.promise);
       if (this.#arrivals.get(clientId) !== arrival) return;
       this.#arrivals.delete(clientId);
@@ -341,9 +337,8 @@ export class Roaming {
     }
     const stampMs = this.#claims.stampOf(clientId);
     if (stampMs === undefined) return;
-    await this.#mover.take(clientId, stampMs, holders);
+    const unfinished = await this.#mover.take(clientId, stampMs, holders);
     // A holder that answered the claim and then fell silent keeps its copy, which must not repeat what is delivered from now on.
-    const unfinished = holders.filter((from) => this.isTaking(clientId, from));
     if (this.#claims.stampOf(clientId) === stampMs) await this.#expectFrom(clientId, unfinished);
   }
 
