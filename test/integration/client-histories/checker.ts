@@ -24,6 +24,8 @@ const IN_FLIGHT_MS = 1_000;
 const UNRECORDED_MS = 2_000 + IN_FLIGHT_MS;
 /** A link is up again this long after a fault. */
 const RELINK_MS = 6_000;
+/** A node can take a pause for a freeze from this length. */
+const FROZEN_MS = 2_000;
 const NEVER = Number.POSITIVE_INFINITY;
 
 export function check(history: History): { violations: Finding[]; exceptions: Record<string, number> } {
@@ -220,7 +222,8 @@ function* noRepeat(history: History): Generator<Finding> {
             connection.node !== again.connection.node && separates(fault, connection.node, again.connection.node),
         ),
         'a backlog repeated it for a new subscription':
-          during(history, atMs - RELINK_MS, again.atMs).length > 0 &&
+          (during(history, atMs, again.atMs).length > 0 ||
+            originsOf(message).some((at) => reunionMs(history, at, again.connection.node, sentMs(message)) > 0)) &&
           requestsOf(history, connection.client, message.topic).some(
             ({ kind, sentMs }) =>
               (kind === 'unsubscribe' || !members[0]?.isPersistent) && sentMs > atMs && sentMs < again.atMs,
@@ -240,14 +243,14 @@ function* noRepeat(history: History): Generator<Finding> {
           ),
       };
     };
-    // Each resend is a message of its own to the nodes, and their copies can interleave.
-    const published = resends + 1;
-    for (const [index, again] of copies.slice(1).entries()) {
-      const earlier = copies.slice(0, index + 1).slice(-published);
-      const unless = earlier
-        .map((each) => exceptionsOf(each, again))
-        .findLast((all) => Object.values(all).includes(true));
-      const isResent = unless === undefined && resends-- > 0;
+    // Each resend is a message of its own to the nodes, and their copies can interleave. These are the latest copies of each.
+    const latest = copies.slice(0, 1);
+    for (const again of copies.slice(1)) {
+      const at = latest.findLastIndex((each) => Object.values(exceptionsOf(each, again)).includes(true));
+      const isResent = at < 0 && resends-- > 0;
+      const unless = exceptionsOf(latest.at(at) as Receipt, again);
+      if (!isResent) latest.splice(at, 1);
+      latest.push(again);
       yield {
         rule: `QoS ${qos} repeated`,
         clients,
@@ -331,13 +334,13 @@ function* latestRetained(history: History): Generator<Finding> {
         .flatMap(({ atMs }) => during(history, atMs, atMs + IN_FLIGHT_MS).map(({ toMs }) => toMs + IN_FLIGHT_MS)),
     );
   // A frozen node cannot tell when a message arrived, and dates it before the freeze.
-  const datedMs = (message: Message): number =>
-    Math.min(
-      sentMs(message),
-      ...during(history, sentMs(message), sentMs(message))
-        .filter(({ kind, node }) => kind === 'pause' && node === message.sends[0].connection.node)
-        .map(({ fromMs }) => fromMs - IN_FLIGHT_MS),
+  const datedMs = (message: Message): number => {
+    const { atMs, connection } = message.sends.at(-1) ?? message.sends[0];
+    const freeze = during(history, atMs, atMs).find(
+      ({ kind, node, fromMs, toMs }) => kind === 'pause' && node === connection.node && toMs - fromMs > FROZEN_MS,
     );
+    return Math.min(sentMs(message), (freeze?.fromMs ?? NEVER) - IN_FLIGHT_MS);
+  };
   for (const [topic, writes] of Map.groupBy(retained, (message) => message.topic)) {
     const last = writes.findLast(({ ackedMs }) => ackedMs !== undefined);
     // Within one millisecond, the node's name decides.
