@@ -11,8 +11,11 @@ const handoverSchema = z.object({
   hasSessionMoved: z.boolean(),
   /** The stand-in has the session as of this position of the broker's journal. */
   adoptedUntil: z.number().optional(),
+  /** Set if the client has not moved: the claim of the connection whose will the stand-in has published, and that will's timestamp. */
+  published: z.object({ claimMs: z.number(), stampMs: z.number() }).optional(),
 });
-export type Handovers = Notes<z.infer<typeof handoverSchema>>;
+export type Handover = z.infer<typeof handoverSchema>;
+export type Handovers = Notes<Handover>;
 
 /**
  * Opens the list of connections that ended while their broker was offline. When that broker returns, it reads the list so as not to publish

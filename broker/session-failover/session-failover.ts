@@ -3,7 +3,7 @@ import type { Failover } from '../mqtt/server/index.ts';
 import { standbyFor } from '../persistence/state/index.ts';
 import { type ClaimRequest, isUserKey } from '../session-migration/index.ts';
 import { ClaimLog } from './claim-log.ts';
-import { type Handovers, handoverName, openHandovers } from './handovers.ts';
+import { type Handover, type Handovers, handoverName, openHandovers } from './handovers.ts';
 import { type FailoverParts, livePeers } from './parts.ts';
 import type { Rejoin } from './rejoin.ts';
 import { Requests } from './requests.ts';
@@ -60,12 +60,24 @@ export class SessionFailover implements Failover {
     return this.#handovers.get(handoverName(broker, key))?.hasSessionMoved === true;
   }
 
+  /** Whether the client has been online here since the will that a stand-in has published. Its own will is then still needed. */
+  #isOutdated({ key, published }: Handover): boolean {
+    const { store, roaming } = this.#parts;
+    const will = store.state.wills.get(key);
+    if (published === undefined || will === undefined) return false;
+    const isLater = (will.claimMs ?? 0) > published.claimMs;
+    // A will that is not retained can arrive after a connected client's messages, so that client must announce itself again.
+    if (!will.retain) return isLater && !roaming.isClaimed(key);
+    // The margin is for wills that share a topic, whose timestamps are raised slightly.
+    return isLater || store.state.retained.stampOf(will.topic) > published.stampMs + 1;
+  }
+
   /** Carries out the handovers that the peers wrote while they took this broker for lost. */
   async #obey(): Promise<void> {
     const { store, port, server, offline, roaming, log } = this.#parts;
     const obeyed = this.#handovers.list(`${port.brokerId}/+`).map(async ([name, handover]) => {
       const { key, stampMs, hasSessionMoved, adoptedUntil } = handover;
-      if (this.#claims.at(key, port.brokerId) < stampMs) {
+      if (this.#claims.at(key, port.brokerId) < stampMs && !this.#isOutdated(handover)) {
         // A client that is still connected reconnects, and so announces itself again after its will.
         server.evict(key, 'Another broker has taken over this connection.');
         offline.discardWill(key);

@@ -16,7 +16,7 @@ import {
 import type { Copy } from '../replication/index.ts';
 import { accountOf, isUserKey, PAGE_BYTES } from '../session-migration/index.ts';
 import type { ClaimLog, Departure } from './claim-log.ts';
-import { type Handovers, handoverName } from './handovers.ts';
+import { type Handover, type Handovers, handoverName } from './handovers.ts';
 import { Notes, userSessionKeys } from './notes.ts';
 import { type FailoverParts, livePeers } from './parts.ts';
 import { nameOf, type Undelivered } from './undelivered.ts';
@@ -343,10 +343,10 @@ export class StandIn {
     const stampMs = state.retained.latestStampMs + 1 / HLC_COUNTS;
     const fire = async (will: Will): Promise<void> => {
       const left = this.#claims.left(will.clientId, copy.origin, sinceMs);
+      const ended = { stampMs: store.hlc.now(), isClean: false, published: { claimMs: will.claimMs ?? 0, stampMs } };
       await Promise.all([
         left === undefined && !this.#isRemoved(will.clientId) && fireWill(will, stampMs),
-        copy.state !== 'ended' &&
-          this.#handOver(copy.origin, will.clientId, left ?? { stampMs: store.hlc.now(), isClean: false }),
+        copy.state !== 'ended' && this.#handOver(copy.origin, will.clientId, left ?? ended),
       ]);
     };
     const wills = [...state.wills.values()].filter(
@@ -362,8 +362,14 @@ export class StandIn {
     );
   }
 
-  #handOver(origin: string, key: string, { stampMs, isClean }: Departure, adoptedUntil?: number): Promise<void> {
-    return this.#handovers.set(handoverName(origin, key), { key, stampMs, hasSessionMoved: isClean, adoptedUntil });
+  #handOver(
+    origin: string,
+    key: string,
+    end: Departure & Pick<Handover, 'published'>,
+    adoptedUntil?: number,
+  ): Promise<void> {
+    const { stampMs, isClean: hasSessionMoved, published } = end;
+    return this.#handovers.set(handoverName(origin, key), { key, stampMs, hasSessionMoved, adoptedUntil, published });
   }
 
   /** Logs a failure, and runs again. */

@@ -198,6 +198,27 @@ it('a will that a cut-off node has published loses to the later birth message', 
   await eventually(() => expect(near.payloads()).toEqual(['offline', 'online']));
 });
 
+it.each(firstOf(['the same', 'a later']))(
+  "a stand-in's will does not cancel that of %s connection, which was online on the cut-off node since",
+  async (which) => {
+    const site = await Site.start(['a', 'b'], { ack: 'replicated' });
+    const will = { topic: 'lwt/d', payload: Buffer.from('offline'), qos: 1, retain: true } as const;
+    const watcher = await subscriber(site.at('b'), 'lwt/#', { keepalive: 1 });
+    let device = await connect(site.at('a').port, { clientId: 'd', will });
+    await publish(site.at('a'), 'synced', ['yes']);
+    site.isolate();
+    await eventually(() => expect(watcher.payloads()).toEqual(['offline']));
+    if (which === 'a later') {
+      await device.mqtt.endAsync();
+      device = await connect(site.at('a').port, { clientId: 'd', will });
+    }
+    await device.mqtt.publishAsync('lwt/d', 'online', { qos: 1, retain: true });
+    device.mqtt.stream.destroy();
+    site.heal();
+    await eventually(() => expect(watcher.payloads()).toEqual(['offline', 'online', 'offline']));
+  },
+);
+
 describe('a due will is published', () => {
   const device = (name: string, topic = `lwt/${name}`): IClientOptions => ({
     clientId: name,
