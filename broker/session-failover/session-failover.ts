@@ -65,11 +65,10 @@ export class SessionFailover implements Failover {
     const { store, roaming } = this.#parts;
     const will = store.state.wills.get(key);
     if (published === undefined || will === undefined) return false;
-    const isLater = (will.claimMs ?? 0) > published.claimMs;
-    // A will that is not retained can arrive after a connected client's messages, so that client must announce itself again.
-    if (!will.retain) return isLater && !roaming.isClaimed(key);
-    // The margin is for wills that share a topic, whose timestamps are raised slightly.
-    return isLater || store.state.retained.stampOf(will.topic) > published.stampMs + 1;
+    if ((will.claimMs ?? 0) > published.claimMs && !roaming.isClaimed(key)) return true;
+    // A connected client must announce itself again, unless its retained message has beaten the will.
+    const [last] = will.retain ? store.state.retainedFor(will.topic) : [];
+    return last?.retained.publisher === key && last.retained.stampMs > published.stampMs;
   }
 
   /** Carries out the handovers that the peers wrote while they took this broker for lost. */

@@ -278,7 +278,8 @@ export class StandIn {
         userSessionKeys(state).map(async (key) => {
           // The lost broker would pass on a standby session's messages again, after they were merged here.
           // A handover also cancels the will, so there is none for a client that was connected there.
-          const isTaken = standbyFor(state.sessions.get(key)).length > 0 && merged.has(key) && !state.wills.has(key);
+          const hasWill = state.wills.get(key)?.brokerId === origin;
+          const isTaken = standbyFor(state.sessions.get(key)).length > 0 && merged.has(key) && !hasWill;
           const left =
             this.#claims.left(key, origin, sinceMs) ??
             (isTaken ? { stampMs: Math.max(sinceMs, 1), isClean: false } : undefined);

@@ -219,6 +219,21 @@ it.each(firstOf(['the same', 'a later']))(
   },
 );
 
+it("a stand-in's will cancels that of the old connection if the device is back under another client id [full]", async () => {
+  const site = await Site.start(['a', 'b'], { ack: 'replicated' });
+  const will = { topic: 'lwt/d', payload: Buffer.from('offline'), qos: 1, retain: true } as const;
+  const watcher = await subscriber(site.at('b'), ['lwt/#', 't/#'], { keepalive: 1 });
+  const old = await connect(site.at('a').port, { clientId: 'd1', will });
+  await publish(site.at('a'), 'synced', ['yes']);
+  site.isolate();
+  await eventually(() => expect(watcher.payloads()).toEqual(['offline']));
+  const moved = await connect(site.at('b').port, { clientId: 'd2', will });
+  await moved.mqtt.publishAsync('lwt/d', 'online', { qos: 1, retain: true });
+  site.heal();
+  await eventually(() => expect(old.mqtt.connected).toBe(false));
+  expect(await untilEnd(watcher, site.at('a'))).toEqual(['offline', 'online']);
+});
+
 describe('a due will is published', () => {
   const device = (name: string, topic = `lwt/${name}`): IClientOptions => ({
     clientId: name,

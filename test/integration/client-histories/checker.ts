@@ -336,7 +336,7 @@ function* latestRetained(history: History): Generator<Finding> {
   // A frozen node cannot tell when a message arrived, and dates it before the freeze.
   const datedMs = (message: Message): number => {
     const { atMs, connection } = message.sends.at(-1) ?? message.sends[0];
-    const freeze = during(history, atMs, atMs).find(
+    const freeze = during(history, atMs - IN_FLIGHT_MS, atMs).find(
       ({ kind, node, fromMs, toMs }) => kind === 'pause' && node === connection.node && toMs - fromMs > FROZEN_MS,
     );
     return Math.min(sentMs(message), (freeze?.fromMs ?? NEVER) - IN_FLIGHT_MS);
