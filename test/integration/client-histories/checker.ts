@@ -193,7 +193,7 @@ function* noRepeat(history: History): Generator<Finding> {
         );
       const hasWaited = (sent: Message, { connection: { node }, atMs: arrivedMs }: Receipt): boolean =>
         sentMs(sent) < arrivedMs - IN_FLIGHT_MS ||
-        during(history, sentMs(sent), sentMs(sent)).some((fault) =>
+        during(history, sentMs(sent) - IN_FLIGHT_MS, sentMs(sent)).some((fault) =>
           originsOf(sent).some((at) => cuts(fault, at, node)),
         );
       const follows =
