@@ -92,7 +92,9 @@ export class Inflow {
     if (from > stream.taken || start < stream.taken) {
       if (start < stream.taken) counters.duplicates += messages.length;
       stream.hasMissed = true;
-      if (stream.pending === 0 && stream.rewoundAt !== stream.taken) this.#askAgain(origin, stream);
+      // The broker may have more than this stream brought, from a stand-in's copy of the origin's journal.
+      const accepted = this.#options.port.acceptedUntil(origin, incarnation);
+      if (stream.pending === 0 && stream.rewoundAt !== accepted) this.#askAgain(origin, stream);
       return undefined;
     }
     stream.taken = until;

@@ -8,8 +8,9 @@ import { simulatedSite } from './sites.ts';
 // In 930 a QoS 0 message waits for a node that returns. In 937 and 945 a node fails as a session leaves it, in 954 the last node
 // stops with wills due, in 967 a session in memory ends after PUBREC, and in 1159 a DISCONNECT waits for a stand-in.
 // In 1986 a client reconnects and dies on a cut-off node, whose stand-in has published its earlier will.
+// In 2847 a stand-in's copy advances a stream that a cut-off node had refused.
 testHistories(
   'client-histories/simulated',
-  sweep('16,24,359', '1-100,359,373,436,531,801,879,886,930,937,945,954,967,1159,1986'),
+  sweep('16,24,359', '1-100,359,373,436,531,801,879,886,930,937,945,954,967,1159,1986,2847'),
   ({ nodes, latencyMs }) => simulatedSite(nodes, latencyMs),
 );
