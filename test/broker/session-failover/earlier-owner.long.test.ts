@@ -212,7 +212,8 @@ it.each(firstOf(['the same', 'a later']))(
       await device.mqtt.endAsync();
       device = await connect(site.at('a').port, { clientId: 'd', will });
     }
-    await device.mqtt.publishAsync('lwt/d', 'online', { qos: 1, retain: true });
+    // A later connection counts even without a retained message.
+    await device.mqtt.publishAsync('lwt/d', 'online', { qos: 1, retain: which === 'the same' });
     device.mqtt.stream.destroy();
     site.heal();
     await eventually(() => expect(watcher.payloads()).toEqual(['offline', 'online', 'offline']));
