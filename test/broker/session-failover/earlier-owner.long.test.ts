@@ -207,11 +207,11 @@ it.each(firstOf(['the same', 'a later']))(
     let device = await connect(site.at('a').port, { clientId: 'd', will });
     await publish(site.at('a'), 'synced', ['yes']);
     site.isolate();
-    await eventually(() => expect(watcher.payloads()).toEqual(['offline']));
     if (which === 'a later') {
       await device.mqtt.endAsync();
       device = await connect(site.at('a').port, { clientId: 'd', will });
     }
+    await eventually(() => expect(watcher.payloads()).toEqual(['offline']));
     // A later connection counts even without a retained message.
     await device.mqtt.publishAsync('lwt/d', 'online', { qos: 1, retain: which === 'the same' });
     device.mqtt.stream.destroy();
