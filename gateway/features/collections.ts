@@ -1,12 +1,13 @@
 import { LABELS } from '../admin/index.ts';
 import type { Declaration } from '../collections/index.ts';
 import { SITE_SETTINGS } from '../settings/index.ts';
-import { ALERT_RULES, AWAY, CONTACT_SERVICES, CONTACTS, HEARTBEAT } from './alerts/collection.ts';
+import { ALERT_RULES, AWAY, HEARTBEAT } from './alerts/collection.ts';
 import { AUTOMATION_RULES } from './automations/collection.ts';
 import { BOARD_RECORDS } from './boards/boards.ts';
 import { METER_LIST } from './energy/collection.ts';
 import { MEMBERS } from './hub/collection.ts';
 import { NOTE_RECORDS } from './notes/notes.ts';
+import { CONTACT_SERVICES, CONTACTS } from './notifications/index.ts';
 import { INSTALL_TOKENS } from './pi/tokens.ts';
 import { PRICE_LIST } from './prices/prices.ts';
 import { MAIL_LIST } from './reports/mails.ts';

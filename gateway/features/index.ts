@@ -19,6 +19,7 @@ import { inputs } from './inputs/feature.ts';
 import { metrics } from './metrics/feature.ts';
 import { nodes } from './nodes/feature.ts';
 import { notes } from './notes/feature.ts';
+import { notifications } from './notifications/feature.ts';
 import { pi } from './pi/feature.ts';
 import { polling } from './polling/feature.ts';
 import { prices } from './prices/feature.ts';
@@ -52,6 +53,7 @@ export const FEATURES: readonly Feature[] = [
   sensorList,
   inputs,
   updates,
+  notifications,
   alerts,
   sites,
   boards,

@@ -103,6 +103,8 @@ const policy = {
   /** Default: `warning` for `battery low` and `site alert`, otherwise `critical`. */
   severity: z.enum(ALERT_SEVERITIES).optional(),
   contacts: z.array(alertNameSchema).max(8).optional(),
+  /** Also notifies the own contact of each user whose scope covers the device. */
+  notifiesScopes: z.boolean().optional(),
   /** The time between reminders of an unacknowledged alert. */
   repeatMs: waitMsSchema.optional(),
   /** How long an acknowledgement lasts. Default: 4 hours for a new rule, and until the alert recovers for a rule created before 0.5.0. */

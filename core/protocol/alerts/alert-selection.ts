@@ -63,3 +63,14 @@ export function audienceOf(rule: AlertRule, span: (ms: number) => string): strin
 
 /** How long an acknowledgement lasts on a new rule. */
 export const ACK_FOR_MS = 4 * 3_600_000;
+
+export type Audience = Pick<AlertRule, 'contacts' | 'escalations' | 'notifiesScopes'>;
+
+/** A rule's direct contacts, plus the escalation contacts whose delay is at most `escalatedMs` (by default, all of them). */
+export function contactsOf(
+  { contacts = [], escalations = [] }: Audience,
+  escalatedMs = Number.POSITIVE_INFINITY,
+): string[] {
+  const reached = escalations.flatMap(({ afterMs, contact }) => (afterMs <= escalatedMs ? contact : []));
+  return [...new Set([...contacts, ...reached])];
+}

@@ -1,9 +1,9 @@
 import { isDeepStrictEqual } from 'node:util';
 import { z } from 'zod';
 import { ALERTS } from '../../../core/operations/alerts.ts';
+import { contactsOf } from '../../../core/protocol/alerts/alert-selection.ts';
 import type { Declaration, NameChange } from '../../collections/index.ts';
 import {
-  contactsOf,
   isAboutDevices,
   movedLocations,
   movedSelector,
@@ -17,15 +17,7 @@ import {
   storedWhen,
 } from './core/index.ts';
 import { followsMove } from './core/silences.ts';
-import {
-  type AwayRecord,
-  awayKey,
-  type ContactRecord,
-  contactKey,
-  HEARTBEAT_KEY,
-  ruleKey,
-  SERVICES_KEY,
-} from './state/records.ts';
+import { type AwayRecord, awayKey, HEARTBEAT_KEY, ruleKey } from './state/records.ts';
 
 /** A rule's record includes its silences. */
 export const ALERT_RULES: Declaration<RuleRecord> = {
@@ -55,19 +47,6 @@ export const ALERT_RULES: Declaration<RuleRecord> = {
     contacts: [contact],
     silences: [],
   }),
-};
-
-export const CONTACTS: Declaration<ContactRecord> = {
-  name: 'contact',
-  prefix: contactKey(''),
-  schema: z.object({ name: z.string(), label: z.string(), secret: z.string() }),
-};
-
-export const CONTACT_SERVICES: Declaration<{ secret: string }> = {
-  name: 'services for contacts',
-  prefix: SERVICES_KEY,
-  schema: z.object({ secret: z.string() }),
-  auditsUnchanged: true,
 };
 
 export const AWAY: Declaration<AwayRecord> = {

@@ -9,6 +9,7 @@ import { restartLagMs } from '../../devices/live-state/index.ts';
 import type { EditEvent } from '../../edits/index.ts';
 import { isCaughtUp } from '../../pipeline/accounting/index.ts';
 import type { Feature, Running, Site } from '../../wiring/index.ts';
+import { notifications } from '../notifications/feature.ts';
 import { consoleLink } from './delivery/console-link.ts';
 import { DowntimeWatch } from './downtime-file.ts';
 import { savedSchema } from './engine/fallback.ts';
@@ -71,7 +72,6 @@ export const alerts: Feature<Running & { service: AlertService | undefined }> = 
           ? []
           : [
               ...engine.findings(),
-              ...(service?.contacts.findings() ?? []),
               ...clockFindings(site.readings.live.registry.devices(), engine.directory, site.clock.wallMs()),
             ],
       fillMetrics(registry) {
@@ -139,9 +139,8 @@ function createService(site: Site, anomalies: Alerts): AlertService | undefined 
     automationProblems: () => site.switches?.problems(),
     agreement,
     author,
-    publish: site.broker.publish,
+    openNotifications: site.features.get(notifications)!.open,
     archive: outputOf(config.store).language === 'influxql' ? new EventArchive(site) : undefined,
-    stores: [site.store, ...site.copies],
     clock,
     random: deps.random.fork('alerts'),
     log: deps.log,

@@ -1,7 +1,6 @@
-export { SITE_PROBLEM, sendMail } from './channels/index.ts';
+export { ALERT_RULES, HEARTBEAT } from './collection.ts';
 export { clockFindings, noDataFindings } from './delivery/findings.ts';
 export { notifySaved } from './engine/saved-destinations.ts';
-export { PROBLEMS_PREFIX, problemEvent } from './evaluation/site-notices.ts';
 export { fillAlertMetrics } from './metrics.ts';
 export { downtimeEvents, downtimeOf } from './outages/downtime.ts';
 export { storedSamples } from './past/samples.ts';

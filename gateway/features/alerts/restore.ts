@@ -1,6 +1,7 @@
 import { count } from '../../../core/command/output.ts';
 import type { RestorePolicy } from '../../collections/index.ts';
-import { HEARTBEAT_KEY, PREFIX, ruleKey, withoutAcks } from './state/records.ts';
+import { PREFIX } from '../notifications/index.ts';
+import { HEARTBEAT_KEY, ruleKey, withoutAcks } from './state/records.ts';
 
 export const alertsRestore: RestorePolicy<{ alertRules: number }>[] = [
   {

@@ -1,11 +1,11 @@
 import type { FastifyInstance } from 'fastify';
-import type { z } from 'zod';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { ALERTS } from '../../../core/operations/alerts.ts';
 import type { AlertRule } from '../../../core/protocol/alerts/alert-rules.ts';
 import { router } from '../../api/router.ts';
 import { openSource } from '../../history/index.ts';
 import type { Site } from '../../wiring/index.ts';
+import { invalid } from '../notifications/index.ts';
 import type { AlertService } from './index.ts';
 import { shortWaits } from './setup/silence-limits.ts';
 
@@ -45,22 +45,9 @@ export function alertRoutes(
   route(ALERTS.unsilence, ({ params, query, user, sees }) => service().unsilence(params.name, user, query, sees));
   route(ALERTS.ack, ({ params, body, user, sees }) => service().acknowledge(params.name, body, user, sees));
   route(ALERTS.away, ({ params, body, user }) => service().setAway(inPath(params), body.isAway, user));
-  route(ALERTS.addContact, ({ body }, { identity }) => service().setup.add(body, identity!));
-  route(ALERTS.setOwnContact, ({ body }, { identity }) => service().setup.setOwn(body.address, identity!));
-  route(ALERTS.testContact, ({ body }, { identity }) => service().setup.test(body, identity!));
-  route(ALERTS.services, (_, { identity }) => service().setup.services(identity!));
-  route(ALERTS.setServices, ({ body, user }) => service().setup.setServices(body, user));
-  route(ALERTS.removeContact, ({ params, user }) => service().contacts.remove(params.name, user));
   route(ALERTS.heartbeat, () => service().heartbeat());
   route(ALERTS.setHeartbeat, ({ body, user }) => service().setHeartbeat(body, user));
   route(ALERTS.removeHeartbeat, ({ user }) => service().removeHeartbeat(user));
   route(ALERTS.testHeartbeat, ({ user }) => service().testHeartbeat(user));
   route(ALERTS.test, ({ params, user }) => service().test(params.name, user));
-}
-
-function invalid({ issues }: z.ZodError): LatticeError {
-  const faults = issues.map(
-    ({ path, message }) => `${path.findLast((key) => typeof key === 'string') ?? 'request'}: ${message}`,
-  );
-  return new LatticeError('ALERT_RULE_INVALID', `${faults.join('; ')}.`);
 }

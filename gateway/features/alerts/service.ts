@@ -10,6 +10,7 @@ import {
   type MetricAlerts,
 } from '../../../core/operations/alerts.ts';
 import type { AlertAckRequest, AlertUnsilence } from '../../../core/protocol/alerts/alert-rules.ts';
+import { contactsOf } from '../../../core/protocol/alerts/alert-selection.ts';
 import type { HeartbeatRequest, HeartbeatView } from '../../../core/protocol/alerts/heartbeat.ts';
 import {
   type AlertEvent,
@@ -27,17 +28,18 @@ import { inSlices } from '../../../core/structures/index.ts';
 import { minus } from '../../../core/time/index.ts';
 import type { UnitSystem } from '../../../core/units/index.ts';
 import type { AuditAuthor } from '../../cluster/audit-log/index.ts';
-import type { Coordinator } from '../../cluster/coordination/index.ts';
+import type { Coordinator, Operation } from '../../cluster/coordination/index.ts';
 import { Collections } from '../../collections/index.ts';
 import type { DeviceEntry } from '../../devices/registry/index.ts';
 import type { Edit } from '../../edits/index.ts';
 import { SETTING_KEYS } from '../../settings/index.ts';
-import { ALERT_RULES, AWAY, CONTACTS, HEARTBEAT } from './collection.ts';
+import type { Caller, Notifications } from '../notifications/index.ts';
+import { type EventRecord, HEAD_KEY, put, targetsOf } from '../notifications/index.ts';
+import { ALERT_RULES, AWAY, HEARTBEAT } from './collection.ts';
 import {
   type Alert,
   acknowledge,
   clarifiedWhen,
-  contactsOf,
   keyOf,
   matches,
   type Rule,
@@ -51,19 +53,19 @@ import {
 } from './core/index.ts';
 import { Engine, type EngineOptions } from './engine/engine.ts';
 import { silenceNotice, tallyOf } from './evaluation/silence-notice.ts';
+import type { LocationChange } from './no-data/lost-coverage.ts';
 import { type PreviewOptions, preview } from './past/preview.ts';
 import type { Version } from './past/replay.ts';
 import { RuleLog } from './past/rule-log.ts';
-import { ContactSetup } from './setup/contact-setup.ts';
-import { type Caller, Contacts } from './setup/contacts.ts';
 import { existing, plain, RuleBook, type RuleChange, type RuleRequest } from './setup/rule-book.ts';
 import { ALIKE_MAX, checkRule, type RuleCheck, type WarningSources } from './setup/warnings.ts';
 import { type Archived, completeSinceMs, eventsOf, isRecorded, versionAt } from './state/device-log.ts';
+import type { AlertState } from './state/mirror.ts';
 import { movedEvents, presentName } from './state/moves.ts';
-import { type EventRecord, HEAD_KEY, put, stateWrites, targetsOf } from './state/records.ts';
+import { stateWrites } from './state/records.ts';
 import { currentOf } from './views/current.ts';
 import { metricAlerts } from './views/metric-alerts.ts';
-import { deviceLabel, plainWords } from './views/plain-words.ts';
+import { deviceLabel, type Naming, plainWords } from './views/plain-words.ts';
 import { Scoped } from './views/scoped.ts';
 import { activeAlerts, activeText, deliveriesOf, type HistoryQuery, historyOf, ruleView } from './views/views.ts';
 
@@ -86,8 +88,8 @@ export interface AlertServiceOptions extends EngineOptions {
 /** The alert operations of the API. In each method, `by` is the user to record in the audit log, and `sees` that user's scope. */
 export class AlertService {
   readonly engine: Engine;
-  readonly contacts: Contacts;
-  readonly setup: ContactSetup;
+  readonly contacts: Notifications['contacts'];
+  readonly setup: Notifications['setup'];
   /** A change made through these collections resolves only once this gateway's mirror of the KV store has it. */
   readonly collections: Collections;
   readonly #options: AlertServiceOptions;
@@ -108,9 +110,25 @@ export class AlertService {
       mirror,
       newId: () => this.#newId(),
     });
-    this.contacts = new Contacts(this.collections.of(CONTACTS), mirror, options);
-    const { engine, collections, contacts } = this;
-    this.setup = new ContactSetup({ ...options, engine, collections, contacts });
+    ({ contacts: this.contacts, setup: this.setup } = this.engine.notifications);
+  }
+
+  /** The rules, their alerts and the history, as far as this gateway knows them. */
+  get state(): AlertState {
+    return this.engine.mirror;
+  }
+
+  get naming(): Naming {
+    return this.engine.directory;
+  }
+
+  get gateways(): readonly string[] {
+    return this.engine.gateways;
+  }
+
+  /** The KV writes to commit with a device's new location; see `Engine.writesOfMove`. */
+  writesOfMove(change: LocationChange): Operation[] {
+    return this.engine.writesOfMove(change);
   }
 
   /** Throws COORDINATION_UNAVAILABLE just after a start without a quorum, as do `rules` and `history`. */
@@ -246,7 +264,7 @@ export class AlertService {
     isStaff = false,
   ): Promise<AlertRule> {
     const devices = await this.#ownDevices(name, request.device, sees);
-    const [{ site, clock }, { mirror, evaluator, directory }] = [this.#options, this.engine];
+    const [{ site, clock }, { mirror, notifications, directory }] = [this.#options, this.engine];
     const device = (devices ?? [request.device ?? '*']).map((each) => deviceLabel(each, directory)).join(', ');
     const record = await this.#book.silence(name, request, by, devices, async (rule, { writes, entryOf }) => {
       if (!isStaff) return rule;
@@ -255,7 +273,7 @@ export class AlertService {
       const notice = silenceNotice(rule, { ...request, device }, { site, by, contact, atMs });
       if (!notice) return { ...rule, staffSilences: tallyOf(rule, request.forMs ?? 0, atMs) };
       const head = { ...mirror.head, ...JSON.parse((await entryOf(HEAD_KEY))?.value ?? '{}') };
-      writes.push(...evaluator.enqueue(notice, head), put(HEAD_KEY, head));
+      writes.push(...notifications.outbox.enqueue(notice, head), put(HEAD_KEY, head));
       return { ...rule, staffSilences: undefined };
     });
     return this.#shown(record, sees);
@@ -305,7 +323,6 @@ export class AlertService {
   /** Sends a test notification from this gateway to each of the rule's destinations, without retries. */
   async test(name: string, by: string): Promise<AlertTestResult> {
     const { site, clock } = this.#options;
-    const { targets, signal } = this.engine;
     const rule = await this.#book.noteTest(name, by);
     const when = writtenWhen(rule.when);
     const atMs = Math.floor(clock.wallMs());
@@ -322,14 +339,7 @@ export class AlertService {
       count: 0,
     };
     const notification = withFacts(about, { kind: 'test', label: rule.label ?? name });
-    const results = targetsOf(rule).map((target) => {
-      const destination = targets.labelOf(target, name);
-      return targets.send(target, { notification, sequence: 0 }, signal).then(
-        (ok) => ({ destination, ok }),
-        (error: unknown) => ({ destination, ok: false, reason: messageOf(error) }),
-      );
-    });
-    return { results: await Promise.all(results) };
+    return this.engine.notifications.test(notification, targetsOf(rule));
   }
 
   async heartbeat(): Promise<{ heartbeat: HeartbeatView | undefined }> {

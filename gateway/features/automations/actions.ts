@@ -3,7 +3,7 @@ import type { SiteKeyRing } from '../../../core/auth/index.ts';
 import { tryParseJson } from '../../../core/bytes/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { isMeshName, parseShadowRequest } from '../../../core/protocol/index.ts';
-import { describeDestinations, encryptDestinations } from '../alerts/channels/index.ts';
+import { describeDestinations, encryptDestinations } from '../notifications/index.ts';
 import type { Action } from './core/rule.ts';
 
 /** The broker's and the site's own topics, Home Assistant's discovery, and the management of a Zigbee network. */

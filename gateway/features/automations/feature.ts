@@ -5,7 +5,7 @@ import { stateFile } from '../../../core/files/index.ts';
 import { decodeMessage, deviceKey, filterMatches, MESH_ROOT, valuesOf } from '../../../core/protocol/index.ts';
 import type { Feature, Running, Site } from '../../wiring/index.ts';
 import type { ProbeState } from '../alerts/core/index.ts';
-import { alerts } from '../alerts/feature.ts';
+import { notifications } from '../notifications/feature.ts';
 import { AutomationService, Engine, MeshEffects, RuleBook, type Saved, Tap } from './index.ts';
 import { automationRoutes } from './routes.ts';
 
@@ -41,7 +41,7 @@ async function start(site: Site): Promise<Running> {
   const effects: MeshEffects = new MeshEffects({
     site: config.site,
     keys: config,
-    sender: site.features.get(alerts)!.service!.engine.relay,
+    sender: site.features.get(notifications)!.service!.relay,
     connector: site.broker.connector,
     clock,
     shadows: fleet.shadows,

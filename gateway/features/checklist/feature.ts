@@ -3,8 +3,8 @@ import { isProbe, SIMULATOR } from '../../../core/protocol/index.ts';
 import { adminAccess, router } from '../../api/index.ts';
 import { SITE_SETTINGS } from '../../settings/index.ts';
 import type { Feature, Running, Site } from '../../wiring/index.ts';
-import { ALERT_RULES, CONTACTS, HEARTBEAT } from '../alerts/collection.ts';
-import { contactsOf } from '../alerts/core/index.ts';
+import { ALERT_RULES, HEARTBEAT } from '../alerts/index.ts';
+import { CONTACTS, targetsOf } from '../notifications/index.ts';
 import { RECOVERY_CODES, recoveryCodes } from '../users/recovery-codes.ts';
 
 /** A site with more devices is not new, even if all are simulated. */
@@ -64,7 +64,7 @@ async function stepsOf(site: Site): Promise<Omit<Checklist, 'isShown'>> {
     region: (fixedZone ? saved.units : saved.timeZone) !== undefined,
     phone: contacts.records.size > 0,
     device: hasDevice(site),
-    alarm: [...rules.records.values()].some((rule) => contactsOf(rule).length + rule.destinations.length > 0),
+    alarm: [...rules.records.values()].some((rule) => targetsOf(rule).length > 1),
     backup: last !== undefined && (last.isOffDisk ?? isMounted) && schedule !== 'off',
     recoveryCode: codes.size > 0,
   };

@@ -50,7 +50,7 @@ function start(parts: Site): Running {
         async (device) => devices.entry(device) !== undefined || (await importedAmong(parts, [device])).length > 0,
         fleet.names,
         devices.entries,
-        (change) => parts.features.get(alerts)?.service?.engine.writesOfMove(change) ?? [],
+        (change) => parts.features.get(alerts)?.service?.writesOfMove(change) ?? [],
       );
       router(app, adminAccess(config))(DEVICES.reserve, ({ body }, request) =>
         reserveName(parts, body, actorOf(request)),

@@ -3,6 +3,7 @@ import { findingOf } from '../../../core/protocol/wording/problem-text.ts';
 import { OnDemandTimer } from '../../../core/time/index.ts';
 import type { Feature, Running } from '../../wiring/index.ts';
 import { alerts } from '../alerts/feature.ts';
+import { notifications } from '../notifications/feature.ts';
 import { CHECK_MS, DiskWatch, Notifier, Survey, SuspectCheck } from './index.ts';
 
 /**
@@ -14,11 +15,12 @@ export const problems: Feature<Running & { disk: DiskWatch }> = {
   start(site) {
     const { settings, clock, cluster, log } = site;
     const service = site.features.get(alerts)?.service;
-    if (service === undefined || cluster.agreement === undefined) return undefined;
-    const { mirror } = service.engine;
+    const outbox = site.features.get(notifications)?.service;
+    if (service === undefined || outbox === undefined || cluster.agreement === undefined) return undefined;
+    const { mirror } = outbox.host;
     const disk = new DiskWatch(site);
     const survey = new Survey(site, cluster.agreement.transport, disk);
-    const notifier = new Notifier(site, service, survey);
+    const notifier = new Notifier(site, service, outbox, survey);
     const suspects = new SuspectCheck(site, survey);
     suspects.start();
     let isStopped = false;
@@ -31,7 +33,7 @@ export const problems: Feature<Running & { disk: DiskWatch }> = {
     };
     const timer = new OnDemandTimer(clock, CHECK_MS, () => void check());
     const wake = (): void => {
-      service.engine.keepRunning(isNeeded);
+      outbox.host.keepRunning(isNeeded);
       timer.arm();
     };
     settings.onChange((before) => void (before.notify === undefined && isNeeded() && !isStopped && wake()));

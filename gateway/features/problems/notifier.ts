@@ -4,14 +4,9 @@ import { type Problem, verdictOf } from '../../../core/protocol/verdict.ts';
 import { findingOf } from '../../../core/protocol/wording/problem-text.ts';
 import type { Operation } from '../../cluster/coordination/index.ts';
 import type { Site } from '../../wiring/index.ts';
-import {
-  type AlertService,
-  deviceLabel,
-  noDataFindings,
-  PROBLEMS_PREFIX,
-  problemEvent,
-  SITE_PROBLEM,
-} from '../alerts/index.ts';
+import { type AlertService, deviceLabel, noDataFindings } from '../alerts/index.ts';
+import type { Notifications } from '../notifications/index.ts';
+import { PROBLEMS_PREFIX, problemEvent, SITE_PROBLEM } from '../notifications/index.ts';
 import { ruleCoverage } from './rules.ts';
 import { sightingsOf } from './sightings.ts';
 import type { Survey, Surveyed } from './survey.ts';
@@ -34,15 +29,16 @@ const FULL_IN_DAYS = { warn: 28, clear: 56 };
 const LENGTH_MAX = 1_000;
 const RETURNED = 'This has happened again, so you will hear of its end once it stays away.';
 
-/** Sends the site's problems to its contact. It keeps its state in the alert engine's records, which work without a quorum or a disk. */
+/** Sends the site's problems to its contact. It keeps its state beside the outbox's records, which work without a quorum or a disk. */
 export class Notifier {
   readonly #site: Site;
   readonly #alerts: AlertService;
+  readonly #notifications: Notifications;
   readonly #survey: Survey;
   #tracker = new Tracker();
 
-  constructor(site: Site, alerts: AlertService, survey: Survey) {
-    [this.#site, this.#alerts, this.#survey] = [site, alerts, survey];
+  constructor(site: Site, alerts: AlertService, notifications: Notifications, survey: Survey) {
+    [this.#site, this.#alerts, this.#notifications, this.#survey] = [site, alerts, notifications, survey];
   }
 
   get contact(): string | undefined {
@@ -51,19 +47,19 @@ export class Notifier {
   }
 
   get toldContact(): string | undefined {
-    const record = this.#alerts.engine.mirror.records.get(CONTACT_KEY);
+    const record = this.#notifications.host.mirror.records.get(CONTACT_KEY);
     return record && JSON.parse(record.value).name;
   }
 
   /** Queues notifications of new and solved problems. Rejects if they cannot be committed; the next check tries again. */
   async check(): Promise<void> {
-    const [{ engine }, { config, clock }, { contact }] = [this.#alerts, this.#site, this];
-    if (!engine.isActing || engine.mirror.revision === 0) {
+    const [{ host }, { config, clock }, { contact }] = [this.#notifications, this.#site, this];
+    if (!host.isActing() || host.mirror.revision === 0) {
       this.#tracker = new Tracker();
       return;
     }
     if (contact !== this.toldContact) {
-      await engine.commitEvents(
+      await this.#notifications.notify(
         [],
         [
           { op: 'delete', range: { prefix: TOLD_PREFIX } },
@@ -72,15 +68,15 @@ export class Notifier {
       );
     }
     if (contact === undefined) return;
-    const surveyed = await this.#survey.run(engine.peers().map(({ gateway }) => gateway));
+    const surveyed = await this.#survey.run(host.peers().map(({ gateway }) => gateway));
     const [told, nowMs] = [this.#told(), Math.floor(clock.wallMs())];
     const seen = this.#sightings(surveyed, told, contact);
     const { begun, ended, writes } = this.#tracker.step({ seen, told, unheard: surveyed.unheard, nowMs });
     // While the contact is unreachable, no further message is queued, so that outdated messages cannot pile up.
-    const isBehind = [...engine.mirror.queue.values()].some(
+    const isBehind = [...host.mirror.queue.values()].some(
       ({ notification, targets }) => notification.when === SITE_PROBLEM && targets.includes(`contact/${contact}`),
     );
-    if (writes.size === 0 || !engine.isActing || (isBehind && begun.length + ended.length > 0)) return;
+    if (writes.size === 0 || !host.isActing() || (isBehind && begun.length + ended.length > 0)) return;
     const events = [ended, begun].flatMap((problems) => {
       if (problems.length === 0) return [];
       const state = problems === begun ? 'firing' : 'resolved';
@@ -96,7 +92,7 @@ export class Notifier {
       } as const;
       return problemEvent(contact, facts, [...writes.keys()]);
     });
-    await engine.commitEvents(
+    await this.#notifications.notify(
       events,
       Array.from(writes, ([id, record]) => write(TOLD_PREFIX + id, record)),
     );
@@ -104,7 +100,7 @@ export class Notifier {
 
   #told(): Map<string, Told> {
     const told = new Map<string, Told>();
-    for (const [key, { value }] of this.#alerts.engine.mirror.records) {
+    for (const [key, { value }] of this.#notifications.host.mirror.records) {
       const record = key.startsWith(TOLD_PREFIX) && tryParseJson(value, toldSchema);
       if (record) told.set(key.slice(TOLD_PREFIX.length), record);
     }
@@ -112,7 +108,7 @@ export class Notifier {
   }
 
   #sightings({ facts, nodes }: Surveyed, told: Map<string, Told>, contact: string): Sighting[] {
-    const [{ config, clock, devices }, { directory, mirror }] = [this.#site, this.#alerts.engine];
+    const [{ config, clock, devices }, { naming: directory, state: mirror }] = [this.#site, this.#alerts];
     const nodeOf = (part: string): string => config.machines?.[part] ?? part;
     const labelOf = (device: string): string => deviceLabel(device, directory);
     const filling = nodes.flatMap(({ status: { id: part }, fullInDays: days }): Problem[] => {
@@ -131,7 +127,7 @@ export class Notifier {
     const silenced: Problem[] = noDataFindings(mirror, directory, clock.wallMs(), true);
     if (problems.length + silenced.length === 0) return [];
     void devices.labels.load();
-    const cover = ruleCoverage(this.#alerts, contact, { nodeOf, nowMs: clock.wallMs() });
+    const cover = ruleCoverage(mirror, this.#notifications, contact, { nodeOf, nowMs: clock.wallMs() });
     const isEffect = ({ code }: Problem): boolean =>
       code in CAUSES && problems.some((each) => CAUSES[code]?.test(each.code));
     // A silenced "no data" alert is `pending`, so that it is announced neither as new nor as solved. It comes first, so that an

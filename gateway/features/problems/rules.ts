@@ -1,5 +1,6 @@
 import type { Problem } from '../../../core/protocol/verdict.ts';
 import type { AlertService } from '../alerts/index.ts';
+import type { Notifications } from '../notifications/index.ts';
 import type { Sighting } from './tracker.ts';
 
 /** For each problem code, the kind of alert rule that reports the same condition. */
@@ -23,7 +24,8 @@ const DISK_RECENT_MS = 3_600_000;
  * `told` if so, `pending` if the alert is silenced or has yet to fire or be delivered, and otherwise undefined.
  */
 export function ruleCoverage(
-  { engine: { mirror }, contacts }: AlertService,
+  mirror: AlertService['state'],
+  { host, contacts }: Notifications,
   contact: string,
   site: { nodeOf(part: string): string; nowMs: number },
 ): (problem: Problem) => Sighting['cover'] {
@@ -33,7 +35,7 @@ export function ruleCoverage(
     if (code === 'ALERT_NO_DATA') return rules.some((rule) => rule.name === name) ? 'told' : undefined;
     if (code === 'ALERT_UNDELIVERED') {
       // Holds the notice back if the contact itself is unreachable, since it would only arrive together with the undelivered alert.
-      const isBehind = [...mirror.queue.values()].some(({ notification, targets }) => {
+      const isBehind = [...host.mirror.queue.values()].some(({ notification, targets }) => {
         const rule = mirror.rules.get(notification.rule);
         return rule && contacts.targetsTo(contact, rule).some((target) => targets.includes(target));
       });

@@ -7,8 +7,8 @@ import { actorOf, adminAccess, auditLogOf, router } from '../../api/index.ts';
 import { follow } from '../../cluster/coordination/index.ts';
 import { type Job, JobRunner } from '../../jobs/scheduler/index.ts';
 import type { Feature, Running, Site } from '../../wiring/index.ts';
-import { alerts } from '../alerts/feature.ts';
-import { sendMail } from '../alerts/index.ts';
+import { notifications } from '../notifications/feature.ts';
+import { sendMail } from '../notifications/index.ts';
 import { MAILS_KEY, mailsIn, ReportMails } from './index.ts';
 import { reportOf } from './report.ts';
 
@@ -92,7 +92,7 @@ function start(site: Site): Running {
 }
 
 function addressOf(site: Site, contact: string) {
-  const destination = site.features.get(alerts)?.service?.contacts.destinationOf(contact);
+  const destination = site.features.get(notifications)?.service?.contacts.destinationOf(contact);
   if (destination?.channel === 'email') return destination;
   throw new LatticeError('USAGE', `There is no contact named ${contact} with an e-mail address.`);
 }

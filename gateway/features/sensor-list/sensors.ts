@@ -3,7 +3,8 @@ import { type DeviceLabel, fnv1a, metricOf } from '../../../core/protocol/index.
 import type { Span } from '../../../core/time/index.ts';
 import { tagOf } from '../../admin/index.ts';
 import type { DeviceEntry } from '../../devices/registry/index.ts';
-import { isHeldState, metricLabel, own, quantityOf, unitOf } from '../alerts/core/index.ts';
+import { isHeldState, own, quantityOf } from '../../devices/registry/quantity.ts';
+import { metricLabel, unitOf } from '../alerts/core/index.ts';
 
 /** The quantities that the Fleet dashboard shows, besides doors. */
 const SHOWN = /^(?:temperature|humidity|co2|moisture|power|battery)$/;

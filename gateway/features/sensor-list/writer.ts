@@ -7,8 +7,8 @@ import type { OutputDescriptor } from '../../../core/store-client/index.ts';
 import { getOrCreate, inSlices } from '../../../core/structures/index.ts';
 import { type Clock, delay } from '../../../core/time/index.ts';
 import type { DeviceEntry } from '../../devices/registry/index.ts';
+import { isHeldState } from '../../devices/registry/quantity.ts';
 import type { TimeSeriesStore } from '../../outputs/index.ts';
-import { isHeldState } from '../alerts/core/index.ts';
 import { sensorPoints } from './points.ts';
 import { sensorsOf, withRescaled } from './sensors.ts';
 

@@ -10,8 +10,8 @@ import { VERSION } from '../../../core/version.ts';
 import { actorOf, adminAccess, auditLogOf, type Route, router } from '../../api/index.ts';
 import { changeSettings, checkChange, countBefore, growthPerDay, SETTING_KEYS } from '../../settings/index.ts';
 import type { Feature, Running, Site } from '../../wiring/index.ts';
-import { alerts } from '../alerts/feature.ts';
 import { checklist } from '../checklist/feature.ts';
+import { notifications } from '../notifications/feature.ts';
 import { problems } from '../problems/feature.ts';
 
 const READ_TIMEOUT_MS = 2_000;
@@ -53,7 +53,7 @@ function invalid({ issues }: ZodError): LatticeError {
 function serve(route: Route, site: Site): void {
   const { config, settings, store, clock } = site;
   const assertApplies = async ({ retentionDays, notify }: SettingsChange): Promise<void> => {
-    if (notify) await site.features.get(alerts)?.service?.contacts.check(notify);
+    if (notify) await site.features.get(notifications)?.service?.contacts.check(notify);
     if (retentionDays && !hasPolicies(config.store))
       throw new LatticeError('USAGE', 'This site uses an external database; set the retention there.');
     if (retentionDays && config.jobs.retention === 'off')

@@ -1,5 +1,6 @@
 import type { AlertAck } from '../../../../core/protocol/alerts/alert-rules.ts';
-import { type Alert, type Alerts, type Transition, transition } from './machine.ts';
+import type { Alert, Alerts } from './machine.ts';
+import { type Transition, transition } from './transitions.ts';
 
 /**
  * How many of a rule's alerts store their acknowledgement in full. The rest store only its time and expiry, so that a rule with 10,000

@@ -7,31 +7,26 @@ export {
   quantityOf,
   sendsOnChange,
 } from '../../../devices/registry/quantity.ts';
+export {
+  ENDS,
+  type Facts,
+  type NoDataCause,
+  type Notification,
+  type SiteFault,
+  type Value,
+} from '../../notifications/facts.ts';
 export { acknowledge } from './acknowledge.ts';
 export { BATTERY_LOW, type Gauge, gaugeOf, isFlaggedGood, isLithiumIon, mayBeBars } from './battery.ts';
 export { comparable, type Level, levelOf } from './comparison.ts';
 export { type Condition, clarifiedWhen, isUnknownTo030, parseCondition, storedWhen, writtenWhen } from './condition.ts';
 export { isErrorValue, type Measured, measuredBy } from './error-values.ts';
-export { ENDS, type Facts, type NoDataCause, type Notification, type SiteFault, type Value } from './facts.ts';
 export { hysteresisWarnings } from './hysteresis.ts';
-export {
-  ALERTS_PER_RULE_MAX,
-  type Alert,
-  type Alerts,
-  endAll,
-  joins,
-  type Observation,
-  step,
-  type Transition,
-  transition,
-} from './machine.ts';
+export { ALERTS_PER_RULE_MAX, type Alert, type Alerts, detect, type Observation } from './machine.ts';
 export { type Machines, machineOf, withParts } from './machines.ts';
 export { ProbeHealth, type ProbeOptions, type ProbeState } from './probe-health.ts';
 export { breachesAfterEdit, fieldChanges, metricsLost, supplies } from './replacement.ts';
 export {
-  type Audience,
   CLOCK_STEP_MS,
-  contactsOf,
   hysteresisOf,
   isAboutDevices,
   movedWhen,
@@ -66,8 +61,9 @@ export {
   siteLevels,
 } from './site-levels.ts';
 export { keyOf, NO_DEVICE, subjectOf } from './subject.ts';
-export { combined, type Names, notificationOf, withFacts } from './summary.ts';
+export { bridgeOf, type Names, notificationOf, withFacts } from './summary.ts';
 export { defaultHysteresis, type Input, isBatteryLow, parseThreshold, refuse, type Threshold } from './threshold.ts';
+export { endAll, isClosed, step, type Transition, transition } from './transitions.ts';
 export { checkThreshold, withUntil } from './until.ts';
 export {
   alertVerdictOf,

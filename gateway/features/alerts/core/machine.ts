@@ -1,8 +1,9 @@
 import type { AlertAck } from '../../../../core/protocol/alerts/alert-rules.ts';
+import { contactsOf } from '../../../../core/protocol/alerts/alert-selection.ts';
 import { fnv1a } from '../../../../core/protocol/index.ts';
 import type { ClockStep } from '../../../../core/time/index.ts';
+import { type Cause, type NoDataCause, SEE_BREACHES } from '../../notifications/facts.ts';
 import type { Level } from './comparison.ts';
-import { type Cause, type NoDataCause, SEE_BREACHES } from './facts.ts';
 import {
   crossesLimit,
   dropoutAt,
@@ -15,7 +16,7 @@ import {
   silentSinceMs,
   swung,
 } from './flapping.ts';
-import { type Rule as AlertRule, CLOCK_STEP_MS, contactsOf, isAboutDevices } from './rule.ts';
+import { type Rule as AlertRule, CLOCK_STEP_MS, isAboutDevices } from './rule.ts';
 import { isSilenced, type Silences } from './silences.ts';
 import { subjectOf } from './subject.ts';
 
@@ -24,11 +25,14 @@ import { subjectOf } from './subject.ts';
  *
  *     pending --(held for `forMs`)--> firing --(clear)--> resolved
  *
- * Observations only mark alerts; `fire` and `resolve` make the transitions.
- * Devices that fire together form a group with one notification.
+ * Observations only mark alerts; `fire` and `resolve` make the transitions. It returns every device's change, and knows nothing of
+ * notifications or recipients.
  */
 
-type Rule = Pick<AlertRule, 'condition' | 'forMs' | 'createdAtMs' | 'flapWindowMs' | 'repeatMs' | 'escalations'> &
+export type Rule = Pick<
+  AlertRule,
+  'condition' | 'forMs' | 'createdAtMs' | 'flapWindowMs' | 'repeatMs' | 'escalations'
+> &
   Silences;
 
 /** Marks an alert about a metric, a device or a whole rule that has no data. */
@@ -89,10 +93,12 @@ export interface Alert {
   firedAtMs?: number;
   /** The firing notification is still owed: a silence withheld it, or NOTIFY_AGAIN asked for another. */
   isMuted?: boolean;
-  /** Identifies the group of alerts that fired together: its firing time, negated if the group was muted. */
+  /** Set by transitions.ts: identifies the alerts that one event reported, by its time, negated if they were muted. */
   group?: number | undefined;
   /** Set when the device has recovered or was removed, until the `resolved` transition reports that. */
   end?: Pick<Observation, 'atMs' | 'value' | 'detail'> & { isGone: boolean };
+  /** Set by transitions.ts while a recovery waits for its event: the alert as it really is. Release 0.6.0 sees only `end`. */
+  closed?: Alert | undefined;
   /** Tracks whether the alert is flapping, that is, alternating between breach and recovery. Present after a recent recovery. */
   flap?: Flap | undefined;
   /**
@@ -110,26 +116,8 @@ export interface Alert {
 
 export type Alerts = ReadonlyMap<string, Alert>;
 
-export interface Transition {
-  state: 'firing' | 'resolved';
-  atMs: number;
-  members: Member[];
-  isGroup: boolean;
-  /** Members of the group that are still firing. */
-  remaining: number;
-  isSilenced: boolean;
-  /** True if the alert's firing was recorded earlier, and this reports a reminder, escalation, acknowledgement or end of a silence. */
-  isReminder: boolean;
-  followUp?: FollowUp;
-  ack?: AlertAck;
-  hasAckExpired?: true;
-  isJoin?: true;
-  /** Set if this reports that the alert began to flap at `sinceMs` or, with `isOver`, that it has breached steadily since `sinceMs`. */
-  flapping?: { isOver: boolean; sinceMs: number };
-}
-
 /** `afterMs` is how long the alert had to be unacknowledged. */
-type FollowUp = { afterMs: number; escalatedTo?: string[]; reminder?: number };
+export type FollowUp = { afterMs: number; escalatedTo?: string[]; reminder?: number };
 
 /** The sensor that an alert is about. */
 export interface Sensor {
@@ -150,43 +138,49 @@ export interface Step {
   sensorOf?: (key: string) => Sensor | undefined;
   /** The other rules' firing alerts of an incident. */
   othersOf?: (incident: number) => Member[];
+  locationOf?: (key: string) => string | undefined;
 }
 
-type Member = [device: string, alert: Alert];
+/** What a step has changed. `previous` lets the caller put a change off until the next step. */
+export interface Changes {
+  fired: Member[];
+  /** Alerts that are still firing when their silence ends, or that have news. */
+  unmuted: Member[];
+  ackExpired: Member[];
+  followUps: { member: Member; followUp: FollowUp; previous: Alert }[];
+  /** Alerts that have begun to flap or, with `isOver`, whose flapping has ended in a steady breach. */
+  flapping: { key: string; isOver: boolean; sinceMs: number; previous: Alert }[];
+  /** Sensors that kept dropping out, and have now been silent for a day. */
+  longSilent: { members: Member[]; sinceMs: number } | undefined;
+  /** The alerts as they were just before they ended. */
+  ended: Member[];
+}
+
+export type Member = [device: string, alert: Alert];
 
 export const ALERTS_PER_RULE_MAX = 10_000;
-/**
- * Limit on `resolved` transitions per state machine step, so that the step fits in one KV transaction. The rest wait for the next
- * step.
- */
-const TRANSITIONS_MAX = 25;
-const GROUP_MIN = { noData: 2, silent: 3, other: 10 };
-/** For this long, devices that fire late still join an alert group, and a group waits for further recoveries before it notifies. */
-const GROUP_WINDOW_MS = 60_000;
-/** Sensors return from an outage at their own pace, so their group waits for a third of the outage's length, up to this long. */
-const RETURN_MS_MAX = 7_200_000;
+/** Sensors return from an outage at their own pace, so they wait for each other for a third of its length, within these limits. */
+const RETURN_MS = { min: 60_000, max: 7_200_000 };
 /** A larger outage is not remembered as its sensors' dropouts, since their state might not fit in one KV transaction. */
 const DROPOUTS_MAX = 500;
 const OVER_KEPT_MS = 300_000;
-const FLAP_NOTICES_MAX = 4;
-const FOLLOW_UPS_MAX = 10;
 /** How long a metric must at least be missing before its alert fires, so that a single failed sensor reading raises no alert. */
 const MISSING_MS_MIN = 20_000;
 
 /** The delay of a no-data alert that a user's edit can cause. A user who moves a device has this long to update its rule to match. */
 const EDIT_MS = 60_000;
-/** Makes `remind` drop a firing alert's acknowledgement and notify again, as soon as no silence covers the alert. */
+/** Makes `unmute` drop a firing alert's acknowledgement and notify again, as soon as no silence covers the alert. */
 const NOTIFY_AGAIN = { isMuted: true };
 
 /**
  * Applies observations and elapsed time to a rule's alerts. Unchanged alerts keep their object identity. `untracked` lists the observations
  * for which no alert was created, for example because the rule already has ALERTS_PER_RULE_MAX alerts.
  */
-export function step(
+export function detect(
   rule: Rule,
   before: Alerts,
   input: Step,
-): { alerts: Alerts; transitions: Transition[]; untracked: Observation[] } {
+): { alerts: Map<string, Alert>; changes: Changes; untracked: Observation[] } {
   const alerts = new Map(before);
   const untracked: Observation[] = [];
   const evictable = alerts.entries();
@@ -214,22 +208,19 @@ export function step(
       alerts.set(device, { ...alert, flap: swung(alert.flap, input.nowMs) });
     else alerts.set(device, withoutFutureTimes(alert, input.nowMs));
   }
-  const { nowMs } = input;
-  const fired = [
-    ...fire(rule, alerts, input, false),
-    ...fire(rule, alerts, input, true),
-    ...remind(rule, alerts, nowMs),
-    ...expireAcks(rule, alerts, input),
-    ...followUp(rule, alerts, input),
-  ];
-  return {
-    alerts,
-    transitions: [...fired, ...noteFlapping(rule, alerts, input), ...resolve(rule, alerts, input)],
-    untracked,
+  const changes = {
+    fired: fire(rule, alerts, input),
+    unmuted: unmute(rule, alerts, input.nowMs),
+    ackExpired: expireAcks(rule, alerts, input),
+    followUps: followUp(rule, alerts, input),
+    longSilent: noteLongDropouts(rule, alerts, input),
+    flapping: noteFlapping(rule, alerts, input),
+    ended: resolve(rule, alerts, input),
   };
+  return { alerts, changes, untracked };
 }
 
-const isEdited = ({ cause }: NoData): boolean => ['moved', 'replaced', 'absent', 'unmatched'].includes(cause);
+export const isEdited = ({ cause }: NoData): boolean => ['moved', 'replaced', 'absent', 'unmatched'].includes(cause);
 
 /** False if the data is missing because of a user's edit, or a fault of Lattice itself. */
 export const isSensorsFault = (noData: NoData | undefined): boolean =>
@@ -239,7 +230,7 @@ export const isSensorsFault = (noData: NoData | undefined): boolean =>
 export const isBackFailed = (alert: Alert | undefined, { detail }: Observation): boolean =>
   detail !== undefined && alert?.noData !== undefined && !isEdited(alert.noData) && alert.noData.cause !== 'late';
 
-function isMissing(key: string): boolean {
+export function isMissing(key: string): boolean {
   return subjectOf(key).isMissing === true;
 }
 
@@ -251,20 +242,15 @@ function forMsOf({ forMs, condition }: Rule, key: string): number {
 
 /** Clamps an alert's future timestamps, left over from before mesh time was set back, to the present. */
 function withoutFutureTimes(alert: Alert, nowMs: number): Alert {
-  const { phase, sinceMs, firedAtMs, unmutedMs, group, end, flap } = alert;
-  const isFuture = (ms = 0): boolean => Math.abs(ms) > nowMs + CLOCK_STEP_MS;
-  if (
-    phase === 'over' ||
-    ![sinceMs, firedAtMs, unmutedMs, group, end?.atMs, flap?.isDropout && flap.atMs].some(isFuture)
-  )
+  const { phase, sinceMs, firedAtMs, unmutedMs, end, flap } = alert;
+  const isFuture = (ms = 0): boolean => ms > nowMs + CLOCK_STEP_MS;
+  if (phase === 'over' || ![sinceMs, firedAtMs, unmutedMs, end?.atMs, flap?.isDropout && flap.atMs].some(isFuture))
     return alert;
   return {
     ...alert,
     sinceMs: Math.min(sinceMs, nowMs),
     ...(firedAtMs !== undefined && { firedAtMs: Math.min(firedAtMs, nowMs) }),
     ...(unmutedMs !== undefined && { unmutedMs: Math.min(unmutedMs, nowMs) }),
-    // Backdates the alert's group beyond GROUP_WINDOW_MS, so that no new alert joins it.
-    ...(group !== undefined && isFuture(group) && { group: Math.sign(group) * (nowMs - GROUP_WINDOW_MS - 1) }),
     ...(flap?.isDropout && { flap: { ...flap, atMs: Math.min(flap.atMs, nowMs) } }),
     ...(end !== undefined && { end: { ...end, atMs: Math.min(end.atMs, nowMs) } }),
   };
@@ -371,86 +357,41 @@ function observe(rule: Rule, known: Alert | undefined, seen: Observation, input:
   return { ...open, ...unsent, lastMs: atMs, end: { atMs, value, isGone, ...(isGone && { detail }) }, flap: damped };
 }
 
-/**
- * Fires the pending alerts that are due: those about missing data if `ofMissing`, otherwise the rest. The two kinds fire separately because
- * alerts that fire together may share one notification, whose text can describe only one kind.
- */
-function fire(rule: Rule, alerts: Map<string, Alert>, input: Step, ofMissing: boolean): Transition[] {
+function fire(rule: Rule, alerts: Map<string, Alert>, input: Step): Member[] {
   const { nowMs, isSettled, clockStep } = input;
   const isDue = ({ end, sinceMs, lastMs, noData }: Alert, forMs: number): boolean => {
     if (noData === undefined)
       return end !== undefined || forMs === 0 || (isSettled && heldMs(rule, sinceMs, nowMs, clockStep) >= forMs);
     return isSettled && Math.abs(nowMs - lastMs) >= (isEdited(noData) ? EDIT_MS : MISSING_MS_MIN);
   };
-  const due = [...alerts].filter(
-    ([key, alert]) => alert.phase === 'pending' && isMissing(key) === ofMissing && isDue(alert, forMsOf(rule, key)),
-  );
-  if (due.length === 0) return [];
+  const due = [...alerts].filter(([key, alert]) => alert.phase === 'pending' && isDue(alert, forMsOf(rule, key)));
   // When one alert about a device's change of location is due, fires all pending ones, so that a series of moves is reported together.
   if (due.some(([, { noData }]) => noData?.cause === 'moved'))
     for (const [key, alert] of alerts)
       if (alert.phase === 'pending' && alert.noData?.cause === 'moved' && !isDue(alert, 0)) due.push([key, alert]);
-  const groups = new Set(
-    [...alerts].flatMap(([key, { group, isMuted }]) => (isMuted || isMissing(key) !== ofMissing ? [] : (group ?? []))),
-  );
-  const slackMs = ['silent', 'site silent'].includes(rule.condition.kind) ? 0 : GROUP_WINDOW_MS;
-  const fresh: Member[] = [];
-  for (const [device, alert] of due) {
-    const isMuted = isSilenced(rule, device, nowMs);
-    // An alert that joins an earlier group gets no notification of its own. No-data alerts and connected sites' alerts may be unrelated to
-    // the group, so they never join one.
-    const group =
-      isMuted || alert.noData || rule.condition.kind === 'site alert'
-        ? undefined
-        : [...groups].find((firedAtMs) => alert.sinceMs <= firedAtMs + slackMs);
-    const firedAtMs = Math.min(nowMs, alert.end === undefined ? nowMs : alert.sinceMs + forMsOf(rule, device));
-    const firing: Alert = { ...alert, phase: 'firing', firedAtMs, isMuted, group };
+  return due.map(([key, alert]) => {
+    const isMuted = isSilenced(rule, key, nowMs);
+    const firedAtMs = Math.min(nowMs, alert.end === undefined ? nowMs : alert.sinceMs + forMsOf(rule, key));
+    const firing: Alert = { ...alert, phase: 'firing', firedAtMs, isMuted };
     // Marks the alert as flapping only if the time it needs to settle (`holdMs`) is well above the rule's minimum breach duration
     // (`forMs`). That minimum already suppresses faster flapping.
-    if (alert.flap && (alert.flap.isDropout || alert.flap.holdMs > 2 * forMsOf(rule, device)))
+    if (alert.flap && (alert.flap.isDropout || alert.flap.holdMs > 2 * forMsOf(rule, key)))
       firing.flap = { ...alert.flap, state: 'reported' };
-    // Nobody has heard that a muted or joining alert is damped, and a breach far past its limit is more than flapping.
-    if (
-      firing.flap?.windowMs &&
-      (isMuted || group !== undefined || isFarBreach(rule, firing.flap, { ...alert, level: 'breach' }))
-    )
+    // Nobody has heard that a muted alert is damped, and a breach far past its limit is more than flapping.
+    if (firing.flap?.windowMs && (isMuted || isFarBreach(rule, firing.flap, { ...alert, level: 'breach' })))
       firing.flap = undefined;
-    else if (firing.flap && isLongSilent([device, firing], input)) firing.flap.remindedOfMs = firing.flap.atMs;
-    alerts.set(device, firing);
-    if (group === undefined) fresh.push([device, firing]);
-  }
-  return [...Map.groupBy(fresh, ([, alert]) => alert.isMuted).values()].flatMap((members) =>
-    announce(rule, alerts, members, nowMs),
-  );
+    else if (firing.flap && isLongSilent([key, firing], input)) firing.flap.remindedOfMs = firing.flap.atMs;
+    return set(alerts, key, firing);
+  });
 }
 
-/** Builds `isJoin` transitions for the alerts that `step` added to groups that had already fired. `step` itself emits none for them. */
-export function joins(before: Alerts, { alerts, transitions }: ReturnType<typeof step>, nowMs: number): Transition[] {
-  const announced = new Set(transitions.flatMap((each) => (each.isReminder ? [] : each.members.map(([key]) => key))));
-  const joined = [...alerts].filter(
-    ([key, { group }]) => group !== undefined && before.get(key)?.phase !== 'firing' && !announced.has(key),
-  );
-  return [...Map.groupBy(joined, ([key]) => isMissing(key)).values()].map((alike) => ({
-    ...transition('firing', nowMs, alike),
-    isGroup: alike.length > 1,
-    isReminder: true,
-    isJoin: true,
-  }));
-}
-
-/** Returns notifications for the alerts that are still firing when their silence ends. */
-function remind(rule: Rule, alerts: Map<string, Alert>, nowMs: number): Transition[] {
-  const members: Member[] = [];
-  for (const [device, alert] of alerts) {
-    if (!alert.isMuted || alert.end !== undefined || isSilenced(rule, device, nowMs)) continue;
-    // Clears the acknowledgement, since one given during a silence (a freezer's defrost, say) does not cover a breach that outlasts it.
-    const unmuted = { ...alert, isMuted: false, group: undefined, ack: undefined, unmutedMs: Math.floor(nowMs) };
-    alerts.set(device, unmuted);
-    members.push([device, unmuted]);
-  }
-  return [...Map.groupBy(members, ([key]) => isMissing(key)).values()]
-    .flatMap((alike) => announce(rule, alerts, alike, nowMs))
-    .map((each) => ({ ...each, atMs: nowMs, isReminder: true }));
+function unmute(rule: Rule, alerts: Map<string, Alert>, nowMs: number): Member[] {
+  // Clears the acknowledgement, since one given during a silence (a freezer's defrost, say) does not cover a breach that outlasts it.
+  return [...alerts]
+    .filter(([key, { isMuted, end }]) => isMuted && end === undefined && !isSilenced(rule, key, nowMs))
+    .map(([key, alert]) =>
+      set(alerts, key, { ...alert, isMuted: false, ack: undefined, unmutedMs: Math.floor(nowMs) }),
+    );
 }
 
 /** Ends an acknowledgement. Reminders and escalations then start over. */
@@ -459,89 +400,56 @@ function unacknowledged(alert: Alert, nowMs: number): Alert {
   return { ...alert, ack: undefined, unmutedMs: Math.floor(nowMs), reminders: undefined, escalatedHash: undefined };
 }
 
-/** Reports the alerts whose acknowledgement has expired. An acknowledgement dated in the future expires too, as its clock was wrong. */
-function expireAcks(rule: Rule, alerts: Map<string, Alert>, { nowMs, isSettled }: Step): Transition[] {
-  const members: Member[] = [];
-  for (const [key, alert] of isSettled ? alerts : []) {
-    const { ack, end } = alert;
-    if (ack?.untilMs === undefined || end !== undefined || isSilenced(rule, key, nowMs)) continue;
-    if (nowMs >= ack.untilMs || ack.atMs > nowMs + CLOCK_STEP_MS) members.push([key, unacknowledged(alert, nowMs)]);
-  }
-  for (const member of members) alerts.set(...member);
-  return [...Map.groupBy(members, ([key]) => isMissing(key)).values()].map((alike) => ({
-    ...transition('firing', nowMs, alike),
-    isGroup: alike.length > 1,
-    isReminder: true,
-    hasAckExpired: true,
-  }));
+/** An acknowledgement dated in the future expires too, as its clock was wrong. */
+function expireAcks(rule: Rule, alerts: Map<string, Alert>, { nowMs, isSettled }: Step): Member[] {
+  const hasExpired = ([key, { ack, end }]: Member): boolean => {
+    if (ack?.untilMs === undefined || end !== undefined || isSilenced(rule, key, nowMs)) return false;
+    return nowMs >= ack.untilMs || ack.atMs > nowMs + CLOCK_STEP_MS;
+  };
+  const expired = isSettled ? [...alerts].filter(hasExpired) : [];
+  return expired.map(([key, alert]) => set(alerts, key, unacknowledged(alert, nowMs)));
 }
 
 /** Returns the escalations and reminders of unacknowledged alerts. Reminders that were missed in an outage count as one. */
-function followUp(rule: Rule, alerts: Map<string, Alert>, { nowMs, isSettled, clockStep }: Step): Transition[] {
+function followUp(rule: Rule, alerts: Map<string, Alert>, { nowMs, isSettled, clockStep }: Step): Changes['followUps'] {
   const { repeatMs, escalations = [] } = rule;
   if (!isSettled || (repeatMs === undefined && escalations.length === 0)) return [];
   const hashUpTo = (ms: number): number => fnv1a(contactsOf({ escalations }, ms).sort().join());
-  const due = [...alerts].flatMap(([key, alert]): { member: Member; followUp: FollowUp }[] => {
-    const { phase, end, ack, group, unmutedMs, firedAtMs = nowMs, escalatedMs = 0 } = alert;
+  return [...alerts].flatMap(([key, previous]) => {
+    const { phase, end, ack, unmutedMs, firedAtMs = nowMs, escalatedMs = 0 } = previous;
     if (phase !== 'firing' || end !== undefined || ack !== undefined || isSilenced(rule, key, nowMs)) return [];
-    if (isUnconfirmed(alert.flap, rule.forMs, nowMs)) return [];
-    const waitedMs = heldMs(rule, unmutedMs ?? group ?? firedAtMs, nowMs, clockStep);
+    if (isUnconfirmed(previous.flap, rule.forMs, nowMs)) return [];
+    const waitedMs = heldMs(rule, unmutedMs ?? firedAtMs, nowMs, clockStep);
     // If a user has edited the escalation steps that already ran, the escalation starts over.
-    const doneMs = escalatedMs > 0 && alert.escalatedHash === hashUpTo(escalatedMs) ? escalatedMs : 0;
+    const doneMs = escalatedMs > 0 && previous.escalatedHash === hashUpTo(escalatedMs) ? escalatedMs : 0;
     const steps = escalations.filter(({ afterMs }) => doneMs < afterMs && afterMs <= waitedMs);
     const reminder = repeatMs === undefined ? 0 : Math.floor(waitedMs / repeatMs);
-    const isReminderDue = reminder > 0 && reminder !== alert.reminders;
-    if (steps.length > 0) {
-      const afterMs = Math.max(...steps.map((each) => each.afterMs));
-      const escalatedTo = [...new Set(steps.map(({ contact }) => contact))];
-      const escalated = {
-        ...alert,
-        escalatedMs: afterMs,
-        escalatedHash: hashUpTo(afterMs),
-        ...(isReminderDue && { reminders: reminder }),
-      };
-      return [{ member: [key, escalated], followUp: { afterMs, escalatedTo, ...(isReminderDue && { reminder }) } }];
-    }
-    if (!isReminderDue) return [];
-    const afterMs = reminder * (repeatMs as number);
-    return [{ member: [key, { ...alert, reminders: reminder }], followUp: { afterMs, reminder } }];
-  });
-  return [...Map.groupBy(due, ({ member, followUp }) => JSON.stringify([isMissing(member[0]), followUp])).values()]
-    .flatMap((alike) =>
-      alike.length <
-      groupMin(
-        rule,
-        alike.map(({ member }) => member),
-      )
-        ? alike.map((one) => [one])
-        : [alike],
-    )
-    .slice(0, FOLLOW_UPS_MAX)
-    .map((part) => {
-      const [members, followUp] = [part.map(({ member }) => member), part[0]?.followUp as FollowUp];
-      for (const member of members) alerts.set(...member);
-      return { ...transition('firing', nowMs, members), isGroup: part.length > 1, isReminder: true, followUp };
+    const [isReminder, isEscalation] = [reminder > 0 && reminder !== previous.reminders, steps.length > 0];
+    if (!isReminder && !isEscalation) return [];
+    const afterMs = isEscalation ? Math.max(...steps.map((each) => each.afterMs)) : reminder * (repeatMs as number);
+    const escalatedTo = [...new Set(steps.map(({ contact }) => contact))];
+    const member = set(alerts, key, {
+      ...previous,
+      ...(isEscalation && { escalatedMs: afterMs, escalatedHash: hashUpTo(afterMs) }),
+      ...(isReminder && { reminders: reminder }),
     });
+    const followUp = { afterMs, ...(isEscalation && { escalatedTo }), ...(isReminder && { reminder }) };
+    return { member, followUp, previous };
+  });
 }
 
-/** Reports the alerts that have begun to flap, and those whose flapping has ended in a steady breach. */
-function noteFlapping(rule: Rule, alerts: Map<string, Alert>, input: Step): Transition[] {
-  const [{ nowMs }, transitions] = [input, noteLongDropouts(rule, alerts, input)];
-  for (const [key, alert] of alerts) {
-    const { phase, flap, end, group } = alert;
-    if (phase !== 'firing' || flap?.state === undefined || flap.isDropout || transitions.length >= FLAP_NOTICES_MAX)
-      continue;
+function noteFlapping(rule: Rule, alerts: Map<string, Alert>, { nowMs }: Step): Changes['flapping'] {
+  return [...alerts].flatMap(([key, previous]) => {
+    const { phase, flap, end } = previous;
+    if (phase !== 'firing' || flap?.state === undefined || flap.isDropout) return [];
     const isOver = flap.state === 'reported';
-    if (isOver && (end !== undefined || flap.isInBand || !isSteady(flap, nowMs))) continue;
-    if (!alert.isMuted && isSilenced(rule, key, nowMs)) continue;
+    if (isOver && (end !== undefined || flap.isInBand || !isSteady(flap, nowMs))) return [];
+    if (!previous.isMuted && isSilenced(rule, key, nowMs)) return [];
     // An acknowledgement from before the last recovery does not cover this breach.
-    const settled = isOver && (alert.ack?.atMs ?? 0) < flap.atMs ? unacknowledged(alert, nowMs) : alert;
+    const settled = isOver && (previous.ack?.atMs ?? 0) < flap.atMs ? unacknowledged(previous, nowMs) : previous;
     alerts.set(key, { ...settled, flap: { ...flap, state: isOver ? undefined : 'reported' } });
-    // Sends no flapping notice for an alert that fired as part of a group, since grouping exists to avoid one notification per device.
-    if (group === undefined)
-      transitions.push({ ...transition('firing', nowMs, [[key, alert]]), flapping: { isOver, sinceMs: flap.atMs } });
-  }
-  return transitions;
+    return { key, isOver, sinceMs: flap.atMs, previous };
+  });
 }
 
 /** Whether a dropout will be long enough to notify in `aheadMs`, without the site's own downtime. */
@@ -550,42 +458,23 @@ function isLongSilent([key, { flap }]: Member, { nowMs, sensorOf }: Step, aheadM
   return isLongDropout(flap, (sensorOf?.(key)?.ageMs(flap.atMs) ?? Infinity) + aheadMs);
 }
 
-/** Reports the sensors that kept dropping out, and have now been silent for a day. Those that fell silent soon after them are included. */
-function noteLongDropouts(rule: Rule, alerts: Map<string, Alert>, input: Step): Transition[] {
-  const { nowMs } = input;
+/** Includes the sensors that fell silent soon after the one that is due. */
+function noteLongDropouts(rule: Rule, alerts: Map<string, Alert>, input: Step): Changes['longSilent'] {
   const members = [...alerts].filter(
     ([key, alert]) =>
       alert.phase === 'firing' &&
       !alert.end &&
-      isLongSilent([key, alert], input, RETURN_MS_MAX) &&
-      !isSilenced(rule, key, nowMs),
+      isLongSilent([key, alert], input, RETURN_MS.max) &&
+      !isSilenced(rule, key, input.nowMs),
   );
   const due = members.find((member) => isLongSilent(member, input));
-  if (due === undefined) return [];
-  for (const [key, alert] of members)
+  for (const [key, alert] of due ? members : [])
     alerts.set(key, { ...alert, flap: { ...alert.flap!, remindedOfMs: silentSinceMs(alert) } });
-  const flapping = { isOver: true, sinceMs: silentSinceMs(due[1]) };
-  return [{ ...transition('firing', nowMs, members), isGroup: members.length > 1, flapping }];
+  return due && { members, sinceMs: silentSinceMs(due[1]) };
 }
 
-function announce(rule: Rule, alerts: Map<string, Alert>, members: Member[], nowMs: number): Transition[] {
-  if (members.length < groupMin(rule, members))
-    return members.map((one) => {
-      const { firedAtMs = nowMs, flap } = one[1];
-      const flapping = flap?.state === 'reported' && { flapping: { isOver: false, sinceMs: flap.atMs } };
-      return { ...transition('firing', firedAtMs, [one]), ...flapping };
-    });
-  // Negates the id of a muted group, so that muted and notified devices that fire in the same step get separate groups.
-  const group = members[0]?.[1].isMuted ? -nowMs : nowMs;
-  // One message covers the group, so it is damped for hours only if all its sensors keep dropping out.
-  const isRepeated = members.every(([, { flap }]) => flap?.isDropout);
-  for (const [device, alert] of members)
-    alerts.set(device, { ...alert, group, ...(!isRepeated && alert.flap?.windowMs && { flap: undefined }) });
-  const flapping = isRepeated && { flapping: { isOver: false, sinceMs: nowMs } };
-  return [{ ...transition('firing', nowMs, members), isGroup: true, ...flapping }];
-}
-
-function resolve(rule: Rule, alerts: Map<string, Alert>, { nowMs, sensorOf, othersOf }: Step): Transition[] {
+function resolve(rule: Rule, alerts: Map<string, Alert>, input: Step): Member[] {
+  const { nowMs, sensorOf, othersOf, locationOf } = input;
   /** What to remember of an ended alert, in case it fires again soon. */
   const flapAfter = (key: string, { lastMs, flap, end, noData, isMuted }: Alert): Flap | undefined => {
     if (end?.isGone || ((isMuted || firing.length > DROPOUTS_MAX) && isMissing(key))) return undefined;
@@ -597,15 +486,6 @@ function resolve(rule: Rule, alerts: Map<string, Alert>, { nowMs, sensorOf, othe
         ? undefined
         : flapWindowOf(rule.flapWindowMs, rule.forMs, sensorOf?.(key)?.intervalMs);
     return { atMs: lastMs, swingMs: flap?.swingMs ?? 0, holdMs: 0, windowMs };
-  };
-  const transitions: Transition[] = [];
-  const close = (members: Member[], more: Partial<Transition> = {}): void => {
-    if (transitions.length >= TRANSITIONS_MAX) return;
-    transitions.push({ ...transition('resolved', lastEndMs(members), members), ...more });
-    for (const [key, alert] of members) {
-      const ended = alert.flap?.isDropout ? { ...alert, lastMs: Math.max(alert.lastMs, alert.flap.atMs) } : alert;
-      alerts.set(key, { phase: 'over', sinceMs: alert.sinceMs, lastMs: ended.lastMs, flap: flapAfter(key, ended) });
-    }
   };
   const firing = [...alerts].filter(([, { phase }]) => phase === 'firing');
   const missing = [...alerts].flatMap(([key, { phase, end }]) =>
@@ -620,52 +500,45 @@ function resolve(rule: Rule, alerts: Map<string, Alert>, { nowMs, sensorOf, othe
     const hasFailed = failed.get(device)?.some((each) => metric === undefined || each.metric === metric);
     return !hasFailed && isSteady(flap, Math.max(flap.atMs, sensorOf?.(key)?.seenMs ?? nowMs));
   };
-  /** Whether the recoveries wait for those of the alerts that fired with them. */
-  const mustWait = (members: Member[], { noData, end }: Alert): boolean => {
-    const all = [...members, ...((noData?.incident && othersOf?.(noData.incident)) || [])];
-    const endMs = lastEndMs(all.filter(isEnded));
-    const sinceMs = all.reduce((firstMs, [, alert]) => Math.min(firstMs, alert.sinceMs), endMs);
-    const returnMs = noData && !isEdited(noData) && end?.isGone === false ? (endMs - sinceMs) / 3 : 0;
-    const waitMs = Math.max(GROUP_WINDOW_MS, Math.min(returnMs, RETURN_MS_MAX));
-    return !all.every(isEnded) && Math.abs(nowMs - endMs) < waitMs;
-  };
-  for (const members of Map.groupBy(firing, ([key, { group }]) => `${group} ${isMissing(key)}`).values()) {
-    const ended = members.filter(isEnded);
-    if (ended[0]?.[1].group === undefined) {
-      for (const one of ended) if (!mustWait([one], one[1])) close([one]);
-    } else if (!mustWait(members, ended[0][1])) {
-      // Reports devices that the rule no longer covers (`isGone`) separately, so that they are not listed as recovered.
-      const kinds = Map.groupBy(ended, ([, { end }]) => end?.isGone === true);
-      for (const kind of kinds.values()) close(kind, { isGroup: true, remaining: members.length - ended.length });
-    }
+  // An outage is over in a location once the sensors that fell silent together there are back.
+  const outageOf = ([key, { noData, firedAtMs, isMuted }]: Member): string =>
+    noData && !isEdited(noData) ? `${firedAtMs} ${isMuted} ${locationOf?.(key)}` : '';
+  const ended = [...Map.groupBy(firing, outageOf)].flatMap(([outage, members]) => {
+    const back = members.filter(isEnded);
+    if (outage === '' || back[0] === undefined) return back;
+    const [key, alert] = back[0];
+    const others = (alert.noData?.incident && othersOf?.(alert.noData.incident)) || [];
+    const all = members.concat(others.filter(([other]) => locationOf?.(other) === locationOf?.(key)));
+    const isShared = all.some(([other]) => subjectOf(other).device !== subjectOf(key).device);
+    return isShared && awaitsOthers(alert, all, isEnded, nowMs) ? [] : back;
+  });
+  for (const [key, alert] of ended) {
+    const last = alert.flap?.isDropout ? { ...alert, lastMs: Math.max(alert.lastMs, alert.flap.atMs) } : alert;
+    alerts.set(key, { phase: 'over', sinceMs: alert.sinceMs, lastMs: last.lastMs, flap: flapAfter(key, last) });
   }
-  return transitions;
+  return ended;
 }
 
-/** Resolves the alerts of a removed or changed rule, for the history. Beyond a limit, the rest share one transition. */
-export function endAll(alerts: Alerts, nowMs: number): Transition[] {
-  const firing = [...alerts].filter(([, { phase }]) => phase === 'firing');
-  const single = firing.filter(([, { group }]) => group === undefined).slice(0, TRANSITIONS_MAX);
-  const rest = firing.filter((member) => !single.includes(member));
-  return [
-    ...single.map((one) => transition('resolved', nowMs, [one])),
-    ...(rest.length === 0 ? [] : [{ ...transition('resolved', nowMs, rest), isGroup: true }]),
-  ];
+/** Whether a recovered alert still waits for the others of `all`: for a minute after the last recovery, or longer after an outage. */
+export function awaitsOthers(
+  { noData, end }: Alert,
+  all: Member[],
+  isEnded: (member: Member) => boolean,
+  nowMs: number,
+): boolean {
+  const endMs = lastEndMs(all.filter(isEnded));
+  const sinceMs = all.reduce((firstMs, [, alert]) => Math.min(firstMs, alert.sinceMs), endMs);
+  const returnMs = noData && !isEdited(noData) && end?.isGone === false ? (endMs - sinceMs) / 3 : 0;
+  return !all.every(isEnded) && Math.abs(nowMs - endMs) < Math.max(RETURN_MS.min, Math.min(returnMs, RETURN_MS.max));
 }
 
-function groupMin({ condition }: Rule, members: Member[]): number {
-  const isOutage = isAboutDevices(condition) && members.every(([, { noData }]) => noData && !isEdited(noData));
-  if (isOutage && new Set(members.map(([key]) => subjectOf(key).device)).size > 1) return GROUP_MIN.noData;
-  return condition.kind === 'silent' || members.every(([, { noData }]) => noData) ? GROUP_MIN.silent : GROUP_MIN.other;
-}
-
-function lastEndMs(members: readonly Member[]): number {
+export function lastEndMs(members: readonly Member[]): number {
   // Dropouts are over once the steady day is.
   const endMs = ({ flap, end }: Alert): number => (flap?.isDropout ? flap.atMs + flap.holdMs : (end?.atMs ?? 0));
   return members.reduce((last, [, alert]) => Math.max(last, endMs(alert), alert.firedAtMs ?? 0), 0);
 }
 
-export function transition(state: Transition['state'], atMs: number, members: Member[]): Transition {
-  const isMuted = members.every(([, alert]) => alert.isMuted);
-  return { state, atMs, members, isGroup: false, remaining: 0, isSilenced: isMuted, isReminder: false };
+function set(alerts: Map<string, Alert>, key: string, alert: Alert): Member {
+  alerts.set(key, alert);
+  return [key, alert];
 }

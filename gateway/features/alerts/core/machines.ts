@@ -1,5 +1,5 @@
 import { nodeDownFacts } from '../../../../core/protocol/wording/released-sentences.ts';
-import type { Cause } from './facts.ts';
+import type { Cause } from '../../notifications/facts.ts';
 import type { Alert, Alerts, Observation } from './machine.ts';
 import { matches } from './selector.ts';
 

@@ -132,14 +132,3 @@ export function severityOf({ severity, condition }: Rule): NonNullable<Rule['sev
   if (condition.kind === 'site alert') return severity ?? 'warning';
   return severity ?? (condition.kind === 'threshold' && condition.inputs.every(isBatteryLow) ? 'warning' : 'critical');
 }
-
-export type Audience = Pick<Rule, 'contacts' | 'escalations'>;
-
-/** A rule's direct contacts, plus the escalation contacts whose delay is at most `escalatedMs` (by default, all of them). */
-export function contactsOf(
-  { contacts = [], escalations = [] }: Audience,
-  escalatedMs = Number.POSITIVE_INFINITY,
-): string[] {
-  const reached = escalations.flatMap(({ afterMs, contact }) => (afterMs <= escalatedMs ? contact : []));
-  return [...new Set([...contacts, ...reached])];
-}

@@ -2,7 +2,7 @@ import { duration, oneLine } from '../../../../core/command/output.ts';
 import type { AlertNotification, DeviceLabel, MetricValue } from '../../../../core/protocol/index.ts';
 import { faultsText, type Lookup } from '../../../../core/protocol/wording/automation-text.ts';
 import { RELATIONS } from '../../../../core/units/index.ts';
-import type { End, Facts, Kind, NoDataCause, Value } from './facts.ts';
+import type { End, Facts, Kind, NoDataCause, Value } from '../../notifications/facts.ts';
 import { ALERTS_PER_RULE_MAX } from './machine.ts';
 import { amount } from './wording.ts';
 
@@ -20,6 +20,8 @@ export interface Words {
   state?(of: Value): string | undefined;
   /** Names the devices in an automation's faults. */
   lookup?: Lookup;
+  /** Replaces the first few names of a group. */
+  list?: string | undefined;
   /** True for a person, who needs no names of rule inputs and no repetition. */
   isPlain?: boolean;
 }
@@ -30,7 +32,7 @@ interface Parts {
   words: Words;
   /** The subject's title, such as "Cold room (Cellar)" or "3 devices". */
   who: string;
-  /** The first few names of a group. */
+  /** The first few names of a group, after a colon. */
   list: string;
   label: string | undefined;
   of: string;
@@ -146,26 +148,18 @@ export const SENTENCES: Record<Kind, (context: Context) => string> = {
     `${who} ${pick(`dropped readings (${text}); see lattice gap list`, 'has stopped dropping readings')}`,
   'store unreachable': ({ text, pick }) =>
     pick(`A store is unreachable from ${text}`, 'The stores are reachable again'),
-  group: ({ who, list, words }) => `${words.condition('holds')} on ${who}: ${list}`,
-  'group silent': ({ who, list }) => `${who} are silent: ${list}`,
-  'group no data': ({ who, list, noData }) => `No data from ${who}: ${list}${causeText(noData)}`,
-  'group probes failed': ({ who, list }) => `A probe has failed or is stuck on ${who}: ${list}`,
+  group: ({ who, list, words }) => `${words.condition('holds')} on ${who}${list}`,
+  'group silent': ({ who, list }) => `${who} are silent${list}`,
+  'group no data': ({ who, list, noData }) => `No data from ${who}${list}${causeText(noData)}`,
+  'group probes failed': ({ who, list }) => `A probe has failed or is stuck on ${who}${list}`,
   'group probes stopped': ({ who, list, words }) =>
-    `A metric of ${words.condition('holds')} has stopped arriving from ${who}: ${list}`,
+    `A metric of ${words.condition('holds')} has stopped arriving from ${who}${list}`,
   'group over': (context) => {
     const { who, list, isMissing, isUnwatched, isDropout } = context;
     const [over, open] = isMissing
       ? ['watched again', isDropout ? 'dropping out' : 'without data']
       : ['recovered', 'firing'];
-    return `${who} ${isUnwatched ? 'no longer watched' : over}: ${list}${stillOpen(context, open)}`;
-  },
-  outage: (context) => {
-    const { devices, count, words, pick } = context;
-    const list = listOf(devices.map(words.name), count);
-    return pick(
-      `No data from ${count} devices: ${list}`,
-      `${count} devices watched again: ${list}${stillOpen(context, 'without data')}`,
-    );
+    return `${who} ${isUnwatched ? 'no longer watched' : over}${list}${stillOpen(context, open)}`;
   },
   'visible part': (context) =>
     `${context.devices.map((device) => idOrName(device, context.words)).join(', ')}: ${outcomeOf(context)}${stillOpen(context, 'firing')}`,
@@ -188,13 +182,14 @@ export function sentenceOf(sent: Subject, facts: Facts, given: Words): string | 
   if (!Object.hasOwn(SENTENCES, facts.kind)) return undefined;
   const { device, devices, count, state } = sent;
   const words = facts.noun ? { ...given, name: String, title: String } : given;
+  const list = given.list ?? listOf(devices.slice(0, LISTED_MAX).map(words.title), count);
   const context: Context = {
     ...sent,
     ...facts,
     device,
     words,
     who: facts.isGroup ? `${count} ${facts.noun ?? 'device'}${count === 1 ? '' : 's'}` : words.title(device),
-    list: listOf(devices.slice(0, LISTED_MAX).map(words.title), count),
+    list: list && `: ${list}`,
     label: facts.label,
     of: facts.device ?? device,
     pick: (firing, resolved) => (state === 'firing' ? firing : resolved),
@@ -232,7 +227,7 @@ export function valuesText(values: Value[][], words: Words, verb = 'is'): string
 function remarksOf({ kind, bridge, names, flap, waitedMs, hasAckExpired, isAsFired, words }: Context): string {
   if (kind === 'acknowledged' || kind === 'closed' || kind === 'visible part') return '';
   const through = bridge ? `. They all report through ${words.name(bridge)}, so check that first` : '';
-  const repeated = kind === 'outage' && names?.[0] && listOf(names.map((each) => idOrName(each, words)));
+  const repeated = kind.startsWith('group') && names?.[0] && listOf(names.map((each) => idOrName(each, words)));
   const note = flap ? FLAPS[flap] : repeated ? `. Keeps dropping out: ${repeated}` : '';
   const late = waitedMs === undefined ? hasAckExpired && 'The acknowledgement has expired' : waitText(waitedMs);
   return through + note + (late ? `${isAsFired ? ' (when the alert fired)' : ''}. ${late}` : '');

@@ -1,5 +1,5 @@
 import type { SiteContacts } from '../../../../core/operations/sites.ts';
-import { ENDS } from './facts.ts';
+import { ENDS } from '../../notifications/facts.ts';
 import type { Alerts, Observation } from './machine.ts';
 import type { Rule } from './rule.ts';
 import { selects } from './selector.ts';

@@ -1,6 +1,6 @@
 import type { SiteAlert, SiteContacts } from '../../../../core/operations/sites.ts';
 import { ALERT_SEVERITIES } from '../../../../core/protocol/alerts/alert-selection.ts';
-import { ENDS } from './facts.ts';
+import { ENDS } from '../../notifications/facts.ts';
 import type { Alerts, Observation } from './machine.ts';
 import { type Rule, severityOf } from './rule.ts';
 import { selects } from './selector.ts';

@@ -5,9 +5,9 @@ import { optionalFaults } from '../../../../core/protocol/automations/automation
 import type { GatewayStatus } from '../../../../core/protocol/index.ts';
 import type { DeviceEntry } from '../../../devices/registry/index.ts';
 import { isOptional } from '../../../devices/registry/quantity.ts';
+import { ENDS, type SiteFault } from '../../notifications/facts.ts';
 import { type Level, levelOf } from './comparison.ts';
 import { refersTo } from './coverage.ts';
-import { ENDS, type SiteFault } from './facts.ts';
 import type { Alerts, Observation } from './machine.ts';
 import { byMachine, type Machines } from './machines.ts';
 import { isAboutDevices, type Rule } from './rule.ts';

@@ -1,8 +1,8 @@
 import { ALERT_SEVERITIES } from '../../../../core/protocol/alerts/alert-selection.ts';
-import type { AlertNotification, DeviceLabel } from '../../../../core/protocol/index.ts';
-import { endOf, type Facts, type Notification, SEE_BREACHES } from './facts.ts';
+import type { DeviceLabel } from '../../../../core/protocol/index.ts';
+import { endOf, type Facts, type Notification, SEE_BREACHES } from '../../notifications/facts.ts';
 import { silentSinceMs } from './flapping.ts';
-import type { Alert, Transition } from './machine.ts';
+import type { Alert } from './machine.ts';
 import { causeOf } from './machines.ts';
 import { ANY_METRIC } from './replacement.ts';
 import { isAboutDevices, type Rule } from './rule.ts';
@@ -10,6 +10,7 @@ import { LISTED_MAX, type Subject, sentenceOf, storedWords } from './sentences.t
 import { isAboutSites } from './silent-sites.ts';
 import { subjectOf } from './subject.ts';
 import { type Check, isBatteryLow, type Threshold } from './threshold.ts';
+import type { Transition } from './transitions.ts';
 import { breachedValues, type FieldTexts, metricLabel, unitOf, valuesOf } from './wording.ts';
 
 /* Turns an alert's change of state into a notification with facts. */
@@ -89,35 +90,13 @@ export function notificationOf(
   return withFacts(sent, facts, names);
 }
 
-/** One notification in place of those of several rules about the same outage. It has the rule and id of the first. */
-export function combined(
-  parts: readonly [AlertNotification, ...AlertNotification[]],
-  names: Names,
-  remaining: number,
-): Notification {
-  const [{ id, site, rule, when, state, atMs, sinceMs }] = parts;
-  const devices = [...new Set(parts.flatMap((each) => each.devices))].sort();
-  const count = parts.reduce((sum, each) => sum + each.count - each.devices.length, devices.length);
-  const isFlapping = parts.every((each) => each.isFlapping);
-  const firing = {
-    bridge: bridgeOf(devices, names),
-    flap: isFlapping ? 'many' : undefined,
-    names: parts.flatMap((each) => (each.isFlapping ? each.devices : [])),
-  } as const;
-  return withFacts(
-    { id, site, rule, when, state, atMs, sinceMs, device: 'site', devices, count, isMissing: true, isFlapping },
-    { kind: 'outage', ...(state === 'firing' ? firing : { remaining }) },
-    names,
-  );
-}
-
 function dropoutOf({ state, flapping, members, isGroup }: Transition): Facts['flap'] {
   if (flapping) return flapping.isOver ? 'long' : isGroup ? 'many' : 'one';
   return state === 'resolved' && members.every(([, { flap }]) => flap?.isDropout) ? 'steady' : undefined;
 }
 
 /** The bridge that several devices are all behind, if there is one. */
-function bridgeOf(devices: readonly string[], names: Names): string | undefined {
+export function bridgeOf(devices: readonly string[], names: Names): string | undefined {
   const [bridge, ...others] = new Set(devices.map((device) => names.bridgeOf?.(device) ?? device));
   return others.length > 0 || devices.length < 2 ? undefined : bridge;
 }

@@ -2,8 +2,8 @@ import { oneLine } from '../../../../core/command/output.ts';
 import { METRICS, type Metric, type MetricValue, metricOf } from '../../../../core/protocol/index.ts';
 import type { DeviceEntry } from '../../../devices/registry/index.ts';
 import { isInVolts, own } from '../../../devices/registry/quantity.ts';
+import type { Breach, Value } from '../../notifications/facts.ts';
 import { countsBars } from './battery.ts';
-import type { Breach, Value } from './facts.ts';
 import { type Check, type Input, isBatteryLow } from './threshold.ts';
 import type { Sample, Verdict } from './verdict.ts';
 

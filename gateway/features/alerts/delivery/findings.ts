@@ -1,26 +1,23 @@
-import { duration, oneLine } from '../../../../core/command/output.ts';
+import { duration } from '../../../../core/command/output.ts';
 import type { ActiveAlert, GatewayStatus } from '../../../../core/protocol/index.ts';
 import type { Subject } from '../../../../core/protocol/status/finding.ts';
 import { findingOf } from '../../../../core/protocol/wording/problem-text.ts';
 import { type DeviceRow, deviceClockOf } from '../../../series/index.ts';
 import { keyOf } from '../core/index.ts';
-import type { Mirror } from '../state/mirror.ts';
+import type { AlertState } from '../state/mirror.ts';
 import { deviceLabel, type Naming } from '../views/plain-words.ts';
 import { activeAlerts, activeText } from '../views/views.ts';
-import type { Targets } from './targets.ts';
 
 type Findings = NonNullable<GatewayStatus['problems']>;
 
 const LISTED_MAX = 20;
-/** A notification is reported as undelivered once it has been queued this long, which allows for ordinary retries. */
-const UNDELIVERED_MS = 60_000;
 const CLOCK = { offsetMsMax: 300_000, recentMs: 600_000 };
 
 /**
  * Lists the firing "no data" alerts as site problems: one for each sensor, or for each group that fired together. With only one per rule, a
  * sensor that died months ago would keep the problem open, and the next failure would not be notified as new.
  */
-export function noDataFindings(mirror: Mirror, names: Naming, nowMs: number, isSilenced = false): Findings {
+export function noDataFindings(mirror: AlertState, names: Naming, nowMs: number, isSilenced = false): Findings {
   const missing = activeAlerts(mirror, nowMs).filter(
     (each) => each.isMissing && each.state === 'firing' && each.isSilenced === isSilenced,
   );
@@ -43,24 +40,6 @@ export function noDataFindings(mirror: Mirror, names: Naming, nowMs: number, isS
       alert: activeText(alerts[0]!, mirror, names, 'metric', nowMs),
     };
     return { ...findingOf('ALERT_NO_DATA', subjectOf(alerts[0]!), values), rule };
-  });
-}
-
-/** One finding for each destination that has notifications waiting. */
-export function undeliveredFindings(
-  { queue, head }: Mirror,
-  targets: Pick<Targets, 'labelOf'>,
-  nowMs: number,
-): Findings {
-  const labels = new Set<string>();
-  for (const event of queue.values()) {
-    for (const target of Math.abs(nowMs - event.queuedMs) < UNDELIVERED_MS ? [] : event.targets)
-      if (/^(?:to|contact)\//.test(target)) labels.add(targets.labelOf(target, event.notification.rule));
-  }
-  return [...labels].slice(0, LISTED_MAX).map((label) => {
-    const cause = head.lastError?.destination === label ? oneLine(head.lastError.reason, 300) : '';
-    const finding = findingOf('ALERT_UNDELIVERED', { recipient: label }, { cause });
-    return { ...finding, reason: oneLine(finding.reason, 300) };
   });
 }
 

@@ -12,7 +12,7 @@ import {
   decryptDestinations,
   describeDestinations,
   encryptDestinations,
-} from '../channels/index.ts';
+} from '../../notifications/index.ts';
 import type { HeartbeatSetting } from '../collection.ts';
 import type { Report } from '../core/index.ts';
 import type { Mirror } from '../state/mirror.ts';

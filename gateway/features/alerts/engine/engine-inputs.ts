@@ -10,26 +10,25 @@ import type { Transport } from '../../../cluster/transport/index.ts';
 import type { FleetState } from '../../../devices/live-state/index.ts';
 import type { DeviceEntry } from '../../../devices/registry/index.ts';
 import type { DeviceNames } from '../../../edits/index.ts';
+import type { Host, Notifications } from '../../notifications/index.ts';
 import type { Report, SiteView } from '../core/index.ts';
 import type { HeartbeatOptions } from '../delivery/heartbeat.ts';
-import type { TargetsOptions } from '../delivery/targets.ts';
+import type { SourceOptions } from '../delivery/source.ts';
 import type { WatcherOptions } from '../evaluation/watcher.ts';
 import type { NoDataOptions } from '../no-data/no-data.ts';
 import type { EventArchive } from '../past/archive.ts';
 import type { Directory } from '../state/directory.ts';
 import type { FallbackOptions } from './fallback.ts';
-import type { People } from './staff-contacts.ts';
 
 export interface EngineInputs
-  extends Pick<TargetsOptions, 'publish' | 'stores' | 'publicUrl' | 'units'>,
+  extends Pick<SourceOptions, 'publicUrl' | 'units' | 'people' | 'siteContact'>,
     Pick<NoDataOptions, 'reporting' | 'hasLogin' | 'hasExternalKv' | 'limitsOf' | 'leastLimitMs'>,
     Pick<WatcherOptions, 'probes' | 'saveLatest'>,
     Pick<FallbackOptions, 'disk' | 'isDiskUnwritable'> {
   site: string;
   gateway: string;
   timeZone: () => string | undefined;
-  siteContact?: () => string | undefined;
-  people?: People;
+  openNotifications: (host: Host) => Notifications;
   machines?: SiteView['machines'];
   sites?: SiteView['sites'];
   storage: HeartbeatOptions['storage'];

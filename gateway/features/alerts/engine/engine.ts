@@ -5,13 +5,13 @@ import { randomDigits } from '../../../../core/random/index.ts';
 import { type ClockStep, delay } from '../../../../core/time/index.ts';
 import type { Operation } from '../../../cluster/coordination/index.ts';
 import type { Move, Replacement } from '../../../edits/index.ts';
+import type { Notifications } from '../../notifications/index.ts';
+import { Committer, type NewEvent } from '../../notifications/index.ts';
 import { automationFaults, CLOCK_STEP_MS, isOld, type Report } from '../core/index.ts';
-import { Dispatcher } from '../delivery/dispatcher.ts';
-import { noDataFindings, undeliveredFindings } from '../delivery/findings.ts';
+import { noDataFindings } from '../delivery/findings.ts';
 import { Heartbeat } from '../delivery/heartbeat.ts';
-import { Relay } from '../delivery/relay.ts';
-import { Targets } from '../delivery/targets.ts';
-import { Evaluator, type NewEvent } from '../evaluation/evaluator.ts';
+import { AlertSource } from '../delivery/source.ts';
+import { Evaluator } from '../evaluation/evaluator.ts';
 import { InboxWriter, inboxWrite } from '../evaluation/inbox-writer.ts';
 import { Overflow } from '../evaluation/overflow.ts';
 import { UnconfirmedNotice } from '../evaluation/site-notices.ts';
@@ -26,10 +26,8 @@ import { NoData } from '../no-data/no-data.ts';
 import { Excursions } from '../outages/excursions.ts';
 import { Stall } from '../outages/stall.ts';
 import { backlogOf, isArchiveDue } from '../past/archive.ts';
-import { Committer } from '../state/committer.ts';
 import type { Directory } from '../state/directory.ts';
 import { Mirror } from '../state/mirror.ts';
-import type { Head } from '../state/records.ts';
 import { activeAlerts, deliveriesOf } from '../views/views.ts';
 import type { EngineInputs } from './engine-inputs.ts';
 import { Fallback } from './fallback.ts';
@@ -38,7 +36,6 @@ import { Reports } from './reports.ts';
 import { Role } from './role.ts';
 import { Rounds } from './rounds.ts';
 import { SiteViews } from './site-views.ts';
-import { visiblePart } from './staff-contacts.ts';
 
 const INTERVAL_MS = { flush: 100, report: 1_000, round: 250, probe: 2_000, save: 5_000, archive: 10_000 };
 /** For this long after a device's rename, a change of its location is taken as part of the rename, and raises no `moved` alert. */
@@ -66,14 +63,11 @@ export class Engine {
   readonly excursions: Excursions;
   readonly heartbeat: Heartbeat;
   readonly reports: Reports;
-  readonly relay: Relay;
-  readonly targets: Targets;
+  readonly notifications: Notifications;
   readonly #options: EngineOptions;
   readonly #fallback: Fallback;
-  readonly #committer: Committer;
   readonly #writer: InboxWriter;
   readonly evaluator: Evaluator;
-  readonly #dispatcher: Dispatcher;
   readonly #unconfirmed: UnconfirmedNotice;
   readonly #overflow: Overflow;
   readonly #noData: NoData;
@@ -99,7 +93,7 @@ export class Engine {
   readonly #coverage: CoverageSources;
 
   constructor(options: EngineOptions) {
-    const { site, gateway, agreement, stores, clock, random, log } = options;
+    const { site, gateway, agreement, clock, random, log } = options;
     const mirror = new Mirror({ group: agreement.coordinator, clock, log, timeZone: options.timeZone });
     const onChange = (): void => this.#onMirrored();
     const group = new Fallback({
@@ -113,19 +107,21 @@ export class Engine {
     const { entryOf, labels } = options;
     const directory = { entryOf, bridgeOf: options.bridgeOf, labelOf: labels.labelOf, locationOf: labels.locationOf };
     const inputs = { ...options, mirror, directory };
-    this.relay = new Relay({ transport: agreement.transport, clock, random: random.fork('relay'), log }, () =>
-      this.peers().flatMap((peer) => (peer.hasRelay ? peer.gateway : [])),
-    );
-    const targets = new Targets(
-      { ...inputs, sender: this.relay, visiblePart: (to, event) => visiblePart(to, event, inputs) },
-      this.signal,
-    );
+    const notifications = options.openNotifications({
+      mirror,
+      committer,
+      source: new AlertSource(inputs),
+      signal: this.signal,
+      isActing: () => this.isActing,
+      peers: () => this.peers(),
+      keepRunning: (isNeeded) => this.keepRunning(isNeeded),
+    });
     this.#options = options;
     const reports = new Reports(agreement.transport, clock);
     const role = new Role({ ...options, fallback: group, reports });
-    [this.mirror, this.targets, this.reports, this.#role] = [mirror, targets, reports, role];
+    [this.mirror, this.notifications, this.reports, this.#role] = [mirror, notifications, reports, role];
     this.#loops = new Loops({ clock, log, signal: this.signal });
-    [this.#fallback, this.#committer] = [group, committer];
+    this.#fallback = group;
     const bootId = randomDigits(random, 1, 16);
     this.#writer = new InboxWriter({ group, mirror, gateway, bootId, onQueued: () => this.#loops.wake() });
     this.#stall = new Stall(clock);
@@ -146,7 +142,7 @@ export class Engine {
       mirror,
       bootId,
       commit: async (events, writes) => {
-        if (events.length > 0) return this.commitEvents(events, writes);
+        if (events.length > 0) return this.notifications.notify(events, writes);
         await group.transaction({ compare: [], success: writes, failure: [] }, { signal: this.signal });
       },
       isGone: (name) =>
@@ -186,9 +182,7 @@ export class Engine {
       peers: () => this.peers(),
       alertingFault: () =>
         this.#stall.reason ??
-        (undeliveredFindings(mirror, targets, clock.wallMs()).length > 0
-          ? 'a notification cannot be delivered'
-          : undefined),
+        (notifications.undelivered().length > 0 ? 'a notification cannot be delivered' : undefined),
     });
     this.evaluator = new Evaluator({
       site,
@@ -197,14 +191,13 @@ export class Engine {
       directory,
       names: options.names,
       sensorOf: (key) => this.#noData.sensorOf(key),
-      stores: stores.length,
+      notifications,
       hasArchive: options.archive !== undefined,
       nowMs: () => clock.wallMs(),
       onUntracked: overflow.note.bind(overflow),
       isMine: (rule, device) => role.isMine(rule, device),
     });
     this.#unconfirmed = new UnconfirmedNotice({ ...options, mirror });
-    this.#dispatcher = new Dispatcher({ mirror, committer, targets, clock, trust: options.trust, random, log });
     this.#views = new SiteViews({ ...options, mirror, reports, role, fallback: group, overflow, directory });
     this.#rounds = new Rounds({
       clock,
@@ -215,7 +208,7 @@ export class Engine {
       views: this.#views,
       noData: this.#noData,
       evaluator: this.evaluator,
-      dispatcher: this.#dispatcher,
+      dispatcher: notifications.dispatcher,
       stall: this.#stall,
     });
   }
@@ -294,7 +287,6 @@ export class Engine {
     this.#views.start();
     this.#stops = [
       this.reports.listen(),
-      () => this.relay.stop(),
       ...(trust === undefined ? [] : [trust.onStep((step) => this.#onStep(step))]),
       agreement.onMembers((names) => {
         if (names.length > 0) this.#role.gateways = names;
@@ -354,7 +346,7 @@ export class Engine {
         () => heartbeat.tick(signal),
       ),
       loops.every(INTERVAL_MS.archive, canArchive, async () =>
-        this.commitEvents([], [await archive!.save(this.mirror, Math.floor(clock.wallMs()), signal)]),
+        this.notifications.notify([], [await archive!.save(this.mirror, Math.floor(clock.wallMs()), signal)]),
       ),
       this.#options.alongside?.(this) ?? Promise.resolve(),
     ];
@@ -381,7 +373,7 @@ export class Engine {
     this.#loops.wake();
     this.#tenure?.abort();
     for (const stop of this.#stops.splice(0)) stop();
-    await Promise.all([...this.#running, this.#dispatcher.idle()]);
+    await Promise.all([...this.#running, this.notifications.dispatcher.idle()]);
     await this.#fallback.save();
   }
 
@@ -420,7 +412,7 @@ export class Engine {
     const [nowMs, stall] = [this.#options.clock.wallMs(), this.#stall.reason];
     return [
       ...noDataFindings(this.mirror, this.directory, nowMs),
-      ...undeliveredFindings(this.mirror, this.targets, nowMs),
+      ...this.notifications.undelivered(),
       ...this.heartbeat.findings(),
       ...(stall === undefined ? [] : [findingOf('ALERT_NO_DATA', { aspect: 'evaluation' }, { cause: stall })]),
     ];
@@ -434,17 +426,8 @@ export class Engine {
 
   async #commitAnnounced(): Promise<void> {
     const events = this.#announced.slice(0, ANNOUNCED.perCommit);
-    await this.commitEvents(events);
+    await this.notifications.notify(events);
     this.#announced.splice(0, events.length);
-  }
-
-  /** Queues events in one transaction with writes to the alert keys. */
-  async commitEvents(events: NewEvent[], writes: Operation[] = []): Promise<void> {
-    // Without rules, writes the events to no time-series store, so that no `alert` measurement appears there. Undefined means all stores.
-    const stores = this.mirror.rules.size === 0 ? 0 : undefined;
-    const enqueue = (head: Head): Operation[] =>
-      events.flatMap((event) => this.evaluator.enqueue(event, head, stores)).concat(writes);
-    await this.#committer.commit(enqueue, this.signal);
   }
 
   /**

@@ -3,10 +3,10 @@ import { z } from 'zod';
 import { codeOf, LatticeError, messageOf } from '../../../../core/errors/index.ts';
 import { type Clock, delay } from '../../../../core/time/index.ts';
 import type { Coordinator, KeyValue } from '../../../cluster/coordination/index.ts';
+import { Committer, HEAD_KEY } from '../../notifications/index.ts';
 import type { Waiting } from '../evaluation/waiting.ts';
-import { Committer } from '../state/committer.ts';
 import { Mirror } from '../state/mirror.ts';
-import { HEAD_KEY, probeKey, withoutAcks } from '../state/records.ts';
+import { probeKey, withoutAcks } from '../state/records.ts';
 import { mergeChanges } from './merge.ts';
 
 const PROBE_TIMEOUT_MS = 3_000;

@@ -1,10 +1,10 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { Operation } from '../../../cluster/coordination/index.ts';
+import type { Change } from '../../notifications/index.ts';
+import { type EventRecord, eventKey, type Head, PROBLEMS_PREFIX, put } from '../../notifications/index.ts';
 import { type Alert, type Rule, subjectOf } from '../core/index.ts';
-import { PROBLEMS_PREFIX } from '../evaluation/site-notices.ts';
-import type { Change } from '../state/committer.ts';
 import type { Mirror } from '../state/mirror.ts';
-import { type EventRecord, eventKey, type Head, probeKey, put, stateWrites } from '../state/records.ts';
+import { probeKey, stateWrites } from '../state/records.ts';
 
 const EVENTS_PER_COMMIT = 50;
 

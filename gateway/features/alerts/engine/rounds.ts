@@ -1,11 +1,10 @@
 import { codeOf } from '../../../../core/errors/index.ts';
 import type { Clock } from '../../../../core/time/index.ts';
+import type { Committer, Notifications } from '../../notifications/index.ts';
 import { isAboutDevices } from '../core/index.ts';
-import type { Dispatcher } from '../delivery/dispatcher.ts';
 import type { Evaluator } from '../evaluation/evaluator.ts';
 import type { NoData } from '../no-data/no-data.ts';
 import type { Stall } from '../outages/stall.ts';
-import type { Committer } from '../state/committer.ts';
 import type { Mirror } from '../state/mirror.ts';
 import type { Reports } from './reports.ts';
 import type { Role } from './role.ts';
@@ -30,7 +29,7 @@ interface RoundsOptions {
   views: SiteViews;
   noData: NoData;
   evaluator: Evaluator;
-  dispatcher: Dispatcher;
+  dispatcher: Notifications['dispatcher'];
   stall: Stall;
   committer: Committer;
 }

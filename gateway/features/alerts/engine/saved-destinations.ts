@@ -3,10 +3,16 @@ import type { AccountDirectory, SiteKeyRing } from '../../../../core/auth/index.
 import { messageOf } from '../../../../core/errors/index.ts';
 import type { AlertNotification } from '../../../../core/protocol/index.ts';
 import { type Clock, delay } from '../../../../core/time/index.ts';
-import { DeliveryError, decryptDestinations, sendTo } from '../channels/index.ts';
-import { contactKey, ruleKey } from '../state/records.ts';
+import {
+  accountOf,
+  contactKey,
+  DeliveryError,
+  decryptDestinations,
+  generalNotice,
+  sendTo,
+} from '../../notifications/index.ts';
+import { ruleKey } from '../state/records.ts';
 import type { SavedAlerts } from './fallback.ts';
-import { accountOf, generalNotice } from './staff-contacts.ts';
 
 const RETRY_MS = 60_000;
 

@@ -1,8 +1,9 @@
 import { getOrCreate } from '../../../../core/structures/index.ts';
 import type { Coordinator, Operation } from '../../../cluster/coordination/index.ts';
+import { put } from '../../notifications/index.ts';
 import type { Level, Observation, Rule } from '../core/index.ts';
 import type { Mirror } from '../state/mirror.ts';
-import { type InboxEntry, inboxKey, put, senderKey } from '../state/records.ts';
+import { type InboxEntry, inboxKey, senderKey } from '../state/records.ts';
 
 const QUEUE_MAX = 50_000;
 const BATCH_MAX = { observations: 1_000, rules: 100, bytes: 200_000 };

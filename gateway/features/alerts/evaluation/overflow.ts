@@ -2,10 +2,10 @@ import { isDeepStrictEqual } from 'node:util';
 import { DEVICES_MAX } from '../../../../core/process/index.ts';
 import { getOrCreate, inSlices } from '../../../../core/structures/index.ts';
 import type { Operation } from '../../../cluster/coordination/index.ts';
+import { eventId, type NewEvent, put, targetsOf } from '../../notifications/index.ts';
 import { isSilenced, type Observation, type Rule, subjectOf, withFacts, writtenWhen } from '../core/index.ts';
 import type { Mirror } from '../state/mirror.ts';
-import { type OverflowRecord, overflowKey, put, targetsOf } from '../state/records.ts';
-import { eventId, type NewEvent } from './evaluator.ts';
+import { type OverflowRecord, overflowKey } from '../state/records.ts';
 
 const GATHER_MS = 60_000;
 const SCAN_MS = 1_000;

@@ -1,11 +1,16 @@
 import type { SiteKeyRing } from '../../../../core/auth/index.ts';
 import type { AlertNotification } from '../../../../core/protocol/index.ts';
 import type { Clock } from '../../../../core/time/index.ts';
-import { decryptDestinations, SITE_PROBLEM } from '../channels/index.ts';
-import { contactsOf, isSilenced, type Rule } from '../core/index.ts';
+import {
+  decryptDestinations,
+  eventId,
+  type NewEvent,
+  NOTICE,
+  type Target,
+  targetsOf,
+} from '../../notifications/index.ts';
+import { isSilenced, type Rule } from '../core/index.ts';
 import type { Mirror } from '../state/mirror.ts';
-import { contactTarget, PREFIX, type Target } from '../state/records.ts';
-import { eventId, type NewEvent } from './evaluator.ts';
 
 /* Notifications about the whole site, which have no rule of their own and use the destinations of other rules. */
 
@@ -16,23 +21,6 @@ import { eventId, type NewEvent } from './evaluator.ts';
 const UNCONFIRMED_MS = 20_000;
 
 type Named = Pick<Rule, 'id' | 'name' | 'when'>;
-
-/** The prefix of the KV keys of gateway/features/problems. If both sides of a partition changed a value, the later `atMs` wins. */
-export const PROBLEMS_PREFIX = `${PREFIX}problems/`;
-
-/** The subject of a notice about the whole site. */
-export const NOTICE = { device: 'site', devices: [] as string[], count: 1, facts: { kind: 'notice' } as const };
-
-/** Reports the start or the end of the problems with these ids to the site's contact. */
-export function problemEvent(
-  contact: string,
-  facts: Pick<AlertNotification, 'site' | 'state' | 'severity' | 'summary' | 'sinceMs' | 'atMs'>,
-  ids: string[],
-): NewEvent {
-  const id = eventId('problems', [contact, facts.state, facts.sinceMs, ids]);
-  const notification = { ...facts, ...NOTICE, id, rule: 'site', when: SITE_PROBLEM };
-  return { notification, isSilenced: false, isReminder: false, targets: [contactTarget(contact)] };
-}
 
 /** Events that reach each distinct destination of the rules once, preferably through a `node down` rule. */
 export function toEachDestination(
@@ -50,8 +38,8 @@ export function toEachDestination(
       for (const [at, destination] of destinationsOf(rule, keys).entries()) {
         if (reached.size < reached.add(JSON.stringify(destination)).size) targets.push(`to/${at}`);
       }
-      for (const name of contactsOf(rule, escalatedMs))
-        if (reached.size < reached.add(name).size) targets.push(contactTarget(name));
+      for (const target of targetsOf({ ...rule, destinations: [] }, escalatedMs).slice(1))
+        if (reached.size < reached.add(target).size) targets.push(target);
       // Marks it as a reminder, which the history omits.
       return targets.length === 0
         ? []
@@ -102,7 +90,7 @@ export class UnconfirmedNotice {
     this.#open ??= { dueMs: clock.monotonicMs() + UNCONFIRMED_MS, sinceMs: Math.floor(clock.wallMs()) };
     if (this.#open.rules !== undefined || clock.monotonicMs() < this.#open.dueMs) return [];
     const rules = [...mirror.rules.values()];
-    const reaching = rules.filter((rule) => rule.destinations.length + contactsOf(rule).length > 0);
+    const reaching = rules.filter((rule) => targetsOf(rule).length > 1);
     if ((reaching.length > 0 ? reaching : rules).some(({ condition }) => condition.kind === 'automation fault'))
       return [];
     // This notice has no recipients of its own, so it goes to those of the rules that are not silenced. If those rules have none, it uses

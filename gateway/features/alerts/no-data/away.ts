@@ -1,5 +1,6 @@
 import type { Operation } from '../../../cluster/coordination/index.ts';
-import { type AwayRecord, awayKey, put } from '../state/records.ts';
+import { put } from '../../notifications/index.ts';
+import { type AwayRecord, awayKey } from '../state/records.ts';
 
 /** The time that a user has to switch a device off after marking it as away (out of use, so that its silence is expected). */
 const SWITCH_OFF_MS = 86_400_000;

@@ -1,7 +1,8 @@
 import type { SiteKeyRing } from '../../../../core/auth/index.ts';
+import { contactsOf } from '../../../../core/protocol/alerts/alert-selection.ts';
 import { getOrCreate } from '../../../../core/structures/index.ts';
-import { decryptDestinations } from '../channels/index.ts';
-import { contactsOf, isAboutSites, isSilenced, keyOf, type NoDataCause, type Rule, selects } from '../core/index.ts';
+import { decryptDestinations } from '../../notifications/index.ts';
+import { isAboutSites, isSilenced, keyOf, type NoDataCause, type Rule, selects } from '../core/index.ts';
 import type { Directory } from '../state/directory.ts';
 import type { Mirror } from '../state/mirror.ts';
 

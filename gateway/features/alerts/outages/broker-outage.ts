@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { SiteKeyRing } from '../../../../core/auth/index.ts';
-import { decryptDestinations } from '../channels/index.ts';
+import { decryptDestinations } from '../../notifications/index.ts';
 import { isSilenced, type Machines, machineOf, type Report, type Rule, selects } from '../core/index.ts';
 
 /** After a broker outage, devices get their `silent` rule's duration to report again, but no longer than this. */

@@ -1,8 +1,8 @@
 import type { SiteKeyRing } from '../../../../core/auth/index.ts';
 import { duration } from '../../../../core/command/output.ts';
 import { PLAUSIBLE_SINCE_MS, type TimeDoubt } from '../../../../core/time/index.ts';
+import { eventId, type NewEvent } from '../../notifications/index.ts';
 import { type Facts, isSilenced, type Notification, type Report, type Rule, writtenWhen } from '../core/index.ts';
-import { eventId, type NewEvent } from '../evaluation/evaluator.ts';
 import { toEachDestination } from '../evaluation/site-notices.ts';
 
 /** How long after its start a gateway waits for the other gateways, and for its clock to be confirmed. */

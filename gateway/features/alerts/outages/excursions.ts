@@ -3,6 +3,7 @@ import { isProbe, type MetricValue } from '../../../../core/protocol/index.ts';
 import { getOrCreate } from '../../../../core/structures/index.ts';
 import { type DeviceEntry, liveValue } from '../../../devices/registry/index.ts';
 import { correctedMsOf, FLAGS, type ReadingBatch, type Shape } from '../../../series/index.ts';
+import { eventId, type NewEvent, targetsOf } from '../../notifications/index.ts';
 import {
   type Alert,
   alertVerdictOf,
@@ -21,10 +22,8 @@ import {
   withFacts,
   writtenWhen,
 } from '../core/index.ts';
-import { eventId, type NewEvent } from '../evaluation/evaluator.ts';
 import type { Directory } from '../state/directory.ts';
 import type { Mirror } from '../state/mirror.ts';
-import { targetsOf } from '../state/records.ts';
 import { localTime } from './downtime.ts';
 
 /** The watcher evaluates younger readings. Older ones are imported history, as are those from before a rule was added. */

@@ -8,9 +8,10 @@ import { DAY_MS } from '../../../../core/time/units.ts';
 import type { Operation } from '../../../cluster/coordination/index.ts';
 import { asFencedStore, influxRollupStore, isBeyondRetention, type QuerySeries } from '../../../outputs/index.ts';
 import type { Site } from '../../../wiring/index.ts';
+import { put } from '../../notifications/index.ts';
 import { type Archived, completeSinceMs, isRecorded } from '../state/device-log.ts';
 import type { Mirror } from '../state/mirror.ts';
-import { ARCHIVE_KEY, put } from '../state/records.ts';
+import { ARCHIVE_KEY } from '../state/records.ts';
 
 const PAGE_ROWS = 5_000;
 

@@ -11,13 +11,12 @@ import {
   type alertRuleRequestSchema,
   type RecurringSilence,
 } from '../../../../core/protocol/alerts/alert-rules.ts';
-import { ACK_FOR_MS } from '../../../../core/protocol/alerts/alert-selection.ts';
+import { ACK_FOR_MS, type Audience } from '../../../../core/protocol/alerts/alert-selection.ts';
 import type { Clock } from '../../../../core/time/index.ts';
 import type { Act } from '../../../cluster/audit-log/index.ts';
 import type { Collection } from '../../../collections/index.ts';
-import { decryptDestinations, describeDestinations, encryptDestinations } from '../channels/index.ts';
+import { decryptDestinations, describeDestinations, encryptDestinations } from '../../notifications/index.ts';
 import {
-  type Audience,
   isAboutDevices,
   isAboutSites,
   isInForce,

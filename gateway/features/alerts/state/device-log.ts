@@ -3,10 +3,10 @@ import type { Past, Recorded } from '../../../../core/hub/records.ts';
 import { ALERT_HISTORY_MAX } from '../../../../core/protocol/index.ts';
 import type { LogEntry } from '../../../../core/report/index.ts';
 import type { DeviceNames } from '../../../edits/index.ts';
+import type { EventRecord } from '../../notifications/index.ts';
 import { isAboutSites } from '../core/index.ts';
 import type { Mirror } from './mirror.ts';
 import { presentName } from './moves.ts';
-import type { EventRecord } from './records.ts';
 
 /**
  * The time since which the event history is complete. Old events are trimmed, but an undelivered event outlives newer ones, so the history

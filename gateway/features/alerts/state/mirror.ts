@@ -1,23 +1,7 @@
-import type { Logger } from 'pino';
-import { messageOf } from '../../../../core/errors/index.ts';
 import { getOrCreate } from '../../../../core/structures/index.ts';
-import { type Clock, delay } from '../../../../core/time/index.ts';
-import { type Coordinator, follow, type KeyValue, type Operation } from '../../../cluster/coordination/index.ts';
+import { assign, type MirrorOptions, OutboxMirror } from '../../notifications/index.ts';
 import { ALERTS_PER_RULE_MAX, type Alert, type Rule, type RuleRecord, ruleOf } from '../core/index.ts';
-import {
-  type AwayRecord,
-  type Bucket,
-  type ContactRecord,
-  type EventRecord,
-  type Head,
-  type InboxEntry,
-  type OverflowRecord,
-  PREFIX,
-} from './records.ts';
-
-const CATCH_UP = { pollMs: 5, timeoutMs: 5_000 };
-const BOOKKEEPING = new RegExp(`^${PREFIX}(senders|probes)/`);
-const NO_HEAD: Head = { sequence: 0, delivered: 0, retried: 0, failed: 0, dropped: 0 };
+import type { AwayRecord, Bucket, InboxEntry, OverflowRecord } from './records.ts';
 
 export interface RuleState {
   ruleId: string;
@@ -27,19 +11,11 @@ export interface RuleState {
   active: number;
 }
 
-export interface MirrorOptions {
-  group: Coordinator;
-  clock: Clock;
-  log: Logger;
-  timeZone?: Rule['timeZone'];
-}
+/** What may be read of a `Mirror` outside the engine. */
+export type AlertState = Readonly<Pick<Mirror, 'rules' | 'alertsOf' | 'events' | 'head' | 'revision' | 'rulesVersion'>>;
 
-/** This gateway's copy of the alert keys, kept current by a watch. It stays readable without a quorum. */
-export class Mirror {
-  /** Every key as it is stored; the other maps are parsed from these. */
-  readonly records = new Map<string, KeyValue>();
-  readonly rules = new Map<string, Rule>();
-  readonly contacts = new Map<string, ContactRecord>();
+/** This gateway's copy of the rules and their alerts, and of the outbox. */
+export class Mirror extends OutboxMirror<Rule> {
   /** The devices that a user has marked as out of use, so that their silence raises no alert. Keyed by device name. */
   readonly away = new Map<string, AwayRecord>();
   /** The unsent notifications about breaches that exceed a rule's limit on open alerts. Keyed by KV key. */
@@ -49,47 +25,12 @@ export class Mirror {
   readonly inbox = new Map<string, Map<string, InboxEntry>>();
   /** By device: the names of the rules for which it has a pending or firing alert. */
   readonly open = new Map<string, Set<string>>();
-  /** The alert history's events by KV key, oldest first. */
-  readonly events = new Map<string, EventRecord>();
-  /** The events that have not yet been delivered to all of their targets. */
-  readonly queue = new Map<string, EventRecord>();
-  head = NO_HEAD;
-  headRevision = 0;
-  /** The KV revision that this local cache reflects; 0 until it has loaded. */
-  revision = 0;
-  /** How often the whole cache has been loaded. A load replaces `revision`, possibly with a lower one. */
-  loads = 0;
-  /** Grows whenever a rule or a contact changes. */
-  rulesVersion = 0;
   readonly #buckets = new Map<string, Bucket>();
-  readonly #options: MirrorOptions;
+  readonly #timeZone: Rule['timeZone'];
 
-  constructor(options: MirrorOptions) {
-    this.#options = options;
-  }
-
-  /** Follows the KV store until the signal aborts. `onUnloaded` gets the errors that precede the first load. */
-  run(signal: AbortSignal, onChange: () => void, onUnloaded?: (error: unknown) => void): Promise<void> {
-    return follow(this.#options, { prefix: PREFIX }, signal, {
-      unloaded: onUnloaded ?? 'wait',
-      // Ignores the possibly outdated copy of the keys that `follow` offers while the KV store is unreachable. `Fallback` saves its own
-      // copy, which also has the changes made without a quorum.
-      saved: 'wait',
-      current: ({ records, changed, revision, isReload }) => {
-        if (isReload) this.load([...records.values()], revision);
-        else for (const key of changed) this.#apply(key, records.get(key));
-        this.revision = Math.max(1, revision);
-        onChange();
-      },
-    });
-  }
-
-  /** Waits until this local cache has caught up to a KV revision, or for a few seconds at most. */
-  async reach(revision: number, signal?: AbortSignal): Promise<void> {
-    const { clock } = this.#options;
-    const deadlineMs = clock.monotonicMs() + CATCH_UP.timeoutMs;
-    while (this.revision < revision && clock.monotonicMs() < deadlineMs && !signal?.aborted)
-      await delay(clock, CATCH_UP.pollMs, signal);
+  constructor(options: MirrorOptions & Pick<Rule, 'timeZone'>) {
+    super(options);
+    this.#timeZone = options.timeZone;
   }
 
   /** The rule's alerts; empty if the stored state belongs to an earlier rule of the same name. */
@@ -112,70 +53,21 @@ export class Mirror {
     return state?.ruleId === id && state.active >= ALERTS_PER_RULE_MAX;
   }
 
-  eventWithId(id: string): EventRecord | undefined {
-    for (const event of this.events.values()) if (event.notification.id === id) return event;
-    return undefined;
+  protected clear(): void {
+    for (const map of [this.away, this.overflows, this.states, this.inbox, this.open, this.#buckets]) map.clear();
   }
 
-  /** The records without the delivered history, except for the events after a sequence number. */
-  essentials(after = Number.POSITIVE_INFINITY): KeyValue[] {
-    return [...this.records.values()].filter(({ key }) => {
-      const event = this.events.get(key);
-      return event === undefined ? !BOOKKEEPING.test(key) : event.targets.length > 0 || event.sequence > after;
-    });
-  }
-
-  /** Changes only this copy. The revision stays, since it counts the KV store's changes. */
-  applyLocally(operations: readonly Operation[]): void {
-    const { revision } = this;
-    for (const operation of operations) {
-      if (operation.op === 'put') {
-        const { key, value } = operation;
-        const createRevision = this.records.get(key)?.createRevision ?? Number.MAX_SAFE_INTEGER;
-        this.#apply(key, { key, value, createRevision, modRevision: revision, version: 1, leaseId: '' });
-      } else if ('key' in operation.range) this.#apply(operation.range.key, undefined);
-      else if ('prefix' in operation.range) {
-        for (const key of this.records.keys()) if (key.startsWith(operation.range.prefix)) this.#apply(key, undefined);
-      }
-    }
-  }
-
-  load(keyValues: readonly KeyValue[], revision: number): void {
-    this.loads++;
-    for (const map of [this.records, this.contacts, this.away, this.overflows]) map.clear();
-    for (const map of [this.rules, this.states, this.inbox, this.open, this.events, this.queue, this.#buckets])
-      map.clear();
-    [this.head, this.headRevision] = [NO_HEAD, 0];
-    this.rulesVersion++;
-    for (const each of keyValues.toSorted((a, b) => a.createRevision - b.createRevision)) this.#apply(each.key, each);
-    this.revision = revision;
-  }
-
-  #apply(key: string, stored: KeyValue | undefined): void {
-    const [kind, name = ''] = key.slice(PREFIX.length).split('/');
-    assign(this.records, key, stored);
-    if (kind === 'rules' || kind === 'contacts') this.rulesVersion++;
-    try {
-      const value: unknown = stored && JSON.parse(stored.value);
-      if (kind === 'head') [this.head, this.headRevision] = [(value as Head) ?? NO_HEAD, stored?.modRevision ?? 0];
-      else if (kind === 'state') this.#applyBucket(key, name, value as Bucket | undefined);
-      else if (kind === 'contacts') assign(this.contacts, name, value as ContactRecord | undefined);
-      else if (kind === 'away') assign(this.away, name, value as AwayRecord | undefined);
-      else if (kind === 'overflow') assign(this.overflows, key, value as OverflowRecord | undefined);
-      else if (kind === 'rules') {
-        const record = value as RuleRecord | undefined;
-        assign(this.rules, name, record && { ...ruleOf(record), timeZone: this.#options.timeZone });
-      } else if (kind === 'inbox') {
-        const entries = getOrCreate(this.inbox, name, () => new Map());
-        assign(entries, key, value as InboxEntry | undefined);
-        if (entries.size === 0) this.inbox.delete(name);
-      } else if (kind === 'events') {
-        const event = value as EventRecord | undefined;
-        assign(this.events, key, event);
-        assign(this.queue, key, event?.targets.length ? event : undefined);
-      }
-    } catch (error) {
-      this.#options.log.error({ key, reason: messageOf(error) }, 'skipping an unreadable alert record');
+  protected parse(kind: string, name: string, key: string, value: unknown): void {
+    if (kind === 'state') this.#applyBucket(key, name, value as Bucket | undefined);
+    else if (kind === 'away') assign(this.away, name, value as AwayRecord | undefined);
+    else if (kind === 'overflow') assign(this.overflows, key, value as OverflowRecord | undefined);
+    else if (kind === 'rules') {
+      const record = value as RuleRecord | undefined;
+      assign(this.rules, name, record && { ...ruleOf(record), timeZone: this.#timeZone });
+    } else if (kind === 'inbox') {
+      const entries = getOrCreate(this.inbox, name, () => new Map());
+      assign(entries, key, value as InboxEntry | undefined);
+      if (entries.size === 0) this.inbox.delete(name);
     }
   }
 
@@ -196,9 +88,4 @@ export class Mirror {
     }
     if (state.alerts.size === 0) this.states.delete(name);
   }
-}
-
-function assign<T>(map: Map<string, T>, key: string, value: T | undefined): void {
-  if (value === undefined) map.delete(key);
-  else map.set(key, value);
 }

@@ -1,8 +1,8 @@
 import { withSubject } from '../../../../core/protocol/wording/released-sentences.ts';
 import type { DeviceNames, Move } from '../../../edits/index.ts';
+import type { EventRecord } from '../../notifications/index.ts';
 import { type Alerts, ENDS, isAboutSites, type Names, type Observation, subjectOf, withFacts } from '../core/index.ts';
 import type { Mirror } from './mirror.ts';
-import type { EventRecord } from './records.ts';
 
 /** Returns the rename or merge unless a wrong clock has dated it in the future, where it would apply to every new alert until then. */
 export const past = (move: Move | undefined, nowMs: number): Move | undefined =>

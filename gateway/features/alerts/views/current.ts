@@ -12,7 +12,7 @@ import {
   valuesOf,
   withFacts,
 } from '../core/index.ts';
-import type { Mirror } from '../state/mirror.ts';
+import type { AlertState } from '../state/mirror.ts';
 import type { Naming } from './plain-words.ts';
 
 /* A stored alert has only the value that fired it. These functions look up the device's latest value, to show to users instead. */
@@ -20,7 +20,7 @@ import type { Naming } from './plain-words.ts';
 type Current = Pick<Facts, 'values' | 'isLast'> & { currentValue?: number };
 
 /** An open threshold alert's values in the live state. Undefined for other alerts, or without a newer reading. */
-export function currentOf(rule: Rule, key: string, mirror: Mirror, names: Naming): Current | undefined {
+export function currentOf(rule: Rule, key: string, mirror: AlertState, names: Naming): Current | undefined {
   const [{ condition }, { device, metric, isMissing }] = [rule, subjectOf(key)];
   const [alerts, entry] = [mirror.alertsOf(rule), names.entryOf(device)];
   const alert = alerts.get(key);
@@ -54,7 +54,7 @@ export function withCurrent(sent: Notification, current: Current | undefined, na
 }
 
 /** The alerts that a firing notification reported, and that are still firing. */
-export function stillFiring(sent: AlertNotification, rule: Rule, mirror: Mirror): string[] {
+export function stillFiring(sent: AlertNotification, rule: Rule, mirror: AlertState): string[] {
   const alerts = mirror.alertsOf(rule);
   const isFiring = (alert: Alert | undefined): boolean => alert?.phase === 'firing' && alert.sinceMs < sent.atMs + 1;
   const keys = sent.devices.includes(sent.device)
@@ -66,7 +66,7 @@ export function stillFiring(sent: AlertNotification, rule: Rule, mirror: Mirror)
 }
 
 /** Updates a delayed firing notification with the device's latest value. Returns it unchanged if there is no newer value. */
-export function refreshed(sent: Notification, rule: Rule, mirror: Mirror, names: Naming): Notification {
+export function refreshed(sent: Notification, rule: Rule, mirror: AlertState, names: Naming): Notification {
   const [key] = sent.state === 'firing' && sent.devices.includes(sent.device) ? stillFiring(sent, rule, mirror) : [];
   return key === undefined ? sent : withCurrent(sent, currentOf(rule, key, mirror, names), names);
 }

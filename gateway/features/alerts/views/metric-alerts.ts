@@ -1,10 +1,10 @@
 import type { Recorded } from '../../../../core/hub/records.ts';
 import type { MetricAlerts } from '../../../../core/operations/alerts.ts';
 import { isSameText } from '../../../../core/protocol/index.ts';
+import type { EventRecord } from '../../notifications/index.ts';
 import { quantityOf, type Rule, selects } from '../core/index.ts';
 import type { Directory } from '../state/directory.ts';
 import type { Mirror } from '../state/mirror.ts';
-import type { EventRecord } from '../state/records.ts';
 import { activeAlerts } from './views.ts';
 
 type LimitCheck = Recorded<'rule'>['checks'][number];

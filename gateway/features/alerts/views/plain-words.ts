@@ -31,9 +31,14 @@ export function deviceLabel(device: string, { labelOf, entryOf }: Naming): strin
 }
 
 /** A notification and its condition for a person: labels for device names, words such as "open" for booleans, and values in `units`. */
-export function plainWords(sent: Notification, naming: Naming, units: UnitSystem): { text: string; when: string } {
+export function plainWords(
+  sent: Notification,
+  naming: Naming,
+  units: UnitSystem,
+  list?: string,
+): { text: string; when: string } {
   const { facts, summary, device, metric = '', unit = '' } = sent;
-  const words = wordsOf(sent, naming, units);
+  const words = { ...wordsOf(sent, naming, units), list };
   const when = words.condition('holds');
   if (facts) return { text: sentenceOf(sent, facts, words) ?? summary, when };
   if (sent.ack || isAboutSites(sent.when)) return { text: summary, when };
@@ -45,7 +50,7 @@ export function plainWords(sent: Notification, naming: Naming, units: UnitSystem
   return { text: plainSummary(sent, words.name(device), shown), when };
 }
 
-function wordsOf(sent: Notification, naming: Naming, units: UnitSystem): Required<Words> {
+function wordsOf(sent: Notification, naming: Naming, units: UnitSystem): Required<Omit<Words, 'list'>> {
   const condition = (withVerb?: Parameters<typeof conditionText>[2]): string | undefined =>
     conditionText(sent.when, (subject) => sharedWording(subject, sent.devices, naming, units), withVerb);
   const holds = condition() ?? asWritten(sent.when, units);

@@ -1,6 +1,7 @@
 import type { Sees } from '../../../../core/auth/index.ts';
 import type { SiteContacts } from '../../../../core/operations/sites.ts';
 import { type AlertRule, isSameText } from '../../../../core/protocol/index.ts';
+import type { EventRecord } from '../../notifications/index.ts';
 import {
   type Condition,
   isAboutSites,
@@ -13,7 +14,6 @@ import {
 } from '../core/index.ts';
 import type { Directory } from '../state/directory.ts';
 import type { Mirror } from '../state/mirror.ts';
-import type { EventRecord } from '../state/records.ts';
 
 /** `site` says whether the user may see one of a hub's connected sites. Without it, all connected sites are hidden. */
 type SeesSites = Sees & { site?: (name: string) => boolean };
@@ -22,7 +22,8 @@ type SeesSites = Sees & { site?: (name: string) => boolean };
 export class Scoped {
   readonly #sees: SeesSites;
   readonly #sites: (() => SiteContacts) | undefined;
-  readonly #devices: string[] = [];
+  readonly #all: Iterable<readonly [name: string, unknown]>;
+  #visible: string[] | undefined;
   readonly #site: { mirror: Mirror; directory: Directory };
 
   constructor(
@@ -31,8 +32,12 @@ export class Scoped {
     site: { mirror: Mirror; directory: Directory },
     sites?: () => SiteContacts,
   ) {
-    [this.#sees, this.#site, this.#sites] = [sees, site, sites];
-    for (const [name] of devices) if (sees(name)) this.#devices.push(name);
+    [this.#sees, this.#all, this.#site, this.#sites] = [sees, devices, site, sites];
+  }
+
+  get #devices(): string[] {
+    this.#visible ??= Array.from(this.#all, ([name]) => name).filter((name) => this.#sees(name));
+    return this.#visible;
   }
 
   /** The devices that a rule covers and the user may see. If there are none, the rule is hidden from the user. */

@@ -6,9 +6,11 @@ import type {
   AlertRule,
 } from '../../../../core/protocol/index.ts';
 import type { UnitSystem } from '../../../../core/units/index.ts';
+import type { EventRecord } from '../../notifications/index.ts';
 import {
   type Alert,
   isAboutSites,
+  isClosed,
   isInForce,
   isSilenced,
   keyOf,
@@ -18,8 +20,7 @@ import {
   severityOf,
   subjectOf,
 } from '../core/index.ts';
-import type { Mirror } from '../state/mirror.ts';
-import type { EventRecord } from '../state/records.ts';
+import type { AlertState, Mirror } from '../state/mirror.ts';
 import { currentOf, withCurrent } from './current.ts';
 import { type Naming, plainWords } from './plain-words.ts';
 
@@ -71,12 +72,16 @@ export function ruleView(rule: Rule, warnings: string[], nowMs: number): AlertRu
   };
 }
 
-export function activeAlerts(mirror: Mirror, nowMs: number): ActiveAlert[] {
+/** A flapping alert stays active after a recovery, until it has settled. */
+export const isActive = (alert: Alert): boolean => !alert.end || (alert.flap?.state !== undefined && !isClosed(alert));
+
+export function activeAlerts(mirror: AlertState, nowMs: number): ActiveAlert[] {
   const active: ActiveAlert[] = [];
   for (const rule of mirror.rules.values()) {
-    for (const [key, { phase, end, sinceMs, firedAtMs, value, flap, ack, severity }] of mirror.alertsOf(rule)) {
+    for (const [key, alert] of mirror.alertsOf(rule)) {
+      const { phase, sinceMs, firedAtMs, value, flap, ack, severity } = alert;
       const isFlapping = flap?.state !== undefined;
-      if (phase === 'over' || (end !== undefined && !isFlapping)) continue;
+      if (phase === 'over' || !isActive(alert)) continue;
       active.push({
         rule: rule.name,
         ruleLabel: rule.label,
@@ -99,7 +104,7 @@ export function activeAlerts(mirror: Mirror, nowMs: number): ActiveAlert[] {
 /** Describes an active alert in plain words, with the current value. If `atMs` is its start: with the first value, and no duration. */
 export function activeText(
   active: ActiveAlert,
-  mirror: Mirror,
+  mirror: AlertState,
   names: Naming,
   units: UnitSystem,
   atMs: number,

@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { AutomationReason, Obstacle } from '../../../../core/protocol/automations/automation-facts.ts';
 import { finalState, runsOf } from '../../../../core/protocol/automations/automation-runs.ts';
-import { type Alert, type Observation, step as stepAlerts, type Threshold } from '../../alerts/core/index.ts';
+import { type Alert, detect, type Observation, type Threshold } from '../../alerts/core/index.ts';
 import { type Evaluation, fewInputs, thresholdOf } from './condition.ts';
 import type { Action, Rule, Target } from './rule.ts';
 
@@ -200,7 +200,7 @@ function breachesOf(
     silences: [],
     condition: thresholdOf(rule) as Threshold,
   };
-  const { alerts } = stepAlerts(settings, before, { nowMs, observations, isSettled: true });
+  const { alerts } = detect(settings, before, { nowMs, observations, isSettled: true });
   return [...alerts].flatMap(([device, { phase, sinceMs, end }]) =>
     phase === 'over' || end !== undefined ? [] : { device, sinceMs, isFiring: phase === 'firing' },
   );

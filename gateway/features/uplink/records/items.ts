@@ -17,7 +17,7 @@ const ENDED_MAX = 5_000;
 /** Collects the rules, notes, prices, alert events and other items that the hub needs for monthly records and costs, as JSON by key. */
 export function itemsOf(
   site: Site,
-  { mirror }: AlertService['engine'],
+  { events }: AlertService['state'],
   more: { notes: Note[]; prices: Price[]; checkMs: number; past: Past },
 ) {
   const items = new Map<string, string>();
@@ -37,7 +37,7 @@ export function itemsOf(
   for (const note of more.notes) add('note', note, note.id);
   for (const price of more.prices) add('price', price, priceId(price));
   for (const edit of site.fleet.edits.edits) if (edit.kind !== 'delete') add('move', edit);
-  for (const event of mirror.events.values())
+  for (const event of events.values())
     if (isRecorded(event)) add('event', event, event.notification.id + event.notification.atMs);
   return items;
 }

@@ -46,20 +46,20 @@ export function recordsSource(site: Site): Source {
       site.features.get(alerts)?.service,
       await readPrices(settings),
     ];
-    if (!log || !service?.engine.mirror.revision || !prices || site.state.shared.isCatchingUp) return undefined;
+    if (!log || !service?.state.revision || !prices || site.state.shared.isCatchingUp) return undefined;
     const range: Coordinator['range'] = (keys, options) =>
       log.group.range(keys, { ...options, timeoutMs: READ_TIMEOUT_MS });
     const audit = cursor && (await actsAfter({ range }, cursor, settings.current.timeZone, bytesMax));
     // Every change of a note adds an audit entry, so the notes are reread only when the audit log has advanced.
     if (!audit || notes.version !== String(audit.to))
       notes = { version: String(audit?.to), all: (await notesOf(site)?.all()) ?? [] };
-    const [{ engine }, { edits, names }] = [service, site.fleet];
-    const version = `${notes.version} ${engine.mirror.rulesVersion} ${names.revision}`;
+    const [{ state }, { edits, names }] = [service, site.fleet];
+    const version = `${notes.version} ${state.rulesVersion} ${names.revision}`;
     if (replayed?.version !== version) replayed = { version, past: await service.past(edits.edits, { range }) };
-    const items = itemsOf(site, engine, { notes: notes.all, prices, checkMs, past: replayed.past });
+    const items = itemsOf(site, state, { notes: notes.all, prices, checkMs, past: replayed.past });
     const digest = digestOf(Array.from(items, ([key, json]) => hashOf(key, json))).readUInt32BE();
-    const sinceMs = completeSinceMs(engine.mirror);
-    return { items, audit, end: { digest, cursor: audit?.to[0], sequence: engine.mirror.head.sequence, sinceMs } };
+    const sinceMs = completeSinceMs(state);
+    return { items, audit, end: { digest, cursor: audit?.to[0], sequence: state.head.sequence, sinceMs } };
   }
 
   async function next(bytesMax: number): Promise<Outgoing | undefined> {

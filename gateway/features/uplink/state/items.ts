@@ -5,9 +5,9 @@ import { ITEMS, TIME_MS_MAX } from '../../../../core/hub/state.ts';
 import { isProbe } from '../../../../core/protocol/index.ts';
 import { inSlices } from '../../../../core/structures/index.ts';
 import type { DeviceEntry } from '../../../devices/registry/index.ts';
+import { isHeldState, isInVolts } from '../../../devices/registry/quantity.ts';
 import { factsOf } from '../../../history/index.ts';
 import type { Site } from '../../../wiring/index.ts';
-import { isHeldState, isInVolts } from '../../alerts/core/index.ts';
 import { type AlertService, activeAlerts, activeText } from '../../alerts/index.ts';
 
 const VALUE_FRESH_MS = 300_000;
@@ -15,7 +15,7 @@ const VALUE_FRESH_MS = 300_000;
 /** A key and its JSON, which is undefined if the item is invalid. */
 export type Encoded = [key: string, json: string | undefined];
 
-export function alertItems({ mirror, directory }: AlertService['engine'], { config, clock }: Site): Encoded[] {
+export function alertItems({ state: mirror, naming: directory }: AlertService, { config, clock }: Site): Encoded[] {
   // `site alert` alerts are not forwarded: two sites that are each other's hub would pass them back and forth for ever.
   const firing = activeAlerts(mirror, clock.wallMs()).filter(
     ({ state, rule }) => state === 'firing' && mirror.rules.get(rule)?.condition.kind !== 'site alert',

@@ -45,15 +45,15 @@ export class StateSource implements Source {
   }
 
   async next(bytesMax: number): Promise<Outgoing | undefined> {
-    const [site, engine, sent] = [this.#site, this.#engine, this.#sent];
+    const [site, service, sent] = [this.#site, this.#alerts, this.#sent];
     const { intervalMs } = site.config.uplink;
     await site.devices.labels.load();
     // Alerts and settings that have not loaded yet must not be reported as none.
-    if (!engine?.mirror.revision || site.shards?.settings.hasCopy === false) return undefined;
+    if (!service?.state.revision || site.shards?.settings.hasCopy === false) return undefined;
     const [atMs, heartbeatMs] = [site.clock.monotonicMs(), INTERVALS.heartbeat * intervalMs];
     if (atMs - this.#devices.atMs >= Math.min(intervalMs / 2, CACHED_MS_PER_DEVICE * this.#devices.items.length))
       this.#devices = { atMs, items: await deviceItems(site) };
-    const items = this.#limited([...alertItems(engine, site), ...this.#devices.items]);
+    const items = this.#limited([...alertItems(service, site), ...this.#devices.items]);
     const [figures, status] = [this.#figures(), await wholeStatus(site)];
     const found = (await problemsOf(site, status)).slice(0, STATE_LIMITS.problems);
     const isSame = JSON.stringify(figures) === JSON.stringify(sent.figures);
@@ -63,7 +63,7 @@ export class StateSource implements Source {
     const problems = isDue ? found : sent.problems;
     const timeZone = site.settings.state === 'unloaded' ? undefined : site.settings.current.timeZone;
     const isSendingHistory = this.#context.source<HistorySource>(SECTION.digests)?.isSending || undefined;
-    const about = { version: VERSION, timeZone, heartbeatMs, nodes: engine.gateways, isSendingHistory, problems };
+    const about = { version: VERSION, timeZone, heartbeatMs, nodes: service.gateways, isSendingHistory, problems };
     const differences = (status.problems ?? []).flatMap(({ subject, reason }) =>
       subject?.['aspect'] === 'uplink-differs' ? reason : [],
     );
@@ -98,16 +98,16 @@ export class StateSource implements Source {
     this.#timer.cancel();
   }
 
-  get #engine(): AlertService['engine'] | undefined {
-    return this.#site.features.get(alerts)?.service?.engine;
+  get #alerts(): AlertService | undefined {
+    return this.#site.features.get(alerts)?.service;
   }
 
   #watch(): void {
-    const engine = this.#engine;
+    const service = this.#alerts;
     // Includes the last alert event's sequence number, since without a quorum alerts can change while the KV revision does not.
-    const version = `${engine?.mirror.revision} ${engine?.mirror.head.sequence}`;
-    if (engine === undefined || version === this.#watched.version) return;
-    const alerts = JSON.stringify(alertItems(engine, this.#site));
+    const version = `${service?.state.revision} ${service?.state.head.sequence}`;
+    if (service === undefined || version === this.#watched.version) return;
+    const alerts = JSON.stringify(alertItems(service, this.#site));
     if (alerts !== this.#watched.alerts) this.#context.wake();
     this.#watched = { version, alerts };
   }

@@ -1,5 +1,5 @@
 import { expect, it, onTestFinished } from 'vitest';
-import { sendTo } from '../../../../gateway/features/alerts/channels/index.ts';
+import { sendTo } from '../../../../gateway/features/notifications/channels/index.ts';
 import { connect } from '../../../server/served-node.ts';
 import { eventually } from '../../../support/eventually.ts';
 import { startSite } from '../../../support/in-process/index.ts';

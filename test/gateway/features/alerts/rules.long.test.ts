@@ -2,7 +2,7 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { type AlertRuleChange, alertRuleChangeSchema } from '../../../../core/protocol/alerts/alert-rules.ts';
 import type { MetricValue } from '../../../../core/protocol/index.ts';
 import { seededRandom } from '../../../../core/random/index.ts';
-import { decryptDestinations } from '../../../../gateway/features/alerts/channels/index.ts';
+import { decryptDestinations } from '../../../../gateway/features/notifications/channels/index.ts';
 import { Site } from './site.ts';
 
 const S = 1_000;

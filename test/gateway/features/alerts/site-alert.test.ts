@@ -98,7 +98,7 @@ it('hears rules with default options, and does not echo its own alerts', async (
   await site.add({ name: 'flat', when: 'battery low' });
   for (let round = 0; round < 4; round++) {
     site.send('cold', { temperature: 20, battery: 3 });
-    const items = alertItems(site.service.engine, { config: { site: 'home' }, clock: site.clock } as never);
+    const items = alertItems(site.service, { config: { site: 'home' }, clock: site.clock } as never);
     hub.report('shop', Object.fromEntries(items.map(([key, json]) => [key, JSON.parse(json!)])));
     await site.pass(10_000);
   }

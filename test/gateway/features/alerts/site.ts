@@ -27,6 +27,7 @@ import { DeviceNames, type Edit } from '../../../../gateway/edits/index.ts';
 import type { ProbeState, Report } from '../../../../gateway/features/alerts/core/index.ts';
 import { AlertService } from '../../../../gateway/features/alerts/index.ts';
 import type { Reporting } from '../../../../gateway/features/alerts/no-data/reporting-log.ts';
+import { Notifications } from '../../../../gateway/features/notifications/index.ts';
 import { FLAGS, SeriesTable } from '../../../../gateway/series/index.ts';
 import { MemoryCoordinator, MemoryStore } from '../../../support/memory-coordinator.ts';
 import { batchOf } from '../../series/batch-of.ts';
@@ -283,7 +284,7 @@ export class Site {
       };
     const keys = { siteKey: 'a-site-key-for-tests' };
     const labels = new LabelMirror(() => ({ group: coordinator, clock }));
-    gateway.service = new AlertService({
+    const options = {
       labels,
       alongside: ({ signal }) => aborted(signal).then(() => labels.stop()),
       site: 'home',
@@ -380,7 +381,10 @@ export class Site {
           },
         },
       ],
-    });
+    };
+    const openNotifications = (host) =>
+      new Notifications({ ...options, group: coordinator, transport: options.agreement.transport }, host);
+    gateway.service = new AlertService({ ...options, openNotifications });
     this.#gateways.set(name, gateway);
     gateway.service.engine.start();
     if (this.#first === gateway) gateway.lead(this.#boots);

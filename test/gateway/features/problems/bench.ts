@@ -1,6 +1,6 @@
 import type { GatewayStatus } from '../../../../core/protocol/index.ts';
 import type { SiteFacts } from '../../../../core/protocol/verdict.ts';
-import { PROBLEMS_PREFIX } from '../../../../gateway/features/alerts/index.ts';
+import { PROBLEMS_PREFIX } from '../../../../gateway/features/notifications/index.ts';
 import { Notifier } from '../../../../gateway/features/problems/index.ts';
 import { CHECK_MS } from '../../../../gateway/features/problems/tracker.ts';
 
@@ -21,11 +21,11 @@ export function bench({ labels = {}, reword }: { labels?: Record<string, string>
   const rule = { name: 'faults', condition: { kind: 'automation fault' }, silences: [] };
   const alerts = new Map([['covered', { phase: 'firing', sinceMs: 0 }]]);
   const engine = {
-    isActing: true,
+    isActing: () => true,
     peers: () => [],
     mirror: { revision: 1, records, queue: new Map(), rules: new Map([[rule.name, rule]]), alertsOf: () => alerts },
     directory: { labelOf: (device: string) => ({ label: labels[device] }), entryOf: () => undefined },
-    async commitEvents(events: Event[], writes: Write[]) {
+    async notify(events: Event[], writes: Write[]) {
       sent.push(...events.map(({ notification }) => notification));
       for (const { op, key, value, range } of writes)
         op === 'put' ? records.set(key, { value }) : records.delete(range.key!);
@@ -52,8 +52,9 @@ export function bench({ labels = {}, reword }: { labels?: Record<string, string>
     settings: { state: 'current', current: { notify: 'owner' } },
     devices: { labels: { load: () => {} } },
   };
-  const service = { engine, contacts: { targetsTo: () => ['contact/owner'] } };
-  const notifier = new Notifier(site as never, service as never, survey as never);
+  const service = { state: engine.mirror, naming: engine.directory };
+  const notifications = { host: engine, notify: engine.notify, contacts: { targetsTo: () => ['contact/owner'] } };
+  const notifier = new Notifier(site as never, service as never, notifications as never, survey as never);
   /** Lets time pass while these findings are reported, and resolves with the messages sent meanwhile. */
   async function pass(minutes: number, reports: Reports | Reported[] = []): Promise<string[]> {
     const before = sent.length;

@@ -8,7 +8,7 @@ import { ofPart } from '../../../../core/protocol/status/finding.ts';
 import { verdictOf } from '../../../../core/protocol/verdict.ts';
 import { findingOf } from '../../../../core/protocol/wording/problem-text.ts';
 import { seededRandom } from '../../../../core/random/index.ts';
-import { undeliveredFindings } from '../../../../gateway/features/alerts/delivery/findings.ts';
+import { undeliveredFindings } from '../../../../gateway/features/notifications/delivery/findings.ts';
 import { bench, type Reported } from './bench.ts';
 
 const DAY = 24 * 60;

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { encryptDestinations } from '../../../../gateway/features/alerts/channels/index.ts';
-import { Contacts } from '../../../../gateway/features/alerts/setup/contacts.ts';
+import { encryptDestinations } from '../../../../gateway/features/notifications/channels/index.ts';
+import { Contacts } from '../../../../gateway/features/notifications/contacts/contacts.ts';
 import { ruleCoverage } from '../../../../gateway/features/problems/rules.ts';
 
 const KEYS = { siteKey: 'k'.repeat(43), previousSiteKeys: [] };
@@ -29,7 +29,7 @@ it.each([
     contacts: new Map(['owner', 'alias'].map((name) => [name, { secret: secretOf('ann') }])),
     alertsOf: () => Object.entries({ 'gateway-2': { phase: 'firing', sinceMs: 0 }, heater: { phase: 'pending' } }),
   };
-  const service = { engine: { mirror }, contacts: new Contacts({} as never, mirror as never, { keys: KEYS } as never) };
+  const service = { host: { mirror }, contacts: new Contacts({} as never, mirror as never, { keys: KEYS } as never) };
   const site = { nodeOf: (part: string) => part.replace(/^\w+-/, 'node-'), nowMs: 86_400_000 };
-  expect(ruleCoverage(service as never, 'owner', site)({ ...problem, reason: '' })).toBe(expected);
+  expect(ruleCoverage(mirror as never, service as never, 'owner', site)({ ...problem, reason: '' })).toBe(expected);
 });

@@ -7,7 +7,8 @@ import { type Report, reportHtml } from '../../../../core/report/index.ts';
 import { isSilenced } from '../../../../gateway/features/alerts/core/index.ts';
 import { alerts } from '../../../../gateway/features/alerts/feature.ts';
 import { EventArchive } from '../../../../gateway/features/alerts/past/archive.ts';
-import { ARCHIVE_KEY, put } from '../../../../gateway/features/alerts/state/records.ts';
+import { ARCHIVE_KEY } from '../../../../gateway/features/alerts/state/records.ts';
+import { put } from '../../../../gateway/features/notifications/index.ts';
 import { reportOf } from '../../../../gateway/features/reports/report.ts';
 import { connect } from '../../../server/served-node.ts';
 import { eventually } from '../../../support/eventually.ts';
@@ -65,7 +66,7 @@ async function start(nodes = 1) {
         isReminder: true,
         targets: [],
       }));
-      await eventually(() => service().engine.commitEvents(events as never));
+      await eventually(() => service().engine.notifications.notify(events as never));
     }
   }
   const trimmed = () => until(() => expect(service().engine.mirror.events.size).toBe(1_000));

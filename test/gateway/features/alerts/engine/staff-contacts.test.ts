@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { newNtfyTopic } from '../../../../../core/webhooks/index.ts';
-import { destinationAt } from '../../../../../gateway/features/alerts/setup/contact-services.ts';
+import { destinationAt } from '../../../../../gateway/features/notifications/contacts/contact-services.ts';
 import { WebhookReceiver } from '../../../../support/webhook.ts';
 import { Site } from '../site.ts';
 
@@ -65,24 +65,24 @@ it('reports a past alarm of a device that its group does not name', async () => 
   expect(xia()).toEqual([expect.stringMatching(/^During an outage: rule \| xia-1: .* during an outage/)]);
 });
 
-it('sends a general notice if a group is too large to store its devices', async () => {
+it("names the user's device in a group of any size", async () => {
   const xia = await phoneOf('xia', 'xia-*');
   await site.add({ when: WARM, contacts: ['xia'] });
   await report(0, [...vaults(1_500), 'xia-1']);
   await report(-20, [...vaults(1_500), 'xia-1']);
-  expect(xia()).toEqual([expect.stringContaining('xia-1: Temp'), expect.stringContaining('Many alarms have ended')]);
+  expect(xia()).toEqual([expect.stringContaining('xia-1: Temp'), 'Over: rule | xia-1: the alert is over']);
 });
 
-it('reports a late member of a group only to staff who know no other, and keeps no trace of it', async () => {
+it('reports an alarm that follows a group, and keeps no names once it is delivered', async () => {
   const [all, xia] = [await phoneOf('all'), await phoneOf('xia', 'xia-*')];
   await site.add({ when: WARM, contacts: ['all', 'xia'] });
   await report(0, vaults(30));
-  await report(0, ['xia-1']);
-  expect([all().length, xia().length, site.sent.length]).toEqual([1, 1, 1]);
+  await report(0, ['xia-1'], 50 * S);
+  expect([all().length, xia().length, site.sent.length]).toEqual([2, 1, 2]);
   const events = [...site.service.engine.mirror.events.values()].filter(
     ({ notification }) => notification.rule === 'rule',
   );
-  expect(events.map(({ unnamed }) => unnamed)).toEqual([undefined]);
+  expect(events.map(({ unnamed }) => unnamed)).toEqual([undefined, undefined]);
 });
 
 it('follows a device that is renamed while its notification waits', async () => {

@@ -1,5 +1,4 @@
 import { describe, expect, it } from 'vitest';
-import { encryptDestinations } from '../../../../../gateway/features/alerts/channels/index.ts';
 import { type Report, type Rule, ruleOf, settingsOf } from '../../../../../gateway/features/alerts/core/index.ts';
 import {
   type Downtime,
@@ -7,6 +6,7 @@ import {
   downtimeOf,
   type Restart,
 } from '../../../../../gateway/features/alerts/outages/downtime.ts';
+import { encryptDestinations } from '../../../../../gateway/features/notifications/channels/index.ts';
 
 const MINUTE = 60_000;
 const STOP_MS = Date.parse('2026-06-01T02:00:00Z');

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { DeviceNames } from '../../../../../gateway/edits/index.ts';
 import { completeSinceMs, deviceLog, eventsOf } from '../../../../../gateway/features/alerts/state/device-log.ts';
-import type { EventRecord } from '../../../../../gateway/features/alerts/state/records.ts';
+import type { EventRecord } from '../../../../../gateway/features/notifications/index.ts';
 
 function logOf(...sequences: number[]) {
   const events = sequences.map((sequence) => {

@@ -1,5 +1,5 @@
 import { unescape as decode } from 'node:querystring';
-import type { Notification } from '../core/index.ts';
+import type { Notification } from '../facts.ts';
 
 export const TIMEOUT_MS = 10_000;
 /** Marks a notification about a problem of the site itself. It goes in the `when` field, which otherwise holds a rule's condition. */

@@ -1,8 +1,8 @@
 import { LatticeError } from '../../../../core/errors/index.ts';
 import { serial } from '../../../../core/structures/index.ts';
 import type { Coordinator, Operation } from '../../../cluster/coordination/index.ts';
-import type { Mirror } from './mirror.ts';
-import { HEAD_KEY, type Head, put } from './records.ts';
+import { HEAD_KEY, type Head, put } from '../records.ts';
+import type { OutboxMirror } from './mirror.ts';
 
 /** Computes KV writes from the local copy of the alert state. It may modify `head`, the counters that are committed with them. */
 export type Change = (head: Head) => Operation[];
@@ -10,10 +10,10 @@ export type Change = (head: Head) => Operation[];
 /** Commits the leader's changes one at a time, each only if the state that it was computed from is still current. */
 export class Committer {
   readonly #group: Pick<Coordinator, 'transaction'>;
-  readonly #mirror: Mirror;
+  readonly #mirror: OutboxMirror;
   readonly #inTurn = serial();
 
-  constructor(group: Pick<Coordinator, 'transaction'>, mirror: Mirror) {
+  constructor(group: Pick<Coordinator, 'transaction'>, mirror: OutboxMirror) {
     this.#group = group;
     this.#mirror = mirror;
   }

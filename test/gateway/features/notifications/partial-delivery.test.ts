@@ -1,12 +1,11 @@
 import { expect, it } from 'vitest';
 import { seededRandom } from '../../../../core/random/index.ts';
 import { systemClock as clock } from '../../../../core/time/index.ts';
-import { DeliveryError, PartialDelivery } from '../../../../gateway/features/alerts/channels/index.ts';
-import { Dispatcher } from '../../../../gateway/features/alerts/delivery/dispatcher.ts';
-import { problemEvent } from '../../../../gateway/features/alerts/evaluation/site-notices.ts';
-import type { Change } from '../../../../gateway/features/alerts/state/committer.ts';
 import { Mirror } from '../../../../gateway/features/alerts/state/mirror.ts';
-import { eventKey, put } from '../../../../gateway/features/alerts/state/records.ts';
+import { DeliveryError, PartialDelivery } from '../../../../gateway/features/notifications/channels/index.ts';
+import { Dispatcher } from '../../../../gateway/features/notifications/delivery/dispatcher.ts';
+import { eventKey, problemEvent, put } from '../../../../gateway/features/notifications/index.ts';
+import type { Change } from '../../../../gateway/features/notifications/outbox/committer.ts';
 
 it.each([
   ['keeps', 'every recipient', DeliveryError, 1],
@@ -16,7 +15,13 @@ it.each([
   const event = problemEvent('owner', { site: 'home', state: 'firing', summary: 'Full.', sinceMs: 0, atMs: 0 }, []);
   mirror.applyLocally([put(eventKey(1), { ...event, sequence: 1, queuedMs: clock.wallMs() })]);
   const committer = { commit: async (change: Change) => mirror.applyLocally(change({ ...mirror.head })) };
-  const targets = { send: () => Promise.reject(new Refusal('refused', true)), labelOf: String, exists: () => true };
+  const viewOf = async () => ({ partOf: () => ({}) });
+  const targets = {
+    viewOf,
+    send: () => Promise.reject(new Refusal('refused', true)),
+    labelOf: String,
+    exists: () => true,
+  };
   const dispatcher = new Dispatcher({
     mirror,
     committer,

@@ -1,8 +1,7 @@
 import type { AlertDestination, AlertNotification } from '../../../../core/protocol/index.ts';
 import { type Clock, OnDemandTimer } from '../../../../core/time/index.ts';
 import { cancellationOf, DeliveryError } from '../channels/index.ts';
-import type { Mirror } from '../state/mirror.ts';
-import { activeAlerts } from '../views/views.ts';
+import type { Source } from '../source.ts';
 import type { Sender } from './relay.ts';
 
 const CHECK_MS = 5_000;
@@ -21,9 +20,9 @@ export class Emergencies {
   readonly #sender: Sender;
   readonly #stopped: AbortSignal;
 
-  constructor({ mirror, clock, sender }: { mirror: Mirror; clock: Clock; sender: Sender }, stopped: AbortSignal) {
+  constructor({ source, clock, sender }: { source: Source; clock: Clock; sender: Sender }, stopped: AbortSignal) {
     [this.#clock, this.#sender, this.#stopped] = [clock, sender, stopped];
-    this.#timer = new OnDemandTimer(clock, CHECK_MS, () => void this.#check(mirror));
+    this.#timer = new OnDemandTimer(clock, CHECK_MS, () => void this.#check(source));
     stopped.addEventListener('abort', () => this.#timer.cancel());
   }
 
@@ -35,15 +34,9 @@ export class Emergencies {
     this.#timer.arm();
   }
 
-  async #check(mirror: Mirror): Promise<void> {
+  async #check(source: Source): Promise<void> {
     for (const each of this.#ringing) if (this.#clock.monotonicMs() > each.untilMs) this.#ringing.delete(each);
-    const open = activeAlerts(mirror, this.#clock.wallMs()).filter(
-      ({ state, ack, isSilenced }) => state === 'firing' && !ack && !isSilenced,
-    );
-    // Also matches by `sinceMs`, so that an alert is still found after its device is renamed.
-    const isOpen = ({ rule, count, devices, sinceMs }: AlertNotification): boolean =>
-      open.some((it) => it.rule === rule && (count > 1 || devices.includes(it.device) || it.sinceMs === sinceMs));
-    for (const each of [...this.#ringing].filter(({ sent }) => !isOpen(sent))) {
+    for (const each of [...this.#ringing].filter(({ sent }) => !source.isUnanswered(sent))) {
       if (!this.#ringing.delete(each)) continue;
       await each.cancel().catch((error) => error instanceof DeliveryError && !error.isFinal && this.#ringing.add(each));
     }

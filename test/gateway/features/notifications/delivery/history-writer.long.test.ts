@@ -1,6 +1,6 @@
 import { expect, it, onTestFinished } from 'vitest';
 import { systemClock as clock } from '../../../../../core/time/index.ts';
-import { HistoryWriter } from '../../../../../gateway/features/alerts/delivery/history-writer.ts';
+import { HistoryWriter } from '../../../../../gateway/features/notifications/delivery/history-writer.ts';
 import { createStore, storeTargetSchema } from '../../../../../gateway/outputs/index.ts';
 import { describeWithPeers } from '../../../../support/peers.ts';
 import { startCrashableVictoria } from '../../../outputs/victoria/server.ts';

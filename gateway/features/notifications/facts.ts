@@ -1,6 +1,6 @@
-import type { AutomationFact } from '../../../../core/protocol/automations/automation-facts.ts';
-import type { AlertNotification, MetricValue } from '../../../../core/protocol/index.ts';
-import type { Check } from './threshold.ts';
+import type { AlertNotification } from '../../../core/protocol/alerts/alert-rules.ts';
+import type { AutomationFact } from '../../../core/protocol/automations/automation-facts.ts';
+import type { MetricValue } from '../../../core/protocol/index.ts';
 
 /*
  * What an alert or a notification is about, as data. Titles, units and scopes are decided from these facts, never from a sentence.
@@ -63,7 +63,7 @@ export interface Value {
   device?: string | undefined;
   /** Set if the value was converted to the standard unit of this quantity, as for `any temperature`. */
   quantity?: string | undefined;
-  limit?: [operator: Check['operator'], limit: MetricValue] | undefined;
+  limit?: [operator: '>' | '>=' | '<' | '<=' | '==' | '!=', limit: MetricValue] | undefined;
   isBatteryLow?: boolean | undefined;
 }
 
@@ -100,7 +100,6 @@ export type Kind =
   | 'group probes failed'
   | 'group probes stopped'
   | 'group over'
-  | 'outage'
   | 'visible part'
   | 'excursion'
   | 'overflow'
@@ -130,7 +129,7 @@ export interface Facts extends Omit<Cause, 'breaches'> {
   durationMs?: number | undefined;
   end?: End | undefined;
   noData?: NoDataCause | undefined;
-  /** Metrics that a new sensor lacks, or the devices of an outage that keep dropping out. */
+  /** Metrics that a new sensor lacks, or the devices of a collected message that keep dropping out. */
   names?: string[] | undefined;
   /** The bridge that all the devices report through. */
   bridge?: string | undefined;

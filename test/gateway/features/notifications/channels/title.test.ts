@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
-import type { Worded } from '../../../../../gateway/features/alerts/channels/message.ts';
-import { titleOf } from '../../../../../gateway/features/alerts/channels/title.ts';
 import { downtimeOf, type Restart } from '../../../../../gateway/features/alerts/outages/downtime.ts';
+import type { Worded } from '../../../../../gateway/features/notifications/channels/message.ts';
+import { titleOf } from '../../../../../gateway/features/notifications/channels/title.ts';
 
 const FIRING = {
   site: 'home',

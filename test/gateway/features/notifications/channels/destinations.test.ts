@@ -15,8 +15,8 @@ import {
   decryptDestinations,
   encryptDestinations,
   sendTo,
-} from '../../../../../gateway/features/alerts/channels/index.ts';
-import { sendWebhook } from '../../../../../gateway/features/alerts/channels/webhook.ts';
+} from '../../../../../gateway/features/notifications/channels/index.ts';
+import { sendWebhook } from '../../../../../gateway/features/notifications/channels/webhook.ts';
 import { certificateFolder, ownCertificate } from '../../../../support/certificates.ts';
 import { WebhookReceiver } from '../../../../support/webhook.ts';
 

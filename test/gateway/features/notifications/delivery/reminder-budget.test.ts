@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import type { AlertNotification } from '../../../../../core/protocol/index.ts';
-import { ReminderBudget } from '../../../../../gateway/features/alerts/delivery/reminder-budget.ts';
+import { ReminderBudget } from '../../../../../gateway/features/notifications/delivery/reminder-budget.ts';
 
 const MINUTE_MS = 60_000;
 const DAY = 1_440;

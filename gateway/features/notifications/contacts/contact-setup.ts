@@ -11,14 +11,15 @@ import type {
   ContactServices,
   ServicesView,
 } from '../../../../core/protocol/alerts/contact-services.ts';
+import type { Clock } from '../../../../core/time/index.ts';
 import { type Collections, recordIn } from '../../../collections/index.ts';
-import { describeDestinations, encryptDestinations } from '../channels/index.ts';
+import { describeDestinations, encryptDestinations, type sendTo } from '../channels/index.ts';
 import { CONTACT_SERVICES, CONTACTS } from '../collection.ts';
-import type { Engine, EngineOptions } from '../engine/engine.ts';
-import { hasLeft, removalOf } from '../engine/staff-contacts.ts';
-import { type ContactRecord, SERVICES_KEY } from '../state/records.ts';
+import type { OutboxMirror } from '../outbox/mirror.ts';
+import { type ContactRecord, SERVICES_KEY } from '../records.ts';
 import { changedServices, destinationAt, ntfyServerOf, servicesView } from './contact-services.ts';
-import { type Caller, type Contacts, conflict } from './contacts.ts';
+import { type Caller, type Contacts, type ContactsOptions, conflict } from './contacts.ts';
+import { hasLeft, removalOf } from './people.ts';
 
 const CONTACTS_MAX = 200;
 /** The rate limit on test notifications, so that a staff member cannot use up the site's quota at a notification service. */
@@ -26,7 +27,16 @@ const TESTS = { max: 10, perMs: 3_600_000 };
 const PURPOSE = 'alert-destinations';
 
 type Reach = Pick<AlertContactRequest, 'address' | 'destination'>;
-type Options = EngineOptions & { engine: Engine; collections: Collections; contacts: Contacts };
+
+interface Options extends ContactsOptions {
+  site: string;
+  clock: Clock;
+  mirror: OutboxMirror;
+  collections: Collections;
+  contacts: Contacts;
+  sender: { send: typeof sendTo };
+  signal: AbortSignal;
+}
 
 /**
  * Saves and tests contacts and the site's notification services (mail, ntfy, Pushover). Each contact stores a copy of its service's server
@@ -46,7 +56,7 @@ export class ContactSetup {
 
   /** Whether staff may set up their own contacts. It reads this gateway's cached copy, so use it only for display. */
   get allowsStaff(): boolean {
-    return this.#servicesIn(this.#options.engine.mirror.records.get(SERVICES_KEY)).allowsStaff === true;
+    return this.#servicesIn(this.#options.mirror.records.get(SERVICES_KEY)).allowsStaff === true;
   }
 
   /**
@@ -54,8 +64,8 @@ export class ContactSetup {
    * exceed the size limit. Throws USAGE, ALERT_CONTACT_CONFLICT.
    */
   async setServices(change: ContactServices, by: string): Promise<ServicesView> {
-    const { collections, keys, engine } = this.#options;
-    for (const { name, service } of engine.mirror.contacts.values())
+    const { collections, keys, mirror } = this.#options;
+    for (const { name, service } of mirror.contacts.values())
       if (service && service !== 'ntfy' && change[service === 'email' ? 'mail' : service] === null)
         conflict(`The contact ${name} still uses this service.`);
     const details = { changed: Object.keys(change), allowsStaff: change.allowsStaff ?? null, by };
@@ -64,7 +74,7 @@ export class ContactSetup {
       .change('', { act: ALERTS.setServices.audit, details }, (known) => ({
         secret: encryptSecret(PURPOSE, changedServices(this.#decrypted(known), change), keys),
       }));
-    for (const name of [...engine.mirror.contacts.keys()])
+    for (const name of [...mirror.contacts.keys()])
       await collections.of(CONTACTS).transact(async (draft, entryOf) => {
         const [known, services] = [await draft.get(name), this.#servicesIn(await entryOf(SERVICES_KEY))];
         const address = decryptSecret(PURPOSE, known?.address ?? '', keys) as ContactAddress | undefined;
@@ -77,14 +87,13 @@ export class ContactSetup {
 
   /** Throws USAGE, ALERT_CONTACT_CONFLICT, and for staff OPERATOR_REQUIRED. */
   async add(request: AlertContactRequest, caller: Caller): Promise<AlertContact> {
-    const { collections, contacts, engine, people } = this.#options;
+    const { collections, contacts, mirror, people } = this.#options;
     const [{ name, replace, isMine }, by, isStaff] = [request, caller.username, caller.role !== 'operator'];
     const record = await collections.of(CONTACTS).transact(async (draft, entryOf) => {
       const [known, services] = [await draft.get(name), this.#servicesIn(await entryOf(SERVICES_KEY))];
       assertAllowed(request, services, caller);
       if (known && (!replace || (isStaff && !contacts.isOf(known, caller)))) conflict(`The contact ${name} exists.`);
-      if (!known && engine.mirror.contacts.size >= CONTACTS_MAX)
-        conflict(`A site can have at most ${CONTACTS_MAX} contacts.`);
+      if (!known && mirror.contacts.size >= CONTACTS_MAX) conflict(`A site can have at most ${CONTACTS_MAX} contacts.`);
       const kept = isMine || (known && hasLeft(known, people)) ? undefined : known;
       const user = isMine ? by : kept?.user;
       const stored = this.#stored(request, services, isStaff || !!kept?.staffSecret);
@@ -113,7 +122,7 @@ export class ContactSetup {
 
   /** Sends a test notification to the saved contact `name` or, without a name, to the destination given in the request. */
   async test({ name, ...reach }: Reach & { name?: string | undefined }, caller: Caller): Promise<AlertTestResult> {
-    const { collections, contacts, engine, site, clock } = this.#options;
+    const { collections, contacts, sender, signal, site, clock } = this.#options;
     const services = await this.#saved();
     assertAllowed(reach, services, caller);
     if (caller.role !== 'operator') this.#countTest(caller);
@@ -124,7 +133,7 @@ export class ContactSetup {
     const atMs = Math.floor(clock.wallMs());
     const about = { site, rule: 'Lattice', when: 'test', device: site, devices: [], count: 0, atMs, sinceMs: atMs };
     const summary = `This is a test. Alarms from ${site} will arrive here.`;
-    const sent = engine.relay.send(to, { ...about, id: `test-${atMs}`, state: 'test', summary }, engine.signal);
+    const sent = sender.send(to, { ...about, id: `test-${atMs}`, state: 'test', summary }, signal);
     const reason = await sent.then(() => undefined, messageOf);
     return { results: [{ destination, ok: reason === undefined, reason }] };
   }

@@ -1,29 +1,39 @@
 import { isDeepStrictEqual } from 'node:util';
+import type { SiteKeyRing } from '../../../../core/auth/index.ts';
 import { LatticeError } from '../../../../core/errors/index.ts';
 import { ALERTS } from '../../../../core/operations/alerts.ts';
 import type { AlertContact, AlertDestination } from '../../../../core/protocol/alerts/alert-rules.ts';
+import { contactsOf } from '../../../../core/protocol/alerts/alert-selection.ts';
 import { findingOf } from '../../../../core/protocol/wording/problem-text.ts';
+import type { Coordinator } from '../../../cluster/coordination/index.ts';
 import type { Collection } from '../../../collections/index.ts';
 import { SETTING_KEYS } from '../../../settings/index.ts';
 import { decryptDestinations } from '../channels/index.ts';
-import { contactsOf, type Rule } from '../core/index.ts';
-import type { EngineInputs } from '../engine/engine-inputs.ts';
-import { accountOf, hasLeft } from '../engine/staff-contacts.ts';
-import type { Mirror } from '../state/mirror.ts';
-import { type ContactRecord, contactTarget, type Target } from '../state/records.ts';
+import type { OutboxMirror } from '../outbox/mirror.ts';
+import { type ContactRecord, contactTarget, type NewEvent, type Route, type Target } from '../records.ts';
+import type { Source } from '../source.ts';
+import { accountOf, hasLeft, type People } from './people.ts';
 
 export interface Caller {
   username: string;
   role: string;
 }
 
+export interface ContactsOptions {
+  keys: SiteKeyRing;
+  group: Coordinator;
+  source: Source;
+  people?: People;
+  siteContact?: () => string | undefined;
+}
+
 /** Named destinations. Rules refer to them by name, so a replaced one applies to all rules, and to queued notifications. */
 export class Contacts {
   readonly #records: Collection<ContactRecord>;
-  readonly #mirror: Mirror;
-  readonly #site: EngineInputs;
+  readonly #mirror: OutboxMirror;
+  readonly #site: ContactsOptions;
 
-  constructor(records: Collection<ContactRecord>, mirror: Mirror, site: EngineInputs) {
+  constructor(records: Collection<ContactRecord>, mirror: OutboxMirror, site: ContactsOptions) {
     [this.#records, this.#mirror, this.#site] = [records, mirror, site];
   }
 
@@ -85,7 +95,7 @@ export class Contacts {
    * Finds a rule's recipients, among its own destinations (`to/N`) and its contacts, that have the same destination as the contact `name`.
    * The rule's escalation contacts are not searched.
    */
-  targetsTo(name: string, { secret, contacts = [] }: Rule): Target[] {
+  targetsTo(name: string, { secret, contacts = [] }: Route): Target[] {
     try {
       const wanted = this.destinationOf(name);
       if (wanted === undefined) return [];
@@ -102,6 +112,37 @@ export class Contacts {
     }
   }
 
+  /** The contacts of users with a scope. While the accounts are not known, the scope is undefined, and the delivery checks it. */
+  scoped() {
+    const { people } = this.#site;
+    return [...this.#mirror.contacts.values()].flatMap((contact) => {
+      const account = accountOf(contact, people);
+      if (!contact.staffSecret || hasLeft(contact, people) || (account && !account.scope)) return [];
+      return { name: contact.name, scope: account?.scope };
+    });
+  }
+
+  /**
+   * An event's targets, with `scopes` replaced by the contacts whose scope covers one of its devices. If a device has no recipient at all,
+   * the site's contact is notified. Without one, a delivery to a scoped contact is refused, which `status` reports.
+   */
+  targetsOf({ targets, notification: sent, unnamed = [] }: NewEvent): Target[] {
+    if (!targets.includes('scopes')) return targets;
+    const [{ source, siteContact }, all, devices] = [this.#site, this.scoped(), [...sent.devices, ...unnamed]];
+    const isComplete = sent.count === devices.length && devices.length > 0 && sent.facts?.kind !== 'unmatched';
+    const uncovered = new Set(devices);
+    const names = all.flatMap(({ name, scope }) => {
+      const covered = devices.filter((device) => !scope || source.mayCover(scope, sent, device));
+      for (const device of covered) uncovered.delete(device);
+      return covered.length > 0 || !isComplete ? name : [];
+    });
+    const named = targets.filter((target) => target !== 'scopes');
+    const rule = this.#mirror.rules.get(sent.rule);
+    const isAlone = !rule?.destinations.length && !rule?.contacts?.length && (uncovered.size > 0 || all.length === 0);
+    const fallback = (isAlone && (siteContact?.() ?? all[0]?.name)) || [];
+    return [...new Set([...named, ...names.concat(fallback).map(contactTarget)])];
+  }
+
   /** Throws ALERT_CONTACT_UNKNOWN. */
   async check(...names: string[]): Promise<void> {
     for (const name of names)
@@ -112,7 +153,7 @@ export class Contacts {
   /** Throws ALERT_CONTACT_UNKNOWN, ALERT_CONTACT_CONFLICT. */
   async remove(name: string, by: string): Promise<void> {
     await this.check(name);
-    if ((await this.#site.agreement.coordinator.get(SETTING_KEYS.value('notify')))?.value === JSON.stringify(name))
+    if ((await this.#site.group.get(SETTING_KEYS.value('notify')))?.value === JSON.stringify(name))
       conflict(`${name} hears of the site's problems. Choose another contact in the site's settings first.`);
     await this.#records.change(name, { act: ALERTS.removeContact.audit, details: { name, by } }, () => {
       const rules = this.#rulesOf(name);

@@ -8,7 +8,7 @@ import { pino } from 'pino';
 import { expect, it, onTestFinished } from 'vitest';
 import { seededRandom } from '../../../../../core/random/index.ts';
 import { systemClock as clock } from '../../../../../core/time/index.ts';
-import { Relay } from '../../../../../gateway/features/alerts/delivery/relay.ts';
+import { Relay } from '../../../../../gateway/features/notifications/delivery/relay.ts';
 import { WebhookReceiver } from '../../../../support/webhook.ts';
 
 const EVENT = { id: 'e1', site: 'home', rule: 'warm', when: 'v > 1', state: 'firing', summary: 'Warm' } as const;

@@ -1,0 +1,246 @@
+import { oneLine } from '../../../../core/command/output.ts';
+import { ALERT_SEVERITIES } from '../../../../core/protocol/alerts/alert-selection.ts';
+import { locationKey } from '../../../../core/protocol/index.ts';
+import type { Clock } from '../../../../core/time/index.ts';
+import type { UnitSystem } from '../../../../core/units/index.ts';
+import type { FleetState } from '../../../devices/live-state/index.ts';
+import { eventId, fitting, type Part, type Worded } from '../../notifications/index.ts';
+import { fieldsRead } from '../core/coverage.ts';
+import {
+  bridgeOf,
+  type Facts,
+  isAboutSites,
+  isBatteryLow,
+  type Notification,
+  quantityOf,
+  type Rule,
+  selects,
+  type subjectOf,
+  withFacts,
+} from '../core/index.ts';
+import type { Directory } from '../state/directory.ts';
+import type { Mirror } from '../state/mirror.ts';
+import { deviceLabel, plainWords } from '../views/plain-words.ts';
+import { activeAlerts, activeText } from '../views/views.ts';
+
+/* Writes the messages that people read. Each is computed from its recipient's devices alone. */
+
+/** The devices that a notification's `devices` lists. */
+export const LISTED_MAX = 20;
+/** Up to this many changes keep their own sentences, with their values. */
+const SENTENCES_MAX = 5;
+/** Devices are named while the text stays this short, since Pushover cuts it at 1,024 characters. */
+const LIST_LENGTH_MAX = 800;
+const LOCATIONS_MAX = 100;
+/** A notification queued for longer than this also states the event's time, since a phone shows only when a message arrived. */
+const DELAYED_MS = 300_000;
+
+export interface MessageOptions {
+  site: string;
+  mirror: Mirror;
+  directory: Directory;
+  devices: Pick<FleetState['devices'], 'lastSeen'>;
+  publicUrl: () => string | undefined;
+  /** The unit system for values in notifications. It is the site-wide setting rather than a user's preference. */
+  units?: () => UnitSystem | undefined;
+  timeZone: () => string | undefined;
+  clock: Clock;
+}
+
+export interface Reader {
+  isStaff: boolean;
+  sees(rule: string, device: string): boolean;
+  /** The reader's firing alerts of a rule, by `locationKey`, which is empty for devices without a location. */
+  firing(rule: string): Map<string, ReturnType<typeof subjectOf>[]>;
+}
+
+export function messageFor(parts: [Part, ...Part[]], reader: Reader, options: MessageOptions): Worded {
+  const { mirror, directory, clock, timeZone } = options;
+  const [{ notification: first, event, kind }] = parts;
+  const isSingle = ({ notification: { device, devices } }: Part): boolean => devices.includes(device);
+  const isPlain = parts.length === 1 && (kind === undefined || isSingle(parts[0]));
+  const rules = [...new Set(parts.map(({ notification }) => notification.rule))];
+  const devices = [...new Set(parts.flatMap((part) => part.devices))].sort();
+  const sent = isPlain ? first : merged(parts, rules, devices, reader, options);
+  const [units, nowMs] = [options.units?.() ?? 'metric', clock.wallMs()];
+  try {
+    const format = { dateStyle: 'medium', timeStyle: 'long', timeZone: timeZone() } as const;
+    const time = (ms: number): string => new Date(ms).toLocaleString('en-GB', format);
+    const hasSentences = rules.length === 1 && parts.length <= SENTENCES_MAX && parts.every(isSingle);
+    const list =
+      isPlain || hasSentences || sent.facts?.kind === 'visible part'
+        ? undefined
+        : listOf(sent, rules, devices, reader, options);
+    const { text, when } = plainWords(sent, directory, units, list?.inline);
+    const lines = hasSentences ? parts.map((part) => plainWords(part.notification, directory, units).text) : [text];
+    const mayBePartial = sent.state === 'resolved' && !sent.isPast && (sent.isMissing || sent.metric !== undefined);
+    const reported = new Set(devices);
+    const open = (mayBePartial ? activeAlerts(mirror, nowMs) : []).find(
+      (each) =>
+        (each.rule === sent.rule || rules.length > 1) &&
+        each.state === 'firing' &&
+        !each.isMissing &&
+        reported.has(each.device) &&
+        reader.sees(each.rule, each.device) &&
+        (sent.isMissing || each.metric !== sent.metric),
+    );
+    // Staff get no details of the other alert, since it may be about a metric that they may not see.
+    if (open && reader.isStaff) lines.push('The alert is still firing.');
+    else if (open) lines.push(`Still firing: ${activeText(open, mirror, directory, units, nowMs)}`);
+    if (Math.abs(nowMs - event.queuedMs) > DELAYED_MS)
+      lines.push(
+        `Delayed since ${time(first.atMs)}${sent.currentValue === undefined ? '' : '; the value is the latest'}.`,
+      );
+    const words = {
+      text: lines.concat(list?.lines ?? []).join('\n'),
+      when,
+      rule: rules.length > 1 ? '' : (mirror.rules.get(sent.rule)?.label ?? sent.rule),
+      device: isAboutSites(sent.when) ? sent.device : deviceLabel(sent.device, directory),
+      since: time(sent.sinceMs),
+      isStillFiring: !!open,
+    };
+    return { ...sent, words };
+  } catch {
+    // A formatting error, such as an unknown time zone, must not block the notification, which is then sent with its stored text.
+    return sent;
+  }
+}
+
+/** One notification in place of several, or of one about several devices. It has the rule of the first. */
+function merged(
+  parts: Part[],
+  rules: string[],
+  devices: string[],
+  reader: Reader,
+  options: MessageOptions,
+): Notification {
+  const all = parts.map(({ notification }) => notification);
+  const { id, site, rule, when, state, isMissing, isUnwatched, reminder, escalatedTo, url } = all[0]!;
+  const about = { site, rule, when, state, isMissing, isUnwatched, reminder, escalatedTo };
+  const facts = parts.map(({ event }) => event.notification.facts as Facts);
+  const shared = <Key extends keyof Facts>(key: Key): Facts[Key] | undefined =>
+    facts.every((each) => each[key] === facts[0]?.[key]) ? facts[0]?.[key] : undefined;
+  const isFlapping = all.every((each) => each.isFlapping);
+  const severity = ALERT_SEVERITIES.find((level) => all.some((each) => each.severity === level));
+  const ids = all.map((each) => each.id);
+  const subject = {
+    ...about,
+    id: parts.length === 1 ? id : eventId(id, ids),
+    hasAckExpired: all[0]?.hasAckExpired,
+    isFlapping,
+    severity,
+    device: 'site',
+    devices: devices.slice(0, LISTED_MAX),
+    count: devices.length,
+    atMs: all.reduce((last, each) => Math.max(last, each.atMs), 0),
+    sinceMs: all.reduce((first, each) => Math.min(first, each.sinceMs), Number.POSITIVE_INFINITY),
+    url: rules.length > 1 ? url?.replace(/\/alerts\/[^/]+$/, '/alerts') : url,
+  };
+  const open = rules.flatMap((name) => [...reader.firing(name).values()].flat());
+  const remaining =
+    state === 'firing' ? 0 : new Set(open.flatMap((each) => (!each.isMissing === !isMissing ? each.device : []))).size;
+  if (devices.length === 1 && all.some((each) => each.facts?.kind === 'visible part'))
+    return withFacts(subject, { kind: 'visible part', remaining: isMissing ? 0 : remaining });
+  const isOutage = facts.every(({ noData }) => noData === 'unknown' || noData === 'offline') || rules.length > 1;
+  const flapping = parts.flatMap((part) => (isMissing && part.notification.isFlapping ? part.devices : []));
+  const firing = {
+    kind: firingKind(facts, isMissing),
+    noData: rules.length > 1 ? undefined : shared('noData'),
+    // A user with a scope may not be allowed to see the bridge.
+    bridge: isOutage && !reader.isStaff ? bridgeOf(devices, options.directory) : undefined,
+    flap: isMissing && isFlapping ? 'many' : shared('flap') === 'long' ? 'long' : undefined,
+    names: flapping,
+    waitedMs: shared('waitedMs'),
+  } as const;
+  const isSteady = shared('flap') === 'steady';
+  const over = {
+    kind: 'group over',
+    remaining,
+    isDropout: shared('isDropout'),
+    flap: isSteady ? 'steady' : undefined,
+  } as const;
+  return withFacts(subject, { isGroup: true, ...(state === 'firing' ? firing : over) }, options.directory);
+}
+
+function firingKind(facts: Facts[], isMissing: boolean | undefined): Facts['kind'] {
+  const areAll = (pattern: RegExp): boolean => facts.every(({ kind }) => pattern.test(kind));
+  if (!isMissing) return areAll(/silent/) ? 'group silent' : 'group';
+  if (areAll(/probes? (?:failed|stuck)/)) return 'group probes failed';
+  return areAll(/probe/) ? 'group probes stopped' : 'group no data';
+}
+
+/**
+ * A message's devices. Without locations, `inline` names them. Otherwise each location gets a line with the present state of the reader's
+ * devices there, such as "Store 07: 40 of 40 too warm". Locations with few of the devices come first, and get names while there is room.
+ */
+function listOf(sent: Notification, rules: string[], devices: string[], reader: Reader, options: MessageOptions) {
+  const { site, mirror, directory } = options;
+  const placeOf = (device: string): string => locationKey(directory.locationOf(device) ?? '');
+  const namesOf = (some: string[]): string[] =>
+    some.map((device) => deviceLabel(device, directory)).sort(new Intl.Collator('en', { numeric: true }).compare);
+  const places = Map.groupBy(devices, placeOf);
+  let room = LIST_LENGTH_MAX;
+  if (places.size === 1 && places.has('')) {
+    const names = fitting(namesOf(devices), room);
+    return {
+      inline: names.join(', ') + (names.length < devices.length ? ` and ${devices.length - names.length} more` : ''),
+    };
+  }
+  const known = rules.flatMap((name) => mirror.rules.get(name) ?? []);
+  const watched = Map.groupBy(options.devices.lastSeen(site), ([device]) => placeOf(device));
+  const isWatched = (device: string, location = directory.locationOf(device)): boolean =>
+    known.some((rule) => {
+      const entry =
+        selects(rule.selector, device, location) && reader.sees(rule.name, device) && directory.entryOf(device);
+      return entry && fieldsRead(rule, entry, location, () => true).length > 0;
+    });
+  const isFiring = sent.state === 'firing';
+  const state = stateOf(sent, known[0]?.condition);
+  const lines = [...places].map(([place, own]) => {
+    const open = rules.flatMap((name) => reader.firing(name).get(place) ?? []);
+    // A device without data is not known to be normal.
+    const alike = new Set(
+      open.flatMap((each) =>
+        !each.isMissing === !sent.isMissing || (!isFiring && !sent.isMissing) ? each.device : [],
+      ),
+    );
+    const all = new Set([
+      ...own,
+      ...alike,
+      ...(watched.get(place) ?? []).flatMap(([device]) => (isWatched(device) ? device : [])),
+    ]);
+    const counted = sent.isUnwatched ? own.length : isFiring ? new Set([...own, ...alike]).size : all.size - alike.size;
+    const named = isFiring || sent.isUnwatched ? own : own.filter((device) => !alike.has(device));
+    const location = oneLine(directory.locationOf(own[0]!) ?? 'No location', 100);
+    const text = `${location}: ${counted} of ${all.size} ${state}`;
+    room -= text.length + 1;
+    return { text, named: counted === all.size && named.length > SENTENCES_MAX ? [] : named, counted };
+  });
+  const rank = ({ named }: (typeof lines)[number]): number => named.length || Number.MAX_VALUE;
+  const { compare } = new Intl.Collator('en', { numeric: true });
+  const texts = lines
+    .sort((a, b) => rank(a) - rank(b) || compare(a.text, b.text))
+    .map(({ text, named, counted }, at) => {
+      const names = `${named.length < counted ? ', including' : ':'} ${namesOf(named).join(', ')}`;
+      const isKept =
+        named.length > 0 && (names.length <= room || (at < SENTENCES_MAX && named.length <= SENTENCES_MAX));
+      if (isKept) room -= names.length;
+      return isKept ? text + names : text;
+    });
+  const more = texts.length > LOCATIONS_MAX ? [`And ${texts.length - LOCATIONS_MAX} more locations`] : [];
+  return { inline: '', lines: [...texts.slice(0, LOCATIONS_MAX), ...more] };
+}
+
+/** The state that a location's line counts. */
+function stateOf({ state, isMissing, isUnwatched }: Notification, condition: Rule['condition'] | undefined): string {
+  if (isUnwatched) return 'no longer watched';
+  if (state !== 'firing') return isMissing || condition?.kind === 'silent' ? 'reporting' : 'normal';
+  if (isMissing || condition?.kind === 'silent') return isMissing ? 'without data' : 'not reporting';
+  if (condition?.kind !== 'threshold' || condition.checks.length > 1) return 'in alarm';
+  if (condition.inputs.every(isBatteryLow)) return 'low on battery';
+  const [{ operator = '', limit } = {}, { metric = '' } = {}] = [condition.checks[0], condition.inputs[0]];
+  const [above, below] = quantityOf(metric, {})?.name === 'temperature' ? ['warm', 'cold'] : ['high', 'low'];
+  return limit === undefined || !/^[<>]/.test(operator)
+    ? 'in alarm'
+    : `too ${operator.startsWith('>') ? above : below}`;
+}

@@ -1,0 +1,16 @@
+import { z } from 'zod';
+import type { Declaration } from '../../collections/index.ts';
+import { type ContactRecord, contactKey, SERVICES_KEY } from './records.ts';
+
+export const CONTACTS: Declaration<ContactRecord> = {
+  name: 'contact',
+  prefix: contactKey(''),
+  schema: z.object({ name: z.string(), label: z.string(), secret: z.string() }),
+};
+
+export const CONTACT_SERVICES: Declaration<{ secret: string }> = {
+  name: 'services for contacts',
+  prefix: SERVICES_KEY,
+  schema: z.object({ secret: z.string() }),
+  auditsUnchanged: true,
+};

@@ -1,0 +1,12 @@
+export * from './channels/index.ts';
+export { CONTACT_SERVICES, CONTACTS } from './collection.ts';
+export type { Caller } from './contacts/contacts.ts';
+export { accountOf, type People } from './contacts/people.ts';
+export type { Sender } from './delivery/relay.ts';
+export { generalNotice, NOTICE, problemEvent } from './notices.ts';
+export { type Host, Notifications } from './notifications.ts';
+export { type Change, Committer } from './outbox/committer.ts';
+export { assign, type MirrorOptions, OutboxMirror } from './outbox/mirror.ts';
+export * from './records.ts';
+export { invalid } from './routes.ts';
+export type { Part, Source, View } from './source.ts';

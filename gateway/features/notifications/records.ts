@@ -1,0 +1,108 @@
+import { createHash } from 'node:crypto';
+import { type Audience, contactsOf } from '../../../core/protocol/alerts/alert-selection.ts';
+import type { AlertDeliveries, AlertRule } from '../../../core/protocol/index.ts';
+import type { Operation } from '../../cluster/coordination/index.ts';
+import type { Notification } from './facts.ts';
+
+/* The keys and values in the KV store. They share the alerts' prefix, so that one watch sees an alarm together with its notification. */
+
+export const PREFIX = 'lattice/alerts/v1/';
+export const SERVICES_KEY = `${PREFIX}services`;
+export const HEAD_KEY = `${PREFIX}head`;
+/** The prefix of the KV keys of gateway/features/problems. If both sides of a partition changed a value, the later `atMs` wins. */
+export const PROBLEMS_PREFIX = `${PREFIX}problems/`;
+/** Limit on the device names of one event, as JSON, so that it fits in a KV value. */
+export const NAMES_BYTES_MAX = 200_000;
+
+export const contactKey = (name: string): string => `${PREFIX}contacts/${name}`;
+export const eventKey = (sequence: number): string => `${PREFIX}events/${String(sequence).padStart(12, '0')}`;
+
+/** The sequence and delivery counters. Each leader write is a compare-and-swap on this record, which fences out a deposed leader. */
+export interface Head extends Omit<AlertDeliveries, 'queued'> {
+  sequence: number;
+  /** Counts the events that were dropped before they were archived. */
+  unarchived?: number;
+  /** The saved state of the `ReminderBudget`. */
+  remindersFullAtMs?: number | undefined;
+}
+
+export interface ContactRecord {
+  name: string;
+  label: string;
+  /** The encrypted destination. */
+  secret: string;
+  /**
+   * Used in place of `secret` if the contact is limited to the permissions of `user`. Code that does not check those permissions reads only
+   * `secret`, and so cannot deliver to the contact.
+   */
+  staffSecret?: string;
+  /** The service, and the encrypted address from which the destination was derived. */
+  service?: 'ntfy' | 'email' | 'pushover';
+  address?: string;
+  user?: string | undefined;
+  /**
+   * The account's `removedMs` when the contact was saved: the last time that a user of this name was removed. If the account has a
+   * different `removedMs` later, the contact's user was removed, even if the name is in use again.
+   */
+  userRemovedMs?: number | undefined;
+}
+
+/** The part of a rule that says whom it notifies. `secret` has its encrypted destinations. */
+export type Route = Pick<AlertRule, 'name' | 'destinations'> & Audience & { secret: string };
+
+/**
+ * Where a notification is delivered: `mqtt`, `store/N`, `contact/NAME`, or `to/N` for the rule's Nth destination. `scopes` is never stored:
+ * the outbox replaces it by the contacts whose scope covers the event's devices.
+ */
+export type Target = 'mqtt' | 'scopes' | `store/${number}` | `to/${number}` | `contact/${string}`;
+
+/** An entry of the alert history. It is also in the delivery queue while `targets` is not empty. */
+export interface EventRecord {
+  /** Shared by the events of several rules about one outage. */
+  incident?: number;
+  sequence: number;
+  queuedMs: number;
+  notification: Notification;
+  isSilenced: boolean;
+  isReminder: boolean;
+  targets: Target[];
+  /** The targets that have rejected it, and are already counted as failed. */
+  refused?: Target[];
+  /** The devices that the notification does not list, until it is delivered. Release 0.6.0 stores at most 500, and only for staff. */
+  unnamed?: string[] | undefined;
+  /** The event is deleted once it is delivered, since another one records the change in the history. */
+  isTransient?: boolean;
+  /** What release 0.6.0 sets in place of `isTransient`. */
+  isJoin?: boolean;
+}
+
+export type NewEvent = Omit<EventRecord, 'sequence' | 'queuedMs'>;
+
+export const contactTarget = (name: string): Target => `contact/${name}`;
+
+/**
+ * Where a rule's notifications go. Includes the escalation contacts whose delay is at most `escalatedMs`, or all of them if it is omitted.
+ */
+export function targetsOf(rule: Pick<Route, 'destinations'> & Audience, escalatedMs?: number): Target[] {
+  const own = rule.destinations.map((_, at): Target => `to/${at}`);
+  const scopes: Target[] = rule.notifiesScopes ? ['scopes'] : [];
+  return ['mqtt', ...own, ...contactsOf(rule, escalatedMs).map(contactTarget), ...scopes];
+}
+
+/** An id that depends only on what happened, so that gateways that report it independently use the same one. */
+export function eventId(ruleId: string, facts: unknown): string {
+  return `${ruleId}-${createHash('sha256').update(JSON.stringify(facts)).digest('hex').slice(0, 16)}`;
+}
+
+/** The first names that fit in a list of this length, with their quotes and commas. */
+export function fitting(names: readonly string[], lengthMax: number): string[] {
+  let length = 0;
+  return names.filter((name) => {
+    length += name.length + 3;
+    return length <= lengthMax;
+  });
+}
+
+export function put(key: string, value: unknown): Operation {
+  return { op: 'put', key, value: JSON.stringify(value) };
+}
