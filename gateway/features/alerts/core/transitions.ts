@@ -77,6 +77,7 @@ export function step(
       alerts,
       owed.filter((member) => !isReopened(member)),
       [...ended],
+      EVENTS_MAX.recoveries - reopened.length,
       input,
     ),
   ];
@@ -137,6 +138,7 @@ function recoveries(
   alerts: Map<string, Alert>,
   owed: Member[],
   ended: Member[],
+  eventsMax: number,
   { nowMs, othersOf }: Step,
 ): Transition[] {
   const batchOf = ([key, { group }]: Member): string => (group === undefined ? key : `${isMissing(key)} ${group}`);
@@ -158,7 +160,7 @@ function recoveries(
     const due = isWhole
       ? events(members)
       : [...events(news, 'people'), ...(mustWait ? [] : events(members, 'programs'))];
-    const hasRoom = transitions.length + due.length <= EVENTS_MAX.recoveries;
+    const hasRoom = transitions.length + due.length <= eventsMax;
     if (hasRoom) transitions.push(...due);
     for (const member of hasRoom && !mustWait ? [] : members) {
       const [key, alert] = member;

@@ -1,27 +1,11 @@
-import { oneLine } from '../../../../core/command/output.ts';
 import { ALERT_SEVERITIES } from '../../../../core/protocol/alerts/alert-selection.ts';
-import { locationKey } from '../../../../core/protocol/index.ts';
 import type { Clock } from '../../../../core/time/index.ts';
 import type { UnitSystem } from '../../../../core/units/index.ts';
-import type { FleetState } from '../../../devices/live-state/index.ts';
-import { eventId, fitting, type Part, type Worded } from '../../notifications/index.ts';
-import { fieldsRead } from '../core/coverage.ts';
-import {
-  bridgeOf,
-  type Facts,
-  isAboutSites,
-  isBatteryLow,
-  type Notification,
-  quantityOf,
-  type Rule,
-  selects,
-  type subjectOf,
-  withFacts,
-} from '../core/index.ts';
-import type { Directory } from '../state/directory.ts';
-import type { Mirror } from '../state/mirror.ts';
+import { eventId, type Part, type Worded } from '../../notifications/index.ts';
+import { bridgeOf, type Facts, isAboutSites, type Notification, withFacts } from '../core/index.ts';
 import { deviceLabel, plainWords } from '../views/plain-words.ts';
 import { activeAlerts, activeText } from '../views/views.ts';
+import { type ListOptions, listOf, type Reader } from './device-list.ts';
 
 /* Writes the messages that people read. Each is computed from its recipient's devices alone. */
 
@@ -29,29 +13,15 @@ import { activeAlerts, activeText } from '../views/views.ts';
 export const LISTED_MAX = 20;
 /** Up to this many changes keep their own sentences, with their values. */
 const SENTENCES_MAX = 5;
-/** Devices are named while the text stays this short, since Pushover cuts it at 1,024 characters. */
-const LIST_LENGTH_MAX = 800;
-const LOCATIONS_MAX = 100;
 /** A notification queued for longer than this also states the event's time, since a phone shows only when a message arrived. */
 const DELAYED_MS = 300_000;
 
-export interface MessageOptions {
-  site: string;
-  mirror: Mirror;
-  directory: Directory;
-  devices: Pick<FleetState['devices'], 'lastSeen'>;
+export interface MessageOptions extends ListOptions {
   publicUrl: () => string | undefined;
   /** The unit system for values in notifications. It is the site-wide setting rather than a user's preference. */
   units?: () => UnitSystem | undefined;
   timeZone: () => string | undefined;
   clock: Clock;
-}
-
-export interface Reader {
-  isStaff: boolean;
-  sees(rule: string, device: string): boolean;
-  /** The reader's firing alerts of a rule, by `locationKey`, which is empty for devices without a location. */
-  firing(rule: string): Map<string, ReturnType<typeof subjectOf>[]>;
 }
 
 export function messageFor(parts: [Part, ...Part[]], reader: Reader, options: MessageOptions): Worded {
@@ -147,7 +117,7 @@ function merged(
     kind: firingKind(facts, isMissing),
     noData: rules.length > 1 ? undefined : shared('noData'),
     // A user with a scope may not be allowed to see the bridge.
-    bridge: isOutage && !reader.isStaff ? bridgeOf(devices, options.directory) : undefined,
+    bridge: isOutage && !reader.hasScope ? bridgeOf(devices, options.directory) : undefined,
     flap: isMissing && isFlapping ? 'many' : shared('flap') === 'long' ? 'long' : undefined,
     names: flapping,
     waitedMs: shared('waitedMs'),
@@ -167,80 +137,4 @@ function firingKind(facts: Facts[], isMissing: boolean | undefined): Facts['kind
   if (!isMissing) return areAll(/silent/) ? 'group silent' : 'group';
   if (areAll(/probes? (?:failed|stuck)/)) return 'group probes failed';
   return areAll(/probe/) ? 'group probes stopped' : 'group no data';
-}
-
-/**
- * A message's devices. Without locations, `inline` names them. Otherwise each location gets a line with the present state of the reader's
- * devices there, such as "Store 07: 40 of 40 too warm". Locations with few of the devices come first, and get names while there is room.
- */
-function listOf(sent: Notification, rules: string[], devices: string[], reader: Reader, options: MessageOptions) {
-  const { site, mirror, directory } = options;
-  const placeOf = (device: string): string => locationKey(directory.locationOf(device) ?? '');
-  const namesOf = (some: string[]): string[] =>
-    some.map((device) => deviceLabel(device, directory)).sort(new Intl.Collator('en', { numeric: true }).compare);
-  const places = Map.groupBy(devices, placeOf);
-  let room = LIST_LENGTH_MAX;
-  if (places.size === 1 && places.has('')) {
-    const names = fitting(namesOf(devices), room);
-    return {
-      inline: names.join(', ') + (names.length < devices.length ? ` and ${devices.length - names.length} more` : ''),
-    };
-  }
-  const known = rules.flatMap((name) => mirror.rules.get(name) ?? []);
-  const watched = Map.groupBy(options.devices.lastSeen(site), ([device]) => placeOf(device));
-  const isWatched = (device: string, location = directory.locationOf(device)): boolean =>
-    known.some((rule) => {
-      const entry =
-        selects(rule.selector, device, location) && reader.sees(rule.name, device) && directory.entryOf(device);
-      return entry && fieldsRead(rule, entry, location, () => true).length > 0;
-    });
-  const isFiring = sent.state === 'firing';
-  const state = stateOf(sent, known[0]?.condition);
-  const lines = [...places].map(([place, own]) => {
-    const open = rules.flatMap((name) => reader.firing(name).get(place) ?? []);
-    // A device without data is not known to be normal.
-    const alike = new Set(
-      open.flatMap((each) =>
-        !each.isMissing === !sent.isMissing || (!isFiring && !sent.isMissing) ? each.device : [],
-      ),
-    );
-    const all = new Set([
-      ...own,
-      ...alike,
-      ...(watched.get(place) ?? []).flatMap(([device]) => (isWatched(device) ? device : [])),
-    ]);
-    const counted = sent.isUnwatched ? own.length : isFiring ? new Set([...own, ...alike]).size : all.size - alike.size;
-    const named = isFiring || sent.isUnwatched ? own : own.filter((device) => !alike.has(device));
-    const location = oneLine(directory.locationOf(own[0]!) ?? 'No location', 100);
-    const text = `${location}: ${counted} of ${all.size} ${state}`;
-    room -= text.length + 1;
-    return { text, named: counted === all.size && named.length > SENTENCES_MAX ? [] : named, counted };
-  });
-  const rank = ({ named }: (typeof lines)[number]): number => named.length || Number.MAX_VALUE;
-  const { compare } = new Intl.Collator('en', { numeric: true });
-  const texts = lines
-    .sort((a, b) => rank(a) - rank(b) || compare(a.text, b.text))
-    .map(({ text, named, counted }, at) => {
-      const names = `${named.length < counted ? ', including' : ':'} ${namesOf(named).join(', ')}`;
-      const isKept =
-        named.length > 0 && (names.length <= room || (at < SENTENCES_MAX && named.length <= SENTENCES_MAX));
-      if (isKept) room -= names.length;
-      return isKept ? text + names : text;
-    });
-  const more = texts.length > LOCATIONS_MAX ? [`And ${texts.length - LOCATIONS_MAX} more locations`] : [];
-  return { inline: '', lines: [...texts.slice(0, LOCATIONS_MAX), ...more] };
-}
-
-/** The state that a location's line counts. */
-function stateOf({ state, isMissing, isUnwatched }: Notification, condition: Rule['condition'] | undefined): string {
-  if (isUnwatched) return 'no longer watched';
-  if (state !== 'firing') return isMissing || condition?.kind === 'silent' ? 'reporting' : 'normal';
-  if (isMissing || condition?.kind === 'silent') return isMissing ? 'without data' : 'not reporting';
-  if (condition?.kind !== 'threshold' || condition.checks.length > 1) return 'in alarm';
-  if (condition.inputs.every(isBatteryLow)) return 'low on battery';
-  const [{ operator = '', limit } = {}, { metric = '' } = {}] = [condition.checks[0], condition.inputs[0]];
-  const [above, below] = quantityOf(metric, {})?.name === 'temperature' ? ['warm', 'cold'] : ['high', 'low'];
-  return limit === undefined || !/^[<>]/.test(operator)
-    ? 'in alarm'
-    : `too ${operator.startsWith('>') ? above : below}`;
 }

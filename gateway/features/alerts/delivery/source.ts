@@ -15,10 +15,12 @@ import {
   type View,
 } from '../../notifications/index.ts';
 import { isAboutSites, type Notification, type SiteView, severityOf, subjectOf, withFacts } from '../core/index.ts';
+import { placeOf } from '../state/directory.ts';
 import { refreshed, stillFiring } from '../views/current.ts';
 import { Scoped } from '../views/scoped.ts';
 import { activeAlerts, isActive } from '../views/views.ts';
-import { LISTED_MAX, type MessageOptions, messageFor, type Reader } from './messages.ts';
+import type { Reader } from './device-list.ts';
+import { LISTED_MAX, type MessageOptions, messageFor } from './messages.ts';
 
 /** A notification that has been queued for longer than this also reports the device's present value. */
 const PROMPT_MS = 10_000;
@@ -57,7 +59,7 @@ export class AlertSource implements Source {
   mayCover(scope: Scope, sent: AlertNotification, device: string): boolean {
     const { site, directory, labels } = this.#options;
     if (isAboutSites(sent.when)) return seesSite(scope, device, site);
-    const location = locationKey(directory.locationOf(device) ?? '');
+    const location = placeOf(device, directory);
     const isThere = scope.locations.some((each) => !labels.isLoaded || locationKey(each) === location);
     return isThere || scope.devices.some((pattern) => matchesPattern(pattern, device));
   }
@@ -73,6 +75,7 @@ export class AlertSource implements Source {
     const cache = new Map<string, ReturnType<Reader['firing']>>();
     const reader: Reader = {
       isStaff: staff !== undefined,
+      hasScope: !!scoped,
       sees: (rule, device) => scoped?.shows({ rule, device }) !== false,
       firing: (name) =>
         getOrCreate(cache, name, () => {
@@ -81,7 +84,7 @@ export class AlertSource implements Source {
             alert.phase === 'firing' && isActive(alert) ? { ...subjectOf(key), rule: name } : [],
           );
           const shown = open.filter((each) => scoped?.shows(each) !== false);
-          return Map.groupBy(shown, ({ device }) => locationKey(directory.locationOf(device) ?? ''));
+          return Map.groupBy(shown, ({ device }) => placeOf(device, directory));
         }),
     };
     return {
@@ -174,7 +177,7 @@ export class AlertSource implements Source {
       devices,
       kind: JSON.stringify([when, state, isMissing, isUnwatched, !reminder, !escalatedTo, hasAckExpired]),
       get locations() {
-        const own = Map.groupBy(devices, (device) => locationKey(directory.locationOf(device) ?? ''));
+        const own = Map.groupBy(devices, (device) => placeOf(device, directory));
         const entries = [...own].map(([location, names]) => {
           const [firing = [], inPart] = [reader.firing(sent.rule).get(location), new Set(names)];
           return [

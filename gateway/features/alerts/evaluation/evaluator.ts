@@ -1,6 +1,5 @@
 import { codeOf } from '../../../../core/errors/index.ts';
 import type { Audience } from '../../../../core/protocol/alerts/alert-selection.ts';
-import { locationKey } from '../../../../core/protocol/index.ts';
 import type { ClockStep } from '../../../../core/time/index.ts';
 import type { Operation } from '../../../cluster/coordination/index.ts';
 import type { DeviceNames } from '../../../edits/index.ts';
@@ -33,7 +32,7 @@ import {
 } from '../core/index.ts';
 import type { Step } from '../core/machine.ts';
 import { archivedOf } from '../past/archive.ts';
-import type { Directory } from '../state/directory.ts';
+import { type Directory, placeOf } from '../state/directory.ts';
 import type { Mirror, RuleState } from '../state/mirror.ts';
 import { movedAlerts, past } from '../state/moves.ts';
 import { statePrefix, stateWrites } from '../state/records.ts';
@@ -41,10 +40,10 @@ import { inboxWrite } from './inbox-writer.ts';
 
 /**
  * The most observation batches consumed in one commit, to stay within the KV store's limit of 128 operations. The commit also writes the
- * counters, up to 16 keys of alert state, and up to 101 events: 36 firings, 18 after a silence, 2 expired acknowledgements, 10 follow-ups,
- * 4 flapping notices and 29 recoveries, and 2 more if long names split a batch.
+ * counters, up to 16 keys of alert state, and up to 97 events: 36 firings, 18 after a silence, 2 expired acknowledgements, 10 follow-ups,
+ * 4 flapping notices and 25 recoveries, and 2 more if long names split a batch.
  */
-const INBOX_MAX = 10;
+const INBOX_MAX = 14;
 /** For this long after a rename, rules and locations may still have the old name, which must not end the device's alerts. */
 const MOVE_MS = 30_000;
 export interface EvaluatorOptions {
@@ -138,7 +137,7 @@ export class Evaluator {
       clockStep: this.clockStep,
       sensorOf: this.#options.sensorOf,
       othersOf,
-      locationOf: (key: string) => locationKey(directory.locationOf(subjectOf(key).device) ?? ''),
+      locationOf: (key: string) => placeOf(subjectOf(key).device, directory),
     };
     const { alerts, transitions, untracked } = step(rule, new Map(parts.get(true)), input);
     for (const observation of untracked) if (!observation.noData) this.#options.onUntracked(rule, observation, nowMs);

@@ -1,3 +1,4 @@
+import { locationKey } from '../../../../core/protocol/index.ts';
 import type { LabelMirror } from '../../../admin/index.ts';
 import type { DeviceEntry } from '../../../devices/registry/index.ts';
 
@@ -6,3 +7,6 @@ export interface Directory extends Pick<LabelMirror, 'labelOf' | 'locationOf'> {
   entryOf: (device: string) => DeviceEntry | undefined;
   bridgeOf?: (device: string) => string | undefined;
 }
+
+/** A key that the devices of one location share. It is empty for those without a location. */
+export const placeOf = (device: string, { locationOf }: Directory): string => locationKey(locationOf(device) ?? '');

@@ -150,7 +150,7 @@ export class Dispatcher {
       for (const device of part.devices) passed.add(device);
       return false;
     });
-    return [first, ...alike, ...outage.flatMap(seen)];
+    return [first, ...alike, ...outage.flatMap(seen).filter(({ part }) => !part || part.kind)];
   }
 
   async #attempt(first: Delivery, outage: Delivery[], signal: AbortSignal): Promise<void> {

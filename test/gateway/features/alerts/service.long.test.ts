@@ -322,17 +322,17 @@ describe('silent devices', () => {
   });
 
   it.each([
-    [1_000, 60],
-    [1_000, 25],
-    [5, 60],
-  ])('are one notification when all %i stop, with --for %i s', async (size, forS) => {
+    [1_000, 60, [1_000]],
+    [1_000, 25, [750, 250]],
+    [5, 60, [5]],
+  ])('are reported together when all %i stop, with --for %i s', async (size, forS, counts) => {
     await site.add({ when: 'silent', forMs: forS * S });
     await run(fleet(size), 20);
     await site.pass(120 * S);
-    expect(site.sent).toMatchObject([{ state: 'firing', device: 'site' }]);
+    expect(site.sent).toMatchObject(counts.map((count) => ({ state: 'firing', device: 'site', count })));
     expect((await view()).active).toHaveLength(size);
     await run(fleet(size), 40);
-    expect(site.sent.slice(1)).toMatchObject([{ state: 'resolved', device: 'site', count: size }]);
+    expect(site.sent.slice(counts.length)).toMatchObject(counts.map((count) => ({ state: 'resolved', count })));
   });
 
   it.each(['silent', 'node down'])('are one notification, by `%s`, when the broker is down', async (when) => {

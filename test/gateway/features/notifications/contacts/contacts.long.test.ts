@@ -165,12 +165,12 @@ it('tells staff of their devices in a large group, also of one that joins late, 
   await site.clock.advance(1_000);
   await publish({ damp: 9 }, 'xia-2', 'yan-1');
   await eventually(active('firing', 33));
+  await site.clock.advance(45_000);
   await eventually(async () => expect((await api('/alerts')).body.deliveries.queued).toBe(0));
   await publish({ damp: 0 }, 'xia-1', 'xia-2', 'yan-1', ...vaults);
-  await eventually(() => expect(bodiesAt(xia)).toEqual(['xia-1: Damp is above 5', 'xia-1, xia-2: the alert is over']));
-  await eventually(() =>
-    expect(bodiesAt(yan)).toEqual([expect.stringMatching(/^yan-1: Damp/), 'yan-1: the alert is over']),
-  );
+  await eventually(() => expect(bodiesAt(xia).slice(2).join()).toMatch(/xia-1.*xia-2|xia-2.*xia-1/s));
+  expect(bodiesAt(xia).slice(0, 2)).toEqual(['xia-1: Damp is above 5', 'xia-2: Damp is 9, above 5']);
+  await eventually(() => expect(bodiesAt(yan)).toEqual(['yan-1: Damp is 9, above 5', 'yan-1: Damp is back at 0']));
 
   await publish({ damp: 9 }, 'vault-alone');
   const unseen = { rule: 'wet', reason: expect.stringContaining('notifies nobody else') };
