@@ -1,4 +1,5 @@
-import { globSync } from 'node:fs';
+import { globSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import biome from '../../biome.json' with { type: 'json' };
 import { cyclicImports, importsOf, ROOT, sourceImports } from './imports.ts';
@@ -14,6 +15,22 @@ describe('the source tree', () => {
     const imports = sourceImports();
     expect(imports).toContainEqual({ from: 'broker/index.ts', to: 'broker/main.ts' });
     expect(cyclicImports(imports)).toEqual([]);
+  });
+
+  it('has no feature that reaches into the engine of alerts, automations or notifications', () => {
+    const featureOf = (path: string) => /^gateway\/features\/([\w-]+)\//.exec(path)?.[1];
+    const [guarded, entries] = [
+      /^(?:alerts|automations|notifications)$/,
+      /features\/\w+\/(?:index|feature|facts|core\/index)\.ts$/,
+    ];
+    const imports = sourceImports().filter(
+      ({ from, to }) => guarded.test(featureOf(to) ?? '') && (featureOf(from) ?? featureOf(to)) !== featureOf(to),
+    );
+    expect(imports.filter(({ to }) => !entries.test(to))).toEqual([]);
+    const users = globSync('gateway/features/*/**/*.ts', { cwd: ROOT }).filter((file) =>
+      /(?:service[!?]?|alerts|Service)(?:\.engine|\['engine'\])/.test(readFileSync(join(ROOT, file), 'utf8')),
+    );
+    expect(new Set(users.map(featureOf))).toEqual(new Set(['alerts']));
   });
 
   // Needed because Biome silently skips a rule whose folder was moved.
