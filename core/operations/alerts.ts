@@ -130,7 +130,7 @@ export const ALERTS = {
     body: servicesChangeSchema,
     response: servicesViewSchema,
   }),
-  removeContact: operation('DELETE /alerts/contacts/:name', 'Remove a contact that no rule notifies.', {
+  removeContact: operation('DELETE /alerts/contacts/:name', 'Remove a contact that no rule names.', {
     ...ofRule,
     audit: 'alert.contact.remove',
     response: z.object({}),

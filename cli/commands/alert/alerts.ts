@@ -29,6 +29,7 @@ interface SettingOptions extends Options, DestinationOptions {
   hysteresis?: number | 'default';
   severity?: AlertRuleRequest['severity'];
   contact?: string[];
+  notifyScopes?: boolean;
   /** The interval between reminders; 0 turns them off. */
   repeat?: number;
   ackExpires?: number;
@@ -39,11 +40,12 @@ function policyOf({
   label,
   severity,
   contact: contacts,
+  notifyScopes: notifiesScopes,
   repeat,
   ackExpires: ackForMs,
   escalate: escalations,
 }: SettingOptions) {
-  return { label, severity, contacts, repeatMs: repeat === 0 ? null : repeat, ackForMs, escalations };
+  return { label, severity, contacts, notifiesScopes, repeatMs: repeat === 0 ? null : repeat, ackForMs, escalations };
 }
 
 export async function addRule(options: SettingOptions & { when: string; replace: boolean }): Promise<number> {

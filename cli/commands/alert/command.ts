@@ -57,6 +57,8 @@ function ruleOptions(command: Command): Command {
       ),
     )
     .option('--contact <name>', 'notify this contact (see `lattice alert contact`); repeatable', patterns)
+    .option('--notify-scopes', 'notify the own contact of each user whose scope covers the device')
+    .option('--no-notify-scopes', 'do not notify them (default)')
     .option('--repeat <duration>', 'remind this often until acknowledged', (text) => (text ? durationOf(text) : 0))
     .option('--ack-expires <duration>', 'when an acknowledgement expires, or never (default: 4h)', expiryOf)
     .option(

@@ -8,6 +8,7 @@ const load = () => import('./contacts.ts');
 const EXAMPLES = `
 Examples:
   $ lattice alert contact add owner --ntfy
+  $ lattice alert contact add store-07 --ntfy --user maria
   $ lattice alert contact test owner
   $ lattice alert edit freezer --escalate 15m:owner`;
 
@@ -32,6 +33,9 @@ export function addContactCommands(alert: Command): void {
     meshOptions(contact.command(verb)).description(description).argument('<name>', 'name of the contact');
   destinationOptions(phoneOptions(named('add', 'add a contact with ntfy, Pushover, e-mail or a webhook')))
     .option('--mine', 'the console offers this contact to you as "me"')
+    .addOption(
+      new Option('--user <name>', "make it this user's own, with only the alerts that they may see").conflicts('mine'),
+    )
     .option('--replace', 'replace the contact of this name, in all rules', false)
     .details(EXAMPLES)
     .run(async (options, name) => (await load()).addContact({ ...options, name }));
@@ -61,7 +65,7 @@ export function addContactCommands(alert: Command): void {
     .description('show the contacts, and the rules that notify them')
     .details('\nExample:\n  $ lattice alert contact list')
     .run(async (options) => (await load()).listContacts(options));
-  named('remove', 'remove a contact that no rule notifies')
+  named('remove', 'remove a contact that no rule names')
     .details('\nExample:\n  $ lattice alert contact remove owner')
     .run(async (options, name) => (await load()).removeContact({ ...options, name }));
 }

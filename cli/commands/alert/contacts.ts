@@ -13,9 +13,11 @@ import { testText } from './text.ts';
 type Named = Options & { name: string };
 type Reach = DestinationOptions & { ntfy?: boolean; pushover?: string };
 
-export async function addContact(options: Named & Reach & { replace: boolean; mine?: boolean }): Promise<number> {
-  const [{ name, replace, mine: isMine }, reach] = [options, reachOf(options)];
-  const contact = await callSite(options, ALERTS.addContact, { body: { name, ...reach, replace, isMine } });
+export async function addContact(
+  options: Named & Reach & { replace: boolean; mine?: boolean; user?: string },
+): Promise<number> {
+  const [{ name, replace, mine: isMine, user }, reach] = [options, reachOf(options)];
+  const contact = await callSite(options, ALERTS.addContact, { body: { name, ...reach, replace, isMine, user } });
   return printSaved(options, contact, reach.address);
 }
 
@@ -45,7 +47,8 @@ function reachOf(options: Reach) {
 function printSaved({ json }: Options, contact: AlertContact, address: ContactAddress | undefined): number {
   const [{ name, label }, topic] = [contact, address?.service === 'ntfy' ? address.topic : undefined];
   const subscribe = topic ? `In the ntfy app, subscribe to ${topic}. This topic is not shown again.\n` : '';
-  const advice = `Use it in a rule with --contact ${name} or --escalate 15m:${name}.`;
+  const byScope = contact.staff ? ` If ${contact.staff} has a scope, rules with --notify-scopes notify it too.` : '';
+  const advice = `Use it in a rule with --contact ${name} or --escalate 15m:${name}.${byScope}`;
   return printResult(json, { ...contact, topic }, `Saved the contact ${name}: ${label}.\n${subscribe}${advice}`);
 }
 

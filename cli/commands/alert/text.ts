@@ -34,7 +34,7 @@ export function ruleText(verb: string, rule: AlertRule): string {
     `It notifies: ${destinationsText(rule)}.`,
     ...silenceLines(rule),
     ...warnings.map((warning) => `Warning: ${warning}`),
-    destinations.length + contacts.length + escalations.length > 0
+    destinations.length + contacts.length + escalations.length > 0 || rule.notifiesScopes
       ? `Try it with \`lattice alert test ${name}\`.`
       : `To reach a person, run \`lattice alert edit ${name}\` with --webhook or --email.`,
   ].join('\n');

@@ -69,6 +69,12 @@ export const alertContactRequestSchema = z.strictObject({
   destination: alertDestinationSchema.optional(),
   address: contactAddressSchema.optional().describe('In place of `destination`.'),
   isMine: z.boolean().optional().describe("The contact is the caller's own."),
+  user: z
+    .string()
+    .min(1)
+    .max(256)
+    .optional()
+    .describe("The contact is this user's own, and gets only what they may see."),
   replace: z.boolean().default(false),
 });
 export type AlertContactRequest = z.input<typeof alertContactRequestSchema>;

@@ -50,12 +50,16 @@ export function selectionText(
   return `${devices.map(nameOf).join(', ')}${places}${exclude.length > 0 ? ` except ${exclude.map(nameOf).join(', ')}` : ''}`;
 }
 
+/** The recipients of a rule with `notifiesScopes`. */
+export const SCOPES_TEXT = 'the people responsible for the device';
+
 /** Describes a rule's destinations, contacts, escalations and reminders, one phrase each. Omits MQTT, on which every rule publishes. */
 export function audienceOf(rule: AlertRule, span: (ms: number) => string): string[] {
   const { destinations, contacts = [], escalations = [], repeatMs } = rule;
   return [
     ...destinations.map(({ label }) => label),
     ...contacts,
+    ...(rule.notifiesScopes ? [SCOPES_TEXT] : []),
     ...escalations.map(({ afterMs, contact }) => `${contact} after ${span(afterMs)}`),
     ...(repeatMs === undefined ? [] : [`again every ${span(repeatMs)}`]),
   ];

@@ -494,6 +494,7 @@ export class AlertService {
       devices: { keys: () => [...kept.keys()].sort(), get },
       locationOf,
       detector: detector(),
+      hasScopedContact: this.contacts.scoped().length > 0,
       sites: this.#options.sites,
       gateways: this.engine.gateways,
       reports: this.engine.reports.fresh(),

@@ -86,6 +86,8 @@ export function settingsOf(given: Omit<AlertRuleRequest, 'name'>, known?: Settin
   if (given.locations?.length && isAboutSites(when)) refuse('Sites have no location.');
   if (given.locations?.length && !isAboutDevices(condition))
     refuse(`${condition.kind === 'automation fault' ? 'Automations' : 'Brokers and gateways'} have no location.`);
+  if (given.notifiesScopes && !isAboutDevices(condition) && !isAboutSites(when))
+    refuse('Only a rule about devices or sites can notify the people responsible for them.');
   const hasDefaultHysteresis = given.hysteresis === undefined && (until !== undefined || hasLimit(condition));
   return {
     when: storedWhen(when),

@@ -51,6 +51,8 @@ export const reportSchema = z.object({
   findsMissingMetrics: z.boolean().optional(),
   /** Up to 0.5.0, a gateway delivers no notification for another. */
   hasRelay: z.boolean().optional(),
+  /** Up to 0.6.0, a gateway ignores a rule's `notifiesScopes`, and the silences of locations. */
+  hasScopes: z.boolean().optional(),
   upMs: z.number().optional(),
   /** The last time at which the gateway is known to have run before its start. */
   lastRanMs: z.number().optional(),

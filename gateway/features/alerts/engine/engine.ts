@@ -486,6 +486,7 @@ export class Engine {
       automations,
       findsMissingMetrics: true,
       hasRelay: true,
+      hasScopes: true,
       ...own,
       currentShards,
       role,

@@ -52,6 +52,7 @@ export class BrokerOutage {
   }
 
   #reaches(rule: Rule, reportedBy: readonly Rule[]): boolean {
+    if (rule.notifiesScopes) return false;
     if (rule.contacts?.some((name) => !reportedBy.some(({ contacts }) => contacts?.includes(name)))) return false;
     // A rule with reminders or escalations is never suppressed as a duplicate of the rules in `reportedBy`, since suppressing its alert
     // would drop those follow-up notifications too.

@@ -122,6 +122,7 @@ export class RuleBook {
         label = old.label,
         severity = old.severity,
         contacts = old.contacts,
+        notifiesScopes = old.notifiesScopes,
         repeatMs = old.repeatMs,
         ackForMs = old.ackForMs,
         escalations = old.escalations,
@@ -139,6 +140,7 @@ export class RuleBook {
         label,
         severity,
         contacts,
+        notifiesScopes,
         repeatMs: repeatMs ?? undefined,
         ackForMs,
         escalations,
@@ -262,8 +264,8 @@ export function plain(details: object): Act['details'] {
   return JSON.parse(JSON.stringify(details));
 }
 
-function policyOf({ label, severity, contacts, repeatMs, ackForMs, escalations }: Policy): Policy {
-  return { label: label || undefined, severity, contacts, repeatMs, ackForMs, escalations };
+function policyOf({ label, severity, contacts, notifiesScopes, repeatMs, ackForMs, escalations }: Policy): Policy {
+  return { label: label || undefined, severity, contacts, notifiesScopes, repeatMs, ackForMs, escalations };
 }
 
 export function existing<T>(name: string, known: T | undefined): T {

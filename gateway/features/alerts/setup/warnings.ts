@@ -36,6 +36,7 @@ export interface WarningSources extends Pick<SiteView, 'gateways' | 'reports' | 
   devices: { keys(): Iterable<string>; get(device: string): DeviceEntry | undefined };
   locationOf: (device: string) => string | undefined;
   detector: Pick<Detector, 'monitors'> | undefined;
+  hasScopedContact?: boolean;
 }
 
 export interface RuleCheck {
@@ -69,7 +70,10 @@ function warningsOf(rule: Rule, sources: WarningSources): string[] {
     ...older((report) => condition.kind === 'site alert' && report.isEvaluating === undefined, 'this rule'),
     ...older((report) => rule.until !== undefined && !report.automations, 'its until'),
     ...older((report) => hasPolicy && !report.automations, 'its contacts, reminders and recurring silences'),
+    ...older((report) => !!rule.notifiesScopes && !report.hasScopes, 'who is responsible for a device'),
   ];
+  if (rule.notifiesScopes && !sources.hasScopedContact)
+    upgrade.push('Nobody is responsible for a device yet: no user has both a scope and a contact.');
   const hysteresis = condition.kind === 'threshold' ? hysteresisWarnings(condition, hysteresisOf(rule)) : [];
   if (isAboutDevices(condition)) return [...upgrade, ...hysteresis, ...deviceWarnings(rule, sources)];
   if (condition.kind === 'automation fault') return upgrade;

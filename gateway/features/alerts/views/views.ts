@@ -63,6 +63,7 @@ export function ruleView(rule: Rule, warnings: string[], nowMs: number): AlertRu
     ...(rule.recurringSilences?.length && { recurringSilences: rule.recurringSilences, timeZone: rule.timeZone?.() }),
     severity: severityOf(rule),
     contacts: rule.contacts,
+    notifiesScopes: rule.notifiesScopes || undefined,
     repeatMs: rule.repeatMs,
     ackForMs: rule.ackForMs,
     escalations: rule.escalations,

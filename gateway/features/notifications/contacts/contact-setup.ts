@@ -19,7 +19,7 @@ import type { OutboxMirror } from '../outbox/mirror.ts';
 import { type ContactRecord, SERVICES_KEY } from '../records.ts';
 import { changedServices, destinationAt, ntfyServerOf, servicesView } from './contact-services.ts';
 import { type Caller, type Contacts, type ContactsOptions, conflict } from './contacts.ts';
-import { hasLeft, removalOf } from './people.ts';
+import { assertUser, hasLeft, removalOf } from './people.ts';
 
 const CONTACTS_MAX = 200;
 /** The rate limit on test notifications, so that a staff member cannot use up the site's quota at a notification service. */
@@ -85,21 +85,25 @@ export class ContactSetup {
     return servicesView(this.#decrypted(saved), true);
   }
 
-  /** Throws USAGE, ALERT_CONTACT_CONFLICT, and for staff OPERATOR_REQUIRED. */
+  /** Throws USAGE, ALERT_CONTACT_CONFLICT, ACCOUNT_NOT_FOUND, and for staff OPERATOR_REQUIRED. */
   async add(request: AlertContactRequest, caller: Caller): Promise<AlertContact> {
     const { collections, contacts, mirror, people } = this.#options;
     const [{ name, replace, isMine }, by, isStaff] = [request, caller.username, caller.role !== 'operator'];
+    if (request.user && isStaff) throw new LatticeError('OPERATOR_REQUIRED', 'Only operators set contacts for others.');
+    if (request.user && isMine) throw new LatticeError('USAGE', "A contact is either yours or another user's.");
+    if (request.user) assertUser(request.user, people);
+    const owner = isMine ? by : request.user;
     const record = await collections.of(CONTACTS).transact(async (draft, entryOf) => {
       const [known, services] = [await draft.get(name), this.#servicesIn(await entryOf(SERVICES_KEY))];
       assertAllowed(request, services, caller);
       if (known && (!replace || (isStaff && !contacts.isOf(known, caller)))) conflict(`The contact ${name} exists.`);
       if (!known && mirror.contacts.size >= CONTACTS_MAX) conflict(`A site can have at most ${CONTACTS_MAX} contacts.`);
-      const kept = isMine || (known && hasLeft(known, people)) ? undefined : known;
-      const user = isMine ? by : kept?.user;
-      const stored = this.#stored(request, services, isStaff || !!kept?.staffSecret);
-      const userRemovedMs = isMine ? removalOf(by, people) : kept?.userRemovedMs;
+      const kept = owner || (known && hasLeft(known, people)) ? undefined : known;
+      const user = owner ?? kept?.user;
+      const stored = this.#stored(request, services, isStaff || !!request.user || !!kept?.staffSecret);
+      const userRemovedMs = owner ? removalOf(owner, people) : kept?.userRemovedMs;
       const next = { name, ...stored, user, userRemovedMs };
-      draft.act = { act: ALERTS.addContact.audit, details: { name, label: stored.label, by } };
+      draft.act = { act: ALERTS.addContact.audit, details: { name, label: stored.label, ...(user && { user }), by } };
       draft.set(name, next);
       return next;
     });

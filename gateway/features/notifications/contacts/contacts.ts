@@ -12,7 +12,7 @@ import { decryptDestinations } from '../channels/index.ts';
 import type { OutboxMirror } from '../outbox/mirror.ts';
 import { type ContactRecord, contactTarget, type NewEvent, type Route, type Target } from '../records.ts';
 import type { Source } from '../source.ts';
-import { accountOf, hasLeft, type People } from './people.ts';
+import { accountOf, hasLeft, isScoped, type People } from './people.ts';
 
 export interface Caller {
   username: string;
@@ -115,11 +115,8 @@ export class Contacts {
   /** The contacts of users with a scope. While the accounts are not known, the scope is undefined, and the delivery checks it. */
   scoped() {
     const { people } = this.#site;
-    return [...this.#mirror.contacts.values()].flatMap((contact) => {
-      const account = accountOf(contact, people);
-      if (!contact.staffSecret || hasLeft(contact, people) || (account && !account.scope)) return [];
-      return { name: contact.name, scope: account?.scope };
-    });
+    const all = [...this.#mirror.contacts.values()].filter((contact) => isScoped(contact, people));
+    return all.map((contact) => ({ name: contact.name, scope: accountOf(contact, people)?.scope }));
   }
 
   /**
@@ -166,11 +163,13 @@ export class Contacts {
     const { name, label, service, user, staffSecret } = contact;
     const isGone = hasLeft(contact, this.#site.people);
     const limits = staffSecret ? { staff: user, hasLeft: isGone } : isGone && { removedUser: user };
-    return { name, label, service, rules: this.#rulesOf(name), ...limits };
+    return { name, label, service, rules: this.#rulesOf(name, isScoped(contact, this.#site.people)), ...limits };
   }
 
-  #rulesOf(contact: string): string[] {
-    return [...this.#mirror.rules.values()].flatMap((rule) => (contactsOf(rule).includes(contact) ? rule.name : []));
+  /** The rules that name a contact, and with `byScope` those that notify scopes. The latter do not prevent its removal. */
+  #rulesOf(contact: string, byScope = false): string[] {
+    const notifies = (rule: Route) => contactsOf(rule).includes(contact) || (byScope && rule.notifiesScopes);
+    return [...this.#mirror.rules.values()].filter(notifies).map(({ name }) => name);
   }
 }
 

@@ -1,7 +1,8 @@
 import type { AccountDirectory } from '../../../../core/auth/index.ts';
+import { LatticeError } from '../../../../core/errors/index.ts';
 import type { ContactRecord } from '../records.ts';
 
-/* A contact that a staff user adds for themselves gets only the alerts that this user may see. Permissions are checked at each delivery. */
+/* A staff user's own contact, or one that an operator adds for a user, gets only the alerts that the user may see at each delivery. */
 
 export interface People {
   accounts(): AccountDirectory;
@@ -18,4 +19,15 @@ export function hasLeft({ user = '', userRemovedMs }: ContactRecord, people?: Pe
 export function accountOf(contact: ContactRecord, people?: People) {
   const accounts = people?.accounts();
   return accounts?.isComplete && !hasLeft(contact, people) ? accounts.users.get(contact.user ?? '') : undefined;
+}
+
+export function isScoped(contact: ContactRecord, people?: People): boolean {
+  const account = accountOf(contact, people);
+  return !!contact.staffSecret && !hasLeft(contact, people) && (!account || !!account.scope);
+}
+
+/** Throws ACCOUNT_NOT_FOUND, also for the account of a device or a program, which has no scope to limit its contact. */
+export function assertUser(user: string, people?: People): void {
+  if (!['operator', 'staff', 'reader'].includes(people?.accounts().users.get(user)?.role ?? ''))
+    throw new LatticeError('ACCOUNT_NOT_FOUND', `There is no user ${user}.`);
 }

@@ -59,7 +59,7 @@ function Steps(props: Props & { title: string; services: ServicesView; contacts:
   const [step, setStep] = useState<'edit' | 'confirm' | 'help'>('edit');
   const [topic] = useState(newNtfyTopic);
   const to = known?.service === 'email' ? known.label : '';
-  const [form, setForm] = useState({ name: '', server: services.ntfy, to, userKey: '' });
+  const [form, setForm] = useState({ name: '', user: '', server: services.ntfy, to, userKey: '' });
   const [other, setOther] = useState(NO_DESTINATIONS);
   const isFirst = isOperator && contacts.length === 0;
   const [hearsProblems, setHearsProblems] = useState(isFirst);
@@ -97,7 +97,8 @@ function Steps(props: Props & { title: string; services: ServicesView; contacts:
   const save = async () => {
     const label = isMine ? username.replace('login link', 'owner') : form.name.trim();
     const taken = contacts.map(({ name }) => name);
-    const body = { name: known?.name ?? nameFor(label, taken), ...reach(), isMine, replace: replace.current };
+    const user = form.user.trim() || undefined;
+    const body = { name: known?.name ?? nameFor(label, taken), ...reach(), isMine, user, replace: replace.current };
     if (isFirst && service === 'ntfy' && services.ntfy === NTFY_SERVER && server !== NTFY_SERVER) {
       // Saves the ntfy server's URL with its credentials in the site's settings, so that they can be changed in one place. The contact gets
       // the URL without credentials.
@@ -108,7 +109,7 @@ function Steps(props: Props & { title: string; services: ServicesView; contacts:
       ? gateway(ALERTS.addContact, { body })
       : gateway(ALERTS.setOwnContact, { body: { address: address() } }));
     replace.current = true;
-    if (hearsProblems) await gateway(SETTINGS.set, { body: { notify: name } });
+    if (hearsProblems && !user) await gateway(SETTINGS.set, { body: { notify: name } });
     reload();
     props.onSaved?.(name);
   };
@@ -117,7 +118,7 @@ function Steps(props: Props & { title: string; services: ServicesView; contacts:
     return (
       <FormDialog {...dialog} submitLabel="It arrived" onSubmit={save}>
         <p role="status">A test is on its way. Did it arrive?</p>
-        {isFirst && (
+        {isFirst && !form.user.trim() && (
           <Tick
             label="Also send the site’s problems, such as a full disk"
             checked={hearsProblems}
@@ -135,6 +136,15 @@ function Steps(props: Props & { title: string; services: ServicesView; contacts:
     <FormDialog {...dialog} submitLabel="Send a test" onSubmit={test}>
       {step === 'help' && <p role="alert">{HELP[service]}</p>}
       {!isMine && !known && <TextField label="Name" {...bind('name')} />}
+      {!isMine && !known && (
+        <TextField
+          label="Belongs to"
+          placeholder="optional"
+          hint="A username. The contact gets only the alerts that this user may see."
+          {...bind('user')}
+          required={false}
+        />
+      )}
       <Segmented label="Service" value={service} options={offered} onChange={setService} />
       {service === 'ntfy' && <NtfyTopic server={server} topic={topic} />}
       {service === 'ntfy' && isOperator && (

@@ -1,6 +1,7 @@
 import { useState } from 'preact/hooks';
 import { ALERTS } from '../../../../../core/operations/alerts.ts';
-import type { AlertContact } from '../../../../../core/protocol/alerts/alert-rules.ts';
+import type { AlertContact, AlertRule } from '../../../../../core/protocol/alerts/alert-rules.ts';
+import { contactsOf } from '../../../../../core/protocol/alerts/alert-selection.ts';
 import { gateway } from '../../api.ts';
 import { Card, Empty, FormDialog, Table, UsedBy } from '../../components/index.ts';
 import { useGateway } from '../../hooks.ts';
@@ -16,7 +17,16 @@ function noteOf({ staff, hasLeft, removedUser }: AlertContact): string {
   return staff ? ` (${hasLeft ? `gets nothing: ${staff} was removed` : `only alerts that ${staff} may see`})` : '';
 }
 
-export function Contacts({ contacts, onChange }: { contacts: AlertContact[]; onChange: () => void }) {
+export function Contacts({
+  contacts,
+  rules,
+  onChange,
+}: {
+  contacts: AlertContact[];
+  rules: AlertRule[];
+  onChange: () => void;
+}) {
+  const named = new Set(rules.flatMap((rule) => contactsOf(rule)));
   const [isOperator, labelOf] = [useIsOperator(), useRuleLabel()];
   const { data: services, reload } = useGateway(ALERTS.services, useMayOperate() ? {} : undefined);
   const [[dialog, contact], setDialog] = useState<[Dialog?, (AlertContact | undefined)?]>([]);
@@ -46,7 +56,7 @@ export function Contacts({ contacts, onChange }: { contacts: AlertContact[]; onC
           isOperator && {
             label: 'Actions',
             class: 'row-actions',
-            cell: (row) => [button('Change', row), row.rules.length === 0 && button('Remove', row)],
+            cell: (row) => [button('Change', row), !named.has(row.name) && button('Remove', row)],
           },
         ]}
       />

@@ -80,7 +80,7 @@ function AllAlerts() {
             {view.rules.length > 0 && <Active view={view} onChange={alerts.reload} />}
             <Rules view={view} onChange={alerts.reload} />
             <History />
-            {view.contacts && <Contacts contacts={view.contacts} onChange={alerts.reload} />}
+            {view.contacts && <Contacts contacts={view.contacts} rules={view.rules} onChange={alerts.reload} />}
             {!isScoped && <Heartbeat />}
             {(view.rules.some(({ destinations }) => destinations.length > 0) || !!view.contacts?.length) && (
               <Notifications {...view.deliveries} />

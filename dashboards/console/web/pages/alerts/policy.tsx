@@ -1,10 +1,11 @@
 import { useState } from 'preact/hooks';
 import type { AlertRule } from '../../../../../core/protocol/alerts/alert-rules.ts';
-import { ACK_FOR_MS } from '../../../../../core/protocol/alerts/alert-selection.ts';
+import { ACK_FOR_MS, SCOPES_TEXT } from '../../../../../core/protocol/alerts/alert-selection.ts';
 import { useAlerts } from '../../alerts.tsx';
 import { SelectField, TextField } from '../../components/index.ts';
 import { exactDuration } from '../../format.ts';
 import { durationMsOf, optional } from '../../input.ts';
+import { Tick } from './contact-services.tsx';
 import { Checklist } from './pickers.tsx';
 
 const SEVERITIES = [
@@ -17,11 +18,14 @@ const SEVERITIES = [
  * The rule form's fields for severity, contacts, reminders and escalation. The hook also returns `read`, which builds their part of the
  * request. Unused settings stay undefined in it, since older gateways refuse keys that they do not know.
  */
-export function usePolicy(rule: AlertRule | undefined, isWarning: boolean) {
+export function usePolicy(rule: AlertRule | undefined, isWarning: boolean, mayBeScoped: boolean) {
   const known = useAlerts().data?.contacts ?? [];
   const names = known.map(({ name }) => name);
   const [severity, setSeverity] = useState(rule?.severity);
   const [picked, setContacts] = useState<string[]>();
+  const [byScope, setByScope] = useState(rule?.notifiesScopes);
+  const notifiesScopes = byScope && mayBeScoped;
+  const responsible = notifiesScopes ? SCOPES_TEXT : '';
   const first = known.find(({ isDefault }) => isDefault) ?? known.find(({ staff }) => !staff);
   const isReachable = (name: string): boolean => known.some((each) => each.name === name && !each.hasLeft);
   const contacts = picked ?? (rule ? rule.contacts : first && [first.name]);
@@ -35,7 +39,10 @@ export function usePolicy(rule: AlertRule | undefined, isWarning: boolean) {
     <SelectField
       label="Tell"
       value={told}
-      options={[...new Set([...names, told, ''])].map((list) => [list, wordOf(list) || others || 'nobody'])}
+      options={[...new Set([...names, told, ''])].map((list) => [
+        list,
+        wordOf(list) || others || responsible || 'nobody',
+      ])}
       onChange={(list) => setContacts(list.split(',').filter(Boolean))}
     />
   );
@@ -50,6 +57,7 @@ export function usePolicy(rule: AlertRule | undefined, isWarning: boolean) {
   const read = () => ({
     severity,
     contacts,
+    notifiesScopes,
     repeatMs: optional(durationMsOf, 'Remind every', repeat),
     ackForMs: ackFor === undefined ? undefined : (optional(durationMsOf, 'Acknowledgement lasts', ackFor) ?? 0),
     escalations: steps?.map(({ contact, after }) => ({ contact, afterMs: durationMsOf('After', after) })),
@@ -73,6 +81,10 @@ export function usePolicy(rule: AlertRule | undefined, isWarning: boolean) {
         onInput={setAckFor}
       />
       <Checklist label="Notify at once" all={names} checked={contacts ?? []} onChange={setContacts} />
+      {mayBeScoped && <Tick label={`Notify ${SCOPES_TEXT}`} checked={!!byScope} onChange={setByScope} />}
+      {notifiesScopes && (
+        <p class="hint">These are the users who may see only some devices. Each hears of their own.</p>
+      )}
       {rows.map((row, at) => {
         const set = (key: keyof typeof row) => (value: string) =>
           setSteps(rows.with(at, { ...row, [key]: value }).filter(({ contact }) => contact !== ''));
@@ -92,7 +104,7 @@ export function usePolicy(rule: AlertRule | undefined, isWarning: boolean) {
     fields,
     tell,
     read,
-    who: wordOf(contacts?.filter(isReachable).join() ?? ''),
+    who: [wordOf(contacts?.filter(isReachable).join() ?? ''), responsible].filter(Boolean).join(' and '),
     later:
       steps
         ?.filter(({ contact }) => isReachable(contact))

@@ -90,7 +90,8 @@ export function RuleDialog({ rule, about, onSaved, onClose }: Props) {
   const locations = picked ?? rule?.locations ?? [];
   const [kept, setKept] = useState(labels);
   const [destinations, setDestinations] = useState(NO_DESTINATIONS);
-  const policy = usePolicy(rule, kind === 'battery low' || kind === 'site alert');
+  const isAboutDevices = [THRESHOLD, 'battery low', 'silent', 'anomaly'].includes(kind);
+  const policy = usePolicy(rule, kind === 'battery low' || kind === 'site alert', isAboutDevices || isAboutSites(kind));
   // In a rule about sites, `form.devices` holds site names. With no rows, `idsOf` cannot mistake one for a device's label.
   const rows = isAboutSites(kind) ? [] : (devices ?? []);
   const kinds = Object.entries(KINDS).filter(([example]) => !isAboutSites(example) || hasSites || example === kind);
@@ -106,7 +107,6 @@ export function RuleDialog({ rule, about, onSaved, onClose }: Props) {
       ? rule.hysteresis
       : undefined;
   const readMargin = (field: string, text: string) => marginUnit.store(numberOf(field, text, marginUnit.symbol));
-  const isAboutDevices = [THRESHOLD, 'battery low', 'silent', 'anomaly'].includes(kind);
   const set = (change: Partial<Form>): void => setEdits((old) => ({ ...old, ...change }));
   const bind = (key: keyof Form) => ({ value: form[key], onInput: (value: string) => set({ [key]: value }) });
   const reword = (change: Partial<Form>): void => {
