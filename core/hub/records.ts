@@ -102,6 +102,7 @@ export const RECORDS = {
     ...period,
     rule: text,
     device: text,
+    location: label,
     between: label,
     days: texts.max(7).optional(),
     reason: label,

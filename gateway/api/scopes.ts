@@ -1,6 +1,7 @@
 import type { FastifyInstance } from 'fastify';
 import { admitsScope, type ScopeFacts, type Sees, seesSite, visibility } from '../../core/auth/index.ts';
 import { LatticeError } from '../../core/errors/index.ts';
+import { locationKey } from '../../core/protocol/index.ts';
 import { filterRecords } from '../../core/structures/index.ts';
 import type { DeviceEntry } from '../devices/registry/index.ts';
 import { describeError } from './errors.ts';
@@ -24,6 +25,7 @@ export function applyScopes(app: FastifyInstance, scopes: ScopesApi | undefined)
       return reply.code(403).send(describeError(new LatticeError('OUT_OF_SCOPE', 'This covers the whole site.')));
     request.sees = Object.assign(visibility(scope, await scopes?.facts()), {
       site: (name: string) => seesSite(scope, name, scopes?.site ?? name),
+      location: (name: string) => scope.locations.some((each) => locationKey(each) === locationKey(name)),
     });
     const { site, device = '' } = request.params as Record<string, string>;
     if (rule !== 'device' || (site === scopes?.site && request.sees(device))) return undefined;

@@ -129,11 +129,14 @@ export async function acknowledge(options: RuleOptions & { comment?: string; for
 export async function silenceRule(
   options: RuleOptions & AlertSilenceRequest & { for: number; end?: true },
 ): Promise<number> {
-  const { between, days, device, reason, end } = options;
+  const { between, days, device, location, reason, end } = options;
   const forMs = between === undefined ? options.for : undefined;
   const rule = await (end
-    ? callSite(options, ALERTS.unsilence, { ...ofRule(options), query: { between, device } })
-    : callSite(options, ALERTS.silence, { ...ofRule(options), body: { forMs, between, days, device, reason } }));
+    ? callSite(options, ALERTS.unsilence, { ...ofRule(options), query: { between, device, location } })
+    : callSite(options, ALERTS.silence, {
+        ...ofRule(options),
+        body: { forMs, between, days, device, location, reason },
+      }));
   return printResult(options.json, rule, silenceText);
 }
 

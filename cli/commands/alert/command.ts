@@ -149,6 +149,7 @@ Examples:
   ruleCommand('silence', "pause a rule's notifications")
     .addOption(new Option('--for <duration>', 'how long').argParser(durationOf).default(3_600_000, '1h'))
     .option('--device <pattern>', 'only these devices or nodes (default: all)')
+    .option('--location <name>', 'only the devices that are in this location at the time')
     .option('--reason <text>', 'shown with the silence')
     .addOption(
       new Option('--end', 'end the one-time silences, or those of --between').conflicts(['for', 'days', 'reason']),
@@ -160,6 +161,7 @@ An alert that starts during the silence and is still firing at its end notifies 
 
 Examples:
   $ lattice alert silence freezer --for 2h --device freezer-2 --reason defrosting
+  $ lattice alert silence freezer --for 8h --location 'Store 07' --reason refit
   $ lattice alert silence freezer --between 06:00-06:45 --reason 'daily defrost'
   $ lattice alert silence freezer --end`)
     .run(async (options, name) => (await load()).silenceRule({ ...options, name }));

@@ -1,5 +1,10 @@
 import { count, oneLine, table } from '../../../core/command/output.ts';
-import { audienceOf, recurrenceText, selectionText } from '../../../core/protocol/alerts/alert-selection.ts';
+import {
+  audienceOf,
+  recurrenceText,
+  selectionText,
+  targetText,
+} from '../../../core/protocol/alerts/alert-selection.ts';
 import type { AlertEvent, AlertRule, AlertsView, AlertTestResult } from '../../../core/protocol/index.ts';
 import { span } from '../../../core/protocol/wording/automation-text.ts';
 import { deliveryLines } from '../../views/alert-lines.ts';
@@ -14,10 +19,9 @@ function destinationsText(rule: AlertRule): string {
 
 function silenceLines({ name, silences, recurringSilences = [], timeZone }: AlertRule): string[] {
   return [...silences, ...recurringSilences].map((silence) => {
-    const { device, by, reason } = silence;
+    const { by, reason } = silence;
     const when = 'between' in silence ? `${recurrenceText(silence)} (${timeZone})` : `until ${time(silence.untilMs)}`;
-    const scope = device === '*' ? '' : ` for ${device}`;
-    return `${name} is silenced${scope} ${when} by ${by}${reason ? `: ${oneLine(reason, 200)}` : '.'}`;
+    return `${name} is silenced${targetText(silence)} ${when} by ${by}${reason ? `: ${oneLine(reason, 200)}` : '.'}`;
   });
 }
 

@@ -33,6 +33,8 @@ export const alertNameSchema = z
 /** A device name, or a node's for the mesh conditions, in which `*` stands for any characters. */
 const patternSchema = z.string().regex(/^[\w.*-]{1,64}$/, 'must be a device name, in which * matches any characters');
 
+const locationSchema = deviceLabelSchema.shape.location.unwrap().min(1);
+
 const urlSchema = (protocol: RegExp, example: string): z.ZodURL =>
   z.url({ protocol, hostname: /./, error: `must be a URL such as ${example}` }).max(2_000);
 
@@ -142,7 +144,7 @@ export const alertRuleRequestSchema = z.strictObject({
   devices: z.array(patternSchema).max(50).optional(),
   exclude: z.array(patternSchema).max(50).optional(),
   /** Only devices in one of these locations, ignoring case. */
-  locations: z.array(deviceLabelSchema.shape.location.unwrap().min(1)).max(20).optional(),
+  locations: z.array(locationSchema).max(20).optional(),
   /** How far back past the threshold the value must go to recover. The default depends on the metric. */
   hysteresis: z.number().min(0).optional(),
   ...policy,
@@ -207,16 +209,24 @@ export const alertSilenceRequestSchema = z.strictObject({
   days: daysSchema,
   /** Default: every device of the rule. */
   device: patternSchema.optional(),
+  location: locationSchema
+    .optional()
+    .describe('Only the devices that are in this location at the time, ignoring case.'),
   reason: z.string().max(200).optional(),
 });
 export type AlertSilenceRequest = z.input<typeof alertSilenceRequestSchema>;
 
 /** A request to end silences: with `between`, the recurring silences of that window, and otherwise the one-time silences. */
-export const alertUnsilenceSchema = z.object({ between: windowSchema.optional(), device: patternSchema.optional() });
+export const alertUnsilenceSchema = z.object({
+  between: windowSchema.optional(),
+  device: patternSchema.optional(),
+  location: locationSchema.optional(),
+});
 export type AlertUnsilence = z.output<typeof alertUnsilenceSchema>;
 
 const alertSilenceSchema = z.object({
-  device: z.string(),
+  device: z.string().describe('A pattern. With `location`, it is followed by `,@` and the encoded location.'),
+  location: z.string().optional(),
   /** Absent in silences created by 0.2.0. */
   sinceMs: z.number().optional(),
   untilMs: z.number(),

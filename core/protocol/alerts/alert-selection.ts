@@ -40,6 +40,37 @@ export function matches(pattern: string, name: string): boolean {
   return name.length - at >= tail.length && name.endsWith(tail);
 }
 
+/**
+ * The devices that a silence covers. With a location, `device` is such as `fridge-*,@store%2007`. No name has a comma, so code that knows
+ * nothing of `location` silences nothing with it rather than too much. Equal targets have the same `device`.
+ */
+export interface SilenceTarget {
+  device: string;
+  location?: string | undefined;
+}
+
+export function silenceTarget(pattern = '*', location?: string): SilenceTarget {
+  if (location === undefined) return { device: pattern };
+  return { device: `${pattern},@${encodeURIComponent(locationKey(location))}`, location };
+}
+
+export const patternOf = ({ device, location }: SilenceTarget): string =>
+  location === undefined ? device : device.replace(/,.*/, '');
+
+/** Any location is in an undefined `wanted`. */
+export const isIn = (wanted: string | undefined, location = ''): boolean =>
+  wanted === undefined || locationKey(wanted) === locationKey(location);
+
+export function isTargeted(target: SilenceTarget, device: string, location: string | undefined): boolean {
+  return matches(patternOf(target), device) && isIn(target.location, location);
+}
+
+/** Such as " for fridge-* in Store 07". Empty for all devices. */
+export function targetText(target: SilenceTarget, nameOf = (device: string) => device): string {
+  const [pattern, { location }] = [patternOf(target), target];
+  return `${pattern === '*' ? '' : ` for ${nameOf(pattern)}`}${location === undefined ? '' : ` in ${location}`}`;
+}
+
 /** The devices that a rule covers, such as "freezer-*, fridge in Barn except freezer-9". */
 export function selectionText(
   rule: Pick<AlertRule, 'device' | 'devices' | 'exclude' | 'locations'>,

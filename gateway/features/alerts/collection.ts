@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { z } from 'zod';
 import { ALERTS } from '../../../core/operations/alerts.ts';
-import { contactsOf } from '../../../core/protocol/alerts/alert-selection.ts';
+import { contactsOf, type SilenceTarget } from '../../../core/protocol/alerts/alert-selection.ts';
 import type { Declaration, NameChange } from '../../collections/index.ts';
 import {
   isAboutDevices,
@@ -16,7 +16,7 @@ import {
   settingsOf,
   storedWhen,
 } from './core/index.ts';
-import { followsMove } from './core/silences.ts';
+import { movedSilence } from './core/silences.ts';
 import { type AwayRecord, awayKey, HEARTBEAT_KEY, ruleKey } from './state/records.ts';
 
 /** A rule's record includes its silences. */
@@ -34,7 +34,7 @@ export const ALERT_RULES: Declaration<RuleRecord> = {
   moveAct: ALERTS.edit.audit,
   moveDetails: (after, _, change) =>
     after && change?.kind === 'location'
-      ? { locations: ruleOf(after).selector.locations }
+      ? { locations: ruleOf(after).selector.locations, keepsFrom: !!change.keepsFrom }
       : { ...(change?.replaced && { replaced: change.replaced }) },
   example: ({ device, metric, location, contact }) => ({
     ...settingsOf({ when: `${metric} > 5`, device, locations: [location] }),
@@ -79,19 +79,16 @@ function movedRule(record: RuleRecord, change: NameChange): RuleRecord {
   const device = selectorText(
     kind === 'location' ? movedLocations(selector, change) : movedSelector(selector, from, to, isMerge),
   );
-  const rule = device === record.device ? record : { ...record, device, selection: selectionOf(record) };
+  const follow = <T extends SilenceTarget>(silences: T[]): T[] =>
+    silences
+      .flatMap((silence) => movedSilence(silence, change))
+      .filter((silence, at, all) => all.findIndex((each) => isDeepStrictEqual(each, silence)) === at);
+  const rule = {
+    ...record,
+    ...(device !== record.device && { device, selection: selectionOf(record) }),
+    ...(record.recurringSilences && { recurringSilences: follow(record.recurringSilences) }),
+    silences: follow(record.silences),
+  };
   if (kind === 'location') return rule;
-  const follow = <T extends { device: string }>(silence: T, _: number, all: T[]): T[] => {
-    if (!followsMove(silence, change)) return [silence];
-    const moved = { ...silence, device: to };
-    const kept = silence.device === from ? [] : [silence];
-    return all.some((each) => isDeepStrictEqual(each, moved)) ? kept : [...kept, moved];
-  };
-  return {
-    ...rule,
-    when: storedWhen(movedWhen(when, from, to)),
-    until: rule.until && movedWhen(rule.until, from, to),
-    silences: rule.silences.flatMap(follow),
-    recurringSilences: rule.recurringSilences?.flatMap(follow),
-  };
+  return { ...rule, when: storedWhen(movedWhen(when, from, to)), until: rule.until && movedWhen(rule.until, from, to) };
 }

@@ -10,7 +10,7 @@ import {
   type MetricAlerts,
 } from '../../../core/operations/alerts.ts';
 import type { AlertAckRequest, AlertUnsilence } from '../../../core/protocol/alerts/alert-rules.ts';
-import { contactsOf } from '../../../core/protocol/alerts/alert-selection.ts';
+import { contactsOf, isIn, isTargeted, silenceTarget } from '../../../core/protocol/alerts/alert-selection.ts';
 import type { HeartbeatRequest, HeartbeatView } from '../../../core/protocol/alerts/heartbeat.ts';
 import {
   type AlertEvent,
@@ -263,7 +263,8 @@ export class AlertService {
     sees?: Sees,
     isStaff = false,
   ): Promise<AlertRule> {
-    const devices = await this.#ownDevices(name, request.device, sees);
+    const own = await this.#ownDevices(name, request, sees);
+    const devices = this.#scoped(sees)?.owns(name, silenceTarget(request.device, request.location)) ? undefined : own;
     const [{ site, clock }, { mirror, notifications, directory }] = [this.#options, this.engine];
     const device = (devices ?? [request.device ?? '*']).map((each) => deviceLabel(each, directory)).join(', ');
     const record = await this.#book.silence(name, request, by, devices, async (rule, { writes, entryOf }) => {
@@ -280,7 +281,10 @@ export class AlertService {
   }
 
   async unsilence(name: string, by: string, which: AlertUnsilence = {}, sees?: Sees): Promise<AlertRule> {
-    const devices = await this.#ownDevices(name, which.device, sees);
+    const [devices, scoped] = [await this.#ownDevices(name, which, sees), this.#scoped(sees)];
+    const { silences = [], recurringSilences = [] } = this.engine.mirror.rules.get(name) ?? {};
+    for (const each of which.device === undefined ? [...silences, ...recurringSilences] : [])
+      if (isIn(which.location, each.location) && scoped?.owns(name, each)) devices?.push(each.device);
     return this.#shown(await this.#book.unsilence(name, which, by, devices), sees);
   }
 
@@ -288,7 +292,7 @@ export class AlertService {
   async acknowledge(name: string, request: AlertAckRequest, by: string, sees?: Sees): Promise<AckResult> {
     const { mirror, evaluator } = this.engine;
     const { device: pattern = '*', metric, firedAtMs, comment } = request;
-    await this.#ownDevices(name, pattern, sees);
+    await this.#ownDevices(name, request, sees);
     const [scoped, patterns] = [this.#scoped(sees), withParts(pattern, this.#options.machines)];
     const isChosen = (key: string, alert: Alert): boolean => {
       const subject = { rule: name, ...subjectOf(key) };
@@ -375,13 +379,13 @@ export class AlertService {
     );
   }
 
-  /** The devices of a rule that a scoped user means by a pattern. Hidden rules and devices are treated like absent ones. */
-  async #ownDevices(name: string, pattern = '*', sees?: Sees): Promise<string[] | undefined> {
+  /** The devices of a rule that a scoped user means by a pattern and a location. Hidden rules and devices are treated like absent ones. */
+  async #ownDevices(name: string, { device, location }: AlertUnsilence, sees?: Sees): Promise<string[] | undefined> {
     if (sees === undefined) return undefined;
     await this.#loaded();
     const devices = this.#scoped(sees)
       ?.devicesOf(name)
-      .filter((device) => matches(pattern, device));
+      .filter((each) => isTargeted(silenceTarget(device, location), each, this.engine.directory.locationOf(each)));
     if (devices?.length) return devices;
     throw new LatticeError('ALERT_RULE_UNKNOWN', 'No rule of this name watches such a device of yours.');
   }

@@ -1,11 +1,12 @@
 import { clipped, type TimeRange } from '../../../core/history/index.ts';
 import type { Recorded } from '../../../core/hub/records.ts';
+import { isTargeted } from '../../../core/protocol/alerts/alert-selection.ts';
 import { type Limit, type LogEntry, SIDES } from '../../../core/report/index.ts';
 import { minus, type Span, union } from '../../../core/time/index.ts';
 import type { DisplayUnit } from '../../../core/units/index.ts';
 import type { DeviceEntry } from '../../devices/registry/index.ts';
 import type { Records } from '../../history/index.ts';
-import { matches, selects } from '../alerts/core/index.ts';
+import { selects } from '../alerts/core/index.ts';
 import { checksOn } from '../alerts/index.ts';
 
 /**
@@ -56,7 +57,7 @@ export function rulesOf(pasts: ReturnType<Records['pasts']>, month: TimeRange) {
   places.sort((a, b) => a.fromMs - b.fromMs);
   const all = limited(places, READ_MAX.places).flatMap(({ past, ...place }) => {
     const device = place.name ?? place.device;
-    const silences = during(past.silences, place).filter((silence) => matches(silence.device, device));
+    const silences = during(past.silences, place).filter((silence) => isTargeted(silence, device, place.location));
     const shared = { device, silences: limited(silences, READ_MAX.silences) };
     return during(past.rules, place).map((rule) => {
       return { ...rule, ...shared, isCovered: selects(rule.selector, device, place.location) };

@@ -33,6 +33,8 @@ export interface Rule extends RuleRecord {
   flapWindowMs?: number;
   /** The site's time zone, for recurring silences. */
   timeZone?: (() => string | undefined) | undefined;
+  /** A device's location, for the silences of locations. Undefined while the locations are not loaded. */
+  locationOf?: (device: string) => string | undefined;
 }
 
 type Settings = Pick<RuleRecord, 'when' | 'until' | 'forMs' | 'hysteresis' | 'hasDefaultHysteresis' | 'device'>;

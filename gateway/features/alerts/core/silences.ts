@@ -1,5 +1,12 @@
 import type { AlertSilence, RecurringSilence } from '../../../../core/protocol/alerts/alert-rules.ts';
-import { WEEKDAYS } from '../../../../core/protocol/alerts/alert-selection.ts';
+import {
+  isIn,
+  isTargeted,
+  patternOf,
+  type SilenceTarget,
+  silenceTarget,
+  WEEKDAYS,
+} from '../../../../core/protocol/alerts/alert-selection.ts';
 import { utcOffsetMs } from '../../../../core/protocol/payload/timestamps.ts';
 import { MINUTE_MS } from '../../../../core/time/units.ts';
 import type { NameChange } from '../../../collections/index.ts';
@@ -10,11 +17,12 @@ import { subjectOf } from './subject.ts';
 const DAY_MINUTES = 1_440;
 const EPOCH_WEEKDAY = WEEKDAYS.indexOf('thu');
 
-export type Silences = Pick<Rule, 'silences' | 'recurringSilences' | 'timeZone'>;
+export type Silences = Pick<Rule, 'silences' | 'recurringSilences' | 'timeZone' | 'locationOf'>;
 
 /** `key`: a device, or the key of an alert. */
 export function isSilenced(rule: Silences, key: string, nowMs: number): boolean {
-  const covers = ({ device }: { device: string }): boolean => matches(device, subjectOf(key).device);
+  const { device } = subjectOf(key);
+  const covers = (each: SilenceTarget): boolean => isTargeted(each, device, each.location && rule.locationOf?.(device));
   return (
     rule.silences.some((each) => isInForce(each, nowMs) && covers(each)) ||
     (rule.recurringSilences?.some((each) => covers(each) && recursAt(each, nowMs, rule.timeZone?.())) ?? false)
@@ -32,15 +40,21 @@ export function isInForce({ sinceMs = 0, untilMs }: AlertSilence, nowMs: number)
 }
 
 /**
- * Whether a rename or merge extends a silence to the name `to`. A merge extends only recurring ones, so that the silence of a broken sensor
- * or a spare does not mute the alarm afterwards.
+ * The silences that replace one after a rename or merge. A merge of devices extends only recurring ones, so that the silence of a broken
+ * sensor or a spare does not mute the alarm afterwards.
  */
-export function followsMove(
-  { device, between }: { device: string; between?: string | undefined },
-  { from, to, replaced }: Pick<NameChange, 'from' | 'to' | 'replaced'>,
-): boolean {
-  if (replaced !== undefined && between === undefined) return false;
-  return replaced === to ? device === from : matches(device, from) && !matches(device, to);
+export function movedSilence<T extends SilenceTarget & { between?: string | undefined }>(
+  silence: T,
+  change: Omit<NameChange, 'by'>,
+): T[] {
+  const [{ kind, from, to, replaced, keepsFrom }, device] = [change, patternOf(silence)];
+  if (kind === 'location') {
+    if (!isIn(from, silence.location)) return [silence];
+    return [...(keepsFrom && !isIn(from, to) ? [silence] : []), { ...silence, ...silenceTarget(device, to) }];
+  }
+  const follows = replaced === to ? device === from : matches(device, from) && !matches(device, to);
+  if (!follows || (replaced !== undefined && silence.between === undefined)) return [silence];
+  return [...(device === from ? [] : [silence]), { ...silence, ...silenceTarget(to, silence.location) }];
 }
 
 /** A window across midnight belongs to the day on which it starts. While the time zone is unknown, nothing is silenced. */

@@ -94,7 +94,7 @@ export class Engine {
 
   constructor(options: EngineOptions) {
     const { site, gateway, agreement, clock, random, log } = options;
-    const mirror = new Mirror({ group: agreement.coordinator, clock, log, timeZone: options.timeZone });
+    const mirror = new Mirror({ ...options, group: agreement.coordinator });
     const onChange = (): void => this.#onMirrored();
     const group = new Fallback({
       ...options,

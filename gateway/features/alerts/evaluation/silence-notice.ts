@@ -20,7 +20,7 @@ export function tallyOf({ staffSilences: before }: RuleRecord, forMs: number, at
  */
 export function silenceNotice(
   rule: RuleRecord,
-  { forMs = 0, between, days, device = '*', reason }: AlertSilenceRequest,
+  { forMs = 0, between, days, device = '*', location, reason }: AlertSilenceRequest,
   { site, contact, by, atMs }: { site: string; contact: string | undefined; by: string; atMs: number },
 ): NewEvent | undefined {
   const contacts = contact === undefined ? contactsOf(rule) : [contact];
@@ -29,9 +29,10 @@ export function silenceNotice(
     between === undefined && forMs < DAY_MS ? ' With earlier silences by staff, that makes a day or more.' : '';
   const time = between ? `at ${recurrenceText({ between, days, device, by })}` : `for ${duration(forMs)}`;
   const [where, why] = [device === '*' ? '' : ` on ${oneLine(device, 200)}`, reason ? `: ${oneLine(reason, 200)}` : ''];
-  const summary = `${by} silenced the alarm “${rule.label ?? rule.name}”${where} ${time}${why}.${again} You can end this under Alerts.`;
+  const place = location === undefined ? '' : ` in ${location}`;
+  const summary = `${by} silenced the alarm “${rule.label ?? rule.name}”${where}${place} ${time}${why}.${again} You can end this under Alerts.`;
   const event = problemEvent('', { site, state: 'firing', severity: 'warning', summary, sinceMs: atMs, atMs }, [
-    JSON.stringify([rule.id, by, forMs, between, days, device, reason]),
+    JSON.stringify([rule.id, by, forMs, between, days, device + place, reason]),
   ]);
   const facts = { kind: 'silence', by, label: rule.label ?? rule.name } as const;
   const notification = { ...event.notification, silencedRule: rule.name, facts };

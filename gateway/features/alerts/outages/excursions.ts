@@ -155,7 +155,7 @@ export class Excursions {
       return rule?.id === each.rule.id && !this.#isKnown(each) ? [{ ...each, rule }] : [];
     });
     const isMuted = ({ rule, device, fromMs, toMs }: Excursion): boolean =>
-      isSilenced({ silences: rule.silences }, device, toMs) ||
+      isSilenced({ ...rule, recurringSilences: [] }, device, toMs) ||
       isSilencedThroughout(rule, device, fromMs + rule.forMs, toMs);
     for (const ofRule of Map.groupBy(news, (each) => `${each.rule.id} ${isMuted(each)}`).values()) {
       const byDevice = Map.groupBy(ofRule, ({ device }) => device);

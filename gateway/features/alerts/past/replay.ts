@@ -16,7 +16,7 @@ import {
   selectorText,
   settingsOf,
 } from '../core/index.ts';
-import { followsMove } from '../core/silences.ts';
+import { movedSilence } from '../core/silences.ts';
 import { limitChecks } from '../views/metric-alerts.ts';
 
 /*
@@ -26,7 +26,9 @@ import { limitChecks } from '../views/metric-alerts.ts';
 
 type Texts = Record<'name' | 'when' | 'until' | 'label' | 'device' | 'location' | 'between' | 'reason' | 'by', string>;
 type Names = Record<'from' | 'to' | 'replaced', string>;
-export type Details = Partial<Texts & Names & Selector & { days: string[]; untilMs: number; hysteresis: number }>;
+export type Details = Partial<
+  Texts & Names & Selector & { days: string[]; untilMs: number; hysteresis: number; keepsFrom: boolean }
+>;
 export type Change = { atMs: number; act: string; details: Details };
 export type Version = Recorded<'rule'> & Pick<Rule, 'when' | 'until' | 'condition'>;
 type Terms = Pick<Version, 'when' | 'until' | 'label' | 'selector'>;
@@ -54,6 +56,13 @@ export function replay(changes: Change[], moves: Move[], present: Rule[], unknow
   function silence(added: Past['silences'][number]): void {
     for (const list of [silences, silenced]) list.push(added);
   }
+  function follow(all: Past['silences'], change: Parameters<typeof movedSilence>[1]): void {
+    for (const each of all) {
+      const moved = movedSilence(each, change);
+      for (const next of moved) if (next !== each) silence({ ...next, fromMs: atMs });
+      if (!moved.includes(each)) end(each);
+    }
+  }
   function setRule(name: string, terms: Terms): void {
     const [known, { when, until, label, selector }] = [rules.get(name), terms];
     if (known && textOf(known) === textOf(terms) && known.label === label && known.until === until) return;
@@ -75,11 +84,7 @@ export function replay(changes: Change[], moves: Move[], present: Rule[], unknow
     const isOfMove = ({ act, details }: Change): boolean =>
       act === 'alert.edit' && details.from === from && details.to === to;
     const replaced = changes.find((each) => each.atMs > atMs - CLOCK_STEP_MS && isOfMove(each))?.details.replaced;
-    for (const each of isMerge && !replaced ? [] : silenced)
-      if (followsMove(each, { from, to, replaced })) {
-        silence({ ...each, device: to, fromMs: atMs });
-        if (each.device === from) end(each);
-      }
+    follow(isMerge && !replaced ? [] : [...silenced], { kind: 'device', from, to, replaced });
     const location = isMerge ? (locationOf(to) ?? locationOf(from)) : (locationOf(from) ?? locationOf(to));
     const [old, successor] = isMerge && untilMs === undefined ? [to, from] : [from, to];
     // In a merge, keeps the replacement sensor's earlier names and locations, so that the rules which covered it stay in the history. They
@@ -93,7 +98,8 @@ export function replay(changes: Change[], moves: Move[], present: Rule[], unknow
   }
 
   function apply({ act, details }: Change): void {
-    const { name = '', device, between, location } = details;
+    const { name = '', device, between, location, from = '', to = '', keepsFrom } = details;
+    const own = silenced.filter(({ rule }) => rule === name);
     const [known, devices] = [rules.get(name), details.devices ?? (device === undefined ? undefined : [device])];
     if (!act.startsWith('alert.')) {
       for (const each of devices ?? []) if (locationOf(each) !== location) place(each, location);
@@ -104,14 +110,16 @@ export function replay(changes: Change[], moves: Move[], present: Rule[], unknow
       if (lists.devices.length === 0) lists.devices = [settingsOf({ when }).device];
       const kept = (typeof details.hysteresis === 'number' ? details.until : until) ?? undefined;
       setRule(name, { when, until: kept, label: label || undefined, selector: parseSelector(selectorText(lists)) });
+      // Releases up to 0.6.0 move no silences with a location. Their audit entries lack `keepsFrom`.
+      if (keepsFrom !== undefined) follow(own, { kind: 'location', from, to, keepsFrom });
     } else {
       const isRemoved = act === 'alert.remove';
       if (isRemoved && rules.delete(name)) end(known);
-      for (const each of silenced.filter(({ rule }) => rule === name))
+      for (const each of own)
         if (isRemoved || (each.between === between && devices?.includes(each.device) !== false)) end(each);
       const { days, reason, untilMs: toMs = OPEN } = details;
       for (const each of act === 'alert.silence' ? (devices ?? ['*']) : [])
-        silence({ rule: name, device: each, between, days, reason, ...begun(), toMs });
+        silence({ rule: name, device: each, location, between, days, reason, ...begun(), toMs });
     }
   }
 

@@ -11,7 +11,12 @@ import {
   type alertRuleRequestSchema,
   type RecurringSilence,
 } from '../../../../core/protocol/alerts/alert-rules.ts';
-import { ACK_FOR_MS, type Audience } from '../../../../core/protocol/alerts/alert-selection.ts';
+import {
+  ACK_FOR_MS,
+  type Audience,
+  type SilenceTarget,
+  silenceTarget,
+} from '../../../../core/protocol/alerts/alert-selection.ts';
 import type { Clock } from '../../../../core/time/index.ts';
 import type { Act } from '../../../cluster/audit-log/index.ts';
 import type { Collection } from '../../../collections/index.ts';
@@ -159,7 +164,7 @@ export class RuleBook {
     await this.#change(name, act, (_, { revision }) => void existing(name, revision || undefined));
   }
 
-  /** `devices` replaces the request's pattern. `alongside` may change the record, and add writes to the transaction. */
+  /** `devices` replaces the request's pattern and location. `alongside` may change the record, and add writes to the transaction. */
   silence(
     name: string,
     request: AlertSilenceRequest,
@@ -167,20 +172,21 @@ export class RuleBook {
     devices?: string[],
     alongside: (rule: RuleRecord, draft: Draft) => Promise<RuleRecord> = async (rule) => rule,
   ): Promise<RuleRecord> {
-    const { forMs, between, days, device = '*', reason } = request;
+    const { forMs, between, days, reason } = request;
+    const target = silenceTarget(request.device, devices ? undefined : request.location);
     if ((forMs === undefined) === (between === undefined) || (days && !between))
       throw new LatticeError(
         'ALERT_RULE_INVALID',
         'A silence needs either a duration, or times of day with optional days.',
       );
     const nowMs = Math.floor(this.#options.clock.wallMs());
-    const note = { device, by, ...(reason !== undefined && { reason }) };
+    const note = { ...target, by, ...(reason !== undefined && { reason }) };
     const once = { ...note, sinceMs: nowMs, untilMs: nowMs + (forMs ?? 0) };
     const recurring = between && { ...note, between, ...(days && { days }) };
-    const details = { ...(recurring || once), ...(devices && { devices }) };
+    const details = plain({ ...(recurring || once), devices });
     return this.#change(name, { act: ALERTS.silence.audit, details }, async (known, draft) => {
       const rule = await alongside(existing(name, known), draft);
-      const patterns = devices ?? this.#patternsOf(rule, device);
+      const patterns = devices ?? this.#patternsOf(rule, target);
       const added = <T extends Silence>(silence: T, list: T[] = []): T[] => {
         const others = list.filter((each) => each.between !== between || !patterns.includes(each.device));
         if (others.length + patterns.length > SILENCES_MAX)
@@ -195,9 +201,12 @@ export class RuleBook {
 
   /** With `devices`, ends only the silences that name one of them. */
   unsilence(name: string, which: AlertUnsilence, by: string, devices?: string[]): Promise<RuleRecord> {
-    return this.#change(name, { act: ALERTS.unsilence.audit, details: plain({ ...which, devices, by }) }, (known) => {
+    const target =
+      (which.device ?? which.location) === undefined ? undefined : silenceTarget(which.device, which.location);
+    const details = plain({ ...which, ...target, devices, by });
+    return this.#change(name, { act: ALERTS.unsilence.audit, details }, (known) => {
       const rule = existing(name, known);
-      const patterns = devices ?? (which.device === undefined ? undefined : this.#patternsOf(rule, which.device));
+      const patterns = devices ?? (target && this.#patternsOf(rule, target));
       const isKept = ({ between, device }: Silence): boolean =>
         between !== which.between || patterns?.includes(device) === false;
       if (which.between !== undefined && (rule.recurringSilences ?? []).every(isKept))
@@ -210,8 +219,10 @@ export class RuleBook {
     });
   }
 
-  #patternsOf(rule: RuleRecord, device: string): string[] {
+  #patternsOf(rule: RuleRecord, { device, location }: SilenceTarget): string[] {
     const { condition } = ruleOf(rule);
+    if (location !== undefined && !isAboutDevices(condition))
+      throw new LatticeError('ALERT_RULE_INVALID', 'Only a rule about devices can be silenced in a location.');
     const isAboutNodes =
       !isAboutDevices(condition) && !isAboutSites(condition.kind) && condition.kind !== 'automation fault';
     return isAboutNodes ? withParts(device, this.#options.machines) : [device];

@@ -65,12 +65,14 @@ function warningsOf(rule: Rule, sources: WarningSources): string[] {
   const hasPolicy = Boolean(
     rule.contacts?.length || rule.escalations?.length || rule.repeatMs || rule.recurringSilences?.length,
   );
+  const hasLocation = [rule.silences, rule.recurringSilences].flat().some((each) => each?.location);
   const upgrade = [
     ...older((report) => (isUnknownTo030(condition) ? !report.automations : isNewStyle && isOld(report)), 'this rule'),
     ...older((report) => condition.kind === 'site alert' && report.isEvaluating === undefined, 'this rule'),
     ...older((report) => rule.until !== undefined && !report.automations, 'its until'),
     ...older((report) => hasPolicy && !report.automations, 'its contacts, reminders and recurring silences'),
     ...older((report) => !!rule.notifiesScopes && !report.hasScopes, 'who is responsible for a device'),
+    ...older((report) => hasLocation && !report.hasScopes, 'the silence of a location'),
   ];
   if (rule.notifiesScopes && !sources.hasScopedContact)
     upgrade.push('Nobody is responsible for a device yet: no user has both a scope and a contact.');

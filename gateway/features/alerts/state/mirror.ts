@@ -1,4 +1,5 @@
 import { getOrCreate } from '../../../../core/structures/index.ts';
+import type { LabelMirror } from '../../../admin/index.ts';
 import { assign, type MirrorOptions, OutboxMirror } from '../../notifications/index.ts';
 import { ALERTS_PER_RULE_MAX, type Alert, type Rule, type RuleRecord, ruleOf } from '../core/index.ts';
 import type { AwayRecord, Bucket, InboxEntry, OverflowRecord } from './records.ts';
@@ -26,11 +27,14 @@ export class Mirror extends OutboxMirror<Rule> {
   /** By device: the names of the rules for which it has a pending or firing alert. */
   readonly open = new Map<string, Set<string>>();
   readonly #buckets = new Map<string, Bucket>();
-  readonly #timeZone: Rule['timeZone'];
+  readonly #site: Pick<Rule, 'timeZone' | 'locationOf'>;
 
-  constructor(options: MirrorOptions & Pick<Rule, 'timeZone'>) {
+  constructor(
+    options: MirrorOptions & Pick<Rule, 'timeZone'> & { labels?: Pick<LabelMirror, 'isLoaded' | 'locationOf'> },
+  ) {
     super(options);
-    this.#timeZone = options.timeZone;
+    const { timeZone, labels } = options;
+    this.#site = { timeZone, locationOf: (device) => (labels?.isLoaded ? labels.locationOf(device) : undefined) };
   }
 
   /** The rule's alerts; empty if the stored state belongs to an earlier rule of the same name. */
@@ -63,7 +67,7 @@ export class Mirror extends OutboxMirror<Rule> {
     else if (kind === 'overflow') assign(this.overflows, key, value as OverflowRecord | undefined);
     else if (kind === 'rules') {
       const record = value as RuleRecord | undefined;
-      assign(this.rules, name, record && { ...ruleOf(record), timeZone: this.#timeZone });
+      assign(this.rules, name, record && { ...ruleOf(record), ...this.#site });
     } else if (kind === 'inbox') {
       const entries = getOrCreate(this.inbox, name, () => new Map());
       assign(entries, key, value as InboxEntry | undefined);

@@ -1,11 +1,11 @@
 import type { Sees } from '../../../../core/auth/index.ts';
 import type { SiteContacts } from '../../../../core/operations/sites.ts';
+import { isIn, isTargeted, patternOf, type SilenceTarget } from '../../../../core/protocol/alerts/alert-selection.ts';
 import { type AlertRule, isSameText } from '../../../../core/protocol/index.ts';
 import type { EventRecord } from '../../notifications/index.ts';
 import {
   type Condition,
   isAboutSites,
-  matches,
   parseCondition,
   type Rule,
   readsField,
@@ -16,7 +16,7 @@ import type { Directory } from '../state/directory.ts';
 import type { Mirror } from '../state/mirror.ts';
 
 /** `site` says whether the user may see one of a hub's connected sites. Without it, all connected sites are hidden. */
-type SeesSites = Sees & { site?: (name: string) => boolean };
+type SeesSites = Sees & { site?: (name: string) => boolean; location?: (name: string) => boolean };
 
 /** The alerts as a user with a scope sees them: none about nodes, and none whose condition reads a hidden value. */
 export class Scoped {
@@ -52,6 +52,14 @@ export class Scoped {
     return rule === undefined ? [] : this.#devices.filter((device) => covers(rule, device));
   }
 
+  /** Whether a silence is of a whole location that the scope lists, and in which the rule reads no hidden value. */
+  owns(name: string, target: SilenceTarget): boolean {
+    const [rule, { location }] = [this.#site.mirror.rules.get(name), target];
+    if (!rule || !location || patternOf(target) !== '*' || !this.#sees.location?.(location)) return false;
+    const there = this.#devices.filter((device) => isIn(location, this.#site.directory.locationOf(device)));
+    return there.every((device) => !selects(rule.selector, device, location) || this.reads(rule.condition, device));
+  }
+
   shows(
     { rule, device, metric }: { rule: string; device: string; metric?: string | undefined },
     when?: string,
@@ -67,10 +75,12 @@ export class Scoped {
   rule(view: AlertRule): AlertRule[] {
     const devices = this.devicesOf(view.name).sort();
     if (devices.length === 0) return [];
-    const own = <T extends { device: string }>(silence: T): T[] =>
-      silence.device === '*'
+    const own = <T extends SilenceTarget>(silence: T): T[] =>
+      silence.device === '*' || this.owns(view.name, silence)
         ? [silence]
-        : devices.filter((name) => matches(silence.device, name)).map((device) => ({ ...silence, device }));
+        : devices
+            .filter((name) => isTargeted(silence, name, this.#site.directory.locationOf(name)))
+            .map((device) => ({ ...silence, device, location: undefined }));
     const silences = { silences: view.silences.flatMap(own), recurringSilences: view.recurringSilences?.flatMap(own) };
     const hidden = { exclude: [], locations: [], warnings: [], destinations: [] };
     return [{ ...view, ...silences, ...hidden, device: devices.join(), devices }];

@@ -1,7 +1,13 @@
 import { useState } from 'preact/hooks';
 import { ALERTS } from '../../../../../core/operations/alerts.ts';
 import type { AlertRule, AlertsView, AlertUnsilence } from '../../../../../core/protocol/alerts/alert-rules.ts';
-import { audienceOf, recurrenceText, selectionText } from '../../../../../core/protocol/alerts/alert-selection.ts';
+import {
+  audienceOf,
+  patternOf,
+  recurrenceText,
+  selectionText,
+  targetText,
+} from '../../../../../core/protocol/alerts/alert-selection.ts';
 import { amountIn, asWritten } from '../../../../../core/units/conditions.ts';
 import type { DeviceRow } from '../../../model/types.ts';
 import { missingText, toneOf } from '../../alert-tone.ts';
@@ -49,12 +55,13 @@ export function Rules({ view, onChange }: { view: AlertsView; onChange: () => vo
     action.run(() => gateway(ALERTS.unsilence, { params: { name }, query }).then(onChange));
   const recurring = ({ name, recurringSilences = [], timeZone }: AlertRule) =>
     recurringSilences.map((silence) => {
-      const { device, between, reason } = silence;
+      const { device, location, between, reason } = silence;
+      const pattern = patternOf(silence);
+      const which = { between, device: location && pattern === '*' ? undefined : pattern, location };
       return (
         <p key={device + between} class="hint">
-          Silenced {device !== '*' && `for ${nameOf(device)} `}
-          {recurrenceText(silence)} ({timeZone}){reason && `: ${reason}`}{' '}
-          {mayEnd(silence) && button('End', `${between} of ${name}`, () => unsilence(name, { between, device }))}
+          Silenced{targetText(silence, nameOf)} {recurrenceText(silence)} ({timeZone}){reason && `: ${reason}`}{' '}
+          {mayEnd(silence) && button('End', `${between} of ${name}`, () => unsilence(name, which))}
         </p>
       );
     });
@@ -156,9 +163,9 @@ function Condition(props: { rule: AlertRule; rows: readonly DeviceRow[]; nameOf:
           {plainText(text)}
         </p>
       ))}
-      {silences.map(({ device, untilMs, by, reason }) => (
-        <p key={device} class="hint">
-          Silenced {device !== '*' && `for ${nameOf(device)} `}until <Time atMs={untilMs} /> by {by}
+      {silences.map(({ untilMs, by, reason, ...target }) => (
+        <p key={target.device + untilMs} class="hint">
+          Silenced{targetText(target, nameOf)} until <Time atMs={untilMs} /> by {by}
           {reason && `: ${reason}`}
         </p>
       ))}

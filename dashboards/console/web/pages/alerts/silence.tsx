@@ -4,6 +4,7 @@ import type { AlertSilenceRequest } from '../../../../../core/protocol/alerts/al
 import { WEEKDAYS } from '../../../../../core/protocol/alerts/alert-selection.ts';
 import { gateway } from '../../api.ts';
 import { FormDialog, SelectField, TextField, useDeviceRows } from '../../components/index.ts';
+import { useLocations } from '../../components/locations.tsx';
 import { durationMsOf } from '../../input.ts';
 import { Checklist } from './pickers.tsx';
 import { useRuleLabel } from './wording.ts';
@@ -17,6 +18,7 @@ const DAYS = ['Mon', 'Tue', 'Wed', 'Thu', 'Fri', 'Sat', 'Sun'];
 export function SilenceDialog(props: { rule: string; device?: string; onSaved: () => void; onClose: () => void }) {
   const [duration, setDuration] = useState('1 hour');
   const [device, setDevice] = useState(props.device ?? '');
+  const [[location, setLocation], places] = [useState(''), useLocations()];
   const [reason, setReason] = useState('');
   const [kind, setKind] = useState<'once' | 'recurring'>('once');
   const [between, setBetween] = useState('06:00-06:30');
@@ -29,6 +31,7 @@ export function SilenceDialog(props: { rule: string; device?: string; onSaved: (
         ? { forMs: durationMsOf('Duration', duration) }
         : { between: between.replace(/\s/g, ''), days }),
       device: device.trim() || undefined,
+      location: location || undefined,
       reason: reason.trim() || undefined,
     };
     await gateway(ALERTS.silence, { params: { name: props.rule }, body });
@@ -59,6 +62,14 @@ export function SilenceDialog(props: { rule: string; device?: string; onSaved: (
           onInput={setDevice}
         />
       </div>
+      {places.length > 0 && props.device === undefined && (
+        <SelectField
+          label="Location"
+          value={location}
+          options={['', ...places].map((each) => [each, each || 'Everywhere'] as const)}
+          onChange={setLocation}
+        />
+      )}
       <TextField label="Reason" placeholder="optional" maxLength={200} value={reason} onInput={setReason} />
     </FormDialog>
   );
