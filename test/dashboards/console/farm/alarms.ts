@@ -95,11 +95,55 @@ export default (farm: Farm): void => {
       await page.getByText('In the last 7 days it would').waitFor();
     });
 
+    it('notifies the people responsible for a device, and silences a location', async () => {
+      await farm.mesh.cli('alert add shops --when temperature>90');
+      undo('alert remove shops');
+      const page = await farm.open('/alerts');
+      await page.getByRole('button', { name: 'Edit shops' }).click();
+      const tick = page.getByLabel('Notify the people responsible for the device');
+      if (!(await tick.isVisible())) await page.getByText('Advanced', { exact: true }).click();
+      await tick.check();
+      await page.getByText(/^Tell the people responsible for the device when/).waitFor();
+      expect(await page.getByText('This alarm will tell nobody.').count()).toBe(0);
+      await submit(page);
+      await page.getByRole('cell', { name: 'the people responsible for the device' }).waitFor();
+
+      await page.getByRole('button', { name: 'Silence shops', exact: true }).click();
+      await field(page, 'When').selectOption('recurring');
+      await field(page, 'Location').selectOption('Cold store');
+      await page.getByRole('dialog').getByRole('button', { name: 'Silence' }).click();
+      const silenced = page.getByText('Silenced in Cold store 06:00-06:30 every day');
+      await silenced.getByRole('button').click();
+      await silenced.waitFor({ state: 'detached' });
+    });
+
+    it('adds a contact that belongs to a user', async () => {
+      const phone = await WebhookReceiver.start();
+      onTestFinished(() => phone.stop());
+      await farm.mesh.cli('user add maria --role staff --device door');
+      undo('user remove maria --yes');
+      await farm.mesh.cli('alert add shops --when temperature>90 --notify-scopes');
+      undo('alert remove shops');
+      const page = await farm.open('/alerts');
+      await page.getByRole('button', { name: 'New contact' }).click();
+      await field(page, 'Name').fill('shop');
+      await field(page, 'Belongs to').fill('maria');
+      await field(page, 'ntfy server').fill(new URL(phone.url).origin);
+      onTestFinished(async () => void (await farm.call(ALERTS.setServices, { body: { ntfy: null } })));
+      await page.getByRole('button', { name: 'Send a test' }).click();
+      await page.getByRole('button', { name: 'It arrived' }).click();
+      await page.getByRole('row', { name: /only alerts that maria may see.* shops/ }).waitFor();
+      await page.getByRole('button', { name: 'Remove shop', exact: true }).click();
+      await page.getByRole('button', { name: 'Remove contact' }).click();
+      await page.getByText('No contacts yet.').waitFor();
+    });
+
     it('saves any rule unchanged', async () => {
       const phone = await contact('ada');
       await contact('ben');
       const policy = {
         contacts: ['ben', 'ada'],
+        notifiesScopes: true,
         severity: 'info' as const,
         repeatMs: 90_000,
         ackForMs: 0,

@@ -345,7 +345,7 @@ export class Site {
       },
       people: {
         accounts: () => this.accounts as unknown as AccountDirectory,
-        facts: async () => ({ locations: [], formulas: [] }),
+        facts: async () => ({ locations: labels.locations(), formulas: [] }),
       },
       reporting: {
         get: (device) => ({

@@ -179,6 +179,39 @@ it('tells staff of their devices in a large group, also of one that joins late, 
   await eventually(async () => expect((await api('/alerts')).body.deliveries.queued).toBe(0));
 });
 
+it("sets up a shop's manager, a rule for all managers and the silence of a shop", async () => {
+  await publish({ chill: 1 }, 'case-1', 'case-2');
+  for (const at of [1, 2]) await cli(`device set case-${at} --location Shop-${at}`);
+  expect(await cli('alert add cases --notify-scopes --when', 'chill > 5')).toMatch(
+    /notifies: MQTT, the people responsible for the device\..*Try it with/s,
+  );
+  await expect(cli('alert contact add ivy --ntfy --user ivy')).rejects.toThrow('There is no user ivy.');
+  await cli(`user add ivy --role staff --location shop-1 --password ${PASSWORD}`);
+  const { topic, ...contact } = await site.node.json('alert contact add ivy --ntfy --user ivy');
+  expect(contact).toMatchObject({ staff: 'ivy', rules: ['cases'] });
+  const address = { service: 'ntfy', topic };
+  expect((await api('/alerts/contacts', { name: 'x', address, user: 'ivy' }, 'ivy')).status).toBe(403);
+
+  await cli('alert silence cases --location Shop-2 --between 01:00-01:01');
+  const silence = (location: string) => api('/alerts/rules/cases/silence', { forMs: 3_600_000, location }, 'ivy');
+  expect((await silence('Shop-2')).status).toBe(404);
+  expect((await silence('Shop-1')).body).toMatchObject({ silences: [{ location: 'Shop-1' }], recurringSilences: [] });
+  expect(await cli('alert list')).toMatch(/cases is silenced in Shop-1 until.*silenced in Shop-2 01:00-01:01/s);
+  expect(await cli('alert silence cases --end --location SHOP-1')).not.toContain('Shop-1');
+  await publish({ chill: 9 }, 'case-1');
+  await soon(() => expect(bodiesAt(topic).join()).toContain('case-1'));
+  const owner = await site.node.json('alert contact add owner --ntfy');
+  await cli('site set --notify owner');
+  await publish({ chill: 9 }, 'case-2');
+  await soon(() => expect(bodiesAt(owner.topic).join()).toContain('case-2'));
+  expect(bodiesAt(topic).join()).not.toContain('case-2');
+  await cli('site set --notify default');
+
+  expect(await cli('alert edit cases --for 1m')).toContain('the people responsible');
+  expect(await cli('alert edit cases --no-notify-scopes')).toContain('To reach a person');
+  await cli('alert remove cases');
+});
+
 it("marks a removed operator's phone", async () => {
   await cli(`user add abe --role operator --password ${PASSWORD}`);
   await soon(async () => expect((await api('/alerts', undefined, 'abe')).status).toBe(200));
