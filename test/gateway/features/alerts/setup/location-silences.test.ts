@@ -93,6 +93,7 @@ it('refuses a location for a rule about nodes', async () => {
 it('covers an excursion that is reported after an outage', async () => {
   site.clock.setWallMs(site.clock.wallMs() + 2 * HOUR);
   await silence({ forMs: HOUR, location: 'North' });
+  site.clock.setWallMs(site.clock.wallMs() + 15 * MINUTE);
   await site.pass(1_000);
   for (const device of ['n1', 's1'])
     for (const [at, temperature] of [4, 12, 4].entries())

@@ -181,7 +181,7 @@ it('tells staff of their devices in a large group, also of one that joins late, 
 
 it("sets up a shop's manager, a rule for all managers and the silence of a shop", async () => {
   await publish({ chill: 1 }, 'case-1', 'case-2');
-  for (const at of [1, 2]) await cli(`device set case-${at} --location Shop-${at}`);
+  for (const at of [1, 2]) await soon(() => cli(`device set case-${at} --location Shop-${at}`));
   expect(await cli('alert add cases --notify-scopes --when', 'chill > 5')).toMatch(
     /notifies: MQTT, the people responsible for the device\..*Try it with/s,
   );
