@@ -1,0 +1,146 @@
+import type { Gateway } from './gateway.ts';
+import type { Inbox, Topic } from './inbox.ts';
+import { type Device, LIMIT_CEL, RULES, type Scenario } from './scenario.ts';
+
+/** The truth about a device. */
+export interface Model {
+  /** Its present name. */
+  name: string;
+  /** The latest value that it has sent. */
+  valueCel: number;
+  isDark: boolean;
+  /** The times at which it became too warm, and at which it first stopped sending. */
+  breachesMs: number[];
+  outageMs: number | undefined;
+  /** When it first recovered from either. */
+  recoveryMs: number | undefined;
+  /** Set while a documented limit lets its alert, or its switch, differ from its latest value. */
+  isAlertExcused: boolean;
+  isSwitchExcused: boolean;
+}
+
+export interface Failure {
+  text: string;
+  device?: Device | undefined;
+  inbox?: Inbox;
+}
+
+export interface Outcome {
+  scenario: Scenario;
+  models: Map<Device, Model>;
+  alerts: [gateway: string, alerts: ReturnType<Gateway['alerts']>][];
+  switches: Map<string, boolean>;
+  inboxes: Inbox[];
+}
+
+const STATES = { warm: ['normal', 'too warm'], silent: ['reporting', 'silent'], noData: ['with data', 'without data'] };
+const TOPICS = ['warm', 'silent', 'noData'] as const;
+
+/** Compares the alerts, the switches and each recipient's last words with the devices. */
+export function check({ scenario, models, alerts, switches, inboxes }: Outcome): Failure[] {
+  const failures: Failure[] = [];
+  const modelOf = (device: Device): Model => models.get(device)!;
+  const truthOf = (topic: Topic, device: Device): boolean =>
+    topic === 'warm'
+      ? modelOf(device).valueCel > LIMIT_CEL
+      : modelOf(device).isDark && (topic === 'noData' || !!scenario.silentMs);
+  const stateOf = (topic: Topic, isAlarm: boolean) => STATES[topic][Number(isAlarm)];
+
+  const isExcused = (topic: Topic, device: Device): boolean => topic === 'warm' && modelOf(device).isAlertExcused;
+
+  for (const [gateway, active] of alerts) {
+    const open = new Map(
+      active.map((each) => [
+        `${each.isMissing ? 'noData' : each.rule === RULES.warm.name ? 'warm' : 'silent'} ${each.device}`,
+        each.state,
+      ]),
+    );
+    for (const topic of TOPICS)
+      for (const [device, { name }] of models) {
+        const [state, isAlarm] = [open.get(`${topic} ${name}`), truthOf(topic, device)];
+        open.delete(`${topic} ${name}`);
+        if (state !== (isAlarm ? 'firing' : undefined) && !isExcused(topic, device))
+          failures.push({
+            device,
+            text: `alert: ${name} is ${stateOf(topic, isAlarm)}, but its alert on ${gateway} is ${state ?? 'absent'}`,
+          });
+      }
+    for (const key of open.keys()) {
+      const device = scenario.devices.find(({ name }) => key.endsWith(` ${name}`));
+      failures.push({ device, text: `alert: ${gateway} has the alert "${key}", but no device has that name` });
+    }
+  }
+
+  for (const { name, sensor: device } of scenario.plugs)
+    if (switches.get(name) !== truthOf('warm', device) && !modelOf(device).isSwitchExcused)
+      failures.push({
+        device,
+        text: `switch: ${name} is ${switches.get(name) ? 'on' : 'off'}, but ${device.name} is at ${modelOf(device).valueCel} °C`,
+      });
+
+  for (const inbox of inboxes) {
+    const fail = (kind: string, text: string, device?: Device) =>
+      failures.push({ inbox, device, text: `${kind}: ${inbox.name} ${text}` });
+    for (const { atMs, text, named } of inbox.messages) {
+      const places = new Set(inbox.sees.map(({ location }) => location));
+      const hidden =
+        named.find((device) => !inbox.sees.includes(device))?.name ??
+        text.match(/Store \d+/g)?.find((each) => !places.has(each));
+      if (hidden) fail('scope', `hears of ${hidden}: ${text}`);
+      // A notice about the site itself, such as a lost quorum, is for everyone.
+      if (named.length === 0 && !/Many alarms|\d+ devices|\d+ of \d+/.test(text)) continue;
+      const isAffected = ({ breachesMs, outageMs, recoveryMs }: Model): boolean =>
+        ((text.includes('alarms have ended')
+          ? recoveryMs
+          : Math.min(breachesMs[0] ?? Infinity, outageMs ?? Infinity)) ?? Infinity) <= atMs;
+      const warm = inbox.sees.find((device) => modelOf(device).breachesMs[0]! < atMs);
+      if (!inbox.sees.map(modelOf).some(isAffected))
+        fail(
+          'unaffected',
+          `has no such device${warm ? `, and ${warm.name} is too warm` : ''}, but hears: ${text}`,
+          warm,
+        );
+    }
+
+    for (const topic of TOPICS) {
+      const words = inbox.words[topic];
+      const tallies = inbox.tallies.filter((each) => each.topic === topic);
+      const room = new Map(tallies.map((tally) => [tally, tally.count]));
+      const startMs = (device: Device) =>
+        (topic === 'warm' ? modelOf(device).breachesMs[0] : modelOf(device).outageMs) ?? Infinity;
+      // A device whose last word is wrong needs a place in a later count. Those that began last have the fewest counts to choose from.
+      for (const device of inbox.covered(topic).toSorted((one, other) => startMs(other) - startMs(one) || 0)) {
+        const [word, isAlarm] = [words.get(device), truthOf(topic, device)];
+        if ((word?.isAlarm ?? false) === isAlarm || isExcused(topic, device)) continue;
+        // Allowance (design/alerts.md, No data): a `silent` rule takes precedence over "no data".
+        if (topic === 'noData' && isAlarm && scenario.silentMs) continue;
+        const tally = tallies.findLast(
+          (each) =>
+            each.isAlarm === isAlarm &&
+            each.at > (word?.at ?? -1) &&
+            room.get(each)! > 0 &&
+            (!isAlarm || inbox.messages[each.at]!.atMs >= startMs(device)) &&
+            each.among.includes(device),
+        );
+        const heard = word ? `last heard that it is ${stateOf(topic, word.isAlarm)}` : 'got no message that covers it';
+        if (tally) room.set(tally, room.get(tally)! - 1);
+        else fail('last word', `${heard}, but ${modelOf(device).name} is ${stateOf(topic, isAlarm)}`, device);
+      }
+      // Each device in a count is still in that state, or has had a later word.
+      for (const { at, isAlarm, count, among } of tallies) {
+        const mayBeMeant = (device: Device): boolean =>
+          truthOf(topic, device) === isAlarm || isExcused(topic, device) || (words.get(device)?.at ?? -1) > at;
+        const later = tallies.filter(
+          (each) => each.at > at && each.isAlarm !== isAlarm && each.among.some((device) => among.includes(device)),
+        );
+        const most = later.reduce((sum, each) => sum + each.count, among.filter(mayBeMeant).length);
+        if (count > most)
+          fail(
+            'count',
+            `still counts ${count} unnamed devices as ${stateOf(topic, isAlarm)}, not ${most}: ${inbox.messages[at]!.text}`,
+          );
+      }
+    }
+  }
+  return failures;
+}

@@ -1,0 +1,236 @@
+import { pino } from 'pino';
+import { type AccountDirectory, createSigningKey } from '../../../core/auth/index.ts';
+import { automationRequestSchema } from '../../../core/protocol/automations/automations.ts';
+import { alertRuleRequestSchema } from '../../../core/protocol/index.ts';
+import { DAY_MS, HOUR_MS } from '../../../core/time/index.ts';
+import { LABELS, LABELS_PREFIX } from '../../../gateway/admin/device-labels.ts';
+import { LabelMirror } from '../../../gateway/admin/index.ts';
+import { beginAuditLog } from '../../../gateway/cluster/audit-log/index.ts';
+import { Collections } from '../../../gateway/collections/index.ts';
+import { freshnessOf, savedArrivals } from '../../../gateway/devices/live-state/freshness.ts';
+import { DeviceLimits, leastLimitMs } from '../../../gateway/devices/live-state/limits.ts';
+import { type DeviceEntry, DeviceRegistry, type LiveDevice } from '../../../gateway/devices/registry/index.ts';
+import { DeviceNames, type Move } from '../../../gateway/edits/index.ts';
+import type { ProbeState } from '../../../gateway/features/alerts/core/index.ts';
+import { AlertService, activeAlerts } from '../../../gateway/features/alerts/index.ts';
+import { AutomationService, Engine, RuleBook, Tap } from '../../../gateway/features/automations/index.ts';
+import { Outages } from '../../../gateway/features/automations/outages.ts';
+import { FLAGS, ReadingBatch, SeriesTable } from '../../../gateway/series/index.ts';
+import { type Host, type Reading, SITE } from './host.ts';
+import { LIMIT_CEL, RULES, type Scenario } from './scenario.ts';
+
+const KEYS = { siteKey: 'a-site-key-for-tests' };
+const AUTHOR = { name: 'gateway', key: createSigningKey() };
+const SEEN_LAG_MS = 3_000;
+
+export type Gateway = ReturnType<typeof startGateway>;
+
+/**
+ * Starts one boot of a gateway, wired as in the `feature.ts` of alerts and of automations. This is the simulation's only file that
+ * constructs or calls the code under test.
+ */
+export function startGateway(host: Host, scenario: Scenario) {
+  const { name: gateway, clock, coordinator: group, transport, state, disk } = host;
+  const log = pino({ level: 'error' }, { write: host.onError });
+  const deps = { group, clock, log, author: AUTHOR };
+  const edits = { edits: state.moves };
+  const [names, labels, table] = [new DeviceNames(edits), new LabelMirror(() => deps), new SeriesTable()];
+
+  const unsaved = new Set<LiveDevice>();
+  const saved = (device: string) => ({
+    metrics: () => Object.keys(state.get('entry', device)?.metrics ?? {}),
+    seenMs: state.get('entry', device)?.lastSeenMs,
+    freshness: state.get('freshness', device),
+  });
+  const arrivals = (device: string) => savedArrivals(saved(device));
+  const registry = new DeviceRegistry(table, {
+    recall: ({ device }) => arrivals(device).map((each) => ({ seenMs: saved(device).seenMs ?? Number.NaN, ...each })),
+    onNewest: (device, _, batch, index) => {
+      unsaved.add(device);
+      alerts.engine.watcher.note(batch, index);
+      tap.note(batch, index);
+    },
+  });
+  const entryOf = (device: string): DeviceEntry | undefined => {
+    const [own, shared] = [registry.get(SITE, device), state.get('entry', device)];
+    return own ? { ...shared, ...own, metrics: { ...shared?.metrics, ...own.metrics } } : shared;
+  };
+  const saveValues = (): void => {
+    for (const live of unsaved) {
+      state.set('freshness', live.row.device, freshnessOf(live, saved(live.row.device)));
+      state.set('entry', live.row.device, live.entry());
+    }
+    unsaved.clear();
+  };
+  const probes = (suffix: string) => ({
+    get: (device: string, metric: string) => state.get('probes', device)?.[metric + suffix],
+    set: (device: string, metric: string, probe: ProbeState) =>
+      state.set('probes', device, { ...state.get('probes', device), [metric + suffix]: probe }),
+  });
+  const users = new Map(scenario.phones.map(({ name, scope }) => [name, { scope }]));
+
+  const alerts: AlertService = new AlertService({
+    ...deps,
+    site: SITE,
+    gateway,
+    keys: KEYS,
+    random: host.random,
+    timeZone: () => 'UTC',
+    publicUrl: () => undefined,
+    people: {
+      accounts: () => ({ isComplete: true, users, records: new Map() }) as unknown as AccountDirectory,
+      facts: () => labels.load().then(() => ({ locations: labels.locations(), formulas: [], renamed: names.renamed })),
+    },
+    storage: () => ({ stored: 0, fault: undefined }),
+    automationProblems: () => automations.problems(),
+    agreement: { coordinator: group, transport, onLeadership: host.onLeadership, onMembers: host.onMembers },
+    publish: async (_, payload) => host.publish(payload),
+    stores: [],
+    disk: {
+      load: async () => JSON.parse(disk.get('alerts.json') ?? 'null') ?? undefined,
+      save: async (text) => void disk.set('alerts.json', text),
+    },
+    devices: {
+      entries: () => state.devices().map(entryOf),
+      *lastSeen() {
+        for (const device of state.devices()) yield [device, saved(device).seenMs ?? 0];
+      },
+    },
+    entryOf,
+    labels,
+    names,
+    limitsOf: (entry) => new DeviceLimits(entry, arrivals(entry.device), undefined),
+    leastLimitMs: (device) => leastLimitMs(arrivals(device), state.get('entry', device) ?? {}),
+    bridgeOf: () => undefined,
+    hasLogin: () => false,
+    probes: probes(''),
+    saveLatest: () => {},
+    reporting: {
+      get: (device) => ({
+        reporting: state.get('reporting', device),
+        seenMs: saved(device).seenMs,
+        offlineMs: undefined,
+      }),
+      set: (device, reporting) => state.set('reporting', device, reporting),
+    },
+    seenLagMs: SEEN_LAG_MS,
+    detector: () => undefined,
+    report: async () => ({ ...host.status(), brokers: [{ id: 'broker', isUp: true }], isStoreUp: true, losses: [] }),
+  });
+
+  const outages = new Outages();
+  const directory = {
+    entry: (device: string) => outages.apply(entryOf(device)),
+    names: () => state.devices(),
+    locationOf: labels.locationOf,
+    ownName: (device: string) => names.ownName(device),
+    nameOf: (own: string) => names.nameOf(own) ?? own,
+  };
+  const effects = {
+    outages,
+    use: (isNeeded: boolean) => isNeeded,
+    switch: async ({ ownName }: { ownName: string }, isOn: boolean) => void host.command(ownName, isOn),
+    run: async () => {},
+  };
+  const common = { ...deps, site: SITE, timeZone: 'UTC', directory, effects };
+  const engine: Engine = new Engine({
+    ...common,
+    gateway,
+    transport,
+    isTimeKnown: () => true,
+    save: async (snapshot) => void disk.set('automations.json', JSON.stringify(snapshot)),
+    onNewRules: (rules) => void tap.seed(rules),
+    onChange: () => void tap.refresh(),
+  });
+  const tap: Tap = new Tap({
+    ...common,
+    engine,
+    liveOf: (device) => registry.find(SITE, device),
+    probes: probes('~switch'),
+  });
+  const book = new RuleBook({ ...deps, onRules: (rules) => engine.setRules(rules) });
+  const automations = new AutomationService({ ...common, engine, tap, book, isDenied: () => false, keys: KEYS });
+
+  const collections = new Collections([LABELS], deps);
+  for (const each of [...alerts.collections.all, book.collection]) collections.add(each as never);
+  void labels.load();
+  alerts.engine.start();
+  engine.start(JSON.parse(disk.get('automations.json') ?? 'null') ?? undefined);
+  void book.follow(new AbortController().signal);
+
+  const clear = (device: string): void => {
+    saveValues();
+    state.clear(device);
+  };
+  return {
+    /** Writes the changed latest values to the live state. */
+    saveValues,
+
+    /** `isLive` is false for a reading that reached the broker before this gateway got its shard. */
+    ingest({ device: own, metrics, takenMs, receivedMs }: Reading, isLive: boolean): void {
+      const [device, batch] = [directory.nameOf(own.name), new ReadingBatch()];
+      const reading = { site: SITE, device, boot: undefined, seq: undefined, tsMs: takenMs, metrics, shard: own.shard };
+      const shape = table.rowOf(SITE, device).shapeOf(metrics);
+      batch.append(
+        shape,
+        { ...reading, timeQuality: 'sync' },
+        receivedMs,
+        FLAGS.fed | (isLive ? FLAGS.live : FLAGS.inherited),
+      );
+      registry.noteInput(SITE, device, own.kind === 'plug' ? 'tasmota' : undefined, own.shard);
+      registry.noteMeta(SITE, device, { reportIntervalMs: own.intervalMs ?? HOUR_MS });
+      registry.noteBatch(batch, 0, 1);
+      alerts.engine.excursions.note(batch, 0, 1);
+    },
+
+    loseShards(shards: ReadonlySet<number>): void {
+      registry.forget(shards);
+      alerts.engine.watcher.forget(shards);
+    },
+
+    /** Starts a rename, as the gateway that received the request. */
+    rename(move: Move): void {
+      saveValues();
+      state.copy(move.from, move.to);
+      state.addMove(move);
+    },
+
+    /** The `moveSeen` edit event. */
+    seeMove({ from, to }: Move): void {
+      edits.edits = state.moves;
+      clear(from);
+      for (const device of [from, to]) registry.remove(SITE, device);
+      alerts.engine.watcher.drop(to);
+      alerts.engine.watcher.drop(from, to);
+    },
+
+    /** The leader's `move` edit event, after which labels and rules have the new name. */
+    followMove: (move: Move) => collections.move({ ...move, kind: 'device' }),
+
+    alerts: () => activeAlerts(alerts.engine.mirror, clock.wallMs()),
+
+    /** Sets up the labels, contacts and rules. The plugs must have reported. */
+    async configure(): Promise<void> {
+      const { devices, phones, plugs, forMs, silentMs } = scenario;
+      await beginAuditLog(deps);
+      const labelled = devices.map(({ name, label, location }) =>
+        group.put(LABELS_PREFIX + name, JSON.stringify({ label, location })),
+      );
+      await Promise.all(labelled);
+      await alerts.setup.setServices({ ntfy: 'https://ntfy.invalid', allowsStaff: true }, 'ada');
+      for (const { name, scope, topic } of phones)
+        await alerts.setup.setOwn({ service: 'ntfy', topic }, { username: name, role: scope ? 'staff' : 'operator' });
+      const destinations = [{ channel: 'webhook', url: 'https://hooks.invalid/webhook' }];
+      const to = { contacts: phones.map(({ name }) => name), destinations };
+      const periodic = ['fridge-*', 'freezer-*'];
+      const when = `temperature > ${LIMIT_CEL}`;
+      const add = (rule: object) => alerts.add(alertRuleRequestSchema.parse({ ...to, ...rule }), 'ada');
+      await add({ ...RULES.warm, when, forMs, devices: [...periodic, 'cellar-*'] });
+      if (silentMs) await add({ ...RULES.silent, when: 'silent', forMs: silentMs, devices: periodic });
+      for (const { name, sensor } of plugs) {
+        const request = { name, when, devices: [sensor.name], switch: name, staleMs: DAY_MS };
+        await automations.add(automationRequestSchema.parse(request), 'ada');
+      }
+    },
+  };
+}

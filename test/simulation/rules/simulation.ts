@@ -1,0 +1,292 @@
+import { setImmediate as turn } from 'node:timers/promises';
+import { shardOf } from '../../../core/protocol/index.ts';
+import { type Random, seededRandom } from '../../../core/random/index.ts';
+import { MINUTE_MS } from '../../../core/time/units.ts';
+import { check, type Failure, type Model } from './check.ts';
+import { Cluster, type Node } from './cluster.ts';
+import { type Reading, SITE } from './host.ts';
+import { Inbox } from './inbox.ts';
+import { type Device, type Event, LIMIT_CEL, type Scenario, scenarioOf } from './scenario.ts';
+
+/*
+ * Runs the production alerts and automations on several gateways in virtual time, while devices fail and gateways are disturbed. Once the
+ * faults have stopped, the alerts, the switches and each recipient's last words must match the devices, at two checks in a row.
+ */
+
+const STEP_MS = { faults: 50, calm: 250 };
+/** Allowance (design/alerts.md, Flapping): the longest wait covers a hold of 15 minutes, and the collection of the message that ends it. */
+const SETTLE_MINUTES = { min: 2, max: 19 };
+const HISTORY_LINES_MAX = 80;
+
+export interface Result {
+  failures: Failure[];
+  /** The seed, the failures and the history of the first; undefined if the run passed. */
+  report: string | undefined;
+  /** Every message that was received. */
+  transcript: string[];
+}
+
+/** Replaces the global `fetch` while it runs, so runs must not overlap. */
+export async function simulateRules(seed: number, minutes = 5): Promise<Result> {
+  const [run, { fetch }] = [new Run(seed, minutes * MINUTE_MS), globalThis];
+  globalThis.fetch = async (url, init) => run.receive(new URL(url as URL), init!);
+  try {
+    return await run.run();
+  } finally {
+    globalThis.fetch = fetch;
+  }
+}
+
+interface Sensor extends Model {
+  isWarm: boolean;
+  /** While it is offline or catching up, its readings queue in the device. */
+  queue: Omit<Reading, 'receivedMs'>[];
+  offlineUntilMs: number;
+  /** The last ingestion of its latest reading. */
+  ingested?: { node: Node; atMs: number; isLate: boolean } | undefined;
+  /** When a reading of it was last over a minute old on ingestion. The rest of that backlog is late too. */
+  lateMs: number;
+}
+
+class Run {
+  readonly #seed: number;
+  readonly #random: Random;
+  readonly #scenario: Scenario;
+  readonly #cluster: Cluster;
+  readonly #sensors = new Map<Device, Sensor>();
+  readonly #switches = new Map<string, boolean>();
+  /** By the path of the recipient's URL. */
+  readonly #inboxes = new Map<string, Inbox>();
+  readonly #history: { atMs: number; text: string; device?: Device | undefined }[] = [];
+  readonly #errors: Failure[] = [];
+
+  constructor(seed: number, durationMs: number) {
+    [this.#seed, this.#random] = [seed, seededRandom(seed)];
+    this.#scenario = scenarioOf(seed, this.#random.fork('scenario'), durationMs);
+    const { devices, phones } = this.#scenario;
+    for (const { name, topic, sees } of phones) this.#inboxes.set(`/${topic}`, new Inbox(name, sees, devices));
+    for (const name of ['webhook', 'mqtt']) this.#inboxes.set(`/${name}`, new Inbox(name, devices, devices));
+    this.#cluster = new Cluster(this.#scenario, this.#random.fork('cluster'), {
+      publish: (payload) => this.#inboxes.get('/mqtt')!.readJson(payload, this.#nowMs),
+      command: (plug, isOn) => this.#setSwitch(plug, isOn),
+      onError: (line) => this.#errors.push({ text: `error: ${line}` }),
+      onIngest: (reading, node) => this.#onIngest(reading, node),
+      note: (text) => this.#note(text),
+    });
+  }
+
+  get #nowMs(): number {
+    return this.#cluster.clock.wallMs();
+  }
+
+  receive({ pathname }: URL, { headers, body }: RequestInit): Response {
+    const [inbox, { title = '' }] = [this.#inboxes.get(pathname)!, headers as Record<string, string>];
+    const encoded = /^=\?UTF-8\?B\?(.*)\?=$/.exec(title)?.[1];
+    if (inbox.name === 'webhook') inbox.readJson(String(body), this.#nowMs);
+    else inbox.readText(encoded ? Buffer.from(encoded, 'base64').toString() : title, String(body), this.#nowMs);
+    return new Response();
+  }
+
+  async run(): Promise<Result> {
+    const [scenario, cluster, inboxes] = [this.#scenario, this.#cluster, [...this.#inboxes.values()]];
+    while (cluster.nodes.length < scenario.gateways) cluster.join();
+    for (const device of scenario.devices) this.#startSensor(device);
+    for (const { name } of scenario.plugs) this.#setSwitch(name, false);
+    await this.#pass(5_000, STEP_MS.calm);
+    let isConfigured = false;
+    const configuring = cluster.nodes[0]!.boot!.gateway.configure().finally(() => (isConfigured = true));
+    while (!isConfigured) await Promise.race([configuring, this.#pass(STEP_MS.calm, STEP_MS.calm)]);
+    await this.#pass(20_000, STEP_MS.calm);
+
+    for (const event of scenario.events) cluster.clock.setTimer(event.atMs, () => this.#apply(event));
+    await this.#pass(
+      Math.max(...scenario.events.map((event) => event.atMs + ('forMs' in event ? event.forMs : 0))) + 5_000,
+      STEP_MS.faults,
+    );
+    this.#note('the faults have stopped');
+
+    let [failures, passes]: [Failure[], number] = [[], 0];
+    for (let minute = 1; minute <= SETTLE_MINUTES.max && passes < 2; minute++) {
+      await this.#pass(MINUTE_MS, STEP_MS.calm);
+      const alerts = cluster.nodes.map(({ name, boot }) => [name, boot!.gateway.alerts()] as [string, never[]]);
+      failures = [
+        ...this.#errors,
+        ...check({ scenario, models: this.#sensors, alerts, switches: this.#switches, inboxes }),
+      ];
+      passes = failures.length === 0 && minute >= SETTLE_MINUTES.min ? passes + 1 : 0;
+    }
+    const transcript = inboxes.flatMap(({ name, messages }) =>
+      messages.map(({ atMs, text }) => `${timeOf(atMs)} to ${name}: ${text}`),
+    );
+    return { failures, transcript, report: failures[0] && this.#report(failures) };
+  }
+
+  async #pass(ms: number, stepMs: number): Promise<void> {
+    for (let leftMs = ms; leftMs > 0; leftMs -= stepMs) {
+      this.#cluster.clock.advance(stepMs);
+      this.#cluster.step();
+      await turn();
+    }
+  }
+
+  #note(text: string, device?: Device): void {
+    this.#history.push({ atMs: this.#nowMs, text, device });
+  }
+
+  #startSensor(device: Device): void {
+    const truth = {
+      name: device.name,
+      valueCel: 0,
+      isDark: false,
+      breachesMs: [],
+      outageMs: undefined,
+      recoveryMs: undefined,
+    };
+    const excuses = { isAlertExcused: false, isSwitchExcused: false };
+    this.#sensors.set(device, { ...truth, ...excuses, isWarm: false, queue: [], offlineUntilMs: 0, lateMs: 0 });
+    const repeat = (afterMs: number): unknown =>
+      this.#cluster.clock.setTimer(afterMs, () => {
+        this.#measure(device);
+        repeat(device.intervalMs!);
+      });
+    this.#measure(device);
+    if (device.intervalMs) repeat(this.#random.below(device.intervalMs));
+  }
+
+  #measure(device: Device): void {
+    const sensor = this.#sensors.get(device)!;
+    if (sensor.isDark) return;
+    const [normalCel, warmCel] = device.kind === 'freezer' ? [-18, 25] : [3, 12];
+    const valueCel = (sensor.isWarm ? warmCel : normalCel) + this.#random.below(10) / 10;
+    if (sensor.isWarm !== sensor.valueCel > LIMIT_CEL) {
+      this.#note(`${device.name} measures ${valueCel} °C`, device);
+      if (sensor.isWarm) sensor.breachesMs.push(this.#nowMs);
+      else sensor.recoveryMs ??= this.#nowMs;
+    }
+    Object.assign(sensor, { valueCel, ingested: undefined, isAlertExcused: false });
+    if (sensor.queue.push({ device, metrics: { temperature: valueCel }, takenMs: this.#nowMs }) === 1)
+      this.#drain(sensor);
+  }
+
+  #drain(sensor: Sensor): void {
+    const waitMs = sensor.offlineUntilMs - this.#nowMs;
+    if (waitMs <= 0) this.#publish(sensor.queue.shift()!);
+    if (sensor.queue.length > 0) this.#cluster.clock.setTimer(Math.max(waitMs, 200), () => this.#drain(sensor));
+  }
+
+  #publish(reading: Omit<Reading, 'receivedMs'>): void {
+    this.#cluster.shards[reading.device.shard]!.journal.push({ ...reading, receivedMs: this.#nowMs });
+  }
+
+  #setSwitch(name: string, isOn: boolean): void {
+    const { sensor } = this.#scenario.plugs.find((plug) => plug.name === name)!;
+    if (this.#switches.get(name) !== isOn) this.#note(`${name} goes ${isOn ? 'on' : 'off'}`, sensor);
+    this.#switches.set(name, isOn);
+    const device = { name, kind: 'plug', shard: shardOf(SITE, name), intervalMs: undefined };
+    this.#publish({ device, metrics: { relay: isOn, power: 0 }, takenMs: this.#nowMs });
+  }
+
+  #onIngest({ device, metrics, takenMs }: Reading, node: Node): void {
+    const [sensor, ageMs] = [this.#sensors.get(device as Device), this.#nowMs - takenMs];
+    if (sensor && ageMs > MINUTE_MS) sensor.lateMs = this.#nowMs;
+    if (!sensor || metrics['temperature'] !== sensor.valueCel) return;
+    if (device.kind === 'cellar')
+      this.#note(`${node.name} ingests ${sensor.valueCel} °C, ${ageMs / 1_000} s old`, device as Device);
+    // Allowance (`AGE_MS_MAX` of automations): they ignore a reading that is over 30 s old when it first arrives.
+    if (!sensor.ingested) sensor.isSwitchExcused = ageMs > 30_000;
+    sensor.ingested = { node, atMs: this.#nowMs, isLate: ageMs > 2_000 && this.#nowMs - sensor.lateMs < 5_000 };
+  }
+
+  #apply(event: Event): void {
+    const [{ device }, cluster, random] = [event, this.#cluster, this.#random];
+    const [sensor, shard, { running }] = [this.#sensors.get(device)!, cluster.shards[device.shard]!, cluster];
+    const [anyNode, forMs] = [running[random.below(running.length)], 'forMs' in event ? event.forMs : 0];
+    const victim = (random.below(3) === 0 ? cluster.leader : shard.owner) ?? anyNode;
+    const shards = (): typeof cluster.shards =>
+      cluster.shards.filter((each) => each === shard || random.below(4) === 0);
+    const lasting = `for ${forMs / 1_000} s`;
+    switch (event.kind) {
+      case 'warm':
+      case 'cool':
+        sensor.isWarm = event.kind === 'warm';
+        this.#measure(device);
+        break;
+      case 'dark':
+      case 'back':
+        sensor.isDark = event.kind === 'dark';
+        sensor[sensor.isDark ? 'outageMs' : 'recoveryMs'] ??= this.#nowMs;
+        this.#note(`${device.name} ${sensor.isDark ? 'goes silent' : 'returns'}`, device);
+        this.#measure(device);
+        break;
+      case 'backlog':
+        sensor.offlineUntilMs = Math.max(sensor.offlineUntilMs, this.#nowMs + forMs);
+        sensor.outageMs ??= this.#nowMs;
+        sensor.recoveryMs ??= sensor.offlineUntilMs;
+        this.#note(`${device.name} queues its readings ${lasting}`, device);
+        break;
+      case 'gap':
+        cluster.move(shards(), undefined, forMs);
+        this.#note(`the shard of ${device.name} and others have no owner ${lasting}`);
+        break;
+      case 'join':
+      case 'move': {
+        const isJoin = event.kind === 'join' && cluster.nodes.length < 4;
+        const to = isJoin ? cluster.join(forMs / 2) : (running.find((node) => node !== shard.owner) ?? anyNode);
+        if (isJoin) this.#note(`${to!.name} joins, and cannot read the rules for ${forMs / 2_000} s`);
+        cluster.move(shards(), to);
+        this.#note(`the shard of ${device.name} and others move to ${to?.name}`);
+        break;
+      }
+      case 'cut off':
+      case 'no quorum':
+        for (const node of event.kind === 'no quorum' ? cluster.nodes : victim ? [victim] : [])
+          node.cutOffUntilMs = Math.max(node.cutOffUntilMs, this.#nowMs + forMs);
+        this.#note(`${event.kind === 'no quorum' ? 'every gateway' : victim?.name} loses the KV store ${lasting}`);
+        break;
+      case 'rename':
+        if (sensor.name !== device.name || !anyNode?.state.get('entry', device.name)) return;
+        sensor.name = `${device.name}-new`;
+        cluster.rename(anyNode, device.name, sensor.name);
+        this.#note(`${anyNode.name} renames ${device.name} to ${sensor.name}`, device);
+        break;
+      case 'crash':
+        if (victim?.boot) this.#crash(victim, forMs);
+    }
+  }
+
+  #crash(node: Node, downMs: number): void {
+    const cluster = this.#cluster;
+    for (const [device, sensor] of this.#sensors) {
+      if (sensor.ingested?.node !== node) continue;
+      const [sinceMs, { committed, journal }] = [this.#nowMs - sensor.ingested.atMs, cluster.shards[device.shard]!];
+      // Allowance (design/alerts.md, Late readings): a report from the last 0.1 s before a crash is lost, and so is a late reading before
+      // it is saved, which takes 2 s and up to 5 s more. Neither applies to a reading that the next owner reads again.
+      const isReadAgain = journal.slice(committed).some((each) => each.device === device);
+      const isLost = !isReadAgain && sinceMs <= (sensor.ingested.isLate ? 7_000 : 100 + STEP_MS.faults);
+      // Allowance (design/alerts.md, Without a quorum): a gateway that is alone omits a recovery from the last 5 s before its crash.
+      const isOmitted = !cluster.hasQuorum(node) && !sensor.isWarm && sinceMs <= 5_000;
+      sensor.isAlertExcused ||= isLost || isOmitted;
+    }
+    cluster.crash(node, 1_000 + this.#random.below(5_000));
+    this.#note(`${node.name} crashes, and is down for ${downMs / 1_000} s`);
+    cluster.clock.setTimer(downMs, () => cluster.start(node));
+  }
+
+  #report(failures: Failure[]): string {
+    const [{ device, inbox = this.#inboxes.get('/mqtt')! }] = failures as [Failure];
+    const { gateways, devices, forMs, silentMs } = this.#scenario;
+    const messages = inbox.messages
+      .filter(({ named, text }) => !device || named.includes(device) || /\d+ devices|Many alarms/.test(text))
+      .map(({ atMs, text }) => ({ atMs, text: `to ${inbox.name}: ${text.slice(0, 300)}` }));
+    const events = this.#history.filter((each) => !each.device || each.device === device);
+    const history = [...events, ...messages].sort((one, other) => one.atMs - other.atMs).slice(-HISTORY_LINES_MAX);
+    const kinds = Map.groupBy(failures, ({ text, inbox }) => text.split(':')[0]! + inbox?.name).values();
+    return [
+      `seed ${this.#seed}: ${gateways} gateways, ${devices.length} devices, for ${forMs} ms, silent after ${silentMs} ms`,
+      ...kinds.map(([first, ...more]) => `  ${first!.text}${more.length > 0 ? ` (and ${more.length} more)` : ''}`),
+      ...history.map(({ atMs, text }) => `    ${timeOf(atMs)} ${text}`),
+    ].join('\n');
+  }
+}
+
+const timeOf = (atMs: number): string => new Date(atMs).toISOString().slice(14, 23);
