@@ -9,11 +9,9 @@ export interface Model {
   /** The latest value that it has sent. */
   valueCel: number;
   isDark: boolean;
-  /** The times at which it became too warm, and at which it first stopped sending. */
-  breachesMs: number[];
-  outageMs: number | undefined;
-  /** When it first recovered from either. */
-  recoveryMs: number | undefined;
+  /** When it first became too warm, and when it first missed its reports; infinite if it never has. */
+  breachMs: number;
+  outageMs: number;
   /** Set while a documented limit lets its alert, or its switch, differ from its latest value. */
   isAlertExcused: boolean;
   isSwitchExcused: boolean;
@@ -89,15 +87,14 @@ export function check({ scenario, models, alerts, switches, inboxes }: Outcome):
       if (hidden) fail('scope', `hears of ${hidden}: ${text}`);
       // A notice about the site itself, such as a lost quorum, is for everyone.
       if (named.length === 0 && !/Many alarms|\d+ devices|\d+ of \d+/.test(text)) continue;
-      const isAffected = ({ breachesMs, outageMs, recoveryMs }: Model): boolean =>
-        ((text.includes('alarms have ended')
-          ? recoveryMs
-          : Math.min(breachesMs[0] ?? Infinity, outageMs ?? Infinity)) ?? Infinity) <= atMs;
-      const warm = inbox.sees.find((device) => modelOf(device).breachesMs[0]! < atMs);
+      // Only an outage is large enough here for a general notice, so a warm device does not justify one.
+      const isAffected = ({ breachMs, outageMs }: Model): boolean =>
+        outageMs <= atMs || (breachMs <= atMs && !text.includes('Many alarms'));
+      const warm = inbox.sees.find((device) => modelOf(device).breachMs < atMs && truthOf('warm', device));
       if (!inbox.sees.map(modelOf).some(isAffected))
         fail(
           'unaffected',
-          `has no such device${warm ? `, and ${warm.name} is too warm` : ''}, but hears: ${text}`,
+          `has no device concerned${warm ? `, and ${warm.name} is too warm` : ''}, but hears: ${text}`,
           warm,
         );
     }
@@ -106,8 +103,7 @@ export function check({ scenario, models, alerts, switches, inboxes }: Outcome):
       const words = inbox.words[topic];
       const tallies = inbox.tallies.filter((each) => each.topic === topic);
       const room = new Map(tallies.map((tally) => [tally, tally.count]));
-      const startMs = (device: Device) =>
-        (topic === 'warm' ? modelOf(device).breachesMs[0] : modelOf(device).outageMs) ?? Infinity;
+      const startMs = (device: Device) => modelOf(device)[topic === 'warm' ? 'breachMs' : 'outageMs'];
       // A device whose last word is wrong needs a place in a later count. Those that began last have the fewest counts to choose from.
       for (const device of inbox.covered(topic).toSorted((one, other) => startMs(other) - startMs(one) || 0)) {
         const [word, isAlarm] = [words.get(device), truthOf(topic, device)];

@@ -39,7 +39,7 @@ it.each<[warm: number[], isTrue: boolean, ...texts: string[]]>([
   const models = new Map(
     devices.map((device, at) => [
       device,
-      { isDark: false, valueCel: warm.includes(at + 1) ? 12 : 3, breachesMs: [0] } as Model,
+      { isDark: false, valueCel: warm.includes(at + 1) ? 12 : 3, breachMs: 0, outageMs: 0 } as Model,
     ]),
   );
   const scenario = { devices, plugs: [] } as unknown as Scenario;

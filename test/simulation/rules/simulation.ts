@@ -16,11 +16,10 @@ import { type Device, type Event, LIMIT_CEL, type Scenario, scenarioOf } from '.
 const STEP_MS = { faults: 50, calm: 250 };
 /** Allowance (design/alerts.md, Flapping): the longest wait covers a hold of 15 minutes, and the collection of the message that ends it. */
 const SETTLE_MINUTES = { min: 2, max: 19 };
-const HISTORY_LINES_MAX = 80;
 
 export interface Result {
   failures: Failure[];
-  /** The seed, the failures and the history of the first; undefined if the run passed. */
+  /** The seed, the first failure of each kind, and their devices' history; undefined if the run passed. */
   report: string | undefined;
   /** Every message that was received. */
   transcript: string[];
@@ -134,14 +133,7 @@ class Run {
   }
 
   #startSensor(device: Device): void {
-    const truth = {
-      name: device.name,
-      valueCel: 0,
-      isDark: false,
-      breachesMs: [],
-      outageMs: undefined,
-      recoveryMs: undefined,
-    };
+    const truth = { name: device.name, valueCel: 0, isDark: false, breachMs: Infinity, outageMs: Infinity };
     const excuses = { isAlertExcused: false, isSwitchExcused: false };
     this.#sensors.set(device, { ...truth, ...excuses, isWarm: false, queue: [], offlineUntilMs: 0, lateMs: 0 });
     const repeat = (afterMs: number): unknown =>
@@ -160,8 +152,7 @@ class Run {
     const valueCel = (sensor.isWarm ? warmCel : normalCel) + this.#random.below(10) / 10;
     if (sensor.isWarm !== sensor.valueCel > LIMIT_CEL) {
       this.#note(`${device.name} measures ${valueCel} °C`, device);
-      if (sensor.isWarm) sensor.breachesMs.push(this.#nowMs);
-      else sensor.recoveryMs ??= this.#nowMs;
+      if (sensor.isWarm) sensor.breachMs = Math.min(sensor.breachMs, this.#nowMs);
     }
     Object.assign(sensor, { valueCel, ingested: undefined, isAlertExcused: false });
     if (sensor.queue.push({ device, metrics: { temperature: valueCel }, takenMs: this.#nowMs }) === 1)
@@ -214,14 +205,13 @@ class Run {
       case 'dark':
       case 'back':
         sensor.isDark = event.kind === 'dark';
-        sensor[sensor.isDark ? 'outageMs' : 'recoveryMs'] ??= this.#nowMs;
+        sensor.outageMs = Math.min(sensor.outageMs, this.#nowMs);
         this.#note(`${device.name} ${sensor.isDark ? 'goes silent' : 'returns'}`, device);
         this.#measure(device);
         break;
       case 'backlog':
         sensor.offlineUntilMs = Math.max(sensor.offlineUntilMs, this.#nowMs + forMs);
-        sensor.outageMs ??= this.#nowMs;
-        sensor.recoveryMs ??= sensor.offlineUntilMs;
+        if (device.intervalMs) sensor.outageMs = this.#nowMs;
         this.#note(`${device.name} queues its readings ${lasting}`, device);
         break;
       case 'gap':
@@ -268,21 +258,27 @@ class Run {
       sensor.isAlertExcused ||= isLost || isOmitted;
     }
     cluster.crash(node, 1_000 + this.#random.below(5_000));
-    this.#note(`${node.name} crashes, and is down for ${downMs / 1_000} s`);
-    cluster.clock.setTimer(downMs, () => cluster.start(node));
+    this.#note(`${node.name} crashes`);
+    cluster.clock.setTimer(downMs, () => {
+      this.#note(`${node.name} restarts`);
+      cluster.start(node);
+    });
   }
 
   #report(failures: Failure[]): string {
-    const [{ device, inbox = this.#inboxes.get('/mqtt')! }] = failures as [Failure];
     const { gateways, devices, forMs, silentMs } = this.#scenario;
-    const messages = inbox.messages
-      .filter(({ named, text }) => !device || named.includes(device) || /\d+ devices|Many alarms/.test(text))
-      .map(({ atMs, text }) => ({ atMs, text: `to ${inbox.name}: ${text.slice(0, 300)}` }));
-    const events = this.#history.filter((each) => !each.device || each.device === device);
-    const history = [...events, ...messages].sort((one, other) => one.atMs - other.atMs).slice(-HISTORY_LINES_MAX);
-    const kinds = Map.groupBy(failures, ({ text, inbox }) => text.split(':')[0]! + inbox?.name).values();
+    const kinds = [...Map.groupBy(failures, ({ text, inbox }) => text.split(':')[0]! + inbox?.name).values()];
+    const shown = new Set(kinds.map(([first]) => first!.device));
+    const inboxes = new Set(kinds.map(([first]) => first!.inbox ?? this.#inboxes.get('/mqtt')!));
+    const messages = [...inboxes].flatMap(({ name, messages }) =>
+      messages
+        .filter(({ named, text }) => named.some((device) => shown.has(device)) || /\d+ devices|Many alarms/.test(text))
+        .map(({ atMs, text }) => ({ atMs, text: `to ${name}: ${text.slice(0, 300)}` })),
+    );
+    const events = this.#history.filter(({ device }) => !device || shown.has(device));
+    const history = [...events, ...messages].sort((one, other) => one.atMs - other.atMs);
     return [
-      `seed ${this.#seed}: ${gateways} gateways, ${devices.length} devices, for ${forMs} ms, silent after ${silentMs} ms`,
+      `seed ${this.#seed}: ${gateways} gateways, ${devices.length} devices, for ${forMs} ms, silent after ${silentMs ?? '-'} ms`,
       ...kinds.map(([first, ...more]) => `  ${first!.text}${more.length > 0 ? ` (and ${more.length} more)` : ''}`),
       ...history.map(({ atMs, text }) => `    ${timeOf(atMs)} ${text}`),
     ].join('\n');
