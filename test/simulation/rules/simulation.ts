@@ -1,12 +1,12 @@
 import { setImmediate as turn } from 'node:timers/promises';
-import { shardOf } from '../../../core/protocol/index.ts';
+import { type AlertNotification, shardOf } from '../../../core/protocol/index.ts';
 import { type Random, seededRandom } from '../../../core/random/index.ts';
 import { MINUTE_MS } from '../../../core/time/units.ts';
 import { check, type Failure, type Model } from './check.ts';
 import { Cluster, type Node } from './cluster.ts';
 import { type Reading, SITE } from './host.ts';
 import { Inbox } from './inbox.ts';
-import { type Device, type Event, LIMIT_CEL, type Scenario, scenarioOf } from './scenario.ts';
+import { type Device, type Event, LIMIT_CEL, RULES, type Scenario, scenarioOf } from './scenario.ts';
 
 /*
  * Runs the production alerts and automations on several gateways in virtual time, while devices fail and gateways are disturbed. Once the
@@ -66,7 +66,7 @@ class Run {
     for (const { name, topic, sees } of phones) this.#inboxes.set(`/${topic}`, new Inbox(name, sees, devices));
     for (const name of ['webhook', 'mqtt']) this.#inboxes.set(`/${name}`, new Inbox(name, devices, devices));
     this.#cluster = new Cluster(this.#scenario, this.#random.fork('cluster'), {
-      publish: (payload) => this.#inboxes.get('/mqtt')!.readJson(payload, this.#nowMs),
+      publish: (payload) => this.#onPublish(payload),
       command: (plug, isOn) => this.#setSwitch(plug, isOn),
       onError: (line) => this.#errors.push({ text: `error: ${line}` }),
       onIngest: (reading, node) => this.#onIngest(reading, node),
@@ -175,6 +175,19 @@ class Run {
     this.#switches.set(name, isOn);
     const device = { name, kind: 'plug', shard: shardOf(SITE, name), intervalMs: undefined };
     this.#publish({ device, metrics: { relay: isOn, power: 0 }, takenMs: this.#nowMs });
+  }
+
+  #onPublish(payload: string): void {
+    const [inbox, cluster] = [this.#inboxes.get('/mqtt')!, this.#cluster];
+    const { rule, state, device, isMissing } = JSON.parse(payload) as AlertNotification;
+    const isAlone = cluster.running.some((node) => !cluster.hasQuorum(node));
+    // Allowance (design/alerts.md, Without a quorum): if a gateway that is alone fires an alert again from its outdated copy, after the
+    // recovery was sent, that alert wins the merge until the device's next reading.
+    if (isAlone && rule === RULES.warm.name && state === 'firing' && !isMissing)
+      for (const [each, sensor] of this.#sensors)
+        sensor.isAlertExcused ||=
+          sensor.name === device && !sensor.isWarm && inbox.words.warm.get(each)?.isAlarm === false;
+    inbox.readJson(payload, this.#nowMs);
   }
 
   #onIngest({ device, metrics, takenMs }: Reading, node: Node): void {
