@@ -15,6 +15,7 @@ import type { ProbeState } from '../../../gateway/features/alerts/core/index.ts'
 import { AlertService, activeAlerts } from '../../../gateway/features/alerts/index.ts';
 import { AutomationService, Engine, RuleBook, Tap } from '../../../gateway/features/automations/index.ts';
 import { Outages } from '../../../gateway/features/automations/outages.ts';
+import { Notifications } from '../../../gateway/features/notifications/index.ts';
 import { FLAGS, ReadingBatch, SeriesTable } from '../../../gateway/series/index.ts';
 import { type Host, type Reading, SITE } from './host.ts';
 import { LIMIT_CEL, RULES, type Scenario } from './scenario.ts';
@@ -69,7 +70,7 @@ export function startGateway(host: Host, scenario: Scenario) {
   });
   const users = new Map(scenario.phones.map(({ name, scope }) => [name, { scope }]));
 
-  const alerts: AlertService = new AlertService({
+  const options = {
     ...deps,
     site: SITE,
     gateway,
@@ -116,7 +117,9 @@ export function startGateway(host: Host, scenario: Scenario) {
     seenLagMs: SEEN_LAG_MS,
     detector: () => undefined,
     report: async () => ({ ...host.status(), brokers: [{ id: 'broker', isUp: true }], isStoreUp: true, losses: [] }),
-  });
+  };
+  const openNotifications = (outbox) => new Notifications({ ...options, transport }, outbox);
+  const alerts: AlertService = new AlertService({ ...options, openNotifications });
 
   const outages = new Outages();
   const directory = {

@@ -18,7 +18,8 @@ export interface Tally extends Word {
 }
 
 const NAME = /\b(?:fridge|freezer|cellar)[ -](\d+)/gi;
-const HEADLINE = /(?:\b(?:on|from) |^)(\d+) devices?(?: are silent| recovered| watched again| no longer watched)?:/;
+const HEADLINE =
+  /(?:\b(?:on|from) |^)(\d+) devices?(?: are silent| recovered| watched again| no longer watched)?(?:[:;.]|$)/;
 const LOCATION_LINE =
   /^(Store \d+|No location): (\d+) of (\d+) (too warm|without data|not reporting|normal|reporting)\b/;
 const ALL_CLEAR = /is back at|reporting again|is over|watched again|recovered|no longer(?! watched by)|was removed/;
@@ -71,7 +72,8 @@ export class Inbox {
       this.#note(word, named, Number(count), here);
       // The line gives the present state of the location, so the other devices are in the opposite state.
       const others = here.filter((device) => !named.includes(device));
-      this.#note({ ...word, isAlarm: !word.isAlarm }, [], here.length - Number(count), others);
+      const unknown = Number(/\((\d+) without data\)/.exec(input)?.[1] ?? 0);
+      this.#note({ ...word, isAlarm: !word.isAlarm }, [], here.length - Number(count) - unknown, others);
     }
     if (located.length > 0) return;
     if (headline) this.#note(wordOf(first), this.#namesIn(lines.join()), Number(headline[1]), this.sees);

@@ -91,6 +91,8 @@ export interface Alert {
   severity?: AlertRule['severity'];
   episode?: string;
   firedAtMs?: number;
+  /** The time of the last rename that the alert has followed. */
+  movedMs?: number;
   /** The firing notification is still owed: a silence withheld it, or NOTIFY_AGAIN asked for another. */
   isMuted?: boolean;
   /** Set by transitions.ts: identifies the alerts that one event reported, by its time, negated if they were muted. */

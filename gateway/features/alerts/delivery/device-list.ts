@@ -61,13 +61,15 @@ export function listOf(
     const counts = (isMissing = false): boolean => isMissing === !!sent.isMissing || (isOver && isMissing);
     const alerts = rules.flatMap((name) => reader.firing(name).get(place) ?? []);
     const open = new Set(alerts.flatMap(({ device, isMissing }) => (counts(isMissing) ? device : [])));
+    const breached = alerts.flatMap(({ device, isMissing }) => (isMissing ? [] : device));
+    const unknown = isOver && !sent.isMissing ? open.size - new Set(breached).size : 0;
     const watched = (present.get(place) ?? []).map(([device]) => device).filter(isWatched);
     const total = new Set([...own, ...open, ...watched]).size;
     const count = isOver ? total - open.size : sent.isUnwatched ? own.length : new Set([...own, ...open]).size;
     const named = count === total && own.length > FEW ? [] : own.filter((device) => !isOver || !open.has(device));
     return {
       location: oneLine(directory.locationOf(own[0] as string) ?? 'No location', 100),
-      state: `${count} of ${total} ${stateOf(sent, known[0]?.condition)}`,
+      state: `${count} of ${total} ${stateOf(sent, known[0]?.condition)}${unknown > 0 ? ` (${unknown} without data)` : ''}`,
       names: named.length === 0 ? '' : `${named.length < count ? ', including' : ':'} ${namesOf(named).join(', ')}`,
       rank: named.length || Number.MAX_VALUE,
     };

@@ -24,6 +24,7 @@ import { LISTED_MAX, type MessageOptions, messageFor } from './messages.ts';
 
 /** A notification that has been queued for longer than this also reports the device's present value. */
 const PROMPT_MS = 10_000;
+const RENAME_MS = 3_600_000;
 
 export interface SourceOptions extends MessageOptions {
   people?: People & { facts(): Promise<ScopeFacts> };
@@ -59,7 +60,7 @@ export class AlertSource implements Source {
   mayCover(scope: Scope, sent: AlertNotification, device: string): boolean {
     const { site, directory, labels } = this.#options;
     if (isAboutSites(sent.when)) return seesSite(scope, device, site);
-    const location = placeOf(device, directory);
+    const location = placeOf(this.#labelled(device), directory);
     const isThere = scope.locations.some((each) => !labels.isLoaded || locationKey(each) === location);
     return isThere || scope.devices.some((pattern) => matchesPattern(pattern, device));
   }
@@ -68,7 +69,9 @@ export class AlertSource implements Source {
     const { site, people, devices, sites, mirror, directory } = this.#options;
     const facts = staff?.scope && (await people?.facts());
     const scopedTo = (scope: Scope): Scoped => {
-      const sees = Object.assign(visibility(scope, facts), { site: (name: string) => seesSite(scope, name, site) });
+      const [isVisible, isThere] = [visibility(scope, facts), visibility({ ...scope, devices: [] }, facts)];
+      const sees = (name: string, metric?: string) => isVisible(name, metric) || isThere(this.#labelled(name), metric);
+      sees.site = (name: string) => seesSite(scope, name, site);
       return new Scoped(sees, devices.lastSeen(site), this.#options, sites);
     };
     const scoped = staff?.scope && scopedTo(staff.scope);
@@ -95,6 +98,13 @@ export class AlertSource implements Source {
       },
       messageOf: (parts) => messageFor(parts, reader, this.#options),
     };
+  }
+
+  /** The name that has a device's location. That is still the former one until the labels have followed a rename. */
+  #labelled(device: string): string {
+    const { directory, names, clock } = this.#options;
+    const move = directory.locationOf(device) ? undefined : names.moveOnto(device, clock.wallMs() - RENAME_MS);
+    return move?.kind === 'rename' && !names.moveOnto(move.from, move.atMs) ? move.from : device;
   }
 
   #whole(event: EventRecord): Part {

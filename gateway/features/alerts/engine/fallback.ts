@@ -3,6 +3,7 @@ import { z } from 'zod';
 import { codeOf, LatticeError, messageOf } from '../../../../core/errors/index.ts';
 import { type Clock, delay } from '../../../../core/time/index.ts';
 import type { Coordinator, KeyValue } from '../../../cluster/coordination/index.ts';
+import type { DeviceNames } from '../../../edits/index.ts';
 import { Committer, HEAD_KEY } from '../../notifications/index.ts';
 import type { Waiting } from '../evaluation/waiting.ts';
 import { Mirror } from '../state/mirror.ts';
@@ -35,6 +36,7 @@ export type SavedAlerts = z.infer<typeof savedSchema>;
 export interface FallbackOptions {
   gateway: string;
   group: Coordinator;
+  names: DeviceNames;
   mirror: Mirror;
   waiting: () => Pick<Waiting, 'snapshot' | 'restore'>;
   disk: { load(): Promise<SavedAlerts | undefined>; save(text: string): Promise<void> };
@@ -161,7 +163,7 @@ export class Fallback implements Pick<Coordinator, 'transaction'> {
   }
 
   async #rejoin(base: Mirror, signal: AbortSignal): Promise<void> {
-    const { gateway, group, mirror, clock, log } = this.#options;
+    const { group, mirror, clock, log } = this.#options;
     const shared = new Mirror(this.#options);
     const done = new AbortController();
     try {
@@ -170,7 +172,7 @@ export class Fallback implements Pick<Coordinator, 'transaction'> {
       });
       this.#switchTo('merging');
       const committer = new Committer(group, shared);
-      for (const change of mergeChanges({ gateway, base, local: mirror, shared })) {
+      for (const change of mergeChanges({ ...this.#options, base, local: mirror, shared })) {
         for (let conflicts = 0; ; conflicts++) {
           try {
             await committer.commit(change, signal);

@@ -1,16 +1,23 @@
 import { isDeepStrictEqual } from 'node:util';
+import type { Clock } from '../../../../core/time/index.ts';
 import type { Operation } from '../../../cluster/coordination/index.ts';
+import type { DeviceNames } from '../../../edits/index.ts';
 import type { Change } from '../../notifications/index.ts';
 import { type EventRecord, eventKey, type Head, PROBLEMS_PREFIX, put } from '../../notifications/index.ts';
-import { type Alert, type Rule, subjectOf } from '../core/index.ts';
+import { type Alert, type Alerts, isAboutDevices, type Rule, subjectOf } from '../core/index.ts';
 import type { Mirror } from '../state/mirror.ts';
+import { movedAlerts, presentName } from '../state/moves.ts';
 import { probeKey, stateWrites } from '../state/records.ts';
 
 const EVENTS_PER_COMMIT = 50;
+/** The leader recognizes an observation that was applied already, if it is this recent. */
+const KNOWN_MS = 240_000;
 
 /** `local` and `shared` both began as `base`: the first changed on this gateway alone, the second in the KV store. */
 interface Versions {
   gateway: string;
+  names: DeviceNames;
+  clock: Clock;
   base: Mirror;
   local: Mirror;
   shared: Mirror;
@@ -18,7 +25,7 @@ interface Versions {
 
 /** The commits of a three-way merge into the KV store. All but the last, which adds the counters, are idempotent. */
 export function* mergeChanges(versions: Versions): Generator<Change> {
-  const { gateway, base, local, shared } = versions;
+  const { gateway, base, local, shared, clock } = versions;
   const events = [...local.events].flatMap(([key, event]) =>
     event.sequence > base.head.sequence || base.queue.has(key) ? [event] : [],
   );
@@ -29,10 +36,10 @@ export function* mergeChanges(versions: Versions): Generator<Change> {
   for (const rule of local.rules.values()) {
     yield () => (shared.rules.get(rule.name)?.id === rule.id ? mergeAlerts(rule, versions) : []);
     const waiting = local.inbox.get(rule.name);
-    // A write that timed out may have reached the KV store too, and was applied here since.
-    for (const key of [...(shared.inbox.get(rule.name)?.keys() ?? [])]) {
-      if ((base.records.has(key) || key.includes(`/${gateway}-`)) && !waiting?.has(key))
-        yield () => [{ op: 'delete', range: { key } }];
+    // An old write of this gateway has timed out, and was applied here since. A recent one may have reached only the KV store.
+    for (const [key, { observations }] of [...(shared.inbox.get(rule.name) ?? [])]) {
+      const isOld = key.includes(`/${gateway}-`) && observations.every(({ atMs }) => clock.wallMs() - atMs > KNOWN_MS);
+      if ((base.records.has(key) || isOld) && !waiting?.has(key)) yield () => [{ op: 'delete', range: { key } }];
     }
     for (const [key, entry] of waiting ?? []) if (!base.records.has(key)) yield () => [put(key, entry)];
   }
@@ -64,8 +71,12 @@ function mergeProblem(key: string, { base, local, shared }: Versions): Operation
   return [own === undefined ? { op: 'delete', range: { key } } : { op: 'put', key, value: own }];
 }
 
-function mergeAlerts(rule: Rule, { base, local, shared }: Versions): Operation[] {
-  const [before, ours, theirs] = [base.alertsOf(rule), local.alertsOf(rule), shared.alertsOf(rule)];
+function mergeAlerts(rule: Rule, { base, local, shared, names, clock }: Versions): Operation[] {
+  const alertsOf = (mirror: Mirror): Alerts =>
+    isAboutDevices(rule.condition)
+      ? movedAlerts(mirror.alertsOf(rule), names, clock.wallMs())[0]
+      : mirror.alertsOf(rule);
+  const [before, ours, theirs] = [alertsOf(base), alertsOf(local), alertsOf(shared)];
   const merged = new Map(theirs);
   for (const device of new Set([...before.keys(), ...ours.keys()])) {
     const [was, own, other] = [before.get(device), ours.get(device), theirs.get(device)];
@@ -73,8 +84,8 @@ function mergeAlerts(rule: Rule, { base, local, shared }: Versions): Operation[]
     // If both changed, an alert that still owes its recovery wins, and otherwise the one with the later observation.
     const isOwn =
       isDeepStrictEqual(other, was) ||
-      (!owesRecovery(rule, device, other, local) &&
-        (owesRecovery(rule, device, own, shared) || rank(own) > rank(other)));
+      (!owesRecovery(rule, device, other, local, names) &&
+        (owesRecovery(rule, device, own, shared, names) || rank(own) > rank(other)));
     // Keeps the local escalation if it went further than the shared one, so that every contact who was alerted also gets the recovery.
     if (
       other?.phase === 'firing' &&
@@ -82,12 +93,17 @@ function mergeAlerts(rule: Rule, { base, local, shared }: Versions): Operation[]
       (own.escalatedMs ?? 0) > (other.escalatedMs ?? 0)
     )
       merged.set(device, { ...other, escalatedMs: own.escalatedMs, escalatedHash: own.escalatedHash });
-    if (!isOwn) continue;
-    if (own === undefined) merged.delete(device);
-    else merged.set(device, own);
+    if (isOwn && own === undefined) merged.delete(device);
+    else if (isOwn && own) merged.set(device, own);
+    // One side has sent an all-clear, perhaps after the other's new alarm. `isMuted` makes the leader send the alarm again.
+    const [kept, lost] = [merged.get(device), isOwn ? other : own];
+    if (was?.phase === 'firing' && isOpen(kept) && kept.sinceMs !== was.sinceMs && !isOpen(lost))
+      merged.set(device, { ...kept, isMuted: true });
   }
-  return stateWrites(rule, theirs, merged);
+  return stateWrites(rule, shared.alertsOf(rule), merged);
 }
+
+const isOpen = (alert: Alert | undefined): alert is Alert => alert?.phase === 'firing' && !alert.end;
 
 /** A firing alert that owes no recovery ranks lowest. */
 function rank(alert: Alert | undefined): number {
@@ -95,7 +111,13 @@ function rank(alert: Alert | undefined): number {
 }
 
 /** Whether the alert fires, and the other side has not reported its recovery. */
-function owesRecovery(rule: Rule, key: string, alert: Alert | undefined, { events }: Mirror): boolean {
+function owesRecovery(
+  rule: Rule,
+  key: string,
+  alert: Alert | undefined,
+  { events }: Mirror,
+  names: DeviceNames,
+): boolean {
   if (alert?.phase !== 'firing') return false;
   const { device, ...subject } = subjectOf(key);
   return ![...events.values()].some(
@@ -104,7 +126,7 @@ function owesRecovery(rule: Rule, key: string, alert: Alert | undefined, { event
       state === 'resolved' &&
       isSilenced === (alert.isMuted ?? false) &&
       atMs > (alert.firedAtMs ?? alert.sinceMs) &&
-      devices.includes(device) &&
+      devices.some((each) => each === device || presentName(names, each, atMs) === device) &&
       isMissing === subject.isMissing &&
       (metric === undefined || metric === (subject.metric ?? metric)),
   );

@@ -34,7 +34,7 @@ import type { Step } from '../core/machine.ts';
 import { archivedOf } from '../past/archive.ts';
 import { type Directory, placeOf } from '../state/directory.ts';
 import type { Mirror, RuleState } from '../state/mirror.ts';
-import { movedAlerts, past } from '../state/moves.ts';
+import { MOVE_MS, movedAlerts, movedObservations, past } from '../state/moves.ts';
 import { statePrefix, stateWrites } from '../state/records.ts';
 import { inboxWrite } from './inbox-writer.ts';
 
@@ -44,8 +44,7 @@ import { inboxWrite } from './inbox-writer.ts';
  * 4 flapping notices and 25 recoveries, and 2 more if long names split a batch.
  */
 const INBOX_MAX = 14;
-/** For this long after a rename, rules and locations may still have the old name, which must not end the device's alerts. */
-const MOVE_MS = 30_000;
+
 export interface EvaluatorOptions {
   site: string;
   mirror: Mirror;
@@ -122,7 +121,8 @@ export class Evaluator {
     const isMoving = (key: string): boolean =>
       past(names.moveOnto(subjectOf(key).device, nowMs - MOVE_MS), nowMs) !== undefined;
     const mine = derived.filter(({ device, level }) => isMine(rule, device) && !(level === 'gone' && isMoving(device)));
-    const observations = [...ended, ...reported, ...mine];
+    const moved = isAboutDevices(rule.condition) ? movedObservations(reported, names, nowMs) : reported;
+    const observations = [...ended, ...moved, ...mine];
     const observed = new Set(observations.map(({ device }) => device));
     const parts = Map.groupBy(before, ([device]) => observed.has(device) || isMine(rule, device));
     // Device rules wait for delayed readings before firing. Rules about nodes do not, since a dead node is the usual cause of the delay.

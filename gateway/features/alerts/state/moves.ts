@@ -1,14 +1,46 @@
 import { withSubject } from '../../../../core/protocol/wording/released-sentences.ts';
 import type { DeviceNames, Move } from '../../../edits/index.ts';
 import type { EventRecord } from '../../notifications/index.ts';
-import { type Alerts, ENDS, isAboutSites, type Names, type Observation, subjectOf, withFacts } from '../core/index.ts';
+import {
+  type Alert,
+  type Alerts,
+  ENDS,
+  isAboutSites,
+  type Names,
+  type Observation,
+  subjectOf,
+  withFacts,
+} from '../core/index.ts';
 import type { Mirror } from './mirror.ts';
 
 /** Returns the rename or merge unless a wrong clock has dated it in the future, where it would apply to every new alert until then. */
 export const past = (move: Move | undefined, nowMs: number): Move | undefined =>
   move && move.atMs <= nowMs + 1_000 ? move : undefined;
 
-/** Re-keys a rule's alerts by their devices' current names. Also returns `gone` observations that end the alerts of replaced sensors. */
+/** For this long after a rename, gateways, rules and locations may still use the old name. */
+export const MOVE_MS = 30_000;
+
+/**
+ * The move that has taken a device away from a name since `atMs`. It may be earlier, if no other device has taken the name, since a gateway
+ * uses the old name until it learns of the move.
+ */
+function moveFrom(device: string, atMs: number, names: DeviceNames, nowMs: number): Move | undefined {
+  const isVacant = !names.isRenamed(device) && (names.nameOf(device) ?? device) !== device;
+  const fromMs = isVacant ? 0 : atMs - MOVE_MS;
+  const earlier = names.moveOnto(device, fromMs) ? undefined : names.moveSince(device, fromMs);
+  return past(names.moveSince(device, atMs) ?? (earlier?.kind === 'rename' ? earlier : undefined), nowMs);
+}
+
+/** Gives observations their devices' current names. One of a sensor that was replaced keeps its name. */
+export function movedObservations(observations: Observation[], names: DeviceNames, nowMs: number): Observation[] {
+  return observations.map((each) => {
+    const { device } = subjectOf(each.device);
+    const move = names.revision > 0 ? moveFrom(device, each.atMs, names, nowMs) : undefined;
+    return move?.kind === 'rename' ? { ...each, device: move.to + each.device.slice(device.length) } : each;
+  });
+}
+
+/** Re-keys a rule's alerts by their devices' current names. Also returns the observations that end alerts, as of replaced sensors. */
 export function movedAlerts(before: Alerts, names: DeviceNames, nowMs: number): [Alerts, Observation[]] {
   if (names.revision === 0) return [before, []];
   const ended: Observation[] = [];
@@ -19,19 +51,32 @@ export function movedAlerts(before: Alerts, names: DeviceNames, nowMs: number): 
     const { device } = subjectOf(key);
     // Looks for renames and merges since the alert last changed. If the clock was set back, `lastMs` is left in the future, so this uses
     // `alert.sinceMs`, which the state machine clamps to the present.
-    const sinceMs = Math.max(alert.lastMs > nowMs + 1_000 ? alert.sinceMs : alert.lastMs, alert.firedAtMs ?? 0);
-    const [move, onto] = [names.moveSince(device, sinceMs), names.moveOnto(device, sinceMs)].map((each) =>
-      past(each, nowMs),
-    );
+    const { firedAtMs = 0, movedMs = 0 } = alert;
+    const sinceMs = Math.max(alert.lastMs > nowMs + 1_000 ? alert.sinceMs : alert.lastMs, firedAtMs, movedMs);
+    const [move, onto] = [moveFrom(device, sinceMs, names, nowMs), past(names.moveOnto(device, sinceMs), nowMs)];
     // Replacing a sensor does not end an unacknowledged alert that the device left the rule's location (`moved`) or lost a metric in an
     // earlier replacement (`replaced`), since the new sensor may have the same problem.
     const isKept = !alert.ack && ['moved', 'replaced'].includes(alert.noData?.cause ?? '');
     if (!isKept && move === undefined && onto?.kind === 'merge' && onto.untilMs === undefined) end(key, onto);
-    if (move === undefined || alert.phase === 'over') continue;
+    if (move === undefined) continue;
     const movedKey = move.to + key.slice(device.length);
-    if ((alerts.get(movedKey)?.phase ?? 'over') !== 'over') continue;
-    alerts.set(movedKey, { ...alert, lastMs: move.atMs }).delete(key);
-    if (!isKept && move.untilMs !== undefined) end(movedKey, move);
+    const other = alerts.get(movedKey);
+    if (move.kind === 'merge') {
+      if (alert.phase === 'over' || (other?.phase ?? 'over') !== 'over') continue;
+      alerts.set(movedKey, { ...alert, lastMs: move.atMs }).delete(key);
+      if (!isKept && move.untilMs !== undefined) end(movedKey, move);
+      continue;
+    }
+    // An older alert under the new name is an earlier device's. It has to move or end first.
+    const isSame = other !== undefined && other.lastMs > move.atMs - MOVE_MS && !names.moveSince(move.to, other.lastMs);
+    if (other && !isSame && other.phase !== 'over') continue;
+    // If the device has an alert under both names, the one that was notified stays, and ends if the other has ended since.
+    const [kept, lost] = [alert, ...(isSame ? [other] : [])].sort(
+      (a, b) => Number(b.phase === 'firing') - Number(a.phase === 'firing') || b.lastMs - a.lastMs,
+    ) as [Alert, Alert?];
+    alerts.set(movedKey, { ...kept, movedMs: move.atMs }).delete(key);
+    if (lost?.phase === 'over' && kept.phase === 'firing')
+      ended.push({ device: movedKey, level: 'clear', atMs: lost.lastMs });
   }
   return [alerts, ended];
 }
