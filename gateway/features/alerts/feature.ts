@@ -129,7 +129,6 @@ function createService(site: Site, anomalies: Alerts): AlertService | undefined 
     timeZone: () => (site.settings.state === 'unloaded' ? config.timeZone : site.settings.current.timeZone),
     units: () => site.settings.current.units,
     publicUrl: () => site.settings.current.publicUrl ?? localUrl(),
-    siteContact: () => site.settings.current.notify,
     people: { accounts: () => site.authenticator.directory, facts: () => site.scopes.facts() },
     machines: config.machines,
     sites: () => site.connected?.directory?.contacts(),

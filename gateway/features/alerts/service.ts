@@ -33,8 +33,7 @@ import { Collections } from '../../collections/index.ts';
 import type { DeviceEntry } from '../../devices/registry/index.ts';
 import type { Edit } from '../../edits/index.ts';
 import { SETTING_KEYS } from '../../settings/index.ts';
-import type { Caller, Notifications } from '../notifications/index.ts';
-import { type EventRecord, HEAD_KEY, put, targetsOf } from '../notifications/index.ts';
+import { type Caller, type EventRecord, HEAD_KEY, type Notifications, put, targetsOf } from '../notifications/index.ts';
 import { ALERT_RULES, AWAY, HEARTBEAT } from './collection.ts';
 import {
   type Alert,

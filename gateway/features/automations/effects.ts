@@ -9,8 +9,7 @@ import { deviceReplySchema, meshTopic, parseShadowRequest } from '../../../core/
 import { type Clock, waitAtMost } from '../../../core/time/index.ts';
 import { adminAccount } from '../../admin/accounts.ts';
 import type { Shadows } from '../../devices/shadows/index.ts';
-import type { Sender } from '../notifications/index.ts';
-import { decryptDestinations } from '../notifications/index.ts';
+import { decryptDestinations, type Sender } from '../notifications/index.ts';
 import { mayRunUnattended } from './core/actor.ts';
 import { isLeftOn } from './core/controller.ts';
 import { type Action, type Message, onOff, type Target } from './core/rule.ts';

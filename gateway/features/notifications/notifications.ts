@@ -62,7 +62,7 @@ export class Notifications {
     const contacts = new Contacts(collections.of(CONTACTS), mirror, options);
     [this.relay, this.collections, this.contacts] = [sender, collections, contacts];
     this.setup = new ContactSetup({ ...options, collections, contacts, sender });
-    this.outbox = new Outbox({ ...options, targetsOf: (event) => contacts.targetsOf(event) });
+    this.outbox = new Outbox({ ...options, routed: (event) => contacts.routed(event) });
     this.#targets = new Targets({ ...options, sender }, signal);
     this.dispatcher = new Dispatcher({ ...options, targets: this.#targets });
   }
@@ -87,7 +87,7 @@ export class Notifications {
       isSilenced: false,
       isReminder: false,
     };
-    const results = this.contacts.targetsOf(event).map(async (target) => {
+    const results = this.contacts.routed(event).targets.map(async (target) => {
       const destination = targets.labelOf(target, notification.rule);
       try {
         const view = await targets.viewOf(target);
@@ -103,7 +103,7 @@ export class Notifications {
 
   /** Whether a person reads a rule's target, rather than a program. */
   isPerson(target: Target, rule: string): boolean {
-    return target === 'scopes' || this.#targets.readerOf(target, rule) !== undefined;
+    return this.#targets.readerOf(target, rule) !== undefined;
   }
 
   undelivered(): Finding[] {

@@ -66,6 +66,8 @@ export interface EventRecord {
   isSilenced: boolean;
   isReminder: boolean;
   targets: Target[];
+  /** The site's contact, if it is a target because no scope covers one of the devices. */
+  fallback?: string | undefined;
   /** The targets that have rejected it, and are already counted as failed. */
   refused?: Target[];
   /** The devices that the notification does not list, until it is delivered. Release 0.6.0 stores at most 500, and only for staff. */
@@ -101,6 +103,22 @@ export function fitting(names: readonly string[], lengthMax: number): string[] {
     length += name.length + 3;
     return length <= lengthMax;
   });
+}
+
+/** Splits writes of events into transactions that stay within the KV store's 128 operations, and within 1 MB on ZooKeeper or etcd. */
+export function inCommits<T>(all: readonly T[], eventOf: (each: T) => EventRecord): T[][] {
+  const commits: T[][] = [];
+  let room = 0;
+  for (const each of all) {
+    const bytes = (eventOf(each).unnamed?.join('","').length ?? 0) + 10_000;
+    if (bytes > room) {
+      commits.push([]);
+      room = 700_000;
+    }
+    commits.at(-1)?.push(each);
+    room -= bytes;
+  }
+  return commits;
 }
 
 export function put(key: string, value: unknown): Operation {

@@ -10,8 +10,8 @@ export interface Source {
   isFiring(sent: AlertNotification): boolean;
   /** Whether one of them is also neither acknowledged nor silenced. */
   isUnanswered(sent: AlertNotification): boolean;
-  /** Whether a scope covers one of a notification's devices. It may err towards yes, since each delivery checks again. */
-  mayCover(scope: Scope, sent: AlertNotification, device: string): boolean;
+  /** Returns a function that lists the devices within a scope, or undefined if that is not known yet. Each delivery checks again. */
+  coverage(sent: AlertNotification, devices: string[]): (scope: Scope) => string[] | undefined;
   /** `staff` is given for a contact that is limited to its user's permissions. */
   viewOf(staff?: { scope?: Scope | undefined }): Promise<View>;
 }

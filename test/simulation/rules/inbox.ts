@@ -72,7 +72,7 @@ export class Inbox {
       this.#note(word, named, Number(count), here);
       // The line gives the present state of the location, so the other devices are in the opposite state.
       const others = here.filter((device) => !named.includes(device));
-      const unknown = Number(/\((\d+) without data\)/.exec(input)?.[1] ?? 0);
+      const unknown = Number(/\((\d+) unknown\)/.exec(input)?.[1] ?? 0);
       this.#note({ ...word, isAlarm: !word.isAlarm }, [], here.length - Number(count) - unknown, others);
     }
     if (located.length > 0) return;

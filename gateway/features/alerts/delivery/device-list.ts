@@ -24,8 +24,8 @@ export interface Reader {
   isStaff: boolean;
   hasScope: boolean;
   sees(rule: string, device: string): boolean;
-  /** The reader's firing alerts of a rule, by `placeOf`. */
-  firing(rule: string): Map<string, ReturnType<typeof subjectOf>[]>;
+  /** The reader's alerts of a rule, by `placeOf`. By default, the firing ones. */
+  alerts(rule: string, phase?: 'pending' | 'firing'): Map<string, ReturnType<typeof subjectOf>[]>;
 }
 
 /**
@@ -57,19 +57,22 @@ export function listOf(
   };
   const isOver = sent.state !== 'firing' && !sent.isUnwatched;
   const rows = [...places].map(([place, own]) => {
-    // A device without data is not known to be normal.
-    const counts = (isMissing = false): boolean => isMissing === !!sent.isMissing || (isOver && isMissing);
-    const alerts = rules.flatMap((name) => reader.firing(name).get(place) ?? []);
-    const open = new Set(alerts.flatMap(({ device, isMissing }) => (counts(isMissing) ? device : [])));
-    const breached = alerts.flatMap(({ device, isMissing }) => (isMissing ? [] : device));
-    const unknown = isOver && !sent.isMissing ? open.size - new Set(breached).size : 0;
+    const alertsIn = (phase: 'pending' | 'firing') =>
+      rules.flatMap((name) => reader.alerts(name, phase).get(place) ?? []);
+    const firing = alertsIn('firing');
+    const open = new Set(firing.flatMap(({ device, isMissing }) => (!isMissing === !sent.isMissing ? device : [])));
     const watched = (present.get(place) ?? []).map(([device]) => device).filter(isWatched);
-    const total = new Set([...own, ...open, ...watched]).size;
-    const count = isOver ? total - open.size : sent.isUnwatched ? own.length : new Set([...own, ...open]).size;
-    const named = count === total && own.length > FEW ? [] : own.filter((device) => !isOver || !open.has(device));
+    // A device that has no data, is put away, or whose alert is pending is not known to be fine.
+    const doubtful = [...firing, ...alertsIn('pending')].flatMap(({ device, isMissing }) =>
+      isMissing || !sent.isMissing ? device : [],
+    );
+    const unsure = new Set([...open, ...doubtful, ...watched.filter((device) => mirror.away.has(device))]);
+    const [total, unknown] = [new Set([...own, ...unsure, ...watched]).size, isOver ? unsure.size - open.size : 0];
+    const count = isOver ? total - unsure.size : sent.isUnwatched ? own.length : new Set([...own, ...open]).size;
+    const named = count === total && own.length > FEW ? [] : own.filter((device) => !isOver || !unsure.has(device));
     return {
       location: oneLine(directory.locationOf(own[0] as string) ?? 'No location', 100),
-      state: `${count} of ${total} ${stateOf(sent, known[0]?.condition)}${unknown > 0 ? ` (${unknown} without data)` : ''}`,
+      state: `${count} of ${total} ${stateOf(sent, known[0]?.condition)}${unknown > 0 ? ` (${unknown} unknown)` : ''}`,
       names: named.length === 0 ? '' : `${named.length < count ? ', including' : ':'} ${namesOf(named).join(', ')}`,
       rank: named.length || Number.MAX_VALUE,
     };

@@ -30,7 +30,13 @@ export function messageFor(parts: [Part, ...Part[]], reader: Reader, options: Me
   const isSingle = ({ notification: { device, devices } }: Part): boolean => devices.includes(device);
   const isPlain = parts.length === 1 && (kind === undefined || isSingle(parts[0]));
   const rules = [...new Set(parts.map(({ notification }) => notification.rule))];
-  const devices = [...new Set(parts.flatMap((part) => part.devices))].sort();
+  // An alarm that was set aside may follow the recoveries of some of its devices.
+  const current = ({ event, notification: { rule, state }, devices }: Part): string[] => {
+    const alerts = event.refused && state === 'firing' ? [...reader.alerts(rule).values()].flat() : [];
+    const open = new Set(alerts.map(({ device }) => device));
+    return devices.some((device) => open.has(device)) ? devices.filter((device) => open.has(device)) : devices;
+  };
+  const devices = [...new Set(parts.flatMap(current))].sort();
   const sent = isPlain ? first : merged(parts, rules, devices, reader, options);
   const [units, nowMs] = [options.units?.() ?? 'metric', clock.wallMs()];
   try {
@@ -106,7 +112,7 @@ function merged(
     sinceMs: all.reduce((first, each) => Math.min(first, each.sinceMs), Number.POSITIVE_INFINITY),
     url: rules.length > 1 ? url?.replace(/\/alerts\/[^/]+$/, '/alerts') : url,
   };
-  const open = rules.flatMap((name) => [...reader.firing(name).values()].flat());
+  const open = rules.flatMap((name) => [...reader.alerts(name).values()].flat());
   const remaining =
     state === 'firing' ? 0 : new Set(open.flatMap((each) => (!each.isMissing === !isMissing ? each.device : []))).size;
   if (devices.length === 1 && all.some((each) => each.facts?.kind === 'visible part'))

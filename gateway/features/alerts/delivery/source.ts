@@ -16,6 +16,7 @@ import {
 } from '../../notifications/index.ts';
 import { isAboutSites, type Notification, type SiteView, severityOf, subjectOf, withFacts } from '../core/index.ts';
 import { placeOf } from '../state/directory.ts';
+import { labelledName } from '../state/moves.ts';
 import { refreshed, stillFiring } from '../views/current.ts';
 import { Scoped } from '../views/scoped.ts';
 import { activeAlerts, isActive } from '../views/views.ts';
@@ -24,12 +25,10 @@ import { LISTED_MAX, type MessageOptions, messageFor } from './messages.ts';
 
 /** A notification that has been queued for longer than this also reports the device's present value. */
 const PROMPT_MS = 10_000;
-const RENAME_MS = 3_600_000;
 
 export interface SourceOptions extends MessageOptions {
   people?: People & { facts(): Promise<ScopeFacts> };
-  siteContact?: () => string | undefined;
-  labels: Pick<LabelMirror, 'isLoaded'>;
+  labels: Pick<LabelMirror, 'isLoaded' | 'locationOf'>;
   names: DeviceNames;
   sites?: SiteView['sites'];
 }
@@ -54,15 +53,18 @@ export class AlertSource implements Source {
   isUnanswered({ rule, count, devices, sinceMs }: AlertNotification): boolean {
     return activeAlerts(this.#options.mirror, this.#options.clock.wallMs())
       .filter((each) => each.rule === rule && each.state === 'firing' && !each.ack && !each.isSilenced)
-      .some((each) => count > 1 || devices.includes(each.device) || each.sinceMs === sinceMs);
+      .some((each) => count > devices.length || devices.includes(each.device) || each.sinceMs === sinceMs);
   }
 
-  mayCover(scope: Scope, sent: AlertNotification, device: string): boolean {
+  coverage(sent: AlertNotification, devices: string[]): (scope: Scope) => string[] | undefined {
     const { site, directory, labels } = this.#options;
-    if (isAboutSites(sent.when)) return seesSite(scope, device, site);
-    const location = placeOf(this.#labelled(device), directory);
-    const isThere = scope.locations.some((each) => !labels.isLoaded || locationKey(each) === location);
-    return isThere || scope.devices.some((pattern) => matchesPattern(pattern, device));
+    if (isAboutSites(sent.when)) return (scope) => devices.filter((name) => seesSite(scope, name, site));
+    const places = Map.groupBy(devices, (device) => placeOf(device, directory));
+    return (scope) => {
+      if (scope.locations.length > 0 && !labels.isLoaded) return undefined;
+      const matching = scope.devices.flatMap((pattern) => devices.filter((name) => matchesPattern(pattern, name)));
+      return matching.concat(scope.locations.flatMap((location) => places.get(locationKey(location)) ?? []));
+    };
   }
 
   async viewOf(staff?: { scope?: Scope | undefined }): Promise<View> {
@@ -70,21 +72,22 @@ export class AlertSource implements Source {
     const facts = staff?.scope && (await people?.facts());
     const scopedTo = (scope: Scope): Scoped => {
       const [isVisible, isThere] = [visibility(scope, facts), visibility({ ...scope, devices: [] }, facts)];
-      const sees = (name: string, metric?: string) => isVisible(name, metric) || isThere(this.#labelled(name), metric);
+      const sees = (name: string, metric?: string) =>
+        isVisible(name, metric) || isThere(labelledName(name, this.#options), metric);
       sees.site = (name: string) => seesSite(scope, name, site);
       return new Scoped(sees, devices.lastSeen(site), this.#options, sites);
     };
     const scoped = staff?.scope && scopedTo(staff.scope);
-    const cache = new Map<string, ReturnType<Reader['firing']>>();
+    const cache = new Map<string, ReturnType<Reader['alerts']>>();
     const reader: Reader = {
       isStaff: staff !== undefined,
       hasScope: !!scoped,
       sees: (rule, device) => scoped?.shows({ rule, device }) !== false,
-      firing: (name) =>
-        getOrCreate(cache, name, () => {
+      alerts: (name, phase = 'firing') =>
+        getOrCreate(cache, `${name} ${phase}`, () => {
           const rule = mirror.rules.get(name);
           const open = [...(rule ? mirror.alertsOf(rule) : [])].flatMap(([key, alert]) =>
-            alert.phase === 'firing' && isActive(alert) ? { ...subjectOf(key), rule: name } : [],
+            alert.phase === phase && isActive(alert) ? { ...subjectOf(key), rule: name } : [],
           );
           const shown = open.filter((each) => scoped?.shows(each) !== false);
           return Map.groupBy(shown, ({ device }) => placeOf(device, directory));
@@ -98,13 +101,6 @@ export class AlertSource implements Source {
       },
       messageOf: (parts) => messageFor(parts, reader, this.#options),
     };
-  }
-
-  /** The name that has a device's location. That is still the former one until the labels have followed a rename. */
-  #labelled(device: string): string {
-    const { directory, names, clock } = this.#options;
-    const move = directory.locationOf(device) ? undefined : names.moveOnto(device, clock.wallMs() - RENAME_MS);
-    return move?.kind === 'rename' && !names.moveOnto(move.from, move.atMs) ? move.from : device;
   }
 
   #whole(event: EventRecord): Part {
@@ -122,7 +118,7 @@ export class AlertSource implements Source {
 
   /** The part of an event that a user with a scope may see, if any. Throws a DeliveryError. */
   #visible(whole: Part, scope: Scope, scoped: Scoped, scopedTo: (scope: Scope) => Scoped): Part | undefined {
-    const { mirror, labels, people, siteContact } = this.#options;
+    const { mirror, labels, people } = this.#options;
     const { event, notification: sent } = whole;
     const [{ state }, rule] = [sent, mirror.rules.get(sent.rule)];
     const notice = (kind: Parameters<typeof generalNotice>[1]): Part => ({
@@ -160,7 +156,7 @@ export class AlertSource implements Source {
     const scopes = [...mirror.contacts.values()].flatMap((each) => (accountOf(each, people)?.scope ? each.name : []));
     if (
       contactsOf(rule)
-        .concat(rule.notifiesScopes ? [...scopes, siteContact?.() ?? ''] : [])
+        .concat(rule.notifiesScopes ? [...scopes, event.fallback ?? ''] : [])
         .some(isTold)
     )
       return undefined;
@@ -189,7 +185,7 @@ export class AlertSource implements Source {
       get locations() {
         const own = Map.groupBy(devices, (device) => placeOf(device, directory));
         const entries = [...own].map(([location, names]) => {
-          const [firing = [], inPart] = [reader.firing(sent.rule).get(location), new Set(names)];
+          const [firing = [], inPart] = [reader.alerts(sent.rule).get(location), new Set(names)];
           return [
             location,
             { isFiring: firing.length > 0, hasOthers: firing.some(({ device }) => !inPart.has(device)) },

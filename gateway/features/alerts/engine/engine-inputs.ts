@@ -21,7 +21,7 @@ import type { Directory } from '../state/directory.ts';
 import type { FallbackOptions } from './fallback.ts';
 
 export interface EngineInputs
-  extends Pick<SourceOptions, 'publicUrl' | 'units' | 'people' | 'siteContact'>,
+  extends Pick<SourceOptions, 'publicUrl' | 'units' | 'people'>,
     Pick<NoDataOptions, 'reporting' | 'hasLogin' | 'hasExternalKv' | 'limitsOf' | 'leastLimitMs'>,
     Pick<WatcherOptions, 'probes' | 'saveLatest'>,
     Pick<FallbackOptions, 'disk' | 'isDiskUnwritable'> {

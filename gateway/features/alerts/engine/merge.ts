@@ -2,14 +2,20 @@ import { isDeepStrictEqual } from 'node:util';
 import type { Clock } from '../../../../core/time/index.ts';
 import type { Operation } from '../../../cluster/coordination/index.ts';
 import type { DeviceNames } from '../../../edits/index.ts';
-import type { Change } from '../../notifications/index.ts';
-import { type EventRecord, eventKey, type Head, PROBLEMS_PREFIX, put } from '../../notifications/index.ts';
+import {
+  type Change,
+  type EventRecord,
+  eventKey,
+  type Head,
+  inCommits,
+  PROBLEMS_PREFIX,
+  put,
+} from '../../notifications/index.ts';
 import { type Alert, type Alerts, isAboutDevices, type Rule, subjectOf } from '../core/index.ts';
 import type { Mirror } from '../state/mirror.ts';
 import { movedAlerts, presentName } from '../state/moves.ts';
 import { probeKey, stateWrites } from '../state/records.ts';
 
-const EVENTS_PER_COMMIT = 50;
 /** The leader recognizes an observation that was applied already, if it is this recent. */
 const KNOWN_MS = 240_000;
 
@@ -29,8 +35,8 @@ export function* mergeChanges(versions: Versions): Generator<Change> {
   const events = [...local.events].flatMap(([key, event]) =>
     event.sequence > base.head.sequence || base.queue.has(key) ? [event] : [],
   );
-  for (let at = 0; at < events.length; at += EVENTS_PER_COMMIT)
-    yield (head) => events.slice(at, at + EVENTS_PER_COMMIT).flatMap((event) => mergeEvent(event, versions, head));
+  for (const some of inCommits(events, (event) => event))
+    yield (head) => some.flatMap((event) => mergeEvent(event, versions, head));
   for (const key of new Set([...base.records.keys(), ...local.records.keys()]))
     if (key.startsWith(PROBLEMS_PREFIX)) yield () => mergeProblem(key, versions);
   for (const rule of local.rules.values()) {
@@ -60,7 +66,8 @@ function mergeEvent(event: EventRecord, { base, shared }: Versions, head: Head):
     return [put(eventKey(sequence), { ...event, sequence })];
   }
   const targets = known.targets.filter((target) => event.targets.includes(target));
-  return targets.length === known.targets.length ? [] : [put(eventKey(known.sequence), { ...known, targets })];
+  const merged = { ...known, targets, unnamed: targets.length > 0 ? known.unnamed : undefined };
+  return targets.length === known.targets.length ? [] : [put(eventKey(known.sequence), merged)];
 }
 
 /** Merges the record of a notified site problem. If both the local copy and the KV store have changed it, the later change wins. */
@@ -81,11 +88,15 @@ function mergeAlerts(rule: Rule, { base, local, shared, names, clock }: Versions
   for (const device of new Set([...before.keys(), ...ours.keys()])) {
     const [was, own, other] = [before.get(device), ours.get(device), theirs.get(device)];
     if (isDeepStrictEqual(own, was)) continue;
+    const isRecoveredAfter = (alert: Alert, side: Mirror, timeOf: (event: EventRecord) => number): boolean =>
+      recoveriesOf(rule, device, alert, side, names).some((each) => timeOf(each) > (alert.firedAtMs ?? alert.sinceMs));
+    /** Whether the alert fires, and the other side has not reported its recovery. */
+    const owesRecovery = (alert: Alert | undefined, side: Mirror): boolean =>
+      alert?.phase === 'firing' && !isRecoveredAfter(alert, side, ({ notification }) => notification.atMs);
     // If both changed, an alert that still owes its recovery wins, and otherwise the one with the later observation.
     const isOwn =
       isDeepStrictEqual(other, was) ||
-      (!owesRecovery(rule, device, other, local, names) &&
-        (owesRecovery(rule, device, own, shared, names) || rank(own) > rank(other)));
+      (!owesRecovery(other, local) && (owesRecovery(own, shared) || rank(own) > rank(other)));
     // Keeps the local escalation if it went further than the shared one, so that every contact who was alerted also gets the recovery.
     if (
       other?.phase === 'firing' &&
@@ -95,37 +106,27 @@ function mergeAlerts(rule: Rule, { base, local, shared, names, clock }: Versions
       merged.set(device, { ...other, escalatedMs: own.escalatedMs, escalatedHash: own.escalatedHash });
     if (isOwn && own === undefined) merged.delete(device);
     else if (isOwn && own) merged.set(device, own);
-    // One side has sent an all-clear, perhaps after the other's new alarm. `isMuted` makes the leader send the alarm again.
-    const [kept, lost] = [merged.get(device), isOwn ? other : own];
-    if (was?.phase === 'firing' && isOpen(kept) && kept.sinceMs !== was.sinceMs && !isOpen(lost))
+    // If the other side's all-clear of an earlier firing came after this alarm, `isMuted` makes the leader send the alarm again.
+    const [kept, side] = [merged.get(device), isOwn ? shared : local];
+    if (kept && !kept.end && owesRecovery(kept, side) && isRecoveredAfter(kept, side, ({ queuedMs }) => queuedMs))
       merged.set(device, { ...kept, isMuted: true });
   }
   return stateWrites(rule, shared.alertsOf(rule), merged);
 }
-
-const isOpen = (alert: Alert | undefined): alert is Alert => alert?.phase === 'firing' && !alert.end;
 
 /** A firing alert that owes no recovery ranks lowest. */
 function rank(alert: Alert | undefined): number {
   return alert?.phase === 'firing' ? -1 : (alert?.lastMs ?? 0);
 }
 
-/** Whether the alert fires, and the other side has not reported its recovery. */
-function owesRecovery(
-  rule: Rule,
-  key: string,
-  alert: Alert | undefined,
-  { events }: Mirror,
-  names: DeviceNames,
-): boolean {
-  if (alert?.phase !== 'firing') return false;
+/** One side's events that have reported the end of a firing alert's key to its recipients. */
+function recoveriesOf(rule: Rule, key: string, alert: Alert, { events }: Mirror, names: DeviceNames): EventRecord[] {
   const { device, ...subject } = subjectOf(key);
-  return ![...events.values()].some(
+  return [...events.values()].filter(
     ({ notification: { rule: name, state, atMs, devices, metric, isMissing }, isSilenced }) =>
       name === rule.name &&
       state === 'resolved' &&
       isSilenced === (alert.isMuted ?? false) &&
-      atMs > (alert.firedAtMs ?? alert.sinceMs) &&
       devices.some((each) => each === device || presentName(names, each, atMs) === device) &&
       isMissing === subject.isMissing &&
       (metric === undefined || metric === (subject.metric ?? metric)),

@@ -3,8 +3,8 @@ import type { Audience } from '../../../../core/protocol/alerts/alert-selection.
 import type { ClockStep } from '../../../../core/time/index.ts';
 import type { Operation } from '../../../cluster/coordination/index.ts';
 import type { DeviceNames } from '../../../edits/index.ts';
-import type { Committer } from '../../notifications/index.ts';
 import {
+  type Committer,
   contactTarget,
   eventId,
   fitting,
@@ -52,7 +52,7 @@ export interface EvaluatorOptions {
   directory: Directory;
   names: DeviceNames;
   sensorOf: NonNullable<Step['sensorOf']>;
-  notifications: Pick<Notifications, 'outbox' | 'isPerson'>;
+  notifications: Pick<Notifications, 'outbox' | 'contacts' | 'isPerson'>;
   hasArchive?: boolean;
   nowMs: () => number;
   onUntracked: (rule: Rule, observation: Observation, nowMs: number) => void;
@@ -190,37 +190,48 @@ export class Evaluator {
       members,
       reason,
     });
-    const { site, directory, notifications } = this.#options;
+    const { site, mirror, directory, notifications } = this.#options;
     const notification = notificationOf(rule, transition, { id, site, reason, names: directory });
     const escalatedMs = transition.members.reduce((most, [, alert]) => Math.max(most, alert.escalatedMs ?? 0), 0);
     let targets = isSilenced || transition.ack ? [] : targetsOf(rule, escalatedMs);
     const skipped = transition.members.reduce((bits, [, { noData }]) => bits & (noData?.skipped ?? 0), -1);
     if (!followUp && !transition.hasAckExpired) targets = targets.filter((_, at) => !(skipped & (1 << at)));
-    if (followUp?.escalatedTo && !followUp.reminder) targets = ['mqtt', ...followUp.escalatedTo.map(contactTarget)];
-    else if (followUp) {
-      // Reminders must not pile up for a destination that is down.
-      const waiting = [...this.#options.mirror.queue.values()].filter(
-        ({ notification: { rule: name, state, device, metric } }) =>
-          name === rule.name && state === 'firing' && device === notification.device && metric === notification.metric,
-      );
-      targets = targets.filter((target) => !waiting.some((event) => event.targets.includes(target)));
-      if (targets.length === 0 && !followUp.escalatedTo) return [];
-    }
-    if (only) targets = targets.filter((target) => notifications.isPerson(target, rule.name) === (only === 'people'));
+    const isEscalation = followUp?.escalatedTo && !followUp.reminder;
+    if (isEscalation) targets = ['mqtt', ...(followUp.escalatedTo ?? []).map(contactTarget)];
     const devices = new Set(keys.map((key) => subjectOf(key).device));
     const unnamed = [...devices].filter((device) => !notification.devices.includes(device));
     const incident = isReminder || notification.isUnwatched ? undefined : transition.members[0]?.[1].noData?.incident;
-    return notifications.outbox.enqueue(
-      {
-        notification,
-        isSilenced,
-        isReminder,
-        targets,
-        unnamed,
-        ...(incident && { incident }),
-        ...(only === 'people' && { isReminder: true, isTransient: true }),
-      },
-      head,
+    const event = notifications.contacts.routed({
+      notification,
+      isSilenced,
+      isReminder,
+      targets,
+      unnamed,
+      ...(incident && { incident }),
+      ...(only === 'people' && { isReminder: true, isTransient: true }),
+    });
+    // Reminders must not pile up for a destination that is down.
+    const waiting = [...(followUp && !isEscalation ? mirror.queue.values() : [])].filter(
+      ({
+        notification: {
+          rule: name,
+          state,
+          device,
+          metric,
+          devices: [first],
+        },
+      }) =>
+        name === rule.name &&
+        state === 'firing' &&
+        device === notification.device &&
+        metric === notification.metric &&
+        first === notification.devices[0],
     );
+    event.targets = event.targets
+      .filter((target) => !waiting.some((each) => each.targets.includes(target)))
+      .filter((target) => !only || notifications.isPerson(target, rule.name) === (only === 'people'));
+    return followUp && event.targets.length === 0 && !followUp.escalatedTo
+      ? []
+      : notifications.outbox.enqueue(event, head);
   }
 }

@@ -2,8 +2,7 @@ import { duration, oneLine } from '../../../../core/command/output.ts';
 import { contactsOf, recurrenceText } from '../../../../core/protocol/alerts/alert-selection.ts';
 import type { AlertSilenceRequest } from '../../../../core/protocol/index.ts';
 import { DAY_MS } from '../../../../core/time/units.ts';
-import type { NewEvent } from '../../notifications/index.ts';
-import { contactTarget, problemEvent } from '../../notifications/index.ts';
+import { contactTarget, type NewEvent, problemEvent } from '../../notifications/index.ts';
 import type { RuleRecord } from '../core/index.ts';
 
 /** Adds a silence to the rule's running total of staff silences, which restarts after a day without one. Overlapping time counts once. */

@@ -1,4 +1,5 @@
 import { withSubject } from '../../../../core/protocol/wording/released-sentences.ts';
+import type { Clock } from '../../../../core/time/index.ts';
 import type { DeviceNames, Move } from '../../../edits/index.ts';
 import type { EventRecord } from '../../notifications/index.ts';
 import {
@@ -11,6 +12,7 @@ import {
   subjectOf,
   withFacts,
 } from '../core/index.ts';
+import type { Directory } from './directory.ts';
 import type { Mirror } from './mirror.ts';
 
 /** Returns the rename or merge unless a wrong clock has dated it in the future, where it would apply to every new alert until then. */
@@ -19,6 +21,10 @@ export const past = (move: Move | undefined, nowMs: number): Move | undefined =>
 
 /** For this long after a rename, gateways, rules and locations may still use the old name. */
 export const MOVE_MS = 30_000;
+/** Without a quorum, a device's location may take this long to follow its rename. */
+export const RENAME_MS = 3_600_000;
+
+type Renames = { labels: Pick<Directory, 'locationOf'>; names: DeviceNames; clock: Clock };
 
 /**
  * The move that has taken a device away from a name since `atMs`. It may be earlier, if no other device has taken the name, since a gateway
@@ -79,6 +85,13 @@ export function movedAlerts(before: Alerts, names: DeviceNames, nowMs: number): 
       ended.push({ device: movedKey, level: 'clear', atMs: lost.lastMs });
   }
   return [alerts, ended];
+}
+
+/** The name that has a device's location. That is still the former one until the labels have followed a rename. */
+export function labelledName(device: string, { labels, names, clock }: Renames): string {
+  if (!names.isRenamed(device) || labels.locationOf(device)) return device;
+  const move = names.moveOnto(device, clock.wallMs() - RENAME_MS);
+  return move?.kind === 'rename' && !names.moveOnto(move.from, move.atMs) ? move.from : device;
 }
 
 /** The present name of the device that had a name at a time. */

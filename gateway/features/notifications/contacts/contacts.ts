@@ -2,7 +2,11 @@ import { isDeepStrictEqual } from 'node:util';
 import type { SiteKeyRing } from '../../../../core/auth/index.ts';
 import { LatticeError } from '../../../../core/errors/index.ts';
 import { ALERTS } from '../../../../core/operations/alerts.ts';
-import type { AlertContact, AlertDestination } from '../../../../core/protocol/alerts/alert-rules.ts';
+import type {
+  AlertContact,
+  AlertDestination,
+  AlertNotification,
+} from '../../../../core/protocol/alerts/alert-rules.ts';
 import { contactsOf } from '../../../../core/protocol/alerts/alert-selection.ts';
 import { findingOf } from '../../../../core/protocol/wording/problem-text.ts';
 import type { Coordinator } from '../../../cluster/coordination/index.ts';
@@ -120,24 +124,40 @@ export class Contacts {
   }
 
   /**
-   * An event's targets, with `scopes` replaced by the contacts whose scope covers one of its devices. If a device has no recipient at all,
-   * the site's contact is notified. Without one, a delivery to a scoped contact is refused, which `status` reports.
+   * Replaces an event's target `scopes` by the contacts whose scope may cover one of its devices. If a device may have no recipient at all,
+   * the site's contact is notified, and later of its recovery. Without one, a delivery to a scoped contact is refused, which `status` reports.
    */
-  targetsOf({ targets, notification: sent, unnamed = [] }: NewEvent): Target[] {
-    if (!targets.includes('scopes')) return targets;
+  routed(event: NewEvent): NewEvent {
+    const { targets, notification: sent, unnamed = [] } = event;
+    if (!targets.includes('scopes')) return event;
     const [{ source, siteContact }, all, devices] = [this.#site, this.scoped(), [...sent.devices, ...unnamed]];
     const isComplete = sent.count === devices.length && devices.length > 0 && sent.facts?.kind !== 'unmatched';
-    const uncovered = new Set(devices);
+    const [uncovered, coveredBy] = [new Set(devices), source.coverage(sent, devices)];
     const names = all.flatMap(({ name, scope }) => {
-      const covered = devices.filter((device) => !scope || source.mayCover(scope, sent, device));
-      for (const device of covered) uncovered.delete(device);
-      return covered.length > 0 || !isComplete ? name : [];
+      const covered = scope && coveredBy(scope);
+      for (const device of covered ?? []) uncovered.delete(device);
+      return covered?.length !== 0 || !isComplete ? name : [];
     });
-    const named = targets.filter((target) => target !== 'scopes');
     const rule = this.#mirror.rules.get(sent.rule);
-    const isAlone = !rule?.destinations.length && !rule?.contacts?.length && (uncovered.size > 0 || all.length === 0);
-    const fallback = (isAlone && (siteContact?.() ?? all[0]?.name)) || [];
-    return [...new Set([...named, ...names.concat(fallback).map(contactTarget)])];
+    const hasOthers = rule?.destinations[0] || rule?.contacts?.some((name) => !all.some((each) => each.name === name));
+    const isAlone = !hasOthers && (uncovered.size > 0 || all.length === 0);
+    const fallback = isAlone || this.#endsFallback(sent) ? siteContact?.() : undefined;
+    names.push(...[fallback ?? (isAlone ? all[0]?.name : undefined)].filter((name) => name !== undefined));
+    const named = targets.filter((target) => target !== 'scopes');
+    return { ...event, targets: [...new Set([...named, ...names.map(contactTarget)])], fallback };
+  }
+
+  /** Whether a notification may end an alarm that went to the site's contact. */
+  #endsFallback(sent: AlertNotification): boolean {
+    const isCut = ({ count, devices }: AlertNotification): boolean => count > devices.length;
+    return [...(sent.state === 'resolved' ? this.#mirror.events.values() : [])].some(
+      ({ fallback, notification: alarm }) =>
+        fallback &&
+        alarm.rule === sent.rule &&
+        alarm.state === 'firing' &&
+        alarm.atMs >= sent.sinceMs &&
+        (isCut(alarm) || isCut(sent) || alarm.devices.some((device) => sent.devices.includes(device))),
+    );
   }
 
   /** Throws ALERT_CONTACT_UNKNOWN. */

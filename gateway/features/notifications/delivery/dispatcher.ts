@@ -7,7 +7,7 @@ import { DeliveryError, PartialDelivery } from '../channels/index.ts';
 import type { Committer } from '../outbox/committer.ts';
 import { isExpired, isStillFiring, RETRY_FOR_MS } from '../outbox/expiry.ts';
 import type { OutboxMirror } from '../outbox/mirror.ts';
-import { type EventRecord, type Head, put, type Target } from '../records.ts';
+import { type EventRecord, type Head, inCommits, put, type Target } from '../records.ts';
 import type { Part, Source, View } from '../source.ts';
 import { Groups } from './groups.ts';
 import type { Targets } from './targets.ts';
@@ -16,7 +16,7 @@ const BACKOFF = { firstMs: 1_000, lastMs: 60_000 };
 /** A rejected notification is tried again this often while its alert fires, since the cause may be a captive portal or a quota. */
 const REFUSED_RETRY_MS = 900_000;
 const CONCURRENT_MAX = 32;
-const COMMIT = { retryMs: 500, eventsMax: 100 };
+const COMMIT_RETRY_MS = 500;
 
 type Outcome = 'delivered' | 'skipped' | 'failed' | 'refused' | 'retried';
 
@@ -248,13 +248,14 @@ export class Dispatcher {
       return put(key, { ...event, targets, ...refused, ...(targets.length === 0 && { unnamed: undefined }) });
     };
     for (let left = deliveries; left.length > 0 && !signal.aborted; ) {
+      const [next = []] = inCommits(left, ({ event }) => event);
       // An event that two targets of one person share takes two commits, since each write replaces its record.
-      const some = [...new Map(left.slice(0, COMMIT.eventsMax).map((each) => [each.key, each])).values()];
+      const some = [...new Map(next.map((each) => [each.key, each])).values()];
       try {
         await committer.commit((head) => some.filter(isQueued).map((each) => write(head, each)), signal);
         left = left.filter((each) => !some.includes(each) || (!isKept(each) && isQueued(each)));
       } catch {
-        await delay(clock, COMMIT.retryMs, signal);
+        await delay(clock, COMMIT_RETRY_MS, signal);
       }
     }
   }

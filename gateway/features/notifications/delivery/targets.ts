@@ -81,7 +81,11 @@ export class Targets {
     const destination = this.#destinationOf(target, notification.rule);
     if (destination === undefined) return false;
     const hasQuota = destination.channel === 'webhook' && serviceOf(destination).hasDailyQuota;
-    if (hasQuota && !this.reminders.admits(target, event.notification, clock.wallMs())) return false;
+    // Of several reminders, the newest alert's has the best claim to the quota.
+    const newest = parts
+      .map((part) => part.event.notification)
+      .reduce((a, b) => ((b.reminder ?? 0) < (a.reminder ?? 0) ? b : a));
+    if (hasQuota && !this.reminders.admits(target, newest, clock.wallMs())) return false;
     const message = isJson(destination) ? notification : view.messageOf(parts);
     await sender.send(destination, message, signal);
     this.#emergencies.note(destination, message);

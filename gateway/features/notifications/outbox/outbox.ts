@@ -30,8 +30,8 @@ export interface OutboxOptions {
   /** The stores to which the history is written. */
   stores: readonly unknown[];
   clock: Clock;
-  /** The event's targets, without `scopes`. */
-  targetsOf: (event: NewEvent) => Target[];
+  /** Replaces the target `scopes`. */
+  routed: (event: NewEvent) => NewEvent;
 }
 
 /** Builds the writes that add events to the history and the delivery queue, for the caller to commit with their cause. */
@@ -44,8 +44,8 @@ export class Outbox {
 
   /** No write if the history has the event already, or if a transient event has nobody to go to. */
   enqueue(given: NewEvent, head: Head, stores = this.#options.stores.length): Operation[] {
-    const [{ mirror, clock }, { unnamed = [], ...event }] = [this.#options, given];
-    const targets = this.#options.targetsOf(given);
+    const [{ mirror, clock }, { unnamed = [], ...event }] = [this.#options, this.#options.routed(given)];
+    const { targets } = event;
     if ((event.isTransient && targets.length === 0) || mirror.eventWithId(event.notification.id)) return [];
     const sequence = ++head.sequence;
     const copies = Array.from({ length: event.isReminder ? 0 : stores }, (_, at): Target => `store/${at}`);

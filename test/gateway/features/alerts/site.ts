@@ -65,6 +65,7 @@ export class Site {
   hasExternalKv = false;
   timeZone = 'UTC';
   publicUrl: string | undefined;
+  contact: string | undefined;
   /** The gateways that cannot reach the KV store, and those that can read it but not write. */
   readonly cutOff = new Set<string>();
   readonly fullDisks = new Set<string>();
@@ -293,6 +294,7 @@ export class Site {
       author: selfEnrolling({ group: coordinator, clock: this.clock }, keys, this.#author),
       timeZone: () => this.timeZone,
       publicUrl: () => this.publicUrl,
+      siteContact: () => this.contact,
       machines: this.#machines,
       storage: () => ({ stored: 0, fault: undefined }),
       automationProblems: () => (this.#first === gateway ? this.problems : []),

@@ -9,6 +9,7 @@ const S = 1_000;
 const MINUTE = 60 * S;
 const WARM = { name: 'warm', when: 'temperature > 8' };
 let site: Site;
+let status: number;
 let requests: { url: string; title: string; text: string; atMs: number }[];
 
 const two = (number: number) => String(number).padStart(2, '0');
@@ -36,8 +37,9 @@ async function phoneOf(username: string, pattern?: string) {
 }
 
 beforeEach(async () => {
-  requests = [];
+  [requests, status] = [[], 200];
   vi.stubGlobal('fetch', async (url, { headers, body }) => {
+    if (status !== 200) return new Response('', { status });
     requests.push({ url: String(url), title: headers.title, text: body, atMs: site.clock.wallMs() });
     return new Response();
   });
@@ -240,4 +242,71 @@ it.each([1, 2, 3, 4])('names each change within a minute, and a first alarm with
     expect(told[Number(!isWarm)].atMs - atMs, device).toBeLessThanOrEqual(withinMs);
   }
   expect(phone().length).toBeLessThan(changes.length);
+});
+
+it("gives the site's contact the alarm of a device that no scope covers, and its recovery once one does", async () => {
+  const [ada, bo] = [await phoneOf('ada'), await phoneOf('bo', 's01-*')];
+  site.contact = 'ada';
+  await site.add({ ...WARM, contacts: ['bo'], notifiesScopes: true });
+  send(12, ['s01-1', 'stray']);
+  await site.pass(5 * S);
+  site.accounts.users.set('bo', { scope: { devices: ['*'], locations: [] } });
+  send(4, ['s01-1', 'stray']);
+  await site.pass(MINUTE);
+  expect(ada()).toEqual([
+    expect.stringMatching(/^Alarm: warm \(stray\)/),
+    expect.stringMatching(/^Over: warm \(stray\)/),
+  ]);
+  expect(bo()[0]).toMatch(/^Alarm: warm \(s01-1\)/);
+});
+
+it("reports an alarm that reads a device outside its only user's scope as undelivered", async () => {
+  const bo = await phoneOf('bo', 's01-*');
+  await phoneOf('ada');
+  site.contact = 'ada';
+  send(0, ['outdoor']);
+  await site.add({ when: 'temperature > temperature@outdoor + 5', device: 's01-*', notifiesScopes: true });
+  send(12, ['s01-1']);
+  await site.pass(2 * MINUTE);
+  expect(bo()).toEqual([]);
+  expect(site.service.engine.findings()).toMatchObject([{ code: 'ALERT_UNDELIVERED' }]);
+});
+
+it('leaves the devices that have recovered out of an alarm that was refused', async () => {
+  const phone = await phoneOf('ada');
+  await open([1], 12);
+  await site.add({ ...WARM, contacts: ['ada'] });
+  status = 403;
+  send(12, fridges(1, 12));
+  await site.pass(5 * S);
+  status = 200;
+  for (let minute = 0; minute < 17; minute++) {
+    send(4, fridges(1, 11));
+    send(12, ['s01-12']);
+    await site.pass(MINUTE, 5 * S);
+  }
+  expect(phone().at(-1)).toMatch(/^Alarm.*\nStore 01: 1 of 12 too warm: Fridge 12$/s);
+});
+
+it('does not count a device whose alert is pending as normal', async () => {
+  const phone = await phoneOf('ada');
+  await open([1], 13);
+  await site.add({ ...WARM, forMs: 30 * S, contacts: ['ada'] });
+  send(12, fridges(1, 12));
+  await site.pass(40 * S);
+  send(25, ['s01-13']);
+  send(4, fridges(1, 12));
+  await site.pass(5 * S);
+  expect(phone().at(-1)).toContain('Store 01: 12 of 13 normal (1 unknown)');
+});
+
+it('queues one reminder for a responsible person whose phone is unreachable', async () => {
+  await phoneOf('bo', 's01-*');
+  await site.add({ ...WARM, repeatMs: MINUTE, notifiesScopes: true });
+  status = 503;
+  for (let minute = 0; minute < 6; minute++) {
+    send(12, ['s01-1']);
+    await site.pass(MINUTE, S);
+  }
+  expect(site.service.engine.mirror.queue.size).toBe(1);
 });
