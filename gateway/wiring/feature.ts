@@ -25,12 +25,10 @@ export interface Running {
   routes?(app: FastifyInstance): void;
   /** Called with the readings from index `from` up to `to`, once they are buffered. Must not block, throw or keep the batch. */
   observe?(batch: ReadingBatch, from: number, to: number): void;
-  /** Like `observe`, but called only for a device's newest reading, even one that cannot be stored. May be called twice for one reading. */
-  observeNewest?(batch: ReadingBatch, index: number): void;
   /** Called with a reading that cannot be stored now. `observe` gets it too if it is stored later. */
   observeUnstored?(batch: ReadingBatch, index: number): void;
   /**
-   * Whether the feature has alert rules or automations. If so, the gateway keeps fetching readings for `observeNewest` while its disk
+   * Whether the feature has alert rules or automations. If so, the gateway keeps fetching readings for `site.latest` while its disk
    * fails.
    */
   hasRules?(): boolean;

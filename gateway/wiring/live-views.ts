@@ -19,7 +19,7 @@ export class LiveViews {
   readonly #decoded: DecodedPublisher;
 
   constructor(options: ReadingsOptions, table: SeriesTable) {
-    const { config, deps, publish, devices, features, feedClient, isInUse } = options;
+    const { config, deps, publish, devices, features, latest, feedClient, isInUse } = options;
     const { clock, log } = deps;
     this.registry = new DeviceRegistry(table, {
       recall: ({ key }) => devices.state?.devices.recall(key),
@@ -29,7 +29,7 @@ export class LiveViews {
         this.discovery.noteValues(device, change);
         this.#decoded.noteReading(device, batch, index);
         devices.state?.noteValues(device, change);
-        features?.observeNewest(batch, index);
+        latest?.note(batch, index);
       },
     });
     const ownName = (site: string, device: string): string =>

@@ -7,6 +7,7 @@ import { DeviceMatcher } from '../../core/trace/index.ts';
 import type { DurableLog } from '../../core/wal/index.ts';
 import type { GatewayConfig } from '../config.ts';
 import type { SharedStore } from '../devices/live-state/index.ts';
+import type { LatestFeed } from '../latest/index.ts';
 import type { TimeSeriesStore } from '../outputs/index.ts';
 import { RecordBuffer, syncOptionsOf } from '../pipeline/buffer/index.ts';
 import type { Recovered } from '../pipeline/checkpoint/index.ts';
@@ -68,6 +69,7 @@ export interface ReadingsOptions {
   isInUse?: (topic: string) => boolean;
   devices: DeviceNotes;
   features?: Features;
+  latest?: LatestFeed;
   isRemoteSite?: (name: string) => boolean;
   urgentShards?: () => number[] | undefined;
   /** Decodes topics outside `mesh/v1`. */
@@ -311,6 +313,7 @@ export class Readings {
     void this.outputs.flushDeferred();
     this.intake.forget(shards);
     this.live.registry.forget(shards);
+    this.#options.latest?.forget(shards);
     for (const listener of this.onShardsLost) listener(shards);
     this.#options.devices.gatherer?.forget(shards);
   }

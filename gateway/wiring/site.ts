@@ -14,6 +14,7 @@ import { brokersOf, type GatewayConfig } from '../config.ts';
 import type { FleetState } from '../devices/live-state/index.ts';
 import { SharedStore } from '../devices/live-state/index.ts';
 import type { DeviceEntry } from '../devices/registry/index.ts';
+import { LatestFeed } from '../latest/index.ts';
 import { asGroup, copyTargets, createStore, type TimeSeriesStore } from '../outputs/index.ts';
 import { NameClaims, type ScratchStore, scratchStore } from '../pipeline/ingest/index.ts';
 import { SiteInspector } from '../pipeline/trace/index.ts';
@@ -45,7 +46,9 @@ export class Site {
   /** The site's name, present time zone and trusted accounts. */
   readonly decoding: DecodeOptions;
   readonly settings: LiveSettings;
-  readonly features = new Features();
+  readonly features: Features;
+  /** Each device's newest values, for the features that evaluate rules. */
+  readonly latest: LatestFeed;
   readonly authenticator: Authenticator;
   /** The store for queries: a single store, or a client for its group. */
   readonly store: TimeSeriesStore;
@@ -92,6 +95,13 @@ export class Site {
     this.log = log;
     this.cluster = cluster;
     this.clock = cluster.meshClock;
+    this.latest = new LatestFeed({
+      site: config.site,
+      clock: this.clock,
+      entryOf: (device) => this.devices.entry(device),
+      log,
+    });
+    this.features = new Features(this.latest);
     this.settings = cluster.settings;
     this.decoding = decodeOptionsOf({ ...config, timeZone: this.settings.current.timeZone });
     this.settings.onChange(() => {
@@ -141,6 +151,7 @@ export class Site {
       isInUse: (topic) => this.broker.isInUse(topic),
       devices: this.fleet,
       features: this.features,
+      latest: this.latest,
       isRemoteSite: (name) => this.connected?.has(name) === true,
       urgentShards: () => this.switches?.urgentShards(),
       inputs: this.inputs.decode,
@@ -282,6 +293,7 @@ export class Site {
       () => readings.feed.stop(),
       () => readings.live.stream.stop(),
       () => this.broker.client.stop(),
+      () => this.latest.stop(),
       ...features.shutdown('close'),
       () => this.devices.labels.stop(),
       () => this.#accounts.stop(),

@@ -38,7 +38,7 @@ const LAYERS: Record<string, readonly (readonly string[])[]> = {
     ['pipeline'],
     ['admin', 'analytics'],
     ['edits', 'history'],
-    ['api', 'archive'],
+    ['api', 'archive', 'latest'],
     ['wiring'],
     ['features'],
   ],

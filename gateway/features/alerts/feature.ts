@@ -35,10 +35,7 @@ export const alerts: Feature<Running & { service: AlertService | undefined }> = 
     const service = createService(site, anomalies);
     const engine = service?.engine;
     state.settings.onChange(() => engine?.watcher.reindex());
-    site.readings.onShardsLost.push((shards) => {
-      anomalies.forget(shards);
-      engine?.watcher.forget(shards);
-    });
+    site.readings.onShardsLost.push((shards) => anomalies.forget(shards));
     for (const each of service?.collections.all ?? []) site.collections.add(each);
     void site.devices.labels.load();
     engine?.start();
@@ -58,7 +55,6 @@ export const alerts: Feature<Running & { service: AlertService | undefined }> = 
         const advice = 'more are not monitored: raise gateway.anomalies.devicesMax';
         return { alerts: engine?.status(), limits: [{ name: 'devices in anomaly detection', used, max, advice }] };
       },
-      observeNewest: (batch, index) => engine?.watcher.note(batch, index),
       hasRules: () => (engine?.mirror.rules.size ?? 0) > 0,
       isAway: (device) => engine?.mirror.away.has(device) === true,
       alarmAfterMs(entry) {
@@ -84,20 +80,13 @@ export const alerts: Feature<Running & { service: AlertService | undefined }> = 
 };
 
 async function followEdit(event: EditEvent, site: string, service: AlertService | undefined, { detector }: Alerts) {
-  const watcher = service?.engine.watcher;
   if (event.kind === 'moveSeen') {
     const { from, to, untilMs } = event.move;
-    // This merge gives the name `to` to another sensor, so forgets the values and reporting interval tracked under that name.
-    if (event.move.kind === 'merge' && untilMs === undefined) watcher?.drop(to);
-    watcher?.drop(from, untilMs === undefined ? to : undefined);
     detector?.move(site, from, untilMs === undefined ? to : undefined);
   } else if (event.kind === 'replace') await service?.engine.noteReplaced(event.move, event.replacement);
-  else if (event.kind === 'remove' || event.kind === 'forget') {
-    if (event.site === site) watcher?.drop(event.device);
-    if (event.kind === 'forget') detector?.move(event.site, event.device);
-  } else if (event.kind === 'delete') {
+  else if (event.kind === 'forget') detector?.move(event.site, event.device);
+  else if (event.kind === 'delete') {
     const { entry, isDeleted } = event;
-    watcher?.correct(entry, isDeleted);
     const open = detector?.anomalyOf(site, entry.device);
     if (typeof open === 'object' && isDeleted(open.metric, open.value, entry.lastSeenMs))
       detector?.move(site, entry.device);
@@ -147,6 +136,7 @@ function createService(site: Site, anomalies: Alerts): AlertService | undefined 
     disk: stateFile(join(config.dataDir, 'alerts.json'), savedSchema, { log: deps.log }),
     devices: { entries: site.devices.scan, lastSeen: (name) => state.devices.lastSeen(name) },
     entryOf: site.devices.entry,
+    latest: site.latest,
     labels: site.devices.labels,
     names: site.fleet.names,
     limitsOf: (entry) => state.devices.limitsOf(entry),

@@ -5,11 +5,11 @@ import type { AutomationFault, Obstacle } from '../../../core/protocol/automatio
 import { factText } from '../../../core/protocol/wording/automation-text.ts';
 import { type Clock, type ClockStep, delay, type Span, type Timer, waitAtMost } from '../../../core/time/index.ts';
 import type { Transport } from '../../cluster/transport/index.ts';
+import { type Beat, Election, READY_MS, SILENCE_MS } from '../../latest/index.ts';
 import { fromStored } from './collection.ts';
 import { Actor, logged, type Round } from './core/actor.ts';
 import type { Directory } from './core/condition.ts';
 import type { Override } from './core/controller.ts';
-import { type Beat, Election, READY_MS, SILENCE_MS } from './core/election.ts';
 import { Inputs } from './core/inputs.ts';
 import { routedAction } from './core/route.ts';
 import { type Action, keyOf, type Now, type Rule, type Sample, type Target } from './core/rule.ts';

@@ -13,7 +13,7 @@ import { automationRoutes } from './routes.ts';
 export const automations: Feature = { name: 'automations', start };
 
 async function start(site: Site): Promise<Running> {
-  const { config, clock, log, cluster, fleet, readings, devices, decoding } = site;
+  const { config, clock, log, cluster, fleet, readings, devices, decoding, latest } = site;
   const { agreement, author, timeTrust } = cluster;
   if (agreement === undefined || author === undefined)
     return { routes: (app) => automationRoutes(app, site, undefined) };
@@ -67,8 +67,8 @@ async function start(site: Site): Promise<Running> {
     effects,
     save: file.save,
     onNewRules: (rules) => {
-      const seedAgain = tap.seed(rules);
-      if (rules.some(({ locations }) => locations.length > 0)) void labels.load().then(seedAgain);
+      tap.seed(rules);
+      if (rules.some(({ locations }) => locations.length > 0)) void labels.load().then(() => tap.seed(rules));
     },
     onChange: () => {
       if (tap.refresh()) readings.feed.restart();
@@ -82,7 +82,16 @@ async function start(site: Site): Promise<Running> {
     get: (device, metric) => saved.get(device, `${metric}~switch`),
     set: (device, metric, state) => saved.set(device, `${metric}~switch`, state),
   };
-  const tap: Tap = new Tap({ site: config.site, clock, directory, engine, liveOf: devices.live, probes });
+  const tap: Tap = new Tap({
+    site: config.site,
+    clock,
+    directory,
+    engine,
+    latest,
+    labels,
+    liveOf: devices.live,
+    probes,
+  });
   engine.start(await file.load());
   const book = new RuleBook({
     group: agreement.coordinator,
@@ -122,10 +131,8 @@ async function start(site: Site): Promise<Running> {
   };
   return {
     routes: (app) => automationRoutes(app, site, service),
-    observeNewest: (batch, index) => tap.note(batch, index),
     hasRules: () => engine.isInUse,
     async onEdit(event) {
-      if (event.kind === 'delete') tap.correct(event.entry, event.isDeleted);
       if (event.kind === 'replace') await service.endManualOn(event.replacement.ownName, event.move.by);
     },
     findings: () => service.problems(),

@@ -1,4 +1,3 @@
-export { type Beat, Election, SILENCE_MS } from './core/election.ts';
 export { MeshEffects } from './effects.ts';
 export { Engine, type Saved } from './engine.ts';
 export { RuleBook } from './rule-book.ts';

@@ -1,12 +1,20 @@
 import { SILENCE_MS } from '../../../core/liveness/index.ts';
-import { DEVICES_MAX } from '../../../core/process/index.ts';
 import { isProbe, shardOf } from '../../../core/protocol/index.ts';
 import { getOrCreate } from '../../../core/structures/index.ts';
-import { type Clock, DAY_MS, type Timer } from '../../../core/time/index.ts';
+import { type Clock, DAY_MS } from '../../../core/time/index.ts';
 import { type DeviceEntry, type LiveDevice, liveValue } from '../../devices/registry/index.ts';
 import type { IsDeleted } from '../../edits/index.ts';
-import { FLAGS, type ReadingBatch, rawValue, type Shape, takenMsOf } from '../../series/index.ts';
-import { ProbeHealth, type ProbeOptions, readsField } from '../alerts/core/index.ts';
+import {
+  CACHED_DEVICES_MAX,
+  type LatestFeed,
+  type Policy,
+  type Reading,
+  type RulesState,
+  type Subscription,
+  type Values,
+} from '../../latest/index.ts';
+import { FLAGS, rawValue, type Shape } from '../../series/index.ts';
+import { own, ProbeHealth, type ProbeOptions, readsField } from '../alerts/core/index.ts';
 import { type Directory, inputsFrom, thresholdOf } from './core/condition.ts';
 import { INPUT_DEVICES_MAX } from './core/inputs.ts';
 import type { Rule, Sample } from './core/rule.ts';
@@ -14,53 +22,70 @@ import type { Engine } from './engine.ts';
 
 /** Automations ignore a reading that is older than this on arrival, whether it was delayed in the device or at a broker. */
 export const AGE_MS_MAX = 30_000;
-/**
- * A device counts as sending a backlog if a reading is over `afterMs` old, and its age differs from the previous reading's by over
- * `gainMs`. Such a reading is held back for `holdMs`, so that a newer one can replace it before any rule acts.
- */
-const LATE = { afterMs: 3_000, holdMs: 1_000, gainMs: 200 };
-/** The cache of devices is cleared at this size, and at this age, since locations change. */
-const CACHE = { devicesMax: Math.max(100_000, 2 * DEVICES_MAX), ageMsMax: 10_000 };
-const LAGGING_MAX = 20;
+const POLICY: Policy = { lateMs: 3_000, holdMs: 1_000, gainMs: 200, caughtUpMs: 3_000, lagMsMax: AGE_MS_MAX };
+/** The cache of devices is cleared at this age, since locations change. */
+const CACHE_MS_MAX = 10_000;
 /** The age of a value whose receive time is not known: more than any rule accepts. */
 const UNKNOWN_AGE_MS = 31 * DAY_MS;
 
 type Live = Pick<LiveDevice, 'shard' | 'lateMs' | 'lastSeenMs' | 'get' | 'forEachArrival'>;
+/** `raw` is the value before calibration. */
+type Received = Pick<Sample, 'value' | 'atMs'> & { raw: number | undefined };
 
 interface Watched {
   isUsed: (metric: string) => boolean;
   outputs: string[];
-  /** The age of the device's last reading on arrival. */
-  ageMs: number;
 }
+
+/** A boolean or text may be an event, such as a button press. */
+const mayBeEvent = (value: unknown): boolean => typeof value !== 'number';
 
 export interface TapOptions extends Pick<ProbeOptions, 'probes'> {
   site: string;
   clock: Clock;
+  latest: Pick<LatestFeed, 'subscribe'>;
+  /** Until the locations are loaded, a rule that selects by location cannot tell its devices. */
+  labels?: { isLoaded: boolean };
   directory: Directory & { names(): string[] };
   engine: Pick<Engine, 'rules' | 'table' | 'isInUse' | 'hasReadRules' | 'nowMs' | 'note'>;
   /** What this gateway has ingested from a device. */
   liveOf: (device: string) => Live | undefined;
 }
 
-/** Passes the live readings that automations use from this gateway's ingestion to the engine. */
+/** Passes the live readings that automations use from the feed of latest values to the engine. */
 export class Tap {
-  /** Devices whose last live reading was too old. */
-  readonly lagging = new Set<string>();
   usesLocations = false;
   readonly #options: TapOptions;
   readonly #watched = new Map<string, Watched | null>();
-  readonly #held = new Map<string, { samples: Map<string, Sample>; timer: Timer }>();
+  readonly #subscription: Subscription<Received>;
+  /** By device and metric, the samples of the batch that is being ingested. */
+  readonly #batch = new Map<string, Map<string, Sample>>();
   readonly #shards = new Map<string, number>();
   /** By `DEVICE/METRIC`. They outlive `#watched`, since they remember the last trusted value. */
   readonly #probes = new Map<string, { probe: ProbeHealth; describedMs: number }>();
-  /** The devices that reported before this gateway had read the rules. They stay here even if their shard moves. */
-  #early: Map<string, Live | undefined> | undefined = new Map();
   #clearedMs = 0;
   #isInUse = false;
 
   constructor(options: TapOptions) {
     this.#options = options;
+    this.#subscription = options.latest.subscribe<Received>({
+      policy: POLICY,
+      rules: () => this.#rules(),
+      watches: (device) => this.#watch(device) !== null,
+      nowMs: () => options.clock.wallMs(),
+      track: ({ device, batch, index, isReceived }) => {
+        if (isReceived && this.#watch(device) !== null && this.#shards.size < CACHED_DEVICES_MAX)
+          this.#shards.set(device, batch.shard[index] as number);
+        return 'matters';
+      },
+      read: (reading, held) => this.#read(reading, held),
+      evaluate: (device, values, delivery) => this.#pass(device, values, delivery !== 'live'),
+      correct: (entry, isDeleted) => this.correct(entry, isDeleted),
+    });
+  }
+
+  get lagging(): ReadonlySet<string> {
+    return this.#subscription.lagging;
   }
 
   /** Call when the rules or the switches change. Returns whether `urgentShards()`, the shards to fetch without delay, has gained one. */
@@ -68,7 +93,6 @@ export class Tap {
     const before = this.urgentShards();
     const { site, engine, liveOf } = this.#options;
     this.#isInUse = engine.isInUse;
-    if (engine.hasReadRules) this.#early = undefined;
     this.usesLocations = [...engine.rules.values()].some(({ locations }) => locations.length > 0);
     this.#watched.clear();
     const named = [...engine.rules.values()].flatMap((rule) => [
@@ -78,20 +102,12 @@ export class Tap {
     if (!this.#isInUse) this.#shards.clear();
     for (const device of this.#isInUse ? named : [])
       this.#shards.set(device, liveOf(device)?.shard ?? shardOf(site, device));
+    this.#subscription.waiting.release();
     return this.urgentShards().some((shard) => !before.includes(shard));
   }
 
-  /**
-   * Gives new rules the values that arrived before them. Only the gateway that ingested a value knows its age. Returns a function that does
-   * it again, for when the devices' locations have loaded.
-   */
-  seed(rules: readonly Rule[]): () => void {
-    const early = this.#early;
-    this.#seed(rules, early);
-    return () => this.#seed(rules, early);
-  }
-
-  #seed(rules: readonly Rule[], early: ReadonlyMap<string, Live | undefined> | undefined): void {
+  /** Gives new rules the values that arrived before them. Only the gateway that ingested a value knows its age. */
+  seed(rules: readonly Rule[]): void {
     const { engine, directory, clock, liveOf } = this.#options;
     const { inputs } = engine.table;
     const timed: Sample[] = [];
@@ -118,15 +134,14 @@ export class Tap {
         // may be newer than the stored null.
         else if (value === null && engine.nowMs() - known.atMs > AGE_MS_MAX) inputs.note({ ...known, value });
       }
-      const live = liveOf(device) ?? early?.get(device);
+      const live = liveOf(device);
       const hasReportedElsewhere = (entry.lastSeenMs ?? 0) > Math.ceil(live?.lastSeenMs ?? 0);
       live?.forEachArrival((metric, seenMs) => {
         const ageMs = clock.wallMs() - seenMs;
-        // A boolean or text may be an event, such as a button press. It counts only if it is recent and the rule probably existed by then.
-        if (typeof live.get(metric) !== 'number' && !(early?.has(device) && ageMs <= AGE_MS_MAX)) return;
+        if (mayBeEvent(live.get(metric))) return;
         // The device's shard has moved, and its new owner has received another value.
         if (hasReportedElsewhere && live.get(metric) !== metrics[metric]) return;
-        if (fields.includes(metric) && metrics[metric] !== null && seenMs > live.lateMs && ageMs > -LATE.afterMs)
+        if (fields.includes(metric) && metrics[metric] !== null && seenMs > live.lateMs && ageMs > -POLICY.lateMs)
           timed.push({
             device,
             metric,
@@ -157,59 +172,68 @@ export class Tap {
     return [...new Set(this.#shards.values())];
   }
 
-  /** Call with each reading that is its device's newest. */
-  note(batch: ReadingBatch, index: number): void {
-    if (this.#early !== undefined && this.#early.size < CACHE.devicesMax) {
-      const { site, device } = (batch.shapes[index] as Shape).device;
-      if (site === this.#options.site) this.#early.set(device, this.#options.liveOf(device));
-    }
-    if (!this.#isInUse) return;
-    const { site, clock, engine } = this.#options;
-    const { device: row, series, metricCount, unavailable = [] } = batch.shapes[index] as Shape;
-    const { device } = row;
-    const watched = row.site === site ? this.#watch(device) : null;
-    // Skips history, and readings that are neither live nor from a broker's feed, such as replayed dead letters.
-    if (watched === null || batch.has(index, FLAGS.history) || !batch.has(index, FLAGS.live | FLAGS.fed)) return;
-    const waitedMs = clock.wallMs() - (batch.receivedMs[index] as number);
-    const ageMs = Math.max(waitedMs, clock.wallMs() - takenMsOf(batch, index));
-    const isCatchingUp = ageMs > LATE.afterMs && Math.abs(watched.ageMs - ageMs) > LATE.gainMs;
-    watched.ageMs = ageMs;
-    if (this.#shards.size < CACHE.devicesMax) this.#shards.set(device, batch.shard[index] as number);
-    this.lagging.delete(device);
-    if (ageMs > AGE_MS_MAX || waitedMs < -AGE_MS_MAX) {
-      if (this.lagging.size < LAGGING_MAX) this.lagging.add(device);
-      return;
-    }
-    const held = this.#held.get(device);
-    const samples = held?.samples ?? new Map<string, Sample>();
-    const atMs = engine.nowMs() - Math.max(0, waitedMs);
+  #rules(): RulesState {
+    const { engine, labels } = this.#options;
+    if (!engine.hasReadRules || (this.usesLocations && labels?.isLoaded === false)) return 'unconfirmed';
+    return this.#isInUse ? 'current' : 'none';
+  }
+
+  #read(
+    { batch, index, device, atMs: receivedMs, nowMs }: Reading,
+    held: Values<Received> | undefined,
+  ): Record<string, Received> {
+    const { engine } = this.#options;
+    const { series, metricCount, unavailable = [] } = batch.shapes[index] as Shape;
+    const watched = this.#watch(device);
+    // A rule that this gateway has yet to read may use any metric.
+    const isAll = this.#rules() === 'unconfirmed';
+    const atMs = engine.nowMs() - Math.max(0, nowMs - receivedMs);
+    const values: Record<string, Received> = {};
     // `unheard` marks a reading that a hub sent on a device's behalf, such as a motion timeout or a failed poll. It proves neither that the
     // device is alive nor that it obeyed a command, so only changed boolean or null values count, and never those of a switch's output.
     const isNews = (metric: string, value: Sample['value']): boolean =>
       !batch.has(index, FLAGS.unheard) ||
-      (!watched.outputs.includes(metric) &&
+      (!watched?.outputs.includes(metric) &&
         (value === null || typeof value === 'boolean') &&
-        value !== (samples.get(metric) ?? engine.table.inputs.get(device, metric))?.value);
-    const add = (metric: string, value: Sample['value']): unknown =>
-      watched.isUsed(metric) &&
-      isNews(metric, value) &&
-      samples.set(metric, {
-        device,
-        metric,
-        value: this.#trusted(device, metric, value, rawValue(batch, index, metric)),
-        atMs,
-      });
+        value !==
+          (
+            own(held?.metrics, metric) ??
+            this.#batch.get(device)?.get(metric) ??
+            engine.table.inputs.get(device, metric)
+          )?.value);
+    const add = (metric: string, value: Sample['value']): void => {
+      if ((isAll || watched?.isUsed(metric)) && isNews(metric, value))
+        values[metric] = { value, raw: rawValue(batch, index, metric), atMs };
+    };
     for (let field = 0; field < metricCount; field++)
       add(series[field]?.name as string, liveValue(batch, index, field));
     for (const metric of unavailable) add(metric, null);
-    if (samples.size === 0 || (held !== undefined && !isCatchingUp && ageMs > LATE.afterMs)) return;
-    held?.timer.cancel();
-    // Even a live reading waits for the rest of its batch, so that only the newest counts.
-    const timer = clock.setTimer(isCatchingUp ? LATE.holdMs : 0, () => {
-      this.#held.delete(device);
-      engine.note([...samples.values()]);
+    return values;
+  }
+
+  #pass(device: string, { metrics }: Values<Received>, hasWaited: boolean): void {
+    const { engine } = this.#options;
+    const watched = this.#watch(device);
+    for (const metric in metrics) {
+      const { value, raw, atMs } = metrics[metric] as Received;
+      // An event counts only if it is recent, when the rule probably existed already.
+      const isPast = hasWaited && mayBeEvent(value) && engine.nowMs() - atMs > AGE_MS_MAX + POLICY.holdMs;
+      if (watched?.isUsed(metric) && !isPast)
+        this.#samplesOf(device).set(metric, { device, metric, value: this.#trusted(device, metric, value, raw), atMs });
+    }
+  }
+
+  /** Even a live reading waits for the rest of its batch, so that only the newest is sent to the peers. */
+  #samplesOf(device: string): Map<string, Sample> {
+    const known = this.#batch.get(device);
+    if (known !== undefined) return known;
+    const samples = new Map<string, Sample>();
+    this.#batch.set(device, samples);
+    this.#options.clock.setTimer(0, () => {
+      this.#batch.delete(device);
+      this.#options.engine.note([...samples.values()]);
     });
-    this.#held.set(device, { samples, timer });
+    return samples;
   }
 
   /** Returns the value, or null if it is a failed probe's, so that the rules that read it go to their safe state. */
@@ -219,12 +243,12 @@ export class Tap {
     // A formula holds a float switch's state for ever, but a switch must not stay on because of one that may be dead.
     const isUnheard = ({ availability, lastSeenMs = 0 }: DeviceEntry): boolean =>
       availability !== 'online' && clock.wallMs() - lastSeenMs > SILENCE_MS.continuous;
-    if (this.#probes.size >= CACHE.devicesMax) this.#probes.clear();
+    if (this.#probes.size >= CACHED_DEVICES_MAX) this.#probes.clear();
     const known = getOrCreate(this.#probes, `${device}/${metric}`, () => ({
       probe: new ProbeHealth(device, metric, { entryOf: (name) => directory.entry(name), probes, isUnheard }),
       describedMs: -Infinity,
     }));
-    if (engine.nowMs() - known.describedMs > CACHE.ageMsMax) {
+    if (engine.nowMs() - known.describedMs > CACHE_MS_MAX) {
       known.probe.describe(directory.entry(device));
       known.describedMs = engine.nowMs();
     }
@@ -233,8 +257,8 @@ export class Tap {
 
   #watch(device: string): Watched | null {
     const { engine, directory } = this.#options;
-    const isOld = this.usesLocations && engine.nowMs() - this.#clearedMs > CACHE.ageMsMax;
-    if (isOld || this.#watched.size >= CACHE.devicesMax) {
+    const isOld = this.usesLocations && engine.nowMs() - this.#clearedMs > CACHE_MS_MAX;
+    if (isOld || this.#watched.size >= CACHED_DEVICES_MAX) {
       this.#watched.clear();
       this.#clearedMs = engine.nowMs();
     }
@@ -248,8 +272,7 @@ export class Tap {
     );
     const names = new Set([...inputs.map(({ metric }) => metric), ...outputs]);
     const isAll = inputs.some(({ isQuantity }) => isQuantity);
-    const watched =
-      names.size === 0 ? null : { isUsed: (metric: string) => isAll || names.has(metric), outputs, ageMs: 0 };
+    const watched = names.size === 0 ? null : { isUsed: (metric: string) => isAll || names.has(metric), outputs };
     this.#watched.set(device, watched);
     return watched;
   }

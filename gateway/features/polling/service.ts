@@ -5,7 +5,7 @@ import type { GatewayStatus } from '../../../core/protocol/index.ts';
 import { findingOf } from '../../../core/protocol/wording/problem-text.ts';
 import { repeat, type Timer } from '../../../core/time/index.ts';
 import type { Transport } from '../../cluster/transport/index.ts';
-import { type Beat, Election, SILENCE_MS } from '../automations/index.ts';
+import { type Beat, Election, SILENCE_MS } from '../../latest/index.ts';
 import { type Assignment, type Host, PolledDevice } from './device.ts';
 
 const CHANNEL = 'polling';
@@ -20,7 +20,7 @@ export interface PollingOptions extends Omit<Host, 'scheduler' | 'counts'> {
 
 /**
  * Runs this gateway's share of the polled devices. A device that names its node is polled there, and all others by one gateway,
- * which is elected without a quorum as for automations. That gateway also reports the devices of a node that is down as offline.
+ * which is elected without a quorum. That gateway also reports the devices of a node that is down as offline.
  */
 export class PollingService {
   readonly #options: PollingOptions;

@@ -23,7 +23,7 @@ import type { FallbackOptions } from './fallback.ts';
 export interface EngineInputs
   extends Pick<SourceOptions, 'publicUrl' | 'units' | 'people'>,
     Pick<NoDataOptions, 'reporting' | 'hasLogin' | 'hasExternalKv' | 'limitsOf' | 'leastLimitMs'>,
-    Pick<WatcherOptions, 'probes' | 'saveLatest'>,
+    Pick<WatcherOptions, 'probes' | 'saveLatest' | 'latest'>,
     Pick<FallbackOptions, 'disk' | 'isDiskUnwritable'> {
   site: string;
   gateway: string;

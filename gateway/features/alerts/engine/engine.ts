@@ -83,7 +83,6 @@ export class Engine {
   readonly #users: (() => boolean)[] = [];
   readonly #announced: NewEvent[] = [];
   #unannounced = 0;
-  #isCaughtUp = false;
   #rulesVersion = 0;
   #saved = { atMs: Number.NEGATIVE_INFINITY, rulesVersion: 0 };
   /** Whether this gateway is producing status reports. A gateway with no peers and no rules produces none. */
@@ -159,7 +158,7 @@ export class Engine {
       hasOldPeer,
       hasOldLeader,
       isAlone: () => role.isAlone,
-      lagMs: () => options.seenLagMs,
+      settleMs: () => options.seenLagMs,
       onUnsaved: () => {
         if (!group.isUnsaved) this.#loops.wake();
         group.isUnsaved = true;
@@ -361,7 +360,7 @@ export class Engine {
     const { clock } = this.#options;
     const deadlineMs = clock.monotonicMs() + 1_000;
     this.excursions.tick({ isLast: true });
-    this.watcher.flush();
+    this.watcher.waiting.stop();
     while (
       !this.signal.aborted &&
       (this.#writer.unsent + this.#announced.length > 0 || this.#overflow.isUnsaved) &&
@@ -443,7 +442,7 @@ export class Engine {
   #isInUse(): boolean {
     const { revision, rules, states, inbox, queue } = this.mirror;
     const records = rules.size + states.size + inbox.size + queue.size;
-    return revision === 0 || records > 0 || this.watcher.waiting.size > 0 || this.isAlone;
+    return revision === 0 || records > 0 || this.isAlone;
   }
 
   #onMirrored(): void {
@@ -461,7 +460,7 @@ export class Engine {
   }
 
   #tick(): void {
-    this.watcher.tick(this.#options.clock.wallMs(), this.#isCaughtUp);
+    this.watcher.tick(this.#options.clock.wallMs());
   }
 
   async #report(): Promise<void> {
@@ -475,7 +474,7 @@ export class Engine {
 
   async #ownReport(): Promise<Report> {
     const own = await this.#options.report();
-    this.#isCaughtUp = own.currentShards.length > 0;
+    this.watcher.isCaughtUp = own.currentShards.length > 0;
     const currentShards = this.mirror.revision > 0 ? own.currentShards : [];
     const role = this.isAlone ? 'alone' : this.#role.isLeader ? 'leader' : 'follower';
     const automations = automationFaults(this.#options.automationProblems());

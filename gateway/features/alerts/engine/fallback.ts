@@ -5,7 +5,7 @@ import { type Clock, delay } from '../../../../core/time/index.ts';
 import type { Coordinator, KeyValue } from '../../../cluster/coordination/index.ts';
 import type { DeviceNames } from '../../../edits/index.ts';
 import { Committer, HEAD_KEY } from '../../notifications/index.ts';
-import type { Waiting } from '../evaluation/waiting.ts';
+import type { Watcher } from '../evaluation/watcher.ts';
 import { Mirror } from '../state/mirror.ts';
 import { probeKey, withoutAcks } from '../state/records.ts';
 import { mergeChanges } from './merge.ts';
@@ -38,7 +38,7 @@ export interface FallbackOptions {
   group: Coordinator;
   names: DeviceNames;
   mirror: Mirror;
-  waiting: () => Pick<Waiting, 'snapshot' | 'restore'>;
+  waiting: () => Pick<Watcher['waiting'], 'snapshot' | 'restore'>;
   disk: { load(): Promise<SavedAlerts | undefined>; save(text: string): Promise<void> };
   /**
    * Whether this gateway's disk rejects writes. If so, the KV store's health check writes instead of reading: a leader with a full disk

@@ -1,4 +1,5 @@
 import { shardOf } from '../../../../core/protocol/index.ts';
+import { isOutranked } from '../../../latest/index.ts';
 import { isAboutDevices, type Report, type Rule, type SiteFault, subjectOf } from '../core/index.ts';
 import type { EngineInputs } from './engine-inputs.ts';
 import type { Fallback } from './fallback.ts';
@@ -25,18 +26,15 @@ export class Role {
     return this.#options.fallback.mode !== 'shared';
   }
 
-  /**
-   * Whether this gateway acts for the site: it is the leader, or no leader is reachable and it is the first by name of the gateways that
-   * cannot use the KV store.
-   */
+  /** Whether this gateway acts for the site. The leader does; a gateway that cannot use the KV store is ready to, while it has shards. */
   get isActing(): boolean {
     if (!this.isAlone) return this.isLeader;
-    const own = this.#options.gateway;
-    const yields = this.hasHandedOver();
-    return !this.peers().some(
-      ({ gateway, role, hasHandedOver }) =>
-        role === 'leader' || (role === 'alone' && !hasHandedOver && (yields || gateway < own)),
-    );
+    const peers = this.peers().map(({ gateway, role, hasHandedOver }) => ({
+      name: gateway,
+      isReady: role === 'alone' && !hasHandedOver,
+      isActing: role === 'leader',
+    }));
+    return !isOutranked({ name: this.#options.gateway, isReady: !this.hasHandedOver(), isActing: false }, peers);
   }
 
   /** Why this gateway is on its own. */

@@ -1,18 +1,23 @@
 import { oneLine } from '../../../../core/command/output.ts';
-import { DEVICES_MAX } from '../../../../core/process/index.ts';
-import { isProbe, isSameText, TIME_QUALITIES } from '../../../../core/protocol/index.ts';
+import { isProbe, isSameText, type MetricValue, TIME_QUALITIES } from '../../../../core/protocol/index.ts';
 import { getOrCreate } from '../../../../core/structures/index.ts';
 import type { Detector } from '../../../analytics/anomalies/index.ts';
+import type { DeviceLimits } from '../../../devices/live-state/index.ts';
 import type { DeviceEntry } from '../../../devices/registry/index.ts';
 import type { IsDeleted } from '../../../edits/index.ts';
 import {
-  correctedMsOf,
-  type DeviceRow,
-  FLAGS,
-  type ReadingBatch,
-  type Shape,
-  takenMsOf,
-} from '../../../series/index.ts';
+  CACHED_DEVICES_MAX,
+  type Delivery,
+  type Interest,
+  type LatestFeed,
+  type Policy,
+  type Reading,
+  type RulesState,
+  type Subscriber,
+  type Values,
+  type Waiting,
+} from '../../../latest/index.ts';
+import { correctedMsOf, type DeviceRow, FLAGS, type ReadingBatch, type Shape } from '../../../series/index.ts';
 import { refersTo } from '../core/coverage.ts';
 import { crossesLimit, isFarBreach } from '../core/flapping.ts';
 import {
@@ -46,17 +51,17 @@ import type { Directory } from '../state/directory.ts';
 import type { Mirror } from '../state/mirror.ts';
 import type { InboxWriter } from './inbox-writer.ts';
 import type { Overflow } from './overflow.ts';
-import type { Values } from './rechecks.ts';
-import { AGE_MS_MAX, LATE, Waiting, type WaitingOptions } from './waiting.ts';
 import { type Field, metricsOf, Watched, type WatchedOptions } from './watched.ts';
 
-/**
- * Size limit of the per-device maps. When `#devices` (cached values) is full, it is cleared. When no more late readings can be held, they
- * are evaluated at once.
- */
-const WATCHED_MAX = Math.max(100_000, 2 * DEVICES_MAX);
+const POLICY: Policy = {
+  lateMs: 60_000,
+  holdMs: 2_000,
+  gainMs: 2_000,
+  caughtUpMs: 2_000,
+  lagMsMax: 300_000,
+  old: { holdMs: 60_000, backfillMsMax: 60_000 },
+};
 const RECHECK_MS_PER_DEVICE = 2;
-const LAGGING_MAX = 20;
 const DETAIL_LENGTH_MAX = { value: 40, causes: 200 };
 /** For this long after taking over a device, a stored value of a probe that has not reported yet can keep an alert firing. */
 const STORED_MS_MAX = 3_600_000;
@@ -70,8 +75,14 @@ const CUT_OFF_MS = 15_000;
 
 type Moment = Pick<Observation, 'atMs' | 'isLate'>;
 
-export interface WatcherOptions extends Pick<WatchedOptions, 'probes'>, WaitingOptions {
+export interface WatcherOptions
+  extends Pick<WatchedOptions, 'probes'>,
+    Required<Pick<Subscriber, 'settleMs' | 'onUnsaved' | 'saveLatest'>> {
   site: string;
+  latest: Pick<LatestFeed, 'subscribe'>;
+  /** Whether this gateway is cut off from the KV store, so that its copy of the rules and alerts may be outdated or empty. */
+  isAlone: () => boolean;
+  limitsOf: (entry: DeviceEntry) => DeviceLimits;
   mirror: Mirror;
   writer: InboxWriter;
   directory: Pick<Directory, 'entryOf' | 'locationOf'>;
@@ -86,9 +97,10 @@ export interface WatcherOptions extends Pick<WatchedOptions, 'probes'>, WaitingO
 
 /** Evaluates the readings that this gateway ingests, and reports each breach or recovery that the site's alert state lacks. */
 export class Watcher {
-  /** Devices whose latest live reading was too old to be evaluated. */
-  readonly lagging = new Set<string>();
-  readonly waiting: Waiting;
+  readonly lagging: ReadonlySet<string>;
+  readonly waiting: Waiting<MetricValue | null>;
+  /** Whether no backlog waits at the brokers. */
+  isCaughtUp = false;
   readonly #options: WatcherOptions;
   readonly #devices = new Map<string, Watched>();
   readonly #watchedOptions: WatchedOptions;
@@ -110,7 +122,23 @@ export class Watcher {
 
   constructor(options: WatcherOptions) {
     this.#options = options;
-    this.waiting = new Waiting(options, WATCHED_MAX);
+    const subscription = options.latest.subscribe<MetricValue | null>({
+      policy: POLICY,
+      rules: () => this.#rules(),
+      nowMs: () => this.#nowMs,
+      track: (reading) => this.#track(reading),
+      read: ({ batch, index }) => metricsOf(batch, index),
+      evaluate: (device, values, delivery) => this.#deliver(device, values, delivery),
+      forget: (shards) => this.forget(shards),
+      drop: (device) => this.#devices.delete(device),
+      correct: (entry, isDeleted) => this.correct(entry, isDeleted),
+      isBehind: () => !this.isCaughtUp,
+      isOverdue: (entry, metric) => options.limitsOf(entry).isOverdue(metric),
+      settleMs: options.settleMs,
+      onUnsaved: options.onUnsaved,
+      saveLatest: options.saveLatest,
+    });
+    [this.lagging, this.waiting] = [subscription.lagging, subscription.waiting];
     this.#reporting = new ReportingLog(options.reporting, options.directory.entryOf);
     this.#watchedOptions = {
       entryOf: options.directory.entryOf,
@@ -124,37 +152,24 @@ export class Watcher {
     return this.#index.hasAnomalies;
   }
 
-  /** Call with each reading that is its device's newest. */
-  note(batch: ReadingBatch, index: number): void {
-    const { site, mirror } = this.#options;
-    const isLoaded = mirror.revision > 0;
-    const isAlone = this.#options.isAlone();
-    if (isLoaded && !isAlone && this.#currentIndex().isEmpty) return;
-    const row = (batch.shapes[index] as Shape).device;
-    if (row.site !== site) return;
-    const { device } = row;
-    this.waiting.noteReading(device);
-    const tsMs = takenMsOf(batch, index);
-    // Ignores the receive time of backfilled readings and replayed dead letters.
-    const isReceived = !batch.has(index, FLAGS.history) && batch.has(index, FLAGS.live | FLAGS.fed);
-    const receivedMs = isReceived ? batch.receivedMs[index] : undefined;
-    const ageMs = (receivedMs ?? this.#nowMs) - tsMs;
-    const isOld = ageMs > (receivedMs === undefined ? AGE_MS_MAX.backfill : AGE_MS_MAX.live);
-    if (isOld && receivedMs !== undefined && this.lagging.size < LAGGING_MAX) this.lagging.add(device);
-    if (!isOld && this.lagging.size > 0) this.lagging.delete(device);
+  #rules(): RulesState {
+    if (this.#options.mirror.revision === 0) return 'unread';
+    return this.#options.isAlone() ? 'unconfirmed' : this.#currentIndex().isEmpty ? 'none' : 'current';
+  }
+
+  #track({ batch, index, device, isReceived, isOld, atMs, takenMs }: Reading): Interest {
     const watched = this.#watched(device);
-    const atMs = receivedMs ?? Math.min(tsMs, this.#nowMs);
-    const takenMs = Math.min(tsMs, atMs);
     // Readings without a timestamp count in order of arrival, since those from a bridge's backlog are dated by another site's clock.
     const isUntimed =
       batch.has(index, FLAGS.receiveTimed) && TIME_QUALITIES[batch.timeQuality[index] as number] === 'none';
-    const isOutdated = (isUntimed ? atMs : takenMs) < watched.newestMs && watched.newestMs < this.#nowMs + LATE.afterMs;
+    const isOutdated =
+      (isUntimed ? atMs : takenMs) < watched.newestMs && watched.newestMs < this.#nowMs + POLICY.lateMs;
     const hasNews = isOutdated && isReceived && watched.hasNewestOf(batch.shapes[index] as Shape, takenMs);
-    if ((isOutdated && !hasNews) || (isOld && receivedMs === undefined)) {
+    if ((isOutdated && !hasNews) || (isOld && !isReceived)) {
       // Does not count a repeated old reading as a report, since a hub republishes each device's last reading whenever it starts.
-      if (receivedMs !== undefined || takenMs > watched.newestMs) this.#reporting.note(watched, batch, index, false);
+      if (isReceived || takenMs > watched.newestMs) this.#reporting.note(watched, batch, index, false);
       watched.newestMs = Math.max(watched.newestMs, takenMs);
-      return;
+      return 'none';
     }
     if (watched.shard < 0) watched.firstMs = this.#nowMs;
     else if (watched.shard !== batch.shard[index]) watched.hasSeveralShards = true;
@@ -162,18 +177,7 @@ export class Watcher {
     if (!hasNews) watched.newestMs = takenMs;
     const isNormal = watched.track(batch, index, takenMs);
     this.#reporting.note(watched, batch, index, !isOld);
-    const held = this.waiting.heldOf(device);
-    const lagMs = atMs - takenMs;
-    if (isAlone) this.waiting.noteUnconfirmed(device, { metrics: metricsOf(batch, index), atMs, lagMs });
-    const isLate = this.#nowMs - takenMs > LATE.afterMs || (held !== undefined && lagMs > LATE.holdMs);
-    const mustWait = !isLoaded || receivedMs === undefined || isLate;
-    const mayMatter = !isNormal || this.#hasAlert(watched);
-    if (!mustWait && held === undefined && !mayMatter) return;
-    const metrics = { ...held?.metrics, ...metricsOf(batch, index) };
-    const { shard } = watched;
-    if (mustWait && this.waiting.hold(device, { metrics, atMs, heldMs: this.#nowMs, lagMs, shard, mayMatter })) return;
-    if (held !== undefined) this.waiting.endHold(device);
-    this.#evaluate(watched, metrics, { atMs, ...((mustWait || held !== undefined) && { isLate: true }) });
+    return isNormal && !this.#hasAlert(watched) ? 'normal' : 'matters';
   }
 
   /** Checks a rule that has just come to cover a device against its latest values, since its next reading may be far off. */
@@ -209,21 +213,13 @@ export class Watcher {
     if (entry !== undefined) for (const rule of rules) this.seed(rule, entry, true);
   }
 
-  /** Forgets the values that were seen under a name, after its device was renamed or removed. */
-  drop(device: string, newName?: string): void {
-    for (const each of [this.#devices, this.lagging]) each.delete(device);
-    this.waiting.drop(device, newName);
-  }
-
   /** Forgets a device's deleted values, and ends the alerts that they caused. `entry` has the values that remain. */
   correct(entry: DeviceEntry, isDeleted: IsDeleted): void {
     const { device, metrics, lastSeenMs = 0 } = entry;
     const watched = this.#devices.get(device) ?? new Watched(device, this.#watchedOptions);
     for (const field of watched.fields) {
       const left = own(metrics, field.name) ?? undefined;
-      if (field.value === undefined || field.value === left || !isDeleted(field.name, field.value)) continue;
-      field.value = left;
-      delete this.waiting.heldOf(device)?.metrics[field.name];
+      if (field.value !== undefined && isDeleted(field.name, field.value)) field.value = left;
     }
     const end = (key: string, left: DeviceEntry): void => {
       const latest: Latest = (input) => doubtedSamplesIn(input.device ? this.#entryOf(input.device) : left, input);
@@ -265,7 +261,7 @@ export class Watcher {
   }
 
   #noteDetected({ site, device }: DeviceRow, tsMs: number): void {
-    if (site !== this.#options.site || this.#nowMs - tsMs > LATE.afterMs) return;
+    if (site !== this.#options.site || this.#nowMs - tsMs > POLICY.lateMs) return;
     const watched = this.#watched(device);
     for (const rule of watched.rules.anomalies) {
       const typed = 'metric' in rule.condition ? rule.condition.metric : undefined;
@@ -290,30 +286,27 @@ export class Watcher {
       const atMs = recent.length > 0 ? this.#options.directory.entryOf(device)?.lastSeenMs : undefined;
       if (atMs === undefined) continue;
       const values = recent.map(({ name, value = null, isUnavailable }) => [name, isUnavailable ? null : value]);
-      this.waiting.noteUnconfirmed(device, { metrics: Object.fromEntries(values), atMs, lagMs: 0 });
+      this.waiting.recheck(device, { metrics: Object.fromEntries(values), atMs });
     }
   }
 
-  /** Evaluates the waiting values. Call it when the gateway stops, since it may never start again. */
-  flush(): void {
-    const ready = this.waiting.stop();
-    if (this.#options.mirror.revision > 0) for (const [device, values] of ready) this.#release(device, values);
-  }
-
-  /** `isCaughtUp`: no backlog waits at the brokers. */
-  tick(nowMs: number, isCaughtUp: boolean): void {
+  tick(nowMs: number): void {
     this.#nowMs = nowMs;
     this.#entries.clear();
-    if (this.#options.mirror.revision === 0) return;
-    if (!this.#options.isAlone() && this.#currentIndex().isEmpty) this.waiting.clear();
-    for (const [device, values] of this.waiting.takeDue(nowMs, isCaughtUp)) this.#release(device, values);
-    if (isCaughtUp) for (const rule of this.#currentIndex().remote) this.#followRemote(rule);
-    if (isCaughtUp) this.#checkNewBatteries();
-    if (isCaughtUp && Math.abs(nowMs - this.#sweptMs) >= SWEEP_MS) this.#sweep();
+    if (this.#options.mirror.revision === 0 || !this.isCaughtUp) return;
+    for (const rule of this.#currentIndex().remote) this.#followRemote(rule);
+    this.#checkNewBatteries();
+    if (Math.abs(nowMs - this.#sweptMs) >= SWEEP_MS) this.#sweep();
   }
 
-  #release(device: string, { metrics, atMs }: Values): void {
+  #deliver(device: string, { metrics, atMs }: Values, delivery: Delivery): void {
     const watched = this.#watched(device);
+    if (delivery === 'released') this.#release(watched, { metrics, atMs });
+    else this.#evaluate(watched, metrics, { atMs, ...(delivery === 'late' && { isLate: true }) });
+  }
+
+  #release(watched: Watched, { metrics, atMs }: Values): void {
+    const { device } = watched;
     const hasMoved = watched.shard < 0;
     if (hasMoved) watched.firstMs = this.#nowMs;
     // The reading may have arrived before the rules were loaded.
@@ -358,12 +351,10 @@ export class Watcher {
     }
   }
 
-  /** Call when shards have moved to other gateways. */
+  /** Forgets the values of the devices that have moved to other gateways. */
   forget(shards: ReadonlySet<number>): void {
-    this.waiting.noteMoved(shards);
     for (const [device, { shard, hasSeveralShards }] of this.#devices)
       if (shards.has(shard) || (hasSeveralShards && shards.size > 0)) this.#devices.delete(device);
-    this.lagging.clear();
   }
 
   /** Whether the rule no longer covers a device, or the device has sent a reading since `sinceMs` that was not checked here. */
@@ -564,7 +555,7 @@ export class Watcher {
     const index = this.#currentIndex();
     const known = this.#devices.get(device);
     if (known?.index === index) return known;
-    if (known === undefined && this.#devices.size >= WATCHED_MAX) this.#devices.clear();
+    if (known === undefined && this.#devices.size >= CACHED_DEVICES_MAX) this.#devices.clear();
     const { directory } = this.#options;
     const watched = known ?? new Watched(device, this.#watchedOptions);
     watched.setRules(

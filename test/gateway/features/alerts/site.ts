@@ -28,6 +28,7 @@ import type { ProbeState, Report } from '../../../../gateway/features/alerts/cor
 import { AlertService } from '../../../../gateway/features/alerts/index.ts';
 import type { Reporting } from '../../../../gateway/features/alerts/no-data/reporting-log.ts';
 import { Notifications } from '../../../../gateway/features/notifications/index.ts';
+import { LatestFeed } from '../../../../gateway/latest/index.ts';
 import { FLAGS, SeriesTable } from '../../../../gateway/series/index.ts';
 import { MemoryCoordinator, MemoryStore } from '../../../support/memory-coordinator.ts';
 import { batchOf } from '../../series/batch-of.ts';
@@ -37,6 +38,7 @@ const NAMES = ['gateway-1', 'gateway-2'];
 
 interface Gateway {
   service: AlertService;
+  latest: LatestFeed;
   detector: Detector;
   table: SeriesTable;
   registry: DeviceRegistry;
@@ -122,6 +124,10 @@ export class Site {
     return this.#first.service;
   }
 
+  get latest(): LatestFeed {
+    return this.#first.latest;
+  }
+
   get summaries(): string[] {
     return this.sent.map(({ state, summary }) => `${state}: ${summary}`);
   }
@@ -176,7 +182,7 @@ export class Site {
       metrics: {},
     };
     this.devices.set(device, { ...known, lastSeenMs, metrics: { ...known.metrics, ...values } });
-    const { service, detector, table, registry } = this.#gateways.get(via) ?? this.#first;
+    const { service, latest, detector, table, registry } = this.#gateways.get(via) ?? this.#first;
     const batch = batchOf(
       [reading],
       table,
@@ -188,7 +194,7 @@ export class Site {
     registry.noteInput('home', device, this.devices.get(device)?.input, undefined);
     registry.noteBatch(batch, 0, 1);
     this.#freshness.set(device, freshnessOf(registry.find('home', device)!, this.#saved(device)));
-    service.engine.watcher.note(batch, 0);
+    latest.note(batch, 0);
     service.engine.excursions.note(batch, 0, 1);
     service.engine.watcher.noteAnomalies(batch, 0, 1, detector);
     this.#savedMs.set(device, lastSeenMs);
@@ -257,7 +263,14 @@ export class Site {
           ...each,
         })),
     });
-    const gateway = { detector, table, registry } as Gateway;
+    const log = pino({ level: 'error' }, { write: (line) => this.errors.push(line) });
+    const latest = new LatestFeed({
+      site: 'home',
+      clock: this.clock,
+      entryOf: (device) => this.devices.get(device),
+      log,
+    });
+    const gateway = { latest, detector, table, registry } as Gateway;
     const { group } = this;
     const unavailable = (): Promise<never> =>
       Promise.reject(new LatticeError('COORDINATION_UNAVAILABLE', 'No quorum.'));
@@ -314,7 +327,8 @@ export class Site {
         },
       },
       trust: this.#trust,
-      log: pino({ level: 'error' }, { write: (line) => this.errors.push(line) }),
+      log,
+      latest,
       agreement: {
         coordinator,
         onLeadership: listen((listener) => Object.assign(gateway, { lead: listener })),

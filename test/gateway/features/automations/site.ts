@@ -17,6 +17,7 @@ import {
   Tap,
 } from '../../../../gateway/features/automations/index.ts';
 import { Outages } from '../../../../gateway/features/automations/outages.ts';
+import { LatestFeed } from '../../../../gateway/latest/index.ts';
 import { FLAGS, SeriesTable } from '../../../../gateway/series/index.ts';
 import { MemoryCoordinator, MemoryStore } from '../../../support/memory-coordinator.ts';
 import { batchOf } from '../../series/batch-of.ts';
@@ -26,6 +27,7 @@ export const FAN = { name: 'fan', when: 'temperature > 30', devices: ['greenhous
 
 interface Node {
   engine: Engine;
+  latest: LatestFeed;
   tap: Tap;
   outages: Outages;
   book: RuleBook;
@@ -136,7 +138,7 @@ export class Site {
     batch.receivedMs[0] = receivedMs;
     if (!(flags & FLAGS.history)) this.update(device, { metrics, lastSeenMs: receivedMs });
     owner.registry.noteBatch(batch, 0, 1);
-    owner.tap.note(batch, 0);
+    owner.latest.note(batch, 0);
   }
 
   sendUnavailable(device: string, metric: string): void {
@@ -144,7 +146,7 @@ export class Site {
     const batch = batchOf([{ ...reading, metrics: { uptime: 1 }, timeQuality: 'sync' }], this.#table, FLAGS.fed);
     batch.shapes[0] = this.#table.rowOf('home', device).shapeOf({ uptime: 1 }, 1, [metric]);
     this.update(device, { metrics: { [metric]: null } });
-    this.#owner(device)?.tap.note(batch, 0);
+    this.#owner(device)?.latest.note(batch, 0);
   }
 
   /** Sends the temperature once a second for a while. */
@@ -321,7 +323,14 @@ export class Site {
       onChange: () => node.tap.refresh(),
       onNewRules: (rules) => node.tap.seed(rules),
     });
-    const tap = new Tap({ ...common, site: 'home', engine, liveOf: (device) => node.registry.find('home', device) });
+    const latest = new LatestFeed({ site: 'home', clock, entryOf: (device) => this.devices.get(device), log });
+    const tap = new Tap({
+      ...common,
+      site: 'home',
+      engine,
+      latest,
+      liveOf: (device) => node.registry.find('home', device),
+    });
     const group = new MemoryCoordinator(this.store);
     group.range = (...args) =>
       this.hasQuorum(name) && !node.frozen
@@ -337,6 +346,7 @@ export class Site {
     const keys = { siteKey: 'a-site-key-for-tests' };
     Object.assign(node, {
       engine,
+      latest,
       tap,
       book,
       service: new AutomationService({ ...common, engine, tap, book, isDenied, keys }),

@@ -1,4 +1,5 @@
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { SHARD_COUNT } from '../../../../core/protocol/index.ts';
 import { Site } from './site.ts';
 
 const [A, B] = ['gateway-1', 'gateway-2'];
@@ -78,5 +79,44 @@ describe('a button press', () => {
     await site.add(BUTTON);
     await site.pass(5_000);
     expect(site.toggles).toEqual([]);
+  });
+});
+
+describe('a reading that is held as part of a backlog', () => {
+  beforeEach(async () => {
+    await site.add({ when: 'level > 50', devices: ['tank*'] });
+    await site.pass(5_000);
+    site.send('tank', { level: 80 }, { ageMs: 10_000 });
+  });
+
+  const loseShards = () => site.nodes.get(A).latest.forget(new Set(Array(SHARD_COUNT).keys()));
+
+  test('switches after its shard has moved', async () => {
+    loseShards();
+    await site.pass(3_000);
+    expect(site.toggles).toEqual([true]);
+  });
+
+  test('does not switch once the shard’s next owner has a later reading', async () => {
+    loseShards();
+    await site.pass(500);
+    site.update('tank', { metrics: { level: 20 }, lastSeenMs: site.clock.wallMs() });
+    await site.pass(3_000);
+    expect(site.toggles).toEqual([]);
+  });
+
+  test('does not switch once its device is removed', async () => {
+    site.nodes.get(A).latest.onEdit({ kind: 'remove', site: 'home', device: 'tank' });
+    await site.pass(3_000);
+    expect(site.toggles).toEqual([]);
+  });
+
+  test('counts for its device’s new name', async () => {
+    site.update('tank-2', site.devices.get('tank'));
+    site.devices.delete('tank');
+    site.nodes.get(A).latest.drop('tank', 'tank-2');
+    await site.pass(3_000);
+    const { inputs } = site.nodes.get(A).engine.table;
+    expect([inputs.get('tank', 'level'), inputs.get('tank-2', 'level')?.value]).toEqual([undefined, 80]);
   });
 });

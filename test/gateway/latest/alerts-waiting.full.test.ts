@@ -2,9 +2,9 @@ import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, it, onTestFinished } from 'vitest';
-import { Machine } from '../../../../integration/machine.ts';
-import { eventually } from '../../../../support/eventually.ts';
-import { canCreateNamespaces } from '../../../../support/namespaces.ts';
+import { Machine } from '../../integration/machine.ts';
+import { eventually } from '../../support/eventually.ts';
+import { canCreateNamespaces } from '../../support/namespaces.ts';
 
 it.runIf(canCreateNamespaces())('raises the alert of a late reading after SIGKILL (needs root)', async () => {
   const machine = new Machine(1);

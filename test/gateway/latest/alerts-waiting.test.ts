@@ -1,8 +1,7 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { seededRandom } from '../../../../../core/random/index.ts';
-import { savedSchema } from '../../../../../gateway/features/alerts/engine/fallback.ts';
-import { Waiting } from '../../../../../gateway/features/alerts/evaluation/waiting.ts';
-import { Site } from '../site.ts';
+import { seededRandom } from '../../../core/random/index.ts';
+import { savedSchema } from '../../../gateway/features/alerts/engine/fallback.ts';
+import { Site } from '../features/alerts/site.ts';
 
 const S = 1_000;
 const [ONE, TWO] = ['gateway-1', 'gateway-2'];
@@ -119,7 +118,7 @@ describe('a waiting value', () => {
   });
 
   describe.each([
-    ['its shard moves', async () => site.service.engine.watcher.forget(new Set([2]))],
+    ['its shard moves', async () => site.latest.forget(new Set([2]))],
     ['its gateway restarts', () => stop().then(() => site.boot(ONE))],
   ])('that is very old when %s', (_, interrupt) => {
     it.each([
@@ -163,7 +162,7 @@ describe('a waiting value', () => {
     await add();
     for (const device of ['shed', 'barn']) {
       site.send(device, { door: 1 }, { ageMs: 800 * S, shard: 2 });
-      site.service.engine.watcher.forget(new Set([2]));
+      site.latest.forget(new Set([2]));
       await site.pass(45 * S);
     }
     expect(await firing()).toEqual(['shed']);
@@ -195,7 +194,7 @@ describe('a waiting value', () => {
     site.send('shed', { door: 1 }, { ageMs: 800 * S });
     await site.pass(3 * S);
     expect(saved().waiting).toHaveLength(1);
-    site.service.engine.watcher.drop('shed');
+    site.latest.drop('shed');
     await site.pass(6 * S);
     expect(saved().waiting).toBeUndefined();
   });
@@ -211,8 +210,8 @@ describe('a waiting value', () => {
   });
 
   it.each([
-    ['its shard has moved', () => site.service.engine.watcher.forget(new Set([2]))],
-    ['its device was renamed', () => site.service.engine.watcher.drop('shed', 'barn')],
+    ['its shard has moved', () => site.latest.forget(new Set([2]))],
+    ['its device was renamed', () => site.latest.drop('shed', 'barn')],
   ])('is saved once %s', async (_, interrupt) => {
     await add();
     site.send('shed', { door: 1 }, { ageMs: 800 * S, shard: 2 });
@@ -249,7 +248,7 @@ describe('a waiting value', () => {
     site.send('shed', { door: 1 }, { waitedMs: 90 * S });
     site.devices.set('barn', { ...site.devices.get('shed'), device: 'barn' });
     site.devices.delete('shed');
-    site.service.engine.watcher.drop('shed', 'barn');
+    site.latest.drop('shed', 'barn');
     await site.pass(70 * S);
     expect(await firing()).toEqual(['barn']);
   });
@@ -313,34 +312,11 @@ describe('a waiting value', () => {
       // The file is saved at most every 5 s.
       await site.pass(8 * S);
       const event = random.below(4);
-      if (event === 0) site.service.engine.watcher.forget(new Set([2]));
+      if (event === 0) site.latest.forget(new Set([2]));
       else if (event < 3) await (event === 1 ? crash() : stop()).then(() => site.boot(ONE));
       await site.pass(random.below(3 * S));
     }
     await site.pass(90 * S);
     expect(await firing()).toEqual([...last].flatMap(([device, door]) => (door ? device : [])).sort());
-  });
-});
-
-describe('Waiting', () => {
-  const values = { metrics: { door: 1 }, atMs: 0, lagMs: 0 };
-
-  it('counts the values for which it has no room', () => {
-    const waiting = new Waiting({}, 2);
-    for (const device of ['a', 'b', 'c', 'a']) waiting.noteUnconfirmed(device, values);
-    expect([waiting.size, waiting.discarded]).toEqual([2, 1]);
-  });
-
-  it('saves a limited number of devices, held ones first, together with their live state', () => {
-    const latest = [];
-    const waiting = new Waiting({ saveLatest: (device) => latest.push(device), onUnsaved: () => {} }, 20_000);
-    for (let at = 0; at < 11_000; at++) waiting.noteUnconfirmed(`d-${at}`, values);
-    waiting.hold('shed', { ...values, heldMs: 0, shard: 0, mayMatter: true });
-    const devices = waiting.snapshot().map(([device]) => device);
-    expect(devices).toHaveLength(10_000);
-    expect(devices).toContain('shed');
-    expect(latest.splice(0).sort()).toEqual(devices.sort());
-    for (const device of ['shed', 'd-10999']) waiting.noteReading(device);
-    expect(latest).toEqual(['shed']);
   });
 });

@@ -20,16 +20,26 @@ export const READY_MS = 1_200;
 /** A candidate waits this long before it acts, so that simultaneous candidates receive each other's heartbeats first. */
 const CANDIDATE_MS = 300;
 
+type Candidate = Beat & { name: string };
+
+const rankOf = ({ isReady, isActing }: Beat): number => (isActing ? 2 : Number(isReady));
+
 /**
- * Chooses the gateway that acts, without a quorum: the one that already does, otherwise the ready one with the lowest name. Each
- * side of a partition chooses its own, and the higher name yields when they meet.
+ * The rule for who acts without a quorum: the gateway that already does, otherwise a ready one, and among equals the lowest name. Each side
+ * of a partition chooses its own. When they meet, one must yield at once, or each would undo the other's changes.
  */
+export function isOutranked(own: Candidate, peers: readonly Candidate[]): boolean {
+  const rank = rankOf(own);
+  return peers.some((peer) => rankOf(peer) > rank || (rank > 0 && rankOf(peer) === rank && peer.name < own.name));
+}
+
+/** Applies `isOutranked` to heartbeats, for a task that must not run before this gateway has listened to its peers. */
 export class Election implements Beat {
   isReady = false;
   isActing = false;
   wokenMs: number;
   readonly #name: string;
-  readonly #beats = new Map<string, Beat & { atMs: number }>();
+  readonly #beats = new Map<string, Candidate & { atMs: number }>();
   #startedMs: number;
   #readyMs = 0;
 
@@ -48,7 +58,7 @@ export class Election implements Beat {
   }
 
   hear(peer: string, { isReady, isActing }: Beat, atMs: number): void {
-    this.#beats.set(peer, { isReady, isActing, atMs });
+    this.#beats.set(peer, { name: peer, isReady, isActing, atMs });
   }
 
   actor(nowMs: number): string | undefined {
@@ -66,7 +76,7 @@ export class Election implements Beat {
   }
 
   /**
-   * Call instead of `update` while this gateway shuts down. It stops standing for election as the gateway that runs the automations. It
+   * Call instead of `update` while this gateway shuts down. It stops standing for election as the gateway that acts. It
    * keeps that role unless a lower name has it too, and takes it only if no peer has the role or is ready for it.
    */
   retire(canAct: boolean, nowMs: number): void {
@@ -86,11 +96,8 @@ export class Election implements Beat {
     this.isActing = this.isReady && hasWaited && !this.#isOutranked(nowMs);
   }
 
-  /** Of two acting gateways that hear each other, one must yield at once, or each would undo the other's changes on every tick. */
   #isOutranked(nowMs: number): boolean {
-    const heard = [...this.#beats].filter(([, { atMs }]) => nowMs - atMs < SILENCE_MS);
-    return heard.some(([name, { isReady, isActing }]) =>
-      this.isActing ? isActing && name < this.#name : isActing || (isReady && name < this.#name),
-    );
+    const heard = [...this.#beats.values()].filter(({ atMs }) => nowMs - atMs < SILENCE_MS);
+    return isOutranked({ name: this.#name, isReady: this.isReady, isActing: this.isActing }, heard);
   }
 }

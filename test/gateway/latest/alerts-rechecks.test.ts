@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { seededRandom } from '../../../../../core/random/index.ts';
-import { Site } from '../site.ts';
+import { seededRandom } from '../../../core/random/index.ts';
+import { Site } from '../features/alerts/site.ts';
 
 const S = 1_000;
 const [ONE, TWO] = ['gateway-1', 'gateway-2'];
@@ -206,7 +206,7 @@ describe('a late reading that waits for a newer one', () => {
     ['raises its alert', undefined, ['firing']],
     ['gives way to the new owner’s reading', 0, []],
   ])('%s when its shard moves', async (_, door, states) => {
-    site.service.engine.watcher.forget(new Set([2]));
+    site.latest.forget(new Set([2]));
     await site.pass(S / 2);
     if (door !== undefined) site.send('shed', { door }, { shard: 2, via: TWO });
     await site.pass(10 * S);
@@ -214,8 +214,8 @@ describe('a late reading that waits for a newer one', () => {
   });
 
   it('is forgotten when its name passes to another sensor', async () => {
-    site.service.engine.watcher.forget(new Set([2]));
-    site.service.engine.watcher.drop('shed');
+    site.latest.forget(new Set([2]));
+    site.latest.drop('shed');
     await site.pass(10 * S);
     expect(site.states).toEqual([]);
   });
@@ -223,7 +223,7 @@ describe('a late reading that waits for a newer one', () => {
   it('does not outlast a later reading at the new owner, although its gateway has no shard left', async () => {
     site.report = { currentShards: [] };
     await site.pass(S);
-    site.service.engine.watcher.forget(new Set([2]));
+    site.latest.forget(new Set([2]));
     await site.pass(10 * S);
     site.send('shed', { door: 0 }, { shard: 2, via: TWO });
     await site.pass(120 * S);
@@ -232,7 +232,7 @@ describe('a late reading that waits for a newer one', () => {
 
   it.each([false, true])('raises its alert when the gateway stops (shard moved: %s)', async (hasMoved) => {
     site.send('barn', { door: 1 }, { ageMs: 200 * S, shard: 2 });
-    if (hasMoved) site.service.engine.watcher.forget(new Set([2]));
+    if (hasMoved) site.latest.forget(new Set([2]));
     await site.kill(ONE);
     await site.pass(45 * S);
     expect(await firing()).toEqual(['barn', 'shed']);
@@ -245,7 +245,7 @@ it('keeps the alert of one probe when a late reading of another loses its shard'
   site.send('fridge', { t1: 12, t2: 4, door: 1 }, { shard: 2 });
   await site.pass(100 * S);
   site.send('fridge', { t2: 4.5 }, { waitedMs: 70 * S, shard: 2 });
-  site.service.engine.watcher.forget(new Set([2]));
+  site.latest.forget(new Set([2]));
   await site.pass(20 * S);
   expect(site.states).toEqual(['firing']);
 });
@@ -253,7 +253,7 @@ it('keeps the alert of one probe when a late reading of another loses its shard'
 it('reads a battery in bars as such after its shard has moved', async () => {
   await site.add({ when: 'any battery < 20' });
   site.send('shed', { battery: 4, battery_low: false }, { waitedMs: 90 * S, shard: 2 });
-  site.service.engine.watcher.forget(new Set([2]));
+  site.latest.forget(new Set([2]));
   await site.pass(20 * S);
   expect(site.states).toEqual([]);
 });
@@ -270,7 +270,7 @@ it('does not take a stop in the middle of a device’s backlog for a lasting bre
 it('keeps no outdated value for when a shard returns', async () => {
   await site.add({ when: 'door > 0 and wind > 10' });
   site.send('shed', { door: 1, wind: 0 }, { waitedMs: 90 * S, shard: 2 });
-  site.service.engine.watcher.forget(new Set([2]));
+  site.latest.forget(new Set([2]));
   await site.pass(10 * S);
   site.send('shed', { door: 0 }, { shard: 2, via: TWO });
   await site.pass(10 * S);
