@@ -289,7 +289,7 @@ export class AlertService {
 
   /** Throws ALERT_RULE_UNKNOWN, ALERT_NOT_FIRING, and without a quorum the KV store's error. */
   async acknowledge(name: string, request: AlertAckRequest, by: string, sees?: Sees): Promise<AckResult> {
-    const { mirror, evaluator } = this.engine;
+    const { mirror, rounds } = this.engine;
     const { device: pattern = '*', metric, firedAtMs, comment } = request;
     await this.#ownDevices(name, request, sees);
     const [scoped, patterns] = [this.#scoped(sees), withParts(pattern, this.#options.machines)];
@@ -317,7 +317,7 @@ export class AlertService {
       const devices = transitions.flatMap(({ members }) => members.map(([key]) => subjectOf(key).device));
       result = { when: rule.when, devices: [...new Set(devices)] };
       writes.push(...stateWrites(rule, mirror.alertsOf(rule), alerts));
-      writes.push(...transitions.flatMap((transition) => evaluator.record(rule, transition, head)));
+      writes.push(...transitions.flatMap((transition) => rounds.evaluator.record(rule, transition, head)));
       return head;
     });
     return result;
@@ -410,7 +410,7 @@ export class AlertService {
   /** Evaluates a new or edited rule on the devices' latest values, and returns the rule with its warnings for the API response. */
   async #started(record: RuleRecord): Promise<AlertRule> {
     const { engine } = this;
-    await Promise.all([engine.refreshReport(), this.#options.labels.load()]);
+    await Promise.all([engine.reporter.refresh(), this.#options.labels.load()]);
     const rule = engine.mirror.rules.get(record.name);
     return this.#checkedView(record, await this.#sources(rule));
   }

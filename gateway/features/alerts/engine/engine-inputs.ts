@@ -14,11 +14,17 @@ import type { Host, Notifications } from '../../notifications/index.ts';
 import type { Report, SiteView } from '../core/index.ts';
 import type { HeartbeatOptions } from '../delivery/heartbeat.ts';
 import type { SourceOptions } from '../delivery/source.ts';
+import type { InboxWriter } from '../evaluation/inbox-writer.ts';
 import type { WatcherOptions } from '../evaluation/watcher.ts';
 import type { NoDataOptions } from '../no-data/no-data.ts';
+import type { Stall } from '../outages/stall.ts';
 import type { EventArchive } from '../past/archive.ts';
 import type { Directory } from '../state/directory.ts';
-import type { FallbackOptions } from './fallback.ts';
+import type { Mirror } from '../state/mirror.ts';
+import type { Fallback, FallbackOptions } from './fallback.ts';
+import type { Loops } from './loops.ts';
+import type { Reports } from './reports.ts';
+import type { Role } from './role.ts';
 
 export interface EngineInputs
   extends Pick<SourceOptions, 'publicUrl' | 'units' | 'people'>,
@@ -53,4 +59,17 @@ export interface EngineInputs
   trust?: TimeTrust | undefined;
   random: Random;
   log: Logger;
+}
+
+/** The inputs, and the parts that the engine's other parts share. */
+export interface Parts extends EngineInputs {
+  mirror: Mirror;
+  directory: Directory;
+  loops: Loops;
+  fallback: Fallback;
+  reports: Reports;
+  role: Role;
+  writer: InboxWriter;
+  stall: Stall;
+  notifications: Notifications;
 }

@@ -8,11 +8,13 @@ import { Committer, HEAD_KEY } from '../../notifications/index.ts';
 import type { Watcher } from '../evaluation/watcher.ts';
 import { Mirror } from '../state/mirror.ts';
 import { probeKey, withoutAcks } from '../state/records.ts';
+import { INTERVAL_MS, type Loops } from './loops.ts';
 import { mergeChanges } from './merge.ts';
 
 const PROBE_TIMEOUT_MS = 3_000;
 /** Longer than an election takes. */
 const ALONE_AFTER_MS = 6_000;
+const SAVE_MS = 5_000;
 const CONFLICTS = { max: 20, waitMs: 50 };
 
 const keyValues = z.array(z.custom<KeyValue>());
@@ -38,6 +40,7 @@ export interface FallbackOptions {
   group: Coordinator;
   names: DeviceNames;
   mirror: Mirror;
+  loops: Loops;
   waiting: () => Pick<Watcher['waiting'], 'snapshot' | 'restore'>;
   disk: { load(): Promise<SavedAlerts | undefined>; save(text: string): Promise<void> };
   /**
@@ -45,8 +48,9 @@ export interface FallbackOptions {
    * still serves reads, so the failure would otherwise show only when an alert is written.
    */
   isDiskUnwritable?: () => boolean;
-  /** Called when the mirror or the mode has changed. */
+  /** Called when the mirror or the mode has changed; for the mode, after `onMode`. */
   onChange: () => void;
+  onMode: (before: Fallback['mode']) => void;
   clock: Clock;
   log: Logger;
 }
@@ -59,14 +63,16 @@ export class Fallback implements Pick<Coordinator, 'transaction'> {
   mode: 'shared' | 'alone' | 'merging' = 'shared';
   /** The start (monotonic time) and latest cause of the present run of failed probes. */
   failure: { sinceMs: number; reason: string } | undefined;
-  /** Whether the mirror or the waiting values may differ from the copy on disk. */
-  isUnsaved = false;
   readonly #options: FallbackOptions;
   /** The replicated state from which the local changes began. */
   #base: Mirror | undefined;
   #following = new AbortController();
   /** After a failed write the probe writes too, since a leader with a full disk still serves reads. */
   #hasWriteFailed = false;
+  readonly #users: (() => boolean)[] = [];
+  /** Whether the mirror or the waiting values may differ from the copy on disk. */
+  #isUnsaved = false;
+  #saved = { atMs: Number.NEGATIVE_INFINITY, rulesVersion: 0 };
   #savedText: string | undefined;
   #isDiskRead = false;
 
@@ -74,7 +80,37 @@ export class Fallback implements Pick<Coordinator, 'transaction'> {
     this.#options = options;
   }
 
-  async start(signal: AbortSignal): Promise<void> {
+  /** Whether there may be alerts to evaluate or to deliver. */
+  get isInUse(): boolean {
+    const { revision, rules, states, inbox, queue } = this.#options.mirror;
+    return revision === 0 || rules.size + states.size + inbox.size + queue.size > 0 || this.mode !== 'shared';
+  }
+
+  get isProbing(): boolean {
+    return this.isInUse || this.#users.some((isNeeded) => isNeeded());
+  }
+
+  /** Keeps probing the KV store while `isNeeded()` is true, even without alert rules. `isNeeded` is called again when a KV key changes. */
+  keepProbing(isNeeded: () => boolean): void {
+    this.#users.push(isNeeded);
+    this.#options.loops.wake();
+  }
+
+  noteUnsaved(): void {
+    if (!this.#isUnsaved) this.#options.loops.wake();
+    this.#isUnsaved = true;
+  }
+
+  start(): void {
+    const { loops } = this.#options;
+    const [isProbing, isUnsaved] = [() => this.isProbing, () => this.#isUnsaved];
+    loops.add(
+      this.#load(loops.signal).then(() => loops.every(INTERVAL_MS.probe, isProbing, () => this.#check(loops.signal))),
+    );
+    loops.every(INTERVAL_MS.round, isUnsaved, () => this.#saveIfDue());
+  }
+
+  async #load(signal: AbortSignal): Promise<void> {
     const { disk, mirror } = this.#options;
     const saved = await disk.load();
     [this.#savedText, this.#isDiskRead] = [saved && JSON.stringify(saved), true];
@@ -102,8 +138,8 @@ export class Fallback implements Pick<Coordinator, 'transaction'> {
     return { succeeded, revision: mirror.revision, results: [] };
   };
 
-  /** Probes the KV store and switches the mode. Call it regularly. */
-  async check(signal: AbortSignal): Promise<void> {
+  /** Probes the KV store and switches the mode. */
+  async #check(signal: AbortSignal): Promise<void> {
     const { gateway, group, clock } = this.#options;
     const startedMs = clock.monotonicMs();
     const call = { signal, timeoutMs: PROBE_TIMEOUT_MS };
@@ -125,8 +161,8 @@ export class Fallback implements Pick<Coordinator, 'transaction'> {
   /** Never rejects: on a full disk the previous copy stays, and the next call tries again. */
   async save(): Promise<void> {
     const { mirror, disk, log } = this.#options;
-    if (!this.isUnsaved || !this.#isDiskRead) return;
-    this.isUnsaved = false;
+    if (!this.#isUnsaved || !this.#isDiskRead) return;
+    this.#isUnsaved = false;
     const base = this.#base;
     const records = mirror.essentials(base?.head.sequence);
     const waiting = this.#options.waiting().snapshot();
@@ -142,9 +178,17 @@ export class Fallback implements Pick<Coordinator, 'transaction'> {
       await disk.save(text);
       this.#savedText = text;
     } catch (error) {
-      this.isUnsaved = true;
+      this.#isUnsaved = true;
       log.debug({ code: codeOf(error), reason: messageOf(error) }, 'failed to save the alert state; retrying');
     }
+  }
+
+  /** A rule change skips the wait between saves, since a gateway that restarts without a quorum has only the rules on its disk. */
+  async #saveIfDue(): Promise<void> {
+    const [atMs, { rulesVersion }] = [this.#options.clock.monotonicMs(), this.#options.mirror];
+    if (rulesVersion === this.#saved.rulesVersion && atMs - this.#saved.atMs < SAVE_MS) return;
+    this.#saved = { atMs, rulesVersion };
+    await this.save();
   }
 
   #follow(signal: AbortSignal): void {
@@ -194,12 +238,14 @@ export class Fallback implements Pick<Coordinator, 'transaction'> {
   }
 
   #switchTo(mode: Fallback['mode']): void {
+    const before = this.mode;
     this.mode = mode;
+    this.#options.onMode(before);
     this.#changed();
   }
 
   #changed(): void {
-    this.isUnsaved = true;
+    this.#isUnsaved = true;
     this.#options.onChange();
   }
 }

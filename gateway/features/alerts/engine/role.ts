@@ -3,9 +3,11 @@ import { isOutranked } from '../../../latest/index.ts';
 import { isAboutDevices, type Report, type Rule, type SiteFault, subjectOf } from '../core/index.ts';
 import type { EngineInputs } from './engine-inputs.ts';
 import type { Fallback } from './fallback.ts';
+import type { Loops } from './loops.ts';
 import type { Reports } from './reports.ts';
 
-interface RoleOptions extends Pick<EngineInputs, 'site' | 'gateway' | 'names'> {
+interface RoleOptions extends Pick<EngineInputs, 'site' | 'gateway' | 'names' | 'agreement'> {
+  loops: Loops;
   fallback: Pick<Fallback, 'mode' | 'failure'>;
   reports: Pick<Reports, 'fresh'>;
 }
@@ -15,10 +17,39 @@ export class Role {
   gateways: readonly string[];
   isLeader = false;
   readonly #options: RoleOptions;
+  #tenure: AbortController | undefined;
 
   constructor(options: RoleOptions) {
     this.#options = options;
     this.gateways = [options.gateway];
+  }
+
+  start(): void {
+    const { agreement, loops } = this.#options;
+    const unsubscribe = [
+      agreement.onMembers((names) => {
+        if (names.length > 0) this.gateways = names;
+        loops.wake();
+      }),
+      agreement.onLeadership((token) => {
+        this.isLeader = token !== undefined;
+        if (!this.isAlone) this.renewTenure();
+        loops.wake();
+      }),
+    ];
+    for (const stop of [() => this.renewTenure(), ...unsubscribe]) loops.onStop(stop);
+  }
+
+  /** Present while this gateway updates the alerts' state, as the leader or without a quorum. Aborted when that ends or the mode changes. */
+  get tenure(): AbortSignal | undefined {
+    return this.#tenure?.signal;
+  }
+
+  renewTenure(): void {
+    const { fallback, loops } = this.#options;
+    const isKeeping = fallback.mode === 'shared' ? this.isLeader : fallback.mode === 'alone';
+    this.#tenure?.abort();
+    this.#tenure = isKeeping && !loops.signal.aborted ? new AbortController() : undefined;
   }
 
   /** Whether the KV store is unavailable to this gateway, for lack of a quorum or of disk space. */

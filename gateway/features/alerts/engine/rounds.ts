@@ -1,14 +1,14 @@
 import { codeOf } from '../../../../core/errors/index.ts';
-import type { Clock } from '../../../../core/time/index.ts';
-import type { Committer, Notifications } from '../../notifications/index.ts';
-import { isAboutDevices } from '../core/index.ts';
-import type { Evaluator } from '../evaluation/evaluator.ts';
-import type { NoData } from '../no-data/no-data.ts';
-import type { Stall } from '../outages/stall.ts';
-import type { Mirror } from '../state/mirror.ts';
-import type { Reports } from './reports.ts';
-import type { Role } from './role.ts';
-import type { SiteViews } from './site-views.ts';
+import type { ClockStep } from '../../../../core/time/index.ts';
+import type { Committer } from '../../notifications/index.ts';
+import { CLOCK_STEP_MS, isAboutDevices } from '../core/index.ts';
+import { Evaluator } from '../evaluation/evaluator.ts';
+import type { Overflow } from '../evaluation/overflow.ts';
+import { NoData } from '../no-data/no-data.ts';
+import { isArchiveDue } from '../past/archive.ts';
+import type { Parts } from './engine-inputs.ts';
+import { INTERVAL_MS } from './loops.ts';
+import { SiteViews } from './site-views.ts';
 
 /**
  * How long the leader pauses evaluation for a gateway that may have sent alerts while cut off from the KV store. Once that gateway has
@@ -21,38 +21,52 @@ const ROUND_MS_PER_DEVICE = 0.1;
 /** The interval of the check for missing data. It runs less often than a full round, since it reads more of each device. */
 const SCAN = { intervalMs: 10_000, msPerDevice: 0.5 };
 
-interface RoundsOptions {
-  clock: Clock;
-  mirror: Mirror;
-  reports: Reports;
-  role: Role;
-  views: SiteViews;
-  noData: NoData;
-  evaluator: Evaluator;
-  dispatcher: Notifications['dispatcher'];
-  stall: Stall;
-  committer: Committer;
-}
+type RoundsOptions = Parts & { committer: Committer; overflow: Overflow; isReporting: () => boolean };
 
-/** The periodic work of the gateway that keeps the alert state: evaluate the rules, check for missing data, notify. */
+/** The periodic work of the gateway that keeps the alert state: evaluate the rules, check for missing data, notify, archive. */
 export class Rounds {
+  readonly views: SiteViews;
+  readonly evaluator: Evaluator;
   readonly #options: RoundsOptions;
+  readonly #noData: NoData;
   #mergeWaitMs: number | undefined;
   #startedMs = 0;
   #fullRoundMs = Number.NEGATIVE_INFINITY;
   #scanMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: RoundsOptions) {
+    const { clock, overflow, role } = options;
     this.#options = options;
+    this.views = new SiteViews(options);
+    this.#noData = new NoData(options);
+    this.evaluator = new Evaluator({
+      ...options,
+      sensorOf: (key) => this.#noData.sensorOf(key),
+      hasArchive: options.archive !== undefined,
+      nowMs: () => clock.wallMs(),
+      onUntracked: overflow.note.bind(overflow),
+      isMine: (rule, device) => role.isMine(rule, device),
+    });
   }
 
   start(): void {
-    this.#startedMs = this.#options.clock.monotonicMs();
+    const { clock, trust, archive, mirror, loops, fallback, role, notifications, isReporting } = this.#options;
+    this.#startedMs = clock.monotonicMs();
+    this.views.start();
+    if (trust !== undefined) loops.onStop(trust.onStep((step) => this.#onStep(step)));
+    const canLead = (): boolean => isReporting() && fallback.isInUse;
+    loops.every(INTERVAL_MS.round, canLead, () => this.#run(role.tenure));
+    if (archive === undefined) return;
+    const canArchive = (): boolean => role.isLeader && !role.isAlone && isArchiveDue(mirror);
+    loops.every(INTERVAL_MS.archive, canArchive, async () =>
+      notifications.notify([], [await archive.save(mirror, Math.floor(clock.wallMs()), loops.signal)]),
+    );
   }
 
   /** Runs one round. Evaluates nothing without `signal`, which is given only while this gateway leads or is cut off from the KV store. */
-  async run(signal: AbortSignal | undefined): Promise<void> {
-    const { clock, mirror, reports, views, noData, evaluator, dispatcher, stall, committer } = this.#options;
+  async #run(signal: AbortSignal | undefined): Promise<void> {
+    const { clock, mirror, reports, notifications, stall, committer } = this.#options;
+    const [{ views }, { dispatcher }, noData] = [this, notifications, this.#noData];
     const isSettled = reports.isSettled();
     views.noteRole();
     if (signal === undefined || mirror.revision === 0 || this.#awaitsMerge()) return;
@@ -64,7 +78,7 @@ export class Rounds {
     const scan = isScan && view?.isWarm && this.#hasDeviceRules() ? await noData.scan(view, clock.wallMs()) : undefined;
     if (view !== undefined) view.noData = scan?.levels;
     const { sequence } = mirror.head;
-    await evaluator
+    await this.evaluator
       .round(view, isSettled && reports.isSettled(), signal)
       .finally(() => {
         if (isFull) dispatcher.gatheredSequence = sequence;
@@ -79,6 +93,13 @@ export class Rounds {
     if (scan === undefined) return;
     this.#scanMs = clock.monotonicMs() + Math.max(SCAN.intervalMs, views.deviceCount * SCAN.msPerDevice);
     await committer.commit(scan.writes, signal);
+  }
+
+  #onStep(step: ClockStep): void {
+    if (step.cause === 'suspend' || Math.abs(step.byMs) < CLOCK_STEP_MS) return;
+    this.evaluator.clockStep = step;
+    this.views.onClockStep();
+    this.#noData.onClockStep(this.#options.clock.wallMs());
   }
 
   #hasDeviceRules(): boolean {

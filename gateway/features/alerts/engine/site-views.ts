@@ -5,27 +5,14 @@ import type { Overflow } from '../evaluation/overflow.ts';
 import { Recipients } from '../no-data/recipients.ts';
 import { reconnectMsOf } from '../no-data/reconnect-time.ts';
 import { BrokerOutage } from '../outages/broker-outage.ts';
-import type { Directory } from '../state/directory.ts';
-import type { Mirror } from '../state/mirror.ts';
-import type { EngineInputs } from './engine-inputs.ts';
-import type { Fallback } from './fallback.ts';
-import type { Reports } from './reports.ts';
-import type { Role } from './role.ts';
+import type { Parts } from './engine-inputs.ts';
 
 /** After a start, other gateways and the devices need this long to connect. */
 const WARM_UP_MS = 15_000;
 /** Nodes that are found down within this time of losing the KV store count as down since that loss. */
 const BACKDATE_MS = 20_000;
 
-interface SiteViewsOptions
-  extends Pick<EngineInputs, 'site' | 'sites' | 'machines' | 'devices' | 'labels' | 'keys' | 'seenLagMs' | 'clock'> {
-  mirror: Mirror;
-  reports: Reports;
-  role: Role;
-  fallback: Fallback;
-  overflow: Overflow;
-  directory: Directory;
-}
+type SiteViewsOptions = Parts & { overflow: Overflow };
 
 /** Collects the state of the site's nodes and devices for a full round of evaluation. */
 export class SiteViews {

@@ -118,6 +118,7 @@ export class Watcher {
   #rulesVersion = 0;
   /** The time at the last tick, cached to avoid a clock call for each reading. */
   #nowMs = 0;
+  #tickedRulesVersion = 0;
   #sweptMs = 0;
 
   constructor(options: WatcherOptions) {
@@ -150,6 +151,11 @@ export class Watcher {
 
   get hasAnomalyRules(): boolean {
     return this.#index.hasAnomalies;
+  }
+
+  /** Whether the rules have changed since the last tick. */
+  get hasNewRules(): boolean {
+    return this.#tickedRulesVersion !== this.#options.mirror.rulesVersion;
   }
 
   #rules(): RulesState {
@@ -292,6 +298,7 @@ export class Watcher {
 
   tick(nowMs: number): void {
     this.#nowMs = nowMs;
+    this.#tickedRulesVersion = this.#options.mirror.rulesVersion;
     this.#entries.clear();
     if (this.#options.mirror.revision === 0 || !this.isCaughtUp) return;
     for (const rule of this.#currentIndex().remote) this.#followRemote(rule);
@@ -301,12 +308,10 @@ export class Watcher {
 
   #deliver(device: string, { metrics, atMs }: Values, delivery: Delivery): void {
     const watched = this.#watched(device);
-    if (delivery === 'released') this.#release(watched, { metrics, atMs });
-    else this.#evaluate(watched, metrics, { atMs, ...(delivery === 'late' && { isLate: true }) });
-  }
-
-  #release(watched: Watched, { metrics, atMs }: Values): void {
-    const { device } = watched;
+    if (delivery !== 'released') {
+      this.#evaluate(watched, metrics, { atMs, ...(delivery === 'late' && { isLate: true }) });
+      return;
+    }
     const hasMoved = watched.shard < 0;
     if (hasMoved) watched.firstMs = this.#nowMs;
     // The reading may have arrived before the rules were loaded.
