@@ -25,7 +25,7 @@ export class Subscription<V extends Value> {
   note(device: string, batch: ReadingBatch, index: number): void {
     const { subscriber, waiting } = this;
     const rules = subscriber.rules();
-    if (rules === 'none' || (rules === 'current' && subscriber.watches?.(device) === false)) return;
+    if (rules === 'none' || (subscriber.watches?.(device) === false && rules === 'current')) return;
     waiting.noteReading(device);
     const { policy } = subscriber;
     const reading = this.#reading;

@@ -64,6 +64,7 @@ export class Tap {
   /** By `DEVICE/METRIC`. They outlive `#watched`, since they remember the last trusted value. */
   readonly #probes = new Map<string, { probe: ProbeHealth; describedMs: number }>();
   #clearedMs = 0;
+  #hadLabels: boolean | undefined;
   #isInUse = false;
 
   constructor(options: TapOptions) {
@@ -71,7 +72,7 @@ export class Tap {
     this.#subscription = options.latest.subscribe<Received>({
       policy: POLICY,
       rules: () => this.#rules(),
-      watches: (device) => this.#watch(device) !== null,
+      watches: (device) => this.#watches(device),
       nowMs: () => options.clock.wallMs(),
       track: ({ device, batch, index, isReceived }) => {
         if (isReceived && this.#watch(device) !== null && this.#shards.size < CACHED_DEVICES_MAX)
@@ -255,13 +256,19 @@ export class Tap {
     return known.probe.note(value, raw, 0) === 'failed' ? null : value;
   }
 
-  #watch(device: string): Watched | null {
-    const { engine, directory } = this.#options;
-    const isOld = this.usesLocations && engine.nowMs() - this.#clearedMs > CACHE_MS_MAX;
+  #watches(device: string): boolean {
+    const { engine, labels } = this.#options;
+    const isOld =
+      this.usesLocations && (labels?.isLoaded !== this.#hadLabels || engine.nowMs() - this.#clearedMs > CACHE_MS_MAX);
     if (isOld || this.#watched.size >= CACHED_DEVICES_MAX) {
       this.#watched.clear();
-      this.#clearedMs = engine.nowMs();
+      [this.#clearedMs, this.#hadLabels] = [engine.nowMs(), labels?.isLoaded];
     }
+    return this.#watch(device) !== null;
+  }
+
+  #watch(device: string): Watched | null {
+    const { engine, directory } = this.#options;
     const known = this.#watched.get(device);
     if (known !== undefined) return known;
     const { rules, table } = engine;

@@ -46,6 +46,7 @@ export class Site {
   readonly store = new MemoryStore(this.clock);
   readonly group = new MemoryCoordinator(this.store);
   bedsLocation = 'Tunnel';
+  readonly labels = { isLoaded: true };
   readonly nodes = new Map<string, Node>();
   readonly devices = new Map<string, DeviceEntry>();
   /** Every command that left a gateway on the plug's side of the network. */
@@ -269,7 +270,8 @@ export class Site {
     const directory = {
       entry: (device: string) => node.outages.apply(this.devices.get(device)),
       names: () => [...this.devices.keys()],
-      locationOf: (device: string) => (device.startsWith('bed') ? this.bedsLocation : undefined),
+      locationOf: (device: string) =>
+        device.startsWith('bed') && this.labels.isLoaded ? this.bedsLocation : undefined,
       ownName: (device: string) =>
         [...this.names].find(([, name]) => name === device)?.[0] ?? device.replace('-renamed', ''),
       nameOf: (own: string) => this.names.get(own) ?? own,
@@ -329,6 +331,7 @@ export class Site {
       site: 'home',
       engine,
       latest,
+      labels: this.labels,
       liveOf: (device) => node.registry.find('home', device),
     });
     const group = new MemoryCoordinator(this.store);

@@ -59,6 +59,20 @@ test('ignores a value that the shard’s next owner has seen replaced', async ()
   expect(site.toggles).toEqual([]);
 });
 
+test('keeps a reading for a rule on a location until the locations are loaded', async () => {
+  site.describe('bed-1', { action: 'double' });
+  await site.add({ when: 'action == single', devices: [], locations: ['Tunnel'] });
+  site.labels.isLoaded = false;
+  join();
+  await readRules();
+  site.send('bed-1', { action: 'single' });
+  await site.pass(2_000);
+  expect(site.toggles).toEqual([]);
+  site.labels.isLoaded = true;
+  await site.pass(1_000);
+  expect(site.toggles).toEqual([true]);
+});
+
 describe('a button press', () => {
   const BUTTON = { when: 'action == single', devices: ['button'] };
 
