@@ -41,9 +41,9 @@ export class LatestFeed {
   /** Forgets what was seen under a name. Values that wait are rechecked under `newName`, if one is given. */
   drop(device: string, newName?: string): void {
     for (const { subscriber, waiting, lagging } of this.#subscriptions) {
+      subscriber.drop?.(device, newName);
       waiting.drop(device, newName);
       lagging.delete(device);
-      subscriber.drop?.(device);
     }
   }
 

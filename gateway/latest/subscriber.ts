@@ -66,7 +66,7 @@ export interface Subscriber<V extends Value = MetricValue | null> {
   evaluate(device: string, values: Values<V>, delivery: Delivery): void;
   /** Called when shards have moved to other gateways, when a name has lost its device, and when values were deleted. */
   forget?(shards: ReadonlySet<number>): void;
-  drop?(device: string): void;
+  drop?(device: string, newName: string | undefined): void;
   correct(entry: DeviceEntry, isDeleted: IsDeleted): void;
   /** Whether a backlog waits at the brokers. If so, a late reading is held as long as an old one. */
   isBehind?(): boolean;

@@ -78,7 +78,7 @@ export interface EngineOptions {
   save: (saved: Saved) => Promise<void>;
   /** Called when the devices to watch may have changed. */
   onChange?: () => void;
-  /** Called with the rules that are new or edited, whose inputs have not been collected. */
+  /** Called with the rules that are new, edited or have followed a rename, whose inputs have not been collected. */
   onNewRules?: (rules: Rule[]) => void;
   log: Logger;
 }
@@ -234,15 +234,16 @@ export class Engine {
     this.rules = new Map(rules.map((rule) => [keyOf(rule), rule]));
     this.isLoaded = true;
     const { inputs } = this.table;
-    for (const { id, moved } of rules) {
-      if (moved === undefined || !known.has(id) || isDeepStrictEqual(moved, known.get(id)?.moved)) continue;
-      for (const sample of inputs.all()) if (sample.device === moved.from) inputs.note({ ...sample, device: moved.to });
-    }
+    const followed = rules.filter(
+      ({ id, moved }) => moved && known.has(id) && !isDeepStrictEqual(moved, known.get(id)?.moved),
+    );
+    for (const { moved } of followed)
+      for (const sample of inputs.all())
+        if (sample.device === moved?.from) inputs.note({ ...sample, device: moved.to });
     const added = rules.filter(({ id, isPaused }) => !known.has(id) && !isPaused);
-    if (added.length > 0) {
-      this.#addedMs = this.nowMs();
-      this.#options.onNewRules?.(added);
-    }
+    if (added.length > 0) this.#addedMs = this.nowMs();
+    // A reading may have arrived under a device's new name before the rule had it.
+    if (added.length + followed.length > 0) this.#options.onNewRules?.([...added, ...followed]);
     if (known.size + rules.length > 0) void this.#save();
     this.#changed();
   }

@@ -81,6 +81,7 @@ export class Tap {
       },
       read: (reading, held) => this.#read(reading, held),
       evaluate: (device, values, delivery) => this.#pass(device, values, delivery !== 'live'),
+      drop: (device, newName) => this.#follow(device, newName),
       correct: (entry, isDeleted) => this.correct(entry, isDeleted),
     });
   }
@@ -171,6 +172,14 @@ export class Tap {
    */
   urgentShards(): number[] {
     return [...new Set(this.#shards.values())];
+  }
+
+  /** The rules may have followed a rename before this gateway's last reading under the former name. */
+  #follow(device: string, newName: string | undefined): void {
+    if (newName === undefined || !this.#watches(newName)) return;
+    const { engine } = this.#options;
+    const samples = engine.table.inputs.all().filter((sample) => sample.device === device);
+    if (samples.length > 0) engine.note(samples.map((sample) => ({ ...sample, device: newName })));
   }
 
   #rules(): RulesState {
@@ -272,7 +281,12 @@ export class Tap {
     const known = this.#watched.get(device);
     if (known !== undefined) return known;
     const { rules, table } = engine;
-    const inputs = isProbe(device) ? [] : [...rules.values()].flatMap((rule) => inputsFrom(rule, device, directory));
+    // Also collects under a former name, for `#follow`.
+    const used = (rule: Rule) =>
+      [device, ...(rule.moved?.from === device ? [rule.moved.to] : [])].flatMap((name) =>
+        inputsFrom(rule, name, directory),
+      );
+    const inputs = isProbe(device) ? [] : [...rules.values()].flatMap(used);
     const owners = [...rules.values(), ...table.outputs.values(), ...table.overrides.values()];
     const outputs = owners.flatMap(({ target }) =>
       target && directory.nameOf(target.ownName) === device ? target.output : [],

@@ -278,3 +278,35 @@ it('keeps no outdated value for when a shard returns', async () => {
   await site.pass(10 * S);
   expect(site.states).toEqual([]);
 });
+
+it('raises the alert of a quiet device whose gateway crashed before it could report the breach', async () => {
+  await site.add(OPEN);
+  await site.pass(3 * S);
+  site.cutOff.add(ONE);
+  site.send('shed', { door: 1 });
+  await site.kill(ONE);
+  await site.pass(70 * S);
+  expect(site.states).toEqual(['firing']);
+});
+
+describe.each([
+  ['all devices', {}],
+  ['the device by name', { device: 'shed' }],
+])('a reading that arrives before a rule on %s has followed a rename', (_, selection) => {
+  it.each([
+    ['former', 'shed'],
+    ['new', 'barn'],
+  ])('counts under the new name if it has the %s one', async (_, name) => {
+    await site.add({ ...OPEN, ...selection });
+    site.send('shed', { door: 0 });
+    await site.pass(3 * S);
+    if (name === 'shed') site.send('shed', { door: 1 });
+    site.devices.set('barn', { ...site.devices.get('shed'), device: 'barn', metrics: { door: 0 } });
+    site.devices.delete('shed');
+    site.latest.drop('shed', 'barn');
+    if (name === 'barn') site.send('barn', { door: 1 });
+    await site.moveDevice('shed', 'barn');
+    await site.pass(40 * S);
+    expect(await firing()).toEqual(['barn']);
+  });
+});

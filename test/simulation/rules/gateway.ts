@@ -16,6 +16,7 @@ import { AlertService, activeAlerts } from '../../../gateway/features/alerts/ind
 import { AutomationService, Engine, RuleBook, Tap } from '../../../gateway/features/automations/index.ts';
 import { Outages } from '../../../gateway/features/automations/outages.ts';
 import { Notifications } from '../../../gateway/features/notifications/index.ts';
+import { LatestFeed } from '../../../gateway/latest/index.ts';
 import { FLAGS, ReadingBatch, SeriesTable } from '../../../gateway/series/index.ts';
 import { type Host, type Reading, SITE } from './host.ts';
 import { LIMIT_CEL, RULES, type Scenario } from './scenario.ts';
@@ -48,14 +49,14 @@ export function startGateway(host: Host, scenario: Scenario) {
     recall: ({ device }) => arrivals(device).map((each) => ({ seenMs: saved(device).seenMs ?? Number.NaN, ...each })),
     onNewest: (device, _, batch, index) => {
       unsaved.add(device);
-      alerts.engine.watcher.note(batch, index);
-      tap.note(batch, index);
+      latest.note(batch, index);
     },
   });
   const entryOf = (device: string): DeviceEntry | undefined => {
     const [own, shared] = [registry.get(SITE, device), state.get('entry', device)];
     return own ? { ...shared, ...own, metrics: { ...shared?.metrics, ...own.metrics } } : shared;
   };
+  const latest = new LatestFeed({ site: SITE, clock, entryOf, log });
   const saveValues = (): void => {
     for (const live of unsaved) {
       state.set('freshness', live.row.device, freshnessOf(live, saved(live.row.device)));
@@ -98,6 +99,7 @@ export function startGateway(host: Host, scenario: Scenario) {
       },
     },
     entryOf,
+    latest,
     labels,
     names,
     limitsOf: (entry) => new DeviceLimits(entry, arrivals(entry.device), undefined),
@@ -148,6 +150,8 @@ export function startGateway(host: Host, scenario: Scenario) {
   const tap: Tap = new Tap({
     ...common,
     engine,
+    latest,
+    labels,
     liveOf: (device) => registry.find(SITE, device),
     probes: probes('~switch'),
   });
@@ -188,7 +192,7 @@ export function startGateway(host: Host, scenario: Scenario) {
 
     loseShards(shards: ReadonlySet<number>): void {
       registry.forget(shards);
-      alerts.engine.watcher.forget(shards);
+      latest.forget(shards);
     },
 
     /** Starts a rename, as the gateway that received the request. */
@@ -199,12 +203,12 @@ export function startGateway(host: Host, scenario: Scenario) {
     },
 
     /** The `moveSeen` edit event. */
-    seeMove({ from, to }: Move): void {
+    seeMove(move: Move): void {
+      const { from, to } = move;
       edits.edits = state.moves;
       clear(from);
       for (const device of [from, to]) registry.remove(SITE, device);
-      alerts.engine.watcher.drop(to);
-      alerts.engine.watcher.drop(from, to);
+      latest.onEdit({ kind: 'moveSeen', move });
     },
 
     /** The leader's `move` edit event, after which labels and rules have the new name. */

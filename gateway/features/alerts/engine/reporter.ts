@@ -5,6 +5,7 @@ import type { Watcher } from '../evaluation/watcher.ts';
 import type { Announcer } from './announcer.ts';
 import type { Parts } from './engine-inputs.ts';
 import { INTERVAL_MS } from './loops.ts';
+import { Takeover } from './takeover.ts';
 
 type ReporterOptions = Parts & { watcher: Watcher; heartbeat: Heartbeat; announcer: Announcer };
 
@@ -14,10 +15,12 @@ export class Reporter {
   isReporting = false;
   readonly #options: ReporterOptions;
   readonly #unconfirmed: UnconfirmedNotice;
+  readonly #takeover: Takeover;
 
   constructor(options: ReporterOptions) {
     this.#options = options;
     this.#unconfirmed = new UnconfirmedNotice(options);
+    this.#takeover = new Takeover(options);
   }
 
   start(): void {
@@ -28,6 +31,7 @@ export class Reporter {
       this.isReporting &&= isNeeded;
       return isNeeded;
     };
+    this.#takeover.start();
     let rounds = 0;
     loops.every(INTERVAL_MS.report, needsReport, async () => {
       if (!fallback.isProbing && rounds++ % 2 === 1) return;
@@ -47,6 +51,8 @@ export class Reporter {
     const { gateway, mirror, role, reports, stall, writer, watcher, heartbeat, announcer } = this.#options;
     const own = await this.#options.report();
     watcher.isCaughtUp = own.currentShards.length > 0;
+    const currentShards = mirror.revision > 0 ? own.currentShards : [];
+    this.#takeover.note(currentShards);
     const automations = automationFaults(this.#options.automationProblems());
     for (const event of this.#unconfirmed.step(automations.unconfirmed, role.isAlone)) announcer.add(event);
     reports.share(
@@ -57,7 +63,7 @@ export class Reporter {
         hasRelay: true,
         hasScopes: true,
         ...own,
-        currentShards: mirror.revision > 0 ? own.currentShards : [],
+        currentShards,
         role: role.isAlone ? 'alone' : role.isLeader ? 'leader' : 'follower',
         heartbeat: heartbeat.isSet ? heartbeat.own : undefined,
         gateway,

@@ -228,6 +228,14 @@ export class Watched {
     return isQuiet;
   }
 
+  /** The values that were taken after a time, with null for a field that is unavailable. */
+  valuesSince(sinceMs: number): Record<string, MetricValue | null> {
+    const recent = this.fields.filter(({ takenMs }) => takenMs > sinceMs);
+    return Object.fromEntries(
+      recent.map(({ name, value = null, isUnavailable }) => [name, isUnavailable ? null : value]),
+    );
+  }
+
   /** Whether a reading has the newest values of the fields that rules read, although other fields have been reported since. */
   hasNewestOf(shape: Shape, takenMs: number): boolean {
     const known = PLANS.get(shape);

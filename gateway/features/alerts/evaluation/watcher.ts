@@ -4,7 +4,7 @@ import { getOrCreate } from '../../../../core/structures/index.ts';
 import type { Detector } from '../../../analytics/anomalies/index.ts';
 import type { DeviceLimits } from '../../../devices/live-state/index.ts';
 import type { DeviceEntry } from '../../../devices/registry/index.ts';
-import type { IsDeleted } from '../../../edits/index.ts';
+import type { DeviceNames, IsDeleted } from '../../../edits/index.ts';
 import {
   CACHED_DEVICES_MAX,
   type Delivery,
@@ -49,6 +49,7 @@ import { isBackFailed } from '../core/machine.ts';
 import { ReportingLog, type ReportingStore } from '../no-data/reporting-log.ts';
 import type { Directory } from '../state/directory.ts';
 import type { Mirror } from '../state/mirror.ts';
+import { MOVE_MS, past } from '../state/moves.ts';
 import type { InboxWriter } from './inbox-writer.ts';
 import type { Overflow } from './overflow.ts';
 import { type Field, metricsOf, Watched, type WatchedOptions } from './watched.ts';
@@ -66,12 +67,12 @@ const DETAIL_LENGTH_MAX = { value: 40, causes: 200 };
 /** For this long after taking over a device, a stored value of a probe that has not reported yet can keep an alert firing. */
 const STORED_MS_MAX = 3_600_000;
 /** A new rule is checked against a device's latest values only if the device was last seen within this time. */
-const LATEST_AGE_MS_MAX = 300_000;
+export const LATEST_AGE_MS_MAX = 300_000;
 /** Delay before a new field is checked again, since its label and unit arrive after its first reading and may identify it as a battery. */
 const DESCRIBED_MS = 15_000;
 const SWEEP_MS = 60_000;
-/** How long a gateway may take to notice that it is cut off from the KV store. */
-const CUT_OFF_MS = 15_000;
+/** How long a gateway may take to notice a rename, or that it is cut off from the KV store. */
+const NOTICE_MS = 15_000;
 
 type Moment = Pick<Observation, 'atMs' | 'isLate'>;
 
@@ -84,6 +85,7 @@ export interface WatcherOptions
   isAlone: () => boolean;
   limitsOf: (entry: DeviceEntry) => DeviceLimits;
   mirror: Mirror;
+  names: Pick<DeviceNames, 'moveOnto'>;
   writer: InboxWriter;
   directory: Pick<Directory, 'entryOf' | 'locationOf'>;
   /** Whether a 0.2.0 gateway is up. As the leader, it would take a field's alert for that of a removed device. */
@@ -109,6 +111,8 @@ export class Watcher {
    * batteries. At most one entry for each of `#devices`.
    */
   readonly #undescribed = new Map<string, number>();
+  /** By new name, the devices that are evaluated again after MOVE_MS, with their last values under the former name. */
+  readonly #renamed = new Map<string, { sinceMs: number; shard: number; metrics: Values['metrics'] }>();
   /** Live state, cached until the next tick. */
   readonly #entries = new Map<string, DeviceEntry | undefined>();
   /** The other devices' values with which each rule was last evaluated. */
@@ -131,7 +135,7 @@ export class Watcher {
       read: ({ batch, index }) => metricsOf(batch, index),
       evaluate: (device, values, delivery) => this.#deliver(device, values, delivery),
       forget: (shards) => this.forget(shards),
-      drop: (device) => this.#devices.delete(device),
+      drop: (device, newName) => this.#drop(device, newName),
       correct: (entry, isDeleted) => this.correct(entry, isDeleted),
       isBehind: () => !this.isCaughtUp,
       isOverdue: (entry, metric) => options.limitsOf(entry).isOverdue(metric),
@@ -287,12 +291,37 @@ export class Watcher {
 
   /** Call on being cut off from the KV store: the last readings may already have met outdated rules and alerts. */
   noteCutOff(): void {
-    for (const { device, fields } of this.#devices.values()) {
-      const recent = fields.filter(({ takenMs }) => this.#nowMs - takenMs < CUT_OFF_MS);
-      const atMs = recent.length > 0 ? this.#options.directory.entryOf(device)?.lastSeenMs : undefined;
-      if (atMs === undefined) continue;
-      const values = recent.map(({ name, value = null, isUnavailable }) => [name, isUnavailable ? null : value]);
-      this.waiting.recheck(device, { metrics: Object.fromEntries(values), atMs });
+    for (const watched of this.#devices.values()) {
+      const { device } = watched;
+      const metrics = watched.valuesSince(this.#nowMs - NOTICE_MS);
+      const atMs = Object.keys(metrics).length > 0 ? this.#options.directory.entryOf(device)?.lastSeenMs : undefined;
+      if (atMs !== undefined) this.waiting.recheck(device, { metrics, atMs });
+    }
+  }
+
+  #drop(device: string, newName: string | undefined): void {
+    // Held values may be part of a backlog, and the feed rechecks them.
+    const watched = this.waiting.heldOf(device) ? undefined : this.#devices.get(device);
+    for (const each of [this.#devices, this.#renamed]) each.delete(device);
+    if (newName === undefined || this.#rules() === 'none' || this.#renamed.size >= CACHED_DEVICES_MAX) return;
+    const metrics = watched?.valuesSince(this.#nowMs - NOTICE_MS) ?? {};
+    this.#renamed.set(newName, { sinceMs: this.#nowMs, shard: watched?.shard ?? -1, metrics });
+  }
+
+  /**
+   * A reading around a rename may have met the alerts or the rules under the device's other name. Its gateway evaluates it again from
+   * memory, since a rename can lose it from the live state.
+   */
+  #checkRenamed(): void {
+    for (const [device, { sinceMs, metrics: former }] of this.#renamed) {
+      if (Math.abs(this.#nowMs - sinceMs) < MOVE_MS || this.waiting.heldOf(device)) continue;
+      this.#renamed.delete(device);
+      const watched = this.#devices.get(device);
+      // Only the live state has the values of a reading that no rule covered yet.
+      const isUnread = watched !== undefined && watched.shard >= 0 && watched.fields.length === 0;
+      const stored = isUnread && this.#entryOf(device)?.metrics;
+      const metrics = { ...former, ...stored, ...watched?.valuesSince(sinceMs - NOTICE_MS) };
+      if (Object.keys(metrics).length > 0) this.#deliver(device, { metrics, atMs: this.#nowMs }, 'released');
     }
   }
 
@@ -303,6 +332,7 @@ export class Watcher {
     if (this.#options.mirror.revision === 0 || !this.isCaughtUp) return;
     for (const rule of this.#currentIndex().remote) this.#followRemote(rule);
     this.#checkNewBatteries();
+    if (!this.#options.isAlone()) this.#checkRenamed();
     if (Math.abs(nowMs - this.#sweptMs) >= SWEEP_MS) this.#sweep();
   }
 
@@ -319,7 +349,9 @@ export class Watcher {
     const entry = this.#entryOf(device);
     const notes = { ...entry, metrics: { ...entry?.metrics, ...metrics } };
     for (const field of watched.fields) field.restore(own(metrics, field.name), notes, atMs);
-    this.#evaluate(watched, metrics, { atMs, isLate: true });
+    // An alert that has followed a rename ignores the values from before it.
+    const move = past(this.#options.names.moveOnto(device, atMs), this.#nowMs);
+    this.#evaluate(watched, metrics, { atMs: move ? move.atMs + 2 : atMs, isLate: true });
     // Keeps no values of a device whose shard has moved, since they would be outdated when it returns.
     if (hasMoved) this.#devices.delete(device);
   }
@@ -360,6 +392,9 @@ export class Watcher {
   forget(shards: ReadonlySet<number>): void {
     for (const [device, { shard, hasSeveralShards }] of this.#devices)
       if (shards.has(shard) || (hasSeveralShards && shards.size > 0)) this.#devices.delete(device);
+    for (const [device, { shard, metrics }] of this.#renamed)
+      if (shards.has(shard) && this.#renamed.delete(device))
+        this.waiting.recheck(device, { metrics, atMs: this.#nowMs });
   }
 
   /** Whether the rule no longer covers a device, or the device has sent a reading since `sinceMs` that was not checked here. */

@@ -134,3 +134,22 @@ describe('a reading that is held as part of a backlog', () => {
     expect([inputs.get('tank', 'level'), inputs.get('tank-2', 'level')?.value]).toEqual([undefined, 80]);
   });
 });
+
+test.each(['tank', 'butt'])(
+  'uses a reading as %s while its gateway and its rule differ about a rename',
+  async (name) => {
+    await site.add({ when: 'level > 50', devices: ['tank'] });
+    site.send('tank', { level: 20 });
+    await site.pass(5_000);
+    site.update('butt', site.devices.get('tank'));
+    if (name === 'butt') site.send(name, { level: 80 });
+    await site.moveDevice('tank', 'butt');
+    await site.pass(1_000);
+    if (name === 'tank') site.send(name, { level: 80 });
+    await site.pass(500);
+    site.devices.delete('tank');
+    site.nodes.get(A).latest.drop('tank', 'butt');
+    await site.pass(1_000);
+    expect(site.toggles).toEqual([true]);
+  },
+);
