@@ -22,7 +22,7 @@ export interface WaitingOptions {
 /** `sinceMs` is the monotonic time at which the wait began, and `lagMs` the lag of the reading that began it. */
 type Held<V extends Value> = Values<V> & { sinceMs: number; lagMs: number; shard: number; matters: boolean };
 /** The wait counts only while the rules are confirmed. */
-type Recheck<V extends Value> = Values<V> & { sinceMs: number | undefined; waitMs: number };
+type Recheck<V extends Value> = Values<V> & { sinceMs: number | undefined; waitMs: number; isRenamed: boolean };
 
 const plain = (value: Value) => (typeof value === 'object' && value !== null ? value.value : value);
 
@@ -80,7 +80,7 @@ export class Waiting<V extends Value> {
   }
 
   /** The values wait for `waitMs`, and at least for the subscriber's `settleMs`. */
-  recheck(device: string, { metrics, atMs }: Values<V>, waitMs = 0): void {
+  recheck(device: string, { metrics, atMs }: Values<V>, waitMs = 0, isRenamed = false): void {
     const known = this.#rechecks.get(device);
     if (known === undefined && this.#rechecks.size >= this.#devicesMax) {
       this.discarded++;
@@ -92,6 +92,7 @@ export class Waiting<V extends Value> {
       atMs,
       waitMs: hasOlder ? Math.max(waitMs, known.waitMs) : waitMs,
       sinceMs: undefined,
+      isRenamed,
     });
     this.#wake();
   }
@@ -111,7 +112,7 @@ export class Waiting<V extends Value> {
       const values = each.get(device);
       this.#remove(each, device);
       if (values === undefined || newName === undefined) continue;
-      this.recheck(newName, values, this.#holdMs(true));
+      this.recheck(newName, values, this.#holdMs(true), true);
       this.#changed(newName, true);
     }
   }
@@ -211,14 +212,14 @@ export class Waiting<V extends Value> {
   }
 
   /** Those of the values that are still the device's latest, if any. */
-  #latestOf(device: string, { metrics, atMs }: Values<V>): Values<V> | undefined {
+  #latestOf(device: string, { metrics, atMs, isRenamed }: Recheck<V>): Values<V> | undefined {
     const subscriber = this.#subscriber;
     const entry = this.#options.entryOf(device);
     if (entry === undefined) return undefined;
-    // Without time to settle, the live state may still lack these values. It then overrules them only with a later reading.
-    if (subscriber.settleMs === undefined && (entry.lastSeenMs ?? 0) <= Math.ceil(atMs)) return { metrics, atMs };
+    // After a rename, or without time to settle, the live state may lack these values. It then overrules them only with a later reading.
+    const isAhead = (isRenamed || !subscriber.settleMs) && (entry.lastSeenMs ?? 0) <= Math.ceil(atMs);
     const latest = Object.entries(metrics).filter(
-      ([name, value]) => entry.metrics[name] === plain(value) && !subscriber.isOverdue?.(entry, name),
+      ([name, value]) => (isAhead || entry.metrics[name] === plain(value)) && !subscriber.isOverdue?.(entry, name),
     );
     return latest.length > 0 ? { metrics: Object.fromEntries(latest), atMs } : undefined;
   }

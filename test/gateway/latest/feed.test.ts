@@ -117,6 +117,15 @@ describe.each([
     expect(seen).toEqual([['butt', 1]]);
   });
 
+  it('gets a held value that a rename has lost from the live state', () => {
+    const { clock, seen, entries, send, rename } = start(policy, { settleMs: () => 3 * S });
+    send('tank', 1, { ageMs });
+    entries.set('tank', { device: 'tank', metrics: { level: 0 }, lastSeenMs: 0 } as DeviceEntry);
+    rename('tank', 'butt');
+    clock.advance(70 * S);
+    expect(seen).toEqual([['butt', 1]]);
+  });
+
   it.each(['remove', 'delete'] as const)('does not get a held value after a %s', (kind) => {
     const { clock, feed, seen, send } = start(policy);
     send('tank', 1, { ageMs });
