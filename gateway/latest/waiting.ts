@@ -24,6 +24,8 @@ type Held<V extends Value> = Values<V> & { sinceMs: number; lagMs: number; shard
 /** The wait counts only while the rules are confirmed. */
 type Recheck<V extends Value> = Values<V> & { sinceMs: number | undefined; waitMs: number; isRenamed: boolean };
 
+type Saved<V extends Value> = [device: string, values: Values<V> & { isRenamed?: boolean | undefined }];
+
 const plain = (value: Value) => (typeof value === 'object' && value !== null ? value.value : value);
 
 /**
@@ -157,16 +159,21 @@ export class Waiting<V extends Value> {
   }
 
   /** The values for `restore`, oldest first for each device. */
-  snapshot(): [device: string, values: Values<V>][] {
+  snapshot(): Saved<V>[] {
     const all = [...[...this.#held].filter(([, { matters }]) => matters), ...this.#rechecks].slice(0, SAVED_MAX);
     this.#saved = new Set(all.map(([device]) => device));
     for (const device of this.#saved) this.#subscriber.saveLatest?.(device);
-    return all.reverse().map(([device, { metrics, atMs }]) => [device, { metrics, atMs }]);
+    return all
+      .reverse()
+      .map(([device, { metrics, atMs, ...rest }]) => [
+        device,
+        { metrics, atMs, ...('isRenamed' in rest && rest.isRenamed && { isRenamed: true }) },
+      ]);
   }
 
   /** The restored values wait for the longest hold, so that the readings from the downtime can replace them. */
-  restore(saved: readonly [device: string, values: Values<V>][]): void {
-    for (const [device, values] of saved) this.recheck(device, values, this.#holdMs(true));
+  restore(saved: readonly Saved<V>[]): void {
+    for (const [device, values] of saved) this.recheck(device, values, this.#holdMs(true), values.isRenamed);
     this.#saved = new Set(saved.map(([device]) => device));
   }
 

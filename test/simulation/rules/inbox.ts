@@ -21,7 +21,7 @@ const NAME = /\b(?:fridge|freezer|cellar)[ -](\d+)/gi;
 const HEADLINE =
   /(?:\b(?:on|from) |^)(\d+) devices?(?: are silent| recovered| watched again| no longer watched)?(?:[:;.]|$)/;
 const LOCATION_LINE =
-  /^(Store \d+|No location): (\d+) of (\d+) (too warm|without data|not reporting|normal|reporting)\b/;
+  /^(Store \d+|No location): (\d+)(?: of (\d+))? (too warm|without data|not reporting|normal|reporting)\b/;
 const ALL_CLEAR = /is back at|reporting again|is over|watched again|recovered|no longer(?! watched by)|was removed/;
 const NO_DATA = /\bno data\b|data again|without data|watched again|dropping out/i;
 
@@ -65,11 +65,12 @@ export class Inbox {
       HEADLINE.exec(first),
       lines.flatMap((line) => [LOCATION_LINE.exec(line)].filter((match) => match !== null)),
     ];
-    for (const { input, 1: place, 2: count, 4: state } of located) {
+    for (const { input, 1: place, 2: count, 3: total, 4: state } of located) {
       const word = { ...wordOf(first), isAlarm: state !== 'normal' && state !== 'reporting' };
       const here = this.covered(word.topic).filter(({ location = 'No location' }) => location === place);
       const named = this.#namesIn(input);
       this.#note(word, named, Number(count), here);
+      if (total === undefined) continue;
       // The line gives the present state of the location, so the other devices are in the opposite state.
       const others = here.filter((device) => !named.includes(device));
       const unknown = Number(/\((\d+) unknown\)/.exec(input)?.[1] ?? 0);

@@ -1,12 +1,12 @@
 import { setImmediate as turn } from 'node:timers/promises';
-import { type AlertNotification, shardOf } from '../../../core/protocol/index.ts';
+import { shardOf } from '../../../core/protocol/index.ts';
 import { type Random, seededRandom } from '../../../core/random/index.ts';
 import { MINUTE_MS } from '../../../core/time/units.ts';
 import { check, type Failure, type Model } from './check.ts';
 import { Cluster, type Node } from './cluster.ts';
 import { type Reading, SITE } from './host.ts';
 import { Inbox } from './inbox.ts';
-import { type Device, type Event, LIMIT_CEL, RULES, type Scenario, scenarioOf } from './scenario.ts';
+import { type Device, type Event, LIMIT_CEL, type Scenario, scenarioOf } from './scenario.ts';
 
 /*
  * Runs the production alerts and automations on several gateways in virtual time, while devices fail and gateways are disturbed. Once the
@@ -178,16 +178,7 @@ class Run {
   }
 
   #onPublish(payload: string): void {
-    const [inbox, cluster] = [this.#inboxes.get('/mqtt')!, this.#cluster];
-    const { rule, state, device, isMissing } = JSON.parse(payload) as AlertNotification;
-    const isAlone = cluster.running.some((node) => !cluster.hasQuorum(node));
-    // Allowance (design/alerts.md, Without a quorum): if a gateway that is alone fires an alert again from its outdated copy, after the
-    // recovery was sent, that alert wins the merge until the device's next reading.
-    if (isAlone && rule === RULES.warm.name && state === 'firing' && !isMissing)
-      for (const [each, sensor] of this.#sensors)
-        sensor.isAlertExcused ||=
-          sensor.name === device && !sensor.isWarm && inbox.words.warm.get(each)?.isAlarm === false;
-    inbox.readJson(payload, this.#nowMs);
+    this.#inboxes.get('/mqtt')!.readJson(payload, this.#nowMs);
   }
 
   #onIngest({ device, metrics, takenMs }: Reading, node: Node): void {
@@ -259,17 +250,6 @@ class Run {
 
   #crash(node: Node, downMs: number): void {
     const cluster = this.#cluster;
-    for (const [device, sensor] of this.#sensors) {
-      if (sensor.ingested?.node !== node) continue;
-      const [sinceMs, { committed, journal }] = [this.#nowMs - sensor.ingested.atMs, cluster.shards[device.shard]!];
-      // Allowance (design/alerts.md, Late readings): a report from the last 0.1 s before a crash is lost, and so is a late reading before
-      // it is saved, which takes 2 s and up to 5 s more. Neither applies to a reading that the next owner reads again.
-      const isReadAgain = journal.slice(committed).some((each) => each.device === device);
-      const isLost = !isReadAgain && sinceMs <= (sensor.ingested.isLate ? 7_000 : 100 + STEP_MS.faults);
-      // Allowance (design/alerts.md, Without a quorum): a gateway that is alone omits a recovery from the last 5 s before its crash.
-      const isOmitted = !cluster.hasQuorum(node) && !sensor.isWarm && sinceMs <= 5_000;
-      sensor.isAlertExcused ||= isLost || isOmitted;
-    }
     cluster.crash(node, 1_000 + this.#random.below(5_000));
     this.#note(`${node.name} crashes`);
     cluster.clock.setTimer(downMs, () => {

@@ -17,6 +17,8 @@ export interface ListOptions {
   site: string;
   mirror: Mirror;
   directory: Directory;
+  /** Whether other gateways notify on their own. A message then counts only its own devices, since the others' state is not known. */
+  isSplit: () => boolean;
   devices: Pick<FleetState['devices'], 'lastSeen'>;
 }
 
@@ -57,6 +59,14 @@ export function listOf(
   };
   const isOver = sent.state !== 'firing' && !sent.isUnwatched;
   const rows = [...places].map(([place, own]) => {
+    const location = oneLine(directory.locationOf(own[0] as string) ?? 'No location', 100);
+    const row = (counted: string, named: string[], count: number, remark = '') => ({
+      location,
+      state: `${counted} ${stateOf(sent, known[0]?.condition)}${remark}`,
+      names: named.length === 0 ? '' : `${named.length < count ? ', including' : ':'} ${namesOf(named).join(', ')}`,
+      rank: named.length || Number.MAX_VALUE,
+    });
+    if (options.isSplit()) return row(`${own.length}`, own, own.length);
     const alertsIn = (phase: 'pending' | 'firing') =>
       rules.flatMap((name) => reader.alerts(name, phase).get(place) ?? []);
     const firing = alertsIn('firing');
@@ -70,12 +80,7 @@ export function listOf(
     const [total, unknown] = [new Set([...own, ...unsure, ...watched]).size, isOver ? unsure.size - open.size : 0];
     const count = isOver ? total - unsure.size : sent.isUnwatched ? own.length : new Set([...own, ...open]).size;
     const named = count === total && own.length > FEW ? [] : own.filter((device) => !isOver || !unsure.has(device));
-    return {
-      location: oneLine(directory.locationOf(own[0] as string) ?? 'No location', 100),
-      state: `${count} of ${total} ${stateOf(sent, known[0]?.condition)}${unknown > 0 ? ` (${unknown} unknown)` : ''}`,
-      names: named.length === 0 ? '' : `${named.length < count ? ', including' : ':'} ${namesOf(named).join(', ')}`,
-      rank: named.length || Number.MAX_VALUE,
-    };
+    return row(`${count} of ${total}`, named, count, unknown > 0 ? ` (${unknown} unknown)` : '');
   });
   rows.sort((a, b) => a.rank - b.rank || compare(a.location, b.location));
   let room = rows.reduce((left, { location, state }) => left - location.length - state.length - 3, LENGTH_MAX);

@@ -47,7 +47,8 @@ export function messageFor(parts: [Part, ...Part[]], reader: Reader, options: Me
       isPlain || hasSentences || sent.facts?.kind === 'visible part'
         ? undefined
         : listOf(sent, rules, devices, reader, options);
-    const { text, when } = plainWords(sent, directory, units, list?.inline);
+    const facts = !isPlain && sent.facts && options.isSplit() ? { ...sent.facts, remaining: 0 } : sent.facts;
+    const { text, when } = plainWords({ ...sent, facts }, directory, units, list?.inline);
     const lines = hasSentences ? parts.map((part) => plainWords(part.notification, directory, units).text) : [text];
     const mayBePartial = sent.state === 'resolved' && !sent.isPast && (sent.isMissing || sent.metric !== undefined);
     const reported = new Set(devices);

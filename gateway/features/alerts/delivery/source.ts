@@ -16,7 +16,7 @@ import {
 } from '../../notifications/index.ts';
 import { isAboutSites, type Notification, type SiteView, severityOf, subjectOf, withFacts } from '../core/index.ts';
 import { placeOf } from '../state/directory.ts';
-import { labelledName } from '../state/moves.ts';
+import { labelledName, moveFrom } from '../state/moves.ts';
 import { refreshed, stillFiring } from '../views/current.ts';
 import { Scoped } from '../views/scoped.ts';
 import { activeAlerts, isActive } from '../views/views.ts';
@@ -106,13 +106,15 @@ export class AlertSource implements Source {
   #whole(event: EventRecord): Part {
     const { mirror, directory, names, clock } = this.#options;
     const { notification: stored, unnamed = [], isReminder, queuedMs } = event;
-    const rule = mirror.rules.get(stored.rule);
-    const isLate = isReminder || Math.abs(clock.wallMs() - queuedMs) > PROMPT_MS;
+    const [rule, nowMs] = [mirror.rules.get(stored.rule), clock.wallMs()];
+    const isLate = isReminder || Math.abs(nowMs - queuedMs) > PROMPT_MS;
     const listed = [...stored.devices, ...unnamed];
     return {
       event,
       notification: rule && isLate ? refreshed(stored, rule, mirror, directory) : stored,
-      devices: isAboutSites(stored.when) ? listed : listed.map((name) => names.moveSince(name, queuedMs)?.to ?? name),
+      devices: isAboutSites(stored.when)
+        ? listed
+        : listed.map((name) => moveFrom(name, queuedMs, names, nowMs)?.to ?? name),
     };
   }
 

@@ -62,7 +62,9 @@ export interface EngineInputs
 }
 
 /** The inputs, and the parts that the engine's other parts share. */
-export interface Parts extends EngineInputs {
+export interface Parts extends Omit<EngineInputs, 'seenLagMs'> {
+  /** The present `seenLagMs`, which shrinks after a start. */
+  settleMs: () => number;
   mirror: Mirror;
   directory: Directory;
   loops: Loops;

@@ -19,6 +19,7 @@ import { Stall } from '../outages/stall.ts';
 import { backlogOf } from '../past/archive.ts';
 import type { Directory } from '../state/directory.ts';
 import { Mirror } from '../state/mirror.ts';
+import { labelledName, RENAME_MS } from '../state/moves.ts';
 import { activeAlerts, deliveriesOf } from '../views/views.ts';
 import { Announcer } from './announcer.ts';
 import type { EngineInputs, Parts } from './engine-inputs.ts';
@@ -29,8 +30,6 @@ import { Reports } from './reports.ts';
 import { Role } from './role.ts';
 import { Rounds } from './rounds.ts';
 
-/** For this long after a device's rename, a change of its location is taken as part of the rename, and raises no `moved` alert. */
-const RENAME_MS = 3_600_000;
 /**
  * The most alert writes (one per rule) in the transaction that changes a device's location, to stay within the KV store's size limit. Any
  * further rules get their alerts when the gateways see the new location.
@@ -56,7 +55,7 @@ export class Engine {
   readonly notifications: Notifications;
   readonly reporter: Reporter;
   readonly rounds: Rounds;
-  readonly #parts: Parts & EngineOptions;
+  readonly #parts: Parts & Pick<EngineOptions, 'alongside'>;
   readonly #overflow: Overflow;
   readonly #announcer: Announcer;
 
@@ -64,9 +63,11 @@ export class Engine {
     const { gateway, agreement, clock, entryOf, labels } = options;
     const [loops, stall, reports] = [new Loops(options), new Stall(clock), new Reports(agreement.transport, clock)];
     const [wake, nowMs] = [() => loops.wake(), () => clock.wallMs()];
-    const mirror = new Mirror({ ...options, group: agreement.coordinator });
-    const directory = { entryOf, bridgeOf: options.bridgeOf, labelOf: labels.labelOf, locationOf: labels.locationOf };
-    const base = { ...options, mirror, directory, loops, stall, reports };
+    const locationOf = (device: string): string | undefined => labels.locationOf(labelledName(device, options));
+    const loadedLocationOf = (device: string): string | undefined => (labels.isLoaded ? locationOf(device) : undefined);
+    const mirror = new Mirror({ ...options, group: agreement.coordinator, locationOf: loadedLocationOf });
+    const directory = { entryOf, bridgeOf: options.bridgeOf, labelOf: labels.labelOf, locationOf };
+    const base = { ...options, settleMs: () => options.seenLagMs, mirror, directory, loops, stall, reports };
     const fallback = new Fallback({
       ...base,
       group: agreement.coordinator,
@@ -82,7 +83,7 @@ export class Engine {
     const notifications = options.openNotifications({
       mirror,
       committer,
-      source: new AlertSource(base),
+      source: new AlertSource({ ...base, isSplit: () => role.isSplit }),
       signal: loops.signal,
       isActing: () => role.isActing,
       peers: () => role.peers(),
@@ -113,7 +114,6 @@ export class Engine {
       hasOldPeer: () => role.gateways.length > 1 && reports.fresh().some(isOld),
       hasOldLeader: () => reports.fresh().some((each) => each.role === 'leader' && !each.findsMissingMetrics),
       isAlone: () => role.isAlone,
-      settleMs: () => options.seenLagMs,
       onUnsaved: () => fallback.noteUnsaved(),
     });
     this.excursions = new Excursions({ ...parts, announce: (event) => announcer.add(event), onBusy: wake, nowMs });
@@ -266,6 +266,7 @@ export class Engine {
   #onMoved(device: string, from: string | undefined): void {
     const { labels, names, clock, writer } = this.#parts;
     this.watcher.moved(device);
+    // A change of location soon after a rename is part of it.
     if (!labels.isLoaded || names.moveSince(device, clock.wallMs() - RENAME_MS) !== undefined) return;
     const change = { device, from, to: labels.locationOf(device) };
     for (const [rule, breach] of breachesOfMove(this.#parts, change, clock.wallMs())) writer.add(rule, breach);

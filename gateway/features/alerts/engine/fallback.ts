@@ -21,6 +21,7 @@ const keyValues = z.array(z.custom<KeyValue>());
 const values = z.object({
   metrics: z.record(z.string(), z.union([z.number(), z.boolean(), z.string(), z.null()])),
   atMs: z.number(),
+  isRenamed: z.boolean().optional(),
 });
 /** A gateway's copy of the alert keys on its own disk. `base` is present while the copy has changes to merge. */
 export const savedSchema = z.object({

@@ -106,10 +106,10 @@ function mergeAlerts(rule: Rule, { base, local, shared, names, clock }: Versions
       merged.set(device, { ...other, escalatedMs: own.escalatedMs, escalatedHash: own.escalatedHash });
     if (isOwn && own === undefined) merged.delete(device);
     else if (isOwn && own) merged.set(device, own);
-    // If the other side's all-clear of an earlier firing came after this alarm, `isMuted` makes the leader send the alarm again.
+    // If the other side's all-clear of an earlier firing came after this alarm, the alert fires again, with a new event id.
     const [kept, side] = [merged.get(device), isOwn ? shared : local];
     if (kept && !kept.end && owesRecovery(kept, side) && isRecoveredAfter(kept, side, ({ queuedMs }) => queuedMs))
-      merged.set(device, { ...kept, isMuted: true });
+      merged.set(device, { ...kept, phase: 'pending', sinceMs: kept.sinceMs + 0.001, ack: undefined });
   }
   return stateWrites(rule, shared.alertsOf(rule), merged);
 }

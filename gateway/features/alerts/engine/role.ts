@@ -57,6 +57,11 @@ export class Role {
     return this.#options.fallback.mode !== 'shared';
   }
 
+  /** Whether several gateways keep their own alerts, so that none has the whole site's present state. */
+  get isSplit(): boolean {
+    return this.gateways.length > 1 && (this.isAlone || this.peers().some(({ role }) => role === 'alone'));
+  }
+
   /** Whether this gateway acts for the site. The leader does; a gateway that cannot use the KV store is ready to, while it has shards. */
   get isActing(): boolean {
     if (!this.isAlone) return this.isLeader;

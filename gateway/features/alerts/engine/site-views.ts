@@ -55,14 +55,14 @@ export class SiteViews {
   }
 
   onClockStep(): void {
-    const { clock, seenLagMs } = this.#options;
+    const { clock, settleMs } = this.#options;
     // Pauses conditions such as `silent` until the gateways have shifted their devices' last-seen times by the clock step.
-    this.#warmMs = Math.max(this.#warmMs, clock.monotonicMs() + STEP_SPREAD_MS + seenLagMs);
+    this.#warmMs = Math.max(this.#warmMs, clock.monotonicMs() + STEP_SPREAD_MS + settleMs());
     this.#seenMs.clear();
   }
 
   async read(isScan: boolean): Promise<SiteView> {
-    const { site, devices, seenLagMs, clock, machines, mirror, role, fallback, overflow, directory } = this.#options;
+    const { site, devices, settleMs, clock, machines, mirror, role, fallback, overflow, directory } = this.#options;
     const { rules, states } = mirror;
     const isNeeded = [...rules.values()].some(
       ({ name, condition }) =>
@@ -103,7 +103,7 @@ export class SiteViews {
       machines,
       reports,
       seenMs: this.#seenMs,
-      seenLagMs: seenLagMs + Math.floor(clock.monotonicMs() - startMs),
+      seenLagMs: settleMs() + Math.floor(clock.monotonicMs() - startMs),
       isUntracked: (rule, device) => mirror.isFull(rule) && overflow.rulesOf(device).includes(rule.name),
       isWarm,
       listenedUntilMs: upMs < reconnectMsOf(names.length) ? lastRanMs : undefined,

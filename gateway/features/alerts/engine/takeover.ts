@@ -8,8 +8,8 @@ import { INTERVAL_MS } from './loops.ts';
 const QUIET_MS = 60_000;
 
 /**
- * A shard's last owner may have crashed before its report of a breach reached the KV store. So the next one checks the stored values of the
- * devices that have been quiet since, as for a new rule.
+ * A shard's last owner may have crashed before its report reached the KV store, and a gateway without a quorum may have acted on outdated
+ * alerts. So after either, the owner compares the alerts with the stored values of the devices that have been quiet since.
  */
 export class Takeover {
   readonly #options: Parts & { watcher: Watcher };
@@ -23,7 +23,8 @@ export class Takeover {
 
   /** Call with the shards that this gateway has evaluated up to the present. */
   note(shards: readonly number[]): void {
-    const { clock } = this.#options;
+    const { clock, reports } = this.#options;
+    if (reports.fresh().some(({ role }) => role === 'alone')) this.#shards = [];
     for (const shard of this.#gainedMs.keys()) if (!shards.includes(shard)) this.#gainedMs.delete(shard);
     for (const shard of shards) if (!this.#shards.includes(shard)) this.#gainedMs.set(shard, clock.monotonicMs());
     this.#shards = shards;
@@ -45,7 +46,7 @@ export class Takeover {
         if (quietMs < QUIET_MS || quietMs >= LATEST_AGE_MS_MAX || !due.has(shardOf(site, names.ownName(device))))
           continue;
         const entry = names.moveSince(device, seenMs) ? undefined : entryOf(device);
-        if (entry !== undefined) for (const rule of mirror.rules.values()) watcher.seed(rule, entry);
+        if (entry !== undefined) for (const rule of mirror.rules.values()) watcher.seed(rule, entry, 'review');
       }
   }
 }

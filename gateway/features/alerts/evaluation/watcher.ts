@@ -4,7 +4,7 @@ import { getOrCreate } from '../../../../core/structures/index.ts';
 import type { Detector } from '../../../analytics/anomalies/index.ts';
 import type { DeviceLimits } from '../../../devices/live-state/index.ts';
 import type { DeviceEntry } from '../../../devices/registry/index.ts';
-import type { DeviceNames, IsDeleted } from '../../../edits/index.ts';
+import type { IsDeleted } from '../../../edits/index.ts';
 import {
   CACHED_DEVICES_MAX,
   type Delivery,
@@ -49,7 +49,7 @@ import { isBackFailed } from '../core/machine.ts';
 import { ReportingLog, type ReportingStore } from '../no-data/reporting-log.ts';
 import type { Directory } from '../state/directory.ts';
 import type { Mirror } from '../state/mirror.ts';
-import { MOVE_MS, past } from '../state/moves.ts';
+import { MOVE_MS } from '../state/moves.ts';
 import type { InboxWriter } from './inbox-writer.ts';
 import type { Overflow } from './overflow.ts';
 import { type Field, metricsOf, Watched, type WatchedOptions } from './watched.ts';
@@ -85,7 +85,6 @@ export interface WatcherOptions
   isAlone: () => boolean;
   limitsOf: (entry: DeviceEntry) => DeviceLimits;
   mirror: Mirror;
-  names: Pick<DeviceNames, 'moveOnto'>;
   writer: InboxWriter;
   directory: Pick<Directory, 'entryOf' | 'locationOf'>;
   /** Whether a 0.2.0 gateway is up. As the leader, it would take a field's alert for that of a removed device. */
@@ -191,7 +190,7 @@ export class Watcher {
   }
 
   /** Checks a rule that has just come to cover a device against its latest values, since its next reading may be far off. */
-  seed(rule: Rule, entry: DeviceEntry, isMoved = false): void {
+  seed(rule: Rule, entry: DeviceEntry, why?: 'moved' | 'review'): void {
     const { mirror, directory, hasOldPeer } = this.#options;
     const { condition, selector } = rule;
     const { device, lastSeenMs = 0 } = entry;
@@ -201,12 +200,17 @@ export class Watcher {
     const check = (key: string, latest: Latest): void => {
       const known = mirror.alertsOf(rule).get(key);
       // Skips a device that already has an alert, unless it has moved back into the rule's location and that alert has ended.
-      if (known !== undefined && !(isMoved && known.phase === 'over')) return;
+      // A review also corrects an alert, if the values are at least as recent.
+      const mayChange =
+        why === 'review' ? (known?.lastMs ?? 0) < lastSeenMs + 1 : why === 'moved' && known?.phase === 'over';
+      if (known !== undefined && !mayChange) return;
       const atMs = Math.max(lastSeenMs, (known?.lastMs ?? 0) + 0.001);
-      this.#check(rule, device, key, latest, { atMs });
+      this.#check(rule, device, key, latest, { atMs, ...(why === 'review' && { isLate: true }) });
     };
     const stored: Latest = (input) =>
-      samplesIn(input.device === undefined ? entry : directory.entryOf(input.device), input);
+      why === 'review'
+        ? this.#stored(input.device ?? device, input)
+        : samplesIn(input.device === undefined ? entry : directory.entryOf(input.device), input);
     if (!condition.isPerField || hasOldPeer()) check(device, stored);
     else
       for (const sample of stored(condition.inputs[0] as Input))
@@ -220,7 +224,7 @@ export class Watcher {
     if (watched !== undefined) watched.index = undefined;
     const rules = [...mirror.rules.values()].filter(({ selector }) => selector.locations.length > 0);
     const entry = rules.length === 0 ? undefined : directory.entryOf(device);
-    if (entry !== undefined) for (const rule of rules) this.seed(rule, entry, true);
+    if (entry !== undefined) for (const rule of rules) this.seed(rule, entry, 'moved');
   }
 
   /** Forgets a device's deleted values, and ends the alerts that they caused. `entry` has the values that remain. */
@@ -304,7 +308,7 @@ export class Watcher {
     const watched = this.waiting.heldOf(device) ? undefined : this.#devices.get(device);
     for (const each of [this.#devices, this.#renamed]) each.delete(device);
     if (newName === undefined || this.#rules() === 'none' || this.#renamed.size >= CACHED_DEVICES_MAX) return;
-    const metrics = watched?.valuesSince(this.#nowMs - NOTICE_MS) ?? {};
+    const metrics = watched?.valuesSince(this.#nowMs - NOTICE_MS - POLICY.lagMsMax) ?? {};
     this.#renamed.set(newName, { sinceMs: this.#nowMs, shard: watched?.shard ?? -1, metrics });
   }
 
@@ -320,7 +324,7 @@ export class Watcher {
       // Only the live state has the values of a reading that no rule covered yet.
       const isUnread = watched !== undefined && watched.shard >= 0 && watched.fields.length === 0;
       const stored = isUnread && this.#entryOf(device)?.metrics;
-      const metrics = { ...former, ...stored, ...watched?.valuesSince(sinceMs - NOTICE_MS) };
+      const metrics = { ...former, ...stored, ...watched?.valuesSince(sinceMs - NOTICE_MS - POLICY.lagMsMax) };
       if (Object.keys(metrics).length > 0) this.#deliver(device, { metrics, atMs: this.#nowMs }, 'released');
     }
   }
@@ -349,9 +353,7 @@ export class Watcher {
     const entry = this.#entryOf(device);
     const notes = { ...entry, metrics: { ...entry?.metrics, ...metrics } };
     for (const field of watched.fields) field.restore(own(metrics, field.name), notes, atMs);
-    // An alert that has followed a rename ignores the values from before it.
-    const move = past(this.#options.names.moveOnto(device, atMs), this.#nowMs);
-    this.#evaluate(watched, metrics, { atMs: move ? move.atMs + 2 : atMs, isLate: true });
+    this.#evaluate(watched, metrics, { atMs, isLate: true });
     // Keeps no values of a device whose shard has moved, since they would be outdated when it returns.
     if (hasMoved) this.#devices.delete(device);
   }

@@ -1,5 +1,4 @@
 import { getOrCreate } from '../../../../core/structures/index.ts';
-import type { LabelMirror } from '../../../admin/index.ts';
 import { assign, type MirrorOptions, OutboxMirror } from '../../notifications/index.ts';
 import { ALERTS_PER_RULE_MAX, type Alert, type Rule, type RuleRecord, ruleOf } from '../core/index.ts';
 import type { AwayRecord, Bucket, InboxEntry, OverflowRecord } from './records.ts';
@@ -29,12 +28,9 @@ export class Mirror extends OutboxMirror<Rule> {
   readonly #buckets = new Map<string, Bucket>();
   readonly #site: Pick<Rule, 'timeZone' | 'locationOf'>;
 
-  constructor(
-    options: MirrorOptions & Pick<Rule, 'timeZone'> & { labels?: Pick<LabelMirror, 'isLoaded' | 'locationOf'> },
-  ) {
+  constructor(options: MirrorOptions & Pick<Rule, 'timeZone' | 'locationOf'>) {
     super(options);
-    const { timeZone, labels } = options;
-    this.#site = { timeZone, locationOf: (device) => (labels?.isLoaded ? labels.locationOf(device) : undefined) };
+    this.#site = { timeZone: options.timeZone, locationOf: options.locationOf ?? (() => undefined) };
   }
 
   /** The rule's alerts; empty if the stored state belongs to an earlier rule of the same name. */

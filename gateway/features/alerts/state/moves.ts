@@ -30,7 +30,7 @@ type Renames = { labels: Pick<Directory, 'locationOf'>; names: DeviceNames; cloc
  * The move that has taken a device away from a name since `atMs`. It may be earlier, if no other device has taken the name, since a gateway
  * uses the old name until it learns of the move.
  */
-function moveFrom(device: string, atMs: number, names: DeviceNames, nowMs: number): Move | undefined {
+export function moveFrom(device: string, atMs: number, names: DeviceNames, nowMs: number): Move | undefined {
   const isVacant = !names.isRenamed(device) && (names.nameOf(device) ?? device) !== device;
   const fromMs = isVacant ? 0 : atMs - MOVE_MS;
   const earlier = names.moveOnto(device, fromMs) ? undefined : names.moveSince(device, fromMs);
