@@ -85,18 +85,32 @@ function mergeAlerts(rule: Rule, { base, local, shared, names, clock }: Versions
       : mirror.alertsOf(rule);
   const [before, ours, theirs] = [alertsOf(base), alertsOf(local), alertsOf(shared)];
   const merged = new Map(theirs);
+  // The alarms that were queued when this gateway was cut off, and that it has sent since. The site may have sent them long before.
+  const repeated = [...base.queue].filter(
+    ([key, { targets }]) => (local.queue.get(key)?.targets.length ?? 0) < targets.length,
+  );
+  const alarms = new Set(
+    repeated.flatMap(([, { notification: sent }]) =>
+      sent.rule === rule.name && sent.state === 'firing' ? sent.devices : [],
+    ),
+  );
   for (const device of new Set([...before.keys(), ...ours.keys()])) {
     const [was, own, other] = [before.get(device), ours.get(device), theirs.get(device)];
-    if (isDeepStrictEqual(own, was)) continue;
-    const isRecoveredAfter = (alert: Alert, side: Mirror, timeOf: (event: EventRecord) => number): boolean =>
-      recoveriesOf(rule, device, alert, side, names).some((each) => timeOf(each) > (alert.firedAtMs ?? alert.sinceMs));
-    /** Whether the alert fires, and the other side has not reported its recovery. */
+    const isRepeated = alarms.has(subjectOf(device).device);
+    if (isDeepStrictEqual(own, was) && !isRepeated) continue;
+    /** One side's recoveries that are dated after an alert's firing (`atMs`), or were queued after it (`queuedMs`). */
+    const isRecovered = (alert: Alert, side: Mirror, by: 'atMs' | 'queuedMs'): boolean =>
+      recoveriesOf(rule, device, alert, side, names).some(
+        ({ queuedMs, notification: { atMs } }) => ({ atMs, queuedMs })[by] > (alert.firedAtMs ?? alert.sinceMs),
+      );
     const owesRecovery = (alert: Alert | undefined, side: Mirror): boolean =>
-      alert?.phase === 'firing' && !isRecoveredAfter(alert, side, ({ notification }) => notification.atMs);
+      alert?.phase === 'firing' && !isRecovered(alert, side, 'atMs');
     // If both changed, an alert that still owes its recovery wins, and otherwise the one with the later observation.
     const isOwn =
       isDeepStrictEqual(other, was) ||
-      (!owesRecovery(other, local) && (owesRecovery(own, shared) || rank(own) > rank(other)));
+      (!isDeepStrictEqual(own, was) &&
+        !owesRecovery(other, local) &&
+        (owesRecovery(own, shared) || rank(own) > rank(other)));
     // Keeps the local escalation if it went further than the shared one, so that every contact who was alerted also gets the recovery.
     if (
       other?.phase === 'firing' &&
@@ -106,10 +120,19 @@ function mergeAlerts(rule: Rule, { base, local, shared, names, clock }: Versions
       merged.set(device, { ...other, escalatedMs: own.escalatedMs, escalatedHash: own.escalatedHash });
     if (isOwn && own === undefined) merged.delete(device);
     else if (isOwn && own) merged.set(device, own);
-    // If the other side's all-clear of an earlier firing came after this alarm, the alert fires again, with a new event id.
+    // The last message must be true. So an alarm or a recovery is due again if an outdated message followed it. Another `sinceMs` gives
+    // its event a new id.
     const [kept, side] = [merged.get(device), isOwn ? shared : local];
-    if (kept && !kept.end && owesRecovery(kept, side) && isRecoveredAfter(kept, side, ({ queuedMs }) => queuedMs))
-      merged.set(device, { ...kept, phase: 'pending', sinceMs: kept.sinceMs + 0.001, ack: undefined });
+    const again = (alert: Alert, change: Partial<Alert>) =>
+      merged.set(device, { ...alert, ...change, sinceMs: alert.sinceMs + 0.001 });
+    const isSame = ({ notification }: EventRecord): boolean => notification.sinceMs === Math.floor(kept?.sinceMs ?? 0);
+    if (kept?.phase !== 'firing') {
+      const end = { atMs: kept?.lastMs ?? clock.wallMs(), isGone: false };
+      if (isRepeated && own?.phase === 'firing' && kept?.phase !== 'pending')
+        again(own, { end, lastMs: end.atMs, group: undefined });
+    } else if (!owesRecovery(kept, side)) continue;
+    else if (recoveriesOf(rule, device, kept, side, names).some(isSame)) again(kept, {});
+    else if (!kept.end && isRecovered(kept, side, 'queuedMs')) again(kept, { phase: 'pending', ack: undefined });
   }
   return stateWrites(rule, shared.alertsOf(rule), merged);
 }

@@ -1,11 +1,13 @@
 import { shardOf } from '../../../../core/protocol/index.ts';
 import { inSlices } from '../../../../core/structures/index.ts';
-import { LATEST_AGE_MS_MAX, type Watcher } from '../evaluation/watcher.ts';
+import type { Watcher } from '../evaluation/watcher.ts';
 import type { Parts } from './engine-inputs.ts';
 import { INTERVAL_MS } from './loops.ts';
 
 /** A device that reports within this time needs no check, and may be sending a backlog. */
 const QUIET_MS = 60_000;
+/** Leaves time for several hand-overs in a row. */
+const QUIET_MS_MAX = 900_000;
 
 /**
  * A shard's last owner may have crashed before its report reached the KV store, and a gateway without a quorum may have acted on outdated
@@ -43,9 +45,8 @@ export class Takeover {
     for await (const slice of inSlices(due.size > 0 ? devices.lastSeen(site) : []))
       for (const [device, seenMs] of slice) {
         const quietMs = clock.wallMs() - seenMs;
-        if (quietMs < QUIET_MS || quietMs >= LATEST_AGE_MS_MAX || !due.has(shardOf(site, names.ownName(device))))
-          continue;
-        const entry = names.moveSince(device, seenMs) ? undefined : entryOf(device);
+        if (quietMs < QUIET_MS || quietMs >= QUIET_MS_MAX || !due.has(shardOf(site, names.ownName(device)))) continue;
+        const entry = names.moveSince(device, seenMs) || mirror.away.has(device) ? undefined : entryOf(device);
         if (entry !== undefined) for (const rule of mirror.rules.values()) watcher.seed(rule, entry, 'review');
       }
   }

@@ -67,7 +67,7 @@ const DETAIL_LENGTH_MAX = { value: 40, causes: 200 };
 /** For this long after taking over a device, a stored value of a probe that has not reported yet can keep an alert firing. */
 const STORED_MS_MAX = 3_600_000;
 /** A new rule is checked against a device's latest values only if the device was last seen within this time. */
-export const LATEST_AGE_MS_MAX = 300_000;
+const LATEST_AGE_MS_MAX = 300_000;
 /** Delay before a new field is checked again, since its label and unit arrive after its first reading and may identify it as a battery. */
 const DESCRIBED_MS = 15_000;
 const SWEEP_MS = 60_000;
@@ -194,8 +194,8 @@ export class Watcher {
     const { mirror, directory, hasOldPeer } = this.#options;
     const { condition, selector } = rule;
     const { device, lastSeenMs = 0 } = entry;
-    if (condition.kind !== 'threshold' || this.#nowMs - lastSeenMs >= LATEST_AGE_MS_MAX || this.lagging.has(device))
-      return;
+    const ageMs = (why === 'review' ? rule.createdAtMs : this.#nowMs) - lastSeenMs;
+    if (condition.kind !== 'threshold' || ageMs >= LATEST_AGE_MS_MAX || this.lagging.has(device)) return;
     if (!selects(selector, device, directory.locationOf(device))) return;
     const check = (key: string, latest: Latest): void => {
       const known = mirror.alertsOf(rule).get(key);
