@@ -9,7 +9,7 @@ import { type Clock, HlcClock } from '../../../core/time/index.ts';
 import type { Consensus } from '../../cluster/bootstrap/index.ts';
 import { type Place, SharedState, type StateValue, siteName } from '../../cluster/crdt/index.ts';
 import { FormulaBook, MetricSettings, Samples } from '../../metrics/index.ts';
-import type { LiveDevice } from '../registry/index.ts';
+import type { DeviceEntry, LiveDevice } from '../registry/index.ts';
 import type { StateConfig } from './config.ts';
 import { SharedDevices } from './devices.ts';
 import { type FieldNote, FieldNotes } from './field-notes.ts';
@@ -347,6 +347,18 @@ export class FleetState {
   copyDevice(site: string, from: string, to: string): void {
     this.clearDevice(site, to);
     for (const { leaf, value } of this.#liveLeaves(site, from)) this.#set(deviceKey(site, to), leaf, value);
+  }
+
+  /** Saves the values that arrived under a device's former name, if the copy under its new name was made before them. */
+  carryOver({ site, metrics, raw, lastSeenMs = 0 }: DeviceEntry, to: string): void {
+    const key = deviceKey(site, to);
+    this.#lastValues.flush(key);
+    if (Math.round(lastSeenMs) <= (this.devices.get(site, to)?.lastSeenMs ?? 0)) return;
+    for (const [name, value] of Object.entries(metrics)) {
+      this.#set(key, metricLeaf(name), value);
+      this.#set(key, RAW_PREFIX + name, raw?.[name]);
+    }
+    this.#set(key, SEEN_LEAF, Math.round(lastSeenMs));
   }
 
   clearDevice(site: string, device: string): void {

@@ -46,7 +46,7 @@ export interface TapOptions extends Pick<ProbeOptions, 'probes'> {
   latest: Pick<LatestFeed, 'subscribe'>;
   /** Until the locations are loaded, a rule that selects by location cannot tell its devices. */
   labels?: { isLoaded: boolean };
-  directory: Directory & { names(): string[] };
+  directory: Directory & { names(): string[]; ownName?(device: string): string };
   engine: Pick<Engine, 'rules' | 'table' | 'isInUse' | 'hasReadRules' | 'nowMs' | 'note'>;
   /** What this gateway has ingested from a device. */
   liveOf: (device: string) => Live | undefined;
@@ -281,10 +281,10 @@ export class Tap {
     const known = this.#watched.get(device);
     if (known !== undefined) return known;
     const { rules, table } = engine;
-    // Also collects under a former name, for `#follow`.
+    // Collects under both names of a renamed device, since the rule may follow before or after the readings.
     const used = (rule: Rule) =>
-      [device, ...(rule.moved?.from === device ? [rule.moved.to] : [])].flatMap((name) =>
-        inputsFrom(rule, name, directory),
+      [device, directory.ownName?.(device) ?? device, rule.moved?.from === device ? rule.moved.to : device].flatMap(
+        (name) => inputsFrom(rule, name, directory),
       );
     const inputs = isProbe(device) ? [] : [...rules.values()].flatMap(used);
     const owners = [...rules.values(), ...table.outputs.values(), ...table.overrides.values()];

@@ -12,8 +12,7 @@ export interface Model {
   /** When it first became too warm, and when it first missed its reports; infinite if it never has. */
   breachMs: number;
   outageMs: number;
-  /** Set while a documented limit lets its alert, or its switch, differ from its latest value. */
-  isAlertExcused: boolean;
+  /** Set while a documented limit lets its switch differ from its latest value. */
   isSwitchExcused: boolean;
 }
 
@@ -44,8 +43,6 @@ export function check({ scenario, models, alerts, switches, inboxes }: Outcome):
       : modelOf(device).isDark && (topic === 'noData' || !!scenario.silentMs);
   const stateOf = (topic: Topic, isAlarm: boolean) => STATES[topic][Number(isAlarm)];
 
-  const isExcused = (topic: Topic, device: Device): boolean => topic === 'warm' && modelOf(device).isAlertExcused;
-
   for (const [gateway, active] of alerts) {
     const open = new Map(
       active.map((each) => [
@@ -57,7 +54,7 @@ export function check({ scenario, models, alerts, switches, inboxes }: Outcome):
       for (const [device, { name }] of models) {
         const [state, isAlarm] = [open.get(`${topic} ${name}`), truthOf(topic, device)];
         open.delete(`${topic} ${name}`);
-        if (state !== (isAlarm ? 'firing' : undefined) && !isExcused(topic, device))
+        if (state !== (isAlarm ? 'firing' : undefined))
           failures.push({
             device,
             text: `alert: ${name} is ${stateOf(topic, isAlarm)}, but its alert on ${gateway} is ${state ?? 'absent'}`,
@@ -107,7 +104,7 @@ export function check({ scenario, models, alerts, switches, inboxes }: Outcome):
       // A device whose last word is wrong needs a place in a later count. Those that began last have the fewest counts to choose from.
       for (const device of inbox.covered(topic).toSorted((one, other) => startMs(other) - startMs(one) || 0)) {
         const [word, isAlarm] = [words.get(device), truthOf(topic, device)];
-        if ((word?.isAlarm ?? false) === isAlarm || isExcused(topic, device)) continue;
+        if ((word?.isAlarm ?? false) === isAlarm) continue;
         // Allowance (design/alerts.md, No data): a `silent` rule takes precedence over "no data".
         if (topic === 'noData' && isAlarm && scenario.silentMs) continue;
         const tally = tallies.findLast(
@@ -125,7 +122,7 @@ export function check({ scenario, models, alerts, switches, inboxes }: Outcome):
       // Each device in a count is still in that state, or has had a later word.
       for (const { at, isAlarm, count, among } of tallies) {
         const mayBeMeant = (device: Device): boolean =>
-          truthOf(topic, device) === isAlarm || isExcused(topic, device) || (words.get(device)?.at ?? -1) > at;
+          truthOf(topic, device) === isAlarm || (words.get(device)?.at ?? -1) > at;
         const later = tallies.filter(
           (each) => each.at > at && each.isAlarm !== isAlarm && each.among.some((device) => among.includes(device)),
         );

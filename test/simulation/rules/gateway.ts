@@ -206,6 +206,9 @@ export function startGateway(host: Host, scenario: Scenario) {
     seeMove(move: Move): void {
       const { from, to } = move;
       edits.edits = state.moves;
+      // As `FleetState.carryOver` does.
+      const [own, copy] = [registry.get(SITE, from), entryOf(to)];
+      if ((own?.lastSeenMs ?? 0) > (copy?.lastSeenMs ?? 0)) state.set('entry', to, { ...copy, ...own, device: to });
       clear(from);
       for (const device of [from, to]) registry.remove(SITE, device);
       latest.onEdit({ kind: 'moveSeen', move });

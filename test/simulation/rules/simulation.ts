@@ -42,9 +42,7 @@ interface Sensor extends Model {
   queue: Omit<Reading, 'receivedMs'>[];
   offlineUntilMs: number;
   /** The last ingestion of its latest reading. */
-  ingested?: { node: Node; atMs: number; isLate: boolean } | undefined;
-  /** When a reading of it was last over a minute old on ingestion. The rest of that backlog is late too. */
-  lateMs: number;
+  ingested?: { node: Node; heldUntilMs: number } | undefined;
 }
 
 class Run {
@@ -134,8 +132,8 @@ class Run {
 
   #startSensor(device: Device): void {
     const truth = { name: device.name, valueCel: 0, isDark: false, breachMs: Infinity, outageMs: Infinity };
-    const excuses = { isAlertExcused: false, isSwitchExcused: false };
-    this.#sensors.set(device, { ...truth, ...excuses, isWarm: false, queue: [], offlineUntilMs: 0, lateMs: 0 });
+    const excuses = { isSwitchExcused: false };
+    this.#sensors.set(device, { ...truth, ...excuses, isWarm: false, queue: [], offlineUntilMs: 0 });
     const repeat = (afterMs: number): unknown =>
       this.#cluster.clock.setTimer(afterMs, () => {
         this.#measure(device);
@@ -154,7 +152,7 @@ class Run {
       this.#note(`${device.name} measures ${valueCel} °C`, device);
       if (sensor.isWarm) sensor.breachMs = Math.min(sensor.breachMs, this.#nowMs);
     }
-    Object.assign(sensor, { valueCel, ingested: undefined, isAlertExcused: false });
+    Object.assign(sensor, { valueCel, ingested: undefined });
     if (sensor.queue.push({ device, metrics: { temperature: valueCel }, takenMs: this.#nowMs }) === 1)
       this.#drain(sensor);
   }
@@ -183,13 +181,12 @@ class Run {
 
   #onIngest({ device, metrics, takenMs }: Reading, node: Node): void {
     const [sensor, ageMs] = [this.#sensors.get(device as Device), this.#nowMs - takenMs];
-    if (sensor && ageMs > MINUTE_MS) sensor.lateMs = this.#nowMs;
     if (!sensor || metrics['temperature'] !== sensor.valueCel) return;
     if (device.kind === 'cellar')
       this.#note(`${node.name} ingests ${sensor.valueCel} °C, ${ageMs / 1_000} s old`, device as Device);
     // Allowance (`AGE_MS_MAX` of automations): they ignore a reading that is over 30 s old when it first arrives.
     if (!sensor.ingested) sensor.isSwitchExcused = ageMs > 30_000;
-    sensor.ingested = { node, atMs: this.#nowMs, isLate: ageMs > 2_000 && this.#nowMs - sensor.lateMs < 5_000 };
+    sensor.ingested = { node, heldUntilMs: ageMs > 3_000 ? this.#nowMs + 1_250 : 0 };
   }
 
   #apply(event: Event): void {
@@ -250,6 +247,9 @@ class Run {
 
   #crash(node: Node, downMs: number): void {
     const cluster = this.#cluster;
+    // Allowance (design/latest-values.md): a crash loses a late reading during the second for which automations hold it.
+    for (const sensor of this.#sensors.values())
+      sensor.isSwitchExcused ||= sensor.ingested?.node === node && this.#nowMs < sensor.ingested.heldUntilMs;
     cluster.crash(node, 1_000 + this.#random.below(5_000));
     this.#note(`${node.name} crashes`);
     cluster.clock.setTimer(downMs, () => {

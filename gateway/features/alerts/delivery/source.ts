@@ -60,8 +60,9 @@ export class AlertSource implements Source {
     const { site, directory, labels } = this.#options;
     if (isAboutSites(sent.when)) return (scope) => devices.filter((name) => seesSite(scope, name, site));
     const places = Map.groupBy(devices, (device) => placeOf(device, directory));
+    const hasUnknown = this.#hasUnknown(sent, devices);
     return (scope) => {
-      if (scope.locations.length > 0 && !labels.isLoaded) return undefined;
+      if (scope.locations.length > 0 && (!labels.isLoaded || hasUnknown)) return undefined;
       const matching = scope.devices.flatMap((pattern) => devices.filter((name) => matchesPattern(pattern, name)));
       return matching.concat(scope.locations.flatMap((location) => places.get(locationKey(location)) ?? []));
     };
@@ -103,6 +104,13 @@ export class AlertSource implements Source {
     };
   }
 
+  /** Whether an alarm has overtaken the news of its device, as just after a rename on another gateway. Its location is then unknown. */
+  #hasUnknown({ state, facts, atMs }: Notification, devices: string[]): boolean {
+    const { directory, clock } = this.#options;
+    if (state !== 'firing' || facts?.noun || facts?.noData || Math.abs(clock.wallMs() - atMs) > PROMPT_MS) return false;
+    return devices.some((device) => device !== 'site' && !directory.locationOf(device) && !directory.entryOf(device));
+  }
+
   #whole(event: EventRecord): Part {
     const { mirror, directory, names, clock } = this.#options;
     const { notification: stored, unnamed = [], isReminder, queuedMs } = event;
@@ -136,6 +144,8 @@ export class AlertSource implements Source {
       .map(subjectOf)
       .filter((each) => !each.isMissing === !sent.isMissing && scoped.shows({ ...each, rule: sent.rule }));
     const all = [...new Set([...whole.devices, ...firing.map(({ device }) => device)])];
+    if (scope.locations.length > 0 && this.#hasUnknown(sent, all))
+      throw new DeliveryError('a device is not known here yet');
     const devices = all.filter((device) => scoped.shows({ ...sent, device }, sent.when));
     if (sent.count === 1 && sent.device === devices[0]) return whole;
     if (devices.length > 0) {

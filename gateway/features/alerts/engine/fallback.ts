@@ -1,7 +1,8 @@
 import type { Logger } from 'pino';
 import { z } from 'zod';
 import { codeOf, LatticeError, messageOf } from '../../../../core/errors/index.ts';
-import { type Clock, delay } from '../../../../core/time/index.ts';
+import { serial } from '../../../../core/structures/index.ts';
+import { type Clock, delay, waitAtMost } from '../../../../core/time/index.ts';
 import type { Coordinator, KeyValue } from '../../../cluster/coordination/index.ts';
 import type { DeviceNames } from '../../../edits/index.ts';
 import { Committer, HEAD_KEY } from '../../notifications/index.ts';
@@ -11,6 +12,7 @@ import { probeKey, withoutAcks } from '../state/records.ts';
 import { INTERVAL_MS, type Loops } from './loops.ts';
 import { mergeChanges } from './merge.ts';
 
+const EVENT_SAVE_MS = 250;
 const PROBE_TIMEOUT_MS = 3_000;
 /** Longer than an election takes. */
 const ALONE_AFTER_MS = 6_000;
@@ -76,6 +78,7 @@ export class Fallback implements Pick<Coordinator, 'transaction'> {
   #saved = { atMs: Number.NEGATIVE_INFINITY, rulesVersion: 0 };
   #savedText: string | undefined;
   #isDiskRead = false;
+  readonly #inTurn = serial();
 
   constructor(options: FallbackOptions) {
     this.#options = options;
@@ -132,10 +135,12 @@ export class Fallback implements Pick<Coordinator, 'transaction'> {
         throw error;
       });
     }
-    const { compare, success, failure } = transaction;
+    const [{ compare, success, failure }, { sequence }] = [transaction, mirror.head];
     const succeeded = compare.every(({ key, target, value }) => (mirror.records.get(key)?.[target] ?? 0) === value);
     mirror.applyLocally(succeeded ? success : failure);
     this.#changed();
+    // Saves a new event before it is sent, so that the merge after a crash knows what was said. A failing disk must not hold it up.
+    if (mirror.head.sequence !== sequence) await waitAtMost(this.#options.clock, EVENT_SAVE_MS, this.save());
     return { succeeded, revision: mirror.revision, results: [] };
   };
 
@@ -160,7 +165,11 @@ export class Fallback implements Pick<Coordinator, 'transaction'> {
   }
 
   /** Never rejects: on a full disk the previous copy stays, and the next call tries again. */
-  async save(): Promise<void> {
+  save(): Promise<void> {
+    return this.#inTurn(() => this.#write());
+  }
+
+  async #write(): Promise<void> {
     const { mirror, disk, log } = this.#options;
     if (!this.#isUnsaved || !this.#isDiskRead) return;
     this.#isUnsaved = false;

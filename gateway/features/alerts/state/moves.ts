@@ -74,7 +74,10 @@ export function movedAlerts(before: Alerts, names: DeviceNames, nowMs: number): 
       continue;
     }
     // An older alert under the new name is an earlier device's. It has to move or end first.
-    const isSame = other !== undefined && other.lastMs > move.atMs - MOVE_MS && !names.moveSince(move.to, other.lastMs);
+    const isSame =
+      other !== undefined &&
+      Math.max(other.lastMs, other.firedAtMs ?? 0) > move.atMs - MOVE_MS &&
+      !names.moveSince(move.to, other.lastMs);
     if (other && !isSame && other.phase !== 'over') continue;
     // If the device has an alert under both names, the one that was notified stays, and ends if the other has ended since.
     const [kept, lost] = [alert, ...(isSame ? [other] : [])].sort(
