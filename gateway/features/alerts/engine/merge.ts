@@ -36,7 +36,7 @@ export function* mergeChanges(versions: Versions): Generator<Change> {
     event.sequence > base.head.sequence || base.queue.has(key) ? [event] : [],
   );
   for (const some of inCommits(events, (event) => event))
-    yield (head) => some.flatMap((event) => mergeEvent(event, versions, head));
+    yield (head) => some.flatMap((event) => mergeEvent(event, events, versions, head));
   for (const key of new Set([...base.records.keys(), ...local.records.keys()]))
     if (key.startsWith(PROBLEMS_PREFIX)) yield () => mergeProblem(key, versions);
   for (const rule of local.rules.values()) {
@@ -58,16 +58,25 @@ export function* mergeChanges(versions: Versions): Generator<Change> {
   };
 }
 
-function mergeEvent(event: EventRecord, { base, shared }: Versions, head: Head): Operation[] {
+/** `own` has the events that this gateway was responsible for while it was cut off. */
+function mergeEvent(event: EventRecord, own: EventRecord[], { base, shared }: Versions, head: Head): Operation[] {
   const known = shared.eventWithId(event.notification.id);
   if (known === undefined) {
     if (event.sequence <= base.head.sequence) return [];
     const sequence = ++head.sequence;
     return [put(eventKey(sequence), { ...event, sequence })];
   }
-  const targets = known.targets.filter((target) => event.targets.includes(target));
-  const merged = { ...known, targets, unnamed: targets.length > 0 ? known.unnamed : undefined };
-  return targets.length === known.targets.length ? [] : [put(eventKey(known.sequence), merged)];
+  const { rule, devices } = event.notification;
+  const earlier = (event.targets.length > 0 ? own : []).filter(
+    ({ sequence, notification: sent }) =>
+      sequence < event.sequence && sent.rule === rule && sent.devices.some((name) => devices.includes(name)),
+  );
+  // A target that another gateway has served still needs the event, if this one has since repeated an earlier event about the device.
+  const targets = event.targets.filter(
+    (target) => known.targets.includes(target) || earlier.some((each) => !each.targets.includes(target)),
+  );
+  const merged = { ...known, targets, unnamed: targets.length > 0 ? event.unnamed : undefined };
+  return isDeepStrictEqual(targets, known.targets) ? [] : [put(eventKey(known.sequence), merged)];
 }
 
 /** Merges the record of a notified site problem. If both the local copy and the KV store have changed it, the later change wins. */
