@@ -110,7 +110,7 @@ export function inCommits<T>(all: readonly T[], eventOf: (each: T) => EventRecor
   const commits: T[][] = [];
   let room = 0;
   for (const each of all) {
-    const bytes = (eventOf(each).unnamed?.join('","').length ?? 0) + 10_000;
+    const bytes = (eventOf(each).unnamed?.join('","').length ?? 0) + 12_000;
     if (bytes > room) {
       commits.push([]);
       room = 700_000;

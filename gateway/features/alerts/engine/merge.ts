@@ -71,12 +71,27 @@ function mergeEvent(event: EventRecord, own: EventRecord[], { base, shared }: Ve
     ({ sequence, notification: sent }) =>
       sequence < event.sequence && sent.rule === rule && sent.devices.some((name) => devices.includes(name)),
   );
-  // A target that another gateway has served still needs the event, if this one has since repeated an earlier event about the device.
-  const targets = event.targets.filter(
-    (target) => known.targets.includes(target) || earlier.some((each) => !each.targets.includes(target)),
+  const targets = known.targets.filter((target) => event.targets.includes(target));
+  const merged = { ...known, targets, unnamed: targets.length > 0 ? known.unnamed : undefined };
+  const writes = targets.length === known.targets.length ? [] : [put(eventKey(known.sequence), merged)];
+  // A target that another gateway has served needs the event again, if this one has since repeated an earlier event about the device.
+  const again = event.targets.filter(
+    (target) =>
+      !targets.includes(target) &&
+      /^(?:to|contact)\//.test(target) &&
+      earlier.some((each) => !each.targets.includes(target)),
   );
-  const merged = { ...known, targets, unnamed: targets.length > 0 ? event.unnamed : undefined };
-  return isDeepStrictEqual(targets, known.targets) ? [] : [put(eventKey(known.sequence), merged)];
+  const notification = { ...event.notification, id: `${event.notification.id}-again` };
+  if (again.length === 0 || shared.eventWithId(notification.id)) return writes;
+  const copy = {
+    ...event,
+    notification,
+    targets: again,
+    sequence: ++head.sequence,
+    isReminder: true,
+    isTransient: true,
+  };
+  return [...writes, put(eventKey(copy.sequence), copy)];
 }
 
 /** Merges the record of a notified site problem. If both the local copy and the KV store have changed it, the later change wins. */
