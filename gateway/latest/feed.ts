@@ -6,6 +6,8 @@ import type { WaitingOptions } from './waiting.ts';
 
 export interface FeedOptions extends WaitingOptions {
   site: string;
+  /** Whether another device has taken a name since a time. A restart repeats the event of an unfinished rename. */
+  isTaken?: (name: string, sinceMs: number) => boolean;
 }
 
 /** Passes the latest values of the devices that this gateway ingests to the features with rules. See docs/design/latest-values.md. */
@@ -49,10 +51,10 @@ export class LatestFeed {
 
   onEdit(event: EditEvent): void {
     if (event.kind === 'moveSeen') {
-      const { kind, from, to, untilMs } = event.move;
+      const { kind, from, to, atMs, untilMs } = event.move;
       // This merge gives the name `to` to another sensor.
       if (kind === 'merge' && untilMs === undefined) this.drop(to);
-      this.drop(from, untilMs === undefined ? to : undefined);
+      this.drop(from, untilMs === undefined && !this.#options.isTaken?.(from, atMs) ? to : undefined);
     } else if (event.kind === 'remove' || event.kind === 'forget') {
       if (event.site === this.#options.site) this.drop(event.device);
     } else if (event.kind === 'delete')

@@ -99,6 +99,7 @@ export class Site {
       site: config.site,
       clock: this.clock,
       entryOf: (device) => this.devices.entry(device),
+      isTaken: (name, sinceMs) => this.fleet.names.moveOnto(name, sinceMs) !== undefined,
       log,
     });
     this.features = new Features(this.latest);

@@ -255,11 +255,12 @@ class Edits implements Running {
   }
 
   /** Takes the old name out of the device list and Home Assistant, and announces the new one. */
-  #moveLive({ kind, from, to, untilMs }: Omit<Move, 'id'>): void {
+  #moveLive({ kind, from, to, atMs, untilMs }: Omit<Move, 'id'>): void {
     const { config, readings } = this.#site;
     const { site } = config;
     const { registry, discovery } = readings.live;
-    const latest = kind === 'rename' && registry.get(site, from);
+    // A restart repeats an unfinished rename, whose former name another device may have by now.
+    const latest = kind === 'rename' && !this.#site.fleet.names.moveOnto(from, atMs) && registry.get(site, from);
     if (latest) this.#state.carryOver(latest, to);
     const known = this.#state.devices.get(site, from);
     if (known !== undefined) registry.restore(known);

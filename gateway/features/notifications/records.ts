@@ -105,15 +105,15 @@ export function fitting(names: readonly string[], lengthMax: number): string[] {
   });
 }
 
-/** Splits writes of events into transactions that stay within the KV store's 128 operations, and within 1 MB on ZooKeeper or etcd. */
+/** Splits writes of events into transactions that stay within the KV store's 128 operations, and within 1 MB on ZooKeeper or etcd, even if each is written twice. */
 export function inCommits<T>(all: readonly T[], eventOf: (each: T) => EventRecord): T[][] {
   const commits: T[][] = [];
   let room = 0;
   for (const each of all) {
-    const bytes = (eventOf(each).unnamed?.join('","').length ?? 0) + 12_000;
+    const bytes = (eventOf(each).unnamed?.join('","').length ?? 0) + 8_000;
     if (bytes > room) {
       commits.push([]);
-      room = 700_000;
+      room = 450_000;
     }
     commits.at(-1)?.push(each);
     room -= bytes;

@@ -310,3 +310,17 @@ describe.each([
     expect(await firing()).toEqual(['barn']);
   });
 });
+
+it('raises no alert from the stored value of a probe that stopped long ago, after a takeover', async () => {
+  for (let round = 0; round < 30; round++) {
+    site.send('shed', round < 10 ? { temperature: 12, humidity: 40 } : { humidity: 40 });
+    await site.pass(300 * S, 10 * S);
+  }
+  site.send('shed', { humidity: 40 });
+  await site.pass(301 * S, 10 * S);
+  await site.add({ when: 'temperature > 8' });
+  site.send('shed', { humidity: 40 });
+  await site.kill(ONE);
+  await site.pass(90 * S);
+  expect(site.sent.filter(({ isMissing }) => !isMissing)).toEqual([]);
+});

@@ -59,18 +59,22 @@ export function* mergeChanges(versions: Versions): Generator<Change> {
 }
 
 /** `own` has the events that this gateway was responsible for while it was cut off. */
-function mergeEvent(event: EventRecord, own: EventRecord[], { base, shared }: Versions, head: Head): Operation[] {
+function mergeEvent(
+  event: EventRecord,
+  own: EventRecord[],
+  { base, shared, names }: Versions,
+  head: Head,
+): Operation[] {
   const known = shared.eventWithId(event.notification.id);
   if (known === undefined) {
     if (event.sequence <= base.head.sequence) return [];
     const sequence = ++head.sequence;
     return [put(eventKey(sequence), { ...event, sequence })];
   }
-  const { rule, devices } = event.notification;
-  const earlier = (event.targets.length > 0 ? own : []).filter(
-    ({ sequence, notification: sent }) =>
-      sequence < event.sequence && sent.rule === rule && sent.devices.some((name) => devices.includes(name)),
-  );
+  const devices = new Set(devicesOf(event, { base, names }));
+  const earlier = (event.targets.length > 0 ? own : [])
+    .filter(({ sequence, notification }) => sequence < event.sequence && notification.rule === event.notification.rule)
+    .filter((each) => devicesOf(each, { base, names }).some((name) => devices.has(name)));
   const targets = known.targets.filter((target) => event.targets.includes(target));
   const merged = { ...known, targets, unnamed: targets.length > 0 ? known.unnamed : undefined };
   const writes = targets.length === known.targets.length ? [] : [put(eventKey(known.sequence), merged)];
@@ -94,6 +98,15 @@ function mergeEvent(event: EventRecord, own: EventRecord[], { base, shared }: Ve
   return [...writes, put(eventKey(copy.sequence), copy)];
 }
 
+/** An event's devices by their present names. Its delivery has removed the unnamed ones, but not from the copy in `base`. */
+function devicesOf(
+  { notification, unnamed, sequence, queuedMs }: EventRecord,
+  { base, names }: Pick<Versions, 'base' | 'names'>,
+): string[] {
+  const all = [...notification.devices, ...(unnamed ?? base.queue.get(eventKey(sequence))?.unnamed ?? [])];
+  return all.map((name) => presentName(names, name, queuedMs));
+}
+
 /** Merges the record of a notified site problem. If both the local copy and the KV store have changed it, the later change wins. */
 function mergeProblem(key: string, { base, local, shared }: Versions): Operation[] {
   const [was, own, other] = [base, local, shared].map(({ records }) => records.get(key)?.value);
@@ -114,8 +127,10 @@ function mergeAlerts(rule: Rule, { base, local, shared, names, clock }: Versions
     ([key, { targets }]) => (local.queue.get(key)?.targets.length ?? 0) < targets.length,
   );
   const alarms = new Set(
-    repeated.flatMap(([, { notification: sent }]) =>
-      sent.rule === rule.name && sent.state === 'firing' ? sent.devices : [],
+    repeated.flatMap(([, event]) =>
+      event.notification.rule === rule.name && event.notification.state === 'firing'
+        ? devicesOf(event, { base, names })
+        : [],
     ),
   );
   for (const device of new Set([...before.keys(), ...ours.keys()])) {

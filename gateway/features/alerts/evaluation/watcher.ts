@@ -207,9 +207,13 @@ export class Watcher {
       const atMs = Math.max(lastSeenMs, (known?.lastMs ?? 0) + 0.001);
       this.#check(rule, device, key, latest, { atMs, ...(why === 'review' && { isLate: true }) });
     };
+    const isOverdue = ({ metric }: Sample, input: Input): boolean =>
+      input.device === undefined && this.#options.limitsOf(entry).isOverdue(metric);
     const stored: Latest = (input) =>
       why === 'review'
-        ? this.#stored(input.device ?? device, input)
+        ? this.#stored(input.device ?? device, input).map((each) =>
+            isOverdue(each, input) ? { ...each, isStale: true } : each,
+          )
         : samplesIn(input.device === undefined ? entry : directory.entryOf(input.device), input);
     if (!condition.isPerField || hasOldPeer()) check(device, stored);
     else
@@ -235,6 +239,8 @@ export class Watcher {
       const left = own(metrics, field.name) ?? undefined;
       if (field.value !== undefined && isDeleted(field.name, field.value)) field.value = left;
     }
+    const former = this.#renamed.get(device)?.metrics ?? {};
+    for (const [name, value] of Object.entries(former)) if (isDeleted(name, value)) delete former[name];
     const end = (key: string, left: DeviceEntry): void => {
       const latest: Latest = (input) => doubtedSamplesIn(input.device ? this.#entryOf(input.device) : left, input);
       for (const rule of this.#openRules(key)) {

@@ -53,7 +53,7 @@ export function movedAlerts(before: Alerts, names: DeviceNames, nowMs: number): 
   const end = (device: string, { atMs }: Move): unknown =>
     ended.push({ device, level: 'gone', atMs: atMs + 1, detail: ENDS.replaced });
   const alerts = new Map(before);
-  for (const [key, alert] of before) {
+  const moving = [...before].flatMap(([key, alert]) => {
     const { device } = subjectOf(key);
     // Looks for renames and merges since the alert last changed. If the clock was set back, `lastMs` is left in the future, so this uses
     // `alert.sinceMs`, which the state machine clamps to the present.
@@ -64,26 +64,29 @@ export function movedAlerts(before: Alerts, names: DeviceNames, nowMs: number): 
     // earlier replacement (`replaced`), since the new sensor may have the same problem.
     const isKept = !alert.ack && ['moved', 'replaced'].includes(alert.noData?.cause ?? '');
     if (!isKept && move === undefined && onto?.kind === 'merge' && onto.untilMs === undefined) end(key, onto);
-    if (move === undefined) continue;
-    const movedKey = move.to + key.slice(device.length);
+    return move ? { key, alert, move, isKept, movedKey: move.to + key.slice(device.length) } : [];
+  });
+  // Takes all out first, since a device may have taken the name that another has left.
+  for (const { key } of moving) alerts.delete(key);
+  for (const { key, alert, move, isKept, movedKey } of moving) {
     const other = alerts.get(movedKey);
+    // An older alert under the new name is an earlier device's, and has to end first.
+    const isSame =
+      move.kind === 'rename' && !!other && Math.max(other.lastMs, other.firedAtMs ?? 0) > move.atMs - MOVE_MS;
+    if ((other && !isSame && other.phase !== 'over') || (move.kind === 'merge' && alert.phase === 'over')) {
+      if (!alerts.has(key)) alerts.set(key, alert);
+      continue;
+    }
     if (move.kind === 'merge') {
-      if (alert.phase === 'over' || (other?.phase ?? 'over') !== 'over') continue;
-      alerts.set(movedKey, { ...alert, lastMs: move.atMs }).delete(key);
+      alerts.set(movedKey, { ...alert, lastMs: move.atMs });
       if (!isKept && move.untilMs !== undefined) end(movedKey, move);
       continue;
     }
-    // An older alert under the new name is an earlier device's. It has to move or end first.
-    const isSame =
-      other !== undefined &&
-      Math.max(other.lastMs, other.firedAtMs ?? 0) > move.atMs - MOVE_MS &&
-      !names.moveSince(move.to, other.lastMs);
-    if (other && !isSame && other.phase !== 'over') continue;
     // If the device has an alert under both names, the one that was notified stays, and ends if the other has ended since.
     const [kept, lost] = [alert, ...(isSame ? [other] : [])].sort(
       (a, b) => Number(b.phase === 'firing') - Number(a.phase === 'firing') || b.lastMs - a.lastMs,
     ) as [Alert, Alert?];
-    alerts.set(movedKey, { ...kept, movedMs: move.atMs }).delete(key);
+    alerts.set(movedKey, { ...kept, movedMs: move.atMs });
     if (lost?.phase === 'over' && kept.phase === 'firing')
       ended.push({ device: movedKey, level: 'clear', atMs: lost.lastMs });
   }
