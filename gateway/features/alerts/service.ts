@@ -262,7 +262,9 @@ export class AlertService {
     sees?: Sees,
     isStaff = false,
   ): Promise<AlertRule> {
-    const own = await this.#ownDevices(name, request, sees);
+    const [own, { location }, { labels }] = [await this.#ownDevices(name, request, sees), request, this.#options];
+    if (location !== undefined && labels.isLoaded && !labels.locations().some(([, each]) => isIn(location, each)))
+      throw new LatticeError('ALERT_RULE_INVALID', `No device is in the location ${location}.`);
     const devices = this.#scoped(sees)?.owns(name, silenceTarget(request.device, request.location)) ? undefined : own;
     const [{ site, clock }, { mirror, notifications, directory }] = [this.#options, this.engine];
     const device = (devices ?? [request.device ?? '*']).map((each) => deviceLabel(each, directory)).join(', ');

@@ -31,6 +31,8 @@ export interface Part {
   devices: string[];
   /** Set if the part may be collected with others. Parts of one kind can share a message. */
   kind?: string;
+  /** Set for such a part if it is a reminder of alerts that have since ended or been acknowledged. */
+  isOutdated?: boolean;
   /** For each location of such a part: whether any of the recipient's devices there is in alarm, and whether one outside the part is. */
   locations?: Map<string, { isFiring: boolean; hasOthers: boolean }>;
 }

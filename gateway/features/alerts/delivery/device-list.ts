@@ -2,7 +2,7 @@ import { oneLine } from '../../../../core/command/output.ts';
 import type { FleetState } from '../../../devices/live-state/index.ts';
 import { fitting } from '../../notifications/index.ts';
 import { fieldsRead } from '../core/coverage.ts';
-import { isBatteryLow, type Notification, quantityOf, type Rule, type subjectOf } from '../core/index.ts';
+import { type Alert, isBatteryLow, type Notification, quantityOf, type Rule, type subjectOf } from '../core/index.ts';
 import { type Directory, placeOf } from '../state/directory.ts';
 import type { Mirror } from '../state/mirror.ts';
 import { deviceLabel } from '../views/plain-words.ts';
@@ -27,7 +27,10 @@ export interface Reader {
   hasScope: boolean;
   sees(rule: string, device: string): boolean;
   /** The reader's alerts of a rule, by `placeOf`. By default, the firing ones. */
-  alerts(rule: string, phase?: 'pending' | 'firing'): Map<string, ReturnType<typeof subjectOf>[]>;
+  alerts(
+    rule: string,
+    phase?: 'pending' | 'firing',
+  ): Map<string, (ReturnType<typeof subjectOf> & Pick<Alert, 'ack'>)[]>;
 }
 
 /**

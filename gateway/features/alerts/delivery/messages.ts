@@ -2,7 +2,7 @@ import { ALERT_SEVERITIES } from '../../../../core/protocol/alerts/alert-selecti
 import type { Clock } from '../../../../core/time/index.ts';
 import type { UnitSystem } from '../../../../core/units/index.ts';
 import { eventId, type Part, type Worded } from '../../notifications/index.ts';
-import { bridgeOf, type Facts, isAboutSites, type Notification, withFacts } from '../core/index.ts';
+import { bridgeOf, type Facts, isAboutSites, keyOf, type Notification, withFacts } from '../core/index.ts';
 import { deviceLabel, plainWords } from '../views/plain-words.ts';
 import { activeAlerts, activeText } from '../views/views.ts';
 import { type ListOptions, listOf, type Reader } from './device-list.ts';
@@ -24,10 +24,13 @@ export interface MessageOptions extends ListOptions {
   clock: Clock;
 }
 
-export function messageFor(parts: [Part, ...Part[]], reader: Reader, options: MessageOptions): Worded {
+export function messageFor(all: [Part, ...Part[]], reader: Reader, options: MessageOptions): Worded {
   const { mirror, directory, clock, timeZone } = options;
-  const [{ notification: first, event, kind }] = parts;
   const isSingle = ({ notification: { device, devices } }: Part): boolean => devices.includes(device);
+  // Of several changes of one alert, the last says all.
+  const alertOf = (part: Part) => (isSingle(part) ? `${part.notification.rule} ${keyOf(part.notification)}` : part);
+  const parts = [...new Map(all.map((part) => [alertOf(part), part])).values()] as typeof all;
+  const [{ notification: first, event, kind }] = parts;
   const isPlain = parts.length === 1 && (kind === undefined || isSingle(parts[0]));
   const rules = [...new Set(parts.map(({ notification }) => notification.rule))];
   // An alarm that was set aside may follow the recoveries of some of its devices.
@@ -50,6 +53,8 @@ export function messageFor(parts: [Part, ...Part[]], reader: Reader, options: Me
     const facts = !isPlain && sent.facts && options.isSplit() ? { ...sent.facts, remaining: 0 } : sent.facts;
     const { text, when } = plainWords({ ...sent, facts }, directory, units, list?.inline);
     const lines = hasSentences ? parts.map((part) => plainWords(part.notification, directory, units).text) : [text];
+    if (hasSentences && !isPlain && facts?.remaining)
+      lines.push(`${facts.remaining} more still ${sent.isMissing ? 'without data' : 'firing'}.`);
     const mayBePartial = sent.state === 'resolved' && !sent.isPast && (sent.isMissing || sent.metric !== undefined);
     const reported = new Set(devices);
     const open = (mayBePartial ? activeAlerts(mirror, nowMs) : []).find(

@@ -88,7 +88,7 @@ export class AlertSource implements Source {
         getOrCreate(cache, `${name} ${phase}`, () => {
           const rule = mirror.rules.get(name);
           const open = [...(rule ? mirror.alertsOf(rule) : [])].flatMap(([key, alert]) =>
-            alert.phase === phase && isActive(alert) ? { ...subjectOf(key), rule: name } : [],
+            alert.phase === phase && isActive(alert) ? { ...subjectOf(key), rule: name, ack: alert.ack } : [],
           );
           const shown = open.filter((each) => scoped?.shows(each) !== false);
           return Map.groupBy(shown, ({ device }) => placeOf(device, directory));
@@ -166,9 +166,18 @@ export class AlertSource implements Source {
       return user !== undefined && all.some((device) => theirs?.shows({ ...sent, device }, sent.when) !== false);
     };
     const scopes = [...mirror.contacts.values()].flatMap((each) => (accountOf(each, people)?.scope ? each.name : []));
+    // The site's contact may have got a later event, if the device has moved since.
+    const fallbacks = [...mirror.events.values()].flatMap(({ sequence, fallback, notification: other }) =>
+      fallback &&
+      sequence >= event.sequence &&
+      other.rule === sent.rule &&
+      other.devices.some((name) => all.includes(name))
+        ? fallback
+        : [],
+    );
     if (
       contactsOf(rule)
-        .concat(rule.notifiesScopes ? [...scopes, event.fallback ?? ''] : [])
+        .concat(rule.notifiesScopes ? [...scopes, ...fallbacks] : [])
         .some(isTold)
     )
       return undefined;
@@ -194,6 +203,11 @@ export class AlertSource implements Source {
       notification,
       devices,
       kind: JSON.stringify([when, state, isMissing, isUnwatched, !reminder, !escalatedTo, hasAckExpired]),
+      get isOutdated() {
+        const open = reminder && !escalatedTo ? [...reader.alerts(sent.rule).values()].flat() : undefined;
+        const own = new Set(devices);
+        return open?.every(({ device, ack }) => ack || !own.has(device)) === true;
+      },
       get locations() {
         const own = Map.groupBy(devices, (device) => placeOf(device, directory));
         const entries = [...own].map(([location, names]) => {

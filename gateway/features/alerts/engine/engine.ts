@@ -9,6 +9,7 @@ import { Committer, type NewEvent, type Notifications } from '../../notification
 import { isOld, type Report } from '../core/index.ts';
 import { noDataFindings } from '../delivery/findings.ts';
 import { Heartbeat } from '../delivery/heartbeat.ts';
+import { alarmsAfterMove } from '../delivery/new-recipients.ts';
 import { AlertSource } from '../delivery/source.ts';
 import { InboxWriter, inboxWrite } from '../evaluation/inbox-writer.ts';
 import { Overflow } from '../evaluation/overflow.ts';
@@ -64,8 +65,7 @@ export class Engine {
     const [loops, stall, reports] = [new Loops(options), new Stall(clock), new Reports(agreement.transport, clock)];
     const [wake, nowMs] = [() => loops.wake(), () => clock.wallMs()];
     const locationOf = (device: string): string | undefined => labels.locationOf(labelledName(device, options));
-    const loadedLocationOf = (device: string): string | undefined => (labels.isLoaded ? locationOf(device) : undefined);
-    const mirror = new Mirror({ ...options, group: agreement.coordinator, locationOf: loadedLocationOf });
+    const mirror = new Mirror({ ...options, group: agreement.coordinator, locationOf });
     const directory = { entryOf, bridgeOf: options.bridgeOf, labelOf: labels.labelOf, locationOf };
     const base = { ...options, settleMs: () => options.seenLagMs, mirror, directory, loops, stall, reports };
     const fallback = new Fallback({
@@ -268,6 +268,9 @@ export class Engine {
     this.watcher.moved(device);
     // A change of location soon after a rename is part of it.
     if (!labels.isLoaded || names.moveSince(device, clock.wallMs() - RENAME_MS) !== undefined) return;
+    const isRenamed = from === undefined && names.moveOnto(device, clock.wallMs() - RENAME_MS) !== undefined;
+    for (const event of this.isActing && !isRenamed ? alarmsAfterMove(this.#parts, device, from, clock.wallMs()) : [])
+      this.announce(event);
     const change = { device, from, to: labels.locationOf(device) };
     for (const [rule, breach] of breachesOfMove(this.#parts, change, clock.wallMs())) writer.add(rule, breach);
   }

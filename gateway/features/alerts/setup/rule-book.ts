@@ -211,6 +211,8 @@ export class RuleBook {
         between !== which.between || patterns?.includes(device) === false;
       if (which.between !== undefined && (rule.recurringSilences ?? []).every(isKept))
         throw new LatticeError('ALERT_RULE_INVALID', `${name} has no silence at ${which.between} that you can end.`);
+      if (which.between === undefined && which.location !== undefined && rule.silences.every(isKept))
+        throw new LatticeError('ALERT_RULE_INVALID', `${name} has no such silence in ${which.location}.`);
       return {
         ...rule,
         silences: rule.silences.filter(isKept),

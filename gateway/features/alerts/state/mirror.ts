@@ -28,9 +28,10 @@ export class Mirror extends OutboxMirror<Rule> {
   readonly #buckets = new Map<string, Bucket>();
   readonly #site: Pick<Rule, 'timeZone' | 'locationOf'>;
 
-  constructor(options: MirrorOptions & Pick<Rule, 'timeZone' | 'locationOf'>) {
+  constructor(options: MirrorOptions & Pick<Rule, 'timeZone' | 'locationOf'> & { labels?: { isLoaded: boolean } }) {
     super(options);
-    this.#site = { timeZone: options.timeZone, locationOf: options.locationOf ?? (() => undefined) };
+    const { timeZone, labels, locationOf } = options;
+    this.#site = { timeZone, locationOf: (device) => (labels?.isLoaded ? locationOf?.(device) : undefined) };
   }
 
   /** The rule's alerts; empty if the stored state belongs to an earlier rule of the same name. */

@@ -150,7 +150,9 @@ export class Dispatcher {
       for (const device of part.devices) passed.add(device);
       return false;
     });
-    return [first, ...alike, ...outage.flatMap(seen).filter(({ part }) => !part || part.kind)];
+    return [first, ...alike, ...outage.flatMap(seen).filter(({ part }) => !part || part.kind)].map((each) =>
+      each.part?.isOutdated ? Object.assign(each, { part: undefined }) : each,
+    );
   }
 
   async #attempt(first: Delivery, outage: Delivery[], signal: AbortSignal): Promise<void> {

@@ -310,3 +310,33 @@ it('queues one reminder for a responsible person whose phone is unreachable', as
   }
   expect(site.service.engine.mirror.queue.size).toBe(1);
 });
+
+it('gives the alarm of a device that moves to those who become responsible, even while it is collected', async () => {
+  const [ada, bo, cy] = [await phoneOf('ada'), await phoneOf('bo'), await phoneOf('cy')];
+  for (const [at, name] of ['bo', 'cy'].entries())
+    site.accounts.users.set(name, { scope: { devices: [], locations: [`Store 0${at + 1}`] } });
+  site.contact = 'ada';
+  await open([1], 3);
+  await site.add({ ...WARM, notifiesScopes: true });
+  for (const device of fridges(1, 3)) {
+    send(12, [device]);
+    await site.pass(2 * S);
+  }
+  await site.label('s01-2', { location: 'Store 02' });
+  await site.label('s01-3', { location: '' });
+  await site.pass(2 * MINUTE);
+  const titles = [bo, cy, ada].map((phone) => phone.messages().map(({ title }) => title));
+  expect(titles).toEqual([1, 2, 3].map((at) => [`Alarm: warm (Fridge ${at})`]));
+  expect([site.sent.length, site.service.engine.findings()]).toEqual([3, []]);
+});
+
+it('drops a collected reminder once its alert is acknowledged', async () => {
+  const phone = await phoneOf('ada');
+  await site.add({ ...WARM, repeatMs: 20 * S, contacts: ['ada'] });
+  send(12, ['a', 'b']);
+  await site.pass(25 * S);
+  await site.settle(site.service.acknowledge('warm', {}, 'ada'));
+  await site.pass(MINUTE);
+  expect(phone().filter((message) => message.startsWith('Reminder'))).toEqual([]);
+  expect(site.sent.filter(({ reminder }) => reminder)).toHaveLength(2);
+});

@@ -173,3 +173,9 @@ it('appears in the monthly records of the devices in the location, through its r
   expect(logOf('n1')[1]!.atMs).toBeGreaterThan(movedMs + 1_000);
   expect(logOf('n1')[1]!.atMs).toBeLessThan(startMs + MINUTE);
 });
+
+it('refuses a mistyped location', async () => {
+  await expect(silence({ forMs: HOUR, location: 'Nroth' })).rejects.toThrow('No device is in the location Nroth.');
+  await silence({ forMs: HOUR, location: 'North' });
+  await expect(unsilence({ location: 'Nroth' })).rejects.toThrow('no such silence in Nroth');
+});
