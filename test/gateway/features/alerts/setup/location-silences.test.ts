@@ -77,7 +77,7 @@ it('matches no device for code that reads only the pattern, and warns of such a 
 it('silences nothing while the locations are not loaded', async () => {
   await silence({ forMs: HOUR, location: 'North' });
   const labels = { isLoaded: false, locationOf: () => 'North' };
-  const mirror = new Mirror({ ...site, log: undefined as never, labels });
+  const mirror = new Mirror({ ...site, log: undefined as never, labels, locationOf: labels.locationOf });
   mirror.load(site.service.engine.mirror.essentials(), 1);
   const isMuted = () => isSilenced(mirror.rules.get('rule')!, 'n1', site.clock.wallMs());
   expect(isMuted()).toBe(false);
