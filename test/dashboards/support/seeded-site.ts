@@ -221,8 +221,9 @@ export class SeededSite {
       await sendLines(this.reader.url, 'lattice', importedLines());
       await sendLines(this.reader.url, 'other', String(encodePoint(fast(SITE, NOW_MS - MINUTE, 99))));
     }
-    await this.run(`device set ${freezer} --label Icebox --location Cellar`);
-    await this.run('metric set tank probe --label Level --offset 100');
+    // The broker acknowledges a reading before the gateway knows its device.
+    await this.until(() => this.run(`device set ${freezer} --label Icebox --location Cellar`));
+    await this.until(() => this.run('metric set tank probe --label Level --offset 100'));
     await this.#publish([state('tank', NOW_MS - 1_000, { probe: 600, ...units({ probe: 'L' }) })]);
     if (canEdit) await this.run(`device rename ${freezer} freezer`);
     await this.until(async () => {

@@ -1,7 +1,7 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
-import { expect, it, onTestFinished } from 'vitest';
+import { expect, it, onTestFinished, vi } from 'vitest';
 import { Site } from './site.ts';
 
 /* Replays recordings of real sensors: gzipped JSON, `{ "sensor": [[unixSeconds, { "temperature": 21.5 }], …] }`. */
@@ -21,7 +21,10 @@ it.each(FILES)(
     const site = await Site.start(['gateway-1']);
     onTestFinished(() => site.stop());
     site.store.stop();
-    await site.add({ when: 'any temperature > 60' });
+    const pushed = vi.spyOn(globalThis, 'fetch').mockImplementation(async () => new Response());
+    onTestFinished(() => pushed.mockRestore());
+    const destinations = [{ channel: 'webhook', format: 'ntfy', url: 'http://127.0.0.1:1/topic' } as const];
+    await site.add({ when: 'any temperature > 60', destinations });
     const readings = sensors
       .flatMap(([device, rows]) => rows.map(([atS, values]) => ({ device, atMs: atS * 1_000, values })))
       .sort((a, b) => a.atMs - b.atMs);
@@ -66,10 +69,11 @@ it.each(FILES)(
       ({ sentMs }) => sentMs > Date.parse('2017-03-17T12:00Z') && sentMs < Date.parse('2017-03-19T00:00Z'),
     );
     console.info(
-      `${file}: ${long} long gaps, ${phone.length} messages, ${(phone.length / months).toFixed(2)} per sensor-month`,
+      `${file}: ${long} long gaps, ${phone.length} messages (${pushed.mock.calls.length} on a phone), ${(phone.length / months).toFixed(2)} per sensor-month`,
     );
     expect(unreported).toEqual([]);
     expect(phone.length / months).toBeLessThanOrEqual(4);
+    expect(pushed.mock.calls.length).toBeLessThanOrEqual(phone.length);
     expect(phone.filter(({ summary }) => /stuck|failed/.test(summary))).toEqual([]);
     expect(site.errors).toEqual([]);
     if (file !== 'flat.json.gz') return;
