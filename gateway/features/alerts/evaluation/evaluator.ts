@@ -34,7 +34,7 @@ import type { Step } from '../core/machine.ts';
 import { archivedOf } from '../past/archive.ts';
 import { type Directory, placeOf } from '../state/directory.ts';
 import type { Mirror, RuleState } from '../state/mirror.ts';
-import { MOVE_MS, movedAlerts, movedObservations, past } from '../state/moves.ts';
+import { MOVE_MS, movedAlerts, movedObservations, moveFrom, past } from '../state/moves.ts';
 import { statePrefix, stateWrites } from '../state/records.ts';
 import { inboxWrite } from './inbox-writer.ts';
 
@@ -120,7 +120,12 @@ export class Evaluator {
     const derived = site === undefined ? [] : siteLevels(rule, before, site, nowMs, isSettled);
     const isMoving = (key: string): boolean =>
       past(names.moveOnto(subjectOf(key).device, nowMs - MOVE_MS), nowMs) !== undefined;
-    const mine = derived.filter(({ device, level }) => isMine(rule, device) && !(level === 'gone' && isMoving(device)));
+    const isFormerName = (key: string): boolean =>
+      isAboutDevices(rule.condition) && moveFrom(subjectOf(key).device, nowMs, names, nowMs)?.kind === 'rename';
+    // The list of devices follows a rename with a delay. Until then the new name seems gone, and the former one silent.
+    const isStale = ({ device, level }: Observation): boolean =>
+      level === 'gone' ? isMoving(device) : level === 'breach' && isFormerName(device);
+    const mine = derived.filter((each) => isMine(rule, each.device) && !isStale(each));
     const moved = isAboutDevices(rule.condition) ? movedObservations(reported, names, nowMs) : reported;
     const observations = [...ended, ...moved, ...mine];
     const observed = new Set(observations.map(({ device }) => device));
