@@ -1,5 +1,5 @@
 import { spawnSync } from 'node:child_process';
-import { appendFileSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { appendFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { pino } from 'pino';
@@ -13,6 +13,12 @@ import { MODBUS_PEERS, type ModbusServer, startModbusServer } from '../../suppor
 import { describeWithPeers } from '../../support/peers.ts';
 import { KillableNode } from '../killable-node.ts';
 import { automations, cli, Greenhouse, soon } from './greenhouse.ts';
+
+/** Each automation's name, and whether it is on, according to the node's disk. */
+function savedOutputs({ dataDir }) {
+  const { outputs } = JSON.parse(readFileSync(join(dataDir, 'gateway-1/automations.json'), 'utf8'));
+  return outputs.map(([, { rule, isOn }]) => [rule?.name, isOn]);
+}
 
 /* The steps of each suite share its node, and run in order. */
 describe('a heater on one node', () => {
@@ -148,6 +154,8 @@ describeWithPeers('a heater and a polled relay on one node', MODBUS_PEERS, () =>
   it('ends its maximum run after a crash, and stays locked out', async () => {
     await house.openDoor();
     await house.heat('--max-run 8s');
+    // A command does not wait for its save. After a crash between the two, the run would start anew.
+    await soon(() => expect(savedOutputs(node)).toContainEqual(['heat', true]));
     await kill(node);
     await node.up();
     await house.expect('OFF', /maximum run/);
