@@ -39,6 +39,8 @@ const CUT_OFF_MS = 8_000;
  * election, which should raise no alarm.
  */
 const REPORT_MS = 60_000;
+/** How long after a possible crash the live state has the values that the crashed gateway had received. */
+const REVIEW_MS = 30_000;
 
 export interface Saved extends Snapshot {
   wallMs: number;
@@ -80,6 +82,8 @@ export interface EngineOptions {
   onChange?: () => void;
   /** Called with the rules that are new, edited or have followed a rename, whose inputs have not been collected. */
   onNewRules?: (rules: Rule[]) => void;
+  /** Called a while after this gateway has started or a peer has gone offline, since a crash may have lost inputs. */
+  onReview?: () => void;
   log: Logger;
 }
 
@@ -107,6 +111,8 @@ export class Engine {
   #addedMs = Number.NEGATIVE_INFINITY;
   /** When this gateway or a peer was last known to be running the automations. */
   #attendedMs = Number.NEGATIVE_INFINITY;
+  #onlinePeers = Number.POSITIVE_INFINITY;
+  #reviewMs = Number.POSITIVE_INFINITY;
   #isStopping = false;
   #actionsInFlight = 0;
   #savedMs = 0;
@@ -386,6 +392,16 @@ export class Engine {
     const isStarting = election.actor(nowMs) === undefined && nowMs - election.wokenMs < SILENCE_MS;
     if (this.isInUse) this.#wake(isStarting ? 100 : TICK_MS.regular);
     else this.#sleep();
+    this.#reviewIfDue(nowMs);
+  }
+
+  #reviewIfDue(nowMs: number): void {
+    const online = this.#peers().filter(({ isUp }) => isUp).length;
+    if (online < this.#onlinePeers) this.#reviewMs = nowMs + REVIEW_MS;
+    this.#onlinePeers = online;
+    if (nowMs < this.#reviewMs) return;
+    this.#reviewMs = Number.POSITIVE_INFINITY;
+    this.#options.onReview?.();
   }
 
   #act({ changed, commands, actions }: Round): void {

@@ -397,7 +397,8 @@ export class AutomationService {
       warnings.push({ kind: 'switchReplaced', device: target.device });
     else if (target && devices.get(target.device)?.availability === 'offline')
       warnings.push({ kind: 'switchOffline', device: target.device });
-    if (engine.table.inputs.evicted > 0) warnings.push({ kind: 'inputsDropped', devicesMax: INPUT_DEVICES_MAX });
+    if (engine.table.inputs.evicted + tap.discarded > 0)
+      warnings.push({ kind: 'inputsDropped', devicesMax: INPUT_DEVICES_MAX });
     if (engine.election.actor(engine.nowMs()) === undefined) warnings.push({ kind: 'noActor' });
     return {
       ...ruleView(engine, rule, [...warnings, ...more]),

@@ -18,6 +18,7 @@ import { own, ProbeHealth, type ProbeOptions, readsField } from '../alerts/core/
 import { type Directory, inputsFrom, thresholdOf } from './core/condition.ts';
 import { INPUT_DEVICES_MAX } from './core/inputs.ts';
 import type { Rule, Sample } from './core/rule.ts';
+import { COPY_MARGIN_MS } from './core/table.ts';
 import type { Engine } from './engine.ts';
 
 /** Automations ignore a reading that is older than this on arrival, whether it was delayed in the device or at a broker. */
@@ -90,6 +91,11 @@ export class Tap {
     return this.#subscription.lagging;
   }
 
+  /** Counts the values that could not wait for the rules, for lack of room. */
+  get discarded(): number {
+    return this.#subscription.waiting.discarded;
+  }
+
   /** Call when the rules or the switches change. Returns whether `urgentShards()`, the shards to fetch without delay, has gained one. */
   refresh(): boolean {
     const before = this.urgentShards();
@@ -153,6 +159,25 @@ export class Tap {
       });
     }
     if (timed.length > 0) engine.note(timed);
+  }
+
+  /**
+   * Replaces the numbers for which the live state has a later value. That value's age is unknown, so it goes stale when the replaced one
+   * would have.
+   */
+  review(): void {
+    const { engine, directory, clock } = this.#options;
+    const missed = engine.table.inputs.all().flatMap(({ device, metric, value, atMs: lastMs }) => {
+      // The margin makes the new sample replace the peers' copies of the old one.
+      const atMs = lastMs + 2 * COPY_MARGIN_MS;
+      const entry = typeof value === 'number' && !this.lagging.has(device) ? directory.entry(device) : undefined;
+      const stored = own(entry?.metrics, metric);
+      const isLater = clock.wallMs() - (entry?.lastSeenMs ?? 0) < engine.nowMs() - lastMs - COPY_MARGIN_MS;
+      // A recent sample may be ahead of the live state.
+      if (typeof stored !== 'number' || stored === value || !isLater || engine.nowMs() - lastMs < AGE_MS_MAX) return [];
+      return { device, metric, value: this.#trusted(device, metric, stored, entry?.raw?.[metric]), atMs };
+    });
+    if (missed.length > 0) engine.note(missed);
   }
 
   /** Makes a device's deleted inputs unknown until its next reading. `metrics` has the values that are left. */

@@ -9,7 +9,7 @@ export const OUTPUTS_MAX = 300;
 /** A snapshot has the facts of at most this many history entries, since it must fit in one frame. Older entries keep their text. */
 const HISTORY_FACTS_MAX = 2_000;
 /** A copied sample looks newer by its time in transit. That must not replace a later one, nor refresh the original. */
-const COPY_MARGIN_MS = 1_000;
+export const COPY_MARGIN_MS = 1_000;
 
 export interface Output extends Control {
   /** Grows with every change. The highest wins. */

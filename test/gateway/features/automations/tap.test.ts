@@ -153,3 +153,32 @@ test.each(['tank', 'butt'])(
     expect(site.toggles).toEqual([true]);
   },
 );
+
+describe('a value that only a crashed gateway had received', () => {
+  beforeEach(async () => {
+    site.boot(B);
+    site.describe('tank', { level: 20 });
+    await site.add({ when: 'level > 50', devices: ['tank'], staleMs: 120_000 });
+    await site.pass(5_000);
+    site.send('tank', { level: 20 });
+    await site.pass(40_000);
+    site.send('tank', { level: 80 }, { waitedMs: 10_000 });
+    site.kill(B);
+    await site.pass(5_000);
+    expect(site.toggles).toEqual([]);
+  });
+
+  test('is taken from the live state, and goes stale with the value that it replaces', async () => {
+    await site.pass(30_000);
+    expect(site.toggles).toEqual([true]);
+    await site.pass(50_000);
+    expect(site.toggles).toEqual([true, false]);
+  });
+
+  test('does not replace a later reading that the live state lacks', async () => {
+    site.send('tank', { level: 30 });
+    site.update('tank', { metrics: { level: 80 }, lastSeenMs: site.clock.wallMs() - 15_000 });
+    await site.pass(60_000);
+    expect(site.toggles).toEqual([]);
+  });
+});
