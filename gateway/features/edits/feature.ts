@@ -259,10 +259,10 @@ class Edits implements Running {
     const { config, readings } = this.#site;
     const { site } = config;
     const { registry, discovery } = readings.live;
-    // A restart repeats an unfinished rename, whose former name another device may have by now.
-    const latest = kind === 'rename' && !this.#site.fleet.names.moveOnto(from, atMs) && registry.get(site, from);
-    if (latest) this.#state.carryOver(latest, to);
     const known = this.#state.devices.get(site, from);
+    // A restart repeats an unfinished rename, whose former name another device may have by now.
+    if (kind === 'rename' && !this.#site.fleet.names.moveOnto(from, atMs))
+      for (const latest of [known, registry.get(site, from)]) if (latest) this.#state.carryOver(latest, to);
     if (known !== undefined) registry.restore(known);
     const old = registry.find(site, from);
     if (old !== undefined && (old.input ?? known?.input) === undefined) discovery.noteRemoved(old);
