@@ -74,6 +74,8 @@ export interface EventRecord {
   unnamed?: string[] | undefined;
   /** The event is deleted once it is delivered, since another one records the change in the history. */
   isTransient?: boolean;
+  /** The gateway that queued it while cut off from the KV store. */
+  mergedBy?: string;
   /** What release 0.6.0 sets in place of `isTransient`. */
   isJoin?: boolean;
 }

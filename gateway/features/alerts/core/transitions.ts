@@ -37,6 +37,8 @@ export interface Transition {
   followUp?: FollowUp;
   ack?: AlertAck;
   hasAckExpired?: true;
+  /** Set if this repeats the alerts' state after a partition. It gives the event an id of its own. */
+  correctedMs?: number;
   /** Set if a recovery goes to only some recipients: to people at once, and to programs and the history with the rest of its batch. */
   only?: 'people' | 'programs';
   /** Set if this reports that the alert began to flap at `sinceMs` or, with `isOver`, that it has breached steadily since `sinceMs`. */

@@ -72,6 +72,7 @@ export class Engine {
       ...base,
       group: agreement.coordinator,
       waiting: () => this.watcher.waiting,
+      record: (...event) => this.rounds.evaluator.record(...event),
       onChange: () => this.#onMirrored(),
       onMode: (before) => {
         if (before === 'shared') this.watcher.noteCutOff();

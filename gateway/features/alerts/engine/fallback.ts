@@ -10,7 +10,7 @@ import type { Watcher } from '../evaluation/watcher.ts';
 import { Mirror } from '../state/mirror.ts';
 import { probeKey, withoutAcks } from '../state/records.ts';
 import { INTERVAL_MS, type Loops } from './loops.ts';
-import { mergeChanges } from './merge.ts';
+import { type MergeOptions, mergeChanges } from './merge.ts';
 
 const EVENT_SAVE_MS = 250;
 const PROBE_TIMEOUT_MS = 3_000;
@@ -38,7 +38,7 @@ export const savedSchema = z.object({
 });
 export type SavedAlerts = z.infer<typeof savedSchema>;
 
-export interface FallbackOptions {
+export interface FallbackOptions extends Pick<MergeOptions, 'record'> {
   gateway: string;
   group: Coordinator;
   names: DeviceNames;
@@ -135,12 +135,13 @@ export class Fallback implements Pick<Coordinator, 'transaction'> {
         throw error;
       });
     }
-    const [{ compare, success, failure }, { sequence }] = [transaction, mirror.head];
+    const [{ compare, success, failure }, { sequence, delivered }] = [transaction, mirror.head];
     const succeeded = compare.every(({ key, target, value }) => (mirror.records.get(key)?.[target] ?? 0) === value);
     mirror.applyLocally(succeeded ? success : failure);
     this.#changed();
-    // Saves a new event before it is sent, so that the merge after a crash knows what was said. A failing disk must not hold it up.
-    if (mirror.head.sequence !== sequence) await waitAtMost(this.#options.clock, EVENT_SAVE_MS, this.save());
+    // Saves a new event or a delivery at once, so that the merge after a crash knows what was sent. A failing disk must not hold it up.
+    if (mirror.head.sequence !== sequence || mirror.head.delivered !== delivered)
+      await waitAtMost(this.#options.clock, EVENT_SAVE_MS, this.save());
     return { succeeded, revision: mirror.revision, results: [] };
   };
 

@@ -205,6 +205,24 @@ describe('a partition', () => {
     expect(site.states).toEqual(['firing', 'firing', 'resolved']);
   });
 
+  it('repeats a recovery that the other side may have overtaken with its alarm', async () => {
+    await heal();
+    await site.add({ when: WARM });
+    await site.pass(S);
+    site.isPartitioned = true;
+    site.cutOff.add(TWO);
+    site.send('freezer', { temperature: 0 }, { via: TWO });
+    await report(0, 15 * S, ONE);
+    await report(-20, 2 * S, TWO);
+    await heal();
+    expect(site.states).toEqual(['firing', 'firing', 'resolved', 'resolved']);
+    expect(site.sent.at(-1)).toMatchObject({
+      device: 'freezer',
+      summary: 'freezer: no longer temperature > -15',
+    });
+    expect(await history(TWO)).toEqual(['firing', 'resolved', 'resolved']);
+  });
+
   it.each([1, 2, 3, 4])('ends with every alert recovered and one history, seed %i', async (seed) => {
     const random = seededRandom(`partition-${seed}`);
     await heal();
