@@ -50,6 +50,7 @@ export class Cluster {
   );
   leader: Node | undefined;
   readonly #store = new MemoryStore(this.clock);
+  readonly #stops: (() => Promise<void>)[] = [];
   readonly #writes: Write[] = [];
   readonly #unfollowed: Move[] = [];
   readonly #scenario: Scenario;
@@ -104,6 +105,7 @@ export class Cluster {
     };
     const bootOf = (peer: string) => this.nodes.find((each) => each.name === peer)?.boot;
     const link = { isUp: () => isRunning() && this.hasQuorum(node), revision: () => node.revision };
+    const coordinator = new MemoryCoordinator(this.#store);
     node.boot = boot;
     const host: Host = {
       ...this.#outside,
@@ -112,7 +114,7 @@ export class Cluster {
       state,
       disk,
       random: this.#random.fork(`${name}/${startedMs}`),
-      coordinator: clientOf(new MemoryCoordinator(this.#store), clock, link),
+      coordinator: clientOf(coordinator, clock, link),
       transport: {
         isUp: (peer) => !!bootOf(peer),
         peers: () =>
@@ -143,7 +145,14 @@ export class Cluster {
       }),
     };
     boot.gateway = startGateway(host, this.#scenario);
+    this.#stops.push(boot.gateway.stop, () => coordinator.close());
     for (const peer of this.running) if (peer !== node) peer.boot?.events.emit('peer', name);
+  }
+
+  /** Stops every boot, since Node.js keeps a signal of `AbortSignal.any` and its listeners alive until it aborts. */
+  close(): void {
+    for (const node of this.nodes) node.boot = undefined;
+    for (const stop of this.#stops) void stop();
   }
 
   /** As SIGKILL. Its shards have no owner for `takeoverMs`. */

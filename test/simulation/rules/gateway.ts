@@ -145,6 +145,7 @@ export function startGateway(host: Host, scenario: Scenario) {
     isTimeKnown: () => true,
     save: async (snapshot) => void disk.set('automations.json', JSON.stringify(snapshot)),
     onNewRules: (rules) => void tap.seed(rules),
+    onReview: () => tap.review(),
     onChange: () => void tap.refresh(),
   });
   const tap: Tap = new Tap({
@@ -172,6 +173,8 @@ export function startGateway(host: Host, scenario: Scenario) {
   return {
     /** Writes the changed latest values to the live state. */
     saveValues,
+
+    stop: () => alerts.engine.stop(),
 
     /** `isLive` is false for a reading that reached the broker before this gateway got its shard. */
     ingest({ device: own, metrics, takenMs, receivedMs }: Reading, isLive: boolean): void {
@@ -207,8 +210,9 @@ export function startGateway(host: Host, scenario: Scenario) {
       const { from, to } = move;
       edits.edits = state.moves;
       // As `FleetState.carryOver` does.
-      const [own, copy] = [registry.get(SITE, from), entryOf(to)];
-      if ((own?.lastSeenMs ?? 0) > (copy?.lastSeenMs ?? 0)) state.set('entry', to, { ...copy, ...own, device: to });
+      for (const own of [state.get('entry', from), registry.get(SITE, from)])
+        if ((own?.lastSeenMs ?? 0) > (entryOf(to)?.lastSeenMs ?? 0))
+          state.set('entry', to, { ...entryOf(to), ...own, device: to });
       clear(from);
       for (const device of [from, to]) registry.remove(SITE, device);
       latest.onEdit({ kind: 'moveSeen', move });

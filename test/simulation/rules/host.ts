@@ -45,7 +45,10 @@ interface Leaves {
   reporting: Reporting;
   probes: Record<string, ProbeState>;
 }
-export type Write = { atMs: number } & ({ leaf: keyof Leaves; device: string; value: unknown } | { move: Move });
+export type Write = { atMs: number } & (
+  | { leaf: keyof Leaves; device: string; value: unknown; version: number }
+  | { move: Move }
+);
 
 /** One gateway's replica of the live state and the edit log: last-writer-wins registers, fed from the site's log of all writes. */
 export class LiveState {
@@ -65,7 +68,9 @@ export class LiveState {
 
   set(leaf: keyof Leaves, device: string, value: unknown): void {
     if (value === this.get(leaf, device)) return;
-    const version = this.#log.push({ atMs: this.#clock.wallMs(), leaf, device, value });
+    // As in the CRDT, a removal covers only the writes that this gateway has seen.
+    const version = value === undefined ? this.#leaves[leaf].get(device).version + 0.5 : this.#log.length + 1;
+    this.#log.push({ atMs: this.#clock.wallMs(), leaf, device, value, version });
     this.#leaves[leaf].set(device, { version, value });
   }
 
@@ -90,10 +95,10 @@ export class LiveState {
   /** Applies the writes that were made up to `untilMs`. */
   pull(untilMs: number): void {
     for (let write = this.#log[this.#pulled]; write && write.atMs <= untilMs; write = this.#log[this.#pulled]) {
-      const version = ++this.#pulled;
+      this.#pulled++;
       if ('move' in write) this.moves = [...new Set([...this.moves, write.move])];
-      else if (version > (this.#leaves[write.leaf].get(write.device)?.version ?? 0))
-        this.#leaves[write.leaf].set(write.device, { version, value: write.value });
+      else if (write.version > (this.#leaves[write.leaf].get(write.device)?.version ?? 0))
+        this.#leaves[write.leaf].set(write.device, write);
     }
   }
 }

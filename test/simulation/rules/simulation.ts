@@ -41,8 +41,8 @@ interface Sensor extends Model {
   /** While it is offline or catching up, its readings queue in the device. */
   queue: Omit<Reading, 'receivedMs'>[];
   offlineUntilMs: number;
-  /** The last ingestion of its latest reading. */
-  ingested?: { node: Node; heldUntilMs: number } | undefined;
+  /** Whether a gateway has ingested its latest reading. */
+  isIngested?: boolean;
 }
 
 class Run {
@@ -115,6 +115,7 @@ class Run {
     const transcript = inboxes.flatMap(({ name, messages }) =>
       messages.map(({ atMs, text }) => `${timeOf(atMs)} to ${name}: ${text}`),
     );
+    cluster.close();
     return { failures, transcript, report: failures[0] && this.#report(failures) };
   }
 
@@ -152,7 +153,7 @@ class Run {
       this.#note(`${device.name} measures ${valueCel} °C`, device);
       if (sensor.isWarm) sensor.breachMs = Math.min(sensor.breachMs, this.#nowMs);
     }
-    Object.assign(sensor, { valueCel, ingested: undefined });
+    Object.assign(sensor, { valueCel, isIngested: false });
     if (sensor.queue.push({ device, metrics: { temperature: valueCel }, takenMs: this.#nowMs }) === 1)
       this.#drain(sensor);
   }
@@ -185,8 +186,8 @@ class Run {
     if (device.kind === 'cellar')
       this.#note(`${node.name} ingests ${sensor.valueCel} °C, ${ageMs / 1_000} s old`, device as Device);
     // Allowance (`AGE_MS_MAX` of automations): they ignore a reading that is over 30 s old when it first arrives.
-    if (!sensor.ingested) sensor.isSwitchExcused = ageMs > 30_000;
-    sensor.ingested = { node, heldUntilMs: ageMs > 3_000 ? this.#nowMs + 1_250 : 0 };
+    if (!sensor.isIngested) sensor.isSwitchExcused = ageMs > 30_000;
+    sensor.isIngested = true;
   }
 
   #apply(event: Event): void {
@@ -247,9 +248,6 @@ class Run {
 
   #crash(node: Node, downMs: number): void {
     const cluster = this.#cluster;
-    // Allowance (design/latest-values.md): a crash loses a late reading during the second for which automations hold it.
-    for (const sensor of this.#sensors.values())
-      sensor.isSwitchExcused ||= sensor.ingested?.node === node && this.#nowMs < sensor.ingested.heldUntilMs;
     cluster.crash(node, 1_000 + this.#random.below(5_000));
     this.#note(`${node.name} crashes`);
     cluster.clock.setTimer(downMs, () => {
