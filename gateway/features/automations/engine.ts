@@ -39,8 +39,8 @@ const CUT_OFF_MS = 8_000;
  * election, which should raise no alarm.
  */
 const REPORT_MS = 60_000;
-/** How long after a possible crash the live state has the values that the crashed gateway had received. */
-const REVIEW_MS = 30_000;
+/** A crash is noticed within `noticeMs`. After `waitMs` more, the live state has the values that the crashed gateway had received. */
+const REVIEW = { noticeMs: 15_000, waitMs: 30_000 };
 
 export interface Saved extends Snapshot {
   wallMs: number;
@@ -82,8 +82,8 @@ export interface EngineOptions {
   onChange?: () => void;
   /** Called with the rules that are new, edited or have followed a rename, whose inputs have not been collected. */
   onNewRules?: (rules: Rule[]) => void;
-  /** Called a while after this gateway has started or a peer has gone offline, since a crash may have lost inputs. */
-  onReview?: () => void;
+  /** Called a while after this gateway has started or a peer has gone offline, with the wall times of the inputs that a crash may have lost. */
+  onReview?: (lost: Span) => void;
   log: Logger;
 }
 
@@ -111,8 +111,8 @@ export class Engine {
   #addedMs = Number.NEGATIVE_INFINITY;
   /** When this gateway or a peer was last known to be running the automations. */
   #attendedMs = Number.NEGATIVE_INFINITY;
-  #onlinePeers = Number.POSITIVE_INFINITY;
-  #reviewMs = Number.POSITIVE_INFINITY;
+  #onlinePeers = 0;
+  #review: { lost: Span; dueMs: number } | undefined;
   #isStopping = false;
   #actionsInFlight = 0;
   #savedMs = 0;
@@ -188,6 +188,7 @@ export class Engine {
       this.nowMs() - (isKnown ? Math.max(0, downMs) : SAVE_MS_MAX),
     );
     this.#applyRules(saved.rules.map(fromStored));
+    this.#noteCrash(saved.wallMs);
   }
 
   /**
@@ -395,13 +396,18 @@ export class Engine {
     this.#reviewIfDue(nowMs);
   }
 
+  #noteCrash(sinceMs: number): void {
+    const lost: Span = [Math.min(sinceMs, this.#review?.lost[0] ?? sinceMs), this.#options.clock.wallMs()];
+    this.#review = { lost, dueMs: this.nowMs() + REVIEW.waitMs };
+  }
+
   #reviewIfDue(nowMs: number): void {
     const online = this.#peers().filter(({ isUp }) => isUp).length;
-    if (online < this.#onlinePeers) this.#reviewMs = nowMs + REVIEW_MS;
+    if (online < this.#onlinePeers) this.#noteCrash(this.#options.clock.wallMs() - REVIEW.noticeMs);
     this.#onlinePeers = online;
-    if (nowMs < this.#reviewMs) return;
-    this.#reviewMs = Number.POSITIVE_INFINITY;
-    this.#options.onReview?.();
+    if (this.#review === undefined || nowMs < this.#review.dueMs) return;
+    this.#options.onReview?.(this.#review.lost);
+    this.#review = undefined;
   }
 
   #act({ changed, commands, actions }: Round): void {

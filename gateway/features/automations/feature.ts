@@ -70,7 +70,7 @@ async function start(site: Site): Promise<Running> {
       tap.seed(rules);
       if (rules.some(({ locations }) => locations.length > 0)) void labels.load().then(() => tap.seed(rules));
     },
-    onReview: () => tap.review(),
+    onReview: (lost) => tap.review(lost),
     onChange: () => {
       if (tap.refresh()) readings.feed.restart();
       if (tap.usesLocations) void labels.load();

@@ -1,7 +1,7 @@
 import { SILENCE_MS } from '../../../core/liveness/index.ts';
 import { isProbe, shardOf } from '../../../core/protocol/index.ts';
 import { getOrCreate } from '../../../core/structures/index.ts';
-import { type Clock, DAY_MS } from '../../../core/time/index.ts';
+import { type Clock, DAY_MS, type Span } from '../../../core/time/index.ts';
 import { type DeviceEntry, type LiveDevice, liveValue } from '../../devices/registry/index.ts';
 import type { IsDeleted } from '../../edits/index.ts';
 import {
@@ -162,20 +162,20 @@ export class Tap {
   }
 
   /**
-   * Replaces the numbers for which the live state has a later value. That value's age is unknown, so it goes stale when the replaced one
-   * would have.
+   * Corrects the numbers that differ from the live state, if their device reported around a crash. The stored value's age is unknown, so it
+   * goes stale when the replaced one would have. If the device has reported other metrics since, either may be outdated, and both are dropped.
    */
-  review(): void {
+  review([fromMs, toMs]: Span): void {
     const { engine, directory, clock } = this.#options;
-    const missed = engine.table.inputs.all().flatMap(({ device, metric, value, atMs: lastMs }) => {
-      // The margin makes the new sample replace the peers' copies of the old one.
-      const atMs = lastMs + 2 * COPY_MARGIN_MS;
+    const missed = engine.table.inputs.all().flatMap(({ device, metric, value, atMs }) => {
       const entry = typeof value === 'number' && !this.lagging.has(device) ? directory.entry(device) : undefined;
-      const stored = own(entry?.metrics, metric);
-      const isLater = clock.wallMs() - (entry?.lastSeenMs ?? 0) < engine.nowMs() - lastMs - COPY_MARGIN_MS;
+      const [stored, seenMs, ageMs] = [own(entry?.metrics, metric), entry?.lastSeenMs ?? 0, engine.nowMs() - atMs];
+      const isLater = seenMs >= fromMs && seenMs > clock.wallMs() - ageMs + COPY_MARGIN_MS;
       // A recent sample may be ahead of the live state.
-      if (typeof stored !== 'number' || stored === value || !isLater || engine.nowMs() - lastMs < AGE_MS_MAX) return [];
-      return { device, metric, value: this.#trusted(device, metric, stored, entry?.raw?.[metric]), atMs };
+      if (typeof stored !== 'number' || stored === value || !isLater || ageMs < AGE_MS_MAX) return [];
+      const latest = seenMs > toMs ? null : this.#trusted(device, metric, stored, entry?.raw?.[metric]);
+      // The margin makes the new sample replace the peers' copies of the old one.
+      return { device, metric, value: latest, atMs: atMs + 2 * COPY_MARGIN_MS };
     });
     if (missed.length > 0) engine.note(missed);
   }

@@ -145,7 +145,7 @@ export function startGateway(host: Host, scenario: Scenario) {
     isTimeKnown: () => true,
     save: async (snapshot) => void disk.set('automations.json', JSON.stringify(snapshot)),
     onNewRules: (rules) => void tap.seed(rules),
-    onReview: () => tap.review(),
+    onReview: (lost) => tap.review(lost),
     onChange: () => void tap.refresh(),
   });
   const tap: Tap = new Tap({

@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util';
 import { getOrCreate } from '../../../../core/structures/index.ts';
 import type { Clock } from '../../../../core/time/index.ts';
 import type { DeviceNames } from '../../../edits/index.ts';
@@ -12,6 +13,7 @@ import {
   type Transition,
   transition,
 } from '../core/index.ts';
+import { SENTENCES_MAX } from '../delivery/messages.ts';
 import type { Mirror } from '../state/mirror.ts';
 import { presentName } from '../state/moves.ts';
 
@@ -34,6 +36,7 @@ const BATCH_MIN = 10;
 interface Due {
   member: Transition['members'][number];
   isFiring: boolean;
+  atMs: number;
   /** False if only a count was wrong, which programs do not get. */
   isDisputed: boolean;
 }
@@ -63,7 +66,9 @@ export class Corrections {
     const sentHere = [...base.queue.values()].filter((event) => hasSent(local, event, base));
     const mine = this.#reports(rule, sentHere, local);
     const others = this.#reports(rule, this.#sentElsewhere, shared).filter(({ mergedBy }) => mergedBy !== gateway);
-    const [own, other] = [this.#saidIn(mine, before, ours), this.#saidIn(others, before, theirs)];
+    // A merge that is retried finds its own changes in the KV store.
+    const isMerged = (key: string): boolean => isDeepStrictEqual(theirs.get(key), ours.get(key));
+    const [own, other] = [this.#saidIn(mine, before, ours), this.#saidIn(others, before, theirs, isMerged)];
     const isCounted = this.#countedBy(rule, others);
     const nowMs = clock.wallMs();
     const due = [...own].flatMap(([key, said]): Due[] => {
@@ -75,9 +80,9 @@ export class Corrections {
       if (!(isDisputed || isMiscounted) || kept?.isMuted || (isFiring && kept?.end && !kept.flap)) return [];
       // The alert as it fired says whom it was escalated to.
       const fired = [kept, ours.get(key), theirs.get(key), before.get(key)].find((each) => each?.phase === 'firing');
-      return [
-        { isFiring, isDisputed, member: [key, fired ?? kept ?? { phase: 'over', sinceMs: nowMs, lastMs: nowMs }] },
-      ];
+      const alert = fired ?? kept ?? { phase: 'over', sinceMs: nowMs, lastMs: nowMs };
+      // A recovery keeps its time, or a gateway that merges later would take it for the end of a newer alarm.
+      return [{ isFiring, isDisputed, member: [key, alert], atMs: isFiring ? nowMs : (kept ?? alert).lastMs }];
     });
     return transitionsOf(due, nowMs);
   }
@@ -89,13 +94,21 @@ export class Corrections {
   }
 
   /** By key, what one side has said of an alert: `true` for an alarm, `false` for a recovery. */
-  #saidIn(events: EventRecord[], before: Alerts, after: Alerts): Map<string, Set<boolean>> {
+  #saidIn(
+    events: EventRecord[],
+    before: Alerts,
+    after: Alerts,
+    isSkipped?: (key: string) => boolean,
+  ): Map<string, Set<boolean>> {
     const said = new Map<string, Set<boolean>>();
     const note = (key: string, isFiring: boolean): unknown => getOrCreate(said, key, () => new Set()).add(isFiring);
     const keys = new Set([...before.keys(), ...after.keys()]);
     // A delivered event may be deleted, or name only some of its devices. The changes of state show what it said.
-    for (const key of keys)
-      if (isAlarm(after.get(key)) !== isAlarm(before.get(key))) note(key, isAlarm(after.get(key)));
+    for (const key of keys) {
+      const [was, is] = [before.get(key), after.get(key)];
+      const isFollowedUp = isAlarm(is) && (is?.reminders !== was?.reminders || is?.escalatedMs !== was?.escalatedMs);
+      if ((isAlarm(is) !== isAlarm(was) || isFollowedUp) && !isSkipped?.(key)) note(key, isAlarm(is));
+    }
     const keysOf = Map.groupBy(keys, (key) => subjectOf(key).device);
     for (const event of events) {
       const { state, metric, isMissing } = event.notification;
@@ -109,9 +122,11 @@ export class Corrections {
     return said;
   }
 
-  /** The leader's messages to people also count a location's devices. Returns a test for the devices that they may have counted. */
+  /** The leader's messages about many devices count whole locations. Returns a test for the devices that they may have counted. */
   #countedBy(rule: Rule, events: EventRecord[]): (device: string) => boolean {
     const leaders = events.filter(({ mergedBy }) => mergedBy === undefined);
+    if (leaders.length <= SENTENCES_MAX && leaders.every(({ notification }) => notification.device !== 'site'))
+      return () => false;
     if (leaders.some((event) => event.notification.count > this.#devicesOf(event).length)) return () => true;
     const devices = leaders.flatMap((event) => this.#devicesOf(event));
     const locations = new Set(devices.map((device) => rule.locationOf?.(device)));
@@ -135,7 +150,7 @@ function transitionsOf(due: Due[], nowMs: number): Transition[] {
   return batches.map((batch) => ({
     ...transition(
       batch[0]?.isFiring ? 'firing' : 'resolved',
-      nowMs,
+      batch.reduce((last, { atMs }) => Math.max(last, atMs), 0),
       batch.map(({ member }) => member),
     ),
     isGroup: batch.length > 1,

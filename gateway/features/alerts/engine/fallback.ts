@@ -3,7 +3,7 @@ import { z } from 'zod';
 import { codeOf, LatticeError, messageOf } from '../../../../core/errors/index.ts';
 import { serial } from '../../../../core/structures/index.ts';
 import { type Clock, delay, waitAtMost } from '../../../../core/time/index.ts';
-import type { Coordinator, KeyValue } from '../../../cluster/coordination/index.ts';
+import type { Coordinator, KeyValue, Operation } from '../../../cluster/coordination/index.ts';
 import type { DeviceNames } from '../../../edits/index.ts';
 import { Committer, HEAD_KEY } from '../../notifications/index.ts';
 import type { Watcher } from '../evaluation/watcher.ts';
@@ -139,9 +139,12 @@ export class Fallback implements Pick<Coordinator, 'transaction'> {
     const succeeded = compare.every(({ key, target, value }) => (mirror.records.get(key)?.[target] ?? 0) === value);
     mirror.applyLocally(succeeded ? success : failure);
     this.#changed();
-    // Saves a new event or a delivery at once, so that the merge after a crash knows what was sent. A failing disk must not hold it up.
-    if (mirror.head.sequence !== sequence || mirror.head.delivered !== delivered)
-      await waitAtMost(this.#options.clock, EVENT_SAVE_MS, this.save());
+    // The merge after a crash must know what was sent. So this saves a new event before it is sent, and an older one once it is delivered.
+    const isOlder = (each: Operation): boolean => each.op === 'put' && this.#base?.queue.has(each.key) === true;
+    const mustSave =
+      mirror.head.sequence !== sequence || (mirror.head.delivered !== delivered && success.some(isOlder));
+    // A failing disk must not hold up the alert.
+    if (mustSave) await waitAtMost(this.#options.clock, EVENT_SAVE_MS, this.save());
     return { succeeded, revision: mirror.revision, results: [] };
   };
 

@@ -32,7 +32,7 @@ export interface MergeOptions extends Versions {
   record: (rule: Rule, transition: Transition, head: Head, reason?: string) => Operation[];
 }
 
-/** The commits of a three-way merge into the KV store. All but the last, which adds the counters, are idempotent. */
+/** The commits of a three-way merge into the KV store. A retry may repeat a correction, or add the counters again. */
 export function* mergeChanges(versions: MergeOptions): Generator<Change> {
   const { gateway, base, local, shared, clock, record } = versions;
   // The saved copy lacks the events that were queued before the partition, once they are delivered.
@@ -45,14 +45,17 @@ export function* mergeChanges(versions: MergeOptions): Generator<Change> {
     if (key.startsWith(PROBLEMS_PREFIX)) yield () => mergeProblem(key, versions);
   for (const rule of local.rules.values()) {
     yield (head) => {
-      if (shared.rules.get(rule.name)?.id !== rule.id) return [];
+      const present = shared.rules.get(rule.name);
+      if (present?.id !== rule.id) return [];
       const alertsOf = (mirror: Mirror): Alerts =>
         isAboutDevices(rule.condition)
           ? movedAlerts(mirror.alertsOf(rule), versions.names, clock.wallMs())[0]
           : mirror.alertsOf(rule);
       const states = { before: alertsOf(base), ours: alertsOf(local), theirs: alertsOf(shared) };
       const merged = mergeAlerts(rule, states, versions);
-      const repeated = corrections.of(rule, states, merged).flatMap((each) => record(rule, each, head, reasonOf(each)));
+      const repeated = corrections
+        .of(rule, states, merged)
+        .flatMap((each) => record(present, each, head, reasonOf(each)));
       return [...stateWrites(rule, shared.alertsOf(rule), merged), ...repeated];
     };
     const waiting = local.inbox.get(rule.name);

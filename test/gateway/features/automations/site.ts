@@ -324,7 +324,7 @@ export class Site {
       },
       onChange: () => node.tap.refresh(),
       onNewRules: (rules) => node.tap.seed(rules),
-      onReview: () => node.tap.review(),
+      onReview: (lost) => node.tap.review(lost),
     });
     const latest = new LatestFeed({ site: 'home', clock, entryOf: (device) => this.devices.get(device), log });
     const tap = new Tap({

@@ -175,10 +175,30 @@ describe('a value that only a crashed gateway had received', () => {
     expect(site.toggles).toEqual([true, false]);
   });
 
+  test('is not trusted if the device has since reported other metrics', async () => {
+    site.send('tank', { battery: 90 });
+    await site.pass(60_000);
+    expect(site.toggles).toEqual([]);
+  });
+
   test('does not replace a later reading that the live state lacks', async () => {
     site.send('tank', { level: 30 });
     site.update('tank', { metrics: { level: 80 }, lastSeenMs: site.clock.wallMs() - 15_000 });
     await site.pass(60_000);
     expect(site.toggles).toEqual([]);
   });
+});
+
+test('an old reading stays ignored when a gateway goes offline later', async () => {
+  site.boot(B);
+  site.describe('tank', { level: 20 });
+  await site.add({ when: 'level > 50', devices: ['tank'] });
+  await site.pass(5_000);
+  site.send('tank', { level: 20 });
+  await site.pass(50_000);
+  site.send('tank', { level: 80 }, { ageMs: 40_000 });
+  await site.pass(20_000);
+  site.kill(B);
+  await site.pass(40_000);
+  expect(site.toggles).toEqual([]);
 });
