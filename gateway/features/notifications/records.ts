@@ -22,6 +22,8 @@ export interface Head extends Omit<AlertDeliveries, 'queued'> {
   sequence: number;
   /** Counts the events that were dropped before they were archived. */
   unarchived?: number;
+  /** Grows with each delivered message about several devices. */
+  summaries?: number;
   /** The saved state of the `ReminderBudget`. */
   remindersFullAtMs?: number | undefined;
 }

@@ -12,7 +12,7 @@ import { type ListOptions, listOf, type Reader } from './device-list.ts';
 /** The devices that a notification's `devices` lists. */
 export const LISTED_MAX = 20;
 /** Up to this many changes keep their own sentences, with their values. */
-export const SENTENCES_MAX = 5;
+const SENTENCES_MAX = 5;
 /** A notification queued for longer than this also states the event's time, since a phone shows only when a message arrived. */
 const DELAYED_MS = 300_000;
 

@@ -13,7 +13,6 @@ import {
   type Transition,
   transition,
 } from '../core/index.ts';
-import { SENTENCES_MAX } from '../delivery/messages.ts';
 import type { Mirror } from '../state/mirror.ts';
 import { presentName } from '../state/moves.ts';
 
@@ -69,13 +68,14 @@ export class Corrections {
     // A merge that is retried finds its own changes in the KV store.
     const isMerged = (key: string): boolean => isDeepStrictEqual(theirs.get(key), ours.get(key));
     const [own, other] = [this.#saidIn(mine, before, ours), this.#saidIn(others, before, theirs, isMerged)];
-    const isCounted = this.#countedBy(rule, others);
+    // The leader's summaries count whole locations, without the changes on this side.
+    const isCounted = shared.head.summaries !== base.head.summaries;
     const nowMs = clock.wallMs();
     const due = [...own].flatMap(([key, said]): Due[] => {
       const kept = merged.get(key);
       const isFiring = isAlarm(kept);
       const isDisputed = other.has(key) && [said, other.get(key)].some((each) => each?.has(!isFiring));
-      const isMiscounted = isFiring !== isAlarm(theirs.get(key)) && isCounted(subjectOf(key).device);
+      const isMiscounted = isCounted && [before, theirs].some((each) => isAlarm(each.get(key)) !== isFiring);
       // A silence withholds the alarm, and a recovery that is due anyway replaces it.
       if (!(isDisputed || isMiscounted) || kept?.isMuted || (isFiring && kept?.end && !kept.flap)) return [];
       // The alert as it fired says whom it was escalated to.
@@ -120,17 +120,6 @@ export class Corrections {
       }
     }
     return said;
-  }
-
-  /** The leader's messages about many devices count whole locations. Returns a test for the devices that they may have counted. */
-  #countedBy(rule: Rule, events: EventRecord[]): (device: string) => boolean {
-    const leaders = events.filter(({ mergedBy }) => mergedBy === undefined);
-    if (leaders.length <= SENTENCES_MAX && leaders.every(({ notification }) => notification.device !== 'site'))
-      return () => false;
-    if (leaders.some((event) => event.notification.count > this.#devicesOf(event).length)) return () => true;
-    const devices = leaders.flatMap((event) => this.#devicesOf(event));
-    const locations = new Set(devices.map((device) => rule.locationOf?.(device)));
-    return (device) => locations.has(rule.locationOf?.(device));
   }
 
   /** An event's devices by their present names. Its delivery has removed the unnamed ones, but not from the copy in `base`. */

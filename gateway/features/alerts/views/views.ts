@@ -122,7 +122,13 @@ export function activeText(
 }
 
 export function deliveriesOf({ head, queue }: Mirror): AlertDeliveries {
-  const { sequence: _sequence, unarchived: _unarchived, remindersFullAtMs: _reminders, ...counters } = head;
+  const {
+    sequence: _sequence,
+    unarchived: _unarchived,
+    remindersFullAtMs: _reminders,
+    summaries: _summaries,
+    ...counters
+  } = head;
   return { queued: [...queue.values()].reduce((sum, { targets }) => sum + targets.length, 0), ...counters };
 }
 

@@ -242,6 +242,8 @@ export class Dispatcher {
       if (outcome !== 'skipped') head[isNewFailure ? 'failed' : outcome === 'delivered' ? outcome : 'retried']++;
       const refused = isNewFailure && isKept(delivery) && { refused: [...(event.refused ?? []), target] };
       if (lastError !== undefined) head.lastError = lastError;
+      const isSummary = delivery.part?.kind && (deliveries.length > 1 || event.notification.device === 'site');
+      if (isSummary && outcome === 'delivered') head.summaries = (head.summaries ?? 0) + 1;
       if (reminder) head.remindersFullAtMs = sender.reminders.fullAtMs(clock.wallMs());
       const targets = event.targets.filter((each) => each !== target || isKept(delivery));
       // Deletes a delivered reminder too, so that reminders do not push firings out of the size-limited history.
