@@ -36,6 +36,7 @@ export interface DeviceNotes extends Pick<FleetState, 'noteAvailability' | 'note
         | 'admit'
         | 'budget'
         | 'noteValues'
+        | 'saveValuesOf'
         | 'noteFields'
         | 'noteInput'
         | 'clearInput'

@@ -312,6 +312,7 @@ export class Readings {
     void this.buffer.sync();
     void this.outputs.flushDeferred();
     this.intake.forget(shards);
+    this.#options.devices.state?.saveValuesOf(shards);
     this.live.registry.forget(shards);
     this.#options.latest?.forget(shards);
     for (const listener of this.onShardsLost) listener(shards);

@@ -243,6 +243,11 @@ export class FleetState {
     this.noteAvailability(site, name, 'online');
   }
 
+  /** Call before another gateway takes these shards over. A later write could replace the newer values that it receives. */
+  saveValuesOf(shards: ReadonlySet<number>): void {
+    this.#lastValues.flushShards(shards);
+  }
+
   saveValuesSoon(site: string, device: string): void {
     this.#lastValues.writeSoon(deviceKey(site, device));
   }

@@ -118,6 +118,10 @@ export class LastValues {
     this.#write(key === undefined ? this.#pending.values() : [this.#pending.get(key)]);
   }
 
+  flushShards(shards: ReadonlySet<number>): void {
+    this.#write([...this.#pending.values()].filter(({ shard }) => shards.has(shard)));
+  }
+
   #flushDue(): void {
     const { clock, isAlone } = this.#options;
     const gridMs = Math.ceil(clock.monotonicMs() / GRID_MS) * GRID_MS;

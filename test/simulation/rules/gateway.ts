@@ -57,12 +57,12 @@ export function startGateway(host: Host, scenario: Scenario) {
     return own ? { ...shared, ...own, metrics: { ...shared?.metrics, ...own.metrics } } : shared;
   };
   const latest = new LatestFeed({ site: SITE, clock, entryOf, log });
-  const saveValues = (): void => {
-    for (const live of unsaved) {
+  const saveValues = (devices: Iterable<LiveDevice> = unsaved): void => {
+    for (const live of devices) {
+      unsaved.delete(live);
       state.set('freshness', live.row.device, freshnessOf(live, saved(live.row.device)));
       state.set('entry', live.row.device, live.entry());
     }
-    unsaved.clear();
   };
   const probes = (suffix: string) => ({
     get: (device: string, metric: string) => state.get('probes', device)?.[metric + suffix],
@@ -194,6 +194,7 @@ export function startGateway(host: Host, scenario: Scenario) {
     },
 
     loseShards(shards: ReadonlySet<number>): void {
+      saveValues([...unsaved].filter(({ shard }) => shards.has(shard)));
       registry.forget(shards);
       latest.forget(shards);
     },

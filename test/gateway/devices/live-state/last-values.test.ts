@@ -1,4 +1,5 @@
 import { expect, it } from 'vitest';
+import { SHARD_COUNT } from '../../../../core/protocol/index.ts';
 import { VirtualClock } from '../../../../core/time/index.ts';
 import { LastValues, restartLagMs } from '../../../../gateway/devices/live-state/last-values.ts';
 import { liveRegistry } from '../registry/live-registry.ts';
@@ -34,6 +35,16 @@ it('gathers the newest values, and clears those whose sensor is unavailable', ()
   expect(writtenAfter(1)).toEqual({ 'home/d1 =m.temperature': null, 'home/d1 =m.humidity': 40, 'home/d1 =seen': 2 });
   note({ humidity: 41 }, { atMs: 3 });
   expect(writtenAfter(1)).toEqual({ 'home/d1 =m.humidity': 41, 'home/d1 =seen': 3 });
+  expect(writtenAfter(5)).toEqual({});
+});
+
+it('writes the values of a lost shard at once, and not after its next owner has', () => {
+  const { values, note, writtenAfter } = setUp(false);
+  note({ temperature: 20 });
+  values.flushShards(new Set());
+  expect(writtenAfter(0)).toEqual({});
+  values.flushShards(new Set(Array(SHARD_COUNT).keys()));
+  expect(writtenAfter(0)).toEqual({ 'home/d1 =m.temperature': 20, 'home/d1 =seen': 1 });
   expect(writtenAfter(5)).toEqual({});
 });
 
