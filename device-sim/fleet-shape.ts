@@ -55,8 +55,18 @@ export type MoteReplayFleet = z.infer<typeof moteReplayFleetSchema>;
 const csvReplayFleetSchema = z.strictObject({
   kind: z.literal('csv-replay').describe('Replay of a CSV file, in a loop.'),
   prefix: nameSchema.default('csv').describe('Devices are named {prefix}-001 and so on.'),
-  file: z.string().min(1).describe('CSV path from the working directory; numeric columns become metrics.'),
-  timeColumn: z.string().optional().describe('Header of the timestamp column. Rows are replayed in order of time.'),
+  file: z
+    .string()
+    .min(1)
+    .describe(
+      'CSV path, from the working directory or else the scenario. Columns are read as by `lattice store import`.',
+    ),
+  keepNames: z.boolean().optional().describe('Keeps headings as metric names, like `--keep-names`. Default: false.'),
+  timed: z.boolean().optional().describe('Rows keep their recorded intervals. Default: if `timeColumn` is set.'),
+  timeColumn: z
+    .string()
+    .optional()
+    .describe('Header of the timestamp column. Rows are replayed in order of time. Default: detected, if `timed`.'),
   timeZone: z.string().optional().describe("IANA time zone of timestamps without an offset. Default: this machine's."),
   dateFormat: z
     .enum(DATE_FORMATS)
@@ -77,7 +87,7 @@ const csvReplayFleetSchema = z.strictObject({
     .min(10)
     .max(86_400_000)
     .default(1_000)
-    .describe('Interval between rows without `timeColumn`, and between loops.'),
+    .describe('Interval between rows that are not `timed`, and between loops.'),
   speed: z.number().min(0.001).max(1_000_000).default(1).describe('Speed factor; 60 is an hour per minute.'),
   count: z.int().min(1).max(100_000).default(1).describe('Number of devices, each starting at a different row.'),
   ...common,

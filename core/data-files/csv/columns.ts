@@ -38,7 +38,7 @@ const DATE_PARTS = [/^(month|mo|mm)$/, /^(day|dy|dd)$/, /^(hour|hr|hh)$/, /^(min
 /** Throws FILE_INVALID if a named or required column is absent. */
 export function findColumns(
   layout: Layout,
-  options: FileOptions & { needsTime: boolean; dropped: number[] },
+  options: FileOptions & { isReplay?: boolean; dropped: number[] },
   report: FileReport,
 ): Columns {
   const available = `available: ${layout.headings.join(', ')}`;
@@ -61,8 +61,8 @@ export function findColumns(
   // In a file of `lattice data export`, `time` is local and lacks the milliseconds.
   const exact = isOwnExport(layout.headings) ? layout.headings.indexOf('time_utc') : undefined;
   const chosen = options.timeColumn === undefined ? exact : namedColumn(layout.headings, options.timeColumn);
-  const time = options.needsTime ? timeColumns(headings, starts, chosen ?? named(options.timeColumn)?.[0]) : [];
-  if (options.needsTime && time.length === 0)
+  const time = timeColumns(headings, starts, chosen ?? named(options.timeColumn)?.[0]);
+  if ((!options.isReplay || options.timeColumn !== undefined) && time.length === 0)
     throw report.error(`no timestamp column; set ${report.option('timeColumn', 'NAME')}; ${available}`);
   const device =
     named(options.deviceColumn) ?? layout.deviceColumns?.filter((at) => headings[at]) ?? found(HEADINGS.device);

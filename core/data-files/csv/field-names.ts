@@ -1,4 +1,4 @@
-import { fieldName, isMetricName, textField } from '../../protocol/index.ts';
+import { fieldName, textField } from '../../protocol/index.ts';
 import type { FileReport } from '../report.ts';
 import type { ValueColumn } from './value-column.ts';
 
@@ -8,16 +8,11 @@ const RESERVED = new Set(['ts', 'seq', 'boot', 'tq', 'time', 'site', 'device', '
  * Assigns each usable column a unique field name, and records it in the report. A known quantity gets its name from the metric
  * table, and any other column its heading. Throws FILE_INVALID if a rename collides with another column.
  */
-export function fieldNames(
-  all: readonly ValueColumn[],
-  isReplay: boolean,
-  report: FileReport,
-): Map<ValueColumn, string> {
+export function fieldNames(all: readonly ValueColumn[], report: FileReport): Map<ValueColumn, string> {
   const usable = all.filter(({ label, type, choice }) => {
     const skip = (reason: string): void => report.warn(`skipped column "${label}": ${reason}`);
     if (RESERVED.has(choice.name ?? label)) return skip('the name is reserved');
-    if (type === 'empty') return skip('it has no values');
-    return type === 'text' && isReplay ? skip('it is not numeric') : true;
+    return type === 'empty' ? skip('it has no values') : true;
   });
   const names = new Map(usable.map((column) => [column, '']));
   // Name the user's renames first, then exact metric names, so that `temperature` does not lose its name to a synonym.
@@ -28,8 +23,7 @@ export function fieldNames(
     const typed = (choice.name ?? label).replace(/(?<=.)_text$/, type === 'text' ? '' : '_text_value');
     const isShared = all.some((other) => other !== column && other.quantity?.metric === quantity?.metric);
     const metric = quantity?.sensor && isShared ? `${quantity.sensor}.${quantity.metric}` : quantity?.metric;
-    const isKept = choice.name !== undefined || (isReplay && isMetricName(label));
-    const wanted = fieldName(isKept ? typed : (metric ?? typed));
+    const wanted = fieldName(choice.name !== undefined ? typed : (metric ?? typed));
     const kept = all.filter((other) => other.label !== label && other.choice.name === undefined);
     const taken = new Set([...names.values(), ...kept.map((other) => other.label)]);
     if (choice.name !== undefined && taken.has(wanted))

@@ -25,11 +25,10 @@ const METRICS_MAX = 500;
 const DEVICES_MAX = 100_000;
 
 export interface TableOptions extends TimeOptions {
-  /**
-   * Reads for a replay: skips text, keeps headings as names, treats a device column as values, and reads time only with
-   * `timeColumn`.
-   */
+  /** Reads for a replay: keeps a probe's error values, and accepts a table without timestamps. */
   isReplay?: boolean;
+  /** With `isReplay`: skips the timestamps. */
+  ignoresTime?: boolean;
 }
 
 export interface TableRow {
@@ -49,6 +48,7 @@ export interface Table {
   metrics: string[];
   /** The unit of each metric that has one, after any conversion. */
   units: Map<string, string>;
+  hasTime: boolean;
   /** Whether the rows are intervals, timed at their start. */
   hasIntervals: boolean;
   /** Whether they are intervals, or a metric is in a meter's unit. */
@@ -81,12 +81,8 @@ export async function readTable(file: TextFile, options: TableOptions): Promise<
   }
   const choices = new ColumnChoices(options, report);
   const dropped = [...layout.headings.keys()].filter((at) => choices.isDropped(cellAt(layout.headings, at)));
-  const needsTime = !options.isReplay || options.timeColumn !== undefined;
-  const keepNames = options.keepNames || options.isReplay;
   const settings = {
     ...options,
-    keepNames,
-    needsTime,
     dropped,
     ...(layout.isUnpivoted && { timeColumn: 'time', dateFormat: undefined }),
   };
@@ -134,9 +130,9 @@ async function layoutOf(
   options: TableOptions,
   report: FileReport,
 ): Promise<Layout> {
-  const nem12 = options.isReplay ? undefined : nem12Layout(head, options, report);
+  const nem12 = nem12Layout(head, options, report);
   if (nem12 !== undefined) return nem12;
-  const days = options.isReplay ? undefined : findDayTable(head, options, report);
+  const days = findDayTable(head, options, report);
   if (days !== undefined) return unpivotDays(days, readRecords(pass(), days, report), options, report);
   const layout = findLayout(head, options, report);
   if (!isFluxHeader(layout.headings)) return layout;
@@ -167,7 +163,7 @@ class RowReader {
   readonly #hour: ReturnType<typeof hourColumn>;
 
   constructor(layout: Layout, columns: Columns, options: TableOptions, choices: ColumnChoices, report: FileReport) {
-    const { isReplay, oneSeries, missing = [] } = options;
+    const { ignoresTime, oneSeries, missing = [] } = options;
     const { headings, sample } = layout;
     const { time, device, metric, value, unit, dropped, influxTags } = columns;
     this.#layout = layout;
@@ -177,24 +173,20 @@ class RowReader {
     this.#report = report;
     this.#missing = new Set(missing.flatMap((text) => [text, numberOf(text) ?? text]));
     this.#time =
-      time.length === 0 ? undefined : new TimeColumn(time.map((at) => headings[at]).join(' '), options, report);
+      time.length === 0 || ignoresTime
+        ? undefined
+        : new TimeColumn(time.map((at) => headings[at]).join(' '), options, report);
     this.#seriesOf = seriesReader(headings, columns);
     const isRepeatedHour = (position: number): boolean => this.#time?.isRepeatedHour(position) ?? false;
-    this.finder = isReplay || oneSeries || influxTags ? undefined : new SeriesFinder(layout, columns, isRepeatedHour);
+    this.finder =
+      !this.#time || oneSeries || influxTags ? undefined : new SeriesFinder(layout, columns, isRepeatedHour);
     const isLong = (metric.length > 0 || layout.isUnpivoted) && value !== undefined;
     const before = (unit ?? 0) - 1;
     this.#unitOwner = isLong ? value : recognize(headings[before] ?? '') && before;
     this.#meterUnits = meterUnitColumns(layout);
-    this.#endOf = isReplay ? undefined : endReader(layout, columns, report);
-    this.#hour = hourColumn(layout, columns);
-    const special = [
-      time,
-      isReplay ? [] : device,
-      metric,
-      dropped,
-      influxTags ?? [],
-      isLong ? (unit ?? []) : [],
-    ].flat();
+    this.#endOf = this.#time && endReader(layout, columns, report);
+    this.#hour = this.#time && hourColumn(layout, columns);
+    const special = [time, device, metric, dropped, influxTags ?? [], isLong ? (unit ?? []) : []].flat();
     // Besides the value column, a long-format table keeps Home Assistant attribute columns and decimal ones such as a cost, not
     // tags.
     const isEntity = /entity/i.test(cellAt(headings, metric[0])) && !headings.includes('domain');
@@ -227,7 +219,7 @@ class RowReader {
   /** Chooses each column's format and name after the first pass, and describes the table. */
   settle(): Omit<Table, 'devices' | 'rowCount' | 'rows' | 'batches'> {
     const report = this.#report;
-    const { decimal, isReplay = false, keepNames = false } = this.#options;
+    const { decimal, keepNames = false } = this.#options;
     const { headings, sample } = this.#layout;
     for (const at of this.#unused)
       report.warn(
@@ -253,7 +245,6 @@ class RowReader {
       column.settle(marks, {
         decimal,
         isUngrouped,
-        keepsText: !isReplay,
         keepsName: keepNames,
         isLettered: isLettered(column.label),
       });
@@ -270,7 +261,7 @@ class RowReader {
     }
     for (const role of ['device', 'metric'] as const)
       for (const at of this.#columns[role]) report.mapping.push({ from: cellAt(headings, at), to: `(${role})` });
-    this.#names = fieldNames(columns, isReplay, report);
+    this.#names = fieldNames(columns, report);
     if (this.#names.size === 0) throw report.error(`no numeric column among ${headings.join(', ')}`);
     const units = new Map(
       [...this.#names].flatMap(([{ storedUnit }, name]) => (storedUnit ? [[name, storedUnit] as const] : [])),
@@ -280,7 +271,15 @@ class RowReader {
     const isEndTime = this.#columns.time.some((at) => END.test(cellAt(headings, at)));
     if (this.#time) this.#time.isUnique = isMetered;
     const isMidnight = (timeMs: number): boolean => this.#time?.isMidnight(timeMs) ?? false;
-    return { metrics: [...this.#names.values()], units, hasIntervals, isMetered, isEndTime, isMidnight };
+    return {
+      metrics: [...this.#names.values()],
+      units,
+      hasTime: this.#time !== undefined,
+      hasIntervals,
+      isMetered,
+      isEndTime,
+      isMidnight,
+    };
   }
 
   read(record: CsvRecord): TableRow | undefined {

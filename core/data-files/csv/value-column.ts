@@ -27,7 +27,6 @@ interface Settings {
   decimal: DecimalMark | undefined;
   /** Whether the file's writer never groups thousands, so that `12,125` has a decimal comma. */
   isUngrouped: boolean;
-  keepsText: boolean;
   keepsName: boolean;
   /** Whether the heading's last letter tells the column from its neighbours. */
   isLettered: boolean;
@@ -82,14 +81,8 @@ export class ValueColumn {
     else this.#hasHundreds ||= value.point >= 100;
   }
 
-  /**
-   * Chooses the column's type, unit and decimal mark. `keepsText`: whether the caller accepts text. Throws FILE_INVALID if the
-   * mark is ambiguous.
-   */
-  settle(
-    fileMarks: ReadonlySet<DecimalMark>,
-    { decimal, isUngrouped, keepsText, keepsName, isLettered }: Settings,
-  ): void {
+  /** Chooses the column's type, unit and decimal mark. Throws FILE_INVALID if the mark is ambiguous. */
+  settle(fileMarks: ReadonlySet<DecimalMark>, { decimal, isUngrouped, keepsName, isLettered }: Settings): void {
     const units = [...this.#units].filter(Boolean).sort((a, b) => a.length - b.length);
     const quantity = this.#quantityIn(
       this.choice.unit === undefined ? units : [this.choice.unit],
@@ -98,7 +91,7 @@ export class ValueColumn {
     const isKnown = quantity !== undefined;
     const { numbers, booleans, texts, identifiers } = this.#counts;
     if (numbers + booleans + texts === 0) return;
-    const isText = numbers === 0 ? texts > 0 : keepsText && !isKnown && (identifiers > 0 || texts > numbers);
+    const isText = numbers === 0 ? texts > 0 : !isKnown && (identifiers > 0 || texts > numbers);
     this.type = isText ? 'text' : 'number';
     if (isText) return;
     this.quantity = quantity;

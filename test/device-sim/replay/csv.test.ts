@@ -29,11 +29,11 @@ describe('the replay of a CSV file', () => {
       'when,temperature,note,humidity\n2026-01-01T00:00:00Z,1,x,50\n2026-01-01T00:00:10Z,2,y,\n2026-01-01T00:01:00Z,3,,52\n';
     const readings = await replay(csv, { timeColumn: 'when', speed: 10, intervalMs: 20_000 });
     expect(readings).toEqual([
-      [0, { temperature: 1, humidity: 50 }],
-      [1_000, { temperature: 2 }],
+      [0, { temperature: 1, note: 'x', humidity: 50 }],
+      [1_000, { temperature: 2, note: 'y' }],
       [6_000, { temperature: 3, humidity: 52 }],
-      [8_000, { temperature: 1, humidity: 50 }],
-      [9_000, { temperature: 2 }],
+      [8_000, { temperature: 1, note: 'x', humidity: 50 }],
+      [9_000, { temperature: 2, note: 'y' }],
     ]);
   });
 
@@ -60,6 +60,6 @@ describe('the replay of a CSV file', () => {
     await expect(replay('t,co2\nnever,1\n', { timeColumn: 't' })).rejects.toThrow(
       'line 2: "never" is not a valid timestamp',
     );
-    await expect(replay('name\nx\n')).rejects.toThrow('no numeric column');
+    await expect(replay('time\n2026-01-01T00:00Z\n')).rejects.toThrow('no numeric column');
   });
 });

@@ -13,22 +13,22 @@ const ROOMS = {
 const temperature = [19.5, 19.7];
 
 // biome-ignore format: one file per line
-it.each<[file: string, timeColumn: string, elapsedS: number[], metrics: Record<string, number[]>, skipped: string[]]>([
-  ['units-in-heading', 'time', [0, 300], { temperature, Außen: [4.5, 4.6], 'PM2.5': [8.1, 8.4], wind_speed: [2.5, 2.7], humidity: [43, 44] }, []],
+it.each<[file: string, timeColumn: string, elapsedS: number[], metrics: Record<string, (number | string)[]>, skipped: string[]]>([
+  ['units-in-heading', 'time', [0, 300], { temperature, Außen: [4.5, 4.6], pm25: [8.1, 8.4], wind_speed: [2.5, 2.7], humidity: [43, 44] }, []],
   ['decimal-comma', 'time', [0, 300, 600], { temperature: [19.5, 20, 20.5], humidity: [43, 44, 45] }, []],
-  ['thousands-commas', 'time', DAYS_S, ROOMS, ['room']],
+  ['thousands-commas', 'time', DAYS_S, ROOMS, []],
   ['day-first', 'time', [0, 600, 1_200], { temperature: [19.5, 19.7, 19.9] }, []],
-  ['date-serial', 'time', DAYS_S, ROOMS, ['room']],
-  ['influx-cli', 'time', [0, 1], { temperature }, ['name']],
+  ['date-serial', 'time', DAYS_S, ROOMS, []],
+  ['influx-cli', 'time', [0, 1], { name: ['air', 'air'], temperature }, []],
   ['own-columns', 'time', [0, 1], { temperature }, ['seq', 'ts']],
-  ['device-column', 'time', [0, 1], { temperature }, ['device']],
+  ['device-column', 'time', [0, 1], { temperature }, []],
   ['booleans', 'time', [0, 300], { door: [1, 0], pump: [1, 0], temperature }, []],
   ['grafana-formatted', 'Time', [0, 300], { temperature, count: [3, 4] }, []],
   ['ha-two', 'last_changed', [0, 600], { 'sensor.hall_temperature': [19.5, 19.9], 'sensor.hall_humidity': [44, 45] }, []],
   ['thingspeak-cet', 'created_at', [0, 20], { entry_id: [1, 2], field1: temperature }, []],
   ['newest-first', 'time', [0, 300], { temperature }, []],
-  ['semicolons', 'time', DAYS_S, ROOMS, ['room']],
-  ['separator-rows', 'time', DAYS_S, ROOMS, ['room']],
+  ['semicolons', 'time', DAYS_S, ROOMS, []],
+  ['separator-rows', 'time', DAYS_S, ROOMS, []],
 ])('replays %s.csv', async (name, timeColumn, elapsedS, metrics, skipped) => {
   const fleets = [{ kind: 'csv-replay' as const, file: sample(`${name}.csv`), timeColumn }];
   const scenario = parseScenario({ stop: { afterReadings: elapsedS.length }, fleets });
