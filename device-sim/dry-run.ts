@@ -24,7 +24,7 @@ export async function* dryRun(
   { startWallMs = START_WALL_MS, onTruth = () => {} }: { startWallMs?: number; onTruth?: (truth: Truth) => void } = {},
 ): AsyncGenerator<DryReading> {
   const random = seededRandom(scenario.seed);
-  const plans = await planDevices(scenario, random);
+  const plans = await planDevices(scenario, random, startWallMs);
   const queue = new DueQueue(
     plans.map((plan) => {
       const onFault = (note: FaultNote): void => onTruth(truthOfFault(scenario.site, plan.id, note, startWallMs));

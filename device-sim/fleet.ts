@@ -70,7 +70,7 @@ export async function createFleet(scenario: Scenario, deps: FleetDeps = {}): Pro
   const seed = scenario.seed ?? random.fork('seed').below(2 ** 31);
   const { index, of } = deps.part ?? { index: 0, of: 1 };
   // Every process reads the same files; one of them prints the warnings.
-  const all = await planDevices(scenario, seededRandom(seed), index === 0 ? undefined : () => {});
+  const all = await planDevices(scenario, seededRandom(seed), clock.wallMs(), index === 0 ? undefined : () => {});
   const plans = all.filter((_, at) => at % of === index);
   return new RunningFleet(scenario, plans, seed, { ...deps, clock, random });
 }

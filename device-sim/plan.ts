@@ -14,6 +14,7 @@ import {
   type SimulatedFleet,
 } from './fleet-shape.ts';
 import { buildGenerator, type Generator } from './generators/generator.ts';
+import { type HourAt, timeOfDay } from './generators/time-of-day.ts';
 import { type Recording, readRecording, replayTimes, replayValues } from './replay/csv.ts';
 import { labelledEpisodes, loadMotes, MOTE_INTERVAL_MS, type MoteRecording, replay } from './replay/motes.ts';
 import type { Scenario } from './scenario.ts';
@@ -47,14 +48,20 @@ const RAMP_UP_MS_PER_DEVICE = 5;
 const RAMP_UP_MS_MAX = 20_000;
 
 /** Expands a scenario into device plans, deterministically for a given random stream. */
-export async function planDevices(scenario: Scenario, random: Random, onWarning = printWarning): Promise<DevicePlan[]> {
+export async function planDevices(
+  scenario: Scenario,
+  random: Random,
+  startWallMs: number,
+  onWarning = printWarning,
+): Promise<DevicePlan[]> {
+  const hourAt = timeOfDay(scenario, startWallMs);
   const total = scenario.fleets.reduce((sum, fleet) => sum + deviceIds(fleet).length, 0);
   const rampStepMs = (scenario.rampUpMs ?? Math.min(total * RAMP_UP_MS_PER_DEVICE, RAMP_UP_MS_MAX)) / total;
   const motes = scenario.fleets.some(({ kind }) => kind === 'mote-replay') ? await loadMotes() : [];
   const plans: DevicePlan[] = [];
   for (const fleet of scenario.fleets) {
     const fleetRandom = random.fork(fleet.prefix);
-    const plan = await plannerOf(scenario, fleet, fleetRandom, motes, onWarning);
+    const plan = await plannerOf(hourAt, fleet, fleetRandom, motes, onWarning);
     deviceIds(fleet).forEach((id, index) => {
       const device = fleetRandom.fork(id);
       const startMs = plans.length * rampStepMs;
@@ -75,7 +82,7 @@ type Common = 'id' | 'startMs' | 'qos' | 'sleeps' | 'faults' | 'payloadBytes';
 type Planner = (place: Place) => Omit<DevicePlan, Common>;
 
 async function plannerOf(
-  scenario: Scenario,
+  hourAt: HourAt,
   fleet: FleetShape,
   random: Random,
   motes: MoteRecording[],
@@ -83,7 +90,7 @@ async function plannerOf(
 ): Promise<Planner> {
   switch (fleet.kind) {
     case 'simulated':
-      return (place) => simulatedDevice(scenario, fleet, random, place);
+      return (place) => simulatedDevice(hourAt, fleet, random, place);
     case 'mote-replay':
       return (place) => moteDevice(fleet, motes[place.index] as MoteRecording, place);
     case 'csv-replay': {
@@ -109,7 +116,7 @@ function commonOf(
 }
 
 function simulatedDevice(
-  scenario: Scenario,
+  hourAt: HourAt,
   fleet: SimulatedFleet,
   random: Random,
   { id, index, startMs, device }: Place,
@@ -131,7 +138,7 @@ function simulatedDevice(
     generator: buildGenerator({
       metrics: fleet.metrics,
       intervalMs: fleet.intervalMs,
-      startHour: scenario.startHour,
+      hourAt,
       device,
       room: random.fork(`room/${roomNumber}`),
     }),

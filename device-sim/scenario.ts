@@ -1,9 +1,10 @@
 import { z } from 'zod';
 import { loadConfig } from '../core/config/index.ts';
 import { LatticeError } from '../core/errors/index.ts';
-import { brokerUrlSchema, isMeshName } from '../core/protocol/index.ts';
+import { brokerUrlSchema, isMeshName, isTimeZone } from '../core/protocol/index.ts';
 import { deviceIds, fleetSchema, metricsOf, nameSchema } from './fleet-shape.ts';
 import { networkSchema } from './network/index.ts';
+import { pathIn } from './scenario-paths.ts';
 import { budgetsSchema } from './summary/index.ts';
 import { updatesSchema } from './updates/index.ts';
 
@@ -15,7 +16,10 @@ const phaseSchema = z.strictObject({
 
 /** Runs a refinement if its own fields are valid, so that all errors are reported at once. */
 const whenSound = (...parts: string[]): z.core.$ZodSuperRefineParams => ({
-  when: ({ issues }) => !issues.some(({ path }) => path?.length === 0 || parts.includes(String(path?.[0]))),
+  when: ({ issues }) =>
+    !issues.some(({ code, path = [] }) =>
+      path.length === 0 ? code === 'invalid_type' : parts.includes(String(path[0])),
+    ),
 });
 
 export const scenarioSchema = z
@@ -37,7 +41,17 @@ export const scenarioSchema = z
     shadows: z.boolean().default(false).describe('Devices follow the `intervalMs` of their shadows.'),
     updates: updatesSchema.optional().describe('Simulated OTA updates. Needs `shadows`.'),
     commands: z.boolean().default(false).describe('Devices respond to `lattice device call`.'),
-    startHour: z.number().min(0).max(24).default(8).describe('Simulated hour of the day at the start.'),
+    startHour: z
+      .number()
+      .min(0)
+      .max(24)
+      .optional()
+      .describe('Simulated hour of the day at the start. Default: the time in `timeZone`.'),
+    timeZone: z
+      .string()
+      .refine(isTimeZone, 'unknown time zone')
+      .optional()
+      .describe("IANA time zone of daily cycles. Default: the site's, else this machine's; UTC in a dry run."),
     rampUpMs: z
       .int()
       .min(0)
@@ -146,7 +160,9 @@ export function endS({ stop, phases }: Pick<Scenario, 'stop' | 'phases'>): numbe
 
 /** Throws CONFIG_UNREADABLE, or SCENARIO_INVALID listing every error with its path. */
 export function loadScenario(file: string): Scenario {
-  return loadConfig(file, scenarioSchema, 'SCENARIO_INVALID');
+  const scenario = loadConfig(file, scenarioSchema, 'SCENARIO_INVALID');
+  for (const fleet of scenario.fleets) if ('file' in fleet) fleet.file = pathIn(file, fleet.file);
+  return scenario;
 }
 
 /** Throws SCENARIO_INVALID listing every error with its path. */

@@ -3,7 +3,8 @@ import type { Random } from '../../core/random/index.ts';
 import { EpisodeTrack, episodes } from '../episodes.ts';
 import type { CoupledShape, MetricShape, MetricShapes } from './metrics.ts';
 import { autoregressive, autoregressiveAt } from './noise.ts';
-import { batteryPercent, diurnal, hoursOf, randomWalk } from './shapes.ts';
+import { batteryPercent, diurnal, randomWalk } from './shapes.ts';
+import type { HourAt } from './time-of-day.ts';
 
 /** Produces one device's values, once per reading. `elapsedMs` must not decrease. */
 export type Generator = (elapsedMs: number) => Record<string, MetricValue>;
@@ -11,8 +12,7 @@ export type Generator = (elapsedMs: number) => Record<string, MetricValue>;
 export interface GeneratorInput {
   metrics: MetricShapes;
   intervalMs: number;
-  /** Hour of day at the fleet's start, so that values depend on the seed and not on the real time. */
-  startHour: number;
+  hourAt: HourAt;
   device: Random;
   /** A random stream that is identical for all devices in the room. */
   room: Random;
@@ -48,15 +48,14 @@ export function buildGenerator(input: GeneratorInput): Generator {
 }
 
 function sourceOf(input: GeneratorInput, name: string, shape: Exclude<MetricShape, CoupledShape>): Source {
-  const { device, room, intervalMs, startHour } = input;
+  const { device, room, intervalMs, hourAt } = input;
   const own = device.fork(name);
   switch (shape.kind) {
     case 'diurnal': {
       const offset = shape.spreadSd * own.gaussian();
       const noise = noiseOf(input, name, shape.noise);
       const shared = shape.room === undefined ? nothing : autoregressiveAt(room.fork(name), shape.room, intervalMs);
-      return (elapsedMs) =>
-        diurnal(shape, startHour + hoursOf(elapsedMs)) + offset + shared(elapsedMs) + noise(elapsedMs);
+      return (elapsedMs) => diurnal(shape, hourAt(elapsedMs)) + offset + shared(elapsedMs) + noise(elapsedMs);
     }
     case 'walk':
       return randomWalk(own, shape, intervalMs);

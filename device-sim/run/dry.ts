@@ -4,6 +4,7 @@ import { io } from '../../core/command/io.ts';
 import { dryRun } from '../dry-run.ts';
 import { endS, type Scenario } from '../scenario.ts';
 import type { RunSimOptions } from './options.ts';
+import { NOTHING_SENT } from './problems.ts';
 import { openTruthFile } from './truth-file.ts';
 
 const SEED = 1;
@@ -28,5 +29,6 @@ export async function runDry(scenario: Scenario, { hash, json, truth }: RunSimOp
     const digest = sha256.digest('hex');
     io().stdout.write(json ? `${JSON.stringify({ sha256: digest, readings })}\n` : `${digest}  ${readings} readings\n`);
   }
-  return 0;
+  if (readings === 0) io().stderr.write(NOTHING_SENT);
+  return readings === 0 ? 1 : 0;
 }

@@ -8,7 +8,7 @@ import type { Scenario } from '../scenario.ts';
 import { exceededBudgets, type Summary, summaryText } from '../summary/index.ts';
 import { serveMetrics } from './metrics-server.ts';
 import type { RunSimOptions } from './options.ts';
-import { Problems } from './problems.ts';
+import { NOTHING_SENT, Problems } from './problems.ts';
 import { showProgress } from './progress.ts';
 import { openTruthFile } from './truth-file.ts';
 
@@ -44,6 +44,7 @@ export async function runLive(scenario: Scenario, options: RunSimOptions): Promi
     });
     if (problems.refusal !== undefined && !fleet.wasEverUp) throw problems.refusal;
     tell(fleet.summary(), scenario, options);
+    if (code === 1 && fleet.summary().sent === 0) io().stderr.write(NOTHING_SENT);
     return code;
   } finally {
     // Stops the fleet only after printing the summary, since disconnecting thousands of devices can outlast the stop deadline.
@@ -82,6 +83,7 @@ function tell(summary: Summary, { budgets }: Scenario, { check, json }: RunSimOp
 function exitCodeOf(fleet: Fleet, { budgets }: Scenario): number {
   if (!fleet.wasEverUp) return EXIT_UNREACHABLE;
   const summary = fleet.summary();
+  if (summary.sent === 0) return 1;
   // No loss is allowed unless the scenario sets a budget.
   return exceededBudgets({ lossMax: 0, ...budgets }, summary).length > 0 ? 1 : 0;
 }

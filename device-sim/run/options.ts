@@ -1,7 +1,8 @@
+import { csvScenario, isCsvFile } from '../replay/csv-scenario.ts';
 import { loadScenario, parseScenario, type Scenario } from '../scenario.ts';
 
 export interface RunSimOptions {
-  /** Other options override the file. Without a file, `devices` simulated devices run. */
+  /** A scenario, or a CSV file to replay. Other options override the file. Without a file, `devices` simulated devices run. */
   scenarioFile?: string | undefined;
   brokers?: string[] | undefined;
   site?: string | undefined;
@@ -11,6 +12,8 @@ export interface RunSimOptions {
   siteKey?: string | undefined;
   dialectLogin?: Scenario['dialectLogin'];
   releaseKey?: string | undefined;
+  /** The site's time zone, for a scenario that names none. Default: this machine's, and UTC in a dry run. */
+  timeZone?: string | undefined;
   seed?: string | number | undefined;
   durationS?: number | undefined;
   /** Stops after this many readings across the fleet. */
@@ -45,11 +48,15 @@ export interface RunSimOptions {
 
 const DEFAULT_DEVICES = 20;
 
-export function scenarioOf(options: RunSimOptions): Scenario {
-  const base =
-    options.scenarioFile === undefined
-      ? parseScenario({ fleets: [{ kind: 'simulated', count: options.devices ?? DEFAULT_DEVICES }] })
-      : loadScenario(options.scenarioFile);
+async function baseOf(options: RunSimOptions): Promise<Scenario> {
+  const { scenarioFile: file, devices = DEFAULT_DEVICES } = options;
+  if (file === undefined) return parseScenario({ fleets: [{ kind: 'simulated', count: devices }] });
+  return isCsvFile(file) ? parseScenario(await csvScenario(file, options)) : loadScenario(file);
+}
+
+export async function scenarioOf(options: RunSimOptions): Promise<Scenario> {
+  const base = await baseOf(options);
+  const timeZone = options.timeZone ?? (options.dryRun ? 'UTC' : Intl.DateTimeFormat().resolvedOptions().timeZone);
   const firstSimulated = base.fleets.findIndex(({ kind }) => kind === 'simulated');
   const isOmitted = (index: number): boolean => index === firstSimulated && options.devices === 0;
   const fleets = base.fleets.map((fleet, index) =>
@@ -64,7 +71,7 @@ export function scenarioOf(options: RunSimOptions): Scenario {
   // A site key in the options replaces the file's username and password.
   const credentials = siteKey === undefined ? given({ username, password }) : { siteKey, username, password };
   return parseScenario({
-    ...given({ dialectLogin: options.dialectLogin }),
+    ...given({ dialectLogin: options.dialectLogin, timeZone }),
     ...base,
     ...given({ brokers: options.brokers, site: options.site, seed: options.seed }),
     ...credentials,

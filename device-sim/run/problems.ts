@@ -1,5 +1,8 @@
 import type { LatticeError } from '../../core/errors/index.ts';
 
+export const NOTHING_SENT =
+  'No reading was sent: the run ended before one was due, or faults suppressed them all. Run longer, or set a shorter interval.\n';
+
 /** Tracks the last error, and any authentication or certificate failure. */
 export class Problems {
   readonly #refused = Promise.withResolvers<void>();

@@ -1,4 +1,4 @@
-# Replays a CSV file: each numeric column becomes a metric, named by its header.
+# Replays a CSV file: columns are named and converted as by `lattice store import`.
 seed: csv
 
 # Devices respond to calls: lattice device call office-001 identify
@@ -7,7 +7,8 @@ commands: true
 fleets:
   - kind: csv-replay
     prefix: office
-    file: device-sim/scenarios/office.csv
+    # Relative to this file.
+    file: office.csv
     # Dates, Unix time or elapsed seconds. If omitted, one row is sent every intervalMs.
     timeColumn: time
     # One hour per minute. The replay loops, intervalMs after the last row.

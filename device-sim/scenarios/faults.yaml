@@ -4,6 +4,8 @@
 #   lattice sim device-sim/scenarios/faults.yaml --dry-run --truth truth.ndjson | lattice detect > alerts.ndjson
 #   lattice sim score truth.ndjson alerts.ndjson
 seed: faults
+# A fixed time of day makes live runs comparable. Without it, daily cycles follow the site's clock.
+startHour: 8
 
 stop:
   afterS: 14400

@@ -4,6 +4,7 @@ import { SECTION, type Section } from '../../core/hub/sections.ts';
 import { StateSender } from '../../core/hub/state-sender.ts';
 import { MEASUREMENTS, type Point, SIMULATOR } from '../../core/protocol/index.ts';
 import type { Random } from '../../core/random/index.ts';
+import { DAY_MS, HOUR_MS } from '../../core/time/index.ts';
 import { buildGenerator, type Generator } from '../generators/generator.ts';
 import { DEFAULT_METRICS } from '../generators/metrics.ts';
 
@@ -26,6 +27,8 @@ export class SimSite {
   readonly #state = new StateSender();
   readonly #encoder = new ReadingsEncoder();
   #queue: Point[] = [];
+  /** The hour of the day of the current sample, in UTC. */
+  #hour = 0;
   #unsynced: { points: Point[]; receipt: Receipt }[] = [];
 
   constructor(client: Pick<HubClient, 'send'>, { devices, intervalMs }: SiteShape, random: Random) {
@@ -40,7 +43,7 @@ export class SimSite {
       const device = `sensor-${at + 1}`;
       this.#items.set(`device/${device}`, JSON.stringify({ state: 'online', staleAfterMs: heartbeatMs, types }));
       const streams = { device: random.fork(device), room: random.fork('room') };
-      return [device, buildGenerator({ metrics: DEFAULT_METRICS, intervalMs, startHour: 12, ...streams })];
+      return [device, buildGenerator({ metrics: DEFAULT_METRICS, intervalMs, hourAt: () => this.#hour, ...streams })];
     });
   }
 
@@ -50,6 +53,7 @@ export class SimSite {
 
   sample(wallMs: number, elapsedMs: number): void {
     const timeNs = BigInt(Math.floor(wallMs)) * 1_000_000n;
+    this.#hour = (wallMs % DAY_MS) / HOUR_MS;
     for (const [device, generate] of this.#sensors) {
       this.counts.taken++;
       const fields = { ...generate(elapsedMs), tq: 'sync' };

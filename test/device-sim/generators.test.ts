@@ -72,7 +72,7 @@ describe('shapes', () => {
 describe('a device', () => {
   const build = (seed: number, device: string, room: string) => {
     const random = seededRandom(seed);
-    const input = { metrics: DEFAULT_METRICS, intervalMs: STEP_MS, startHour: 8 };
+    const input = { metrics: DEFAULT_METRICS, intervalMs: STEP_MS, hourAt: (ms: number) => 8 + ms / 3_600_000 };
     return buildGenerator({ ...input, device: random.fork(device), room: random.fork(room) });
   };
   const run = (seed: number, device: string, room: string, count = 400) => {
@@ -109,7 +109,7 @@ describe('events', () => {
       const generator = buildGenerator({
         metrics,
         intervalMs: STEP_MS,
-        startHour: 8,
+        hourAt: (ms: number) => 8 + ms / 3_600_000,
         device: seededRandom(device),
         room: seededRandom('room'),
       });

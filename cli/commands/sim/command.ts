@@ -3,6 +3,8 @@ import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { Option } from 'commander';
 import { dataOption, factor, jsonOption, whole } from '../../../core/command/options.ts';
+import { LatticeError } from '../../../core/errors/index.ts';
+import type { Scenario } from '../../../device-sim/index.ts';
 import type { Command } from '../../arguments/lattice-command.ts';
 
 const DEMO_SCENARIO = fileURLToPath(new URL('../../../device-sim/scenarios/demo.yaml', import.meta.url));
@@ -11,7 +13,7 @@ export function addSimCommand(program: Command): void {
   const sim = program
     .command('sim')
     .description('run a fleet of simulated or replayed devices')
-    .argument('[scenario]', 'YAML scenario (see device-sim/scenarios)')
+    .argument('[scenario]', 'YAML scenario (see device-sim/scenarios), or a CSV file to replay')
     .addOption(dataOption())
     .option('--broker <url...>', 'MQTT URLs of brokers (default: from the data folder)')
     .option('--username <name>', 'one account for all devices (default: an account for each)')
@@ -47,12 +49,13 @@ export function addSimCommand(program: Command): void {
       new Option('--sites <n>', 'simulate whole sites that send to this hub (default: devices only)')
         .argParser(whole(1, 20_000))
         .conflicts(
-          'broker username password site tls caFile certFile keyFile speed readings processes truth metricsPort dryRun hash'.split(
+          'broker username password site tls caFile certFile keyFile speed readings processes truth metricsPort dryRun hash cleanUp'.split(
             ' ',
           ),
         ),
     )
     .option('--processes <n>', 'processes that share the devices, 1 to 64', whole(1, 64), 1)
+    .option('--clean-up', "remove this run's devices when it ends", false)
     .option('--no-check', 'skip the subscriber that verifies delivery (default: verify)')
     .option('--truth <file>', 'record injected faults as NDJSON (default: not written)')
     .option(
@@ -66,9 +69,9 @@ export function addSimCommand(program: Command): void {
     .addOption(jsonOption())
     .details(`
 Stops on Ctrl-C or a limit, then reports latency and sent, acknowledged, received, lost, duplicate and reordered readings.
-Exit code 1 when readings are lost, or a budget of the scenario is exceeded.
+Exit code 1 when readings are lost, none was sent, or a budget of the scenario is exceeded.
 
-The devices stay on the site, marked as simulated; \`lattice device remove --simulated\` removes them.
+Without --clean-up, the devices stay on the site, marked as simulated; \`lattice device remove --simulated\` removes them.
 With --sites, each site has 25 devices that report once a minute. The sites are revoked at the end; their readings stay.
 
 Annotated scenarios:
@@ -86,13 +89,16 @@ Examples:
   $ lattice sim                                       20 devices against the mesh in .lattice
   $ lattice sim device-sim/scenarios/thousand.yaml
   $ lattice sim --devices 100 --interval-ms 500 --duration-s 60 --json
-  $ lattice sim --tls --devices 100
+  $ lattice sim --tls --devices 100 --clean-up
+  $ lattice sim log.csv --speed 60
   $ lattice sim --sites 500 --duration-s 300
   $ lattice sim --dry-run --seed 7 --readings 100
   $ lattice sim device-sim/scenarios/faults.yaml --truth truth.ndjson`)
     .run(async (options, scenario) => {
-      const { withReservations } = await import('./reservations.ts');
+      const { warnOfUnusedOptions } = await import('./unused-options.ts');
       if (options.sites) {
+        warnOfUnusedOptions(options);
+        const { withReservations } = await import('./reservations.ts');
         const { simulateSites } = await import('./sites.ts');
         return withReservations(options.data, (reserve) => simulateSites(options, reserve, scenario));
       }
@@ -104,13 +110,14 @@ Examples:
       const scenarioFile = options.demo ? DEMO_SCENARIO : scenario && findScenario(scenario);
       // The demo does not verify that messages were delivered (`check`), since it never shows the result.
       const run = { ...options, ...target, scenarioFile, check: options.check && !options.demo };
-      if (!target.isOwnSite) return runSim(run);
-      const { fitToSite, printRemovalHint } = await import('./site-devices.ts');
-      const code = await withReservations(options.data, (reserve) =>
-        runSim({ ...run, prepare: (given) => fitToSite(options, reserve, given) }),
-      );
-      if (!options.demo) printRemovalHint(options.data);
-      return code;
+      const prepare = async (given: Scenario): Promise<Scenario> => {
+        warnOfUnusedOptions(options, given, scenarioFile);
+        return given;
+      };
+      if (target.isOwnSite) return (await import('./on-site.ts')).runOnSite(options, { ...run, prepare });
+      if (options.cleanUp && !options.dryRun)
+        throw new LatticeError('USAGE', "--clean-up works only on the brokers of the data folder's site.");
+      return runSim({ ...run, prepare });
     });
 
   sim

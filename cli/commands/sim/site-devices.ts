@@ -1,34 +1,41 @@
 import { resolve } from 'node:path';
 import { io } from '../../../core/command/io.ts';
 import { pasteableCommand } from '../../../core/command/pasteable-command.ts';
-import { messageOf } from '../../../core/errors/index.ts';
+import { LatticeError, messageOf } from '../../../core/errors/index.ts';
 import { meshTopic, parseMeshTopic, SIMULATOR } from '../../../core/protocol/index.ts';
 import { deviceIds, type Scenario } from '../../../device-sim/index.ts';
 import { AccountAdmin } from '../../clients/account-admin.ts';
-import { devicesOf } from '../device/list.ts';
+import { devicesOf, withImported } from '../device/list.ts';
 import type { Reserve } from './reservations.ts';
 
 /** Leaves room for a suffix and a number in a name of 64 characters. */
 const PREFIX_LENGTH_MAX = 50;
 
-interface Options {
+export interface FitOptions {
   data: string;
   demo: boolean;
+  /** The run's devices are removed afterwards, so it must not reuse those of an earlier one. */
+  cleanUp?: boolean | undefined;
   username?: string | undefined;
 }
 
 /** Keeps a scenario off the names of real devices and running fleets, and marks its devices that publish no `meta` of their own. */
-export function fitToSite({ data, demo, username }: Options, reserve: Reserve, scenario: Scenario): Promise<Scenario> {
+export function fitToSite(options: FitOptions, reserve: Reserve, scenario: Scenario): Promise<Scenario> {
+  const { data, demo, username, cleanUp } = options;
   return AccountAdmin.use(data, async (admin) => {
+    if (cleanUp && scenario.site !== admin.site)
+      throw new LatticeError('USAGE', `--clean-up works only under this site's own name, ${admin.site}.`);
     // A given account may own the real devices' names, and another site shares only the client ids. Both avoid only connected devices.
-    const isManaged = username === undefined && scenario.site === admin.site;
+    const isManaged = (username === undefined || cleanUp) && scenario.site === admin.site;
     // The demo yields only to accounts, since after a crash it would take its own devices for another fleet.
     const taken = new Set(
       [...admin.directory.records].flatMap(([name, { isRemoved }]) => (isManaged && !isRemoved ? name : [])),
     );
-    for (const { device, topic, simulated, availability } of demo ? [] : await devicesOf(admin)) {
+    for (const { device, topic, simulated, availability } of demo
+      ? []
+      : await (cleanUp ? withImported : devicesOf)(admin)) {
       // A renamed device keeps the name in its topic as its client id.
-      if (availability === 'online' || (isManaged && !simulated))
+      if (cleanUp || availability === 'online' || (isManaged && !simulated))
         taken.add(device).add(parseMeshTopic(topic)?.device ?? device);
     }
     // Two fleets that share a name also share their first one.
@@ -47,6 +54,7 @@ export function fitToSite({ data, demo, username }: Options, reserve: Reserve, s
     }
     return { ...scenario, fleets };
   }).catch((error: unknown) => {
+    if (cleanUp) throw error;
     io().stderr.write(`The names were not compared with the site's devices: ${messageOf(error)}\n`);
     return scenario;
   });

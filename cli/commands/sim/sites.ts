@@ -7,6 +7,7 @@ import { HUB } from '../../../core/operations/hub.ts';
 import { SITES } from '../../../core/operations/sites.ts';
 import { seededRandom } from '../../../core/random/index.ts';
 import { systemClock as clock, HOUR_MS } from '../../../core/time/index.ts';
+import { NOTHING_SENT } from '../../../device-sim/run/problems.ts';
 import { runSites } from '../../../device-sim/sites/index.ts';
 import { callSite } from '../../clients/gateway-api.ts';
 import type { Reserve } from './reservations.ts';
@@ -64,7 +65,8 @@ export async function simulateSites(options: Options, reserve: Reserve, scenario
       ...(lastError ? [`${count(failedRequests)} requests failed. The last: ${lastError}`] : []),
     ];
     printResult(options.json, summary, lines.join('\n'));
-    return stored === readings ? 0 : 1;
+    if (readings === 0) io().stderr.write(NOTHING_SENT);
+    return readings > 0 && stored === readings ? 0 : 1;
   } finally {
     await forEach('Revoking', [...credentials.keys()], (name) => callSite(options, HUB.revoke, { params: { name } }));
   }

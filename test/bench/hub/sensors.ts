@@ -18,7 +18,13 @@ const startMs = Date.now();
 async function start(at: number): Promise<() => Promise<void>> {
   const client = await mqtt.connectAsync({ host: '127.0.0.1', port: brokers[0]!.port, username, password });
   const [device, room] = [seededRandom(`sensor-${at}`), seededRandom(`room-${at}`)];
-  const generate = buildGenerator({ metrics: DEFAULT_METRICS, intervalMs: 60_000, startHour: 12, device, room });
+  const generate = buildGenerator({
+    metrics: DEFAULT_METRICS,
+    intervalMs: 60_000,
+    hourAt: (ms) => 12 + ms / 3_600_000,
+    device,
+    room,
+  });
   const phaseMs = device.below(intervalMs - 100);
   const timeOf = (seq: number): number => startMs + phaseMs + (seq - past - 1) * intervalMs + device.below(100);
   const publish = (seq: number, ts: number): Promise<unknown> => {

@@ -1,0 +1,16 @@
+import { existsSync, realpathSync } from 'node:fs';
+import { dirname, isAbsolute, join } from 'node:path';
+import { printWarning } from '../core/data-files/index.ts';
+
+/**
+ * Resolves a path that a scenario names, relative to the scenario's folder. A file in the working directory takes precedence, since
+ * scenarios written for release 0.6.0 name it from there.
+ */
+export function pathIn(scenarioFile: string, path: string): string {
+  if (isAbsolute(path) || path === '-') return path;
+  const beside = join(dirname(scenarioFile), path);
+  if (!existsSync(path)) return beside;
+  if (existsSync(beside) && realpathSync(beside) !== realpathSync(path))
+    printWarning(`${scenarioFile}: using ${path} from the working directory, not ${beside}.`);
+  return path;
+}
