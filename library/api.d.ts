@@ -1,7 +1,15 @@
 /*
- * The library's public types. This file is shipped as it is, so it imports nothing, not even Node.js's types. The implementation
- * imports its types from here, and test/library/types.test.ts compares the exports.
+ * The library's public types. This file is shipped as it is, so it imports only shipped declarations, and not Node.js's types. The
+ * implementation imports its types from here, and test/library/types.test.ts compares the exports.
  */
+import type {
+  DeviceDefinition,
+  DeviceMethod,
+  DeviceSettings,
+  MetricDefinitions,
+} from '../core/device/definition/types.d.ts';
+
+export type * from '../core/device/definition/types.d.ts';
 
 /** An error with a stable code, such as AUTH_FAILED. docs/reference/errors.md lists them. */
 export declare class LatticeError extends Error {
@@ -51,7 +59,7 @@ export interface DeviceOptions<S extends object = Settings> extends Login {
   /** If no broker responds, search by mDNS for the site whose CA is `ca` or `caFile`. Default: true. */
   discovery?: boolean | undefined;
   /** What operators can run with `lattice device call`. Each call runs at most once, and returns JSON or throws. */
-  methods?: Record<string, (params: Record<string, unknown>) => unknown> | undefined;
+  methods?: Record<string, DeviceMethod> | undefined;
   /** What operators can change with `lattice shadow set`, with the defaults. A new value must have its default's type. */
   settings?: S | undefined;
   /**
@@ -59,6 +67,16 @@ export interface DeviceOptions<S extends object = Settings> extends Login {
    * names the setting. Throw to refuse that setting.
    */
   onSettings?: ((settings: Readonly<S>, changed: string) => unknown) | undefined;
+}
+
+export interface RunOptions<S extends object = Settings>
+  extends Omit<DeviceOptions, 'methods' | 'settings' | 'onSettings'> {
+  /** Replaces some of the definition's defaults. */
+  settings?: Partial<DeviceSettings<S>> | undefined;
+  /** Runs the definition's simulation instead of its hardware, as in a test. Default: false. */
+  isSimulated?: boolean | undefined;
+  /** Makes the device's random numbers repeatable. */
+  seed?: string | number | undefined;
 }
 
 export interface Events {
@@ -126,6 +144,19 @@ export interface Subscription extends Connection, AsyncIterable<Reading> {
   close(): Promise<void>;
 }
 
+/** Describes a device, which `connect` and `lattice sim` can run. Throws DEVICE_DEFINITION_INVALID. */
+export declare function defineDevice<M extends MetricDefinitions, S extends object = Record<never, never>>(
+  definition: DeviceDefinition<M, S>,
+): DeviceDefinition<M, S>;
+
+/**
+ * Runs a definition until `close`. It rejects as the other form does, or with DEVICE_CODE_FAILED if `start` throws. Later exceptions
+ * of the device's code are `warning` events.
+ */
+export declare function connect<M extends MetricDefinitions, S extends object>(
+  definition: DeviceDefinition<M, S>,
+  options: NoInfer<RunOptions<S>>,
+): Promise<Device<DeviceSettings<S>>>;
 /**
  * Starts a device. If no broker is reachable, it resolves within five seconds all the same, and buffers readings until one is.
  * Rejects with CONFIG_INVALID, AUTH_FAILED, CERTIFICATE_INVALID, DATA_LOCKED or a DISK_ code.

@@ -42,7 +42,13 @@ export class ConnectionState {
 
   /** Listeners run in a later turn, so that the caller can add them first, and one that throws cannot disturb the client. */
   emit<Name extends keyof Events>(event: Name, argument: Name extends 'online' ? string : LatticeError): void {
-    void this.#returned.promise.then(() => setImmediate(() => this.#emitter.emit(event, argument)));
+    const deliver = (): void => {
+      const isHeard = this.#emitter.emit(event, argument);
+      // An exception in the user's own code must not go unnoticed.
+      if (!isHeard && typeof argument !== 'string' && argument.code === 'DEVICE_CODE_FAILED')
+        process.emitWarning(argument.message, { code: argument.code });
+    };
+    void this.#returned.promise.then(() => setImmediate(deliver));
   }
 
   /** Returns the client once it is online or all `attempts` have failed. Closes it and rejects if it was refused. */

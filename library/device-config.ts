@@ -1,6 +1,5 @@
 import { homedir } from 'node:os';
 import { join, resolve } from 'node:path';
-import { z } from 'zod';
 import type { UplinkConfig } from '../core/device/uplink/index.ts';
 import type { DeviceOptions } from './api.d.ts';
 import { DEVICE_OPTIONS, invalid } from './options.ts';
@@ -8,7 +7,7 @@ import { DEVICE_OPTIONS, invalid } from './options.ts';
 const BUFFER_BYTES_MAX = 64 * 1024 * 1024;
 const TIME_WAIT_MS = 10_000;
 
-export function configOf<S extends object>(options: DeviceOptions<S>, brokers: string[]): UplinkConfig {
+export function configOf(options: Omit<DeviceOptions, 'settings' | 'onSettings'>, brokers: string[]): UplinkConfig {
   const { username, password, topic = '', bufferBytesMax = BUFFER_BYTES_MAX } = options;
   const [, , topicSite, topicDevice] = topic.split('/');
   const { site = topicSite, device = topicDevice ?? username } = options;
@@ -28,14 +27,4 @@ export function configOf<S extends object>(options: DeviceOptions<S>, brokers: s
     time: { mode: options.time === 'system' ? 'system' : 'mqtt', servers: [], waitMsMax: TIME_WAIT_MS },
     windowMax: 64,
   };
-}
-
-/** Accepts values of the same JSON type as a setting's default. */
-export function sameType(value: unknown): z.ZodType {
-  if (typeof value === 'number') return z.number();
-  if (typeof value === 'boolean') return z.boolean();
-  if (typeof value === 'string') return z.string();
-  if (Array.isArray(value)) return z.array(value.length > 0 ? z.union(value.map(sameType)) : z.json());
-  if (value === null) return z.json();
-  return z.looseObject(Object.fromEntries(Object.entries(value as object).map(([key, each]) => [key, sameType(each)])));
 }

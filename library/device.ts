@@ -2,6 +2,14 @@ import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { z } from 'zod';
 import { builtInMethods, CallLog, CallServer, method } from '../core/device/calls/index.ts';
+import {
+  type Settings as DefinedSettings,
+  defaultsOf,
+  defineDevice,
+  faultsOf,
+  schemasLike,
+  settingSchemasOf,
+} from '../core/device/definition/index.ts';
 import { ShadowClient } from '../core/device/link/index.ts';
 import { openUplink, SettingsFile, type Uplink, type UplinkLog } from '../core/device/uplink/index.ts';
 import { codeOf, type ErrorCode, LatticeError, messageOf } from '../core/errors/index.ts';
@@ -10,19 +18,45 @@ import type { DeviceMeta } from '../core/protocol/index.ts';
 import { systemRandom } from '../core/random/index.ts';
 import { systemClock as clock, waitAtMost } from '../core/time/index.ts';
 import { VERSION } from '../core/version.ts';
-import type { Counts, Device, DeviceOptions, Settings } from './api.d.ts';
+import type {
+  Counts,
+  Device,
+  DeviceDefinition,
+  DeviceOptions,
+  DeviceSettings,
+  MetricDefinitions,
+  RunOptions,
+  Settings,
+} from './api.d.ts';
 import { ConnectionState } from './connection.ts';
-import { configOf, sameType } from './device-config.ts';
-import { checkOptions, DEVICE_OPTIONS, invalid } from './options.ts';
+import { configOf } from './device-config.ts';
+import { checkOptions, DEVICE_OPTIONS, invalid, RUN_OPTIONS } from './options.ts';
 import { checkReading } from './reading.ts';
+import { type DefinitionRun, runDefinition } from './run-definition.ts';
 
 /** Exceeds the wait for time sync, so that a program that records one reading and closes gets it sent. */
 const CLOSE_TIMEOUT_MS = 15_000;
 /** How long `close` waits for running methods, one of which may be its caller. */
 const METHODS_TIMEOUT_MS = 2_000;
 
-export async function connect<S extends object = Record<never, never>>(options: DeviceOptions<S>): Promise<Device<S>> {
-  const { brokers, tls } = checkOptions(options, DEVICE_OPTIONS);
+export function connect<M extends MetricDefinitions, S extends object>(
+  definition: DeviceDefinition<M, S>,
+  options: NoInfer<RunOptions<S>>,
+): Promise<Device<DeviceSettings<S>>>;
+export function connect<S extends object = Record<never, never>>(options: DeviceOptions<S>): Promise<Device<S>>;
+export async function connect(first: object, options: RunOptions<object> = {}): Promise<Device<object>> {
+  if (typeof (first as Partial<DeviceDefinition> | undefined)?.start !== 'function') return open(first);
+  const definition = defineDevice(first as DeviceDefinition);
+  const faults = faultsOf(z.strictObject(settingSchemasOf(definition)).partial(), options.settings ?? {});
+  if (faults !== undefined) throw invalid(`settings: ${faults}.`);
+  return open({ ...options, settings: { ...defaultsOf(definition), ...options.settings } }, definition);
+}
+
+async function open(
+  options: DeviceOptions<object> & Pick<RunOptions, 'isSimulated' | 'seed'>,
+  definition?: DeviceDefinition,
+): Promise<Device<object>> {
+  const { brokers, tls } = checkOptions(options, definition ? RUN_OPTIONS : DEVICE_OPTIONS);
   const config = configOf(options, brokers);
   const { site, device: name, dataDir } = config;
   const state = new ConnectionState();
@@ -30,9 +64,9 @@ export async function connect<S extends object = Record<never, never>>(options: 
   const meta: DeviceMeta = {
     name,
     manufacturer: 'lattice-mesh',
-    model: 'Node.js',
+    model: definition?.model ?? 'Node.js',
     software: VERSION,
-    source: 'sensor',
+    source: options.isSimulated ? 'simulated' : 'sensor',
   };
   const uplink: Uplink = await openUplink(config, {
     clock,
@@ -65,22 +99,37 @@ export async function connect<S extends object = Record<never, never>>(options: 
     await uplink.stop(0);
     throw coded(error, 'DISK_FAILED');
   });
-  const defaults = options.settings ?? ({} as S);
-  const settings = await SettingsFile.open<S>({
+  const defaults = options.settings ?? {};
+  const settings = await SettingsFile.open<object>({
     path: join(dataDir, 'settings.json'),
-    schemas: Object.fromEntries(Object.entries(defaults).map(([key, value]) => [key, sameType(value)])),
+    schemas: definition ? settingSchemasOf(definition) : schemasLike(defaults),
     defaults,
-    accept: options.onSettings,
+    accept: options.onSettings ?? ((all, changed) => running?.device.offerSettings(all as DefinedSettings, changed)),
     onDamaged: (reason) => warn(invalid(`The saved settings are ignored: ${reason}`)),
   });
+  const identify = (): Record<string, unknown> => ({ ...meta, host: hostname() });
+  const running: DefinitionRun | undefined =
+    definition &&
+    (await runDefinition(definition, options, {
+      name,
+      settings: () => settings.current as DefinedSettings,
+      nowMs: () => uplink.timestamps.nowMs(),
+      record: async (values) => void (await uplink.recorder.record(values)),
+      identify,
+      warn,
+    }).catch(async (error: unknown) => {
+      await uplink.stop(0).finally(() => records.close());
+      throw error;
+    }));
+  Object.assign(meta, running?.device.description);
   const shadow = new ShadowClient({
     state: () => settings.current as Settings,
     saved: () => settings.saved,
-    apply: (desired) => settings.apply(desired),
+    apply: (desired) => settings.apply(desired).finally(() => running?.applySettings()),
     publish: (...message) => uplink.link.publish(...message),
     onFault: warn,
   });
-  const methods = builtInMethods({ identify: () => ({ ...meta, host: hostname() }) });
+  const methods = running?.methods ?? builtInMethods({ identify });
   for (const [key, run] of Object.entries(options.methods ?? {}))
     methods[key] = method(z.record(z.string(), z.unknown()), run, { hasEffect: true });
   const calls = new CallServer({
@@ -96,6 +145,7 @@ export async function connect<S extends object = Record<never, never>>(options: 
   const counts = (): Counts => ({ ...uplink.counts(), buffered: uplink.buffered });
   const stop = async (timeoutMs: number): Promise<Counts> => {
     await waitAtMost(clock, METHODS_TIMEOUT_MS, Promise.all([shadow.stop(), calls.stop()]));
+    await running?.stop();
     await lastWrite;
     await uplink.stop(timeoutMs).finally(() => records.close());
     state.isOnline = false;
@@ -127,6 +177,7 @@ export async function connect<S extends object = Record<never, never>>(options: 
   const { last } = uplink.nodes;
   state.isCaProven = last !== undefined && tls?.ca !== undefined;
   uplink.start();
+  running?.start();
   return state.first(device, (brokers.length + (last?.list.length ?? 0)) * uplink.account.passwords.length);
 }
 

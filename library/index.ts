@@ -1,3 +1,4 @@
+export { defineDevice } from '../core/device/definition/index.ts';
 export { LatticeError } from '../core/errors/index.ts';
 export { connect } from './device.ts';
 export { subscribe } from './subscribe.ts';

@@ -1,9 +1,10 @@
 import { z } from 'zod';
+import { givenDefaultsSchema } from '../core/device/definition/index.ts';
 import { type DeviceTls, readDeviceTls } from '../core/device/tls/index.ts';
 import { LatticeError } from '../core/errors/index.ts';
 import { isTlsUrl, tlsUrl } from '../core/net/index.ts';
 import { brokerUrlSchema, isMeshName, parseMeshTopic } from '../core/protocol/index.ts';
-import type { DeviceOptions, Login, SubscribeOptions } from './api.d.ts';
+import type { DeviceOptions, Login, RunOptions, SubscribeOptions } from './api.d.ts';
 
 /** A schema for every key of the public type, so that an option cannot be declared and then refused. */
 type Shape<Options> = Record<keyof Options, z.ZodType>;
@@ -39,12 +40,16 @@ export const DEVICE_OPTIONS = {
   time: z.enum(['mesh', 'system']),
   discovery: z.boolean(),
   methods: z.record(text.max(64), callback),
-  settings: z.record(
-    text.refine((key) => key !== 'refused', 'is reserved'),
-    z.json().refine((value) => value !== null, 'needs a default other than null'),
-  ),
+  settings: givenDefaultsSchema,
   onSettings: callback,
 } satisfies Shape<DeviceOptions>;
+
+const { methods, onSettings, ...SHARED_OPTIONS } = DEVICE_OPTIONS;
+export const RUN_OPTIONS = {
+  ...SHARED_OPTIONS,
+  isSimulated: z.boolean(),
+  seed: z.union([text, z.number()]),
+} satisfies Shape<RunOptions>;
 
 export const SUBSCRIBE_OPTIONS = {
   ...LOGIN,

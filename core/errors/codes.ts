@@ -849,6 +849,14 @@ export const ERROR_CODES = {
     remedy: "Check the device's state, then call again without --id if needed.",
   },
   DEVICE_CALL_FAILED: { what: 'The call failed on the device.', remedy: 'Fix the reported cause, then retry.' },
+  DEVICE_DEFINITION_INVALID: {
+    what: 'A device definition is invalid, or its file cannot be loaded.',
+    remedy: 'Fix the reported fault. docs/writing-a-device.md describes a definition.',
+  },
+  DEVICE_CODE_FAILED: {
+    what: "A device definition's own code threw an exception, or returned something other than it declares.",
+    remedy: 'Fix the code at the reported place.',
+  },
   DEVICE_BUSY: {
     what: 'The device reached its limit of concurrent calls; this call was not started.',
     remedy: 'Retry shortly.',

@@ -20,6 +20,14 @@ export const pollStateSchema = z.object({
 });
 export type PollState = z.infer<typeof pollStateSchema>;
 
+/** The most metrics, and the most switches, that a device's `meta` message describes. */
+export const DECLARED_METRICS_MAX = 64;
+const declaredMetricSchema = z.object({
+  unit: z.string().max(32).optional(),
+  kind: z.enum(['measurement', 'counter', 'daily', 'net', 'amount', 'state']).optional(),
+  label: z.string().max(64).optional(),
+});
+
 /** A device's self-description, retained on its `meta` topic. */
 export const deviceMetaSchema = z.object({
   name: z.string().min(1).max(128),
@@ -40,6 +48,14 @@ export const deviceMetaSchema = z.object({
    * metric is either a status text, or a GPIO value that becomes unavailable on failure.
    */
   inputs: z.array(z.string().max(128)).max(256).optional().catch(undefined),
+  /** The units, kinds and labels of the device's metrics. A known metric keeps its standard unit, and the user's settings come first. */
+  metrics: z
+    .record(z.string().max(64), declaredMetricSchema)
+    .refine((metrics) => Object.keys(metrics).length <= DECLARED_METRICS_MAX)
+    .optional()
+    .catch(undefined),
+  /** The switches that the device's `gpio` method sets. */
+  outputs: z.array(z.string().max(64)).max(DECLARED_METRICS_MAX).optional().catch(undefined),
   /** The name of the artifact that the device accepts as an OTA update, or false for none. Release 0.3.0 of the firmware shim omits it. */
   updates: z.string().max(128).or(z.literal(false)).optional().catch(undefined),
 });

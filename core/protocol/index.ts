@@ -24,7 +24,14 @@ export {
   alertTestResultSchema,
 } from './alerts/alert-rules.ts';
 export { type Alert, alertSchema } from './alerts/anomaly.ts';
-export { type DeviceMeta, deviceMetaSchema, type PollState, pollStateSchema, SIMULATOR } from './device-meta.ts';
+export {
+  DECLARED_METRICS_MAX,
+  type DeviceMeta,
+  deviceMetaSchema,
+  type PollState,
+  pollStateSchema,
+  SIMULATOR,
+} from './device-meta.ts';
 export { DEAD_LETTER_PAYLOAD_BYTES_MAX, type DeadLetter, deadLetter, deadLetterSchema } from './devices/dead-letter.ts';
 export { type CountedIssue, countedIssueSchema, type Decoded, decodedSchema } from './devices/decoded.ts';
 export { type DeviceAccess, deviceAccessSchema } from './devices/device-access.ts';

@@ -7,7 +7,7 @@ const device = await connect({
   ...login,
   // lattice shadow set greenhouse intervalMs 60000
   settings: { intervalMs: 5000 },
-  // lattice device call greenhouse water seconds=10
+  // lattice device call greenhouse water '{"seconds":10}'
   methods: { water: ({ seconds }) => `watering for ${Number(seconds)} s` },
 });
 device.on('online', (broker) => console.log(`Connected to ${broker}`));

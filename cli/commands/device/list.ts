@@ -173,7 +173,7 @@ function pollCells(poll: PollState | undefined): string[] {
 
 function detailsOf(device: Device): [string[], string[][]][] {
   const { labels = {}, issues = [], settings = {}, label, location } = device;
-  const { poll: _, ...meta } = device.meta ?? {};
+  const { poll: _, metrics: __, ...meta } = device.meta ?? {};
   return [
     [['METRIC', 'VALUE', 'ROLE'], valueRows(device)],
     [['METRIC', 'SENT AS'], Object.entries(labels).filter(([name]) => settings[name]?.label === undefined)],

@@ -3,6 +3,7 @@ import {
   deviceMetaSchema,
   type FieldRole,
   guessedKindOf,
+  isNumberKind,
   isProbe,
   isRising,
   metricOf as knownMetric,
@@ -110,6 +111,8 @@ export class SharedDevices {
       if ((statedKindOf(...stated) ?? 'measurement') !== 'measurement') names.add(stated[0]);
     };
     for (const doc of this.#state.docs(DEVICES)) {
+      for (const [metric, { unit, kind }] of declaredIn(doc))
+        note(metric, kind ? undefined : { kind: guessedKindOf(metric, unit) }, kind);
       for (const { leaf, value } of doc.leaves()) {
         if (typeof value !== 'string') continue;
         const measured = leaf.startsWith(UNIT_PREFIX) && leaf.slice(UNIT_PREFIX.length);
@@ -300,6 +303,11 @@ function notesOf(
     else if (leaf.startsWith(LABEL_PREFIX))
       notes.labels = { ...notes.labels, [leaf.slice(LABEL_PREFIX.length)]: value };
   }
+  for (const [metric, { unit, kind, label }] of declaredIn(doc)) {
+    if (unit !== undefined && knownMetric(metric) === undefined) notes.units = { [metric]: unit, ...notes.units };
+    if (label !== undefined) notes.labels = { [metric]: label, ...notes.labels };
+    if (kind !== undefined) (isNumberKind(kind) ? kinds : roles)[metric] ??= kind;
+  }
   const all = rolesOf(metrics, roles);
   if (settings !== undefined && settings.size > 0) notes.settings = Object.fromEntries(settings);
   for (const [metric, { unit, label, states }] of settings ?? []) {
@@ -315,6 +323,11 @@ function notesOf(
     else if (all[metric] === 'counter') delete all[metric];
   }
   return Object.keys(all).length === 0 ? notes : { ...notes, roles: all };
+}
+
+/** The metrics that the device describes in its `meta` message. */
+function declaredIn(doc: Doc): [string, NonNullable<DeviceMeta['metrics']>[string]][] {
+  return Object.entries((doc.leaf(META_LEAF)?.value as DeviceMeta | undefined)?.metrics ?? {});
 }
 
 function nameOf({ key }: Doc): { site: string; device: string } {

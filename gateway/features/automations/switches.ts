@@ -20,7 +20,12 @@ export type Switch =
 /** The outputs that a device has reported, except those that restart or reset it. */
 export function outputsOf(entry: Switchable): string[] {
   const maintenance = SWITCHING.get(entry.input)?.maintenance;
-  return entry.meta?.poll?.outputs ?? reportedOutputs(entry).filter((name) => !maintenance?.test(name));
+  return declaredOutputs(entry) ?? reportedOutputs(entry).filter((name) => !maintenance?.test(name));
+}
+
+/** The outputs of a polled device, or of one that lists them in its `meta` message. */
+function declaredOutputs({ meta, input = 'lattice' }: Switchable): string[] | undefined {
+  return meta?.poll?.outputs ?? (input === 'lattice' ? meta?.outputs : undefined);
 }
 
 /** A text state, such as a cover's, is not an output. */
@@ -46,11 +51,12 @@ export function switchOf(entry: Switchable, channel?: string, device = entry.dev
       `${output === undefined ? `has no output "${channel}"` : 'has several outputs'}; choose from ${choices}`,
     );
   };
-  if (entry.meta?.poll !== undefined) {
-    const { outputs } = entry.meta.poll;
-    if (outputs.length === 0) throw refuse('has no on/off point that its map marks writable');
-    const matches = outputs.filter((name) => name === (channel ?? name));
-    return { kind: 'gpio', output: choose(outputs, matches) };
+  const declared = declaredOutputs(entry);
+  if (declared !== undefined) {
+    if (declared.length === 0)
+      throw refuse(entry.meta?.poll ? 'has no on/off point that its map marks writable' : 'has no switches');
+    const matches = declared.filter((name) => name === (channel ?? name));
+    return { kind: 'gpio', output: choose(declared, matches) };
   }
   if (input === undefined || input === 'lattice') {
     // Until its first reading, a plug has no decoder either. The shim names itself, and may have no sensors.

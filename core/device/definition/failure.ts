@@ -1,0 +1,19 @@
+import { fileURLToPath } from 'node:url';
+import { LatticeError, messageOf } from '../../errors/index.ts';
+
+/** A frame of a V8 stack trace, or the first line of a syntax error's. */
+const FRAME = /^(?:\s+at (?:async )?(?:.*? \()?)?((?:file:\/\/)?\/.+?):(\d+)(?::\d+\)?)?$/gm;
+const NOT_THE_USERS = /\/node_modules\/|\/core\/device\/definition\/[\w-]+\.ts$|\/dist\/(?:library|chunks)\//;
+
+/** `FILE:LINE` of the innermost frame in the user's own code. */
+export function placeOf(error: unknown): string | undefined {
+  for (const [, file = '', line] of String((error as Error | undefined)?.stack).matchAll(FRAME))
+    if (!NOT_THE_USERS.test(file)) return `${file.startsWith('file:') ? fileURLToPath(file) : file}:${line}`;
+  return undefined;
+}
+
+/** Wraps what a device's code threw, and names the device and, if known, the place. */
+export function failureOf(cause: unknown, device: string, place: string | undefined): LatticeError {
+  const message = `${device}${place ? `, at ${place}` : ''}: ${messageOf(cause).replace(/\.?$/, '.')}`;
+  return new LatticeError('DEVICE_CODE_FAILED', message, { cause });
+}

@@ -1,0 +1,6 @@
+export { defineDevice, faultsOf } from './definition.ts';
+export { placeOf } from './failure.ts';
+export { type DeviceHost, RunningDevice } from './running-device.ts';
+export { Sampler } from './sampler.ts';
+export { defaultsOf, givenDefaultsSchema, type Settings, schemasLike, settingSchemasOf } from './settings.ts';
+export type { DeviceBehavior, DeviceDefinition, Imitation, Payload, Publish } from './types.d.ts';

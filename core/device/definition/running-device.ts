@@ -1,0 +1,245 @@
+import { z } from 'zod';
+import { LatticeError } from '../../errors/index.ts';
+import { DECLARED_METRICS_MAX, type DeviceMeta, type Values } from '../../protocol/index.ts';
+import type { Random } from '../../random/index.ts';
+import { getOrCreate, type Serial, serial } from '../../structures/index.ts';
+import type { Clock, Timer } from '../../time/index.ts';
+import { builtInMethods, type Method, method } from '../calls/index.ts';
+import { behaviorSchema, faultsOf } from './definition.ts';
+import { failureOf, placeOf } from './failure.ts';
+import { DeclaredMetrics } from './metrics.ts';
+import type { Settings } from './settings.ts';
+import type { DeviceBehavior, DeviceContext, DeviceDefinition } from './types.d.ts';
+
+/** What runs a definition: the library, the simulator or the shim. It owns the connection, the buffer and the reading schedule. */
+export interface DeviceHost {
+  name: string;
+  isSimulated: boolean;
+  clock: Clock;
+  /** The local hour of the day at a Unix time. */
+  hourAt(wallMs: number): number;
+  random: Random;
+  settings: Settings;
+  /** The definition's file, for errors that have no line. */
+  file?: string | undefined;
+  /** Asks for a reading outside the schedule. It may be called before the device has started. */
+  report(): void;
+  /** Receives the exceptions that have no caller, such as a timer's. */
+  onFailure(error: LatticeError): void;
+}
+
+const declaredMetrics = new WeakMap<DeviceDefinition, DeclaredMetrics>();
+const paramsSchema = z.record(z.string(), z.unknown());
+
+/** One device of a definition. Every call into the user's code passes through here, and fails with DEVICE_CODE_FAILED. */
+export class RunningDevice {
+  readonly #host: DeviceHost;
+  readonly #metrics: DeclaredMetrics;
+  readonly #settings: Settings;
+  #behavior: DeviceBehavior = { read: () => undefined };
+  /** The last commanded state of each switch, or null after a failed command. */
+  readonly #switches = new Map<string, { isOn: boolean | null; queue?: Serial; pulse?: (() => void) | undefined }>();
+  #timers: Set<Timer> | undefined;
+  #steppedMs: number;
+  #isStopped = false;
+
+  private constructor(definition: DeviceDefinition, host: DeviceHost) {
+    this.#host = host;
+    this.#metrics = declaredMetrics.get(definition) ?? new DeclaredMetrics(definition.metrics);
+    declaredMetrics.set(definition, this.#metrics);
+    this.#settings = { ...host.settings };
+    this.#steppedMs = host.clock.monotonicMs();
+  }
+
+  /** Runs the definition's `start`, and turns its switches off. */
+  static async start(definition: DeviceDefinition, host: DeviceHost): Promise<RunningDevice> {
+    const device = new RunningDevice(definition, host);
+    try {
+      device.#adopt(await device.run(() => definition.start(device.#context())));
+      for (const name of device.switches) await device.#command(name, false);
+    } catch (error) {
+      await device.stop();
+      throw error;
+    }
+    return device;
+  }
+
+  get switches(): string[] {
+    return [...this.#switches.keys()];
+  }
+
+  get imitation(): DeviceBehavior['imitate'] {
+    return this.#behavior.imitate;
+  }
+
+  /** The units, kinds and switches, for the device's `meta` message. */
+  get description(): Pick<DeviceMeta, 'metrics' | 'outputs'> {
+    return { metrics: this.#metrics.description, outputs: this.switches };
+  }
+
+  /** Steps the simulation, and runs some of the user's code. The result is a promise only if that code's is. */
+  run<T>(action: () => T): T {
+    try {
+      if (this.#host.isSimulated) this.#step();
+      const result = action();
+      return result instanceof Promise ? (result.catch((error) => Promise.reject(this.#failure(error))) as T) : result;
+    } catch (error) {
+      throw this.#failure(error);
+    }
+  }
+
+  /** Like `run`, for an action that has no caller. */
+  runDetached(action: () => unknown): void {
+    (async () => this.run(action))().catch(this.#host.onFailure);
+  }
+
+  /** The values for a reading, which are empty if there is nothing to send. */
+  read(): Values | Promise<Values> {
+    const given = this.run(() => this.#behavior.read());
+    return given instanceof Promise ? given.then((values) => this.#valuesOf(values)) : this.#valuesOf(given);
+  }
+
+  /** Switches, and asks for a reading. With `pulseMs`, it switches back after that time, unless another command comes first. */
+  async setSwitch(name: string, isOn: boolean, pulseMs?: number): Promise<void> {
+    const state = this.#switches.get(name);
+    if (state === undefined) {
+      const names = this.switches.join(', ') || 'none';
+      throw new LatticeError('DEVICE_ARGUMENTS_INVALID', `Unknown switch "${name}"; available: ${names}.`);
+    }
+    state.queue ??= serial();
+    await state.queue(async () => {
+      if (this.#isStopped) throw new LatticeError('DEVICE_CALL_FAILED', 'The device is stopping.');
+      state.pulse?.();
+      state.pulse = pulseMs === undefined ? undefined : this.#after(pulseMs, () => this.setSwitch(name, !isOn));
+      await this.#command(name, isOn).finally(() => this.#host.report());
+    });
+  }
+
+  /** The built-in methods, the switches as `gpio`, and the definition's own methods. */
+  methods(machine: Pick<Parameters<typeof builtInMethods>[0], 'identify' | 'read'>): Record<string, Method> {
+    const methods = builtInMethods({
+      ...machine,
+      ...(this.#switches.size > 0 && { setGpio: this.setSwitch.bind(this) }),
+    });
+    for (const [name, own] of Object.entries(this.#behavior.methods ?? {})) {
+      const call = async (params: Record<string, unknown>): Promise<unknown> => {
+        const result = await this.run(() => own(params));
+        this.#host.report();
+        return result;
+      };
+      methods[name] = method(paramsSchema, call, { hasEffect: true });
+    }
+    return methods;
+  }
+
+  /** Offers a changed setting. It rejects with the user's own error, whose message is the reason for the refusal. */
+  async offerSettings(settings: Settings, changed: string): Promise<void> {
+    this.run(() => {});
+    await this.#behavior.onSettings?.(settings, changed);
+  }
+
+  applySettings(settings: Settings): void {
+    Object.assign(this.#settings, settings);
+  }
+
+  /** Cancels the timers, and turns the switches off for good. Resolves with whether any was not off. Idempotent. */
+  async turnOff(): Promise<boolean> {
+    if (this.#isStopped) return false;
+    this.#isStopped = true;
+    for (const timer of this.#timers ?? []) timer.cancel();
+    const commands = [...this.#switches].map(async ([name, state]) => {
+      await state.queue?.idle();
+      const wasOff = state.isOn === false;
+      await this.#command(name, false).catch(this.#host.onFailure);
+      return wasOff;
+    });
+    return (await Promise.all(commands)).includes(false);
+  }
+
+  /** Turns the switches off, and runs the device's `stop`. Never rejects. */
+  async stop(): Promise<void> {
+    await this.turnOff();
+    if (this.#behavior.stop) await (async () => this.run(() => this.#behavior.stop?.()))().catch(this.#host.onFailure);
+  }
+
+  #adopt(behavior: DeviceBehavior): void {
+    const names = Object.keys(behavior?.switches ?? {});
+    const other = names.find((name) => (this.#metrics.typeOf(name) ?? 'boolean') !== 'boolean');
+    const faults =
+      faultsOf(behaviorSchema, behavior) ??
+      (other && `the metric ${other} is also a switch, so it needs kind: 'state'`) ??
+      (names.length > DECLARED_METRICS_MAX ? `more than ${DECLARED_METRICS_MAX} switches` : undefined);
+    if (faults !== undefined)
+      throw failureOf(`start() returned an invalid device: ${faults}`, this.#host.name, this.#host.file);
+    this.#behavior = behavior;
+    for (const name of names) this.#switches.set(name, { isOn: null });
+  }
+
+  async #command(name: string, isOn: boolean): Promise<void> {
+    const state = getOrCreate(this.#switches, name, () => ({ isOn: null }));
+    try {
+      await this.run(() => this.#behavior.switches?.[name]?.(isOn));
+      state.isOn = isOn;
+    } catch (error) {
+      state.isOn = null;
+      throw error;
+    }
+  }
+
+  #valuesOf(given: unknown): Values {
+    let values: Record<string, Values[string]>;
+    try {
+      values = given === undefined ? {} : this.#metrics.check(given);
+    } catch (error) {
+      throw failureOf(error, this.#host.name, this.#host.file);
+    }
+    if (given === undefined || this.#switches.size === 0) return values;
+    for (const [name, { isOn }] of this.#switches) if (this.#metrics.typeOf(name) === undefined) values[name] = isOn;
+    return values;
+  }
+
+  #step(): void {
+    const elapsedMs = this.#host.clock.monotonicMs() - this.#steppedMs;
+    if (elapsedMs <= 0) return;
+    this.#steppedMs += elapsedMs;
+    this.#behavior.step?.(elapsedMs);
+  }
+
+  #failure(error: unknown): LatticeError {
+    if (error instanceof LatticeError && error.code === 'DEVICE_CODE_FAILED') return error;
+    return failureOf(error, this.#host.name, placeOf(error) ?? this.#host.file);
+  }
+
+  #after(delayMs: number, callback: () => unknown): () => void {
+    if (!(delayMs >= 0 && delayMs < 2 ** 31))
+      throw new RangeError(`clock.after() needs 0 ms to 24 days, not ${delayMs}`);
+    if (this.#isStopped) return () => {};
+    this.#timers ??= new Set();
+    const timer = this.#host.clock.setTimer(delayMs, () => {
+      this.#timers?.delete(timer);
+      this.runDetached(callback);
+    });
+    this.#timers.add(timer);
+    return () => void (this.#timers?.delete(timer) && timer.cancel());
+  }
+
+  #context(): DeviceContext {
+    const host = this.#host;
+    const { name, isSimulated, clock, random } = host;
+    return {
+      name,
+      isSimulated,
+      clock: {
+        now: () => Math.round(clock.wallMs()),
+        hour: () => host.hourAt(clock.wallMs()),
+        after: (delayMs, callback) => this.#after(delayMs, callback),
+      },
+      random: Object.assign(() => random.next(), {
+        between: (min: number, max: number) => min + (max - min) * random.next(),
+        normal: (mean: number, standardDeviation: number) => mean + standardDeviation * random.gaussian(),
+      }),
+      settings: this.#settings,
+      report: () => host.report(),
+    };
+  }
+}

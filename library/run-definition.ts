@@ -1,0 +1,80 @@
+import type { Method } from '../core/device/calls/index.ts';
+import { type DeviceDefinition, RunningDevice, Sampler, type Settings } from '../core/device/definition/index.ts';
+import type { Values } from '../core/protocol/index.ts';
+import { seededRandom, systemRandom } from '../core/random/index.ts';
+import { systemClock as clock, DAY_MS, HOUR_MS, MINUTE_MS, waitAtMost } from '../core/time/index.ts';
+import type { RunOptions } from './api.d.ts';
+
+/** How long `close` waits for a reading, and then for the device's own `stop`. */
+const STOP_TIMEOUT_MS = 5_000;
+
+/** The connection that a definition runs on. */
+interface Connected {
+  name: string;
+  settings: () => Settings;
+  /** Mesh time, once it is known. */
+  nowMs: () => number | undefined;
+  record: (values: Values) => Promise<void>;
+  identify: () => Record<string, unknown>;
+  warn: (error: unknown) => void;
+}
+
+export interface DefinitionRun {
+  device: RunningDevice;
+  methods: Record<string, Method>;
+  start(): void;
+  /** Call when the saved settings may have changed. */
+  applySettings(): void;
+  stop(): Promise<void>;
+}
+
+/** Starts a definition in real time. Rejects with DEVICE_CODE_FAILED. */
+export async function runDefinition(
+  definition: DeviceDefinition,
+  { isSimulated = false, seed }: Pick<RunOptions, 'isSimulated' | 'seed'>,
+  { name, settings, nowMs, record, identify, warn }: Connected,
+): Promise<DefinitionRun> {
+  let { intervalMs } = settings();
+  const sample = async (): Promise<Values> => {
+    const values = await device.read();
+    if (Object.keys(values).length > 0) await record(values);
+    return values;
+  };
+  const sampler = new Sampler({ name, clock, intervalMs: () => intervalMs, sample, onFailure: warn });
+  const device = await RunningDevice.start(definition, {
+    name,
+    isSimulated,
+    clock: {
+      monotonicMs: () => clock.monotonicMs(),
+      wallMs: () => nowMs() ?? clock.wallMs(),
+      setTimer: (delayMs, callback) => clock.setTimer(delayMs, callback),
+    },
+    hourAt: (wallMs) => ((wallMs - new Date(wallMs).getTimezoneOffset() * MINUTE_MS) % DAY_MS) / HOUR_MS,
+    random: seed === undefined ? systemRandom() : seededRandom(seed).fork(name),
+    settings: settings(),
+    report: () => sampler.request(),
+    onFailure: warn,
+  });
+  let isStopping = false;
+  return {
+    device,
+    methods: device.methods({ identify, read: () => sampler.read() }),
+    start: () => sampler.start(),
+    applySettings() {
+      device.applySettings(settings());
+      if (isStopping || settings().intervalMs === intervalMs) return;
+      ({ intervalMs } = settings());
+      sampler.start();
+    },
+    async stop() {
+      isStopping = true;
+      // A last reading reports the switches as off, since the site would otherwise show their last state.
+      const report = async (): Promise<void> => {
+        await sampler.stop();
+        if (await device.turnOff()) await sampler.read();
+      };
+      await waitAtMost(clock, STOP_TIMEOUT_MS, report().catch(warn));
+      await waitAtMost(clock, STOP_TIMEOUT_MS, device.stop());
+    },
+  };
+}

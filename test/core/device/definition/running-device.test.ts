@@ -1,0 +1,99 @@
+import { setImmediate } from 'node:timers/promises';
+import { describe, expect, it } from 'vitest';
+import { defaultsOf, defineDevice, RunningDevice } from '../../../../core/device/definition/index.ts';
+import { seededRandom } from '../../../../core/random/index.ts';
+import { VirtualClock } from '../../../../core/time/index.ts';
+
+async function run(given) {
+  const definition = defineDevice({ metrics: { level: {} }, ...given });
+  const [clock, failures] = [new VirtualClock(), []];
+  const host = { name: 'tank', isSimulated: true, clock, hourAt: () => 0, random: seededRandom(1), file: 'tank.ts' };
+  const onFailure = (error) => failures.push(error.message);
+  const device = await RunningDevice.start(definition, {
+    ...host,
+    settings: defaultsOf(definition),
+    report() {},
+    onFailure,
+  });
+  return { device, clock, failures };
+}
+const reading = (values) => () => ({ read: () => values });
+
+describe('a definition', () => {
+  it.each([
+    [{ metrics: { 'soil moisture': {} } }, 'metrics.soil moisture: must be a letter'],
+    [{ metrics: { ts: {} } }, 'metrics.ts: is reserved'],
+    [{ metrics: { water: { units: 'L' } } }, 'metrics.water: Unrecognized key: "units"'],
+    [{ metrics: { power: { kind: 'state' } } }, 'metrics.power: is always a number'],
+    [{ metrics: { pressure: { unit: 'L' } } }, 'metrics.pressure: is stored in hPa, to which L does not convert'],
+    [{ settings: { intervalMs: 0 } }, 'settings.intervalMs: Too small'],
+    [{ start: undefined }, 'start: must be a function'],
+    [{ start: () => ({}) }, 'tank, at tank.ts: start() returned an invalid device: read: must be a function.'],
+    [{ start: () => ({ read() {}, switches: { level() {} } }) }, "level is also a switch, so it needs kind: 'state'"],
+    [{ start: () => ({ read() {}, imitate: { topic: 'a/#' } }) }, 'imitate.topic: must be a topic without wildcards'],
+  ])('is refused with its fault: %j', async (given, message) => {
+    await expect(run({ start: reading({}), ...given })).rejects.toThrow(message);
+  });
+});
+
+describe('a running device', () => {
+  it('rounds, converts to the standard unit, and describes the other units', async () => {
+    const metrics = { temperature: { unit: '°F', decimals: 0 }, water: { unit: 'L', kind: 'counter' }, a: {}, b: {} };
+    const { device } = await run({
+      metrics,
+      start: reading({ temperature: 68.2, water: 2, a: Number.NaN, b: undefined }),
+    });
+    expect(device.read()).toStrictEqual({ temperature: 20, water: 2, a: null });
+    expect(device.description).toEqual({ metrics: { water: { unit: 'L', kind: 'counter' } }, outputs: [] });
+  });
+
+  it.each([
+    [{ levle: 1 }, 'tank, at tank.ts: read() returned "levle", which is not in metrics.'],
+    [{ level: true }, "level as boolean, but it is declared as number. Give it kind: 'state'."],
+    [21, 'must return an object'],
+  ])('refuses the values %j', async (values, message) => {
+    const { device } = await run({ start: reading(values) });
+    expect(() => device.read()).toThrow(message);
+  });
+
+  it('steps up to each command, ends a pulse, and turns its switches off at the start and the end', async () => {
+    const commands = [];
+    let level = 0;
+    const step = (elapsedMs) => {
+      if (commands.at(-1)) level += elapsedMs;
+    };
+    const switches = { pump: (isOn) => commands.push(isOn) };
+    const { device, clock } = await run({ start: () => ({ step, switches, read: () => ({ level }) }) });
+    await clock.advance(500);
+    await device.setSwitch('pump', true, 300);
+    await clock.advance(100);
+    expect(device.read()).toEqual({ level: 100, pump: true });
+    clock.advance(200);
+    await setImmediate();
+    clock.advance(1_000);
+    expect(device.read()).toEqual({ level: 300, pump: false });
+    await expect(device.setSwitch('fan', true)).rejects.toThrow('available: pump');
+    await device.setSwitch('pump', true);
+    await device.stop();
+    expect(commands).toEqual([false, true, false, true, false]);
+    await expect(device.setSwitch('pump', true)).rejects.toThrow('stopping');
+  });
+
+  it('names the device, the file and the line of an exception, also in a timer, and cancels timers when it stops', async () => {
+    const fail = () => {
+      throw new Error('No probe');
+    };
+    const start = ({ clock }) => {
+      clock.after(10, fail);
+      clock.after(30, fail);
+      return { read: async () => fail() };
+    };
+    const { device, clock, failures } = await run({ start });
+    const message = expect.stringMatching(/^tank, at \/.*running-device\.test\.ts:\d+: No probe\.$/);
+    await expect(device.read()).rejects.toMatchObject({ code: 'DEVICE_CODE_FAILED', message });
+    await clock.advance(20);
+    await device.stop();
+    await clock.advance(20);
+    expect(failures).toEqual([message]);
+  });
+});
