@@ -1,21 +1,18 @@
+import { statSync } from 'node:fs';
+import { resolve } from 'node:path';
 import { FileReport, openTextFile, readTable, type Table } from '../../core/data-files/index.ts';
 import { LatticeError, messageOf } from '../../core/errors/index.ts';
 import { type MetricValue, PAYLOAD_LIMITS } from '../../core/protocol/index.ts';
+import { getOrCreate } from '../../core/structures/index.ts';
 import type { CsvReplayFleet } from '../fleet-shape.ts';
+import { Recorder, type Recording } from './recorder.ts';
 
-export interface Recording {
-  /** Each row's time after the first, ascending; undefined if the rows are not timed. */
-  elapsedMs: Float64Array | undefined;
-  /** A column for each metric, in which NaN is a missing value. */
-  metrics: Map<string, MetricValue[]>;
-  rows: number;
-}
+export type { Recording };
 
-export type CsvSource = Pick<CsvReplayFleet, 'file'> & Partial<CsvReplayFleet>;
+type CsvSource = Pick<CsvReplayFleet, 'file'> & Partial<CsvReplayFleet>;
 
 /** The most cells (rows times columns) in a CSV file, since it is held in memory. */
 const CELLS_MAX = 20_000_000;
-const NS_PER_MS = 1e6;
 
 /** Opens a CSV file with the importer's reader. Throws FILE_INVALID or SCENARIO_INVALID. */
 export async function openTable(source: CsvSource, report: FileReport): Promise<Table> {
@@ -34,13 +31,24 @@ export async function openTable(source: CsvSource, report: FileReport): Promise<
   return table;
 }
 
+/** The last file with several devices. The fleets that replay them share one read, and nothing is held once they are planned. */
+let shared: WeakRef<{ key: string; recordings: Map<string, Recording> }> | undefined;
+
 /** Reads a fleet's CSV file and sorts it by time. Throws SCENARIO_INVALID. */
 export async function readRecording(fleet: CsvReplayFleet, onWarning: (warning: string) => void): Promise<Recording> {
-  const report = new FileReport(fleet.file, 'key');
+  const { file, device, prefix: _prefix, intervalMs: _intervalMs, ...source } = fleet;
+  const report = new FileReport(file, 'key');
   try {
+    const { size, ctimeMs } = statSync(file, { throwIfNoEntry: false }) ?? {};
+    const key = JSON.stringify([resolve(file), size, ctimeMs, source]);
+    const last = shared?.deref();
+    const known = device !== undefined && last?.key === key && last.recordings.get(device);
+    if (known) return known;
     const table = await openTable(fleet, report);
     checkTable(table, fleet, report);
-    const recording = await recordingOf(table, fleet);
+    const recordings = await recordingsOf(table, device !== undefined);
+    if (recordings.size > 1) shared = new WeakRef({ key, recordings });
+    const recording = recordings.get(device ?? '');
     if (recording === undefined) throw report.error('no row has a valid timestamp and a value');
     return recording;
   } catch (cause) {
@@ -50,42 +58,24 @@ export async function readRecording(fleet: CsvReplayFleet, onWarning: (warning: 
   }
 }
 
-function checkTable({ devices }: Table, { device }: CsvReplayFleet, report: FileReport): void {
+function checkTable({ devices, metrics }: Table, { device, faults }: CsvReplayFleet, report: FileReport): void {
   const names = devices.slice(0, 10).join(', ');
   if (device !== undefined && !devices.includes(device))
     throw report.error(`no rows of device "${device}"; ${names === '' ? 'set deviceColumn' : `available: ${names}`}`);
   if (device === undefined && devices.length > 1)
     report.warn(`the rows of ${devices.length} devices are replayed as one; set device to one of ${names}`);
+  for (const fault of faults)
+    if ('metric' in fault && !metrics.includes(fault.metric))
+      report.warn(`the fault on "${fault.metric}" has no effect; the metrics are ${metrics.join(', ')}`);
 }
 
-async function recordingOf(table: Table, { device }: CsvReplayFleet): Promise<Recording | undefined> {
-  const metrics = new Map(table.metrics.map((name) => [name, new Array<MetricValue>(table.rowCount).fill(Number.NaN)]));
-  const timesMs: number[] = [];
-  /** Maps a timestamp to its reading's index: in long-format CSV (one row per metric), rows with the same time form one reading. */
-  const rowAt = new Map<number, number>();
-  let firstNs: bigint | undefined;
-  let hasValues = false;
-  for await (const row of table.rows) {
-    if (device !== undefined && row.device !== device) continue;
-    firstNs ??= row.timeNs;
-    const timeMs = Number(row.timeNs - firstNs) / NS_PER_MS;
-    const cells = Object.entries(row.values).map(([name, value]) => [metrics.get(name)!, value] as const);
-    const shared = rowAt.get(timeMs);
-    const isFree = shared !== undefined && cells.every(([column]) => Number.isNaN(column[shared]));
-    const index = isFree ? shared : timesMs.push(timeMs) - 1;
-    if (row.series !== '') rowAt.set(timeMs, index);
-    for (const [column, value] of cells) column[index] = value;
-    hasValues ||= cells.length > 0;
-  }
-  if (!hasValues) return undefined;
-  const order = [...timesMs.keys()].sort((a, b) => timesMs[a]! - timesMs[b]!);
-  for (const [name, column] of metrics)
-    metrics.set(
-      name,
-      order.map((row) => column[row]!),
-    );
-  const elapsedMs = Float64Array.from(order, (row) => timesMs[row]! - timesMs[order[0]!]!);
-  return { elapsedMs: table.hasTime ? elapsedMs : undefined, metrics, rows: order.length };
+/** The recordings that have values: one for each device, or a single one under the empty name. */
+export async function recordingsOf(table: Table, isByDevice: boolean): Promise<Map<string, Recording>> {
+  const recorders = new Map<string, Recorder>();
+  for await (const rows of table.batches)
+    for (const row of rows)
+      getOrCreate(recorders, isByDevice ? row.device : '', () => new Recorder(table, row.timeNs)).add(row);
+  return new Map([...recorders].flatMap(([device, each]) => (each.hasValues ? [[device, each.sorted()]] : [])));
 }
 
 /**
