@@ -184,6 +184,7 @@ function csvDevice(
       name: id,
       manufacturer: 'lattice-sim',
       model: 'replay of a CSV file',
+      metrics: recording.declared,
       software: VERSION,
       source: 'replay',
     },

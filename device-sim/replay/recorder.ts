@@ -1,5 +1,5 @@
 import type { Table, TableRow } from '../../core/data-files/index.ts';
-import type { MetricValue } from '../../core/protocol/index.ts';
+import { DECLARED_METRICS_MAX, type DeviceMeta, type MetricValue, metricOf } from '../../core/protocol/index.ts';
 
 export interface Recording {
   /** Each row's time after the first, ascending; undefined if the rows are not timed. */
@@ -7,6 +7,8 @@ export interface Recording {
   /** A column for each metric, in which NaN is a missing value. */
   metrics: Map<string, MetricValue[]>;
   rows: number;
+  /** The units of the metrics that have no standard one, for the device's `meta` message. */
+  declared: DeviceMeta['metrics'];
 }
 
 const NS_PER_MS = 1e6;
@@ -15,13 +17,16 @@ const NS_PER_MS = 1e6;
 export class Recorder {
   hasValues = false;
   readonly #hasTime: boolean;
+  readonly #declared: DeviceMeta['metrics'];
   readonly #firstNs: bigint;
   readonly #columns: Map<string, MetricValue[]>;
   readonly #timesMs: number[] = [];
   /** Maps a timestamp to its reading's index: in long-format CSV (one row per metric), rows with the same time form one reading. */
   readonly #rowAt = new Map<number, number>();
 
-  constructor({ metrics, hasTime }: Table, firstNs: bigint) {
+  constructor({ metrics, units, hasTime }: Table, firstNs: bigint) {
+    const own = [...units].filter(([name]) => metricOf(name) === undefined).slice(0, DECLARED_METRICS_MAX);
+    if (own.length > 0) this.#declared = Object.fromEntries(own.map(([name, unit]) => [name, { unit }]));
     this.#hasTime = hasTime;
     this.#firstNs = firstNs;
     this.#columns = new Map(metrics.map((name) => [name, []]));
@@ -46,6 +51,6 @@ export class Recorder {
     const order = [...timesMs.keys()].sort((a, b) => timesMs[a]! - timesMs[b]!);
     const elapsedMs = Float64Array.from(order, (row) => timesMs[row]! - timesMs[order[0]!]!);
     const metrics = new Map([...this.#columns].map(([name, column]) => [name, order.map((row) => column[row]!)]));
-    return { elapsedMs: this.#hasTime ? elapsedMs : undefined, metrics, rows: order.length };
+    return { elapsedMs: this.#hasTime ? elapsedMs : undefined, metrics, rows: order.length, declared: this.#declared };
   }
 }

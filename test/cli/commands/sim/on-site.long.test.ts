@@ -37,6 +37,17 @@ it("follows the site's clock, and leaves its devices without --clean-up", async 
   );
 });
 
+it('replays a CSV file with its units and text', async () => {
+  const file = join(node.dataDir, 'my.csv');
+  writeFileSync(file, 'Time,Temp (°F),Flow (L/min),mode\n2026-03-01 10:00,68,1.5,idle\n');
+  expect(await lattice('sim', file, '--data', node.dataDir, '--readings', '1')).toMatchObject({ code: 0 });
+  await eventually(async () => {
+    const { stdout } = await lattice('device', 'show', 'my-001', '--data', node.dataDir);
+    for (const row of [/^temperature +20 °C/m, /^Flow \(L\/min\) +1.5 L\/min/im, /^mode +"idle"/m])
+      expect(stdout).toMatch(row);
+  });
+});
+
 it('on Ctrl-C, removes its own devices, but no earlier or real one', async () => {
   await node.cli('device add plug-001');
   const before = await names();
