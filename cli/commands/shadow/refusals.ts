@@ -4,7 +4,7 @@ import { io } from '../../../core/command/io.ts';
 import { oneLine } from '../../../core/command/output.ts';
 import { SHADOWS } from '../../../core/operations/desired-state.ts';
 import { DEVICES } from '../../../core/operations/devices.ts';
-import { isSame, mergePatch, type ShadowState } from '../../../core/protocol/index.ts';
+import { isSame, mergePatch, type ShadowDocument, type ShadowState } from '../../../core/protocol/index.ts';
 import { callSite } from '../../clients/gateway-api.ts';
 
 /** The `refused` list in a device's reported state. `version` is the shadow version that it refused; devices before 0.4.0 omit it. */
@@ -15,12 +15,12 @@ const POLLS_MAX = 20;
 /** The minimum number of polls after deleting a setting. A deletion leaves no delta to wait for, but the device may still refuse it. */
 const DELETION_POLLS = 7;
 
-/** Waits briefly for a device to report on a change, and warns of each setting that it refused or has not confirmed. */
+/** Waits briefly for a device to report on a change, and warns of each setting that it refused or has not confirmed. Returns the shadow as last read. */
 export async function warnOfRefusals(
   options: { data: string },
   { site, device, version }: { site: string; device: string; version: number },
   patch: ShadowState,
-): Promise<void> {
+): Promise<ShadowDocument | undefined> {
   const warn = (text: string): unknown => io().stderr.write(`Warning: ${site}/${device} ${oneLine(text, 400)}\n`);
   const pollsMin = isSame(patch, mergePatch({}, patch)) ? 0 : DELETION_POLLS;
   const call = { params: { site, device } };
@@ -29,7 +29,7 @@ export async function warnOfRefusals(
   if (entry?.availability === 'offline') return void warn('is offline. It gets the change when it reconnects.');
   for (let polls = 0; ; polls++, await sleep(POLL_MS)) {
     const shadow = await callSite(options, SHADOWS.get, call).catch(() => undefined);
-    if (shadow === undefined) return;
+    if (shadow === undefined) return undefined;
     const { reported, delta = {} } = shadow.state;
     if (reported === undefined) return void warn('has not reported any settings yet, so it may not apply them.');
     const isLast = polls === POLLS_MAX;
@@ -42,6 +42,6 @@ export async function warnOfRefusals(
     if (!isLast && (open.length > 0 || polls < pollsMin)) continue;
     for (const { setting, reason } of refused) warn(`refused ${setting}: ${reason}`);
     if (open.length > 0) warn(`has not confirmed ${open.join(', ')} yet. Check with \`lattice shadow get ${device}\`.`);
-    return;
+    return shadow;
   }
 }

@@ -49,10 +49,13 @@ export async function shadowSet(options: ShadowOptions, device: string, pairs: s
   const body = { state: { desired: Object.fromEntries(desired) } };
   const { params } = ofDevice(options, device);
   const document = await callSite(options, SHADOWS.update, { params, body });
-  print(options, document);
+  if (options.json) print(options, document);
   // A change that waits for a quorum has no version yet. Assumes the next version, so that refusals of earlier changes are ignored.
   const version = document.version + (document.waiting === undefined ? 0 : 1);
-  await warnOfRefusals(options, { ...params, version }, body.state.desired);
+  const latest = await warnOfRefusals(options, { ...params, version }, body.state.desired);
+  // The table shows the device's response, if it came in time.
+  const { state } = latest?.version === document.version ? latest : document;
+  if (!options.json) print(options, { ...document, state });
   return EXIT.ok;
 }
 
@@ -107,9 +110,10 @@ export function shadowLines({ state, version, waiting = [], conflicts = {} }: Sh
   const stateOf = (setting: string): string => {
     if (conflicts[setting] !== undefined) return 'CONFLICT';
     if (waiting.includes(setting)) return 'waiting for quorum';
-    // Show a refusal if the setting is still unapplied (in `delta`), or if it concerns the current shadow version, since a deletion never
-    // appears in `delta`. The text says "last refusal" because the device may not have seen the newest value yet.
-    const refusal = refusals?.find((one) => one.setting === setting && (setting in delta || one.version === version));
+    // A refusal of an earlier version says nothing about the present value. Devices before 0.4.0 name no version.
+    const refusal = refusals?.find(
+      (one) => one.setting === setting && (one.version === undefined ? setting in delta : one.version >= version),
+    );
     if (refusal !== undefined) return `not applied; last refusal: ${oneLine(refusal.reason, 200)}`;
     return setting in delta ? 'not reported yet' : '';
   };

@@ -15,6 +15,12 @@ it("shows a refusal's reason beside its setting, on one line", () => {
   );
 });
 
+it('shows a refusal only for the version that was refused', () => {
+  const refused = (version: number) => shown([{ setting: 'intervalMs', reason: 'Too fast.', version }]);
+  expect(refused(2)).toMatch(/intervalMs +10 +100 +not applied; last refusal: Too fast/);
+  expect(refused(1)).toMatch(/intervalMs +10 +100 +not reported yet/);
+});
+
 it("shows another device's own `refused` as a setting", () => {
   expect(shown([3])).toMatch(/refused +- +\[3\]/);
 });
