@@ -4,7 +4,7 @@ import { z } from 'zod';
 import { shellQuote } from '../command/shell-quote.ts';
 import { errnoOf, LatticeError, messageOf } from '../errors/index.ts';
 import { hasLock, readProtectedFileSync, writeProtectedFile } from '../files/index.ts';
-import { bracketed, hostOf, hostPort, isLoopback } from '../net/index.ts';
+import { bracketed, hostOf, hostPort, isLoopback, withHost } from '../net/index.ts';
 import { trustCa } from '../tls/index.ts';
 import { storeEndpointSchema } from './store-endpoint.ts';
 
@@ -83,6 +83,22 @@ export function deviceBrokerUrls({
   return [...floating, ...brokers].map(
     ({ host, port, isRemote }) => `${scheme}://${hostPort(isRemote ? host : (deviceHosts?.[0] ?? host), port)}`,
   );
+}
+
+/** The same brokers' URLs for MQTT over WebSocket. */
+export function webSocketUrls(site: Parameters<typeof deviceBrokerUrls>[0]): string[] {
+  const brokers = site.brokers.flatMap((each) => (each.wsPort ? { ...each, port: each.wsPort } : []));
+  return deviceBrokerUrls({ ...site, brokers }).map((url) => url.replace('mqtt', 'ws'));
+}
+
+/** The gateways' HTTP API, at the addresses that other machines use. */
+export function apiUrls({
+  gateways,
+  deviceHosts: [ownHost] = [],
+  floatingAddress,
+}: Pick<Endpoints, 'deviceHosts' | 'floatingAddress'> & { gateways: { http: string }[] }): string[] {
+  const urls = gateways.map(({ http }) => (ownHost && isLoopback(hostOf(http)) ? withHost(http, ownHost) : http));
+  return [...urls.slice(0, 1).flatMap((url) => (floatingAddress ? withHost(url, floatingAddress) : [])), ...urls];
 }
 
 export function commandBrokerUrl({

@@ -21,6 +21,7 @@ export {
 export { COORDINATOR_DRIVERS, COORDINATORS, type CoordinatorDriver, coordinatorIn } from './coordinators.ts';
 export { DEMO_HISTORY_MARK, demoCreatedMs } from './demo-history.ts';
 export {
+  apiUrls,
   commandBrokerUrl,
   consoleOrigin,
   deviceBrokerUrls,
@@ -29,6 +30,7 @@ export {
   loadEndpoints,
   saveEndpoints,
   trustEndpoints,
+  webSocketUrls,
 } from './endpoints.ts';
 export { EndpointsFile, type EndpointsFileOptions } from './endpoints-file.ts';
 export { runsEmbeddedStore, type SiteEngines, siteEngines } from './engines.ts';

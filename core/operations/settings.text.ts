@@ -7,6 +7,7 @@ export const SETTING_LABELS: Record<SettingName, string> = {
   retentionDays: 'Retention',
   publicUrl: 'Public URL',
   trustedProxies: 'Trusted proxies',
+  allowedOrigins: 'Allowed origins',
   units: 'Units',
   notify: 'Problems go to',
 };

@@ -29,6 +29,16 @@ const proxy = z
   .refine((text) => address.safeParse(text).success, 'must be an IP address, or a range such as 172.17.0.0/16')
   .refine((text) => !text.endsWith('/0'), 'must not include every address');
 
+/** A web page's origin (RFC 6454), saved as browsers send it. */
+const origin = z
+  .string()
+  .max(200)
+  .refine(
+    (text) => /^https?:\/\/[^\s/\\@?#*,]+\/?$/i.test(text) && URL.canParse(text),
+    'must be an address such as https://app.example or http://localhost:5173, without a path or *',
+  )
+  .overwrite((text) => (URL.canParse(text) ? new URL(text).origin : text));
+
 // A bare offset such as +01:00 is refused, because it would miss daylight saving time.
 const timeZone = z
   .string()
@@ -47,6 +57,7 @@ export const savedSettingsSchema = z
     retentionDays,
     publicUrl,
     trustedProxies: z.array(proxy).max(32),
+    allowedOrigins: z.array(origin).max(32),
     notify: alertNameSchema,
   })
   .partial();
@@ -80,6 +91,7 @@ const changeSchema = z.strictObject({
   retentionDays: retentionDays.nullish(),
   publicUrl: publicUrl.nullish(),
   trustedProxies: savedSettingsSchema.shape.trustedProxies.nullish(),
+  allowedOrigins: savedSettingsSchema.shape.allowedOrigins.nullish().describe('The web pages that may read history.'),
   notify: alertNameSchema.nullish().describe('The contact that hears of every problem of the site.'),
   confirm: z.boolean().optional().describe('Required for a shorter retention, which deletes readings.'),
 });
@@ -122,7 +134,7 @@ const checklistSchema = z.object({
 export type Checklist = z.output<typeof checklistSchema>;
 
 export const SETTINGS = {
-  get: operation('GET /settings', "The site's time zone, units, retention, public URL, trusted proxies and contact.", {
+  get: operation('GET /settings', "The site's time zone, units, retention, public URL, proxies, origins and contact.", {
     console: true,
     scope: 'open',
     query: z.strictObject({ local: z.stringbool().optional().describe("Read this gateway's copy, without a quorum.") }),

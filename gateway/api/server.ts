@@ -14,6 +14,7 @@ import type { DeviceEntry } from '../devices/registry/index.ts';
 import { auditOperations } from './audit-hooks.ts';
 import { type ClusterApi, clusterRoutes } from './cluster.ts';
 import { type CoordinationApi, coordinationRoutes } from './coordination/routes.ts';
+import { allowOrigins } from './cors.ts';
 import { acceptDelegation } from './delegation.ts';
 import { type DeliveryApi, deliveryRoutes } from './delivery.ts';
 import { type Fleet, fleetRoutes, type ShadowsApi, shadowRoutes } from './desired-state.ts';
@@ -45,6 +46,7 @@ export interface ApiOptions extends ClusterApi, CoordinationApi {
   shadows?: ShadowsApi | undefined;
   delivery?: DeliveryApi;
   trace?: { rejections(inquiry: Inquiry): Promise<DeviceRejections>; trace(inquiry: Inquiry): Promise<TraceView> };
+  allowedOrigins?: () => readonly string[] | undefined;
   keys?: SiteKeyRing;
   requestAudit?: RequestAudit;
   scopes?: ScopesApi;
@@ -63,6 +65,7 @@ export function createApi(options: ApiOptions): FastifyInstance {
     options.fillMetrics?.(registry);
   });
 
+  if (options.allowedOrigins !== undefined) allowOrigins(app, options.allowedOrigins);
   letReadersIn(app, options.authenticator, GATEWAY.health.path);
   if (keys !== undefined) acceptDelegation(app, keys, options.authenticator);
   auditOperations(app, options);

@@ -29,6 +29,7 @@ export async function listen(site: Site): Promise<{ app: FastifyInstance; url: s
     keys: config,
     requestAudit: site.requestAudit,
     scopes: site.scopes,
+    allowedOrigins: () => site.settings.current.allowedOrigins,
     shared,
     trace: {
       rejections: (of) => site.inspector.rejections(byOwnName(of)),

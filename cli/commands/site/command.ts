@@ -19,6 +19,7 @@ export function addSiteCommands(program: Command): void {
     .option('--notify <contact>', 'contact that hears of whatever fails `lattice status`, and of a filling disk')
     .option('--public-url <url>', 'address at which people open the console')
     .option('--trusted-proxy <address...>', 'IP addresses or ranges of reverse proxies; replaces the list')
+    .option('--allowed-origin <origin...>', 'web pages that may read history with a password; replaces the list')
     .option('--dry-run', 'check the change and show what it would delete', false)
     .option('--yes', 'confirm a shorter retention', false)
     .details(`
@@ -31,6 +32,7 @@ Examples:
   $ lattice site set --notify owner
   $ lattice site set --retention 2y --dry-run
   $ lattice site set --public-url https://farm.example/lattice --trusted-proxy 192.168.1.5
+  $ lattice site set --allowed-origin https://app.example http://localhost:5173
   $ lattice site set --public-url default`)
     .run(async (options) => (await load()).setSite(options));
   meshOptions(site.command('checklist'))

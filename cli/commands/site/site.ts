@@ -14,7 +14,10 @@ const NODE_TIMEOUT_MS = 10_000;
 const DAYS_PER_UNIT = { d: 1, w: 7, y: 366 };
 
 type SetOptions = EditOptions &
-  Partial<Record<'timeZone' | 'units' | 'retention' | 'publicUrl' | 'notify', string> & { trustedProxy: string[] }>;
+  Partial<
+    Record<'timeZone' | 'units' | 'retention' | 'publicUrl' | 'notify', string> &
+      Record<'trustedProxy' | 'allowedOrigin', string[]>
+  >;
 
 export async function showSite(options: { data: string; json: boolean }): Promise<number> {
   const endpoints = loadEndpoints(resolve(options.data));
@@ -44,11 +47,12 @@ export async function setSite(options: SetOptions): Promise<number> {
     publicUrl: parsed(options.publicUrl, String),
     notify: parsed(options.notify, String),
     trustedProxies: parsed(options.trustedProxy?.join(), (list) => list.split(',')),
+    allowedOrigins: parsed(options.allowedOrigin?.join(), (list) => list.split(',')),
   };
   if (Object.values(change).every((value) => value === undefined))
     throw new LatticeError(
       'USAGE',
-      'Give --time-zone, --units, --retention, --notify, --public-url or --trusted-proxy.',
+      'Give --time-zone, --units, --retention, --notify, --public-url, --trusted-proxy or --allowed-origin.',
     );
   const { expiring } = await callSite(options, SETTINGS.preview, { body: change });
   const warning = expiring && text.expiringText(expiring);

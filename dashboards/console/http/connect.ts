@@ -3,7 +3,7 @@ import { dirname, join } from 'node:path';
 import type { FastifyPluginAsync } from 'fastify';
 import { LOGIN_LINK_USER } from '../../../core/auth/index.ts';
 import { pasteableCommand } from '../../../core/command/pasteable-command.ts';
-import { deviceBrokerUrls, type SiteDescription } from '../../../core/local-mesh/index.ts';
+import { apiUrls, deviceBrokerUrls, type SiteDescription, webSocketUrls } from '../../../core/local-mesh/index.ts';
 import { hostOf, isLoopback } from '../../../core/net/index.ts';
 import { SITE } from '../../../core/operations/site.ts';
 import { streamTopic } from '../../../core/protocol/index.ts';
@@ -29,6 +29,8 @@ export function connectRoutes(
       const usable = dashboards().filter(({ uid }) => !user?.scope || /-(fleet|daily|device)$/.test(uid));
       return {
         brokers,
+        webSocket: webSocketUrls(site)[0],
+        api: apiUrls(site)[0],
         topic: streamTopic(site.site),
         ca: site.ca,
         isLoopback: brokers.every((url) => isLoopback(hostOf(url))),

@@ -2,6 +2,9 @@
 export interface ConnectView {
   /** The MQTT URLs, the preferred one first. */
   brokers: string[];
+  /** For web pages: MQTT over WebSocket, and a gateway's HTTP API. */
+  webSocket: string | undefined;
+  api: string | undefined;
   topic: string;
   ca: string | undefined;
   isLoopback: boolean;

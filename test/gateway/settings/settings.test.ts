@@ -129,6 +129,9 @@ it.each([
     'https://x//y',
     'https://x/api',
   ].map((publicUrl) => ({ publicUrl })),
+  ...['*', 'null', 'x.example', 'https://*.example', 'https://x/app', 'https://a@x', 'file://x'].map((origin) => ({
+    allowedOrigins: [origin],
+  })),
   { trustedProxies: ['proxy.example'] },
   { trustedProxies: ['::/0'] },
   { timeZone: 'Berlin' },
@@ -136,6 +139,13 @@ it.each([
   { retentionDays: 0 },
 ])('refuses %j', (change) => {
   expect(SETTINGS.set.body.safeParse(change).success).toBe(false);
+});
+
+it('saves origins as browsers send them', () => {
+  const { allowedOrigins } = SETTINGS.set.body.parse({
+    allowedOrigins: ['HTTPS://App.Example:443/', 'http://[::1]:81'],
+  });
+  expect(allowedOrigins).toEqual(['https://app.example', 'http://[::1]:81']);
 });
 
 it('keeps concurrent prices, reads them without a quorum, and never takes damaged ones for none', async () => {

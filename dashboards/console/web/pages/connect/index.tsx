@@ -5,6 +5,7 @@ import { gateway } from '../../api.ts';
 import {
   Card,
   CodeBlock,
+  CopyFields,
   FormDialog,
   Loaded,
   Page,
@@ -42,6 +43,7 @@ export function ConnectPage() {
             <div>
               <Account login={typed} onChange={setTyped} command={view.commands?.addUser} />
               <Subscribe view={view} login={login} />
+              <WebPages view={view} />
               {view.commands && (
                 <Card title="Simulate devices" id="simulate" hint={<a href={ADD_DEVICE_URL}>Add a real device</a>}>
                   <div class="card-body">
@@ -145,6 +147,22 @@ function Subscribe({ view: { brokers, topic, ca, isLoopback }, login }: { view: 
             in the folder where you run it.
           </p>
         )}
+      </div>
+    </Card>
+  );
+}
+
+function WebPages({ view: { webSocket, topic, api } }: { view: ConnectView }) {
+  return (
+    <Card title="Web pages" id="web">
+      <div class="card-body">
+        <CopyFields
+          fields={{ ...(webSocket && { WebSocket: webSocket }), Topic: topic, ...(api && { 'HTTP API': api }) }}
+        />
+        <p class="hint">
+          A page subscribes with MQTT over WebSocket. To read history from the HTTP API, its address must be among the
+          allowed origins, under Settings.
+        </p>
       </div>
     </Card>
   );

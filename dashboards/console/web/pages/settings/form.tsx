@@ -22,6 +22,7 @@ const HINTS: Record<SettingName, string> = {
   retentionDays: 'The number of days to keep every reading, or "forever".',
   publicUrl: 'The address at which people open this console, such as https://farm.example/lattice.',
   trustedProxies: 'The IP addresses of your reverse proxies, separated by commas.',
+  allowedOrigins: 'Your own web pages that may read history with a password, such as https://app.example.',
 };
 
 /** Sends only the edited fields, so that it keeps another operator's change to the others. */
@@ -83,7 +84,9 @@ export function SettingsForm({ view, onSaved, onClose }: { view: SettingsView; o
 }
 
 /** An emptied field restores its default. The gateway checks the values. */
-function changeOf({ timeZone, units, retentionDays, publicUrl, trustedProxies, notify }: Edits): SettingsChange {
+function changeOf(edits: Edits): SettingsChange {
+  const { timeZone, units, retentionDays, publicUrl, trustedProxies, allowedOrigins, notify } = edits;
+  const listOf = (text: string | undefined) => text?.split(/[\s,]+/).filter(Boolean);
   const days = retentionDays?.trim().toLowerCase();
   return {
     timeZone,
@@ -96,6 +99,7 @@ function changeOf({ timeZone, units, retentionDays, publicUrl, trustedProxies, n
           ? Number.parseInt(days, 10)
           : (days as 'forever' | undefined),
     publicUrl: publicUrl?.trim() === '' ? null : publicUrl?.trim(),
-    trustedProxies: trustedProxies?.split(/[\s,]+/).filter(Boolean),
+    trustedProxies: listOf(trustedProxies),
+    allowedOrigins: listOf(allowedOrigins),
   };
 }
