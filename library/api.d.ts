@@ -24,7 +24,7 @@ export type Values = Record<string, number | boolean | string | null>;
 export type Json = number | boolean | string | null | Json[] | { [key: string]: Json };
 export type Settings = Record<string, Exclude<Json, null>>;
 
-/** The keys are those of `lattice device add --json`, whose other keys are accepted and ignored. */
+/** The keys are those of `lattice device add --json` and `lattice user add --json`, whose other keys are accepted and ignored. */
 export interface Login {
   /** A broker, such as `mqtt://192.168.1.10:1883`, or several separated by spaces. Once connected, it learns the site's others. */
   url?: string | undefined;
@@ -131,17 +131,95 @@ export interface SubscribeOptions extends Login {
 }
 
 /** A reading as it is stored: decoded, in the standard units, and calibrated. */
-export interface Reading {
+export interface Reading<T = Values> {
   site: string;
   device: string;
   time: Date;
-  values: Values;
+  values: T;
 }
 
 /** A reading is acknowledged when the loop asks for the next one. Leaving the loop closes the subscription. */
-export interface Subscription extends Connection, AsyncIterable<Reading> {
+export interface Subscription<T = Values> extends Connection, AsyncIterable<Reading<T>> {
   /** Disconnects and ends the loop. Idempotent. */
   close(): Promise<void>;
+}
+
+export interface HistoryOptions extends Login {
+  /** A gateway's HTTP API, such as `http://192.168.1.10:8181`. With `ca` or `caFile`, it is reached over TLS. */
+  apiUrl?: string | undefined;
+  /** Further gateways, tried in turn. */
+  apiUrls?: readonly string[] | undefined;
+  /** On a hub, a connected site. Default: the gateway's own. */
+  site?: string | undefined;
+  /** Names or `*` patterns. Default: all that the account may read. */
+  devices?: readonly string[] | undefined;
+  metrics?: readonly string[] | undefined;
+  /** A Date, Unix ms, or text such as `7d` (ago), `today` or `2026-03-29`, in the site's time zone. Default: the first reading. */
+  from?: Date | number | string | undefined;
+  /** Not included. Default: no limit. */
+  to?: Date | number | string | undefined;
+  /** An AbortSignal. */
+  signal?: { readonly aborted: boolean } | undefined;
+}
+
+export interface AggregateOptions extends HistoryOptions {
+  /** The period, such as `15m`, `1h`, `1d`, `1w` or `1mo`. The range is widened to whole periods. */
+  every: string;
+}
+
+export interface ConsumptionOptions extends AggregateOptions {
+  consumption: true;
+  /** Adds `cost` and `currency`, from the site's prices. Default: false. */
+  cost?: boolean | undefined;
+}
+
+export interface History<Row> {
+  /** By device, then by metric if they are periods, then oldest first. */
+  rows: Row[];
+  /** The site's time zone, in which days and months begin. */
+  timeZone: string;
+  /** Why the rows may be incomplete, such as a name that matches nothing or readings that have expired. */
+  warnings: string[];
+}
+
+/** The store keeps a boolean as 1 or 0. */
+type Stored<Value> = Value extends boolean ? number : Value;
+
+export interface StoredReading<T = Values> {
+  device: string;
+  time: Date;
+  values: { -readonly [Name in keyof T]?: Stored<T[Name]> | null };
+}
+
+export interface Period {
+  device: string;
+  metric: string;
+  /** The start of the period. */
+  time: Date;
+  /** Empty if it is unknown. */
+  unit: string;
+  /** Why a figure may be inexact, such as `partial` or `reset`; see docs/consumption.md. */
+  notes: string[];
+}
+
+export interface Aggregate extends Period {
+  min: number | null;
+  /** Weighted by time. */
+  mean: number | null;
+  max: number | null;
+  count: number;
+  /** The share of the period outside gaps, from 0 to 1. */
+  coverage: number | null;
+}
+
+/** `null` means unknown, or not applicable. */
+export interface Consumption extends Period {
+  /** For a net meter, `import` minus `export`. */
+  consumption: number | null;
+  import: number | null;
+  export: number | null;
+  cost: number | null;
+  currency: string | null;
 }
 
 /** Describes a device, which `connect` and `lattice sim` can run. Throws DEVICE_DEFINITION_INVALID. */
@@ -163,5 +241,21 @@ export declare function connect<M extends MetricDefinitions, S extends object>(
  */
 export declare function connect<S extends object = Record<never, never>>(options: DeviceOptions<S>): Promise<Device<S>>;
 
+/** `T` describes the values of the selected devices. It is not checked at run time. */
+export declare function subscribe<T extends object = Values>(options: SubscribeOptions): Promise<Subscription<T>>;
 /** Subscribes to the site's readings. Resolves and rejects as `connect` does, and reconnects by itself. */
 export declare function subscribe(options: SubscribeOptions): Promise<Subscription>;
+
+/** Reads the consumption of counters in each period. */
+export declare function history(options: ConsumptionOptions): Promise<History<Consumption>>;
+/** Reads the minimum, mean and maximum of numeric metrics in each period. */
+export declare function history(
+  options: AggregateOptions & { consumption?: false | undefined },
+): Promise<History<Aggregate>>;
+/**
+ * Reads stored readings, with a user's login. Rejects with CONFIG_INVALID, AUTH_FAILED, CERTIFICATE_INVALID or UNREACHABLE, and with USAGE
+ * if no stored device or metric matches, or more than a million values do.
+ */
+export declare function history<T extends object = Values>(
+  options: HistoryOptions & { every?: undefined },
+): Promise<History<StoredReading<T>>>;

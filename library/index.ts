@@ -1,4 +1,5 @@
 export { defineDevice } from '../core/device/definition/index.ts';
 export { LatticeError } from '../core/errors/index.ts';
 export { connect } from './device.ts';
+export { history } from './history.ts';
 export { subscribe } from './subscribe.ts';

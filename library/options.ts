@@ -4,7 +4,7 @@ import { type DeviceTls, readDeviceTls } from '../core/device/tls/index.ts';
 import { LatticeError } from '../core/errors/index.ts';
 import { isTlsUrl, tlsUrl } from '../core/net/index.ts';
 import { brokerUrlSchema, isMeshName, parseMeshTopic } from '../core/protocol/index.ts';
-import type { DeviceOptions, Login, RunOptions, SubscribeOptions } from './api.d.ts';
+import type { ConsumptionOptions, DeviceOptions, Login, RunOptions, SubscribeOptions } from './api.d.ts';
 
 /** A schema for every key of the public type, so that an option cannot be declared and then refused. */
 type Shape<Options> = Record<keyof Options, z.ZodType>;
@@ -28,7 +28,19 @@ const LOGIN = {
 } satisfies Shape<Login>;
 
 /** The other keys that `device add --json` and `user add --json` print. */
-const PRINTED = ['host', 'port', 'tlsUrl', 'expiresAt', 'role', 'device', 'topic'];
+const PRINTED = [
+  'host',
+  'port',
+  'tlsUrl',
+  'expiresAt',
+  'role',
+  'scope',
+  'device',
+  'topic',
+  'wsUrl',
+  'apiUrl',
+  'apiUrls',
+];
 
 export const DEVICE_OPTIONS = {
   ...LOGIN,
@@ -58,19 +70,45 @@ export const SUBSCRIBE_OPTIONS = {
   session: name,
 } satisfies Shape<SubscribeOptions>;
 
+const apiUrl = z.url({ protocol: /^https?$/, error: 'must be an address such as http://192.168.1.10:8181' });
+const time = z.union(
+  [z.date(), z.number().min(0).max(8e15), text],
+  'must be a valid Date, Unix ms, or text such as 7d',
+);
+export const HISTORY_OPTIONS = {
+  ...LOGIN,
+  apiUrl,
+  apiUrls: z.array(apiUrl),
+  site: name,
+  // Refused, since ignoring it would select every device.
+  device: z.never('is not an option; use devices, and a login from `lattice user add`'),
+  devices: z.array(text).min(1),
+  metrics: z.array(text).min(1),
+  from: time,
+  to: time,
+  every: text,
+  consumption: z.boolean(),
+  cost: z.boolean(),
+  signal: z.custom((value) => value instanceof AbortSignal, 'must be an AbortSignal'),
+} satisfies Shape<ConsumptionOptions & { device: never }>;
+
 export function invalid(reason: string): LatticeError {
-  const remedy = 'Pass what `lattice device add` printed; docs/library.md lists the options.';
+  const remedy = 'Pass what `lattice device add` or `lattice user add` printed; docs/library.md lists the options.';
   return new LatticeError('CONFIG_INVALID', reason, { remedy });
 }
 
-/** Checks the options, and returns where to connect. Throws CONFIG_INVALID or CONFIG_UNREADABLE. */
-export function checkOptions(options: Login, shape: Shape<Login>): { brokers: string[]; tls: DeviceTls | undefined } {
+/** Throws CONFIG_INVALID for an unknown or invalid option. */
+export function checkKeys(options: Login, shape: Shape<Login>): void {
   const ignored = Object.fromEntries(PRINTED.map((key) => [key, z.unknown()]));
   const schema = z.strictObject({ ...ignored, ...shape }).partial();
   const faults = schema.safeParse(options).error?.issues ?? [];
   if (faults.length > 0)
     throw invalid(`${faults.map(({ path, message }) => `${path.join('.') || 'options'}: ${message}`).join('; ')}.`);
+}
 
+/** Checks the options, and returns where to connect. Throws CONFIG_INVALID or CONFIG_UNREADABLE. */
+export function checkOptions(options: Login, shape: Shape<Login>): { brokers: string[]; tls: DeviceTls | undefined } {
+  checkKeys(options, shape);
   const { url = '', urls = [], tlsUrls = [], ca, certificate: cert, key } = options;
   const given = [...url.split(/\s+/).filter(Boolean), ...urls, ...tlsUrls];
   if (given.length === 0) throw invalid('url: is required, such as mqtt://192.168.1.10:1883.');

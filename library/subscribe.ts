@@ -4,7 +4,7 @@ import { LatticeError } from '../core/errors/index.ts';
 import { BROKERS_TOPIC, isStreamTopic, streamTopic } from '../core/protocol/index.ts';
 import { systemRandom } from '../core/random/index.ts';
 import { systemClock as clock, repeat } from '../core/time/index.ts';
-import type { Reading, SubscribeOptions, Subscription } from './api.d.ts';
+import type { Reading, SubscribeOptions, Subscription, Values } from './api.d.ts';
 import { ConnectionState } from './connection.ts';
 import { checkOptions, SUBSCRIBE_OPTIONS } from './options.ts';
 import { streamedReading } from './reading.ts';
@@ -17,6 +17,8 @@ const END_TIMEOUT_MS = 1_000;
  * mqtt.js reads no further packet until the current message is acknowledged. So only one reading is held here, and a slow consumer's
  * backlog waits in the broker's session, under its limits.
  */
+export function subscribe<T extends object = Values>(options: SubscribeOptions): Promise<Subscription<T>>;
+export function subscribe(options: SubscribeOptions): Promise<Subscription>;
 export async function subscribe(options: SubscribeOptions): Promise<Subscription> {
   const { brokers, tls } = checkOptions(options, SUBSCRIBE_OPTIONS);
   const { username, password, site, devices, session } = options;

@@ -80,7 +80,24 @@ const library = await build({
     target: 'node20',
     inject: { 'Promise.withResolvers': [resolve('library/with-resolvers.ts'), 'withResolvers'] },
   },
-  output: { file: 'dist/library/index.js', codeSplitting: false, comments: false },
+  output: {
+    file: 'dist/library/index.js',
+    codeSplitting: false,
+    comments: false,
+    // The default, createRequire(import.meta.url), fails once a user bundles the library as CommonJS. Bundled libraries require only
+    // Node.js's modules, and optional add-ons whose absence they catch.
+    polyfillRequire: false,
+    intro: `function require(id) {
+  const found = process.getBuiltinModule(id);
+  if (found === undefined) throw new Error('The library omits ' + id + '.');
+  return found;
+}`,
+  },
+});
+await build({
+  input: './library/testing.ts',
+  platform: 'node',
+  output: { file: 'dist/library/testing.js', comments: false },
 });
 const shim = await buildShim();
 writeFileSync('dist/shim.mjs', shim.code);

@@ -19,9 +19,9 @@ export function hasNode() {
  * @returns {Promise<void>}
  */
 export async function ensureNode({ addToPath = false } = {}) {
+  dieWithLauncher();
   if (IS_SUPPORTED) {
     dropDuplicateSignals();
-    dieWithLauncher();
     return;
   }
   const node = cachedNode();
@@ -59,7 +59,7 @@ async function relaunch(node) {
   });
 }
 
-/** The launcher cannot forward SIGKILL, and an orphan would hold on to its ports and data folder. */
+/** The launcher, or `startSite()`, cannot forward SIGKILL, and an orphan would hold on to its ports and data folder. */
 function dieWithLauncher() {
   const launcherPid = process.env[LAUNCHER_PID];
   if (launcherPid === undefined) return;

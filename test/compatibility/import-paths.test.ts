@@ -18,7 +18,7 @@ describe.each(releases('import-paths.json'))('the package of %s', (release) => {
 });
 
 test('exports no built folder that package.json does not name', () => {
-  // The package's only TypeScript file is library/api.d.ts. In a linked checkout, this pattern also gives the sources.
+  // The package's only TypeScript files are declarations. In a linked checkout, this pattern also gives the sources.
   expect(Object.keys(packageJson.exports).filter((key) => key.includes('*'))).toEqual(['./*.ts']);
   expect(import.meta.resolve('lattice-mesh/core/time')).toMatch(/dist\/core\/time\/index\.js$/);
   expect(import.meta.resolve('lattice-mesh/library/api.d.ts')).toMatch(/library\/api\.d\.ts$/);

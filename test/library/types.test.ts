@@ -2,6 +2,8 @@ import { readFileSync } from 'node:fs';
 import { expect, expectTypeOf, it } from 'vitest';
 import type * as declared from '../../library/api.d.ts';
 import * as library from '../../library/index.ts';
+import { startSite } from '../../library/testing.ts';
+import type * as declaredTesting from '../../library/testing-api.d.ts';
 
 it('declares exactly what it exports', () => {
   const text = readFileSync(new URL('../../library/api.d.ts', import.meta.url), 'utf8');
@@ -11,6 +13,7 @@ it('declares exactly what it exports', () => {
   expectTypeOf(library.connect).toEqualTypeOf<typeof declared.connect>();
   expectTypeOf(library.defineDevice).toEqualTypeOf<typeof declared.defineDevice>();
   expectTypeOf(library.subscribe).toEqualTypeOf<typeof declared.subscribe>();
+  expectTypeOf(startSite).toEqualTypeOf<typeof declaredTesting.startSite>();
   expectTypeOf<library.LatticeError>().toExtend<declared.LatticeError>();
 });
 
@@ -31,4 +34,25 @@ it('accepts interfaces, and lets a boolean setting change', () => {
     return (await library.connect({ settings: sample })).settings;
   };
   expectTypeOf(program).returns.resolves.toEqualTypeOf<Readonly<Sample>>();
+});
+
+it('types the values of subscriptions and the rows of history', () => {
+  interface Sample {
+    temperature: number;
+    doorOpen: boolean;
+  }
+  // Never called: `npm run typecheck` checks it.
+  const program = async ({ login }: declaredTesting.TestSite, every?: string) => {
+    for await (const { values } of await library.subscribe<Sample>(login)) expectTypeOf(values).toEqualTypeOf<Sample>();
+    expectTypeOf(await library.subscribe(login)).toEqualTypeOf<declared.Subscription>();
+    expectTypeOf((await library.history({ ...login, every: '1h' })).rows).toEqualTypeOf<declared.Aggregate[]>();
+    const used = await library.history({ ...login, every: '1d', consumption: true });
+    expectTypeOf(used.rows).toEqualTypeOf<declared.Consumption[]>();
+    const either = { ...login, every };
+    // @ts-expect-error The rows' type is unknown.
+    await library.history(either);
+    return (await library.history<Sample>(login)).rows[0]!.values;
+  };
+  expectTypeOf(program).returns.resolves.toEqualTypeOf<{ temperature?: number | null; doorOpen?: number | null }>();
+  expectTypeOf<Awaited<ReturnType<typeof declared.subscribe>>>().toEqualTypeOf<declared.Subscription>();
 });

@@ -22,6 +22,7 @@ import { describeWithPeers } from '../support/peers.ts';
 import { IS_FULL } from '../support/tier.ts';
 import { describeFirstDevice } from './first-device.ts';
 import { describeLibrary } from './library.ts';
+import { describeUserTools } from './user-tools.ts';
 
 vi.setConfig({ testTimeout: INSTALL_TIMEOUT_MS, hookTimeout: INSTALL_TIMEOUT_MS });
 
@@ -55,7 +56,10 @@ async function expectWorking(executable: string): Promise<void> {
 }
 
 test('ships the data files and licenses, and neither tests nor TypeScript source', () => {
-  expect(globSync(['test', '**/*.ts'], { cwd: installed, exclude: ['node_modules'] })).toEqual(['library/api.d.ts']);
+  const declarations = ['core/device/definition/types.d.ts', 'library/api.d.ts', 'library/testing-api.d.ts'];
+  expect(
+    globSync(['test', '**/*.ts'], { cwd: installed, exclude: ['node_modules', 'library/examples'] }).sort(),
+  ).toEqual(declarations);
   const data = globSync('*/**/*.{json,yaml,csv,env,sh,service,path,conf}', {
     cwd: ROOT,
     exclude: ['node_modules', 'test', 'dist', 'scripts'],
@@ -154,6 +158,7 @@ test('runs the demo: replayed readings, console assets and forked simulators', a
 });
 
 describeLibrary(project);
+describeUserTools(project);
 describeFirstDevice(() => lattice);
 
 test('writes a shim bundle that runs on its own', async () => {

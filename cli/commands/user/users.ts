@@ -11,6 +11,8 @@ import { io } from '../../../core/command/io.ts';
 import { table } from '../../../core/command/output.ts';
 import { readPassword } from '../../../core/command/prompter.ts';
 import { EXIT, LatticeError } from '../../../core/errors/index.ts';
+import { apiUrls, type Endpoints, webSocketUrls } from '../../../core/local-mesh/index.ts';
+import { brokerAddresses } from '../../../gateway/admin/device-settings.ts';
 import {
   AccountAdmin,
   type AccountOptions,
@@ -168,9 +170,14 @@ async function setPassword(
   const text = acl
     ? `Added the user ${username} (${accessText(user)}).${grantLines(acl)}`
     : `Changed the password of ${username}.`;
-  return chosen === undefined
-    ? { json: { ...user, password }, text: `${text}\nPassword: ${password}` }
-    : { json: user, text };
+  const json = { ...user, ...(chosen === undefined && { password }), ...addressesOf(admin.endpoints) };
+  return { json, text: chosen === undefined ? `${text}\nPassword: ${password}` : text };
+}
+
+/** Where a user's program connects. The library takes these keys as options; `site` is left out, since it would filter a subscription. */
+function addressesOf(endpoints: Endpoints) {
+  const [api, [wsUrl]] = [apiUrls(endpoints), webSocketUrls(endpoints)];
+  return { ...brokerAddresses(endpoints), wsUrl, apiUrl: api[0], apiUrls: api };
 }
 
 export async function userHash(): Promise<number> {
