@@ -8,7 +8,7 @@ import type * as api from './api.d.ts';
 import { post } from './http.ts';
 import { checkKeys, HISTORY_OPTIONS, invalid } from './options.ts';
 
-/** A result is held in memory, at roughly 200 bytes a value. */
+/** A result is held in memory, at about 100 bytes a value, and three times that while it is read. */
 const VALUES_MAX = 1_000_000;
 
 type Options = Partial<api.ConsumptionOptions> & { signal?: AbortSignal | undefined };

@@ -41,23 +41,17 @@ async function startOn(portBase: number, { name = 'home' }: SiteOptions): Promis
     command.child.once('close', () => commands.splice(commands.indexOf(command), 1));
     return command;
   };
-  const remove = (): void => {
-    process.off('exit', remove);
-    for (const { child } of commands) child.kill('SIGKILL');
-    rmSync(folder, { recursive: true, force: true, maxRetries: 3 });
-  };
   const stop = async (): Promise<void> => {
     // The node is last, so that a command such as `sim` can finish.
     for (const { child, ended } of commands.toReversed()) {
       child.kill();
       await ended.catch(() => {});
     }
-    remove();
+    rmSync(folder, { recursive: true, force: true });
   };
   const json = async <Result>(...args: string[]): Promise<Result> =>
     JSON.parse((await start(args, '--json').ended).stdout);
 
-  process.once('exit', remove);
   const node = start(['serve', '--site', name, '--port-base', String(portBase), '--json']);
   const { brokers, gateways, username, password, console } = await readiness(node).catch(async (error: unknown) => {
     await stop();
