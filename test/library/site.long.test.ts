@@ -139,14 +139,22 @@ it('reports a chosen port that is taken', async () => {
   await expect(startSite({ portBase })).rejects.toThrow('PORT_TAKEN');
 });
 
-it('ends the site of a process that is killed', async () => {
-  const script = `const { startSite } = await import('${new URL('../../library/testing.ts', import.meta.url)}');
-    console.log(JSON.stringify(await startSite()));`;
-  const child = spawn(process.execPath, ['-e', script], { stdio: ['ignore', 'pipe', 'inherit'] });
+it('moves on from a port that is taken, and ends the site of a process that is killed', async () => {
+  // The first block of ports that it draws is the lowest, whose first port is in use.
+  const script = `process.getBuiltinModule('net').createServer().on('error', () => {}).listen(10_000, '127.0.0.1');
+    const random = process.getBuiltinModule('crypto');
+    const [{ randomInt }, draws] = [random, [0]];
+    random.randomInt = (max) => draws.pop() ?? randomInt(max);
+    process.getBuiltinModule('module').syncBuiltinESMExports();
+    const { startSite } = await import('${new URL('../../library/testing.ts', import.meta.url)}');
+    console.log(JSON.stringify({ ...(await startSite()), draws }));`;
+  const child = spawn(process.execPath, ['--input-type=module', '-e', script], {
+    stdio: ['ignore', 'pipe', 'inherit'],
+  });
   onTestFinished(() => void child.kill('SIGKILL'));
-  const { login, dataDir } = JSON.parse((await once(child.stdout, 'data'))[0]);
+  const { login, dataDir, draws } = JSON.parse((await once(child.stdout, 'data'))[0]);
   onTestFinished(() => rmSync(dirname(dataDir), { recursive: true }));
-  expect((await history(login)).rows).toEqual([]);
+  expect([draws, (await history(login)).rows]).toEqual([[], []]);
   child.kill('SIGKILL');
   await eventually(() => expect(fetch(`${login.apiUrl}/health`)).rejects.toThrow());
 });
