@@ -75,7 +75,8 @@ function requestOf(options: Options): Input<typeof EXPORT.readings, 'body'> {
 async function open(options: Options, body: object, signal: AbortSignal): Promise<Response> {
   const { apiUrl, apiUrls = [], username, password, ca } = options;
   const given = [...(apiUrl === undefined ? [] : [apiUrl]), ...apiUrls];
-  if (given.length === 0) throw invalid('apiUrl: is required, such as http://192.168.1.10:8181.');
+  if (given.length === 0)
+    throw invalid('apiUrl: is required, such as http://192.168.1.10:8181; `lattice user add --web-urls` prints it.');
   if (!username || !password) throw invalid("A user's username and password are required.");
   const tls = readDeviceTls({ caFile: options.caFile }, { ca });
   // As with the brokers, a client that has the CA never sends its password in the clear.

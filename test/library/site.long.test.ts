@@ -24,7 +24,7 @@ describe('a test site', () => {
     const [barn, shed, user] = await Promise.all([
       site.addDevice('barn').then(connect),
       site.addDevice('shed').then(connect),
-      site.json('user', 'add', 'rita', '--device', 'barn'),
+      site.json('user', 'add', 'rita', '--device', 'barn', '--web-urls'),
       site.run('site', 'set', '--time-zone', 'UTC'),
     ]);
     reader = user;
@@ -79,6 +79,11 @@ describe('a test site', () => {
     const readings = await subscribe(reader);
     onTestFinished(() => readings.close());
     expect(await new Promise((resolve) => readings.on('online', resolve))).toMatch(/^mqtts:/);
+  });
+
+  it('prints a login with only the keys that the library of 0.6.0 accepts, unless asked for more', async () => {
+    const keys = ['ca', 'host', 'password', 'port', 'role', 'tlsUrl', 'tlsUrls', 'url', 'urls', 'username'];
+    expect(Object.keys(await site.json('user', 'add', 'plain')).sort()).toEqual(keys);
   });
 
   it('says why history cannot be read', async () => {

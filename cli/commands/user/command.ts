@@ -34,6 +34,7 @@ Examples:
   $ lattice user add old-broker --role client --bridge --publish 'mesh/v1/#'
   $ lattice user add display --subscribe 'tele/+/SENSOR'`)
     .option('--bridge', BRIDGE)
+    .option('--web-urls', 'also print the WebSocket and HTTP API addresses, for history() and web pages')
     .addOption(new Option('--role <role>', 'reader by default, or client with --subscribe').choices(ROLES))
     .run(async (options, name) => (await import('./users.ts')).userAdd(name, options, audited));
   withScope(meshOptions(user.command('set <name>')))

@@ -29,6 +29,7 @@ import { accessText, type ScopeOptions, scopeOf, warnOfLocations } from './scope
 interface PasswordOptions extends AccountOptions {
   password?: string | undefined;
   passwordStdin: boolean;
+  webUrls?: boolean;
 }
 
 type User = Pick<Account, 'username' | 'role' | 'scope'>;
@@ -170,14 +171,21 @@ async function setPassword(
   const text = acl
     ? `Added the user ${username} (${accessText(user)}).${grantLines(acl)}`
     : `Changed the password of ${username}.`;
-  const json = { ...user, ...(chosen === undefined && { password }), ...addressesOf(admin.endpoints) };
-  return { json, text: chosen === undefined ? `${text}\nPassword: ${password}` : text };
+  const web = options.webUrls ? webUrlsOf(admin.endpoints) : undefined;
+  const json = { ...user, ...(chosen === undefined && { password }), ...brokerAddresses(admin.endpoints), ...web };
+  const lines = [
+    text,
+    chosen === undefined && `Password: ${password}`,
+    web?.wsUrl && `WebSocket: ${web.wsUrl}`,
+    web && `HTTP API: ${web.apiUrl}`,
+  ];
+  return { json, text: lines.filter(Boolean).join('\n') };
 }
 
-/** Where a user's program connects. The library takes these keys as options; `site` is left out, since it would filter a subscription. */
-function addressesOf(endpoints: Endpoints) {
+/** Printed only on request, since the library of 0.6.0 refuses a login with keys that it does not know. */
+function webUrlsOf(endpoints: Endpoints) {
   const [api, [wsUrl]] = [apiUrls(endpoints), webSocketUrls(endpoints)];
-  return { ...brokerAddresses(endpoints), wsUrl, apiUrl: api[0], apiUrls: api };
+  return { wsUrl, apiUrl: api[0], apiUrls: api };
 }
 
 export async function userHash(): Promise<number> {
