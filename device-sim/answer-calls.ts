@@ -5,13 +5,14 @@ import type { DevicePlan } from './plan.ts';
 import type { SimDevice } from './sim-device.ts';
 
 export function answerCalls(
-  { id: device, meta }: Pick<DevicePlan, 'id' | 'meta'>,
+  { id: device, meta, model }: Pick<DevicePlan, 'id' | 'meta' | 'model'>,
   simulated: Pick<SimDevice, 'values'>,
   link: Pick<Link, 'publish'>,
   clock: Clock,
 ): CallServer {
+  const machine = { identify: () => ({ device, ...meta }), read: () => simulated.values };
   return new CallServer({
-    methods: builtInMethods({ identify: () => ({ device, ...meta }), read: () => simulated.values }),
+    methods: model?.running.methods(machine) ?? builtInMethods(machine),
     records: new MemoryCallRecords(),
     clock,
     nowMs: () => clock.wallMs(),

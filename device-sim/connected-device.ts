@@ -1,3 +1,4 @@
+import type { CallServer } from '../core/device/calls/index.ts';
 import {
   type ConnectGate,
   DeviceLink,
@@ -19,7 +20,7 @@ import type { FaultNote } from './faults/index.ts';
 import { followShadow } from './follow-shadow.ts';
 import type { Network } from './network/index.ts';
 import type { DevicePlan } from './plan.ts';
-import { bootId } from './reading-stream.ts';
+import { bootId, ReadingStream } from './reading-stream.ts';
 import type { Scenario } from './scenario.ts';
 import { SimDevice } from './sim-device.ts';
 import { SleepingLink } from './sleeping-link.ts';
@@ -49,6 +50,7 @@ export interface ConnectedDevice {
   plan: DevicePlan;
   link: Link;
   device: SimDevice;
+  stream: ReadingStream;
   /** Undefined unless the scenario simulates updates. */
   updates: SimUpdates | undefined;
 }
@@ -61,7 +63,9 @@ export function connectedDevice(plan: DevicePlan, index: number, shared: Shared)
   const { scenario, clock, stats, clocks, onProblem } = shared;
   const random = shared.random.fork(plan.id);
   const boot = bootId(random);
-  stats.arrivals?.addDevice(plan.id, boot, plan.dialect?.topics(plan.id).state);
+  stats.arrivals?.addDevice(plan.id, boot, plan.firmware?.topics.state);
+  const stream = new ReadingStream(plan, boot, (note) => shared.onFault(plan.id, note));
+  let calls: CallServer | undefined;
   const events: DeviceLinkEvents = {
     up: () => {
       device.linkUp();
@@ -79,21 +83,34 @@ export function connectedDevice(plan: DevicePlan, index: number, shared: Shared)
       onProblem?.(plan.id, error);
     },
     heard: (kind, payload) => {
+      device.advance();
       if (kind === 'cmd') {
-        void calls?.take(payload);
+        calls ??= answerCalls(plan, device, link, clock);
+        void calls.take(payload);
         return;
       }
       if (shadow?.heard(kind, payload) !== true) clocks.heard(plan.id, payload);
     },
+    heardForeign: (topic, payload) => {
+      device.advance();
+      plan.firmware?.onMessage?.(topic, payload, device.send);
+    },
   };
-  const login = deviceLogin(scenario, plan.id, plan.dialect !== undefined);
+  const login = deviceLogin(scenario, plan.id, plan.firmware !== undefined);
   const options = linkOptions(plan, index, { ...shared, random: random.fork('link'), login }, events);
   const link: Link =
     shared.createLink?.(plan, events) ??
-    (plan.sleeps ? new SleepingLink({ ...options, onAsleep: () => device.linkAsleep() }) : new DeviceLink(options));
+    (plan.sleeps
+      ? new SleepingLink({
+          ...options,
+          listens: (plan.model && plan.firmware) !== undefined,
+          onAsleep: () => device.linkAsleep(),
+        })
+      : new DeviceLink(options));
   const device: SimDevice = new SimDevice({
     plan,
     boot,
+    stream,
     link,
     clock,
     stats,
@@ -102,7 +119,7 @@ export function connectedDevice(plan: DevicePlan, index: number, shared: Shared)
     windowMax: scenario.windowMax,
     mayProduce: shared.mayProduce,
     onProduced: shared.onProduced,
-    onFault: (note) => shared.onFault(plan.id, note),
+    onFailure: (error) => onProblem?.(plan.id, error),
   });
   const onFault = (error: LatticeError): void => onProblem?.(plan.id, error);
   const updates =
@@ -121,9 +138,14 @@ export function connectedDevice(plan: DevicePlan, index: number, shared: Shared)
       onChange: () => shadow?.report(),
       onFault: (error) => onFault(new LatticeError('UPDATE_WAITS', messageOf(error), { cause: error })),
     });
-  const shadow = scenario.shadows ? followShadow(device, link, onFault, updates) : undefined;
-  const calls = scenario.commands ? answerCalls(plan, device, link, clock) : undefined;
-  return { plan, link, device, updates };
+  const shadow =
+    scenario.shadows || isManaged(plan) ? followShadow(device, link, onFault, updates, plan.model) : undefined;
+  return { plan, link, device, stream, updates };
+}
+
+/** A model in Lattice's own format has settings and methods, whatever the scenario says, unless it sleeps. */
+function isManaged({ model, firmware, sleeps }: DevicePlan): boolean {
+  return model !== undefined && firmware === undefined && !sleeps;
 }
 
 function linkOptions(
@@ -133,7 +155,8 @@ function linkOptions(
   events: DeviceLinkEvents,
 ): DeviceLinkOptions {
   const { scenario, clock, random, tls, clocks, gate, network } = shared;
-  const { site, brokers, shadows, commands } = scenario;
+  const { site, brokers } = scenario;
+  const [shadows, commands] = [scenario.shadows || isManaged(plan), scenario.commands || isManaged(plan)];
   return {
     site,
     brokers,
@@ -146,7 +169,7 @@ function linkOptions(
     meta: scenario.updates ? { ...plan.meta, updates: scenario.updates.program } : plan.meta,
     ownBroker: index % brokers.length,
     login: shared.login,
-    foreign: plan.dialect?.topics(plan.id),
+    foreign: plan.firmware?.topics,
     hears: [...clocks.hears(plan.id), ...(shadows ? SHADOW_HEARD : []), ...(commands ? (['cmd'] as const) : [])],
     openStream: network && ((broker) => network.open(broker)),
   };

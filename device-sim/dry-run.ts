@@ -1,6 +1,7 @@
 import { meshTopic } from '../core/protocol/index.ts';
 import { seededRandom } from '../core/random/index.ts';
 import { aheadMs, type Stamp } from './clock/index.ts';
+import { DueQueue } from './due-queue.ts';
 import type { FaultNote } from './faults/index.ts';
 import { type DevicePlan, planDevices } from './plan.ts';
 import { bootId, ReadingStream } from './reading-stream.ts';
@@ -10,6 +11,15 @@ import { type Truth, truthOfClocks, truthOfFault } from './truth/index.ts';
 export interface DryReading {
   topic: string;
   payload: string;
+  /** Set for a binary payload. */
+  encoding?: 'base64';
+}
+
+interface DryRunOptions {
+  startWallMs?: number;
+  /** Begins this much earlier, without faults. */
+  historyMs?: number | undefined;
+  onTruth?: (truth: Truth) => void;
 }
 
 /** 2026-01-01: a fixed default start, so that two runs are byte-identical. */
@@ -21,80 +31,50 @@ const START_WALL_MS = 1_767_225_600_000;
  */
 export async function* dryRun(
   scenario: Scenario & { seed: string | number },
-  { startWallMs = START_WALL_MS, onTruth = () => {} }: { startWallMs?: number; onTruth?: (truth: Truth) => void } = {},
+  { startWallMs = START_WALL_MS, historyMs = 0, onTruth = () => {} }: DryRunOptions = {},
 ): AsyncGenerator<DryReading> {
   const random = seededRandom(scenario.seed);
-  const plans = await planDevices(scenario, random, startWallMs);
+  let failure: Error | undefined;
+  const onFailure = (error: Error): void => {
+    failure ??= error;
+  };
+  const plans = await planDevices(scenario, random, { startWallMs: startWallMs - historyMs, onFailure });
   const queue = new DueQueue(
     plans.map((plan) => {
       const onFault = (note: FaultNote): void => onTruth(truthOfFault(scenario.site, plan.id, note, startWallMs));
       const stream = new ReadingStream(plan, bootId(random.fork(`boot/${plan.id}`)), onFault);
-      return { plan, stream, topic: plan.dialect?.topics(plan.id).state ?? meshTopic(scenario.site, plan.id, 'state') };
+      stream.goLive(historyMs);
+      return { plan, stream, topic: plan.firmware?.topics.state ?? meshTopic(scenario.site, plan.id, 'state') };
     }),
   );
   for (const truth of truthOfClocks(scenario.site, plans, startWallMs)) onTruth(truth);
   // Devices that sync to the mesh are assumed to have the exact time.
   const stampOf = ({ clockFault }: DevicePlan, dueMs: number): Stamp => {
     const tsMs = startWallMs + dueMs;
-    if (clockFault === undefined || scenario.time === 'mesh') return { tsMs, timeQuality: 'sync' };
+    if (clockFault === undefined || scenario.time === 'mesh' || dueMs < 0) return { tsMs, timeQuality: 'sync' };
     return { tsMs: tsMs + aheadMs(clockFault, dueMs), timeQuality: 'est' };
   };
   const endMs = endS(scenario) * 1_000;
   const readingsMax = scenario.stop.afterReadings ?? Number.POSITIVE_INFINITY;
-  for (let made = 0; made < readingsMax; ) {
-    const { stream, topic, plan } = queue.first;
-    const dueMs = stream.nextDueMs;
-    // The due time is infinite once every device is dead.
-    if (dueMs > endMs || dueMs === Number.POSITIVE_INFINITY) return;
-    for (const { payload, copies } of stream.take(stampOf(plan, dueMs))) {
-      for (let copy = 0; copy < copies; copy++) yield { topic, payload };
-      made++;
-    }
-    queue.settleFirst();
-  }
-}
-
-interface VirtualDevice {
-  plan: DevicePlan;
-  stream: ReadingStream;
-  topic: string;
-}
-
-/** A binary heap of devices by next due time. Ties break by topic, for determinism. */
-class DueQueue {
-  readonly #heap: VirtualDevice[];
-
-  constructor(devices: VirtualDevice[]) {
-    this.#heap = devices;
-    for (let i = (devices.length >> 1) - 1; i >= 0; i--) this.#sink(i);
-  }
-
-  get first(): VirtualDevice {
-    return this.#heap[0] as VirtualDevice;
-  }
-
-  /** Call after the first device's due time has advanced. */
-  settleFirst(): void {
-    this.#sink(0);
-  }
-
-  #sink(from: number): void {
-    let at = from;
-    for (;;) {
-      let least = at;
-      for (const child of [2 * at + 1, 2 * at + 2]) {
-        if (child < this.#heap.length && this.#isBefore(child, least)) least = child;
+  try {
+    for (let made = 0; made < readingsMax; ) {
+      const { stream, topic, plan } = queue.first;
+      const dueMs = stream.nextDueMs - historyMs;
+      // The due time is infinite once every device is dead.
+      if (dueMs > endMs || dueMs === Number.POSITIVE_INFINITY) return;
+      // A timer may switch asynchronously, and must finish before the time moves on.
+      const values = await (stream.read() ?? new Promise<undefined>(setImmediate));
+      if (failure !== undefined) throw failure;
+      for (const { payload, copies } of stream.take(values, stampOf(plan, dueMs))) {
+        const binary =
+          typeof payload !== 'string' &&
+          ({ payload: Buffer.from(payload).toString('base64'), encoding: 'base64' } as const);
+        for (let copy = 0; copy < copies; copy++) yield { topic, ...(binary || { payload: payload as string }) };
+        made++;
       }
-      if (least === at) return;
-      [this.#heap[at], this.#heap[least]] = [this.#heap[least] as VirtualDevice, this.#heap[at] as VirtualDevice];
-      at = least;
+      queue.settleFirst();
     }
-  }
-
-  #isBefore(a: number, b: number): boolean {
-    const left = this.#heap[a] as VirtualDevice;
-    const right = this.#heap[b] as VirtualDevice;
-    const byTime = left.stream.nextDueMs - right.stream.nextDueMs;
-    return byTime < 0 || (byTime === 0 && left.topic < right.topic);
+  } finally {
+    for (const { model } of plans) await model?.running.stop();
   }
 }

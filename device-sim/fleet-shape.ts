@@ -2,9 +2,11 @@ import { z } from 'zod';
 import { DATE_FORMATS, DECIMAL_MARKS, PRECISIONS } from '../core/data-files/options.ts';
 import { isMeshName } from '../core/protocol/index.ts';
 import { clockFaultSchema } from './clock/index.ts';
-import { DIALECT_NAMES } from './dialects.ts';
 import { faultsSchema } from './faults/index.ts';
+import { DIALECT_NAMES } from './firmware/index.ts';
 import { DEFAULT_METRICS, metricsSchema } from './generators/metrics.ts';
+
+import { prefixOf } from './model/file.ts';
 
 export const nameSchema = z
   .string()
@@ -42,6 +44,26 @@ const simulatedFleetSchema = z.strictObject({
   clock: clockFaultSchema.optional().describe('Clock error of each device. Default: none.'),
 });
 export type SimulatedFleet = z.infer<typeof simulatedFleetSchema>;
+
+const modelFleetSchema = z
+  .strictObject({
+    kind: z.literal('model').describe('Devices of a `defineDevice` module.'),
+    file: z.string().min(1).describe("The module's path, from the working directory or else the scenario."),
+    prefix: nameSchema.optional().describe("Devices are named {prefix}-001 and so on. Default: the file's name."),
+    count: z.int().min(1).max(100_000).default(1).describe('Number of devices.'),
+    intervalMs: z
+      .int()
+      .min(10)
+      .max(86_400_000)
+      .optional()
+      .describe("Interval between readings. Default: the module's."),
+    settings: z.record(z.string(), z.unknown()).default({}).describe("Replaces defaults of the module's settings."),
+    phaseJitter: simulatedFleetSchema.shape.phaseJitter,
+    ...common,
+    clock: simulatedFleetSchema.shape.clock,
+  })
+  .transform((fleet) => ({ ...fleet, prefix: fleet.prefix ?? prefixOf(fleet.file) }));
+export type ModelFleet = z.infer<typeof modelFleetSchema>;
 
 const moteReplayFleetSchema = z.strictObject({
   kind: z.literal('mote-replay').describe('Replay of the bundled mote data set, in a loop.'),
@@ -98,10 +120,12 @@ export const MOTE_COUNT = 4;
 
 export const fleetSchema = z.discriminatedUnion('kind', [
   simulatedFleetSchema,
+  modelFleetSchema,
   moteReplayFleetSchema,
   csvReplayFleetSchema,
 ]);
-export type FleetShape = z.infer<typeof fleetSchema>;
+/** `seedPrefix` is the original prefix of a fleet that was renamed, which keeps its random numbers. */
+export type FleetShape = z.infer<typeof fleetSchema> & { seedPrefix?: string };
 
 const ID_DIGITS_MIN = 3;
 
@@ -111,13 +135,14 @@ export function deviceIds(fleet: FleetShape): string[] {
   return Array.from({ length: fleet.count }, (_, i) => `${fleet.prefix}-${String(i + 1).padStart(digits, '0')}`);
 }
 
-/** Undefined for a CSV replay, whose metrics come from its file. */
+/** Undefined if the metrics come from the fleet's file. */
 export function metricsOf(fleet: FleetShape): string[] | undefined {
   switch (fleet.kind) {
     case 'simulated':
       return Object.keys(fleet.metrics);
     case 'mote-replay':
       return ['temperature', 'humidity'];
+    case 'model':
     case 'csv-replay':
       return undefined;
   }

@@ -5,7 +5,7 @@ import { type Clock, delay, systemClock, waitAtMost } from '../core/time/index.t
 import { FleetClocks } from './clock/index.ts';
 import { type ConnectedDevice, connectedDevice, type Shared } from './connected-device.ts';
 import { subscriberCredentials } from './credentials.ts';
-import { DIALECTS } from './dialects.ts';
+import { type HistoryBatch, historyOf, historySize } from './history.ts';
 import { Network } from './network/index.ts';
 import { Phases } from './phases.ts';
 import { type DevicePlan, planDevices } from './plan.ts';
@@ -30,6 +30,10 @@ export interface FleetDeps {
   /** Compares what a subscriber receives with what was sent. Default false. */
   isChecked?: boolean | undefined;
   onTruth?: (truth: Truth) => void;
+  /** The past to simulate before the fleet is returned. `write` gets about `readings` readings. */
+  history?:
+    | { durationMs: number; write(batches: AsyncIterable<HistoryBatch>, readings: number): Promise<void> }
+    | undefined;
   /** Replaces the network in tests. */
   createLink?: (plan: DevicePlan, events: DeviceLinkEvents) => Link;
 }
@@ -63,26 +67,48 @@ const SUBSCRIBE_TIMEOUT_MS = 5_000;
 /** Limits the wait for `offline` messages to be sent; MQTT last wills report the remaining devices as offline. */
 const LEAVE_TIMEOUT_MS = 1_000;
 
-/** Plans a scenario's devices, with a random seed if it has none. Nothing is sent before start(). */
+/** Plans a scenario's devices, with a random seed if it has none. Nothing is sent before start(). Rejects with DEVICE_CODE_FAILED if a model fails. */
 export async function createFleet(scenario: Scenario, deps: FleetDeps = {}): Promise<Fleet> {
   const clock = deps.clock ?? systemClock;
   const random = deps.random ?? systemRandom();
   const seed = scenario.seed ?? random.fork('seed').below(2 ** 31);
   const { index, of } = deps.part ?? { index: 0, of: 1 };
-  // Every process reads the same files; one of them prints the warnings.
-  const all = await planDevices(scenario, seededRandom(seed), clock.wallMs(), index === 0 ? undefined : () => {});
-  const plans = all.filter((_, at) => at % of === index);
-  return new RunningFleet(scenario, plans, seed, { ...deps, clock, random });
+  const { history } = deps;
+  const originMs = clock.monotonicMs() - (history?.durationMs ?? 0);
+  const startWallMs = clock.wallMs() - (history?.durationMs ?? 0);
+  let failure: LatticeError | undefined;
+  const check = (): void => {
+    if (failure !== undefined) throw failure;
+  };
+  const plans = await planDevices(scenario, seededRandom(seed), {
+    startWallMs,
+    isOwn: (at) => at % of === index,
+    // Every process reads the same files; one of them prints the warnings.
+    onWarning: index === 0 ? undefined : () => {},
+    onFailure(error) {
+      failure ??= error;
+      deps.onProblem?.('', error);
+    },
+  });
+  const elapsedMs = (): number => (history === undefined ? 0 : clock.monotonicMs() - originMs);
+  const fleet = new RunningFleet(scenario, plans, seed, { ...deps, clock, random, elapsedMs });
+  const batches = historyOf(fleet.connected, { site: scenario.site, startWallMs, elapsedMs, check });
+  await history?.write(batches, historySize(plans, history.durationMs));
+  check();
+  return fleet;
 }
+
+/** `elapsedMs` is the simulated time that has passed before the fleet goes live. */
+type RunningDeps = FleetDeps & { clock: Clock; random: Random; elapsedMs: () => number };
 
 class RunningFleet implements Fleet {
   readonly #scenario: Scenario;
   readonly #seed: string | number;
-  readonly #deps: FleetDeps & { clock: Clock; random: Random };
+  readonly #deps: RunningDeps;
   readonly #stats = new FleetStats();
   readonly #clocks: FleetClocks;
   readonly #links: ReadonlyMap<string, Link>;
-  readonly #devices: readonly ConnectedDevice[];
+  readonly connected: readonly ConnectedDevice[];
   readonly #finish = Promise.withResolvers<void>();
   /** The network simulator; only created if a phase degrades the network, since it adds a cost per byte. */
   readonly #network: Network | undefined;
@@ -95,12 +121,7 @@ class RunningFleet implements Fleet {
   #isSettled = false;
   #hasHadProblem = false;
 
-  constructor(
-    scenario: Scenario,
-    plans: DevicePlan[],
-    seed: string | number,
-    deps: FleetDeps & { clock: Clock; random: Random },
-  ) {
+  constructor(scenario: Scenario, plans: DevicePlan[], seed: string | number, deps: RunningDeps) {
     this.#scenario = scenario;
     this.#seed = seed;
     this.#deps = deps;
@@ -116,7 +137,7 @@ class RunningFleet implements Fleet {
       this.#network = new Network({ clock: deps.clock, random: deps.random.fork('network') });
     }
     this.#phases = new Phases(scenario, { clock: deps.clock, stats: this.#stats, network: this.#network });
-    if (deps.isChecked) this.#subscriber = this.#createSubscriber();
+    if (deps.isChecked) this.#subscriber = this.#createSubscriber(plans);
     const { clock, random, ca, cert, key, onProblem, createLink } = deps;
     const shared: Shared = {
       scenario,
@@ -139,12 +160,12 @@ class RunningFleet implements Fleet {
       },
       onFault: (device, note) => deps.onTruth?.(truthOfFault(scenario.site, device, note, this.#startedWallMs)),
     };
-    this.#devices = plans.map((plan, index) => connectedDevice(plan, index, shared));
-    this.#links = new Map(this.#devices.map(({ plan, link }) => [plan.id, link]));
+    this.connected = plans.map((plan, index) => connectedDevice(plan, index, shared));
+    this.#links = new Map(this.connected.map(({ plan, link }) => [plan.id, link]));
   }
 
   get devices(): readonly string[] {
-    return this.#devices.map(({ plan }) => plan.id);
+    return this.connected.map(({ plan }) => plan.id);
   }
 
   get wasEverUp(): boolean {
@@ -184,7 +205,7 @@ class RunningFleet implements Fleet {
   summary(): Summary {
     return this.#stats.summarise({
       seed: this.#seed,
-      devices: this.#devices.length,
+      devices: this.connected.length,
       elapsedMs: (this.#endedMs ?? this.#deps.clock.monotonicMs()) - this.#startedMs,
     });
   }
@@ -201,10 +222,11 @@ class RunningFleet implements Fleet {
     this.#startedMs = clock.monotonicMs();
     this.#startedWallMs = clock.wallMs();
     this.#clocks.start();
-    const plans = this.#devices.map(({ plan }) => plan);
+    const plans = this.connected.map(({ plan }) => plan);
     for (const truth of truthOfClocks(this.#scenario.site, plans, this.#startedWallMs)) onTruth?.(truth);
     this.#phases.start();
-    for (const { device } of this.#devices) device.start(this.#startedMs);
+    const historyMs = this.#deps.elapsedMs();
+    for (const { device } of this.connected) device.start(this.#startedMs, historyMs);
     const afterMs = endS(this.#scenario) * 1_000;
     if (!this.#mayProduce()) this.#makeNoMore();
     if (Number.isFinite(afterMs)) void delay(clock, afterMs).then(() => this.#makeNoMore());
@@ -218,7 +240,7 @@ class RunningFleet implements Fleet {
   #makeNoMore(): void {
     if (this.#endedMs !== undefined) return;
     this.#endedMs = this.#deps.clock.monotonicMs();
-    for (const { device } of this.#devices) device.pause();
+    for (const { device } of this.connected) device.pause();
     this.#phases.stop();
     this.#finish.resolve();
   }
@@ -226,12 +248,14 @@ class RunningFleet implements Fleet {
   async #stop(): Promise<void> {
     await this.end(END_TIMEOUT_MS);
     this.#clocks.stop();
-    await Promise.all(this.#devices.map(({ updates }) => updates?.stop()));
+    await Promise.all(this.connected.map(({ updates }) => updates?.stop()));
     await Promise.all([this.#leave(), this.#subscriber?.stop()]);
+    const stopped = Promise.all(this.connected.map(({ plan }) => plan.model?.running.stop()));
+    await waitAtMost(this.#deps.clock, LEAVE_TIMEOUT_MS, stopped);
   }
 
   async #leave(): Promise<void> {
-    const left = Promise.all(this.#devices.map(({ link }) => link.stop()));
+    const left = Promise.all(this.connected.map(({ link }) => link.stop()));
     await waitAtMost(this.#deps.clock, LEAVE_TIMEOUT_MS, left);
   }
 
@@ -240,7 +264,7 @@ class RunningFleet implements Fleet {
     return afterReadings === undefined || this.#stats.total.sent < afterReadings;
   }
 
-  #createSubscriber(): Subscriber {
+  #createSubscriber(plans: readonly DevicePlan[]): Subscriber {
     const { clock, random, ca, cert, key } = this.#deps;
     const { site, brokers } = this.#scenario;
     const arrivals = new ArrivalCheck(site);
@@ -252,7 +276,7 @@ class RunningFleet implements Fleet {
       clientId,
       tls: { ca, cert, key },
       clock,
-      filters: this.#scenario.fleets.flatMap(({ dialect }) => DIALECTS[dialect]?.topics('+').state ?? []),
+      topics: plans.flatMap(({ firmware }) => firmware?.topics.state ?? []),
       ...subscriberCredentials(this.#scenario, clientId),
       onMessage: (topic, payload) => arrivals.arrived(topic, payload, clock.monotonicMs(), this.#stats.now),
     });

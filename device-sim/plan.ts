@@ -1,20 +1,26 @@
 import { printWarning } from '../core/data-files/index.ts';
-import type { DeviceMeta } from '../core/protocol/index.ts';
+import { LatticeError } from '../core/errors/index.ts';
+import type { DeviceMeta, Values } from '../core/protocol/index.ts';
 import type { Random } from '../core/random/index.ts';
 import { VERSION } from '../core/version.ts';
+import { Agenda } from './agenda.ts';
 import type { ClockFault } from './clock/index.ts';
-import { DIALECTS, type Dialect } from './dialects.ts';
 import type { Episode } from './episodes.ts';
 import type { FaultPlan } from './faults/index.ts';
+import { DIALECTS, type Firmware, withRelay } from './firmware/index.ts';
 import {
   type CsvReplayFleet,
   deviceIds,
   type FleetShape,
+  type ModelFleet,
   type MoteReplayFleet,
+  metricsOf,
   type SimulatedFleet,
 } from './fleet-shape.ts';
 import { buildGenerator, type Generator } from './generators/generator.ts';
 import { type HourAt, timeOfDay } from './generators/time-of-day.ts';
+import { prefixOf } from './model/file.ts';
+import type { ModelDevice, ModelHost } from './model/index.ts';
 import { type Recording, readRecording, replayTimes, replayValues } from './replay/csv.ts';
 import { labelledEpisodes, loadMotes, MOTE_INTERVAL_MS, type MoteRecording, replay } from './replay/motes.ts';
 import type { Scenario } from './scenario.ts';
@@ -34,39 +40,55 @@ export interface DevicePlan {
   /** Connects for each reading. */
   sleeps?: boolean;
   /** Undefined for Lattice's own format. */
-  dialect?: Dialect | undefined;
+  firmware?: Firmware | undefined;
+  /** For a device that has timers or takes commands. */
+  agenda?: Agenda;
+  model?: ModelDevice;
   meta: DeviceMeta;
   clockFault?: ClockFault | undefined;
   faults?: FaultPlan | undefined;
   /** The labelled events of a replayed recording. Stateful. */
   events?: Iterator<Episode, undefined> | undefined;
-  /** Produces the device's values. Stateful, so valid for one run only. */
-  generator: Generator;
+  /** Produces the device's values. Stateful, so valid for one run only. `isExtra` marks a reading outside the schedule. */
+  generator: (elapsedMs: number, isExtra?: boolean) => Values | Promise<Values>;
 }
 
 const RAMP_UP_MS_PER_DEVICE = 5;
 const RAMP_UP_MS_MAX = 20_000;
 
-/** Expands a scenario into device plans, deterministically for a given random stream. */
-export async function planDevices(
-  scenario: Scenario,
-  random: Random,
-  startWallMs: number,
-  onWarning = printWarning,
-): Promise<DevicePlan[]> {
-  const hourAt = timeOfDay(scenario, startWallMs);
+export interface PlanOptions extends Omit<ModelHost, 'hourAt'> {
+  /** Chooses this process's devices by their index. Default: all. */
+  isOwn?: (index: number) => boolean;
+  onWarning?: ((warning: string) => void) | undefined;
+}
+
+/** Expands a scenario into device plans, deterministically for a given random stream. It starts the models' devices. */
+export async function planDevices(scenario: Scenario, random: Random, options: PlanOptions): Promise<DevicePlan[]> {
+  const { startWallMs, isOwn = () => true, onWarning = printWarning } = options;
+  const host = { ...options, hourAt: timeOfDay(scenario, startWallMs) };
   const total = scenario.fleets.reduce((sum, fleet) => sum + deviceIds(fleet).length, 0);
   const rampStepMs = (scenario.rampUpMs ?? Math.min(total * RAMP_UP_MS_PER_DEVICE, RAMP_UP_MS_MAX)) / total;
   const motes = scenario.fleets.some(({ kind }) => kind === 'mote-replay') ? await loadMotes() : [];
   const plans: DevicePlan[] = [];
+  let planned = 0;
   for (const fleet of scenario.fleets) {
-    const fleetRandom = random.fork(fleet.prefix);
-    const plan = await plannerOf(hourAt, fleet, fleetRandom, motes, onWarning);
-    deviceIds(fleet).forEach((id, index) => {
-      const device = fleetRandom.fork(id);
-      const startMs = plans.length * rampStepMs;
-      plans.push({ id, startMs, ...commonOf(fleet, fleetRandom, device), ...plan({ id, index, startMs, device }) });
-    });
+    const { prefix, seedPrefix = prefix }: FleetShape = fleet;
+    const fleetRandom = random.fork(seedPrefix);
+    const plan =
+      fleet.kind === 'model'
+        ? await modelPlanner(fleet, host)
+        : inDialect(fleet, await plannerOf(host.hourAt, fleet, fleetRandom, motes, onWarning));
+    for (const [index, id] of deviceIds(fleet).entries()) {
+      const startMs = planned * rampStepMs;
+      if (!isOwn(planned++)) continue;
+      const device = fleetRandom.fork(seedPrefix + id.slice(prefix.length));
+      plans.push({
+        id,
+        startMs,
+        ...commonOf(fleet, fleetRandom, device),
+        ...(await plan({ id, index, startMs, device })),
+      });
+    }
   }
   return plans;
 }
@@ -78,16 +100,16 @@ interface Place {
   device: Random;
 }
 
-type Common = 'id' | 'startMs' | 'qos' | 'sleeps' | 'faults' | 'payloadBytes';
-type Planner = (place: Place) => Omit<DevicePlan, Common>;
+type Own = Omit<DevicePlan, 'id' | 'startMs' | 'qos' | 'sleeps' | 'faults' | 'payloadBytes'>;
+type BuiltIn = Omit<Own, 'generator'> & { generator: Generator };
 
 async function plannerOf(
   hourAt: HourAt,
-  fleet: FleetShape,
+  fleet: Exclude<FleetShape, ModelFleet>,
   random: Random,
   motes: MoteRecording[],
   onWarning: (warning: string) => void,
-): Promise<Planner> {
+): Promise<(place: Place) => BuiltIn> {
   switch (fleet.kind) {
     case 'simulated':
       return (place) => simulatedDevice(hourAt, fleet, random, place);
@@ -100,14 +122,54 @@ async function plannerOf(
   }
 }
 
+function inDialect(fleet: FleetShape, planner: (place: Place) => BuiltIn): (place: Place) => Own {
+  const dialect = DIALECTS[fleet.dialect];
+  if (dialect === undefined) return planner;
+  const isPlug = metricsOf(fleet)?.includes('power') === true;
+  return (place) => {
+    const [plan, agenda] = [planner(place), new Agenda()];
+    return { ...plan, agenda, ...withRelay(dialect, { id: place.id, isPlug, generator: plan.generator }, agenda) };
+  };
+}
+
+/** Throws SCENARIO_INVALID, or what loading the module throws. */
+async function modelPlanner(fleet: ModelFleet, host: ModelHost): Promise<(place: Place) => Promise<Own>> {
+  const { loadDefinition, modelOf, startModel } = await import('./model/index.ts');
+  const { file } = fleet;
+  const definition = await loadDefinition(file);
+  for (const fault of fleet.faults)
+    if ('metric' in fault && !Object.hasOwn(definition.metrics, fault.metric))
+      throw new LatticeError(
+        'SCENARIO_INVALID',
+        `A ${fault.kind} fault names ${fault.metric}, which ${file} does not have.`,
+      );
+  const settings = { ...fleet.settings, ...(fleet.intervalMs && { intervalMs: fleet.intervalMs }) };
+  const shared = modelOf(definition, { file, settings, dialect: DIALECTS[fleet.dialect] });
+  const { intervalMs } = shared.defaults;
+  const meta = { manufacturer: 'lattice-sim', model: definition.model ?? prefixOf(file), software: VERSION };
+  return async ({ id, startMs, device }) => {
+    const model = await startModel(shared, id, device.fork('model'), host);
+    return {
+      // The device also reports when it starts.
+      firstDueMs: startMs + (fleet.phaseJitter ? 1 - device.fork('phase').next() : 1) * intervalMs,
+      intervalMs,
+      clockFault: fleet.clock,
+      meta: { name: id, ...meta, source: 'simulated', ...model.running.description },
+      model,
+      agenda: model.agenda,
+      firmware: model.firmware,
+      generator: () => model.running.read(),
+    };
+  };
+}
+
 function commonOf(
   fleet: FleetShape,
   fleetRandom: Random,
   device: Random,
-): Pick<DevicePlan, 'dialect' | 'qos' | 'sleeps' | 'faults' | 'payloadBytes'> {
+): Pick<DevicePlan, 'qos' | 'sleeps' | 'faults' | 'payloadBytes'> {
   const { qos, qos0Share, sleeps, faults, payloadBytes } = fleet;
   return {
-    dialect: DIALECTS[fleet.dialect],
     qos: qos0Share > 0 && device.fork('qos').next() < qos0Share ? 0 : qos,
     sleeps,
     faults: faults.length === 0 ? undefined : { list: faults, random: device, fleetRandom },
@@ -120,7 +182,7 @@ function simulatedDevice(
   fleet: SimulatedFleet,
   random: Random,
   { id, index, startMs, device }: Place,
-): Omit<DevicePlan, Common> {
+): BuiltIn {
   const roomNumber = Math.floor(index / fleet.devicesPerRoom) + 1;
   const phaseMs = fleet.phaseJitter ? device.fork('phase').next() * fleet.intervalMs : 0;
   return {
@@ -145,11 +207,7 @@ function simulatedDevice(
   };
 }
 
-function moteDevice(
-  fleet: MoteReplayFleet,
-  recording: MoteRecording,
-  { startMs, device }: Place,
-): Omit<DevicePlan, Common> {
+function moteDevice(fleet: MoteReplayFleet, recording: MoteRecording, { startMs, device }: Place): BuiltIn {
   const intervalMs = MOTE_INTERVAL_MS / fleet.speed;
   // A random phase, since the real motes were not synchronized.
   const firstDueMs = startMs + device.next() * intervalMs;
@@ -169,11 +227,7 @@ function moteDevice(
   };
 }
 
-function csvDevice(
-  fleet: CsvReplayFleet,
-  recording: Recording,
-  { id, index, startMs }: Place,
-): Omit<DevicePlan, Common> {
+function csvDevice(fleet: CsvReplayFleet, recording: Recording, { id, index, startMs }: Place): BuiltIn {
   const firstRow = Math.floor((index * recording.rows) / fleet.count);
   const { intervalMs, speed } = fleet;
   return {

@@ -1,17 +1,19 @@
 import type { Link } from '../core/device/link/index.ts';
-import type { MetricValue } from '../core/protocol/index.ts';
+import type { LatticeError } from '../core/errors/index.ts';
+import type { Values } from '../core/protocol/index.ts';
 import type { Clock, Timer } from '../core/time/index.ts';
 import type { Stamp } from './clock/index.ts';
-import type { FaultNote } from './faults/index.ts';
+import type { Send } from './firmware/index.ts';
 import { Outbox, type OutboxEntry } from './outbox.ts';
 import type { DevicePlan } from './plan.ts';
-import { type MadeReading, ReadingStream } from './reading-stream.ts';
+import type { MadeReading, ReadingStream } from './reading-stream.ts';
 import { SleepingLink } from './sleeping-link.ts';
 import type { FleetStats } from './summary/index.ts';
 
 export interface SimDeviceOptions {
   plan: DevicePlan;
   boot: string;
+  stream: ReadingStream;
   link: Link;
   clock: Clock;
   stamp: () => Stamp;
@@ -21,7 +23,7 @@ export interface SimDeviceOptions {
   /** Called before each reading; false stops the device's readings. */
   mayProduce: () => boolean;
   onProduced: () => void;
-  onFault: (note: FaultNote) => void;
+  onFailure: (error: LatticeError) => void;
 }
 
 /** After its last reading, a device that sleeps wakes this often until none is outstanding. */
@@ -41,19 +43,23 @@ export class SimDevice {
   #isPaused = false;
   #isDead = false;
   #isAsleep = false;
+  /** Nothing is scheduled before the device starts, or while it reads. */
+  #isBusy = true;
   #acknowledged = 0;
 
   constructor(options: SimDeviceOptions) {
     this.#options = options;
     this.#sleeper = options.link instanceof SleepingLink ? options.link : undefined;
-    this.#stream = new ReadingStream(options.plan, options.boot, options.onFault);
+    this.#stream = options.stream;
     this.#outbox = new Outbox({ readingsMax: options.queueReadingsMax, boot: options.boot });
   }
 
-  /** `fleetStartMs` is monotonic. */
-  start(fleetStartMs: number): void {
+  /** `fleetStartMs` is monotonic, and `historyMs` is the simulated time that has passed by then. */
+  start(fleetStartMs: number, historyMs: number): void {
     const { clock, plan, link } = this.#options;
-    this.#fleetStartMs = fleetStartMs;
+    this.#fleetStartMs = fleetStartMs - historyMs;
+    this.#stream.goLive(historyMs);
+    if (plan.agenda !== undefined) plan.agenda.onChange = () => this.#rearm();
     this.#timer = clock.setTimer(plan.startMs, () => {
       link.start();
       this.#arm();
@@ -76,17 +82,26 @@ export class SimDevice {
     return this.#stream.intervalMs;
   }
 
-  get values(): Readonly<Record<string, MetricValue>> {
+  get values(): Values {
     return this.#stream.values;
   }
 
   setInterval(intervalMs: number): void {
     const { clock } = this.#options;
     this.#stream.setInterval(intervalMs, clock.monotonicMs() - this.#fleetStartMs);
-    if (this.#isPaused) return;
-    this.#timer?.cancel();
-    this.#arm();
+    this.#rearm();
   }
+
+  /** Call before the device handles a message. */
+  advance(): void {
+    this.#stream.advanceTo(this.#options.clock.monotonicMs() - this.#fleetStartMs);
+  }
+
+  /** Sends one of the firmware's messages that are not readings. */
+  readonly send: Send = (topic, payload, retain = false) => {
+    const { link, stats } = this.#options;
+    if (link.publish('state', payload, { qos: 0, retain, topic })) stats.arrivals?.ignore(topic, payload);
+  };
 
   linkUp(): void {
     const { stats } = this.#options;
@@ -96,6 +111,8 @@ export class SimDevice {
     if (this.#wasLost) stats.reconnects++;
     this.#wasLost = false;
     this.#isDeclaring = false;
+    this.advance();
+    this.#options.plan.firmware?.onConnect?.(this.send);
     this.#pump();
   }
 
@@ -130,8 +147,15 @@ export class SimDevice {
     if (this.#sleeper !== undefined && !this.#isDeclaring && this.#outbox.size === 0) this.#sleeper.sleep();
   }
 
+  #rearm(): void {
+    if (this.#isPaused || this.#isBusy) return;
+    this.#timer?.cancel();
+    this.#arm();
+  }
+
   #arm(): void {
     const { clock } = this.#options;
+    this.#isBusy = false;
     if (this.#stream.nextDueMs === Number.POSITIVE_INFINITY) {
       this.#die();
       return;
@@ -142,12 +166,25 @@ export class SimDevice {
   }
 
   #produce(): void {
-    const { stamp, mayProduce, onProduced } = this.#options;
-    if (!mayProduce()) {
+    if (!this.#options.mayProduce()) {
       this.#isPaused = true;
       return;
     }
-    const readings = this.#stream.take(stamp());
+    this.#isBusy = true;
+    try {
+      const values = this.#stream.read();
+      if (values instanceof Promise)
+        values.then((each) => this.#isPaused || this.#take(each)).catch(this.#options.onFailure);
+      else this.#take(values);
+    } catch (error) {
+      this.#options.onFailure(error as LatticeError);
+    }
+  }
+
+  #take(values: Values | undefined): void {
+    const { stamp, plan, onProduced } = this.#options;
+    const readings = this.#stream.take(values, stamp());
+    if (values !== undefined && readings.length > 0) plan.firmware?.onReading?.(values, this.send);
     for (const reading of readings) this.#keep(reading);
     if (readings.length > 0) this.#sleeper?.wake();
     this.#pump();
@@ -193,15 +230,16 @@ export class SimDevice {
 
   #send(entry: OutboxEntry): void {
     const { link, plan, clock, stats } = this.#options;
+    const retain = plan.firmware?.isRetained === true;
     if (plan.qos === 0) {
       // QoS 0 has no acknowledgement, so a reading is done once written.
-      if (!link.publish('state', entry.payload, { qos: 0 })) return;
+      if (!link.publish('state', entry.payload, { qos: 0, retain })) return;
       this.#acknowledged++;
       for (const counts of entry.counted) counts.unconfirmed++;
       stats.arrivals?.taken(plan.id, entry.seq);
       this.#outbox.acknowledge(entry);
     } else {
-      link.publish('state', entry.payload, { qos: 1 }, () => {
+      link.publish('state', entry.payload, { qos: 1, retain }, () => {
         this.#acknowledged++;
         for (const counts of entry.counted) {
           counts.acknowledged++;
@@ -212,14 +250,14 @@ export class SimDevice {
         this.#pump();
       });
     }
-    if (entry.copies === 2) link.publish('state', entry.payload, { qos: plan.qos });
+    if (entry.copies === 2) link.publish('state', entry.payload, { qos: plan.qos, retain });
   }
 
   #declareGaps(): void {
     const [gap] = this.#outbox.gaps();
     if (gap === undefined || this.#isDeclaring) return;
     // Discards the gap when emulating other firmware, which has no sequence numbers to report it with.
-    if (this.#options.plan.dialect !== undefined) {
+    if (this.#options.plan.firmware !== undefined) {
       this.#outbox.declared(gap);
       return;
     }

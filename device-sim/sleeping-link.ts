@@ -7,11 +7,14 @@ import { type Timer, waitAtMost } from '../core/time/index.ts';
 export interface SleepingLinkOptions extends DeviceLinkOptions {
   /** Called instead of `events.down` when `sleep` ends a connection. */
   onAsleep: () => void;
+  /** Stays awake for a moment after subscribing, so that retained commands arrive. */
+  listens?: boolean;
 }
 
 /** A wake is aborted after this long without a CONNACK, a PUBACK or the end of the connection. */
 const STALL_TIMEOUT_MS = 10_000;
 const OFFLINE_TIMEOUT_MS = 1_000;
+const LISTEN_MS = 100;
 
 /**
  * A battery device's connection, which exists only from `wake` to `sleep`. Each wake sets the will `offline`, publishes `online` and
@@ -29,6 +32,8 @@ export class SleepingLink implements Link {
   #hasSentMeta = false;
   #stopped: Promise<void> | undefined;
   #isAborted = false;
+  /** Set while the device waits for retained commands. */
+  #listening: { isSleepDue: boolean } | undefined;
 
   constructor(options: SleepingLinkOptions) {
     this.#options = options;
@@ -56,19 +61,24 @@ export class SleepingLink implements Link {
 
   sleep(): void {
     if (!this.isUp) return;
+    if (this.#listening !== undefined) {
+      this.#listening.isSleepDue = true;
+      return;
+    }
     this.#disconnect();
     this.#options.onAsleep();
   }
 
   publish(
     kind: TopicKind,
-    payload: string,
-    options: { qos: 0 | 1; retain?: boolean },
+    payload: string | Uint8Array,
+    { topic = this.#topicOf(kind), ...options }: { qos: 0 | 1; retain?: boolean; topic?: string },
     onAcknowledged?: () => void,
   ): boolean {
     const client = this.#client;
-    if (client === undefined || !this.isUp) return false;
-    client.publish(this.#topicOf(kind), payload, options, (error) => {
+    if (client === undefined || !this.isUp || topic === '') return false;
+    if (this.#listening !== undefined && onAcknowledged !== undefined) this.#listening.isSleepDue = false;
+    client.publish(topic, payload as string | Buffer, options, (error) => {
       if (error || this.#client !== client) return;
       this.#resetStallTimer();
       onAcknowledged?.();
@@ -142,10 +152,17 @@ export class SleepingLink implements Link {
     // The packet id cache and the debug logger are off to save memory, as in DeviceLink.
     const settings = { protocolVersion: 4, reconnectPeriod: 0, writeCache: false, log: () => {} } as const;
     const account = { ...(username !== undefined && { username }), ...(password !== undefined && { password }) };
-    const client = brokerClient(broker, { clientId: device, will, ...account, ...settings }, this.#options);
+    const client = brokerClient(
+      broker,
+      { clientId: device, ...(will.topic !== '' && { will }), ...account, ...settings },
+      this.#options,
+    );
     this.#client = client;
     this.#resetStallTimer();
-    client.on('message', (topic, payload) => topic === KEY_OFFER_TOPIC && void login?.take(payload));
+    client.on('message', (topic, payload) => {
+      if (topic === KEY_OFFER_TOPIC) void login?.take(payload);
+      else events.heardForeign?.(topic, payload);
+    });
     client.on('connect', () => {
       if (this.#client !== client) return;
       leaveGate?.();
@@ -169,7 +186,17 @@ export class SleepingLink implements Link {
       });
     }
     this.publish('availability', this.#payloadOf('online'), { qos: 0, retain: true });
-    client.subscribe([this.#topicOf('cmd'), ...(login?.username === device ? [KEY_OFFER_TOPIC] : [])], () => {});
+    const commands = foreign === undefined ? [this.#topicOf('cmd')] : (foreign.filters ?? []);
+    const filters = [...commands, ...(login?.username === device ? [KEY_OFFER_TOPIC] : [])];
+    const listening = this.#options.listens && commands.length > 0 ? { isSleepDue: false } : undefined;
+    this.#listening = listening;
+    const endListening = (): void => {
+      if (this.#listening !== listening) return;
+      this.#listening = undefined;
+      if (listening?.isSleepDue) this.sleep();
+    };
+    if (filters.length > 0)
+      client.subscribe(filters, () => listening && this.#options.clock.setTimer(LISTEN_MS, endListening));
   }
 
   /** mqtt.js waits for outstanding acknowledgements before it sends DISCONNECT. */

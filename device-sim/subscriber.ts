@@ -6,7 +6,8 @@ import { type Clock, delay } from '../core/time/index.ts';
 
 export interface SubscriberOptions {
   site: string;
-  filters?: readonly string[];
+  /** The topics of the devices that imitate other firmware. */
+  topics?: readonly string[];
   brokers: readonly string[];
   /** The MQTT client id, which no other client of the brokers may use. */
   clientId: string;
@@ -17,6 +18,7 @@ export interface SubscriberOptions {
   onMessage: (topic: string, payload: Uint8Array) => void;
 }
 
+const ROOTS_MAX = 20;
 const RETRY_MS = 500;
 const CONNECT_TIMEOUT_MS = 5_000;
 const END_TIMEOUT_MS = 500;
@@ -66,11 +68,12 @@ export class Subscriber {
   }
 
   #connection(): Promise<void> {
-    const { site, filters = [], onMessage } = this.#options;
+    const { site, topics = [], onMessage } = this.#options;
     return new Promise((resolve) => {
       const client = this.#connect({ clean: false });
       this.#client = client;
-      client.on('message', onMessage);
+      // A retained message is from an earlier run, or has arrived before.
+      client.on('message', (topic, payload, { retain }) => retain || onMessage(topic, payload));
       client.on('error', (error) => {
         // Stops waiting for the subscription after a refused login, which will not succeed on retry.
         if (connectError(error, '').code !== 'UNREACHABLE') this.#answered.resolve();
@@ -81,7 +84,7 @@ export class Subscriber {
         resolve();
       });
       client.on('connect', () => {
-        client.subscribe([meshFilter({ site, kind: 'state' }), ...filters], { qos: 1 }, (error, granted) => {
+        client.subscribe([meshFilter({ site, kind: 'state' }), ...filtersFor(topics)], { qos: 1 }, (error, granted) => {
           // A granted QoS of 128 means that the subscription was refused (MQTT 3.1.1, section 3.9.3).
           this.#hasSession ||= !error && granted?.every(({ qos }) => qos <= 2) === true;
           this.#answered.resolve();
@@ -123,4 +126,14 @@ export class Subscriber {
     };
     return brokerClient(broker, options, { tls });
   }
+}
+
+/** A few filters that match all the topics: one for each depth and, if there are few of those, each first level. */
+function filtersFor(topics: readonly string[]): string[] {
+  const all = topics.map((topic) => topic.split('/'));
+  const hasFewRoots = new Set(all.map(([root]) => root)).size <= ROOTS_MAX;
+  const groups = Map.groupBy(all, (levels) => `${levels.length}/${hasFewRoots ? levels[0] : ''}`);
+  return Array.from(groups.values(), (group) =>
+    (group[0] as string[]).map((level, at) => (group.every((levels) => levels[at] === level) ? level : '+')).join('/'),
+  );
 }

@@ -1,5 +1,5 @@
 import { MEASUREMENTS } from '../../core/protocol/index.ts';
-import { DIALECTS, type Dialect } from '../dialects.ts';
+import { DIALECTS, type Dialect } from '../firmware/index.ts';
 import { DEMO_PLUGS, type DemoDevice, type DemoReadings } from './devices.ts';
 
 export type Message = [topic: string, payload: string];

@@ -11,13 +11,16 @@ const SEED = 1;
 const DURATION_S = 60;
 
 /** Prints a scenario's readings, or their SHA-256. */
-export async function runDry(scenario: Scenario, { hash, json, truth }: RunSimOptions): Promise<number> {
+export async function runDry(scenario: Scenario, { hash, json, truth, historyMs }: RunSimOptions): Promise<number> {
   const isEndless = !Number.isFinite(endS(scenario)) && scenario.stop.afterReadings === undefined;
   const stop = isEndless ? { afterS: DURATION_S } : scenario.stop;
   const truthFile = openTruthFile(truth);
   const sha256 = createHash('sha256');
   let readings = 0;
-  const run = dryRun({ ...scenario, seed: scenario.seed ?? SEED, stop }, { onTruth: (line) => truthFile.write(line) });
+  const run = dryRun(
+    { ...scenario, seed: scenario.seed ?? SEED, stop },
+    { historyMs, onTruth: (line) => truthFile.write(line) },
+  );
   for await (const reading of run) {
     const line = `${JSON.stringify(reading)}\n`;
     readings++;

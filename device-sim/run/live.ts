@@ -1,6 +1,7 @@
 import { setFlagsFromString } from 'node:v8';
 import { io } from '../../core/command/io.ts';
 import { readDeviceTls } from '../../core/device/tls/index.ts';
+import { LatticeError } from '../../core/errors/index.ts';
 import { hostService } from '../../core/process/index.ts';
 import { createFleet, type Fleet, type FleetDeps } from '../fleet.ts';
 import { createSharedFleet } from '../processes/shared-fleet.ts';
@@ -19,8 +20,8 @@ const SIGNALLED_END_MS = 2_000;
 const EXIT_UNREACHABLE = 3;
 
 export async function runLive(scenario: Scenario, options: RunSimOptions): Promise<number> {
-  // Stops V8's nursery from growing, which costs 60 MB with 1,000 devices (measured).
-  setFlagsFromString('--semi-space-growth-factor=1');
+  // Stops V8's nursery from growing, which costs 60 MB with 1,000 devices (measured). A history makes too much garbage for that.
+  if (options.historyMs === undefined) setFlagsFromString('--semi-space-growth-factor=1');
   // Limits garbage to a quarter of the heap: 10,000 devices stay below 500 MB (measured).
   setFlagsFromString('--heap-growing-percent=25');
   const tls = readDeviceTls(options);
@@ -32,6 +33,7 @@ export async function runLive(scenario: Scenario, options: RunSimOptions): Promi
     isChecked: options.check,
     onProblem: (_device, error) => problems.note(error),
     onTruth: (line) => truth.write(line),
+    history: historyOf(options),
   };
   const { processes = 1 } = options;
   const fleet = await (processes > 1 ? createSharedFleet(scenario, processes, deps) : createFleet(scenario, deps));
@@ -42,6 +44,7 @@ export async function runLive(scenario: Scenario, options: RunSimOptions): Promi
       progress.cancel();
       metrics?.close();
     });
+    if (problems.failure !== undefined) throw problems.failure;
     if (problems.refusal !== undefined && !fleet.wasEverUp) throw problems.refusal;
     tell(fleet.summary(), scenario, options);
     if (code === 1 && fleet.summary().sent === 0) io().stderr.write(NOTHING_SENT);
@@ -51,6 +54,16 @@ export async function runLive(scenario: Scenario, options: RunSimOptions): Promi
     await fleet.stop();
     truth.close();
   }
+}
+
+function historyOf({ historyMs, writeHistory, processes = 1 }: RunSimOptions): FleetDeps['history'] {
+  if (historyMs === undefined) return undefined;
+  if (writeHistory === undefined || processes > 1)
+    throw new LatticeError(
+      'USAGE',
+      "--history needs the data folder's own site, whose store it writes to, and one process.",
+    );
+  return { durationMs: historyMs, write: writeHistory };
 }
 
 /** Runs until the stop condition or a signal. Resolves with the exit code. */

@@ -1,8 +1,10 @@
+import type { HistoryBatch } from '../history.ts';
+import { isModelFile } from '../model/file.ts';
 import { csvScenario, isCsvFile } from '../replay/csv-scenario.ts';
 import { loadScenario, parseScenario, type Scenario } from '../scenario.ts';
 
 export interface RunSimOptions {
-  /** A scenario, or a CSV file to replay. Other options override the file. Without a file, `devices` simulated devices run. */
+  /** A scenario, a device module, or a CSV file to replay. Other options override the file. Without a file, `devices` simulated devices run. */
   scenarioFile?: string | undefined;
   brokers?: string[] | undefined;
   site?: string | undefined;
@@ -24,6 +26,9 @@ export interface RunSimOptions {
   intervalMs?: number | undefined;
   /** Applies to every replay fleet. */
   speed?: number | undefined;
+  /** First simulates this much of the past, and passes it to `writeHistory`. A dry run prints it instead. */
+  historyMs?: number | undefined;
+  writeHistory?: ((batches: AsyncIterable<HistoryBatch>, readings: number) => Promise<void>) | undefined;
   dryRun?: boolean | undefined;
   /** With dryRun: prints only the output's SHA-256. */
   hash?: boolean | undefined;
@@ -51,16 +56,17 @@ const DEFAULT_DEVICES = 20;
 async function baseOf(options: RunSimOptions): Promise<Scenario> {
   const { scenarioFile: file, devices = DEFAULT_DEVICES } = options;
   if (file === undefined) return parseScenario({ fleets: [{ kind: 'simulated', count: devices }] });
+  if (isModelFile(file)) return parseScenario({ fleets: [{ kind: 'model', file }] });
   return isCsvFile(file) ? parseScenario(await csvScenario(file, options)) : loadScenario(file);
 }
 
 export async function scenarioOf(options: RunSimOptions): Promise<Scenario> {
   const base = await baseOf(options);
   const timeZone = options.timeZone ?? (options.dryRun ? 'UTC' : Intl.DateTimeFormat().resolvedOptions().timeZone);
-  const firstSimulated = base.fleets.findIndex(({ kind }) => kind === 'simulated');
+  const firstSimulated = base.fleets.findIndex(({ kind }) => kind === 'simulated' || kind === 'model');
   const isOmitted = (index: number): boolean => index === firstSimulated && options.devices === 0;
   const fleets = base.fleets.map((fleet, index) =>
-    fleet.kind === 'simulated'
+    fleet.kind === 'simulated' || fleet.kind === 'model'
       ? {
           ...fleet,
           ...given({ count: index === firstSimulated ? options.devices : undefined, intervalMs: options.intervalMs }),

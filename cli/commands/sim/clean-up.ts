@@ -5,7 +5,7 @@ import { LatticeError, messageOf } from '../../../core/errors/index.ts';
 import { DEVICES } from '../../../core/operations/devices.ts';
 import { parseMeshTopic } from '../../../core/protocol/index.ts';
 import { delay } from '../../../core/time/index.ts';
-import { DIALECTS } from '../../../device-sim/dialects.ts';
+import { DIALECTS } from '../../../device-sim/firmware/index.ts';
 import { deviceIds, type Scenario } from '../../../device-sim/index.ts';
 import { AccountAdmin } from '../../clients/account-admin.ts';
 import { audited } from '../../clients/audit-log.ts';

@@ -1,19 +1,22 @@
 import { existsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { Option } from 'commander';
+import { InvalidArgumentError, Option } from 'commander';
 import { dataOption, factor, jsonOption, whole } from '../../../core/command/options.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
+import { DAY_MS } from '../../../core/time/units.ts';
 import type { Scenario } from '../../../device-sim/index.ts';
+import { durationOf } from '../../arguments/duration.ts';
 import type { Command } from '../../arguments/lattice-command.ts';
 
+const HISTORY_DAYS_MAX = 3_660;
 const DEMO_SCENARIO = fileURLToPath(new URL('../../../device-sim/scenarios/demo.yaml', import.meta.url));
 
 export function addSimCommand(program: Command): void {
   const sim = program
     .command('sim')
     .description('run a fleet of simulated or replayed devices')
-    .argument('[scenario]', 'YAML scenario (see device-sim/scenarios), or a CSV file to replay')
+    .argument('[scenario]', 'device module (.ts or .js), YAML scenario, or CSV file to replay')
     .addOption(dataOption())
     .option('--broker <url...>', 'MQTT URLs of brokers (default: from the data folder)')
     .option('--username <name>', 'one account for all devices (default: an account for each)')
@@ -26,12 +29,12 @@ export function addSimCommand(program: Command): void {
     .option('--seed <text>', 'random seed (default: from the scenario, else random)')
     .option(
       '--devices <n>',
-      'size of the first simulated fleet, 0 omits it (default: from the scenario, else 20)',
+      'size of the first simulated fleet, 0 omits it (default: from the scenario, else 20, or 1 of a module)',
       whole(0, 100_000),
     )
     .option(
       '--interval-ms <n>',
-      'milliseconds between two readings of a simulated device (default: from the scenario, else 1000)',
+      'milliseconds between two readings of a simulated device (default: from the scenario or module, else 1000)',
       whole(10, 86_400_000),
     )
     .option(
@@ -49,12 +52,18 @@ export function addSimCommand(program: Command): void {
       new Option('--sites <n>', 'simulate whole sites that send to this hub (default: devices only)')
         .argParser(whole(1, 20_000))
         .conflicts(
-          'broker username password site tls caFile certFile keyFile speed readings processes truth metricsPort dryRun hash cleanUp'.split(
+          'broker username password site tls caFile certFile keyFile speed readings processes truth metricsPort dryRun hash cleanUp history init'.split(
             ' ',
           ),
         ),
     )
     .option('--processes <n>', 'processes that share the devices, 1 to 64', whole(1, 64), 1)
+    .addOption(
+      new Option('--history <duration>', 'first fill this much of the past, such as 30d (default: none)')
+        .argParser(historyMs)
+        .conflicts('processes'),
+    )
+    .option('--init', 'write an example device module, greenhouse.ts unless a name is given', false)
     .option('--clean-up', "remove this run's devices when it ends", false)
     .option('--no-check', 'skip the subscriber that verifies delivery (default: verify)')
     .option('--truth <file>', 'record injected faults as NDJSON (default: not written)')
@@ -72,6 +81,7 @@ Stops on Ctrl-C or a limit, then reports latency and sent, acknowledged, receive
 Exit code 1 when readings are lost, none was sent, or a budget of the scenario is exceeded.
 
 Without --clean-up, the devices stay on the site, marked as simulated; \`lattice device remove --simulated\` removes them.
+--history is stored as an import is, so it raises no alert and switches nothing. Faults and limits apply to the live part.
 With --sites, each site has 25 devices that report once a minute. The sites are revoked at the end; their readings stay.
 
 Annotated scenarios:
@@ -87,6 +97,8 @@ Annotated scenarios:
 
 Examples:
   $ lattice sim                                       20 devices against the mesh in .lattice
+  $ lattice sim --init                                writes greenhouse.ts; see docs/writing-a-device.md
+  $ lattice sim greenhouse.ts --devices 100 --history 30d
   $ lattice sim device-sim/scenarios/thousand.yaml
   $ lattice sim --devices 100 --interval-ms 500 --duration-s 60 --json
   $ lattice sim --tls --devices 100 --clean-up
@@ -95,6 +107,7 @@ Examples:
   $ lattice sim --dry-run --seed 7 --readings 100
   $ lattice sim device-sim/scenarios/faults.yaml --truth truth.ndjson`)
     .run(async (options, scenario) => {
+      if (options.init) return (await import('./init.ts')).writeExample(options.json, scenario);
       const { warnOfUnusedOptions } = await import('./unused-options.ts');
       if (options.sites) {
         warnOfUnusedOptions(options);
@@ -109,12 +122,22 @@ Examples:
       const target = options.dryRun ? { isOwnSite: false } : await fleetTarget(options);
       const scenarioFile = options.demo ? DEMO_SCENARIO : scenario && findScenario(scenario);
       // The demo does not verify that messages were delivered (`check`), since it never shows the result.
-      const run = { ...options, ...target, scenarioFile, check: options.check && !options.demo };
+      const run = {
+        ...options,
+        ...target,
+        scenarioFile,
+        historyMs: options.history,
+        check: options.check && !options.demo,
+      };
       const prepare = async (given: Scenario): Promise<Scenario> => {
         warnOfUnusedOptions(options, given, scenarioFile);
         return given;
       };
-      if (target.isOwnSite) return (await import('./on-site.ts')).runOnSite(options, { ...run, prepare });
+      if (target.isOwnSite)
+        return (await import('./on-site.ts')).runOnSite(
+          { ...options, historyMs: options.history },
+          { ...run, prepare },
+        );
       if (options.cleanUp && !options.dryRun)
         throw new LatticeError('USAGE', "--clean-up works only on the brokers of the data folder's site.");
       return runSim({ ...run, prepare });
@@ -133,6 +156,12 @@ Examples:
       // `sim` has --json too, and commander gives a shared option to the parent.
       return scoreFiles(truth, alerts, { ...options, json: sim.getOptionValue('json') });
     });
+}
+
+function historyMs(text: string): number {
+  const ms = durationOf(text);
+  if (ms > 0 && ms <= HISTORY_DAYS_MAX * DAY_MS) return ms;
+  throw new InvalidArgumentError(`It must be more than 0, and at most ${HISTORY_DAYS_MAX}d.`);
 }
 
 /** `device-sim/scenarios/NAME` means the scenario that ships with Lattice, unless the working directory has such a file. */

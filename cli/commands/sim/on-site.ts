@@ -14,6 +14,8 @@ export async function runOnSite(options: FitOptions, run: RunSimOptions): Promis
     if (cleanUp) throw error;
     return undefined;
   });
+  const writeHistory: RunSimOptions['writeHistory'] = async (...history) =>
+    (await import('./history.ts')).writeHistory(data, ...history);
   return withReservations(data, async (reserve) => {
     let fitted: Scenario | undefined;
     const prepare = async (given: Scenario): Promise<Scenario> => {
@@ -21,7 +23,7 @@ export async function runOnSite(options: FitOptions, run: RunSimOptions): Promis
       return fitted;
     };
     try {
-      const code = await runSim({ ...run, timeZone, prepare });
+      const code = await runSim({ ...run, timeZone, prepare, writeHistory });
       if (!demo && !cleanUp) printRemovalHint(data);
       return code;
     } finally {

@@ -17,11 +17,13 @@ export interface FitOptions {
   /** The run's devices are removed afterwards, so it must not reuse those of an earlier one. */
   cleanUp?: boolean | undefined;
   username?: string | undefined;
+  /** The run fills this much of the past, in which its names must have no readings. */
+  historyMs?: number | undefined;
 }
 
 /** Keeps a scenario off the names of real devices and running fleets, and marks its devices that publish no `meta` of their own. */
 export function fitToSite(options: FitOptions, reserve: Reserve, scenario: Scenario): Promise<Scenario> {
-  const { data, demo, username, cleanUp } = options;
+  const { data, demo, username, cleanUp, historyMs } = options;
   return AccountAdmin.use(data, async (admin) => {
     if (cleanUp && scenario.site !== admin.site)
       throw new LatticeError('USAGE', `--clean-up works only under this site's own name, ${admin.site}.`);
@@ -38,23 +40,27 @@ export function fitToSite(options: FitOptions, reserve: Reserve, scenario: Scena
       if (cleanUp || availability === 'online' || (isManaged && !simulated))
         taken.add(device).add(parseMeshTopic(topic)?.device ?? device);
     }
+    const hasPast = async (prefix: string): Promise<boolean> =>
+      historyMs !== undefined &&
+      (await import('./history.ts')).hasReadings(data, scenario.site, prefix, admin.clock.wallMs() - historyMs);
     // Two fleets that share a name also share their first one.
-    const isFree = async (ids: string[]): Promise<boolean> =>
-      !ids.some((id) => taken.has(id)) && (demo || reserve(ids[0] as string));
+    const isFree = async (ids: string[], prefix: string): Promise<boolean> =>
+      !ids.some((id) => taken.has(id)) && !(await hasPast(prefix)) && (demo || reserve(ids[0] as string));
     const fleets = structuredClone(scenario.fleets);
     for (const fleet of fleets) {
       const { prefix, dialect } = fleet;
-      for (let n = 1; !(await isFree(deviceIds(fleet))); n++)
+      for (let n = 1; !(await isFree(deviceIds(fleet), fleet.prefix)); n++)
         fleet.prefix = `${prefix.slice(0, PREFIX_LENGTH_MAX)}-sim${n > 1 ? n : ''}`;
       for (const id of deviceIds(fleet)) taken.add(id);
       const isMoved = fleet.prefix !== prefix;
+      if (isMoved) Object.assign(fleet, { seedPrefix: prefix });
       if (isMoved) io().stderr.write(`Names like ${prefix}-N are in use, so the simulator uses ${fleet.prefix}-N.\n`);
       if (isManaged && dialect !== 'lattice' && (isMoved || !demo))
         await markSimulated(admin, deviceIds(fleet), dialect);
     }
     return { ...scenario, fleets };
   }).catch((error: unknown) => {
-    if (cleanUp) throw error;
+    if (cleanUp || historyMs) throw error;
     io().stderr.write(`The names were not compared with the site's devices: ${messageOf(error)}\n`);
     return scenario;
   });

@@ -52,9 +52,10 @@ export async function storeImport(options: ImportOptions, path: string): Promise
     timeZone,
   );
   const moved = new Map<string, Set<string>>();
-  const written = await (options.dryRun ? preview(pieces, options) : store(pieces, options, moved, meters)).finally(
-    () => report.warnings.forEach(printWarning),
-  );
+  const written = await (options.dryRun
+    ? preview(pieces, options)
+    : storePieces(pieces, options, moved, meters)
+  ).finally(() => report.warnings.forEach(printWarning));
   const settings = kinds.settings(moved);
   if (!options.dryRun) await saveKinds(settings, options);
   for (const { unit, kind, ...key } of underPresentNames(units, moved)) if (kind) settings.push({ ...key, kind });
@@ -117,11 +118,12 @@ async function preview(pieces: AsyncIterable<ImportPiece>, { json }: ImportOptio
   return { lines, refusals: [] };
 }
 
-async function store(
+/** With `isQuiet`, the caller shows the progress. */
+export async function storePieces(
   pieces: AsyncIterable<ImportPiece>,
-  { data, db }: ImportOptions,
-  moved: Map<string, Set<string>>,
-  meters: MeterRows,
+  { data, db, isQuiet }: Pick<ImportOptions, 'data' | 'db'> & { isQuiet?: boolean },
+  moved = new Map<string, Set<string>>(),
+  meters?: MeterRows,
 ): Promise<Written> {
   const { withStores } = await import('./remote.ts');
   const { startRecomputing } = await import('./rollups.ts');
@@ -131,11 +133,11 @@ async function store(
     const keepBytes = keepBytesOf(data);
     const endpoints = loadEndpoints(resolve(data));
     const edit = await importEditor(endpoints, moved);
-    if ((db ?? remote.database) === remote.database) meters.stored = storedHistory(remote.select, edit);
+    if (meters && (db ?? remote.database) === remote.database) meters.stored = storedHistory(remote.select, edit);
     const place = (lines: string, isDeleting: boolean) => atStoredTimes(lines, remote.select, isDeleting);
     const written: Written = { lines: 0, refusals: [] };
     const unseen = new Set<string>();
-    showProgress('Reading …');
+    if (!isQuiet) showProgress('Reading …');
     for await (const piece of pieces) {
       if (piece.type === 'statement') {
         await execute(remote, piece.text);
@@ -152,7 +154,7 @@ async function store(
       written.lines += piece.lines;
       if (refusal !== undefined && written.refusals.length < REFUSALS_MAX) written.refusals.push(refusal);
       else if (refusal !== undefined) printWarning(refusal);
-      showProgress(`${count(written.lines)} lines written …`);
+      if (!isQuiet) showProgress(`${count(written.lines)} lines written …`);
     }
     showProgress('');
     for (const name of unseen)

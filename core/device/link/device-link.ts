@@ -27,7 +27,7 @@ export interface Link {
    * Calls onAcknowledged once, on PUBACK at QoS 1 or on write at QoS 0, and never after `down`. Returns false without sending if
    * the link is down.
    */
-  publish(kind: TopicKind, payload: string, options: PublishOptions, onAcknowledged?: () => void): boolean;
+  publish(kind: TopicKind, payload: string | Uint8Array, options: PublishOptions, onAcknowledged?: () => void): boolean;
   start(): void;
   /** Publishes `offline` and disconnects, within about a second. Idempotent. */
   stop(): Promise<void>;
@@ -36,6 +36,8 @@ export interface Link {
 export interface PublishOptions {
   qos: 0 | 1;
   retain?: boolean;
+  /** Replaces the kind's topic. */
+  topic?: string;
   /** Drops the message from the MQTT client's memory once it is sent, instead of keeping it until the PUBACK. The PUBACK is ignored. */
   isUntracked?: boolean;
 }
@@ -49,10 +51,15 @@ export interface DeviceLinkEvents {
   refused(error: LatticeError): void;
   /** A message arrived on one of the topics in `hears`. */
   heard?(kind: TopicKind, payload: Uint8Array): void;
+  /** A message arrived on one of `foreign.filters`. */
+  heardForeign?(topic: string, payload: Uint8Array): void;
 }
 
-/** The topics and availability payloads of third-party firmware. */
-export type ForeignTopics = Record<'state' | 'availability' | 'online' | 'offline', string>;
+/** The topics and availability payloads of third-party firmware. `availability` is empty if it has none. */
+export interface ForeignTopics extends Record<'state' | 'availability' | 'online' | 'offline', string> {
+  /** The filters of its commands. */
+  filters?: readonly string[] | undefined;
+}
 
 export interface DeviceLinkOptions extends BrokerTransport {
   site: string;
@@ -111,12 +118,18 @@ export class DeviceLink implements Link {
     this.#running ??= this.#run();
   }
 
-  publish(kind: TopicKind, payload: string, options: PublishOptions, onAcknowledged?: () => void): boolean {
+  publish(
+    kind: TopicKind,
+    payload: string | Uint8Array,
+    options: PublishOptions,
+    onAcknowledged?: () => void,
+  ): boolean {
     const client = this.#client;
     if (client === undefined || this.#isLeaving) return false;
-    const { qos, retain = false, isUntracked } = options;
+    const { qos, retain = false, isUntracked, topic = this.#topicOf(kind) } = options;
+    if (topic === '') return false;
     const untrack = isUntracked && { cbStorePut: () => void client.removeOutgoingMessage(client.getLastMessageId()) };
-    client.publish(this.#topicOf(kind), payload, { qos, retain, ...untrack }, (error) => {
+    client.publish(topic, payload as string | Buffer, { qos, retain, ...untrack }, (error) => {
       // mqtt.js also calls back, with an error, when it discards its queue.
       if (!error && this.#client === client) onAcknowledged?.();
     });
@@ -125,7 +138,7 @@ export class DeviceLink implements Link {
 
   async stop(): Promise<void> {
     if (this.#stopping.signal.aborted) return this.#running;
-    if (this.isUp) {
+    if (this.isUp && this.#topicOf('availability') !== '') {
       const published = new Promise<void>((resolve) => {
         this.publish('availability', this.#payloadOf('offline'), { qos: 1, retain: true }, resolve);
       });
@@ -245,10 +258,10 @@ export class DeviceLink implements Link {
     if (this.#options.foreign === undefined) this.publish('meta', JSON.stringify(meta), { qos: 1, retain: true });
     this.publish('availability', this.#payloadOf('online'), { qos: 1, retain: true });
     const own = this.#topicOf('availability');
-    const filters = [BROKERS_TOPIC, ...heard.keys()];
+    const filters = [BROKERS_TOPIC, ...heard.keys(), ...(this.#options.foreign?.filters ?? [])];
     if (login?.username === device) filters.push(KEY_OFFER_TOPIC);
     // After a broker switch, watch the availability topic: the previous broker's last will may overwrite this `online`.
-    if (this.#lastBroker !== undefined && this.#lastBroker !== broker) filters.push(own);
+    if (this.#lastBroker !== undefined && this.#lastBroker !== broker && own !== '') filters.push(own);
     client.on('message', (topic, payload) => {
       const kind = heard.get(topic);
       if (kind !== undefined) events.heard?.(kind, payload);
@@ -256,6 +269,7 @@ export class DeviceLink implements Link {
       else if (topic === KEY_OFFER_TOPIC)
         void login?.take(payload).then((isNew) => isNew && this.#client === client && this.#leave());
       else if (topic === own) this.#reassert(client, payload);
+      else events.heardForeign?.(topic, payload);
     });
     client.subscribe(filters, { qos: 0 }, () => {});
     this.#lastBroker = broker;
@@ -282,6 +296,7 @@ export class DeviceLink implements Link {
   #clientOptions(): IClientOptions {
     const { device } = this.#options;
     const { username, password } = this.#options.login ?? this.#options;
+    const topic = this.#topicOf('availability');
     return {
       clientId: device,
       protocolVersion: 4,
@@ -297,7 +312,7 @@ export class DeviceLink implements Link {
       log: () => {},
       ...(username === undefined ? {} : { username }),
       ...(password === undefined ? {} : { password }),
-      will: { topic: this.#topicOf('availability'), payload: this.#payloadOf('offline'), qos: 1, retain: true },
+      ...(topic !== '' && { will: { topic, payload: this.#payloadOf('offline'), qos: 1, retain: true } }),
     };
   }
 }

@@ -14,18 +14,25 @@ export interface SettingsFileOptions<Settings> {
   onDamaged: (reason: string) => void;
 }
 
+type InMemory<Settings> = Omit<SettingsFileOptions<Settings>, 'path' | 'onDamaged'>;
+
 /** Persists the shadow's settings, so that they apply from startup. */
 export class SettingsFile<Settings extends object> {
-  readonly #options: SettingsFileOptions<Settings>;
+  readonly #options: InMemory<Settings> & { path?: string };
   /** The desired values that the last change refused; undefined for a deletion. */
   #refused = new Map<string, Json | undefined>();
   saved: ShadowState;
   current: Settings;
 
-  private constructor(options: SettingsFileOptions<Settings>, saved: ShadowState) {
+  private constructor(options: InMemory<Settings>, saved: ShadowState) {
     this.#options = options;
     this.saved = saved;
     this.current = this.#withDefaults(saved);
+  }
+
+  /** Saves nothing, for a simulated device. */
+  static inMemory<Settings extends object>(options: InMemory<Settings>): SettingsFile<Settings> {
+    return new SettingsFile(options, {});
   }
 
   /** An unreadable file is treated as empty, since the shadow resends everything. */
@@ -73,7 +80,7 @@ export class SettingsFile<Settings extends object> {
     this.#refused = new Map([...refused.keys()].map((name) => [name, desired[name]]));
     const next = Object.fromEntries(wanted);
     if (!isSame(next, this.saved)) {
-      await writeProtectedFile(path, `${JSON.stringify(next)}\n`);
+      if (path !== undefined) await writeProtectedFile(path, `${JSON.stringify(next)}\n`);
       this.saved = next;
       this.current = this.#withDefaults(next);
     }

@@ -54,7 +54,7 @@ export interface UplinkDeps {
   /** Whether the device may search for its site by mDNS. Default: no. */
   isDiscoveryOn?: () => boolean;
   /** None is called before `start`. `heard` gets method calls and shadow messages. */
-  events: Required<DeviceLinkEvents>;
+  events: Required<Omit<DeviceLinkEvents, 'heardForeign'>>;
 }
 
 const SEGMENT_BYTES = 4 * 1024 * 1024;

@@ -1,0 +1,52 @@
+import { existsSync, realpathSync } from 'node:fs';
+import module from 'node:module';
+import { pathToFileURL } from 'node:url';
+import { type DeviceDefinition, defineDevice, placeOf } from '../../core/device/definition/index.ts';
+import { LatticeError, messageOf } from '../../core/errors/index.ts';
+
+const PACKAGE = 'lattice-mesh';
+/** The URLs of the user's own modules. */
+const own = new Set<string>();
+
+/** Imports a definition with Node.js's own type stripping. Throws CONFIG_UNREADABLE or DEVICE_DEFINITION_INVALID. */
+export async function loadDefinition(file: string): Promise<DeviceDefinition> {
+  if (!existsSync(file)) {
+    const remedy = 'Check the path. `lattice sim --init` writes an example.';
+    throw new LatticeError('CONFIG_UNREADABLE', `${file} does not exist.`, { remedy });
+  }
+  const url = pathToFileURL(realpathSync(file)).href;
+  if (own.size === 0) module.registerHooks({ resolve });
+  own.add(url);
+  const invalid = (cause: unknown, place = file): LatticeError =>
+    new LatticeError('DEVICE_DEFINITION_INVALID', `${place}: ${messageOf(cause).replace(/\.?$/, '.')}`, { cause });
+  const { default: exported } = await import(url).catch((error) => Promise.reject(invalid(error, placeOf(error))));
+  if (typeof exported !== 'object') throw invalid('It needs `export default defineDevice({ … })`');
+  try {
+    return defineDevice(exported);
+  } catch (error) {
+    throw invalid(error);
+  }
+}
+
+/**
+ * Lets the user's modules run in any folder. `lattice-mesh` is this installation, a `.ts` file is an ES module whatever package.json
+ * says, and `./name` or `./name.js` finds `./name.ts`, as in TypeScript.
+ */
+const resolve: module.ResolveHookSync = (specifier, context, next) => {
+  const { parentURL = '' } = context;
+  if (!own.has(parentURL) && !own.has(specifier)) return next(specifier, context);
+  if (specifier === PACKAGE) return next(libraryUrl(), context);
+  const isRelative = /^\.\.?\//.test(specifier);
+  const typed = specifier.replace(/(?:\.(m?)js)?$/, '.$1ts');
+  const exists = (path: string): boolean => existsSync(new URL(path, parentURL));
+  const found = next(isRelative && !exists(specifier) && exists(typed) ? typed : specifier, context);
+  if (!isRelative && !own.has(specifier)) return found;
+  own.add(found.url);
+  return found.url.endsWith('.ts') ? { ...found, format: 'module-typescript' } : found;
+};
+
+/** A checkout has the library's source, and an installation only its bundle. */
+function libraryUrl(): string {
+  const urls = ['library/index.ts', 'dist/library/index.js'].map((path) => new URL(`../../${path}`, import.meta.url));
+  return String(urls.find((url) => existsSync(url)));
+}

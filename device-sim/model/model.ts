@@ -1,0 +1,84 @@
+import { z } from 'zod';
+import {
+  type DeviceDefinition,
+  defaultsOf,
+  faultsOf,
+  RunningDevice,
+  type Settings,
+  settingSchemasOf,
+} from '../../core/device/definition/index.ts';
+import { SettingsFile } from '../../core/device/uplink/index.ts';
+import { LatticeError } from '../../core/errors/index.ts';
+import type { Random } from '../../core/random/index.ts';
+import { Agenda } from '../agenda.ts';
+import { type Board, type Dialect, type Firmware, imitatedFirmware } from '../firmware/index.ts';
+
+/** A definition, with the settings of one fleet. */
+export interface Model {
+  definition: DeviceDefinition;
+  file?: string | undefined;
+  defaults: Settings;
+  schemas: Record<string, z.ZodType>;
+  dialect: Dialect | undefined;
+}
+
+/** One simulated device of a model. */
+export interface ModelDevice {
+  running: RunningDevice;
+  agenda: Agenda;
+  settings: SettingsFile<Settings>;
+  /** Undefined for Lattice's own format. */
+  firmware: Firmware | undefined;
+}
+
+export interface ModelHost {
+  /** The Unix time at which the simulation begins. */
+  startWallMs: number;
+  hourAt: (elapsedMs: number) => number;
+  /** Receives the exceptions of timers and message handlers. */
+  onFailure: (error: LatticeError) => void;
+}
+
+/** Throws SCENARIO_INVALID if the settings are not the definition's. */
+export function modelOf(
+  definition: DeviceDefinition,
+  { file, settings = {}, dialect }: Pick<Model, 'file' | 'dialect'> & { settings?: object },
+): Model {
+  const schemas = settingSchemasOf(definition);
+  const faults = faultsOf(z.strictObject(schemas).partial(), settings);
+  if (faults !== undefined) throw new LatticeError('SCENARIO_INVALID', `The settings for ${file}: ${faults}.`);
+  return { definition, file, schemas, dialect, defaults: { ...defaultsOf(definition), ...settings } };
+}
+
+/** Rejects with DEVICE_CODE_FAILED. A fleet's dialect replaces the definition's own imitation. */
+export async function startModel(
+  { definition, file, defaults, schemas, dialect }: Model,
+  name: string,
+  random: Random,
+  { startWallMs, hourAt, onFailure }: ModelHost,
+): Promise<ModelDevice> {
+  const agenda = new Agenda(startWallMs);
+  const report = (): void => agenda.report();
+  const running = await RunningDevice.start(definition, {
+    name,
+    file,
+    isSimulated: true,
+    clock: agenda,
+    hourAt: (wallMs) => hourAt(wallMs - startWallMs),
+    random,
+    settings: defaults,
+    report,
+    onFailure,
+  });
+  const accept = (all: Settings, changed: string): Promise<void> => running.offerSettings(all, changed);
+  const settings = SettingsFile.inMemory({ schemas, defaults, accept });
+  const board = (): Board => ({
+    switches: new Map(running.switches.map((each) => [each, false])),
+    setSwitch: (each, isOn, onDone) => void running.setSwitch(each, isOn).then(onDone, onFailure),
+    setTimer: (delayMs, callback) => agenda.setTimer(delayMs, callback),
+    report,
+  });
+  const { imitation } = running;
+  const firmware = dialect?.firmware(name, board()) ?? (imitation && imitatedFirmware(imitation, running));
+  return { running, agenda, settings, firmware };
+}
