@@ -24,6 +24,7 @@ export const BENCHMARKS: Record<string, string> = {
   shards: "time from a gateway's death until its devices are stored again",
   shim: 'memory and disk writes of the Raspberry Pi shim',
   'shim-memory': "the shim's memory beside the last release's",
+  sim: 'CPU of a device model and of simulated history, against built-in devices and an import',
   startup: 'start times of the command line and the demo',
   state: 'size and merge time of the CRDTs, against other libraries',
   store: 'writes, size and queries of the store, against InfluxDB',

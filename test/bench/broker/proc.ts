@@ -9,10 +9,15 @@ export function cpuMs(pid: number): number {
   return cpuMsOf(readFileSync(`/proc/${pid}/stat`, 'latin1'));
 }
 
-/** Parses fields 14 and 15 of /proc/PID/stat; see proc(5). The name in field 2 may contain spaces and parentheses. */
-export function cpuMsOf(stat: string): number {
+/** The CPU time of this process's children that have exited, in ms. */
+export function childrenCpuMs(): number {
+  return cpuMsOf(readFileSync('/proc/self/stat', 'latin1'), 16);
+}
+
+/** Adds a field of /proc/PID/stat to the next one; see proc(5). The name in field 2 may contain spaces and parentheses. */
+export function cpuMsOf(stat: string, userField = 14): number {
   const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
-  return (Number(fields[11]) + Number(fields[12])) * MS_PER_TICK;
+  return (Number(fields[userField - 3]) + Number(fields[userField - 2])) * MS_PER_TICK;
 }
 
 export function residentBytes(pid: number): number {
