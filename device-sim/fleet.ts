@@ -6,6 +6,7 @@ import { FleetClocks } from './clock/index.ts';
 import { type ConnectedDevice, connectedDevice, type Shared } from './connected-device.ts';
 import { subscriberCredentials } from './credentials.ts';
 import { type HistoryBatch, historyOf, historySize } from './history.ts';
+import type { ModelHost } from './model/index.ts';
 import { Network } from './network/index.ts';
 import { Phases } from './phases.ts';
 import { type DevicePlan, planDevices } from './plan.ts';
@@ -30,6 +31,7 @@ export interface FleetDeps {
   /** Compares what a subscriber receives with what was sent. Default false. */
   isChecked?: boolean | undefined;
   onTruth?: (truth: Truth) => void;
+  onImitation?: ModelHost['onImitation'];
   /** The past to simulate before the fleet is returned. `write` gets about `readings` readings. */
   history?:
     | { durationMs: number; write(batches: AsyncIterable<HistoryBatch>, readings: number): Promise<void> }
@@ -82,6 +84,7 @@ export async function createFleet(scenario: Scenario, deps: FleetDeps = {}): Pro
   };
   const plans = await planDevices(scenario, seededRandom(seed), {
     startWallMs,
+    onImitation: deps.onImitation,
     isOwn: (at) => at % of === index,
     // Every process reads the same files; one of them prints the warnings.
     onWarning: index === 0 ? undefined : () => {},

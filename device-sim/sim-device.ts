@@ -183,8 +183,9 @@ export class SimDevice {
 
   #take(values: Values | undefined): void {
     const { stamp, plan, onProduced } = this.#options;
-    const readings = this.#stream.take(values, stamp());
-    if (values !== undefined && readings.length > 0) plan.firmware?.onReading?.(values, this.send);
+    const now = stamp();
+    const readings = this.#stream.take(values, now);
+    if (values !== undefined && readings.length > 0) plan.firmware?.onReading?.(values, this.send, now.tsMs);
     for (const reading of readings) this.#keep(reading);
     if (readings.length > 0) this.#sleeper?.wake();
     this.#pump();

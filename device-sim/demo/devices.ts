@@ -18,3 +18,7 @@ export type DemoReadings = Record<DemoDevice, Record<string, number | boolean>>;
 
 export const DEMO_PLUGS = ['demo-cooler', 'demo-lamp', 'demo-fan', 'demo-pump'] as const;
 export type DemoPlug = (typeof DEMO_PLUGS)[number];
+
+export const isPlug = (device: DemoDevice): device is DemoPlug => DEMO_PLUGS.some((plug) => plug === device);
+export const dialectOf = (device: DemoDevice): 'tasmota' | 'zigbee2mqtt' =>
+  isPlug(device) ? 'tasmota' : 'zigbee2mqtt';

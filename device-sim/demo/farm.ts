@@ -1,5 +1,6 @@
 import { HOUR_MS, MINUTE_MS } from '../../core/time/units.ts';
 import { diurnal } from '../generators/shapes.ts';
+import { historyLine } from '../history.ts';
 import { DEMO_PLUGS, type DemoDevice, type DemoPlug, type DemoReadings } from './devices.ts';
 
 export const THERMOSTAT = { onAboveCel: 5, offBelowCel: 3 } as const;
@@ -25,6 +26,7 @@ export class DemoFarm {
    * off itself. An absent door is simulated as always shut.
    */
   #absent: DemoDevice[] = [];
+  #steppedMs: number | undefined;
   readonly #utcOffsetMs: number;
 
   constructor(utcOffsetMs: number) {
@@ -42,6 +44,13 @@ export class DemoFarm {
     this.#coldCel = Number(last('demo-cold', 'temperature') ?? this.#coldCel);
     this.#soilPercent = Number(last('demo-bed', 'soil_moisture') ?? this.#soilPercent);
     this.#meterKwh = Number(last('demo-meter', 'energy') ?? this.#meterKwh);
+  }
+
+  /** Advances to the present. The farm stands still while the machine is suspended. */
+  stepTo(tsMs: number): void {
+    const stepMs = Math.min(tsMs - (this.#steppedMs ?? tsMs), STEP_MINUTES * MINUTE_MS);
+    this.#steppedMs = tsMs;
+    if (stepMs > 0) this.step(tsMs, stepMs);
   }
 
   /** Advances by `stepMs`, a few minutes at most, up to `tsMs`. */
@@ -154,6 +163,13 @@ export class DemoFarm {
   #powerW(name: DemoPlug, tsMs: number): number {
     return this.plugs[name].isOn ? POWER_W[name] * (1 + 0.02 * wave(tsMs, 0.05)) : 0;
   }
+}
+
+export function historyLines(site: string, history: Iterable<[number, Partial<DemoReadings>]>): string {
+  const lines = [...history].flatMap(([tsMs, readings]) =>
+    Object.entries(readings).map(([device, values]) => historyLine(site, device, tsMs, values)),
+  );
+  return lines.join('');
 }
 
 /** Smooth and irregular, from -1 to 1. It depends only on the time, so it also continues across a restart. */

@@ -1,3 +1,3 @@
-export { DEMO_DEVICES, DEMO_PLUGS, type DemoDevice } from './devices.ts';
-export { DemoFarm, THERMOSTAT } from './farm.ts';
-export { availabilityOf, dialectOf, historyLines, messagesOf } from './messages.ts';
+export { DEMO_DEVICES, DEMO_PLUGS, type DemoDevice, dialectOf } from './devices.ts';
+export { DemoFarm, historyLines, THERMOSTAT } from './farm.ts';
+export { type FarmDevice, startFarmDevice } from './farm-device.ts';

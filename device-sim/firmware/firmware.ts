@@ -1,6 +1,8 @@
-import type { Payload } from '../../core/device/definition/index.ts';
+import type { Payload, RunningDevice } from '../../core/device/definition/index.ts';
 import type { ForeignTopics } from '../../core/device/link/index.ts';
+import type { LatticeError } from '../../core/errors/index.ts';
 import type { Values } from '../../core/protocol/index.ts';
+import type { Clock } from '../../core/time/index.ts';
 
 export type Send = (topic: string, payload: string | Uint8Array, retain?: boolean) => void;
 
@@ -12,7 +14,7 @@ export interface Firmware {
   /** The names under which a site stores the switches, if it knows this firmware. */
   storedNames?: ReadonlyMap<string, string>;
   onConnect?(send: Send): void;
-  onReading?(values: Values, send: Send): void;
+  onReading?(values: Values, send: Send, tsMs: number): void;
   /** Receives the messages of `topics.filters`. */
   onMessage?(topic: string, payload: Uint8Array, send: Send): void;
 }
@@ -26,6 +28,20 @@ export interface Board {
   setTimer(delayMs: number, callback: () => void): { cancel(): void };
   /** Requests an extra reading. */
   report(): void;
+}
+
+/** A definition's switches, which are all off, or all on. */
+export function boardOf(
+  device: RunningDevice,
+  { clock, report, onFailure }: { clock: Clock; report(): void; onFailure(error: LatticeError): void },
+  isOn = false,
+): Board {
+  return {
+    switches: new Map(device.switches.map((name) => [name, isOn])),
+    setSwitch: (name, state, onDone) => void device.setSwitch(name, state).then(onDone, onFailure),
+    setTimer: (delayMs, callback) => clock.setTimer(delayMs, callback),
+    report,
+  };
 }
 
 export function bytesOf(payload: Payload): string | Uint8Array {

@@ -17,6 +17,9 @@ const FIELDS = new Map<string, [sensor: string, field: string]>([
   ['energy', ['ENERGY', 'Total']],
 ]);
 
+/** How often the relays' states are repeated, as with `TelePeriod 60`. */
+const STATE_INTERVAL_MS = 60_000;
+
 export const tasmota = { topics, encode, firmware };
 
 function topics(device: string): ForeignTopics {
@@ -43,6 +46,7 @@ function firmware(device: string, board: Board): Firmware {
     key: board.switches.size > 1 ? `POWER${at + 1}` : 'POWER',
     timer: undefined as { cancel(): void } | undefined,
   }));
+  let stateMs: number | undefined;
   type Relay = (typeof relays)[number];
   const tell = ({ key, isOn = true }: Relay, send: Send): void => {
     send(`stat/${device}/RESULT`, JSON.stringify({ [key]: isOn ? 'ON' : 'OFF' }));
@@ -75,11 +79,16 @@ function firmware(device: string, board: Board): Firmware {
     onConnect(send) {
       for (const relay of relays) if (relay.isOn !== undefined) tell(relay, send);
     },
-    onReading(values, send) {
+    onReading(values, send, tsMs) {
       for (const relay of relays) {
         const isOn = values[relay.name];
         if (typeof isOn === 'boolean' && isOn !== relay.isOn) tell(Object.assign(relay, { isOn }), send);
       }
+      stateMs ??= tsMs;
+      if (Math.abs(tsMs - stateMs) < STATE_INTERVAL_MS) return;
+      stateMs = tsMs;
+      const states = relays.flatMap(({ key, isOn }) => (isOn === undefined ? [] : [[key, isOn ? 'ON' : 'OFF']]));
+      if (states.length > 0) send(`tele/${device}/STATE`, JSON.stringify(Object.fromEntries(states)));
     },
     onMessage(topic, payload, send) {
       const [, command, index] = /\/(power|timedpower)(\d*)$/i.exec(topic) ?? [];

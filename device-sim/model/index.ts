@@ -1,2 +1,2 @@
 export { loadDefinition } from './load.ts';
-export { type Model, type ModelDevice, type ModelHost, modelOf, startModel } from './model.ts';
+export { type ImitatedMessage, type Model, type ModelDevice, type ModelHost, modelOf, startModel } from './model.ts';

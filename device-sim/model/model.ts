@@ -11,7 +11,7 @@ import { SettingsFile } from '../../core/device/uplink/index.ts';
 import { LatticeError } from '../../core/errors/index.ts';
 import type { Random } from '../../core/random/index.ts';
 import { Agenda } from '../agenda.ts';
-import { type Board, type Dialect, type Firmware, imitatedFirmware } from '../firmware/index.ts';
+import { boardOf, type Dialect, type Firmware, imitatedFirmware } from '../firmware/index.ts';
 
 /** A definition, with the settings of one fleet. */
 export interface Model {
@@ -20,6 +20,7 @@ export interface Model {
   defaults: Settings;
   schemas: Record<string, z.ZodType>;
   dialect: Dialect | undefined;
+  hasSent?: boolean;
 }
 
 /** One simulated device of a model. */
@@ -37,6 +38,14 @@ export interface ModelHost {
   hourAt: (elapsedMs: number) => number;
   /** Receives the exceptions of timers and message handlers. */
   onFailure: (error: LatticeError) => void;
+  /** Receives the first reading of each fleet that imitates its own firmware. */
+  onImitation?: ((first: ImitatedMessage) => void) | undefined;
+}
+
+export interface ImitatedMessage {
+  device: string;
+  topic: string;
+  payloadBase64: string;
 }
 
 /** Throws SCENARIO_INVALID if the settings are not the definition's. */
@@ -52,11 +61,12 @@ export function modelOf(
 
 /** Rejects with DEVICE_CODE_FAILED. A fleet's dialect replaces the definition's own imitation. */
 export async function startModel(
-  { definition, file, defaults, schemas, dialect }: Model,
+  model: Model,
   name: string,
   random: Random,
-  { startWallMs, hourAt, onFailure }: ModelHost,
+  { startWallMs, hourAt, onFailure, onImitation }: ModelHost,
 ): Promise<ModelDevice> {
+  const { definition, file, defaults, schemas, dialect } = model;
   const agenda = new Agenda(startWallMs);
   const report = (): void => agenda.report();
   const running = await RunningDevice.start(definition, {
@@ -72,13 +82,13 @@ export async function startModel(
   });
   const accept = (all: Settings, changed: string): Promise<void> => running.offerSettings(all, changed);
   const settings = SettingsFile.inMemory({ schemas, defaults, accept });
-  const board = (): Board => ({
-    switches: new Map(running.switches.map((each) => [each, false])),
-    setSwitch: (each, isOn, onDone) => void running.setSwitch(each, isOn).then(onDone, onFailure),
-    setTimer: (delayMs, callback) => agenda.setTimer(delayMs, callback),
-    report,
-  });
   const { imitation } = running;
-  const firmware = dialect?.firmware(name, board()) ?? (imitation && imitatedFirmware(imitation, running));
+  const onEncoded = (topic: string, payload: string | Uint8Array): void => {
+    if (!model.hasSent) onImitation?.({ device: name, topic, payloadBase64: Buffer.from(payload).toString('base64') });
+    model.hasSent = true;
+  };
+  const firmware =
+    dialect?.firmware(name, boardOf(running, { clock: agenda, report, onFailure })) ??
+    (imitation && imitatedFirmware(imitation, running, onEncoded));
   return { running, agenda, settings, firmware };
 }

@@ -1,6 +1,7 @@
 import type { DeviceTls } from '../../core/device/tls/index.ts';
 import type { ErrorCode } from '../../core/errors/index.ts';
 import type { Part } from '../fleet.ts';
+import type { ImitatedMessage } from '../model/index.ts';
 import type { Scenario } from '../scenario.ts';
 import type { StatsSnapshot } from '../summary/index.ts';
 import type { Truth } from '../truth/index.ts';
@@ -15,6 +16,7 @@ export type FromWorker =
   | { type: 'planned'; devices: string[] }
   | { type: 'failed'; code: ErrorCode; message: string }
   | { type: 'problem'; device: string; code: ErrorCode; message: string }
+  | { type: 'imitation'; first: ImitatedMessage }
   | { type: 'truth'; truth: Truth }
   | { type: 'counts'; snapshot: StatsSnapshot }
   | { type: 'finished' }

@@ -26,6 +26,7 @@ async function plan({ scenario, part, isChecked, tls }: Extract<ToWorker, { type
     isChecked,
     ...tls,
     onProblem: (device, { code, message }) => say({ type: 'problem', device, code, message }),
+    onImitation: (first) => say({ type: 'imitation', first }),
     onTruth: (truth) => say({ type: 'truth', truth }),
   });
   void fleet.finished.then(() => say({ type: 'finished' }));

@@ -13,7 +13,7 @@ const PART = new URL('part.ts', import.meta.url);
 /** How long to wait for a worker to stop; longer than a healthy one takes. */
 const STOP_TIMEOUT_MS = 3_800;
 
-type SharedDeps = Pick<FleetDeps, 'ca' | 'cert' | 'key' | 'isChecked' | 'onProblem' | 'onTruth'>;
+type SharedDeps = Pick<FleetDeps, 'ca' | 'cert' | 'key' | 'isChecked' | 'onProblem' | 'onTruth' | 'onImitation'>;
 
 /** A Fleet whose devices are split across worker processes. */
 export async function createSharedFleet(scenario: Scenario, processes: number, deps: SharedDeps): Promise<Fleet> {
@@ -150,6 +150,9 @@ class WorkerProcess {
         return;
       case 'problem':
         this.#deps.onProblem?.(message.device, new LatticeError(message.code, message.message));
+        return;
+      case 'imitation':
+        this.#deps.onImitation?.(message.first);
         return;
       case 'truth':
         this.#deps.onTruth?.(message.truth);

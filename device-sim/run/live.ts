@@ -33,6 +33,7 @@ export async function runLive(scenario: Scenario, options: RunSimOptions): Promi
     isChecked: options.check,
     onProblem: (_device, error) => problems.note(error),
     onTruth: (line) => truth.write(line),
+    onImitation: options.onImitation,
     history: historyOf(options),
   };
   const { processes = 1 } = options;

@@ -1,5 +1,6 @@
 import type { HistoryBatch } from '../history.ts';
 import { isModelFile } from '../model/file.ts';
+import type { ImitatedMessage } from '../model/index.ts';
 import { csvScenario, isCsvFile } from '../replay/csv-scenario.ts';
 import { loadScenario, parseScenario, type Scenario } from '../scenario.ts';
 
@@ -29,6 +30,8 @@ export interface RunSimOptions {
   /** First simulates this much of the past, and passes it to `writeHistory`. A dry run prints it instead. */
   historyMs?: number | undefined;
   writeHistory?: ((batches: AsyncIterable<HistoryBatch>, readings: number) => Promise<void>) | undefined;
+  /** Receives the first reading of each fleet whose module imitates a firmware. */
+  onImitation?: ((first: ImitatedMessage) => void) | undefined;
   dryRun?: boolean | undefined;
   /** With dryRun: prints only the output's SHA-256. */
   hash?: boolean | undefined;

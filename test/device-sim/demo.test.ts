@@ -67,9 +67,9 @@ describe.each([Date.UTC(2026, 5, 14, 9, 30), Date.UTC(2027, 0, 1, 4, 11)])("the 
   });
 
   it('writes only numbers, and no field that delivery accounting counts', () => {
-    const lines = historyLines('home', history.slice(-1)).split('\n');
+    const lines = historyLines('home', history.slice(-1)).trimEnd().split('\n');
     expect(lines).toHaveLength(Object.keys(DEMO_DEVICES).length);
     for (const line of lines)
-      expect(line).toMatch(/^reading,device=demo-\w+,site=home (?!.*\b(seq|tq)=)(\w+=-?[\d.]+,?)+ \d{13}$/);
+      expect(line).toMatch(/^reading,device=demo-\w+,site=home (?!.*\b(seq|tq)=)(\w+=-?[\d.]+,?)+ \d{19}$/);
   });
 });

@@ -22,6 +22,7 @@ import { describeWithPeers } from '../support/peers.ts';
 import { IS_FULL } from '../support/tier.ts';
 import { describeFirstDevice } from './first-device.ts';
 import { describeLibrary } from './library.ts';
+import { describeOwnDevice } from './own-device.ts';
 import { describeUserTools } from './user-tools.ts';
 
 vi.setConfig({ testTimeout: INSTALL_TIMEOUT_MS, hookTimeout: INSTALL_TIMEOUT_MS });
@@ -159,6 +160,7 @@ test('runs the demo: replayed readings, console assets and forked simulators', a
 
 describeLibrary(project);
 describeUserTools(project);
+describeOwnDevice(project);
 describeFirstDevice(() => lattice);
 
 test('writes a shim bundle that runs on its own', async () => {

@@ -1,5 +1,7 @@
+import { printWarning } from '../../../core/data-files/report.ts';
+import { messageOf } from '../../../core/errors/index.ts';
 import { SETTINGS } from '../../../core/operations/settings.ts';
-import { type RunSimOptions, runSim, type Scenario } from '../../../device-sim/index.ts';
+import { type ImitatedMessage, type RunSimOptions, runSim, type Scenario } from '../../../device-sim/index.ts';
 import { callSite } from '../../clients/gateway-api.ts';
 import { withReservations } from './reservations.ts';
 import { type FitOptions, fitToSite, printRemovalHint } from './site-devices.ts';
@@ -22,11 +24,19 @@ export async function runOnSite(options: FitOptions, run: RunSimOptions): Promis
       fitted = await fitToSite(options, reserve, (await run.prepare?.(given)) ?? given);
       return fitted;
     };
+    const marked: Promise<void>[] = [];
+    const onImitation = (first: ImitatedMessage): void => {
+      // As in `fitToSite`: with a given account, the names may be those of real devices.
+      if (options.username !== undefined && !cleanUp) return;
+      const mark = import('./imitation.ts').then(({ markImitation }) => markImitation(data, fitted as Scenario, first));
+      marked.push(mark.catch((error) => printWarning(`the devices are not marked as simulated: ${messageOf(error)}`)));
+    };
     try {
-      const code = await runSim({ ...run, timeZone, prepare, writeHistory });
+      const code = await runSim({ ...run, timeZone, prepare, writeHistory, onImitation });
       if (!demo && !cleanUp) printRemovalHint(data);
       return code;
     } finally {
+      await Promise.all(marked);
       // The names are still reserved, so no other simulator has taken them.
       if (cleanUp && fitted) await (await import('./clean-up.ts')).removeFleets(data, fitted.fleets);
     }

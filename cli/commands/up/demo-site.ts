@@ -83,8 +83,7 @@ export function prepareDemo(
     const lines = historyLines(site, model.history(lastMonthMs, nowMs));
     const { url, db } = endpoints.store;
     // An external database is the user's own, and gets no invented history.
-    if (outputOf(endpoints.store).isEmbedded)
-      await new StoreRemote(url, db, endpoints).write(lines, { db, precision: 'ms' });
+    if (outputOf(endpoints.store).isEmbedded) await new StoreRemote(url, db, endpoints).write(lines, { db });
     for (const name of [NEEDS_AUTOMATION, IS_SET_UP]) await writeFileAtomic(join(data, name), '');
     return { names: NAMES, isNew: true };
   });

@@ -2,7 +2,8 @@ import type { MqttClient } from 'mqtt';
 import { messageOf } from '../../../core/errors/index.ts';
 import { meshTopic, SIMULATOR } from '../../../core/protocol/index.ts';
 import { delay, systemClock, waitAtMost } from '../../../core/time/index.ts';
-import { availabilityOf, DEMO_PLUGS, type DemoDevice, DemoFarm, messagesOf } from '../../../device-sim/demo/index.ts';
+import { type DemoDevice, DemoFarm, type FarmDevice, startFarmDevice } from '../../../device-sim/demo/index.ts';
+import type { Send } from '../../../device-sim/firmware/index.ts';
 import { connectClient, connectionLost } from '../../clients/mqtt.ts';
 import { addExamples } from './demo-examples.ts';
 import { addCooling, prepareDemo, withdrawCooling } from './demo-site.ts';
@@ -21,12 +22,17 @@ export function startDemo(data: string, site: string, onWarning: (text: string) 
     const model = new DemoFarm(-new Date().getTimezoneOffset() * 60_000);
     const { names, isNew } = await prepareDemo(data, model, systemClock.wallMs());
     if (isNew) addExamples(data, signal).catch(warn("The demo's examples are incomplete"));
-    const devices = new Set(names);
+    const demo: Demo = { data, site, signal, devices: new Map(), report: () => {} };
+    const { devices } = demo;
+    for (const name of names) {
+      const host = { clock: systemClock, report: () => demo.report(name), onFailure: warn("The demo's farm failed") };
+      devices.set(name, await startFarmDevice(model, name, host));
+    }
     while (!signal.aborted && devices.size > 0) {
       // Reconnects after a broker restarts, with the operator's present password.
       const client = await connectClient({ data }).catch(() => undefined);
       if (client !== undefined) {
-        const connection = runConnected(client, { data, site, model, devices, signal });
+        const connection = runConnected(client, demo);
         await Promise.race([connection, connectionLost(client)]).catch(() => {});
         client.end(true);
       }
@@ -44,44 +50,52 @@ export function startDemo(data: string, site: string, onWarning: (text: string) 
 interface Demo {
   data: string;
   site: string;
-  model: DemoFarm;
-  devices: Set<DemoDevice>;
+  devices: Map<DemoDevice, FarmDevice>;
   signal: AbortSignal;
+  /** Sends a device's reading on the present connection. */
+  report(name: DemoDevice): void;
 }
 
-async function runConnected(client: MqttClient, { data, site, model, devices, signal }: Demo): Promise<void> {
-  const report = (names: Iterable<DemoDevice>): Promise<unknown> => {
-    const nowMs = systemClock.wallMs();
-    const readings = model.read(nowMs);
-    const messages = [...names].flatMap((name) => messagesOf(name, nowMs, readings[name]));
-    return Promise.all(messages.map((message) => client.publishAsync(...message, { qos: 1 })));
+/** The devices share one connection, and stop one by one as the user removes them. */
+async function runConnected(client: MqttClient, demo: Demo): Promise<void> {
+  const { data, site, devices, signal } = demo;
+  const send: Send = (topic, payload) => void client.publish(topic, payload as string, { qos: 1 }, () => {});
+  const report = async (name: DemoDevice): Promise<unknown> => {
+    const { running, firmware } = devices.get(name) ?? {};
+    if (running === undefined || firmware === undefined) return;
+    const [values, nowMs] = [await running.read(), systemClock.wallMs()];
+    firmware.onReading?.(values, send, nowMs);
+    return client.publishAsync(firmware.topics.state, firmware.encode(nowMs, values) as string, { qos: 1 });
   };
+  demo.report = (name) => void report(name).catch(() => {});
   const announce = (state: 'online' | 'offline'): Promise<unknown> =>
     Promise.all(
-      [...devices].map((name) => client.publishAsync(...availabilityOf(name, state), { qos: 1, retain: true })),
+      Array.from(devices.values(), ({ firmware: { topics } }) =>
+        client.publishAsync(topics.availability, topics[state], { qos: 1, retain: true }),
+      ),
     );
   const canCool = (): boolean => devices.has('demo-cold') && devices.has('demo-cooler');
 
   client.on('message', (topic, payload) => {
-    const plug = DEMO_PLUGS.find((name) => topic === `cmnd/${name}/POWER` && devices.has(name));
-    if (plug !== undefined) {
-      model.plugs[plug].isOn = String(payload) === 'ON';
-      report([plug]).catch(() => {});
-    }
+    const device = [...devices.keys()].find((name) => topic.split('/').includes(name));
+    if (device === undefined) return;
+    if (topic !== meshTopic(site, device, 'meta'))
+      return devices.get(device)?.firmware.onMessage?.(topic, payload, send);
     // The mark is gone once the user removes the device, or a real one takes its name.
-    const device = [...devices].find((name) => topic === meshTopic(site, name, 'meta'));
-    if (device === undefined || payload.includes(SIMULATOR)) return;
+    if (payload.includes(SIMULATOR)) return;
     devices.delete(device);
     if (!canCool()) withdrawCooling(data, site).catch(() => {});
   });
-  await client.subscribeAsync([...devices].flatMap((name) => [meshTopic(site, name, 'meta'), `cmnd/${name}/POWER`]));
+  await client.subscribeAsync(
+    [...devices].flatMap(([name, { firmware }]) => [meshTopic(site, name, 'meta'), ...(firmware.topics.filters ?? [])]),
+  );
   await announce('online');
+  for (const { firmware } of devices.values()) firmware.onConnect?.(send);
   while (!signal.aborted && client.connected) {
-    await report(devices);
+    await Promise.all([...devices.keys()].map(report));
     // Fails until a gateway knows the plug, and while there is no quorum.
     if (canCool()) await addCooling(data).catch(() => {});
     await delay(systemClock, INTERVAL_MS, signal);
-    if (!signal.aborted) model.step(systemClock.wallMs(), INTERVAL_MS);
   }
   if (!signal.aborted) return;
   await withdrawCooling(data, site);

@@ -1,0 +1,31 @@
+import { printWarning } from '../../../core/data-files/index.ts';
+import { explainMessage } from '../../../core/inputs/index.ts';
+import { deviceIds, type ImitatedMessage, type Scenario } from '../../../device-sim/index.ts';
+import { AccountAdmin } from '../../clients/account-admin.ts';
+import { addedRules } from '../../clients/inputs.ts';
+import { siteDecoding } from '../../clients/site-decoding.ts';
+import { markSimulated } from './site-devices.ts';
+
+/**
+ * Marks a fleet that imitates its own firmware as simulated, once its first message shows how the site reads it. Only the fleet's own
+ * names are marked, since any other may be a real device's.
+ */
+export async function markImitation(data: string, { fleets, site }: Scenario, first: ImitatedMessage): Promise<void> {
+  const { device, topic } = first;
+  const decoding = await siteDecoding(data, undefined, await addedRules(data));
+  if (decoding.site !== site) return;
+  await AccountAdmin.use(data, async (admin) => {
+    const payload = Buffer.from(first.payloadBase64, 'base64');
+    const message = { topic, payload, account: '', receivedMs: Math.round(admin.clock.wallMs()) };
+    const { input, devices, outcome } = explainMessage(message, decoding);
+    const names = fleets.map(deviceIds).find((ids) => ids.includes(device)) ?? [];
+    const stored = devices[0]?.device;
+    if (outcome !== 'accepted' || input === undefined || stored === undefined)
+      printWarning(
+        `the site stores nothing from ${topic}; \`lattice decode\` says why, and \`lattice input add\` adds a rule.`,
+      );
+    else if (stored === device) await markSimulated(admin, names, input.replace(/^rule .*/, 'rule'));
+    else
+      printWarning(`the site stores ${device} as ${stored}, which is not marked as simulated, and gets no --history.`);
+  });
+}
