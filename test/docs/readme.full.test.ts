@@ -14,8 +14,10 @@ import { ROOT } from '../support/mesh.ts';
 import type { NamespaceProcess } from '../support/namespaces.ts';
 
 const README = readFileSync(join(ROOT, 'README.md'), 'utf8');
-const [start = '', tests, sim = '', flash = '', grafana = '', sub = '', status = '', ...others] =
+const [start = '', tests, init = '', model = '', flash = '', grafana = '', sub = '', status = '', ...others] =
   README.match(/(?<=^ {4}).*/gm) ?? [];
+
+const sim = './bin/lattice.js sim --devices 50 --duration-s 10 --clean-up';
 
 /** The laptop is a network namespace, so the demo has its default ports and a LAN, but no Internet. */
 let lan: Lan;
@@ -80,6 +82,12 @@ function steps(): void {
     await type(`./bin/lattice.js sub mesh/v1/home/sim-sim-050/state --count 1`);
     expect(await type(sim)).toMatch(/devices +50,.*received +[1-9]\d*, 0 lost/s);
     expect(await endless.stop('SIGINT')).toMatchObject({ code: 0 });
+  });
+
+  it('simulate a device module with history, and leave none of its devices', async () => {
+    await type(init);
+    expect(await type(model)).toMatch(/devices +50,.*0 lost.*Stored 72\s0\d\d readings.*Removed 50 /s);
+    expect(await type('./bin/lattice.js device list')).not.toContain('greenhouse-001');
   });
 
   it('flash an image, and say that the Pi cannot join yet', async () => {

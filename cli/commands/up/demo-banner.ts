@@ -30,7 +30,7 @@ export function demoBanner(endpoints: Endpoints, portBase?: number): string {
     [`              ${command(change + ports)}`],
     ['', true],
     ['In another terminal:'],
-    [`  Simulate    ${command('sim --devices 50 --duration-s 10')}`],
+    [`  Simulate    ${command('sim --devices 50 --duration-s 10 --clean-up')}`],
     [`  Flash a Pi  ${command('flash raspios.img.xz pi.img --name pi')}`],
     [`  Grafana     ${command('grafana export grafana')}`],
     [`  Subscribe   ${command('sub --count 10')}`],

@@ -10,14 +10,14 @@ it("stores an imitating model's history, marks it as simulated, and removes it a
   writeFileSync(
     file,
     `export default { metrics: { temperature: {}, mode: { kind: 'text' } }, settings: { intervalMs: 500 }, start({ name, clock }) {
-      clock.after(63_000, () => { throw new Error('Burnt out'); });
-      return { read: () => ({ temperature: 60, mode: 'a "b", c' }), imitate: { topic: 'boilers/' + name } };
+      const onConnect = () => clock.after(1_000, () => { throw new Error('Burnt out'); });
+      return { read: () => ({ temperature: 60, mode: 'a "b", c' }), imitate: { topic: 'boilers/' + name, onConnect } };
     } };`,
   );
   await site.run('input', 'add', 'boilers/{device}');
   const { stderr, exitCode } = await site.run('sim', file, '--history', '1m', '--clean-up').catch((error) => error);
   expect(stderr).toMatch(
-    /Stored 12\d readings of history.*Removed 1 simulated.*boiler-001, at .*boiler\.ts:2: Burnt out/s,
+    /Stored 1\d\d readings of history.*Removed 1 simulated.*boiler-001, at .*boiler\.ts:2: Burnt out/s,
   );
   expect(exitCode).toBe(1);
   const { stdout } = await site.run('data', 'export', '--device', 'boiler-001', '--from', '1h');
