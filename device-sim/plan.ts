@@ -158,7 +158,7 @@ async function modelPlanner(fleet: ModelFleet, host: ModelHost): Promise<(place:
       model,
       agenda: model.agenda,
       firmware: model.firmware,
-      generator: () => model.running.read(),
+      generator: model.read,
     };
   };
 }

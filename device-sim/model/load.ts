@@ -2,7 +2,7 @@ import { existsSync, realpathSync } from 'node:fs';
 import module from 'node:module';
 import { pathToFileURL } from 'node:url';
 import { type DeviceDefinition, defineDevice, placeOf } from '../../core/device/definition/index.ts';
-import { LatticeError, messageOf } from '../../core/errors/index.ts';
+import { errnoOf, LatticeError, messageOf } from '../../core/errors/index.ts';
 
 const PACKAGE = 'lattice-mesh';
 /** The URLs of the user's own modules. */
@@ -19,7 +19,7 @@ export async function loadDefinition(file: string): Promise<DeviceDefinition> {
   own.add(url);
   const invalid = (cause: unknown, place = file): LatticeError =>
     new LatticeError('DEVICE_DEFINITION_INVALID', `${place}: ${messageOf(cause).replace(/\.?$/, '.')}`, { cause });
-  const { default: exported } = await import(url).catch((error) => Promise.reject(invalid(error, placeOf(error))));
+  const { default: exported } = await import(url).catch((error) => Promise.reject(invalid(error, placeIn(error))));
   if (typeof exported !== 'object') throw invalid('It needs `export default defineDevice({ … })`');
   try {
     return defineDevice(exported);
@@ -35,7 +35,7 @@ export async function loadDefinition(file: string): Promise<DeviceDefinition> {
 const resolve: module.ResolveHookSync = (specifier, context, next) => {
   const { parentURL = '' } = context;
   if (!own.has(parentURL) && !own.has(specifier)) return next(specifier, context);
-  if (specifier === PACKAGE) return next(libraryUrl(), context);
+  if (specifier === PACKAGE) return { url: libraryUrl(), shortCircuit: true };
   const isRelative = /^\.\.?\//.test(specifier);
   const typed = specifier.replace(/(?:\.(m?)js)?$/, '.$1ts');
   const exists = (path: string): boolean => existsSync(new URL(path, parentURL));
@@ -44,6 +44,10 @@ const resolve: module.ResolveHookSync = (specifier, context, next) => {
   own.add(found.url);
   return found.url.endsWith('.ts') ? { ...found, format: 'module-typescript' } : found;
 };
+
+/** A missing module's error names its importer, and its stack has only the loader's frames. */
+const placeIn = (error: unknown): string | undefined =>
+  /MODULE_NOT_FOUND/.test(errnoOf(error) ?? '') ? undefined : placeOf(error);
 
 /** A checkout has the library's source, and an installation only its bundle. */
 function libraryUrl(): string {

@@ -2,6 +2,7 @@ import { z } from 'zod';
 import {
   type DeviceDefinition,
   defaultsOf,
+  failureOf,
   faultsOf,
   RunningDevice,
   type Settings,
@@ -9,9 +10,14 @@ import {
 } from '../../core/device/definition/index.ts';
 import { SettingsFile } from '../../core/device/uplink/index.ts';
 import { LatticeError } from '../../core/errors/index.ts';
+import type { Values } from '../../core/protocol/index.ts';
 import type { Random } from '../../core/random/index.ts';
+import { systemClock } from '../../core/time/index.ts';
 import { Agenda } from '../agenda.ts';
 import { boardOf, type Dialect, type Firmware, imitatedFirmware } from '../firmware/index.ts';
+
+const STUCK_AFTER_MS = 10_000;
+const STUCK = `has not returned for ${STUCK_AFTER_MS / 1_000} s. Simulated time stands still until it does, so it cannot wait for clock.after()`;
 
 /** A definition, with the settings of one fleet. */
 export interface Model {
@@ -26,6 +32,8 @@ export interface Model {
 /** One simulated device of a model. */
 export interface ModelDevice {
   running: RunningDevice;
+  /** Like the device's own, but fails if that never returns. */
+  read(): Values | Promise<Values>;
   agenda: Agenda;
   settings: SettingsFile<Settings>;
   /** Undefined for Lattice's own format. */
@@ -69,7 +77,7 @@ export async function startModel(
   const { definition, file, defaults, schemas, dialect } = model;
   const agenda = new Agenda(startWallMs);
   const report = (): void => agenda.report();
-  const running = await RunningDevice.start(definition, {
+  const starting = RunningDevice.start(definition, {
     name,
     file,
     isSimulated: true,
@@ -80,6 +88,16 @@ export async function startModel(
     report,
     onFailure,
   });
+  const inTime = <T>(work: Promise<T>, what: string): Promise<T> =>
+    new Promise((resolve, reject) => {
+      const timer = systemClock.setTimer(STUCK_AFTER_MS, () => reject(failureOf(`${what} ${STUCK}`, name, file)));
+      work.then(resolve, reject).finally(() => timer.cancel());
+    });
+  const running = await inTime(starting, 'start()');
+  const read = (): Values | Promise<Values> => {
+    const values = running.read();
+    return values instanceof Promise ? inTime(values, 'read()') : values;
+  };
   const accept = (all: Settings, changed: string): Promise<void> => running.offerSettings(all, changed);
   const settings = SettingsFile.inMemory({ schemas, defaults, accept });
   const { imitation } = running;
@@ -90,5 +108,5 @@ export async function startModel(
   const firmware =
     dialect?.firmware(name, boardOf(running, { clock: agenda, report, onFailure })) ??
     (imitation && imitatedFirmware(imitation, running, onEncoded));
-  return { running, agenda, settings, firmware };
+  return { running, read, agenda, settings, firmware };
 }

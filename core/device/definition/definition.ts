@@ -42,8 +42,7 @@ const definitionSchema = z.strictObject({
 const topic = z.string().regex(/^[^#+\0]+$/, 'must be a topic without wildcards');
 const filter = z.string().regex(/^(?!$)(?:(?:[^#+/\0]*|\+)\/)*(?:[^#+/\0]*|\+|#)$/, 'must be a topic filter');
 
-/** Not strict, since `start` may return an instance of a class. */
-export const behaviorSchema = z.object({
+const behaviorSchema = z.strictObject({
   read: callback,
   step: callback.optional(),
   switches: z
@@ -76,6 +75,12 @@ export const behaviorSchema = z.object({
     .optional(),
   stop: callback.optional(),
 });
+const instanceSchema = z.object(behaviorSchema.shape);
+
+/** The faults of what `start` returned. An instance of a class may have members of its own. */
+export function behaviorFaultsOf(behavior: unknown): string | undefined {
+  return faultsOf(behavior?.constructor === Object ? behaviorSchema : instanceSchema, behavior);
+}
 
 /** Every fault with its path, or undefined if there is none. */
 export function faultsOf(schema: z.ZodType, value: unknown): string | undefined {

@@ -3,7 +3,8 @@ import { LatticeError, messageOf } from '../../errors/index.ts';
 
 /** A frame of a V8 stack trace, or the first line of a syntax error's. */
 const FRAME = /^(?:\s+at (?:async )?(?:.*? \()?)?((?:file:\/\/)?\/.+?):(\d+)(?::\d+\)?)?$/gm;
-const NOT_THE_USERS = /\/node_modules\/|\/core\/device\/definition\/[\w-]+\.ts$|\/dist\/(?:library|chunks)\//;
+const NOT_THE_USERS =
+  /\/node_modules\/|\/(?:core\/device\/definition|device-sim)\/[\w/-]+\.ts$|\/dist\/(?:library|chunks)\//;
 
 /** `FILE:LINE` of the innermost frame in the user's own code. */
 export function placeOf(error: unknown): string | undefined {

@@ -1,5 +1,5 @@
 export { defineDevice, faultsOf } from './definition.ts';
-export { placeOf } from './failure.ts';
+export { failureOf, placeOf } from './failure.ts';
 export { type DeviceHost, RunningDevice } from './running-device.ts';
 export { Sampler } from './sampler.ts';
 export { defaultsOf, givenDefaultsSchema, type Settings, schemasLike, settingSchemasOf } from './settings.ts';

@@ -23,6 +23,10 @@ export class DeclaredMetrics {
     }
   }
 
+  get names(): Iterable<string> {
+    return this.#rules.keys();
+  }
+
   typeOf(name: string): Rule['type'] | undefined {
     return this.#rules.get(name)?.type;
   }

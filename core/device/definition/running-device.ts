@@ -5,7 +5,7 @@ import type { Random } from '../../random/index.ts';
 import { getOrCreate, type Serial, serial } from '../../structures/index.ts';
 import type { Clock, Timer } from '../../time/index.ts';
 import { builtInMethods, type Method, method } from '../calls/index.ts';
-import { behaviorSchema, faultsOf } from './definition.ts';
+import { behaviorFaultsOf } from './definition.ts';
 import { failureOf, placeOf } from './failure.ts';
 import { DeclaredMetrics } from './metrics.ts';
 import type { Settings } from './settings.ts';
@@ -164,11 +164,12 @@ export class RunningDevice {
 
   #adopt(behavior: DeviceBehavior): void {
     const names = Object.keys(behavior?.switches ?? {});
+    const fields = new Set([...names, ...this.#metrics.names]);
     const other = names.find((name) => (this.#metrics.typeOf(name) ?? 'boolean') !== 'boolean');
     const faults =
-      faultsOf(behaviorSchema, behavior) ??
+      behaviorFaultsOf(behavior) ??
       (other && `the metric ${other} is also a switch, so it needs kind: 'state'`) ??
-      (names.length > DECLARED_METRICS_MAX ? `more than ${DECLARED_METRICS_MAX} switches` : undefined);
+      (fields.size > DECLARED_METRICS_MAX ? `more than ${DECLARED_METRICS_MAX} metrics and switches` : undefined);
     if (faults !== undefined)
       throw failureOf(`start() returned an invalid device: ${faults}`, this.#host.name, this.#host.file);
     this.#behavior = behavior;

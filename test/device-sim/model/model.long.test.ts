@@ -97,6 +97,9 @@ describe('a model in virtual time', () => {
   });
 
   it('refuses a file without a device, and settings or faults that the device lacks', async () => {
+    await expect(dry({ file: write('needs.ts', 'import "nope";') })).rejects.toThrow(
+      /^\S+needs\.ts: Cannot find package/,
+    );
     await expect(dry({ file: write('empty.ts', '') })).rejects.toThrow('export default defineDevice');
     await expect(dry({ file: join(folder, 'none.ts') })).rejects.toThrow('does not exist');
     await expect(dry({ file: tank, settings: { factr: 2 } })).rejects.toThrow('factr');

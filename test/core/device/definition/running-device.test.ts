@@ -27,6 +27,7 @@ describe('a definition', () => {
     [{ metrics: { power: { kind: 'state' } } }, 'metrics.power: is always a number'],
     [{ metrics: { pressure: { unit: 'L' } } }, 'metrics.pressure: is stored in hPa, to which L does not convert'],
     [{ settings: { intervalMs: 0 } }, 'settings.intervalMs: Too small'],
+    [{ start: () => ({ read() {}, switch: {} }) }, 'Unrecognized key: "switch"'],
     [{ start: undefined }, 'start: must be a function'],
     [{ start: () => ({}) }, 'tank, at tank.ts: start() returned an invalid device: read: must be a function.'],
     [{ start: () => ({ read() {}, switches: { level() {} } }) }, "level is also a switch, so it needs kind: 'state'"],
