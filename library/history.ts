@@ -88,12 +88,12 @@ async function open(options: Options, body: object, signal: AbortSignal): Promis
   });
 }
 
-/** Joins the values of one device and time, which the export sends in consecutive rows. */
+/** Joins a reading's values, which the export sends in consecutive rows. Imported readings may share a millisecond. */
 function readingsOf(rows: readonly ExportRow[]): api.StoredReading[] {
   const readings: api.StoredReading[] = [];
   for (const [timeMs, device, metric, value = null] of rows) {
     let reading = readings.at(-1);
-    if (reading?.device !== device || reading.time.getTime() !== timeMs) {
+    if (reading?.device !== device || reading.time.getTime() !== timeMs || Object.hasOwn(reading.values, metric)) {
       reading = { device, time: new Date(timeMs), values: {} };
       readings.push(reading);
     }

@@ -1,8 +1,8 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, rmSync } from 'node:fs';
+import { existsSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
-import { dirname } from 'node:path';
+import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { readHistory } from '../../library/history.ts';
 import { connect, history, subscribe } from '../../library/index.ts';
@@ -48,6 +48,18 @@ describe('a test site', () => {
     const range = { from: new Date(startMs + 59 * 60_000), to: startMs + 61 * 60_000 };
     const { rows } = await history({ ...site.login, ...range, metrics: ['temperature'] });
     expect(rows.map(({ values }) => values)).toEqual([{ temperature: 10 }, { temperature: 20 }]);
+  });
+
+  it('keeps readings that share a millisecond', async () => {
+    const file = join(site.dataDir, 'fast.csv');
+    const time = new Date(startMs).toISOString().slice(0, -1);
+    writeFileSync(file, `time,temperature,humidity\n${time}5Z,20,50\n${time}7Z,21,51\n`);
+    await site.run('store', 'import', file, '--device', 'fast');
+    const { rows } = await history({ ...site.login, devices: ['fast'] });
+    expect(rows.map(({ values }) => values)).toEqual([
+      { temperature: 20, humidity: 50 },
+      { temperature: 21, humidity: 51 },
+    ]);
   });
 
   it('has aggregates, consumption and cost', async () => {
