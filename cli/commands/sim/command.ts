@@ -107,7 +107,7 @@ Examples:
   $ lattice sim --dry-run --seed 7 --readings 100
   $ lattice sim device-sim/scenarios/faults.yaml --truth truth.ndjson`)
     .run(async (options, scenario) => {
-      if (options.init) return (await import('./init.ts')).writeExample(options.json, scenario);
+      if (options.init) return (await import('./init.ts')).writeExample(options, scenario);
       const { warnOfUnusedOptions } = await import('./unused-options.ts');
       if (options.sites) {
         warnOfUnusedOptions(options);

@@ -1,12 +1,14 @@
 import { constants, copyFileSync } from 'node:fs';
+import { resolve } from 'node:path';
 import { printResult } from '../../../core/command/output.ts';
+import { pasteableCommand } from '../../../core/command/pasteable-command.ts';
 import { shellQuote } from '../../../core/command/shell-quote.ts';
 import { errnoOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
 
 const EXAMPLE = new URL('../../../library/examples/', import.meta.url);
 
 /** Writes the example device, and never overwrites a file. */
-export function writeExample(json: boolean, file = 'greenhouse.ts'): number {
+export function writeExample({ json, data }: { json: boolean; data: string }, file = 'greenhouse.ts'): number {
   if (!/\.m?ts$/.test(file)) throw new LatticeError('USAGE', '--init writes TypeScript, so the name must end in .ts.');
   try {
     copyFileSync(new URL('greenhouse.ts', EXAMPLE), file, constants.COPYFILE_EXCL);
@@ -14,6 +16,6 @@ export function writeExample(json: boolean, file = 'greenhouse.ts'): number {
     const reason = errnoOf(cause) === 'EEXIST' ? 'it exists. Give another name' : messageOf(cause);
     throw new LatticeError('USAGE', `${file} was not written: ${reason}.`, { cause });
   }
-  const run = `lattice sim ${shellQuote(file)}`;
+  const run = pasteableCommand(resolve(data))(`sim ${shellQuote(file)}`);
   return printResult(json, { file }, `Wrote ${file}. Try it:\n  ${run} --dry-run\n  ${run} --devices 10 --history 7d`);
 }
