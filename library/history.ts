@@ -76,7 +76,7 @@ async function open(options: Options, body: object, signal: AbortSignal): Promis
   const { apiUrl, apiUrls = [], username, password, ca } = options;
   const given = [...(apiUrl === undefined ? [] : [apiUrl]), ...apiUrls];
   if (given.length === 0)
-    throw invalid('apiUrl: is required, such as http://192.168.1.10:8181; `lattice user add --web-urls` prints it.');
+    throw invalid('apiUrl: is required, such as http://192.168.1.10:8181; `lattice user add --all-urls` prints it.');
   if (!username || !password) throw invalid("A user's username and password are required.");
   const tls = readDeviceTls({ caFile: options.caFile }, { ca });
   // As with the brokers, a client that has the CA never sends its password in the clear.

@@ -24,7 +24,7 @@ describe('a test site', () => {
     const [barn, shed, user] = await Promise.all([
       site.addDevice('barn').then(connect),
       site.addDevice('shed').then(connect),
-      site.json('user', 'add', 'rita', '--device', 'barn', '--web-urls'),
+      site.json('user', 'add', 'rita', '--device', 'barn', '--all-urls'),
       site.run('site', 'set', '--time-zone', 'UTC'),
     ]);
     reader = user;
@@ -93,8 +93,8 @@ describe('a test site', () => {
     expect(await new Promise((resolve) => readings.on('online', resolve))).toMatch(/^mqtts:/);
   });
 
-  it('prints a login with only the keys that the library of 0.6.0 accepts, unless asked for more', async () => {
-    const keys = ['ca', 'host', 'password', 'port', 'role', 'tlsUrl', 'tlsUrls', 'url', 'urls', 'username'];
+  it('prints a login with only the keys that a program of 0.6.0 can pass on, unless asked for more', async () => {
+    const keys = ['password', 'role', 'url', 'username'];
     expect(Object.keys(await site.json('user', 'add', 'plain')).sort()).toEqual(keys);
   });
 

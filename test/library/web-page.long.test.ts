@@ -48,7 +48,7 @@ describeWithPeers('the web page of the manual', ['chromium'], () => {
     server.listen(port, '127.0.0.1');
     origin = `http://127.0.0.1:${port}`;
     page = await browser.context.newPage();
-    login = await node.json('user add kiosk --role reader --device greenhouse-* --web-urls');
+    login = await node.json('user add kiosk --role reader --device greenhouse-* --all-urls');
     await Promise.all([publish('greenhouse-1', 21.5), publish('safe', 7)]);
     await eventually(() => history({ ...login, metrics: ['temperature'] }));
   });

@@ -14,7 +14,8 @@ function withPassword(command: Command): Command {
         'passwordStdin',
       ),
     )
-    .option('--password-stdin', 'read the password from standard input, or prompt for it', false);
+    .option('--password-stdin', 'read the password from standard input, or prompt for it', false)
+    .option('--all-urls', 'also print the CA and the MQTT, WebSocket and HTTP API addresses, for your own program');
 }
 
 export function addUserCommands(program: Command, audited: Audited): void {
@@ -34,7 +35,6 @@ Examples:
   $ lattice user add old-broker --role client --bridge --publish 'mesh/v1/#'
   $ lattice user add display --subscribe 'tele/+/SENSOR'`)
     .option('--bridge', BRIDGE)
-    .option('--web-urls', 'also print the WebSocket and HTTP API addresses, for history() and web pages')
     .addOption(new Option('--role <role>', 'reader by default, or client with --subscribe').choices(ROLES))
     .run(async (options, name) => (await import('./users.ts')).userAdd(name, options, audited));
   withScope(meshOptions(user.command('set <name>')))

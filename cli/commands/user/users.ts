@@ -29,7 +29,7 @@ import { accessText, type ScopeOptions, scopeOf, warnOfLocations } from './scope
 interface PasswordOptions extends AccountOptions {
   password?: string | undefined;
   passwordStdin: boolean;
-  webUrls?: boolean;
+  allUrls?: boolean;
 }
 
 type User = Pick<Account, 'username' | 'role' | 'scope'>;
@@ -171,21 +171,23 @@ async function setPassword(
   const text = acl
     ? `Added the user ${username} (${accessText(user)}).${grantLines(acl)}`
     : `Changed the password of ${username}.`;
-  const web = options.webUrls ? webUrlsOf(admin.endpoints) : undefined;
-  const json = { ...user, ...(chosen === undefined && { password }), ...brokerAddresses(admin.endpoints), ...web };
+  const all = options.allUrls ? allUrlsOf(admin.endpoints) : undefined;
+  const { url } = brokerAddresses(admin.endpoints);
+  const json = { ...user, ...(chosen === undefined && { password }), url, ...all };
   const lines = [
     text,
     chosen === undefined && `Password: ${password}`,
-    web?.wsUrl && `WebSocket: ${web.wsUrl}`,
-    web && `HTTP API: ${web.apiUrl}`,
+    all && `MQTT: ${url}`,
+    all?.wsUrl && `WebSocket: ${all.wsUrl}`,
+    all && `HTTP API: ${all.apiUrl}`,
   ];
   return { json, text: lines.filter(Boolean).join('\n') };
 }
 
-/** Printed only on request, since the library of 0.6.0 refuses a login with keys that it does not know. */
-function webUrlsOf(endpoints: Endpoints) {
+/** Printed only on request: the library of 0.6.0 refuses unknown keys, and a CA would switch a program's own `url` to TLS. */
+function allUrlsOf(endpoints: Endpoints) {
   const [api, [wsUrl]] = [apiUrls(endpoints), webSocketUrls(endpoints)];
-  return { wsUrl, apiUrl: api[0], apiUrls: api };
+  return { ...brokerAddresses(endpoints), wsUrl, apiUrl: api[0], apiUrls: api };
 }
 
 export async function userHash(): Promise<number> {
