@@ -70,8 +70,8 @@ export async function runDefinition(
       isStopping = true;
       // A last reading reports the switches as off, since the site would otherwise show their last state.
       const report = async (): Promise<void> => {
-        await sampler.stop();
-        if (await device.turnOff()) await sampler.read();
+        const [, wasOn] = await Promise.all([sampler.stop(), device.turnOff()]);
+        if (wasOn) await sampler.read();
       };
       await waitAtMost(clock, STOP_TIMEOUT_MS, report().catch(warn));
       await waitAtMost(clock, STOP_TIMEOUT_MS, device.stop());

@@ -2,13 +2,13 @@ import { z } from 'zod';
 import { LatticeError } from '../../errors/index.ts';
 import { DECLARED_METRICS_MAX, type DeviceMeta, type Values } from '../../protocol/index.ts';
 import type { Random } from '../../random/index.ts';
-import { getOrCreate, type Serial, serial } from '../../structures/index.ts';
-import type { Clock, Timer } from '../../time/index.ts';
+import { type Clock, delay, type Timer } from '../../time/index.ts';
 import { builtInMethods, type Method, method } from '../calls/index.ts';
 import { behaviorFaultsOf } from './definition.ts';
 import { failureOf, placeOf } from './failure.ts';
 import { DeclaredMetrics } from './metrics.ts';
 import type { Settings } from './settings.ts';
+import { Switch } from './switch.ts';
 import type { DeviceBehavior, DeviceContext, DeviceDefinition } from './types.d.ts';
 
 /** What runs a definition: the library, the simulator or the shim. It owns the connection, the buffer and the reading schedule. */
@@ -37,10 +37,10 @@ export class RunningDevice {
   readonly #metrics: DeclaredMetrics;
   readonly #settings: Settings;
   #behavior: DeviceBehavior = { read: () => undefined };
-  /** The last commanded state of each switch, or null after a failed command. */
-  readonly #switches = new Map<string, { isOn: boolean | null; queue?: Serial; pulse?: (() => void) | undefined }>();
+  readonly #switches = new Map<string, Switch>();
   #timers: Set<Timer> | undefined;
   #steppedMs: number;
+  #isReading = false;
   #isStopped = false;
 
   private constructor(definition: DeviceDefinition, host: DeviceHost) {
@@ -56,7 +56,7 @@ export class RunningDevice {
     const device = new RunningDevice(definition, host);
     try {
       device.#adopt(await device.run(() => definition.start(device.#context())));
-      for (const name of device.switches) await device.#command(name, false);
+      for (const each of device.#switches.values()) await each.command(false);
     } catch (error) {
       await device.stop();
       throw error;
@@ -95,8 +95,13 @@ export class RunningDevice {
 
   /** The values for a reading, which are empty if there is nothing to send. */
   read(): Values | Promise<Values> {
-    const given = this.run(() => this.#behavior.read());
-    return given instanceof Promise ? given.then((values) => this.#valuesOf(values)) : this.#valuesOf(given);
+    this.#isReading = true;
+    try {
+      const given = this.run(() => this.#behavior.read());
+      return given instanceof Promise ? given.then((values) => this.#valuesOf(values)) : this.#valuesOf(given);
+    } finally {
+      this.#isReading = false;
+    }
   }
 
   /** Switches, and asks for a reading. With `pulseMs`, it switches back after that time, unless another command comes first. */
@@ -106,21 +111,17 @@ export class RunningDevice {
       const names = this.switches.join(', ') || 'none';
       throw new LatticeError('DEVICE_ARGUMENTS_INVALID', `Unknown switch "${name}"; available: ${names}.`);
     }
-    state.queue ??= serial();
-    await state.queue(async () => {
-      if (this.#isStopped) throw new LatticeError('DEVICE_CALL_FAILED', 'The device is stopping.');
-      state.pulse?.();
-      state.pulse = pulseMs === undefined ? undefined : this.#after(pulseMs, () => this.setSwitch(name, !isOn));
-      await this.#command(name, isOn).finally(() => this.#host.report());
-    });
+    await state.set(isOn, pulseMs);
   }
 
   /** The built-in methods, the switches as `gpio`, and the definition's own methods. */
   methods(machine: Pick<Parameters<typeof builtInMethods>[0], 'identify' | 'read'>): Record<string, Method> {
-    const methods = builtInMethods({
-      ...machine,
-      ...(this.#switches.size > 0 && { setGpio: this.setSwitch.bind(this) }),
-    });
+    const setGpio = async (name: string, isOn: boolean, pulseMs?: number): Promise<void> => {
+      await this.setSwitch(name, isOn, pulseMs);
+      // The response gives the state after the pulse.
+      if (pulseMs !== undefined) await delay(this.#host.clock, pulseMs).then(() => this.#switches.get(name)?.idle());
+    };
+    const methods = builtInMethods({ ...machine, ...(this.#switches.size > 0 && { setGpio }) });
     for (const [name, own] of Object.entries(this.#behavior.methods ?? {})) {
       const call = async (params: Record<string, unknown>): Promise<unknown> => {
         const result = await this.run(() => own(params));
@@ -147,10 +148,9 @@ export class RunningDevice {
     if (this.#isStopped) return false;
     this.#isStopped = true;
     for (const timer of this.#timers ?? []) timer.cancel();
-    const commands = [...this.#switches].map(async ([name, state]) => {
-      await state.queue?.idle();
-      const wasOff = state.isOn === false;
-      await this.#command(name, false).catch(this.#host.onFailure);
+    const commands = [...this.#switches.values()].map(async (each) => {
+      const wasOff = await each.stop();
+      await each.command(false).catch(this.#host.onFailure);
       return wasOff;
     });
     return (await Promise.all(commands)).includes(false);
@@ -173,18 +173,16 @@ export class RunningDevice {
     if (faults !== undefined)
       throw failureOf(`start() returned an invalid device: ${faults}`, this.#host.name, this.#host.file);
     this.#behavior = behavior;
-    for (const name of names) this.#switches.set(name, { isOn: null });
+    for (const name of names) this.#switches.set(name, this.#switchOf(name));
   }
 
-  async #command(name: string, isOn: boolean): Promise<void> {
-    const state = getOrCreate(this.#switches, name, () => ({ isOn: null }));
-    try {
-      await this.run(() => this.#behavior.switches?.[name]?.(isOn));
-      state.isOn = isOn;
-    } catch (error) {
-      state.isOn = null;
-      throw error;
-    }
+  #switchOf(name: string): Switch {
+    return new Switch({
+      clock: this.#host.clock,
+      drive: (isOn) => this.run(() => this.#behavior.switches?.[name]?.(isOn)),
+      after: (delayMs, callback) => this.#after(delayMs, callback),
+      onChange: () => this.#host.report(),
+    });
   }
 
   #valuesOf(given: unknown): Values {
@@ -240,7 +238,8 @@ export class RunningDevice {
         normal: (mean: number, standardDeviation: number) => mean + standardDeviation * random.gaussian(),
       }),
       settings: this.#settings,
-      report: () => host.report(),
+      // The reading under way has the present values, and asking for another from within it would never end.
+      report: () => void (this.#isReading || host.report()),
     };
   }
 }

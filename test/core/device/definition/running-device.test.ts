@@ -4,7 +4,7 @@ import { defaultsOf, defineDevice, RunningDevice } from '../../../../core/device
 import { seededRandom } from '../../../../core/random/index.ts';
 import { VirtualClock } from '../../../../core/time/index.ts';
 
-async function run(given) {
+async function run(given, report = () => {}) {
   const definition = defineDevice({ metrics: { level: {} }, ...given });
   const [clock, failures] = [new VirtualClock(), []];
   const host = { name: 'tank', isSimulated: true, clock, hourAt: () => 0, random: seededRandom(1), file: 'tank.ts' };
@@ -12,7 +12,7 @@ async function run(given) {
   const device = await RunningDevice.start(definition, {
     ...host,
     settings: defaultsOf(definition),
-    report() {},
+    report,
     onFailure,
   });
   return { device, clock, failures };
@@ -78,6 +78,47 @@ describe('a running device', () => {
     await device.stop();
     expect(commands).toEqual([false, true, false, true, false]);
     await expect(device.setSwitch('pump', true)).rejects.toThrow('stopping');
+  });
+
+  it('turns a switch off although its last command hangs, and again when that one ends', async () => {
+    const [commands, slow] = [[], Promise.withResolvers()];
+    const pump = (isOn) => (isOn ? slow.promise.then(() => commands.push(true)) : commands.push(false));
+    const { device, clock } = await run({ start: () => ({ switches: { pump }, read: () => ({ level: 1 }) }) });
+    const [on, off] = [device.setSwitch('pump', true), device.setSwitch('pump', false)];
+    await setImmediate();
+    clock.advance(2_000);
+    await off;
+    expect(commands).toEqual([false, false]);
+    slow.resolve();
+    await on;
+    expect(commands).toEqual([false, false, true, false]);
+    expect(device.read()).toEqual({ level: 1, pump: false });
+  });
+
+  it('retries the end of a pulse until it succeeds', async () => {
+    const commands = [];
+    const pump = (isOn) => {
+      if ([3, 4].includes(commands.push(isOn))) throw new Error('Bus busy');
+    };
+    const { device, clock, failures } = await run({
+      start: () => ({ switches: { pump }, read: () => ({ level: 1 }) }),
+    });
+    await device.setSwitch('pump', true, 300);
+    for (let second = 0; second < 30; second++) await setImmediate(clock.advance(1_000));
+    expect([commands, failures.length]).toEqual([[false, true, false, false, false], 2]);
+    expect(device.read()).toEqual({ level: 1, pump: false });
+  });
+
+  it('ignores a request for a reading from within one', async () => {
+    let requests = 0;
+    const start = ({ report }) => ({ step: report, read: report, methods: {} });
+    const { device, clock } = await run({ start }, () => requests++);
+    clock.advance(10);
+    device.read();
+    expect(requests).toBe(0);
+    clock.advance(10);
+    device.run(() => {});
+    expect(requests).toBe(1);
   });
 
   it('names the device, the file and the line of an exception, also in a timer, and cancels timers when it stops', async () => {

@@ -1,0 +1,87 @@
+import { LatticeError } from '../../errors/index.ts';
+import { type Serial, serial } from '../../structures/index.ts';
+import { type Clock, waitAtMost } from '../../time/index.ts';
+
+/** How long a command holds up the next one, so that one that hangs cannot keep a switch on. */
+const WAIT_MS = 2_000;
+const RETRY_MS = 5_000;
+
+export interface SwitchOptions {
+  clock: Clock;
+  /** Runs the user's function. */
+  drive(isOn: boolean): unknown;
+  /** Calls back once, unless the device has stopped. Returns a function that cancels the call. */
+  after(delayMs: number, callback: () => unknown): () => void;
+  onChange(): void;
+}
+
+/** One switch of a running device. Its commands run in order. */
+export class Switch {
+  /** The last commanded state, or null after a failed command. */
+  isOn: boolean | null = null;
+  readonly #options: SwitchOptions;
+  #queue: Serial | undefined;
+  #wanted = false;
+  #cancelPulse: (() => void) | undefined;
+  #isStopped = false;
+
+  constructor(options: SwitchOptions) {
+    this.#options = options;
+  }
+
+  /** With `pulseMs`, it switches back after that time, and retries that until it succeeds or another command comes. */
+  set(isOn: boolean, pulseMs?: number): Promise<void> {
+    return this.#inTurn(() => {
+      if (pulseMs !== undefined) this.#endPulse(!isOn, pulseMs);
+      return this.command(isOn);
+    });
+  }
+
+  /** Resolves when the commands so far have ended or timed out. */
+  async idle(): Promise<void> {
+    await this.#queue?.idle();
+  }
+
+  /** Refuses further commands. Resolves with whether the switch is known to be off. */
+  async stop(): Promise<boolean> {
+    this.#isStopped = true;
+    await this.idle();
+    return this.isOn === false && !this.#wanted;
+  }
+
+  /** Bypasses the queue. */
+  async command(isOn: boolean): Promise<void> {
+    this.#wanted = isOn;
+    try {
+      await this.#options.drive(isOn);
+      this.isOn = isOn;
+    } catch (error) {
+      this.isOn = null;
+      throw error;
+    } finally {
+      // A slow command has ended after a later one, and may have undone it.
+      if (this.#wanted !== isOn) await this.command(this.#wanted);
+    }
+  }
+
+  #endPulse(isOn: boolean, delayMs: number): void {
+    const end = (): Promise<void> => {
+      this.#endPulse(isOn, RETRY_MS);
+      const cancelRetry = this.#cancelPulse;
+      return this.command(isOn).then(cancelRetry);
+    };
+    this.#cancelPulse = this.#options.after(delayMs, () => this.#inTurn(end));
+  }
+
+  async #inTurn(action: () => Promise<void>): Promise<void> {
+    let done: Promise<void> | undefined;
+    this.#queue ??= serial();
+    await this.#queue(async () => {
+      if (this.#isStopped) throw new LatticeError('DEVICE_CALL_FAILED', 'The device is stopping.');
+      this.#cancelPulse?.();
+      done = action().finally(this.#options.onChange);
+      await waitAtMost(this.#options.clock, WAIT_MS, done);
+    });
+    await done;
+  }
+}
