@@ -849,6 +849,7 @@ export const ERROR_CODES = {
     remedy: "Check the device's state, then call again without --id if needed.",
   },
   DEVICE_CALL_FAILED: { what: 'The call failed on the device.', remedy: 'Fix the reported cause, then retry.' },
+  INTERRUPTED: { what: 'A signal stopped the command before it was done.', remedy: 'Run it again.' },
   DEVICE_DEFINITION_INVALID: {
     what: 'A device definition is invalid, or its file cannot be loaded.',
     remedy: 'Fix the reported fault. docs/writing-a-device.md describes a definition.',

@@ -18,6 +18,7 @@ const FINISHED_END_MS = 10_000;
 /** Drain timeout after a stop signal; the process must exit within four seconds of the signal. */
 const SIGNALLED_END_MS = 2_000;
 const EXIT_UNREACHABLE = 3;
+const SIGNALS = ['SIGINT', 'SIGTERM'];
 
 export async function runLive(scenario: Scenario, options: RunSimOptions): Promise<number> {
   // Stops V8's nursery from growing, which costs 60 MB with 1,000 devices (measured). A history makes too much garbage for that.
@@ -64,7 +65,25 @@ function historyOf({ historyMs, writeHistory, processes = 1 }: RunSimOptions): F
       'USAGE',
       "--history needs the data folder's own site, whose store it writes to, and one process.",
     );
-  return { durationMs: historyMs, write: writeHistory };
+  return { durationMs: historyMs, write: (batches, readings) => writeHistory(untilSignal(batches), readings) };
+}
+
+/** Turns a stop signal into an error, so that the caller can still clean up. */
+async function* untilSignal<T>(batches: AsyncIterable<T>): AsyncGenerator<T> {
+  let isStopped = false;
+  const stop = (): void => {
+    isStopped = true;
+  };
+  for (const signal of SIGNALS) process.once(signal, stop);
+  try {
+    for await (const batch of batches) {
+      if (isStopped) break;
+      yield batch;
+    }
+    if (isStopped) throw new LatticeError('INTERRUPTED', 'Stopped before the history was complete.');
+  } finally {
+    for (const signal of SIGNALS) process.off(signal, stop);
+  }
 }
 
 /** Runs until the stop condition or a signal. Resolves with the exit code. */

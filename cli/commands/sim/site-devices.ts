@@ -28,7 +28,7 @@ export function fitToSite(options: FitOptions, reserve: Reserve, scenario: Scena
     if (cleanUp && scenario.site !== admin.site)
       throw new LatticeError('USAGE', `--clean-up works only under this site's own name, ${admin.site}.`);
     // A given account may own the real devices' names, and another site shares only the client ids. Both avoid only connected devices.
-    const isManaged = (username === undefined || cleanUp) && scenario.site === admin.site;
+    const isManaged = (username === undefined || cleanUp || historyMs !== undefined) && scenario.site === admin.site;
     // The demo yields only to accounts, since after a crash it would take its own devices for another fleet.
     const taken = new Set(
       [...admin.directory.records].flatMap(([name, { isRemoved }]) => (isManaged && !isRemoved ? name : [])),

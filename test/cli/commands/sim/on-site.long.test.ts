@@ -73,6 +73,24 @@ it('on Ctrl-C, removes its own devices, but no earlier or real one', async () =>
   await eventually(async () => expect(await names()).toEqual([...before, 'z-002']));
 });
 
+it('removes its devices if it is stopped during the history', async () => {
+  const before = await names();
+  const args = [
+    ENTRY,
+    'sim',
+    '--data',
+    node.dataDir,
+    ...'--devices 3 --history 30d --interval-ms 1000 --clean-up'.split(' '),
+  ];
+  const child = spawn(process.execPath, args, { stdio: ['ignore', 'ignore', 'pipe'] });
+  onTestFinished(() => void child.kill('SIGKILL'));
+  const ended = Promise.all([once(child, 'exit'), text(child.stderr)]);
+  await eventually(async () => expect(await names()).toHaveLength(before.length + 3));
+  child.kill('SIGINT');
+  expect((await ended)[1]).toMatch(/Removed 3 simulated devices.*before the history was complete/s);
+  await eventually(async () => expect(await names()).toEqual(before));
+});
+
 it('fails if it sent nothing, and still removes its devices', async () => {
   const before = await names();
   const { code, stderr } = await sim(
