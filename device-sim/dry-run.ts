@@ -1,3 +1,4 @@
+import { failureOf } from '../core/device/definition/index.ts';
 import { meshTopic } from '../core/protocol/index.ts';
 import { seededRandom } from '../core/random/index.ts';
 import { aheadMs, type Stamp } from './clock/index.ts';
@@ -24,6 +25,8 @@ interface DryRunOptions {
 
 /** 2026-01-01: a fixed default start, so that two runs are byte-identical. */
 const START_WALL_MS = 1_767_225_600_000;
+/** A run without an end time gives up after this many reads in a row at which a model has sent nothing. */
+const SILENT_READS_MAX = 1_000_000;
 
 /**
  * Yields a scenario's readings in order, in virtual time and without a network. Everything, including boot ids, derives from the
@@ -57,7 +60,7 @@ export async function* dryRun(
   const endMs = endS(scenario) * 1_000;
   const readingsMax = scenario.stop.afterReadings ?? Number.POSITIVE_INFINITY;
   try {
-    for (let made = 0; made < readingsMax; ) {
+    for (let made = 0, silent = 0; made < readingsMax; ) {
       const { stream, topic, plan } = queue.first;
       const dueMs = stream.nextDueMs - historyMs;
       // The due time is infinite once every device is dead.
@@ -65,12 +68,14 @@ export async function* dryRun(
       // A timer may switch asynchronously, and must finish before the time moves on.
       const values = await (stream.read() ?? new Promise<undefined>(setImmediate));
       if (failure !== undefined) throw failure;
+      if (plan.model && endMs === Number.POSITIVE_INFINITY && ++silent > SILENT_READS_MAX)
+        throw failureOf('read() keeps returning no values. Limit the run with --duration-s', plan.id, undefined);
       for (const { payload, copies } of stream.take(values, stampOf(plan, dueMs))) {
         const binary =
           typeof payload !== 'string' &&
           ({ payload: Buffer.from(payload).toString('base64'), encoding: 'base64' } as const);
         for (let copy = 0; copy < copies; copy++) yield { topic, ...(binary || { payload: payload as string }) };
-        made++;
+        [made, silent] = [made + 1, 0];
       }
       queue.settleFirst();
     }

@@ -17,8 +17,11 @@ export async function loadDefinition(file: string): Promise<DeviceDefinition> {
   const url = pathToFileURL(realpathSync(file)).href;
   if (own.size === 0) module.registerHooks({ resolve });
   own.add(url);
-  const invalid = (cause: unknown, place = file): LatticeError =>
-    new LatticeError('DEVICE_DEFINITION_INVALID', `${place}: ${messageOf(cause).replace(/\.?$/, '.')}`, { cause });
+  const invalid = (cause: unknown, place = file): LatticeError => {
+    const message = `${place}: ${messageOf(cause).replace(/\.?$/, '.')}`;
+    const advice = message.includes('does not provide an export named') ? ' If it is a type, use `import type`.' : '';
+    return new LatticeError('DEVICE_DEFINITION_INVALID', message + advice, { cause });
+  };
   const { default: exported } = await import(url).catch((error) => Promise.reject(invalid(error, placeIn(error))));
   if (typeof exported !== 'object') throw invalid('It needs `export default defineDevice({ … })`');
   try {

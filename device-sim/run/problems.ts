@@ -1,7 +1,7 @@
 import { LatticeError } from '../../core/errors/index.ts';
 
 export const NOTHING_SENT =
-  'No reading was sent: the run ended before one was due, or faults suppressed them all. Run longer, or set a shorter interval.\n';
+  "No reading was sent: the run ended before one was due, faults suppressed them all, or a model's read() returned nothing. Run longer, or set a shorter interval.\n";
 
 /** Tracks the last error, any authentication or certificate failure, and the first exception of a model. */
 export class Problems {

@@ -1,3 +1,4 @@
+import { basename } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { LatticeError, messageOf } from '../../errors/index.ts';
 
@@ -17,4 +18,11 @@ export function placeOf(error: unknown): string | undefined {
 export function failureOf(cause: unknown, device: string, place: string | undefined): LatticeError {
   const message = `${device}${place ? `, at ${place}` : ''}: ${messageOf(cause).replace(/\.?$/, '.')}`;
   return new LatticeError('DEVICE_CODE_FAILED', message, { cause });
+}
+
+/** Rethrows a method's failure for its caller, whose arguments may be the cause. The device's folders are not shown. */
+export function refuse({ cause }: LatticeError): never {
+  const place = placeOf(cause);
+  const message = `${messageOf(cause).replace(/\.$/, '')}${place ? ` (${basename(place)})` : ''}.`;
+  throw new LatticeError('DEVICE_CALL_FAILED', message, { cause });
 }

@@ -42,7 +42,8 @@ export class DeclaredMetrics {
       if (rule === undefined) throw new Error(`read() returned "${name}", which is not in metrics`);
       if (value === undefined) continue;
       if (value !== null && typeof value !== rule.type) {
-        const advice = { boolean: " Give it kind: 'state'", string: " Give it kind: 'text'" }[typeof value as string];
+        const forText = Number.isNaN(Number(value)) ? " Give it kind: 'text'" : ' Return a number, and set decimals';
+        const advice = { boolean: " Give it kind: 'state'", string: forText }[typeof value as string];
         throw new Error(
           `read() returned ${name} as ${typeof value}, but it is declared as ${rule.type}.${advice ?? ''}`,
         );

@@ -5,7 +5,7 @@ import type { Random } from '../../random/index.ts';
 import { type Clock, delay, type Timer } from '../../time/index.ts';
 import { builtInMethods, type Method, method } from '../calls/index.ts';
 import { behaviorFaultsOf } from './definition.ts';
-import { failureOf, placeOf } from './failure.ts';
+import { failureOf, placeOf, refuse } from './failure.ts';
 import { DeclaredMetrics } from './metrics.ts';
 import type { Settings } from './settings.ts';
 import { Switch } from './switch.ts';
@@ -124,7 +124,7 @@ export class RunningDevice {
     const methods = builtInMethods({ ...machine, ...(this.#switches.size > 0 && { setGpio }) });
     for (const [name, own] of Object.entries(this.#behavior.methods ?? {})) {
       const call = async (params: Record<string, unknown>): Promise<unknown> => {
-        const result = await this.run(() => own(params));
+        const result = await (async () => this.run(() => own(params)))().catch(refuse);
         this.#host.report();
         return result;
       };
@@ -201,7 +201,10 @@ export class RunningDevice {
     const elapsedMs = this.#host.clock.monotonicMs() - this.#steppedMs;
     if (elapsedMs <= 0) return;
     this.#steppedMs += elapsedMs;
-    this.#behavior.step?.(elapsedMs);
+    const result: unknown = this.#behavior.step?.(elapsedMs);
+    if (!(result instanceof Promise)) return;
+    result.catch(() => {});
+    throw new Error('step() must not be async');
   }
 
   #failure(error: unknown): LatticeError {

@@ -51,6 +51,7 @@ describe('a running device', () => {
   it.each([
     [{ levle: 1 }, 'tank, at tank.ts: read() returned "levle", which is not in metrics.'],
     [{ level: true }, "level as boolean, but it is declared as number. Give it kind: 'state'."],
+    [{ level: '21.5' }, 'Return a number, and set decimals.'],
     [21, 'must return an object'],
   ])('refuses the values %j', async (values, message) => {
     const { device } = await run({ start: reading(values) });
@@ -114,11 +115,30 @@ describe('a running device', () => {
     const start = ({ report }) => ({ step: report, read: report, methods: {} });
     const { device, clock } = await run({ start }, () => requests++);
     clock.advance(10);
-    device.read();
+    await device.read();
     expect(requests).toBe(0);
     clock.advance(10);
     device.run(() => {});
     expect(requests).toBe(1);
+  });
+
+  it('refuses an asynchronous step, whose exceptions would be lost', async () => {
+    const { device, clock } = await run({
+      start: () => ({ step: () => Promise.reject(new Error('late')), read() {} }),
+    });
+    clock.advance(10);
+    expect(() => device.read()).toThrow('step() must not be async');
+  });
+
+  it("gives a method's exception to its caller as a failed call", async () => {
+    const flush = () => {
+      throw new Error('seconds must be positive');
+    };
+    const { device } = await run({ start: () => ({ read() {}, methods: { flush } }) });
+    await expect(device.methods({ identify: () => ({}) }).flush.prepare({})()).rejects.toMatchObject({
+      code: 'DEVICE_CALL_FAILED',
+      message: expect.stringMatching(/^seconds must be positive \(running-device\.test\.ts:\d+\)\.$/),
+    });
   });
 
   it('names the device, the file and the line of an exception, also in a timer, and cancels timers when it stops', async () => {
