@@ -22,8 +22,7 @@ export type Inputs = [
 
 /** The library provides everything that a program used. */
 export type Results = [
-  Assignable<typeof Current.connect, typeof Released.connect>,
-  Assignable<typeof Current.subscribe, typeof Released.subscribe>,
+  Assignable<typeof Current, typeof Released>,
   Assignable<Current.LatticeError, Released.LatticeError>,
   Assignable<Current.Events, Released.Events>,
   Assignable<Current.Connection, Released.Connection>,

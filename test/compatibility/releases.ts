@@ -24,6 +24,7 @@ type Fixture =
   | 'site.backup'
   | 'features.backup'
   | 'library.d.ts'
+  | 'library-testing.d.ts'
   | 'dashboards.json.gz'
   | 'dashboards-embedded.json.gz';
 
