@@ -37,6 +37,7 @@ function sameType(value: unknown): z.ZodType {
   if (typeof value === 'number') return z.number();
   if (typeof value === 'boolean') return z.boolean();
   if (typeof value === 'string') return z.string();
-  if (Array.isArray(value)) return z.array(value.length > 0 ? z.union(value.map(sameType)) : z.json());
+  if (Array.isArray(value))
+    return z.array(value.length > 0 ? z.union(value.map(sameType), "must be like the default's items") : z.json());
   return value === null ? z.json() : z.looseObject(schemasLike(value as object));
 }

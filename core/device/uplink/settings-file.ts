@@ -55,7 +55,7 @@ export class SettingsFile<Settings extends object> {
     const refused = new Map<string, string>();
     const wanted = new Map<string, Json>();
     const refuse = (setting: string, error: unknown): void => {
-      refused.set(setting, error instanceof z.ZodError ? z.prettifyError(error) : messageOf(error));
+      refused.set(setting, error instanceof z.ZodError ? reasonOf(error) : messageOf(error));
       if (Object.hasOwn(this.saved, setting)) wanted.set(setting, this.saved[setting] as Json);
       else wanted.delete(setting);
     };
@@ -105,4 +105,11 @@ export class SettingsFile<Settings extends object> {
   #withDefaults(saved: ShadowState): Settings {
     return { ...this.#options.defaults, ...saved } as Settings;
   }
+}
+
+function reasonOf({ issues }: z.ZodError): string {
+  const reasons = issues.map(({ path, message }) =>
+    [...path.map(String), message.replace(/^Invalid input: /, '')].join(': '),
+  );
+  return reasons.join('; ');
 }
