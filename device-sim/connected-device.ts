@@ -138,8 +138,8 @@ export function connectedDevice(plan: DevicePlan, index: number, shared: Shared)
       onChange: () => shadow?.report(),
       onFault: (error) => onFault(new LatticeError('UPDATE_WAITS', messageOf(error), { cause: error })),
     });
-  const shadow =
-    scenario.shadows || isManaged(plan) ? followShadow(device, link, onFault, updates, plan.model) : undefined;
+  const model = plan.model && { ...plan.model, meta: options.meta };
+  const shadow = scenario.shadows || isManaged(plan) ? followShadow(device, link, onFault, updates, model) : undefined;
   return { plan, link, device, stream, updates };
 }
 

@@ -1,6 +1,7 @@
+import { declareInterval } from '../core/device/definition/interval.ts';
 import { type Link, type Refusal, ShadowClient } from '../core/device/link/index.ts';
 import { LatticeError, messageOf } from '../core/errors/index.ts';
-import type { ShadowState } from '../core/protocol/index.ts';
+import type { DeviceMeta, ShadowState } from '../core/protocol/index.ts';
 import type { ModelDevice } from './model/index.ts';
 import type { SimDevice } from './sim-device.ts';
 import type { SimUpdates } from './updates/index.ts';
@@ -8,6 +9,7 @@ import type { SimUpdates } from './updates/index.ts';
 const INTERVAL_MS = { min: 10, max: 86_400_000 } as const;
 
 type Paced = Pick<SimDevice, 'intervalMs' | 'setInterval'>;
+type Described = ModelDevice & { meta: DeviceMeta };
 
 interface Settings {
   current(): ShadowState;
@@ -21,9 +23,9 @@ export function followShadow(
   link: Pick<Link, 'publish'>,
   onProblem: (error: LatticeError) => void,
   updates?: Pick<SimUpdates, 'reported' | 'desire'>,
-  model?: ModelDevice,
+  model?: Described,
 ): ShadowClient {
-  const settings = model === undefined ? intervalOf(device) : settingsOf(model, device);
+  const settings = model === undefined ? intervalOf(device) : settingsOf(model, device, link);
   return new ShadowClient({
     state: () => ({ ...settings.current(), ...updates?.reported() }),
     saved: settings.saved,
@@ -54,7 +56,7 @@ function intervalOf(device: Paced): Settings {
   return { current, saved: current, apply };
 }
 
-function settingsOf({ settings, running }: ModelDevice, device: Paced): Settings {
+function settingsOf({ settings, running, meta }: Described, device: Paced, link: Pick<Link, 'publish'>): Settings {
   return {
     current: () => settings.current as ShadowState,
     saved: () => settings.saved,
@@ -62,6 +64,7 @@ function settingsOf({ settings, running }: ModelDevice, device: Paced): Settings
       const refused = await settings.apply(desired);
       running.applySettings(settings.current);
       if (settings.current.intervalMs !== device.intervalMs) device.setInterval(settings.current.intervalMs);
+      declareInterval(meta, device.intervalMs, link);
       return refused;
     },
   };

@@ -1,5 +1,5 @@
 import { LatticeError } from '../core/errors/index.ts';
-import { MEASUREMENTS, textField, type Values } from '../core/protocol/index.ts';
+import { MEASUREMENTS, SIMULATED_BOOT, storedValues, textField, type Values } from '../core/protocol/index.ts';
 import { DueQueue } from './due-queue.ts';
 import type { DevicePlan } from './plan.ts';
 import type { ReadingStream } from './reading-stream.ts';
@@ -21,6 +21,7 @@ export interface HistoryOptions {
   check: () => void;
 }
 
+const MARK = `,boot="${SIMULATED_BOOT}"`;
 const READINGS_MAX = 100_000_000;
 const BATCH_CHARACTERS = 1_000_000;
 /** Further passes fill the time that the earlier ones took. Their number is limited, since a store may be slower than the fleet. */
@@ -53,7 +54,9 @@ export async function* historyOf(
       if (values === undefined) await new Promise(setImmediate);
       queue.settleFirst();
       check();
-      const line = values && historyLine(site, plan.id, startWallMs + dueMs, values, plan.firmware?.storedNames);
+      const tsMs = startWallMs + dueMs;
+      const stored = values && storedValues(values, tsMs, plan.firmware !== undefined);
+      const line = stored && historyLine(site, plan.id, tsMs, stored, plan.firmware?.storedNames);
       if (!line) continue;
       text += line;
       lines++;
@@ -65,7 +68,7 @@ export async function* historyOf(
   }
 }
 
-/** A reading as a gateway would store its values, with a line break. Empty if it has no value. */
+/** A reading in line protocol, with a line break. Empty if it has no value. */
 export function historyLine(
   site: string,
   device: string,
@@ -80,7 +83,8 @@ export function historyLine(
     else if (value !== null && Number.isFinite(Number(value))) fields += `,${escaped(name)}=${Number(value)}`;
   }
   return (
-    fields && `${MEASUREMENTS.reading},device=${device},site=${site} ${fields.slice(1)} ${Math.round(tsMs)}000000\n`
+    fields &&
+    `${MEASUREMENTS.reading},device=${device},site=${site} ${fields.slice(1)}${MARK} ${Math.round(tsMs)}000000\n`
   );
 }
 

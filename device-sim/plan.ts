@@ -134,19 +134,26 @@ function inDialect(fleet: FleetShape, planner: (place: Place) => BuiltIn): (plac
 
 /** Throws SCENARIO_INVALID, or what loading the module throws. */
 async function modelPlanner(fleet: ModelFleet, host: ModelHost): Promise<(place: Place) => Promise<Own>> {
-  const { loadDefinition, modelOf, startModel } = await import('./model/index.ts');
+  const { declaredBy, loadDefinition, modelOf, startModel } = await import('./model/index.ts');
   const { file } = fleet;
   const definition = await loadDefinition(file);
-  for (const fault of fleet.faults)
-    if ('metric' in fault && !Object.hasOwn(definition.metrics, fault.metric))
-      throw new LatticeError(
-        'SCENARIO_INVALID',
-        `A ${fault.kind} fault names ${fault.metric}, which ${file} does not have.`,
-      );
+  for (const fault of fleet.faults) {
+    if (!('metric' in fault)) continue;
+    const invalid = (why: string) =>
+      new LatticeError('SCENARIO_INVALID', `A ${fault.kind} fault names ${fault.metric}, which ${why}.`);
+    if (!Object.hasOwn(definition.metrics, fault.metric)) throw invalid(`${file} does not have`);
+    const kind = definition.metrics[fault.metric]?.kind;
+    if (fault.kind !== 'stuck' && (kind === 'state' || kind === 'text')) throw invalid(`is a ${kind}, not a number`);
+  }
   const settings = { ...fleet.settings, ...(fleet.intervalMs && { intervalMs: fleet.intervalMs }) };
   const shared = modelOf(definition, { file, settings, dialect: DIALECTS[fleet.dialect] });
   const { intervalMs } = shared.defaults;
-  const meta = { manufacturer: 'lattice-sim', model: definition.model ?? prefixOf(file), software: VERSION };
+  const meta = {
+    manufacturer: 'lattice-sim',
+    model: definition.model ?? prefixOf(file),
+    software: VERSION,
+    ...(await declaredBy(fleet)),
+  };
   return async ({ id, startMs, device }) => {
     const model = await startModel(shared, id, device.fork('model'), host);
     return {

@@ -4,6 +4,7 @@ import { z } from 'zod';
 import { builtInMethods, CallLog, CallServer, method } from '../core/device/calls/index.ts';
 import {
   type Settings as DefinedSettings,
+  declareInterval,
   defaultsOf,
   defineDevice,
   faultsOf,
@@ -122,10 +123,15 @@ async function open(
       throw error;
     }));
   Object.assign(meta, running?.device.description);
+  const applySettings = (): void => {
+    running?.applySettings();
+    if (running) declareInterval(meta, (settings.current as DefinedSettings).intervalMs, uplink.link);
+  };
+  applySettings();
   const shadow = new ShadowClient({
     state: () => settings.current as Settings,
     saved: () => settings.saved,
-    apply: (desired) => settings.apply(desired).finally(() => running?.applySettings()),
+    apply: (desired) => settings.apply(desired).finally(applySettings),
     publish: (...message) => uplink.link.publish(...message),
     onFault: warn,
   });

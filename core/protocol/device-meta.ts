@@ -67,3 +67,5 @@ export const INPUT_STATUS = { ok: 'ok', waiting: 'Waiting for a reading.' };
 
 /** The manufacturer of the devices of `lattice sim`, which marks them as simulated. */
 export const SIMULATOR = 'lattice-sim';
+/** The `boot` field of simulated history, which distinguishes it from an import. */
+export const SIMULATED_BOOT = 'simulated';

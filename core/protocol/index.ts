@@ -30,6 +30,7 @@ export {
   deviceMetaSchema,
   type PollState,
   pollStateSchema,
+  SIMULATED_BOOT,
   SIMULATOR,
 } from './device-meta.ts';
 export { DEAD_LETTER_PAYLOAD_BYTES_MAX, type DeadLetter, deadLetter, deadLetterSchema } from './devices/dead-letter.ts';
@@ -196,6 +197,7 @@ export { isListed, splitSamples } from './payload/samples.ts';
 export { encodeSenml, parseSenml, type ReadingJson } from './payload/senml.ts';
 export { senmlSamples } from './payload/senml-records.ts';
 export { readStatedUnits } from './payload/stated-units.ts';
+export { storedValues } from './payload/stored-values.ts';
 export { isTimeZone, parseTimestamp, timeKeysOf, timeOf, zonedToUtcMs } from './payload/timestamps.ts';
 export {
   type Basis,

@@ -1,4 +1,4 @@
-import { isFieldName, isMeshName, MEASUREMENTS } from '../protocol/index.ts';
+import { isFieldName, isMeshName, MEASUREMENTS, SIMULATED_BOOT } from '../protocol/index.ts';
 import type { Series } from './query.ts';
 
 /** A device with history that no gateway wrote. */
@@ -56,7 +56,7 @@ export async function importedDevices(
         for (const [index, value] of (values[0] ?? []).entries()) {
           const name = column.exec(columns[index] ?? '')?.[1] ?? '';
           // A device with a time quality (`tq`) is not imported, because gateways write that field with each reading.
-          if (name === 'tq' && value !== null) found.delete(device);
+          if ((name === 'tq' && value !== null) || (name === 'boot' && value === SIMULATED_BOOT)) found.delete(device);
           if (entry !== undefined && isFieldName(name) && typeof value === 'number') entry.values[name] = value;
         }
       }

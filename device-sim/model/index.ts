@@ -1,2 +1,10 @@
 export { loadDefinition } from './load.ts';
-export { type ImitatedMessage, type Model, type ModelDevice, type ModelHost, modelOf, startModel } from './model.ts';
+export {
+  declaredBy,
+  type ImitatedMessage,
+  type Model,
+  type ModelDevice,
+  type ModelHost,
+  modelOf,
+  startModel,
+} from './model.ts';

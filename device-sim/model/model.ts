@@ -1,6 +1,8 @@
 import { z } from 'zod';
 import {
+  DeclaredMetrics,
   type DeviceDefinition,
+  declaredInterval,
   defaultsOf,
   failureOf,
   faultsOf,
@@ -10,11 +12,13 @@ import {
 } from '../../core/device/definition/index.ts';
 import { SettingsFile } from '../../core/device/uplink/index.ts';
 import { LatticeError } from '../../core/errors/index.ts';
-import type { Values } from '../../core/protocol/index.ts';
+import type { DeviceMeta, Values } from '../../core/protocol/index.ts';
 import type { Random } from '../../core/random/index.ts';
 import { systemClock } from '../../core/time/index.ts';
 import { Agenda } from '../agenda.ts';
 import { boardOf, type Dialect, type Firmware, imitatedFirmware } from '../firmware/index.ts';
+import type { ModelFleet } from '../fleet-shape.ts';
+import { loadDefinition } from './load.ts';
 
 const STUCK_AFTER_MS = 10_000;
 const STUCK = `has not returned for ${STUCK_AFTER_MS / 1_000} s. Simulated time stands still until it does, so it cannot wait for clock.after()`;
@@ -65,6 +69,14 @@ export function modelOf(
   const faults = faultsOf(z.strictObject(schemas).partial(), settings);
   if (faults !== undefined) throw new LatticeError('SCENARIO_INVALID', `The settings for ${file}: ${faults}.`);
   return { definition, file, schemas, dialect, defaults: { ...defaultsOf(definition), ...settings } };
+}
+
+/** The units, kinds and interval of a fleet, for a `meta` message. Empty if its module does not load, which planning reports. */
+export async function declaredBy({ file, settings, intervalMs }: ModelFleet): Promise<Partial<DeviceMeta>> {
+  const definition = await loadDefinition(file).catch(() => undefined);
+  if (definition === undefined) return {};
+  const reportIntervalMs = declaredInterval(intervalMs ?? { ...defaultsOf(definition), ...settings }.intervalMs);
+  return { metrics: new DeclaredMetrics(definition.metrics).description, reportIntervalMs };
 }
 
 /** Rejects with DEVICE_CODE_FAILED. A fleet's dialect replaces the definition's own imitation. */

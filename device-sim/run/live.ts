@@ -65,22 +65,29 @@ function historyOf({ historyMs, writeHistory, processes = 1 }: RunSimOptions): F
       'USAGE',
       "--history needs the data folder's own site, whose store it writes to, and one process.",
     );
-  return { durationMs: historyMs, write: (batches, readings) => writeHistory(untilSignal(batches), readings) };
+  return {
+    durationMs: historyMs,
+    write: (batches, readings) => untilSignal(batches, (each) => writeHistory(each, readings)),
+  };
 }
 
 /** Turns a stop signal into an error, so that the caller can still clean up. */
-async function* untilSignal<T>(batches: AsyncIterable<T>): AsyncGenerator<T> {
-  let isStopped = false;
-  const stop = (): void => {
-    isStopped = true;
-  };
-  for (const signal of SIGNALS) process.once(signal, stop);
-  try {
+async function untilSignal<T>(
+  batches: AsyncIterable<T>,
+  write: (batches: AsyncIterable<T>) => Promise<void>,
+): Promise<void> {
+  const stopping = new AbortController();
+  const stop = (): void => stopping.abort(new LatticeError('INTERRUPTED', 'Stopped before the history was complete.'));
+  async function* checked(): AsyncGenerator<T> {
     for await (const batch of batches) {
-      if (isStopped) break;
+      stopping.signal.throwIfAborted();
       yield batch;
     }
-    if (isStopped) throw new LatticeError('INTERRUPTED', 'Stopped before the history was complete.');
+  }
+  for (const signal of SIGNALS) process.once(signal, stop);
+  try {
+    await write(checked());
+    stopping.signal.throwIfAborted();
   } finally {
     for (const signal of SIGNALS) process.off(signal, stop);
   }

@@ -66,10 +66,12 @@ describe.each([Date.UTC(2026, 5, 14, 9, 30), Date.UTC(2027, 0, 1, 4, 11)])("the 
     expect(seen.find(({ coldCel, soilPercent }) => coldCel > 5 || soilPercent < 30)).toBeUndefined();
   });
 
-  it('writes only numbers, and no field that delivery accounting counts', () => {
+  it('writes numbers and the mark of simulated history, and no field that delivery accounting counts', () => {
     const lines = historyLines('home', history.slice(-1)).trimEnd().split('\n');
     expect(lines).toHaveLength(Object.keys(DEMO_DEVICES).length);
     for (const line of lines)
-      expect(line).toMatch(/^reading,device=demo-\w+,site=home (?!.*\b(seq|tq)=)(\w+=-?[\d.]+,?)+ \d{19}$/);
+      expect(line).toMatch(
+        /^reading,device=demo-\w+,site=home (?!.*\b(seq|tq)=)(\w+=-?[\d.]+,)+boot="simulated" \d{19}$/,
+      );
   });
 });

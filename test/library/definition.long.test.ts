@@ -56,6 +56,8 @@ it('runs a definition on a site: units, kinds, an automation, a method, a settin
   bed.isBroken = true;
   expect(await warned).toMatchObject({ code: 'DEVICE_CODE_FAILED' });
   bed.isBroken = false;
+  await json(node, 'shadow set gh intervalMs 300000');
+  await shown({ silence: { intervalMs: 300_000, source: 'declared' } });
   await device.close();
   expect(bed).toMatchObject({ isOpen: false, isStopped: true });
   await shown({ metrics: { valve: false } });

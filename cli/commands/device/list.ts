@@ -11,6 +11,7 @@ import {
   meshTopic,
   type PollState,
   pollStateSchema,
+  SIMULATED_BOOT,
   SIMULATOR,
 } from '../../../core/protocol/index.ts';
 import { createReader, importedDevices, outputOf, type Series } from '../../../core/store-client/index.ts';
@@ -125,7 +126,8 @@ async function hasDirectWrites({ endpoints }: AccountAdmin, { site, device }: De
   if (!outputOf(endpoints.store).isEmbedded) return false;
   const latest = `SELECT * FROM reading WHERE site = '${site}' AND device = '${device}' AND time > now() - 1d ORDER BY time DESC LIMIT 100`;
   const [series] = await queryStore(endpoints, latest, STORE_TIMEOUT_MS).catch(() => []);
-  return series?.values.some((row) => (row[series.columns.indexOf('tq')] ?? null) === null) ?? false;
+  const [tq = -1, boot = -1] = ['tq', 'boot'].map((field) => series?.columns.indexOf(field));
+  return series?.values.some((row) => (row[tq] ?? null) === null && row[boot] !== SIMULATED_BOOT) ?? false;
 }
 
 /**

@@ -29,6 +29,7 @@ export function removeSimulated(options: AccountOptions & { yes: boolean; delete
     }
     const json = await callSite(options, DEVICES.removeSimulated, { body: {} });
     const kept = json.running ? ` Kept ${json.running} that are still running.` : '';
-    return { json, text: `Removed ${json.devices.length} simulated devices. Their history ${history}.${kept}` };
+    const noun = json.devices.length === 1 ? 'device. Its' : 'devices. Their';
+    return { json, text: `Removed ${json.devices.length} simulated ${noun} history ${history}.${kept}` };
   });
 }

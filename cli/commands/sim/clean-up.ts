@@ -37,7 +37,9 @@ export async function removeFleets(data: string, fleets: Scenario['fleets']): Pr
       }
     });
     const others = kept.size > 0 ? ` Kept ${[...kept].join(', ')}, no longer marked as simulated.` : '';
-    io().stderr.write(`Removed ${count(names.length)} simulated devices. Their history stays in the store.${others}\n`);
+    io().stderr.write(
+      `Removed ${count(names.length)} simulated ${names.length === 1 ? 'device. Its' : 'devices. Their'} history stays in the store.${others}\n`,
+    );
   }).catch((cause: unknown) => {
     throw new LatticeError('UNREACHABLE', `The simulated devices were not removed: ${messageOf(cause)}`, {
       cause,

@@ -1,3 +1,4 @@
+import { isUtf8 } from 'node:buffer';
 import { printWarning } from '../../../core/data-files/index.ts';
 import { explainMessage } from '../../../core/inputs/index.ts';
 import { deviceIds, type ImitatedMessage, type Scenario } from '../../../device-sim/index.ts';
@@ -5,6 +6,8 @@ import { AccountAdmin } from '../../clients/account-admin.ts';
 import { addedRules } from '../../clients/inputs.ts';
 import { siteDecoding } from '../../clients/site-decoding.ts';
 import { markSimulated } from './site-devices.ts';
+
+const isBinary = (payload: Buffer): boolean => !isUtf8(payload) || /[^\P{Cc}\s]/u.test(payload.toString());
 
 /**
  * Marks a fleet that imitates its own firmware as simulated, once its first message shows how the site reads it. Only the fleet's own
@@ -18,13 +21,14 @@ export async function markImitation(data: string, { fleets, site }: Scenario, fi
     const payload = Buffer.from(first.payloadBase64, 'base64');
     const message = { topic, payload, account: '', receivedMs: Math.round(admin.clock.wallMs()) };
     const { input, devices, outcome } = explainMessage(message, decoding);
-    const names = fleets.map(deviceIds).find((ids) => ids.includes(device)) ?? [];
+    const fleet = fleets.find((each) => deviceIds(each).includes(device)) as Scenario['fleets'][number];
     const stored = devices[0]?.device;
+    const why = isBinary(payload)
+      ? 'it cannot read a binary payload'
+      : '`lattice decode` says why, and `lattice input add` adds a rule';
     if (outcome !== 'accepted' || input === undefined || stored === undefined)
-      printWarning(
-        `the site stores nothing from ${topic}; \`lattice decode\` says why, and \`lattice input add\` adds a rule.`,
-      );
-    else if (stored === device) await markSimulated(admin, names, input.replace(/^rule .*/, 'rule'));
+      printWarning(`the site stores nothing from ${topic}; ${why}.`);
+    else if (stored === device) await markSimulated(admin, fleet, input.replace(/^rule .*/, 'rule'));
     else
       printWarning(`the site stores ${device} as ${stored}, which is not marked as simulated, and gets no --history.`);
   });

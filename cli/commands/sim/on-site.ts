@@ -4,7 +4,7 @@ import { SETTINGS } from '../../../core/operations/settings.ts';
 import { type ImitatedMessage, type RunSimOptions, runSim, type Scenario } from '../../../device-sim/index.ts';
 import { callSite } from '../../clients/gateway-api.ts';
 import { withReservations } from './reservations.ts';
-import { type FitOptions, fitToSite, printRemovalHint } from './site-devices.ts';
+import { type FitOptions, fitToSite, markBeforeHistory, printRemovalHint } from './site-devices.ts';
 
 const SETTINGS_TIMEOUT_MS = 3_000;
 
@@ -16,13 +16,15 @@ export async function runOnSite(options: FitOptions, run: RunSimOptions): Promis
     if (cleanUp) throw error;
     return undefined;
   });
-  const writeHistory: RunSimOptions['writeHistory'] = async (...history) =>
-    (await import('./history.ts')).writeHistory(data, ...history);
   return withReservations(data, async (reserve) => {
     let fitted: Scenario | undefined;
     const prepare = async (given: Scenario): Promise<Scenario> => {
       fitted = await fitToSite(options, reserve, (await run.prepare?.(given)) ?? given);
       return fitted;
+    };
+    const writeHistory: RunSimOptions['writeHistory'] = async (...history) => {
+      await markBeforeHistory(data, fitted as Scenario);
+      await (await import('./history.ts')).writeHistory(data, ...history);
     };
     const marked: Promise<void>[] = [];
     const onImitation = (first: ImitatedMessage): void => {

@@ -35,7 +35,7 @@ export function fitToSite(options: FitOptions, reserve: Reserve, scenario: Scena
     );
     for (const { device, topic, simulated, availability } of demo
       ? []
-      : await (cleanUp ? withImported : devicesOf)(admin)) {
+      : await (cleanUp || historyMs ? withImported : devicesOf)(admin)) {
       // A renamed device keeps the name in its topic as its client id.
       if (cleanUp || availability === 'online' || (isManaged && !simulated))
         taken.add(device).add(parseMeshTopic(topic)?.device ?? device);
@@ -55,8 +55,7 @@ export function fitToSite(options: FitOptions, reserve: Reserve, scenario: Scena
       const isMoved = fleet.prefix !== prefix;
       if (isMoved) Object.assign(fleet, { seedPrefix: prefix });
       if (isMoved) io().stderr.write(`Names like ${prefix}-N are in use, so the simulator uses ${fleet.prefix}-N.\n`);
-      if (isManaged && dialect !== 'lattice' && (isMoved || !demo))
-        await markSimulated(admin, deviceIds(fleet), dialect);
+      if (isManaged && dialect !== 'lattice' && (isMoved || !demo)) await markSimulated(admin, fleet, dialect);
     }
     return { ...scenario, fleets };
   }).catch((error: unknown) => {
@@ -66,8 +65,24 @@ export function fitToSite(options: FitOptions, reserve: Reserve, scenario: Scena
   });
 }
 
-export async function markSimulated(admin: AccountAdmin, names: string[], dialect: string): Promise<void> {
-  const meta = { manufacturer: SIMULATOR, model: `simulated ${dialect}`, source: 'simulated' };
+/** A run may end before its devices connect. `fitToSite` has marked those with a dialect. */
+export function markBeforeHistory(data: string, { site, fleets }: Scenario): Promise<void> {
+  return AccountAdmin.use(data, async (admin) => {
+    for (const fleet of fleets)
+      if (site === admin.site && fleet.dialect === 'lattice') await markSimulated(admin, fleet, 'device');
+  });
+}
+
+/** A gateway drops the mark when a reading without a boot id arrives through another input than `input`. */
+export async function markSimulated(
+  admin: AccountAdmin,
+  devices: string[] | Scenario['fleets'][number],
+  input: string,
+): Promise<void> {
+  const [names, fleet] = Array.isArray(devices) ? [devices] : [deviceIds(devices), devices];
+  const declared =
+    fleet?.kind === 'model' && (await (await import('../../../device-sim/model/index.ts')).declaredBy(fleet));
+  const meta = { manufacturer: SIMULATOR, model: `simulated ${input}`, source: 'simulated', ...declared };
   const mark = (name: string) =>
     admin.publish(meshTopic(admin.site, name, 'meta'), JSON.stringify({ name, ...meta }), true);
   await Promise.all(names.map(mark));

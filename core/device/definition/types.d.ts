@@ -57,7 +57,7 @@ export interface DeviceContext<S extends object = object> {
   readonly random: DeviceRandom;
   /** This object always has the present values. */
   readonly settings: DeviceSettings<S>;
-  /** Takes a reading now, for an event that cannot wait for the interval. */
+  /** Takes a reading once the calling function returns, for an event that cannot wait for the interval. */
   report(): void;
 }
 

@@ -107,6 +107,16 @@ describe('a model in virtual time', () => {
       dry({ file: tank, faults: [{ kind: 'stuck', metric: 'depth', atS: 1, durationS: 1 }] }),
     ).rejects.toThrow('depth');
   });
+
+  it('refuses a numeric fault on a state, which can only be stuck', async () => {
+    const file = model(
+      'contact.ts',
+      `{ metrics: { door: { kind: 'state' } }, start: () => ({ read: () => ({ door: true }) }) }`,
+    );
+    const faulty = (fault) => dry({ file, faults: [{ metric: 'door', atS: 1, durationS: 1, ...fault }] });
+    await expect(faulty({ kind: 'spike', size: 1 })).rejects.toThrow('door, which is a state, not a number');
+    expect(valuesOf(await faulty({ kind: 'stuck' }), 'door')).toContain(true);
+  });
 });
 
 describe('on a broker', () => {
@@ -143,7 +153,9 @@ describe('on a broker', () => {
     };
     const { say, hears, ends } = await live({ kind: 'model', file: tank }, { history: { durationMs: 100_000, write } });
     expect(lines.length).toBeGreaterThanOrEqual(998);
-    expect(lines[0]).toMatch(/^reading,device=tank-00\d,site=home level=[\d.]+,seconds=[\d.]+,pump=0 \d{19}$/);
+    expect(lines[0]).toMatch(
+      /^reading,device=tank-00\d,site=home level=[\d.]+,seconds=[\d.]+,pump=0,boot="simulated" \d{19}$/,
+    );
     const at = 'mesh/v1/home/tank-001';
     await hears(`${at}/state`, /"seconds":1\d\d\b/);
     await say(`${at}/cmd`, '{"id":"a","method":"gpio","params":{"output":"pump","value":1}}');
@@ -152,6 +164,8 @@ describe('on a broker', () => {
     await hears(`${at}/reply`, 'hello');
     await say(`${at}/shadow/update/delta`, '{"version":1,"state":{"factor":0}}');
     await hears(`${at}/state`, '"level":0,');
+    await say(`${at}/shadow/update/delta`, '{"version":2,"state":{"intervalMs":300000}}');
+    await hears(`${at}/meta`, '"reportIntervalMs":300000');
     await ends();
   });
 

@@ -1,0 +1,20 @@
+import { storedMetrics } from '../points.ts';
+import type { Values } from '../reading.ts';
+import { removeMarkers } from './markers.ts';
+import { canonicalReading, normaliseSample } from './normalise.ts';
+import { decodeState } from './own-topics.ts';
+
+const SOURCE = { site: '', device: '' };
+
+/** What a gateway stores for these values, if they arrive on the `state` topic or, with `isDecoded`, through an input decoder. */
+export function storedValues(values: Values, nowMs: number, isDecoded: boolean): Values {
+  const context = { timeZone: 'UTC', receivedMs: nowMs, nowMs };
+  const payload = (): Uint8Array => new TextEncoder().encode(JSON.stringify(values));
+  const reading = isDecoded
+    ? normaliseSample({ values }, context)
+    : (canonicalReading(values, nowMs) ??
+      (Object.keys(values).length > 0 && decodeState(SOURCE, payload(), context)[0]?.reading));
+  if (!reading) return {};
+  removeMarkers(reading, () => false);
+  return storedMetrics(reading);
+}
