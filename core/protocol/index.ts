@@ -197,7 +197,6 @@ export { isListed, splitSamples } from './payload/samples.ts';
 export { encodeSenml, parseSenml, type ReadingJson } from './payload/senml.ts';
 export { senmlSamples } from './payload/senml-records.ts';
 export { readStatedUnits } from './payload/stated-units.ts';
-export { storedValues } from './payload/stored-values.ts';
 export { isTimeZone, parseTimestamp, timeKeysOf, timeOf, zonedToUtcMs } from './payload/timestamps.ts';
 export {
   type Basis,
@@ -350,6 +349,7 @@ export { type MembershipStatus, memberStateSchema, membershipStatusSchema } from
 export { type StateStatus, stateStatusSchema } from './status/state-status.ts';
 export { type TimeReferenceStatus, timeReferenceSchema } from './status/time-reference.ts';
 export { type TimeTarget, timeTargetSchema } from './status/time-target.ts';
+export { storedValues } from './stored-values.ts';
 export {
   filterCovers,
   filterMatches,

@@ -17,7 +17,6 @@ import type { Random } from '../../core/random/index.ts';
 import { systemClock } from '../../core/time/index.ts';
 import { Agenda } from '../agenda.ts';
 import { boardOf, type Dialect, type Firmware, imitatedFirmware } from '../firmware/index.ts';
-import type { ModelFleet } from '../fleet-shape.ts';
 import { loadDefinition } from './load.ts';
 
 const STUCK_AFTER_MS = 10_000;
@@ -72,7 +71,15 @@ export function modelOf(
 }
 
 /** The units, kinds and interval of a fleet, for a `meta` message. Empty if its module does not load, which planning reports. */
-export async function declaredBy({ file, settings, intervalMs }: ModelFleet): Promise<Partial<DeviceMeta>> {
+export async function declaredBy({
+  file,
+  settings,
+  intervalMs,
+}: {
+  file: string;
+  settings?: object | undefined;
+  intervalMs?: number | undefined;
+}): Promise<Partial<DeviceMeta>> {
   const definition = await loadDefinition(file).catch(() => undefined);
   if (definition === undefined) return {};
   const reportIntervalMs = declaredInterval(intervalMs ?? { ...defaultsOf(definition), ...settings }.intervalMs);

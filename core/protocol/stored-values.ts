@@ -1,8 +1,8 @@
-import { storedMetrics } from '../points.ts';
-import type { Values } from '../reading.ts';
-import { removeMarkers } from './markers.ts';
-import { canonicalReading, normaliseSample } from './normalise.ts';
-import { decodeState } from './own-topics.ts';
+import { removeMarkers } from './payload/markers.ts';
+import { canonicalReading, normaliseSample } from './payload/normalise.ts';
+import { decodeState } from './payload/own-topics.ts';
+import { storedMetrics } from './points.ts';
+import type { Values } from './reading.ts';
 
 const SOURCE = { site: '', device: '' };
 
