@@ -2,6 +2,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
+import { schemasLike } from '../../../../core/device/definition/index.ts';
 import { ShadowClient } from '../../../../core/device/link/index.ts';
 import { SettingsFile } from '../../../../core/device/uplink/index.ts';
 import { mergePatch, parseMeshTopic, type ShadowState, type TopicKind } from '../../../../core/protocol/index.ts';
@@ -10,7 +11,6 @@ import { VirtualClock } from '../../../../core/time/index.ts';
 import { type Desired, nextDesired } from '../../../../gateway/devices/desired-config/index.ts';
 import { DeltaPublisher } from '../../../../gateway/devices/shadows/delta-publisher.ts';
 import { documentOf } from '../../../../gateway/devices/shadows/view.ts';
-import { sameType } from '../../../../library/device-config.ts';
 
 const FIRST_SEED = Number(process.env['LATTICE_TEST_SEED'] ?? 1);
 const DEFAULTS = { min: 10, max: 20, mode: 'auto', plan: { day: 1 } };
@@ -70,7 +70,7 @@ class World {
     this.connect(false);
     this.settings = await SettingsFile.open<Settings>({
       path: join(this.#folder, 'settings.json'),
-      schemas: Object.fromEntries(Object.entries(DEFAULTS).map(([name, value]) => [name, sameType(value)])),
+      schemas: schemasLike(DEFAULTS),
       defaults: DEFAULTS,
       accept: (settings) => {
         this.offered.push(settings);
