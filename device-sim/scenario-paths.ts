@@ -9,8 +9,9 @@ import { printWarning } from '../core/data-files/index.ts';
 export function pathIn(scenarioFile: string, path: string): string {
   if (isAbsolute(path) || path === '-') return path;
   const beside = join(dirname(scenarioFile), path);
+  if (!existsSync(beside)) return path;
   if (!existsSync(path)) return beside;
-  if (existsSync(beside) && realpathSync(beside) !== realpathSync(path))
+  if (realpathSync(beside) !== realpathSync(path))
     printWarning(`${scenarioFile}: using ${path} from the working directory, not ${beside}.`);
   return path;
 }
