@@ -53,9 +53,10 @@ export function* mergeChanges(versions: MergeOptions): Generator<Change> {
           : mirror.alertsOf(rule);
       const states = { before: alertsOf(base), ours: alertsOf(local), theirs: alertsOf(shared) };
       const merged = mergeAlerts(rule, states, versions);
-      const repeated = corrections
-        .of(rule, states, merged)
-        .flatMap((each) => record(present, each, head, reasonOf(each)));
+      const due = corrections.of(rule, states, merged);
+      for (const { state, members } of due)
+        for (const [key, alert] of state === 'firing' ? members : []) merged.set(key, renewed(alert));
+      const repeated = due.flatMap((each) => record(present, each, head, reasonOf(each)));
       return [...stateWrites(rule, shared.alertsOf(rule), merged), ...repeated];
     };
     const waiting = local.inbox.get(rule.name);
@@ -105,7 +106,11 @@ function mergeProblem(key: string, { base, local, shared }: Versions): Operation
   return [own === undefined ? { op: 'delete', range: { key } } : { op: 'put', key, value: own }];
 }
 
-function mergeAlerts(rule: Rule, { before, ours, theirs }: States, { local, shared, names }: Versions): Alerts {
+function mergeAlerts(
+  rule: Rule,
+  { before, ours, theirs }: States,
+  { local, shared, names }: Versions,
+): Map<string, Alert> {
   const merged = new Map(theirs);
   for (const device of new Set([...before.keys(), ...ours.keys()])) {
     const [was, own, other] = [before.get(device), ours.get(device), theirs.get(device)];
@@ -126,13 +131,18 @@ function mergeAlerts(rule: Rule, { before, ours, theirs }: States, { local, shar
       merged.set(device, { ...other, escalatedMs: own.escalatedMs, escalatedHash: own.escalatedHash });
     if (isOwn && own === undefined) merged.delete(device);
     else if (isOwn && own) merged.set(device, own);
-    // If the other side has reported an earlier recovery of this alert, another `sinceMs` gives the next one a new id.
     const [kept, side] = [merged.get(device), isOwn ? shared : local];
     if (kept === undefined || !owesRecovery(kept, side)) continue;
     if (recoveriesOf(rule, device, kept, side, names).some(({ sinceMs }) => sinceMs === Math.floor(kept.sinceMs)))
-      merged.set(device, { ...kept, sinceMs: kept.sinceMs + 0.001 });
+      merged.set(device, renewed(kept));
   }
   return merged;
+}
+
+/** Gives a firing alert's recovery a new id. Otherwise it would be dropped as a duplicate, if one side has reported an earlier one. */
+function renewed(alert: Alert): Alert {
+  const { sinceMs, firedAtMs = sinceMs } = alert;
+  return { ...alert, sinceMs: sinceMs + 0.001, firedAtMs: firedAtMs + 0.001 };
 }
 
 /** A firing alert that owes no recovery ranks lowest. */
