@@ -3,8 +3,9 @@ import type { FastifyInstance } from 'fastify';
 import { messageOf } from '../../../core/errors/index.ts';
 import { matchesPattern } from '../../../core/history/index.ts';
 import { deviceKey, type MetricChange, meshTopic, shardOf } from '../../../core/protocol/index.ts';
-import { OnDemandTimer } from '../../../core/time/index.ts';
+import { OnDemandTimer, type Timer } from '../../../core/time/index.ts';
 import type { FleetState } from '../../devices/live-state/index.ts';
+import type { DeviceEntry } from '../../devices/registry/index.ts';
 import {
   type AddMove,
   type Deletion,
@@ -28,6 +29,8 @@ const WAITING_MS = 2_000;
  * brokers.
  */
 const FETCHED_INTERVALS = 1.25;
+/** After this long, a renamed device's gateway copies its values again, in case another gateway's older copy has replaced them. */
+const CARRY_AGAIN_MS = 3_000;
 
 /**
  * Deletions, renames and merges. The leader applies them to the stores. Each gateway corrects its live state, and reports which stores
@@ -47,6 +50,7 @@ class Edits implements Running {
    * fetched, and how many times the leader had applied it to the stores when last checked.
    */
   readonly #seen = new Map<string, { atMs: number; position?: number; passes: number }>();
+  readonly #carrying = new Set<Timer>();
   readonly #stops: (() => void)[] = [];
   #leading: { runner: EditRunner; ended: AbortController; dueMs: number } | undefined;
   #members: readonly string[];
@@ -105,7 +109,7 @@ class Edits implements Running {
     this.#isStopped = true;
     for (const stop of this.#stops) stop();
     this.#lead(false);
-    this.#timer.cancel();
+    for (const timer of [this.#timer, ...this.#carrying]) timer.cancel();
     await Promise.all([this.#reader.close(), ...this.#stores.map((store) => store.close()), this.#tick, this.#round]);
   }
 
@@ -262,7 +266,7 @@ class Edits implements Running {
     const known = this.#state.devices.get(site, from);
     // A restart repeats an unfinished rename, whose former name another device may have by now.
     if (kind === 'rename' && !this.#site.fleet.names.moveOnto(from, atMs))
-      for (const latest of [known, registry.get(site, from)]) if (latest) this.#state.carryOver(latest, to);
+      this.#carryOver(known, registry.get(site, from), to);
     if (known !== undefined) registry.restore(known);
     const old = registry.find(site, from);
     if (old !== undefined && (old.input ?? known?.input) === undefined) discovery.noteRemoved(old);
@@ -273,6 +277,19 @@ class Edits implements Running {
     const { meta, input } = this.#state.devices.get(site, to) ?? {};
     if (input !== undefined && meta?.name === from) this.#state.noteMeta(site, to, { ...meta, name: to });
     this.#announce(to);
+  }
+
+  /** Each gateway copies the values that it knows under the former name, since the one that received them may have crashed. */
+  #carryOver(stored: DeviceEntry | undefined, own: DeviceEntry | undefined, to: string): void {
+    const { config, deps, readings } = this.#site;
+    for (const each of [stored, own]) if (each) this.#state.carryOver(each, to);
+    if (own === undefined) return;
+    const timer = deps.clock.setTimer(CARRY_AGAIN_MS, () => {
+      this.#carrying.delete(timer);
+      if (this.#state.devices.get(config.site, to))
+        this.#state.carryOver(readings.live.registry.get(config.site, to) ?? own, to);
+    });
+    this.#carrying.add(timer);
   }
 
   async #correctLatest(deletion: Deletion): Promise<void> {

@@ -210,10 +210,15 @@ export function startGateway(host: Host, scenario: Scenario) {
     seeMove(move: Move): void {
       const { from, to } = move;
       edits.edits = state.moves;
-      // As `FleetState.carryOver` does.
-      for (const own of [state.get('entry', from), registry.get(SITE, from)])
-        if ((own?.lastSeenMs ?? 0) > (entryOf(to)?.lastSeenMs ?? 0))
-          state.set('entry', to, { ...entryOf(to), ...own, device: to });
+      // As the edits feature does.
+      const carryOver = (latest: DeviceEntry | undefined): void => {
+        const copy = state.get('entry', to);
+        if ((latest?.lastSeenMs ?? 0) > (copy?.lastSeenMs ?? 0))
+          state.set('entry', to, { ...copy, ...latest, device: to });
+      };
+      const own = registry.get(SITE, from);
+      for (const each of [state.get('entry', from), own]) carryOver(each);
+      if (own) clock.setTimer(3_000, () => carryOver(registry.get(SITE, to) ?? own));
       clear(from);
       for (const device of [from, to]) registry.remove(SITE, device);
       latest.onEdit({ kind: 'moveSeen', move });
