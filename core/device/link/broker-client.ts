@@ -15,8 +15,13 @@ const PUBLIC_CAS: DeviceTls = {};
 /** Opens mqtt:// and mqtts:// itself: mqtt.js would first load all its transports, three megabytes of a small device's memory. */
 export function brokerClient(broker: string, options: IClientOptions, transport: BrokerTransport): MqttClient {
   const { tls = PUBLIC_CAS, openStream } = transport;
-  if (broker.startsWith('ws:')) return connect(broker, options);
-  if (broker.startsWith('wss:')) return connect(broker, { ...options, wsOptions: { ...tlsOptions(tls) } as object });
+  if (broker.startsWith('ws')) {
+    // Given a string, mqtt.js calls url.parse(), for which Node.js 24 prints a warning in a bundled program.
+    const { hostname, port, pathname, search } = new URL(broker);
+    const address = { ...options, hostname, path: pathname + search, ...(port && { port: Number(port) }) };
+    if (broker.startsWith('ws:')) return connect({ ...address, protocol: 'ws' });
+    return connect({ ...address, protocol: 'wss', wsOptions: { ...tlsOptions(tls) } as object });
+  }
   const address = { host: hostOf(broker), port: portOf(broker) as number };
   if (broker.startsWith('mqtt:'))
     return new MqttClient(() => openStream?.(broker) ?? createConnection(address), options);
