@@ -126,7 +126,8 @@ function suite(release: string): void {
     it('sends its backlog and new readings to the hub, each once', async () => {
       await report(shop, site, 'meter', { v: site.acknowledged });
       await expect.poll(() => atHub('meter', 'v')).toEqual(Array.from({ length: site.acknowledged + 1 }, (_, v) => v));
-      expect(await get(shop, '/hub/uplink')).toMatchObject({ state: 'connected', name: 'shop' });
+      // The hub stores the readings before the site gets its response.
+      await expect.poll(() => get(shop, '/hub/uplink')).toMatchObject({ state: 'connected', name: 'shop' });
     });
 
     it('has its settings, and those of single sign-on', async () => {
