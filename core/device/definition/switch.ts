@@ -32,6 +32,8 @@ export class Switch {
   /** With `pulseMs`, it switches back after that time, and retries that until it succeeds or another command comes. */
   set(isOn: boolean, pulseMs?: number): Promise<void> {
     return this.#inTurn(() => {
+      this.#cancelPulse?.();
+      this.#cancelPulse = undefined;
       if (pulseMs !== undefined) this.#endPulse(!isOn, pulseMs);
       return this.command(isOn);
     });
@@ -65,12 +67,15 @@ export class Switch {
   }
 
   #endPulse(isOn: boolean, delayMs: number): void {
-    const end = (): Promise<void> => {
+    const end = async (): Promise<void> => {
+      // Another command has run while this one was queued.
+      if (this.#cancelPulse !== cancel) return;
       this.#endPulse(isOn, RETRY_MS);
       const cancelRetry = this.#cancelPulse;
       return this.command(isOn).then(cancelRetry);
     };
-    this.#cancelPulse = this.#options.after(delayMs, () => this.#inTurn(end));
+    const cancel = this.#options.after(delayMs, () => this.#inTurn(end));
+    this.#cancelPulse = cancel;
   }
 
   async #inTurn(action: () => Promise<void>): Promise<void> {
@@ -78,7 +83,6 @@ export class Switch {
     this.#queue ??= serial();
     await this.#queue(async () => {
       if (this.#isStopped) throw new LatticeError('DEVICE_CALL_FAILED', 'The device is stopping.');
-      this.#cancelPulse?.();
       done = action().finally(this.#options.onChange);
       await waitAtMost(this.#options.clock, WAIT_MS, done);
     });

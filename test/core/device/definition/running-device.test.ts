@@ -96,6 +96,19 @@ describe('a running device', () => {
     expect(device.read()).toEqual({ level: 1, pump: false });
   });
 
+  it('does not end a pulse after a command that came during it', async () => {
+    const [commands, slow] = [[], Promise.withResolvers()];
+    const pump = (isOn) => commands.push(isOn) === 2 && slow.promise;
+    const { device, clock } = await run({ start: () => ({ switches: { pump }, read: () => ({ level: 1 }) }) });
+    const done = Promise.all([device.setSwitch('pump', false, 200), device.setSwitch('pump', false)]);
+    await setImmediate();
+    clock.advance(200);
+    slow.resolve();
+    await done;
+    await setImmediate();
+    expect(commands).toEqual([false, false, false]);
+  });
+
   it('retries the end of a pulse until it succeeds', async () => {
     const commands = [];
     const pump = (isOn) => {
