@@ -1,17 +1,15 @@
 import pino from 'pino';
-import { io } from '../core/command/io.ts';
 import { escapeControls } from '../core/command/terminal.ts';
 import { loadConfig } from '../core/config/index.ts';
 import { LatticeError } from '../core/errors/index.ts';
 import { allowSlowLinks } from '../core/net/index.ts';
 import { awaitStart, hostService } from '../core/process/index.ts';
 import { notifyServiceManager, statusReporter } from '../core/process/service-manager.ts';
-import { encodeReading } from '../core/protocol/index.ts';
 import { systemClock } from '../core/time/index.ts';
 import { LogRing } from './commands/index.ts';
-import { type ShimConfig, shimConfigSchema } from './config.ts';
-import { nodeSensorFs } from './sensor-fs.ts';
-import { Sensors } from './sensors.ts';
+import { shimConfigSchema } from './config.ts';
+import { withEnrolment } from './enrolment/index.ts';
+import { printOnce } from './once.ts';
 import { startShim } from './shim.ts';
 import { launch, startAgain } from './updates/index.ts';
 
@@ -22,6 +20,10 @@ export interface RunShimOptions {
   /** Prints one reading as JSON and exits, without storing or sending it. */
   once?: boolean | undefined;
   json?: boolean | undefined;
+  /** The file of a program to run instead of a deployed one. */
+  app?: string | undefined;
+  /** Run as root: writes the sensors that this file requests to config.txt, and exits. */
+  writeSensors?: string | undefined;
 }
 
 /**
@@ -33,7 +35,7 @@ export async function runShim(options: RunShimOptions = {}): Promise<number> {
   const file = options.configFile === undefined ? undefined : loadConfig(options.configFile, shimConfigSchema);
   if (options.once) return printOnce(options.sysfsRoot ?? file?.sysfsRoot ?? '/', file);
   if (file === undefined) throw new LatticeError('USAGE', 'The shim needs --config FILE, or --once.');
-  const config: ShimConfig = { ...file, sysfsRoot: options.sysfsRoot ?? file.sysfsRoot };
+  const { config, parts } = await withEnrolment({ ...file, sysfsRoot: options.sysfsRoot ?? file.sysfsRoot });
   const { device, site, socketPath } = config;
   const ring = new LogRing();
   const destinations = pino.multistream([{ stream: pino.destination(1) }, { stream: ring }]);
@@ -43,6 +45,7 @@ export async function runShim(options: RunShimOptions = {}): Promise<number> {
     config,
     [
       `--config=${options.configFile}`,
+      ...(options.app === undefined ? [] : [`--app=${options.app}`]),
       ...(options.sysfsRoot === undefined ? [] : [`--sysfs-root=${options.sysfsRoot}`]),
     ],
     log,
@@ -56,6 +59,8 @@ export async function runShim(options: RunShimOptions = {}): Promise<number> {
   const exitCode = await hostService(async () => {
     const shim = await startShim(config, {
       log,
+      parts,
+      app: options.app,
       onStatus: statusReporter({ env: process.env, onFailed }),
       recentLog: (linesMax) => ring.last(linesMax),
       restart: () => {
@@ -82,18 +87,4 @@ export async function runShim(options: RunShimOptions = {}): Promise<number> {
   });
   if (isToRestart) startAgain();
   return exitCode;
-}
-
-async function printOnce(sysfsRoot: string, config: ShimConfig | undefined): Promise<number> {
-  const sensors = new Sensors({
-    fs: nodeSensorFs(sysfsRoot),
-    clock: systemClock,
-    isEnabled: (driver) => config?.drivers[driver] ?? true,
-  });
-  const metrics = await sensors.read();
-  const tsMs = systemClock.wallMs();
-  io().stdout.write(`${encodeReading({ tsMs, seq: undefined, boot: undefined, timeQuality: 'est', metrics })}\n`);
-  if (Object.keys(metrics).length > 0) return 0;
-  io().stderr.write(`No sensor was found under ${sysfsRoot}: it must contain sys/ and proc/.\n`);
-  return 1;
 }

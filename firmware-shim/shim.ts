@@ -12,6 +12,7 @@ import { type Clock, systemClock, waitAtMost } from '../core/time/index.ts';
 import { openShimCalls } from './commands/index.ts';
 import type { ShimConfig } from './config.ts';
 import { inputNames } from './inputs/config.ts';
+import type { OpenPart, ShimPart } from './part.ts';
 import { prepareUplink } from './prepare-uplink.ts';
 import { Sampling } from './sampling.ts';
 import { nodeSensorFs } from './sensor-fs.ts';
@@ -49,6 +50,9 @@ export async function startShim(
     onStatus?: (text: string) => void;
     /** Exits so that another release can start. Without it, updates are off. */
     restart?: () => void;
+    parts?: readonly OpenPart[];
+    /** The file of a program to run instead of a deployed one. */
+    app?: string | undefined;
   },
 ): Promise<Shim> {
   const { log: logger, clock = systemClock, random = systemRandom(), recentLog = () => [] } = deps;
@@ -56,6 +60,7 @@ export async function startShim(
   // A shim that has run under such a name keeps it.
   if (config.siteKey !== undefined && !existsSync(join(config.dataDir, 'readings'))) assertUnreserved(config.device);
   const { tls, meta, osBootId } = await prepareUplink(config);
+  const parts: ShimPart[] = [];
   const uplink: Uplink = await openUplink(config, {
     clock,
     random,
@@ -71,11 +76,13 @@ export async function startShim(
         deps.onStatus?.(`Connected to ${broker}`);
         shadow.linkUp();
         updater?.linkUp();
+        for (const part of parts) part.linkUp?.();
       },
       down: (error) => {
         logger.warn({ code: error.code, err: error.message }, 'connection lost; buffering readings on disk');
         deps.onStatus?.(`${error.code}: ${error.message}`);
         updater?.linkDown();
+        for (const part of parts) part.linkDown?.();
       },
       refused: (error) => {
         const isDerived = error.code === 'AUTH_FAILED' && config.siteKey !== undefined;
@@ -120,18 +127,32 @@ export async function startShim(
           latestMs: () => timestamps.latestMs(),
           record: (...given) => sampling.recordInput(...given),
         });
+  const host = {
+    clock,
+    log: logger,
+    account,
+    acknowledged: () => uplink.counts().acknowledged,
+    report: () => shadow.report(),
+    onStatus: (text: string) => deps.onStatus?.(text),
+    restart: deps.restart,
+  };
+  for (const open of deps.parts ?? []) parts.push(await open(host));
   const shadow = new ShadowClient({
     state: () => ({
       ...(settings.current as ShadowState),
       intervalMs: sampling.intervalMs,
       ...updater?.reported(),
+      ...Object.assign({}, ...parts.map((part) => part.reported?.())),
     }),
     saved: () => settings.saved,
-    apply: async (desired, { release }) => {
+    apply: async (desired, delta) => {
+      const { release } = delta;
       const beforeMs = sampling.intervalMs;
-      const { release: _, ...others } = desired;
+      const taken = [...(updater ? ['release'] : []), ...parts.flatMap((part) => part.settings ?? [])];
+      const others = Object.fromEntries(Object.entries(desired).filter(([name]) => !taken.includes(name)));
       const isForUpdater = updater !== undefined && release !== undefined;
-      const refused = await settings.apply(updater === undefined ? desired : others);
+      const refused = await settings.apply(others);
+      for (const part of parts) refused.push(...((await part.apply?.(desired, delta)) ?? []));
       areSettingsLost = false;
       if (sampling.intervalMs !== beforeMs) sampling.start();
       return isForUpdater ? [...refused, ...updater.desire(release)] : refused;
@@ -167,11 +188,13 @@ export async function startShim(
   uplink.start();
   sampling.start();
   inputs?.start();
+  for (const part of parts) part.start?.();
 
   let stopping: Promise<void> | undefined;
   const stop = async (): Promise<void> => {
     const sampled = sampling.stop();
     await updater?.stop();
+    await Promise.all(parts.map((part) => part.stop?.()));
     await shadow.stop();
     await calls.stop();
     await waitAtMost(clock, SAMPLE_TIMEOUT_MS, Promise.all([sampled, inputs?.stop()]));

@@ -14,12 +14,20 @@ systemClock.setTimer(GC_DELAY_MS, () => {
 });
 try {
   const { values } = parseArgs({
-    options: { config: { type: 'string' }, 'sysfs-root': { type: 'string' }, once: { type: 'boolean' } },
+    options: {
+      config: { type: 'string' },
+      'sysfs-root': { type: 'string' },
+      once: { type: 'boolean' },
+      app: { type: 'string' },
+      'write-sensors': { type: 'string' },
+    },
   });
   process.exitCode = await runShim({
     configFile: values.config,
     sysfsRoot: values['sysfs-root'],
     once: values.once,
+    app: values.app,
+    writeSensors: values['write-sensors'],
   });
 } catch (error) {
   process.stderr.write(`${errorLine(error)}\n`);

@@ -58,6 +58,8 @@ export const deviceMetaSchema = z.object({
   outputs: z.array(z.string().max(64)).max(DECLARED_METRICS_MAX).optional().catch(undefined),
   /** The name of the artifact that the device accepts as an OTA update, or false for none. Release 0.3.0 of the firmware shim omits it. */
   updates: z.string().max(128).or(z.literal(false)).optional().catch(undefined),
+  /** Whether the device runs programs from `lattice deploy`. */
+  runsApps: z.boolean().optional().catch(undefined),
 });
 
 export type DeviceMeta = z.infer<typeof deviceMetaSchema>;

@@ -13,6 +13,7 @@ export {
 } from './machine.ts';
 export { afterFailure, type RunRecord, recordFor } from './run-record.ts';
 export type { ReleaseStore, SlotWriter } from './store.ts';
+export { APP_PREFIX, APP_TRACK, FIRMWARE_TRACK, type Track, trackOf } from './tracks.ts';
 export { Updater, type UpdaterOptions } from './updater.ts';
 export {
   encodeWanted,
