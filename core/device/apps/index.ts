@@ -1,0 +1,1 @@
+export { APP_BYTES_MAX, type AppFile, packApp, unpackApp } from './archive.ts';
