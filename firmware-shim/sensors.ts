@@ -1,5 +1,6 @@
 import { type MetricValue, metricOf } from '../core/protocol/index.ts';
-import { type Clock, waitAtMost } from '../core/time/index.ts';
+import { getOrCreate } from '../core/structures/index.ts';
+import { type Clock, delay, waitAtMost } from '../core/time/index.ts';
 import { toMetricUnit } from './drivers/catalog.ts';
 import { readDisk } from './drivers/disk.ts';
 import type { Device, DeviceScanner, Driver, Sample } from './drivers/driver.ts';
@@ -37,6 +38,8 @@ export const DRIVER_NAMES = Object.keys(DRIVERS) as DriverName[];
 
 /** Devices that respond within this time share one reading. */
 const BATCH_MS = 2_000;
+/** A sensor is unavailable once this many samples in a row have failed, or its samples have failed for this long. */
+const FAILING_MAX = { samples: 3, ms: 30_000 };
 const THREAD_POOL_SIZE = Number(process.env['UV_THREADPOOL_SIZE']) || 4;
 
 type SensorValues = Record<string, MetricValue | null>;
@@ -64,6 +67,8 @@ export class Sensors {
   readonly #names: SensorNames;
   readonly #drivers: DriverName[];
   readonly #scheduler: ReadScheduler;
+  /** The known sensors whose last sample failed. */
+  readonly #failing = new Map<string, { samples: number; sinceMs: number }>();
 
   constructor(options: SensorsOptions) {
     this.#options = options;
@@ -73,8 +78,9 @@ export class Sensors {
   }
 
   /**
-   * The current values; null for a known sensor that is gone, fails or has missed its deadline. With `onSlow`, devices that need
-   * more than 2 s are omitted, and passed to it as each finishes. Without it, this waits for every device.
+   * The current values. A known sensor that is gone, fails or has missed its deadline is omitted at first, and null once it keeps
+   * failing. With `onSlow`, devices that need more than 2 s are omitted, and passed to it as each finishes. Without it, this waits
+   * for every device.
    */
   async read(onSlow?: (values: SensorValues) => void): Promise<SensorValues> {
     const found = (await Promise.all(this.#drivers.map((driver) => this.#scan(driver)))).flat();
@@ -90,7 +96,7 @@ export class Sensors {
         if (isJoining && onSlow !== undefined && device.kind !== 'fast') return;
         measurement.samples = await this.#scheduler.run({
           ...device,
-          read: () => measure(device),
+          read: () => this.#measure(driver, device),
           onTimeout: () => this.#options.onLate?.(driver, device.id),
         });
         if (!hasReturned || isJoining) return;
@@ -105,6 +111,12 @@ export class Sensors {
     return this.#values(measurements, (key) => this.#drivers.includes(driverOf(key)) && !pending.includes(key));
   }
 
+  /** The keys of the sensors that have given a value, and are not unavailable now. A key holds the sensor's place in sysfs. */
+  get working(): string[] {
+    const keys = Array.from(this.#names.entries(), ([key]) => key);
+    return keys.filter((key) => (this.#failing.get(key)?.samples ?? 0) < FAILING_MAX.samples);
+  }
+
   async #scan(driver: DriverName): Promise<Measurement[]> {
     const { fs, onLate } = this.#options;
     const found = await this.#scheduler.run<Sample | Device>({
@@ -114,6 +126,22 @@ export class Sensors {
       onTimeout: () => onLate?.(driver),
     });
     return found.map((each) => ('channels' in each ? { driver, device: each } : { driver, samples: [each] }));
+  }
+
+  /** Repeats one failed measurement, unless that channel is known to be failing. A slow chip has no time for it. */
+  async #measure(driver: DriverName, { channels, kind, retryMs }: Device): Promise<Sample[]> {
+    const samples: Sample[] = [];
+    let mayRetry = kind !== 'slow';
+    for (const { sensor, quantity, read } of channels) {
+      let value = await read();
+      if (value === undefined && mayRetry && !this.#failing.has(keyOf(driver, sensor))) {
+        mayRetry = false;
+        if (retryMs !== undefined) await delay(this.#options.clock, retryMs);
+        value = await read();
+      }
+      if (value !== undefined) samples.push({ sensor, metric: quantity[0], value: toMetricUnit(value, quantity) });
+    }
+    return samples;
   }
 
   /** Assigns metric names. An external device still being measured gets its names too, so they do not depend on response order. */
@@ -135,20 +163,22 @@ export class Sensors {
     }
     const values: SensorValues = {};
     for (const [key, name] of this.#names.entries()) {
+      if (!isIncluded(key)) continue;
       const value = found.get(key) ?? null;
-      if (isIncluded(key)) values[name] = typeof value === 'number' ? rounded(name, value) : value;
+      if (value !== null) this.#failing.delete(key);
+      else if (!this.#keepsFailing(key)) continue;
+      values[name] = typeof value === 'number' ? rounded(name, value) : value;
     }
     return values;
   }
-}
 
-async function measure({ channels }: Device): Promise<Sample[]> {
-  const samples: Sample[] = [];
-  for (const { sensor, quantity, read } of channels) {
-    const value = await read();
-    if (value !== undefined) samples.push({ sensor, metric: quantity[0], value: toMetricUnit(value, quantity) });
+  /** Counts a failed sample. */
+  #keepsFailing(key: string): boolean {
+    const nowMs = this.#options.clock.monotonicMs();
+    const failing = getOrCreate(this.#failing, key, () => ({ samples: 0, sinceMs: nowMs }));
+    failing.samples += nowMs - failing.sinceMs >= FAILING_MAX.ms ? FAILING_MAX.samples : 1;
+    return failing.samples >= FAILING_MAX.samples;
   }
-  return samples;
 }
 
 /** The key under which a sensor's name is saved. */

@@ -53,6 +53,8 @@ export interface SensorModel {
   aliases?: readonly string[];
   /** True if reading a channel blocks until the chip's next measurement. */
   isSlow?: boolean;
+  /** The pause that the chip needs between two measurements. */
+  retryMs?: number;
   note?: string;
 }
 
@@ -112,8 +114,8 @@ export const SENSOR_MODELS: Readonly<Record<string, SensorModel>> = {
   bmp180: iio('bmp280', [0x77], BAROMETER),
   bmp280: iio('bmp280', [0x76, 0x77], BAROMETER),
   bmp380: iio('bmp280', [0x76, 0x77], BAROMETER),
-  dht11: iio('dht11', [], IIO_HYGROMETER, { overlay: 'dht11' }),
-  dht22: iio('dht11', [], IIO_HYGROMETER, { overlay: 'dht11' }),
+  dht11: iio('dht11', [], IIO_HYGROMETER, { overlay: 'dht11', retryMs: 2_000 }),
+  dht22: iio('dht11', [], IIO_HYGROMETER, { overlay: 'dht11', retryMs: 2_000 }),
   ds1621: hwmon('ds1621', range(0x48, 0x4f), THERMOMETER),
   ds18b20: {
     ...modelIn('w1')('w1_therm', [], { w1_slave: TEMPERATURE }),

@@ -27,6 +27,8 @@ export interface Device {
   kind: ReadKind;
   /** Attached by the user, as opposed to built into the machine. */
   isExternal: boolean;
+  /** The pause before a failed measurement is repeated. Default: none. */
+  retryMs?: number | undefined;
   channels: Channel[];
 }
 

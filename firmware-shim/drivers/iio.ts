@@ -33,7 +33,8 @@ export const scanIio: DeviceScanner = async (fs) => {
       if (quantity === undefined) return [];
       return [{ sensor: `${device}/${channel}`, quantity, read: () => readChannel(fs, path, channel, attributes) }];
     });
-    devices.push({ id: `${device}/${name}`, kind: model?.isSlow ? 'slow' : 'fast', isExternal: true, channels });
+    const kind = model?.isSlow ? 'slow' : 'fast';
+    devices.push({ id: `${device}/${name}`, kind, isExternal: true, retryMs: model?.retryMs, channels });
   }
   return devices;
 };

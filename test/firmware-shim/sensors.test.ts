@@ -36,6 +36,13 @@ it('a hung driver is skipped after 2 s, and not started again until it returns',
   expect(await sensors.read()).toEqual({ load1: 0.5, load5: 0.6, uptime: 12 });
 });
 
+/** A sensor is unavailable from its third failed sample. */
+async function thirdRead(sensors: Sensors) {
+  await sensors.read();
+  await sensors.read();
+  return sensors.read();
+}
+
 describe('the sensors of a Pi', () => {
   let sysfs: FakeSysfs;
   let sensors: Sensors;
@@ -70,7 +77,7 @@ describe('the sensors of a Pi', () => {
   it('that are unplugged are unavailable, do not rename others, and return under their own names', async () => {
     await sensors.read();
     await sysfs.unplug('sys/bus/iio/devices/iio:device0');
-    const without = await sensors.read();
+    const without = await thirdRead(sensors);
     const gone = Object.keys(without).filter((name) => without[name] === null);
     expect(gone.sort()).toEqual(['humidity', 'pressure', 'temperature']);
     expect(without['temperature_2']).toBe(35);
@@ -91,7 +98,7 @@ describe('the sensors of a Pi', () => {
     const start = async () => {
       const names = await SensorNames.open(path, expect.unreachable);
       const started = new Sensors({ fs: nodeSensorFs(sysfs.root), clock: systemClock, names });
-      const values = await started.read();
+      const values = await thirdRead(started);
       await names.save();
       return values;
     };
@@ -133,7 +140,7 @@ describe('the sensors of a Pi', () => {
     await sysfs.write('sys/bus/iio/devices/iio:device0/in_temp_input', '');
     await sysfs.write('proc/meminfo', 'nothing');
     await sysfs.write('proc/loadavg', '');
-    const metrics = await sensors.read();
+    const metrics = await thirdRead(sensors);
     const unavailable = { cpu_temperature: null, temperature: null, memory_used: null, load1: null };
     expect(metrics).toMatchObject({ ...unavailable, humidity: 40.217, fan_speed: 2480 });
   });

@@ -2,6 +2,7 @@ import { setImmediate } from 'node:timers/promises';
 import pino from 'pino';
 import { expect, it, onTestFinished } from 'vitest';
 import type { Values } from '../../core/protocol/index.ts';
+import { seededRandom } from '../../core/random/index.ts';
 import { delay, VirtualClock } from '../../core/time/index.ts';
 import { shimConfigSchema } from '../../firmware-shim/config.ts';
 import { Sampling } from '../../firmware-shim/sampling.ts';
@@ -83,7 +84,8 @@ it.each([
   const { fs, clock, blocked, after } = machine({ ...PROBES, ...LIGHT }, (path) => (pattern.test(path) ? hangMs : 0));
   const sensors = new Sensors({ fs, clock });
   const healthy = await sensors.read();
-  hangMs = 60_000;
+  hangMs = 80_000;
+  for (let round = 0; round < 2; round++) expect(await after(10_000, sensors.read())).not.toHaveProperty('temperature');
   for (let round = 0; round < 3; round++) {
     const values = await after(10_000, sensors.read());
     expect(values).toMatchObject({ illuminance: 321, temperature: null });
@@ -94,3 +96,35 @@ it.each([
   await after(31_000);
   expect(await sensors.read()).toEqual(healthy);
 });
+
+/** A DHT22 whose reads of the temperature fail when `fails` says so. */
+function flakyDht(fails: () => boolean) {
+  const { fs, clock, after } = machine({ ...FIXTURES.dht22[0] }, () => 0);
+  const read = async (path: string) => (path.endsWith('in_temp_input') && fails() ? undefined : fs.read(path));
+  return { sensors: new Sensors({ fs: { ...fs, read }, clock }), after };
+}
+
+it('a DHT22 that fails every fourth read is in every sample for three minutes', async () => {
+  let reads = 0;
+  const { sensors, after } = flakyDht(() => ++reads % 4 === 0);
+  for (let sample = 0; sample < 36; sample++) expect(await after(5_000, sensors.read())).toEqual(FIXTURES.dht22[1]);
+});
+
+it.each([
+  [5_000, 3],
+  [30_000, 2],
+])(
+  'sampled every %i ms, a failing sensor has no value, and is unavailable from sample %i',
+  async (intervalMs, limit) => {
+    const random = seededRandom(intervalMs);
+    let [isFailing, inARow] = [false, 0];
+    const { sensors, after } = flakyDht(() => isFailing);
+    await sensors.read();
+    for (let sample = 0; sample < 40; sample++) {
+      isFailing = random.next() < 0.6;
+      inARow = isFailing ? inARow + 1 : 0;
+      const { temperature } = (await after(intervalMs + 2_000, sensors.read())) ?? {};
+      expect(temperature).toBe(inARow === 0 ? -10.1 : inARow < limit ? undefined : null);
+    }
+  },
+);

@@ -11,7 +11,10 @@ async function read(files: Files, names = new SensorNames()): Promise<object> {
   const sysfs = await FakeSysfs.create(files);
   onTestFinished(() => sysfs.remove());
   const fs = nodeSensorFs(sysfs.root);
-  return new Sensors({ fs, names, clock: new VirtualClock(), isEnabled: (driver) => driver !== 'disk' }).read();
+  const sensors = new Sensors({ fs, names, clock: new VirtualClock(), isEnabled: (driver) => driver !== 'disk' });
+  // A failing sensor is unavailable from its third sample.
+  for (let sample = 1; sample < 3; sample++) await sensors.read();
+  return sensors.read();
 }
 
 it.each(Object.entries(SENSOR_MODELS))('%s gives each channel once, in the unit of its metric', async (name, model) => {

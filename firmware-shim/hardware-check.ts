@@ -1,0 +1,52 @@
+import { messageOf } from '../core/errors/index.ts';
+import type { ShimConfig } from './config.ts';
+import { overlayOf, SENSOR_MODELS } from './drivers/catalog.ts';
+import { toolsVersion } from './gpio/tools.ts';
+import type { SensorFs } from './sensor-fs.ts';
+
+/** The metric that says `ok`, or what is missing. */
+export const HARDWARE_STATUS = 'hardware_status';
+
+/** Takes the keys of the working sensors, and resolves with what is missing, if anything. */
+export type HardwareCheck = (working: readonly string[]) => Promise<string | undefined>;
+
+/** Checks that the sensors in Lattice's part of config.txt respond, and that GPIO lines have their tools. Undefined if there are none. */
+export async function openHardwareCheck(
+  { gpio, drivers }: Pick<ShimConfig, 'gpio' | 'drivers'>,
+  fs: SensorFs,
+  toolsFolder = '',
+): Promise<HardwareCheck | undefined> {
+  const bootConfig = (await fs.read('boot/firmware/config.txt')) ?? (await fs.read('boot/config.txt')) ?? '';
+  const isRead = { w1: drivers.oneWire, iio: drivers.iio, hwmon: drivers.hwmon, power_supply: drivers.powerSupply };
+  const requested = requestedIn(bootConfig).filter(({ subsystem }) => isRead[subsystem]);
+  let needsTools = Object.keys({ ...gpio.inputs, ...gpio.outputs }).length > 0;
+  if (requested.length === 0 && !needsTools) return undefined;
+  return async (working) => {
+    const toolsProblem = needsTools ? await toolsVersion(toolsFolder).then(() => undefined, messageOf) : undefined;
+    needsTools = toolsProblem !== undefined;
+    const missing = requested.filter(({ mark }) => {
+      const found = new Set(working.flatMap((key) => mark.exec(key)?.[0] ?? []));
+      return found.size < requested.filter((other) => other.mark.source === mark.source).length;
+    });
+    const places = missing.map(({ name }) => name).join(' or ');
+    const advice = 'Check the wiring, or reboot if the sensor was just added.';
+    return [places && `No response from ${places}. ${advice}`, toolsProblem].filter(Boolean).join(' ') || undefined;
+  };
+}
+
+/** `mark` matches the part of a sensor's key that tells one chip of its kind from another. */
+function requestedIn(bootConfig: string) {
+  const block = /^# lattice: sensors$.*?^# lattice: end$/ms.exec(bootConfig.replaceAll('\r', ''))?.[0] ?? '';
+  return [...block.matchAll(/^dtoverlay=(.*?)(?:,(?:addr|gpiopin)=(\w+))?$/gm)].flatMap(([, overlay, place]) => {
+    const models = Object.entries(SENSOR_MODELS).filter(([name]) => overlayOf(name) === overlay);
+    const [, model] = models[0] ?? [];
+    if (model === undefined) return [];
+    const { subsystem, addresses, driver } = model;
+    const address = Number(place ?? addresses[0])
+      .toString(16)
+      .padStart(4, '0');
+    const onPin = subsystem === 'w1' ? '^oneWire .*' : `${driver}[^/]*`;
+    const name = models.map(([each]) => each).join('/') + (place === undefined ? '' : `@${place}`);
+    return { name, subsystem, mark: new RegExp(addresses.length > 0 ? `-${address}\\b` : onPin) };
+  });
+}
