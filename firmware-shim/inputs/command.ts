@@ -1,4 +1,7 @@
 import { spawn } from 'node:child_process';
+import { mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { delimiter, dirname, join } from 'node:path';
 import { messageOf } from '../../core/errors/index.ts';
 import { columnsOfHeader, excerptOf, type NormalReading, READING_LIMITS, valuesOf } from '../../core/protocol/index.ts';
 import { type Clock, delay } from '../../core/time/index.ts';
@@ -9,31 +12,56 @@ import type { Input } from './input.ts';
 
 const OUTPUT_BYTES_MAX = READING_LIMITS.payloadBytesMax;
 const STDERR_LENGTH_MAX = 1_024;
+const RETRIES_MAX = 2;
+/** A DHT22, which scripts often read, needs this pause. */
+const RETRY_MS = 2_000;
 
-/** Runs the command at its interval until the signal aborts. */
+/** Runs the command at its interval until the signal aborts. One that has worked is retried before it counts as failed. */
 export async function repeatCommand(input: Input, config: CommandConfig, signal: AbortSignal): Promise<void> {
   const { clock } = input.deps;
+  let retries = 0;
   while (!signal.aborted) {
     const dueMs = clock.monotonicMs() + config.intervalMs;
-    const { output, ended } = execute(config, clock, signal);
-    try {
-      await Promise.all(parse(await output, input, config).map((reading) => input.take(reading)));
-    } catch (error) {
-      if (!signal.aborted) await input.fail(messageOf(error), (error as Error).cause);
-    }
-    // A process that is stuck in a driver survives SIGKILL, and must not get company.
-    if (!signal.aborted) await ended;
-    await delay(clock, Math.max(0, dueMs - clock.monotonicMs()), signal);
+    const mayRetry = input.isOk && retries < RETRIES_MAX;
+    const isRetried = !(await runCommand(input, config, signal, mayRetry)) && mayRetry;
+    retries = isRetried ? retries + 1 : 0;
+    await delay(clock, Math.max(0, Math.min(dueMs - clock.monotonicMs(), isRetried ? RETRY_MS : Infinity)), signal);
   }
 }
 
-function execute({ run, timeoutMs }: CommandConfig, clock: Clock, signal: AbortSignal) {
+/** Runs the command once, and resolves with whether it gave a reading. With `mayRetry`, a failure is not reported. */
+export async function runCommand(
+  input: Input,
+  config: CommandConfig,
+  signal: AbortSignal,
+  mayRetry = false,
+): Promise<boolean> {
+  // A service starts in the read-only root folder, where libraries such as lgpio cannot create their files.
+  const cwd =
+    process.cwd() === '/' ? await mkdtemp(join(tmpdir(), 'lattice-command-')).catch(() => undefined) : undefined;
+  const { output, ended } = execute(config, cwd, input.deps.clock, signal);
+  try {
+    await Promise.all(parse(await output, input, config).map((reading) => input.take(reading)));
+    return true;
+  } catch (error) {
+    if (!signal.aborted && !mayRetry) await input.fail(messageOf(error), (error as Error).cause);
+    return false;
+  } finally {
+    // A process that is stuck in a driver survives SIGKILL, and must not get company.
+    if (!signal.aborted) await ended;
+    if (cwd !== undefined) await rm(cwd, { recursive: true, force: true }).catch(() => {});
+  }
+}
+
+function execute({ run, timeoutMs }: CommandConfig, cwd: string | undefined, clock: Clock, signal: AbortSignal) {
   const [program = '', ...args] = typeof run === 'string' ? ['/bin/sh', '-c', run] : run;
   const ended = Promise.withResolvers<void>();
   const output = new Promise<string>((resolve, reject) => {
+    // The shim's Node.js may be the only one on the machine.
+    const PATH = [process.env['PATH'] ?? '/usr/local/bin:/usr/bin:/bin', dirname(process.execPath)].join(delimiter);
     // Without systemd's socket, the command cannot feed the watchdog in the shim's name.
-    const env = { ...process.env, NOTIFY_SOCKET: undefined };
-    const child = spawn(program, args, { stdio: ['ignore', 'pipe', 'pipe'], detached: true, env });
+    const env = { ...process.env, PATH, NOTIFY_SOCKET: undefined };
+    const child = spawn(program, args, { stdio: ['ignore', 'pipe', 'pipe'], detached: true, env, cwd });
     const chunks: Buffer[] = [];
     let [bytes, complaint, hasExited] = [0, '', false];
     const killGroup = (): void => {
@@ -52,6 +80,7 @@ function execute({ run, timeoutMs }: CommandConfig, clock: Clock, signal: AbortS
     const stop = (): void => abort('was stopped');
     const timeout = clock.setTimer(timeoutMs, () => abort(`was killed after ${timeoutMs / 1_000} s`));
     signal.addEventListener('abort', stop);
+    if (signal.aborted) stop();
     child.on('error', (error) => reject(new Error(`The command cannot start: ${messageOf(error)}.`)));
     child.on('exit', () => {
       // Ends what it left in the background, which would pile up and hold the output open.

@@ -153,6 +153,13 @@ describe('a command', () => {
     expect(ring.last(100).join()).toContain('token');
   });
 
+  it('that fails now and then is retried, and stays available', async () => {
+    const run = `echo >>${folder}/runs; n=$(wc -l <${folder}/runs); [ $((n % 4)) != 0 ] && echo $n`;
+    await start({ commands: { dht: { run, intervalMs: 100 } } });
+    await eventually(() => expect(history('dht').slice(0, 7)).toEqual([1, 2, 3, 5, 6, 7, 9]));
+    expect(history('dht_status')).toEqual(['ok']);
+  });
+
   it('never overlaps, and is killed with its children at the timeout and at shutdown', async () => {
     const pids = (name: string): string[] => readFileSync(`${folder}/${name}`, 'utf8').trim().split('\n');
     const isRunning = (pid: string): boolean => existsSync(`/proc/${pid}/cwd`);
