@@ -52,6 +52,28 @@ is_new_identity() {
   [ "$(identity_in "$root/etc/lattice/shim.yaml")" != "$(identity_in "$card/shim.yaml")" ]
 }
 
+# Turns on the hardware watchdog, unless the system has a setting for it. The file sorts first, so that a later setting wins too.
+install_watchdog() {
+  folder=$root/etc/systemd/system.conf.d
+  rm -f "$folder/lattice-watchdog.conf" "$folder/00-lattice-watchdog.conf"
+  if ! grep -qs '^ *RuntimeWatchdogSec *=' "$root/etc/systemd/system.conf" "$folder"/*.conf "$root"/usr/lib/systemd/system.conf.d/*.conf; then
+    mkdir -p "$folder"
+    install -m 644 "$card/lattice-watchdog.conf" "$folder/00-lattice-watchdog.conf"
+  fi
+  systemctl daemon-reexec
+}
+
+# Adds the keys of `flash --ssh-key` to the first user of a system that has booted before, and changes nothing else about the account.
+add_ssh_keys() {
+  user=$(getent passwd 1000 | cut -d: -f1)
+  [ -f "$card/authorized_keys" ] && [ -n "$user" ] || return 0
+  # Runs as that user, since root must not follow links in a home folder.
+  runuser -u "$user" -- sh -ec 'umask 077; mkdir -p "$1"; cd "$1"
+    while read -r key; do grep -qsxF -- "$key" authorized_keys || printf "\n%s\n" "$key" >>authorized_keys; done' \
+    sh "$root$(getent passwd 1000 | cut -d: -f6)/.ssh" <"$card/authorized_keys" || return 0
+  systemctl enable --now --no-block ssh || true
+}
+
 install_shim() {
   if [ -e "$root/var/lib/lattice/secrets.json" ] && is_new_identity; then
     echo '/var/lib/lattice holds a site, so a new device cannot use it. Nothing was installed.' >&2
@@ -88,21 +110,18 @@ install_shim() {
   sync
   mv "$config.new" "$config"
   if [ -f "$card/ca.pem" ]; then install -m 644 "$card/ca.pem" "$root/etc/lattice/ca.pem"; fi
-  # The groups that own GPIO lines, serial ports, and the buses that commands read on Raspberry Pi OS.
-  groups=gpio
-  if grep -qE '^(serial|commands|modbus):' "$config"; then groups="$groups dialout"; fi
-  if grep -q '^commands:' "$config"; then groups="$groups i2c spi video"; fi
-  for group in $groups; do
+  # The groups that own GPIO lines, serial ports and buses on Raspberry Pi OS. Inputs and programs may arrive later, from the site.
+  for group in gpio dialout i2c spi video bluetooth; do
     if getent group "$group" >/dev/null; then usermod -aG "$group" lattice; fi
   done
+  # Scripts reach the I2C bus through /dev/i2c-1, which needs this module.
+  mkdir -p "$root/etc/modules-load.d"
+  echo i2c-dev >"$root/etc/modules-load.d/lattice.conf"
+  systemctl restart --no-block systemd-modules-load.service || true
   for unit in lattice-shim.service lattice-reboot.path lattice-reboot.service; do
     install -m 644 "$card/$unit" "$units/$unit"
   done
-  if [ -e "$root/dev/watchdog" ]; then
-    mkdir -p "$root/etc/systemd/system.conf.d"
-    install -m 644 "$card/lattice-watchdog.conf" "$root/etc/systemd/system.conf.d/lattice-watchdog.conf"
-    systemctl daemon-reexec
-  fi
+  if [ -e "$root/dev/watchdog" ]; then install_watchdog; fi
   # Lets the login user submit readings.
   user=$(getent passwd 1000 | cut -d: -f1)
   if [ -n "$user" ]; then usermod -aG lattice "$user"; fi
@@ -138,6 +157,7 @@ run() {
   # shim.yaml is renamed after installation, so a power cut during clean-up repeats only the clean-up.
   if [ -f "$card/shim.yaml" ]; then
     enable_wifi
+    add_ssh_keys
     install_shim
     systemctl restart --no-block lattice-shim.service
     mv "$card/shim.yaml" "$card/installed"

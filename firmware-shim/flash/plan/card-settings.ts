@@ -25,6 +25,9 @@ const unquoted = (word: string | undefined): string | undefined =>
 /** Raspberry Pi OS removes the parameter that resizes the root partition at its first boot. */
 export const awaitsFirstBoot = (read: ReadBootFile): boolean => /\b(init=|resize\b)/.test(read('cmdline.txt') ?? '');
 
+/** Whether this is Raspberry Pi OS after its first boot. Its accounts are then the owner's, and the boot partition may not name them. */
+export const hasBooted = (read: ReadBootFile): boolean => read('issue.txt') !== undefined && !awaitsFirstBoot(read);
+
 /** Throws IMAGE_UNUSABLE. */
 export function cardSettings(read: ReadBootFile): CardSettings {
   // Only the firstboot script applies custom.toml, and Debian 12, which brought the initramfs, ignores wpa_supplicant.conf.

@@ -1,5 +1,5 @@
 import { Document, isMap, isSeq, Scalar, type YAMLMap, type YAMLSeq } from 'yaml';
-import { awaitsFirstBoot, cardSettings, yamlOf } from './card-settings.ts';
+import { cardSettings, hasBooted, yamlOf } from './card-settings.ts';
 import type { FirstBootFiles, ReadBootFile } from './first-boots.ts';
 import type { NodeIdentity } from './identity.ts';
 import type { Wifi } from './wifi.ts';
@@ -15,7 +15,6 @@ const REGISTER = 'exec sh $d/lattice/install.sh register';
 export function cloudInitFiles(identity: NodeIdentity, read: ReadBootFile): FirstBootFiles {
   const { node, instance, wifi } = identity;
   const wasFlashed = read('cmdline.txt')?.includes('ds=nocloud;i=lattice-');
-  const hasBooted = read('issue.txt') !== undefined && !awaitsFirstBoot(read);
   const userData = yamlOf('user-data', read('user-data'));
   const merged =
     Object.keys(userData.toJS()).some((key) => !OUR_KEYS.includes(key)) || ownAccount(userData.contents)
@@ -24,7 +23,8 @@ export function cloudInitFiles(identity: NodeIdentity, read: ReadBootFile): Firs
   const settings = Object.assign(userData.contents, { flow: false });
   settings.set('hostname', nodeOf(node));
   settings.set('manage_etc_hosts', nodeOf(true));
-  addLogin(settings, identity, read);
+  if (hasBooted(read)) keepLogins(settings);
+  else addLogin(settings, identity, read);
   const enableSsh = identity.sshKeys.length > 0 || read('user-data')?.includes(ENABLE_SSH) ? ENABLE_SSH : '';
   const register = `[ -f $d/lattice/install.sh ] || continue; ${enableSsh}${REGISTER}`;
   // Uses `bootcmd`, since `runcmd` would wait for multi-user.target, which the user-name dialog (userconfig.service) blocks. It
@@ -37,7 +37,7 @@ export function cloudInitFiles(identity: NodeIdentity, read: ReadBootFile): Firs
     'meta-data': yaml11({ 'instance-id': instance, 'local-hostname': node }),
   };
   if (wifi !== undefined) files['network-config'] = networkConfig(wifi, read);
-  else if ((wasFlashed || hasBooted) && read('network-config') === undefined) {
+  else if ((wasFlashed || hasBooted(read)) && read('network-config') === undefined) {
     // Disables network setup; for a new instance id, cloud-init would replace the installed configuration with its fallback.
     files['network-config'] = yaml11({ network: { config: 'disabled' } });
   }
@@ -52,6 +52,13 @@ const isOurs = (account: unknown): boolean => isMap(account) && account.get('gro
 function ownAccount(settings: YAMLMap): YAMLMap | undefined {
   const users = settings.get('users');
   return [settings.get('user'), ...(isSeq(users) ? users.items : [])].filter(isMap).find((account) => !isOurs(account));
+}
+
+/** A new instance id makes cloud-init set up accounts again. Without `users` that is the default one, which replaces the owner's. */
+function keepLogins(settings: YAMLMap): void {
+  if (ownAccount(settings)) return;
+  for (const key of ['chpasswd', 'password', 'ssh_pwauth']) settings.delete(key);
+  settings.set('users', nodeOf([]));
 }
 
 /** Gives the keys to the card's own user, or else to a new one that has no password. */

@@ -1,4 +1,5 @@
 import { LatticeError } from '../../../core/errors/index.ts';
+import { hasBooted } from './card-settings.ts';
 import { cloudInitFiles } from './cloud-init.ts';
 import { FIRST_BOOTS, type FirstBoot, type FirstBootFiles, type ReadBootFile } from './first-boots.ts';
 import { firstRunFiles } from './first-run.ts';
@@ -29,7 +30,17 @@ export function findFirstBoot(read: ReadBootFile, fallback?: FirstBoot): FirstBo
   );
 }
 
+/** card/install.sh gives these keys to the system's first user. */
+const KEYS_PATH = 'lattice/authorized_keys';
+
 export function firstBootFiles(form: FirstBoot, identity: NodeIdentity, read: ReadBootFile): FirstBootFiles {
+  if (identity.sshKeys.length === 0 || form === 'rpi-preseed' || !hasBooted(read)) return filesOf(form, identity, read);
+  // The system's own tools would rename its first user to ours, and lock that user's password.
+  const { files, ...rest } = filesOf(form, { ...identity, sshKeys: [] }, read);
+  return { ...rest, files: { ...files, [KEYS_PATH]: `${identity.sshKeys.join('\n')}\n` } };
+}
+
+function filesOf(form: FirstBoot, identity: NodeIdentity, read: ReadBootFile): FirstBootFiles {
   switch (form) {
     case 'cloud-init':
       return cloudInitFiles(identity, read);

@@ -1,5 +1,5 @@
 import { LatticeError } from '../../../core/errors/index.ts';
-import { cardSettings } from './card-settings.ts';
+import { cardSettings, hasBooted } from './card-settings.ts';
 import type { FirstBootFiles, ReadBootFile } from './first-boots.ts';
 import type { NodeIdentity } from './identity.ts';
 import { isKeyfileSafe, keyfileValue } from './wifi.ts';
@@ -45,7 +45,7 @@ export function firstRunFiles({ node, wifi, user, sshKeys }: NodeIdentity, read:
   const { own, earlier } = partsOf(read('firstrun.sh'));
   const kept = (command: string): string[] => earlier.filter((line) => line.startsWith(`${command} `));
   const commands = [`${custom} set_hostname ${shellQuoted(node)}`];
-  if (sshKeys.length === 0) commands.push(...kept(`${custom} enable_ssh`), ...kept(userconf));
+  if (sshKeys.length === 0) commands.push(...kept(`${custom} enable_ssh`), ...(hasBooted(read) ? [] : kept(userconf)));
   else {
     // Doubles backslashes, since imager_custom passes keys through dash's `echo`, which interprets them.
     const keys = sshKeys.map((key) => shellQuoted(key.replaceAll('\\', '\\\\')));

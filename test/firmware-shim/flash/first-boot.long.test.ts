@@ -106,7 +106,7 @@ describeWithPeers('the first boot', ['qemu-aarch64-static'], () => {
       'lattice-status.service',
       'lattice-status.timer',
     ]);
-    const watchdog = at('root/etc/systemd/system.conf.d/lattice-watchdog.conf');
+    const watchdog = at('root/etc/systemd/system.conf.d/00-lattice-watchdog.conf');
     expect(readFileSync(watchdog, 'utf8')).toContain('RuntimeWatchdogSec=');
     expect(readdirSync(at('boot')).sort()).toEqual([
       'cmdline.txt',

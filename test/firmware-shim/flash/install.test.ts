@@ -1,14 +1,13 @@
 import { spawnSync } from 'node:child_process';
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { INPUTS_MARK } from '../../../firmware-shim/flash/plan/inputs.ts';
 import { sha256 } from '../../../firmware-shim/flash/plan/plan.ts';
 
 const CARD = new URL('../../../firmware-shim/flash/card/', import.meta.url);
-const UNITS = ['lattice-install.service', 'lattice-shim.service', 'lattice-reboot.path', 'lattice-reboot.service'];
 let folder: string;
 const at = (...parts: string[]): string => join(folder, ...parts);
 beforeEach(() => {
@@ -24,7 +23,7 @@ afterEach(() => rmSync(folder, { recursive: true }));
 function install(device: string, inputs = '', outcome = { status: 0, stderr: '' }): void {
   mkdirSync(at('boot/lattice'), { recursive: true });
   const files: Record<string, string | Uint8Array> = {
-    ...Object.fromEntries(['install.sh', ...UNITS].map((name) => [name, readFileSync(new URL(name, CARD))])),
+    ...Object.fromEntries(readdirSync(CARD).map((name) => [name, readFileSync(new URL(name, CARD))])),
     release: '1\n',
     'node.gz': gzipSync('node'),
     'shim.mjs.gz': gzipSync('shim'),
@@ -49,14 +48,11 @@ it('buffered readings survive a new password, and are not published as those of 
   expect(readFileSync(at('root/etc/lattice/shim.yaml'), 'utf8')).toContain('garden');
 });
 
-it('keeps the inputs until a card brings others, and joins dialout only for them', () => {
-  writeFileSync(at('bin/usermod'), `#!/bin/sh\necho "$2" >>${at('groups')}\n`);
+it('keeps the inputs until a card brings others', () => {
   const config = (): string => readFileSync(at('root/etc/lattice/shim.yaml'), 'utf8');
   const inputs = `${INPUTS_MARK}serial:\n  uno:\n    path: /dev/ttyACM0\n`;
   install('kitchen');
-  expect(readFileSync(at('groups'), 'utf8')).toBe('gpio\n');
   install('kitchen', inputs);
-  expect(readFileSync(at('groups'), 'utf8')).toBe('gpio\ngpio\ndialout\n');
   install('kitchen');
   expect(config().split(inputs)).toEqual([expect.stringMatching(/^device.*\nsite.*\npassword.*\n$/), '']);
   install('kitchen', INPUTS_MARK);
@@ -78,4 +74,42 @@ it("neither moves into a site's folder nor deletes it", () => {
   install('garden', '', refused);
   install('kitchen');
   expect(existsSync(secrets)).toBe(true);
+});
+
+function write(path: string, text: string): void {
+  mkdirSync(dirname(at(path)), { recursive: true });
+  writeFileSync(at(path), text);
+}
+const read = (path: string): string => readFileSync(at(path), 'utf8');
+
+it('lets scripts use serial ports, I²C, SPI and Bluetooth', () => {
+  writeFileSync(at('bin/usermod'), `#!/bin/sh\necho "$2" >>${at('groups')}\n`);
+  install('kitchen');
+  expect(read('groups')).toBe('gpio\ndialout\ni2c\nspi\nvideo\nbluetooth\n');
+  expect(read('root/etc/modules-load.d/lattice.conf')).toBe('i2c-dev\n');
+  expect(read('root/etc/systemd/system/lattice-shim.service')).toMatch(/^RestrictAddressFamilies=.* AF_BLUETOOTH$/m);
+});
+
+it.each([
+  ['etc/systemd/system.conf', '#RuntimeWatchdogSec=off', ['00-lattice-watchdog.conf']],
+  ['etc/systemd/system.conf', 'RuntimeWatchdogSec=off', []],
+  ['usr/lib/systemd/system.conf.d/40-rpi-enable-watchdog.conf', 'RuntimeWatchdogSec=1m', []],
+])('sets the watchdog only if the system does not: %s has %s', (path, line, files) => {
+  write('root/dev/watchdog', '');
+  write('root/etc/systemd/system.conf.d/lattice-watchdog.conf', '[Manager]\nRuntimeWatchdogSec=15s\n');
+  write(`root/${path}`, `[Manager]\n${line}\n`);
+  install('kitchen');
+  install('kitchen');
+  expect(readdirSync(at('root/etc/systemd/system.conf.d'))).toEqual(files);
+});
+
+it("adds a card's SSH keys to the owner's, once", () => {
+  writeFileSync(at('bin/getent'), '#!/bin/sh\necho ann:x:1000:1000::/home/ann:/bin/bash\n');
+  writeFileSync(at('bin/runuser'), '#!/bin/sh\n[ "$2" = ann ] && shift 3 && exec "$@"\n', { mode: 0o755 });
+  write('root/home/ann/.ssh/authorized_keys', 'ssh-rsa OLD');
+  for (let time = 0; time < 2; time++) {
+    write('boot/lattice/authorized_keys', "ssh-ed25519 NEW ann's \\n $HOME\n");
+    install('kitchen');
+  }
+  expect(read('root/home/ann/.ssh/authorized_keys')).toBe("ssh-rsa OLD\nssh-ed25519 NEW ann's \\n $HOME\n");
 });

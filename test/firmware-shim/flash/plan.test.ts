@@ -242,3 +242,19 @@ it('the Wi-Fi key matches IEEE 802.11i, H.4', () => {
   expect(pskOf('any', PSK.toUpperCase())).toBe(PSK);
   expect(() => pskOf('any', 'short')).toThrow('8 to 63');
 });
+
+describe.each(['cloud-init', 'firstrun'] as const)('a card that has booted, under %s', (form) => {
+  const booted = { 'issue.txt': 'Raspberry Pi reference', 'cmdline.txt': 'console=tty1 rootwait\n' };
+
+  it.each([
+    ['new to Lattice', () => BOOT_FILES[form]],
+    ['flashed before', () => ({ ...BOOT_FILES[form], ...plan(form, { sshKeys: [] }).texts })],
+  ])("keeps the owner's account and its password, if it is %s", (_case, before) => {
+    const { texts } = plan(form, {}, { ...before(), ...(form === 'firstrun' && { 'firstrun.sh': '' }), ...booted });
+    expect(texts['lattice/authorized_keys']).toBe(`${KEY}\n`);
+    const script = texts[form === 'firstrun' ? 'firstrun.sh' : 'user-data'] as string;
+    expect(script).not.toMatch(/userconf|enable_ssh|lock_passwd|ssh_pwauth/);
+    // Without this key, cloud-init sets up its default user.
+    if (form === 'cloud-init') expect(parse(script).users).toEqual([]);
+  });
+});
