@@ -14,7 +14,7 @@ const HELP = `The shim's memory beside that of an earlier commit: connected, aft
 
 Usage: npm run bench -- shim-memory [--against COMMIT] [--minutes N] [--json]
 
-All run at once in network namespaces, which need root, with a card's service flags, TLS and a real node. Each figure is the mean
+All run at once in network namespaces, which need root, with a card's service flags, TLS, OTA updates and a real node. Each figure is the mean
 resident memory in the second half of the run. Exits with 1 if one has grown by more than 5%.
 
   --against COMMIT  default: the last release
@@ -37,10 +37,12 @@ await runIn(tmpdir(), 'shim-memory', async (folder) => {
     const pi = await lan.machine('10.1.0.100/24');
     await node.serve('--listen', '0.0.0.0');
     const [ca, absentCa] = [await node.shell('lattice ca export'), (await siteCertificate()).ca];
+    const releaseKey = (await node.shell('lattice artifact key')).trim();
     const start = async (device: string, program: string, host: number, pem: string, awaited: string) => {
       const { username, password } = JSON.parse(await node.shell(`lattice device add ${device} --json`));
       const path = join(folder, device);
-      const config = { device, username, password, brokers: [`mqtts://10.1.0.${host}:1883`], buffer: { wear: 'low' } };
+      const brokers = [`mqtts://10.1.0.${host}:1883`];
+      const config = { device, username, password, brokers, buffer: { wear: 'low' }, updates: { keys: [releaseKey] } };
       writeFileSync(`${path}.crt`, pem);
       writeFileSync(`${path}.yaml`, JSON.stringify({ ...config, dataDir: path, caFile: `${path}.crt` }));
       const shim = pi.start(
