@@ -1,5 +1,6 @@
 import { z } from 'zod';
 import * as artifacts from '../device/artifacts/manifest.ts';
+import { APP_PREFIX } from '../device/updates/tracks.ts';
 import { objectOf, operation } from '../gateway-client/index.ts';
 
 const { artifactNameSchema: name, releaseSchema } = artifacts;
@@ -71,7 +72,14 @@ export interface RolloutView {
   wave: number;
   waves: Record<'devices' | 'updated' | 'failed' | 'away' | 'waiting', number>[];
   failures: { device: string; reason: string }[];
+  /** What the first few devices that have neither updated nor failed are doing. Gateways before 0.7.0 omit it. */
+  pending?: { device: string; state: string }[];
 }
+
+export const isApp = (artifact: string): boolean => artifact.startsWith(APP_PREFIX);
+/** An artifact's name without the prefix of programs. */
+export const plainName = (artifact: string): string => (isApp(artifact) ? artifact.slice(APP_PREFIX.length) : artifact);
+
 const response = objectOf<RolloutView>();
 
 export const ROLLOUTS = {

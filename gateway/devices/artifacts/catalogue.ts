@@ -6,7 +6,9 @@ import {
   type Release,
   releaseSchema,
 } from '../../../core/device/artifacts/index.ts';
+import { APP_PREFIX } from '../../../core/device/updates/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
+import { isApp } from '../../../core/operations/updates.ts';
 import type { Compare, Coordinator, KeyValue } from '../../cluster/coordination/index.ts';
 import { readCommitted, type SiteGroup, unlocked } from '../../cluster/transactions/index.ts';
 import { RELEASES_PREFIX, unchanged } from '../desired-config/index.ts';
@@ -19,8 +21,9 @@ const prefixOf = (site: string): string => `${RELEASES_PREFIX}artifacts/${site}/
 /** Zero-padded, so that keys sort by version. */
 const artifactKey = (site: string, name: string, version: number): string =>
   `${prefixOf(site)}${name}/${String(version).padStart(VERSION_DIGITS, '0')}`;
-/** Holds the highest version ever published, even after its removal. */
-const newestKey = (site: string, name: string): string => `${RELEASES_PREFIX}versions/${site}/${name}`;
+/** Holds the highest version ever published, even after its removal. All programs share one. */
+export const newestKey = (site: string, name: string): string =>
+  `${RELEASES_PREFIX}versions/${site}/${isApp(name) ? APP_PREFIX : name}`;
 
 const recordSchema = z.object({ release: releaseSchema, atMs: z.number() });
 
@@ -116,7 +119,7 @@ export async function planPublish(
   }
   const newestVersion = newest === undefined ? 0 : artifactVersionSchema.parse(Number(newest.value));
   if (version <= newestVersion) {
-    const why = `${site} has had version ${newestVersion} of ${name}; a new version must be higher.`;
+    const why = `${site} has had version ${newestVersion} of ${isApp(name) ? 'a program' : name}; a new version must be higher.`;
     throw new LatticeError('ARTIFACT_OUTDATED', why);
   }
   const { keyValues } = await group.range({ prefix: prefixOf(site) }, { limit: ARTIFACTS_MAX });

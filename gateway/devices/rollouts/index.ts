@@ -1,2 +1,2 @@
-export { canUpdate, type Evidence, outcomeIn } from './outcomes.ts';
+export { canUpdate, type Evidence, mayRunApps, outcomeIn } from './outcomes.ts';
 export { type RolloutRequest, Rollouts, type RolloutsOptions } from './rollouts.ts';

@@ -1,17 +1,23 @@
 import {
   GATE_LIMITS,
+  parseWanted,
   RELEASE_SETTING,
+  trackOf,
   UPDATE_SETTING,
+  type UpdateReport,
   updateReportSchema,
 } from '../../../core/device/updates/index.ts';
-import { type ShadowState, SIMULATOR } from '../../../core/protocol/index.ts';
+import { isApp } from '../../../core/operations/updates.ts';
+import { type DeviceMeta, isObject, type ShadowState, SIMULATOR } from '../../../core/protocol/index.ts';
+import type { Desired } from '../desired-config/index.ts';
 import type { DeviceEntry } from '../registry/index.ts';
-import type { Outcome, Plan, Progress } from './core/index.ts';
+import { isOver, type Outcome, type Plan, type Progress } from './core/index.ts';
 
 /** A device's directory entry and its shadow's reported state. Times are mesh time. */
 export interface Evidence extends Partial<Pick<DeviceEntry, 'availability' | 'lastSeenMs' | 'meta'>> {
   state: ShadowState;
   changedMs: Record<string, number>;
+  desired?: Desired | undefined;
   availabilityChangedMs?: number | undefined;
   nowMs: number;
 }
@@ -24,11 +30,18 @@ const SLOW_MS = 60_000;
 /** The longest expected time between readings of a device with a `deadBand` setting, which suppresses values that barely change. */
 const DEAD_BAND_MS = 600_000;
 
+const STATES: Partial<Record<UpdateReport['state'], string>> = { fetching: 'downloading', trial: 'on trial' };
+
+/** Whether a device runs programs, or would with a newer shim. */
+export const mayRunApps = (meta: DeviceMeta | undefined): boolean =>
+  meta?.runsApps === true || meta?.manufacturer === SHIM;
+
 /**
  * Whether a device accepts updates of the artifact `name`. Release 0.3.0 of the firmware shim does not declare its artifact in
  * `meta.updates`, so it is assumed to accept this one until a report or refusal shows otherwise.
  */
 export function canUpdate({ meta, state }: Evidence, name: string): boolean {
+  if (isApp(name)) return meta?.runsApps === true;
   if (meta?.updates !== undefined) return meta.updates === name;
   const report = updateReportSchema.safeParse(state[UPDATE_SETTING]).data;
   if (report !== undefined) return (report.name ?? name) === name;
@@ -42,32 +55,69 @@ export function outcomeIn(
   { name, version, isForAll }: Pick<Plan, 'name' | 'version' | 'isForAll'>,
   { attempt, phase }: Pick<Progress, 'attempt' | 'phase'>,
 ): Outcome {
-  const { data: report } = updateReportSchema.safeParse(device.state[UPDATE_SETTING]);
-  // Ignores reports about another artifact.
-  if (report === undefined || (report.name ?? name) !== name) {
-    return { is: isForAll && !canUpdate(device, name) ? 'skipped' : 'waiting' };
-  }
+  const setting = trackOf(name).report;
+  const { data: report } = updateReportSchema.safeParse(device.state[setting]);
+  // Ignores reports about another artifact. A program is identified by its version alone.
+  const isRelevant = report !== undefined && (isApp(name) || (report.name ?? name) === name);
+  if (!isRelevant && isForAll && !canUpdate(device, name)) return { is: 'skipped' };
+  // An offline device may have been repaired since it refused.
+  const mayBeRepaired = device.availability === 'offline' && !isOver({ phase });
+  const refusal = mayBeRepaired ? undefined : refusalOf(device, { name, version, attempt });
+  if (refusal !== undefined) return { is: 'failed', reason: refusal };
+  if (!isRelevant) return { is: 'waiting' };
   const hasMovedOn = report.version > version;
+  // A later program is not this one: the device is asked, and refuses to go back.
+  if (hasMovedOn && isApp(name) && !isOver({ phase })) return { is: 'waiting' };
   // Also counts a later version as updated, since the device may have received one meanwhile.
   if (report.state === 'done' && report.version >= version) {
     // How long the device must stay connected to count as updated. A device may restart a new release within 10 s of finding it healthy, so
     // until it reports that restart, the longer default in GATE_LIMITS applies.
     const { stayMs } = report.restarted?.version === report.version ? report.restarted : GATE_LIMITS;
-    const isUpdated = isReporting(device, Math.min(stayMs, GATE_LIMITS.stayMs));
-    return { is: isUpdated ? 'updated' : 'waiting', isInstalled: true, hasMovedOn };
+    const isUpdated = isReporting(device, setting, Math.min(stayMs, GATE_LIMITS.stayMs));
+    return {
+      is: isUpdated ? 'updated' : 'waiting',
+      isInstalled: true,
+      hasMovedOn,
+      ...(!isUpdated && { state: 'installed; checking its readings' }),
+    };
   }
-  const isOver = report.state === 'refused' || report.state === 'returned';
   // Resuming a rollout starts a new attempt. A device that updated earlier and then reverted to its previous release reports the old
   // attempt number. That counts as a failure only once the rollout is done, since until then the device may still retry.
   const isCurrent = report.attempt === attempt || phase === 'done';
-  if (!isOver || report.version !== version || !isCurrent) return { is: 'waiting', hasMovedOn };
-  return { is: 'failed', reason: `${report.code ?? ''} ${report.reason ?? ''}`.trim() };
+  if (report.version !== version || !isCurrent) return { is: 'waiting', hasMovedOn };
+  const reason = `${report.code ?? ''} ${report.reason ?? ''}`.trim();
+  const state = STATES[report.state];
+  if (state === undefined) return { is: 'failed', reason };
+  return { is: 'waiting', hasMovedOn, state: reason === '' ? state : `${state}: ${reason}` };
+}
+
+/** Why a device rejected this very request, if it did. A refusal names the version of the desired state that it answers. */
+function refusalOf(
+  { state, desired, meta }: Evidence,
+  request: { name: string; version: number; attempt: number },
+): string | undefined {
+  const setting = trackOf(request.name).wanted;
+  const refusal = [state['refused'] ?? []]
+    .flat()
+    .filter(isObject)
+    .find((one) => one['setting'] === setting);
+  if (refusal === undefined || !(Number(refusal['version']) >= (desired?.changed[setting]?.version ?? Number.NaN)))
+    return undefined;
+  const wanted = parseWanted(desired?.settings[setting] ?? null);
+  if (typeof wanted !== 'object') return undefined;
+  if (wanted.name !== request.name || wanted.version !== request.version || wanted.attempt !== request.attempt)
+    return undefined;
+  if (refusal['reason'] !== 'Unknown setting.') return String(refusal['reason']);
+  if (meta?.manufacturer !== SHIM) return `The device does not accept ${isApp(request.name) ? 'programs' : 'updates'}.`;
+  return isApp(request.name) && meta.updates !== false
+    ? 'Its shim is too old to run programs. Update the shim first, with `lattice artifact put` and `lattice rollout start`.'
+    : "Updates are off on the device. Add `updates` to the shim's configuration, and restart it.";
 }
 
 /** Whether a device has kept one connection for `stayMs` since it reported success, and its readings still arrive. */
-function isReporting(device: Evidence, stayMs: number): boolean {
+function isReporting(device: Evidence, setting: string, stayMs: number): boolean {
   const { state, availability, availabilityChangedMs = 0, lastSeenMs = 0, nowMs } = device;
-  const doneMs = device.changedMs[UPDATE_SETTING] ?? nowMs;
+  const doneMs = device.changedMs[setting] ?? nowMs;
   const quietMs = Number(state['publishIntervalMs'] ?? (state['deadBand'] ? DEAD_BAND_MS : 0));
   const intervalMs = Math.max(Number(state['intervalMs']), quietMs);
   // Only Lattice's shim and simulator are known to stay connected. Other firmware may disconnect to sleep between readings.

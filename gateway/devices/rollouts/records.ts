@@ -1,5 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import { LatticeError } from '../../../core/errors/index.ts';
+import { isApp, plainName } from '../../../core/operations/updates.ts';
 import type {
   CallOptions,
   Compare,
@@ -62,29 +63,63 @@ async function lastStart(group: Group): Promise<KeyValue | undefined> {
   return (await group.range({ key: LAST_KEY })).keyValues[0];
 }
 
-function checkNotBusy(all: readonly Rollout[], name: string): void {
-  const busy = all.find(({ plan, progress }) => plan.name === name && !isOver(progress));
+type Target = Pick<Plan, 'name' | 'devices'>;
+
+const commonDevices = ({ devices: one }: Target, { devices: other }: Target): number =>
+  one.length + other.length - new Set([...one, ...other]).size;
+
+/** Rollouts compete if they are of the same firmware, or of any programs and for a common device. */
+export function competes(one: Target, other: Target): boolean {
+  if (!isApp(one.name) || !isApp(other.name)) return one.name === other.name;
+  return commonDevices(one, other) > 0;
+}
+
+/** A later program replaces a rollout in progress if it goes to all of that rollout's devices. */
+function replaces(next: Omit<Plan, 'id'>, { plan, progress }: Rollout): boolean {
+  const isLater = isApp(next.name) && isApp(plan.name) && next.version > plan.version;
+  return isLater && !isOver(progress) && commonDevices(plan, next) === plan.devices.length;
+}
+
+function checkNotBusy(all: readonly Rollout[], next: Target): void {
+  const busy = all.find(({ plan, progress }) => !isOver(progress) && competes(plan, next));
   if (busy === undefined) return;
+  const what = isApp(next.name) ? 'to its devices' : `of ${next.name}`;
   throw new LatticeError(
     'ROLLOUT_BUSY',
-    `${busy.plan.id} is in progress; halt it before starting another rollout of ${name}.`,
+    `${busy.plan.id} is in progress; halt it before starting another rollout ${what}.`,
   );
 }
 
-/** Rejects with ROLLOUT_BUSY during another rollout of the same artifact. */
+/** Halts the rollouts that it replaces. Rejects with ROLLOUT_BUSY during any other that competes with it. */
 export async function createRollout(group: Group, plan: Omit<Plan, 'id'>): Promise<Plan> {
   for (;;) {
     const last = await lastStart(group);
     const all = await readRollouts(group);
-    checkNotBusy(all, plan.name);
-    const label = `${plan.name}-${plan.version}`;
+    const replaced = all.filter((one) => replaces(plan, one));
+    checkNotBusy(
+      all.filter((one) => !replaced.includes(one)),
+      plan,
+    );
+    const label = `${plainName(plan.name)}-${plan.version}`;
     const ids = new Set(all.map((one) => one.plan.id));
     let id = label;
     for (let next = 2; ids.has(id); next++) id = `${label}-${next}`;
     const old = all.filter(({ progress }) => isOver(progress)).slice(0, Math.max(0, all.length - KEPT_MAX));
     const { succeeded } = await group.transaction({
-      compare: [unchanged(LAST_KEY, last)],
+      compare: [
+        unchanged(LAST_KEY, last),
+        ...replaced.map(progressUnchanged),
+        ...unlocked(replaced.map(({ found }) => found.key)),
+      ],
       success: [
+        ...replaced.map(({ found, progress }): Operation => {
+          const value = JSON.stringify({
+            ...progress,
+            phase: 'halted',
+            reason: progress.reason ?? `Replaced by ${id}.`,
+          });
+          return { op: 'put', key: found.key, value };
+        }),
         { op: 'put', key: LAST_KEY, value: id },
         { op: 'put', key: planKey(id), value: JSON.stringify({ ...plan, id }) },
         { op: 'put', key: progressKey(id), value: JSON.stringify(FIRST_PROGRESS) },
@@ -96,10 +131,10 @@ export async function createRollout(group: Group, plan: Omit<Plan, 'id'>): Promi
   }
 }
 
-/** `saveProgress` for restarting a halted rollout. Rejects with ROLLOUT_BUSY during another rollout of the same artifact. */
+/** `saveProgress` for restarting a halted rollout. Rejects with ROLLOUT_BUSY during one that competes with it. */
 export async function saveRestart(group: Group, rollout: Rollout, progress: Progress): Promise<boolean> {
   const last = await lastStart(group);
-  checkNotBusy(await readRollouts(group), rollout.plan.name);
+  checkNotBusy(await readRollouts(group), rollout.plan);
   return saveProgress(group, rollout, progress, {
     guard: [unchanged(LAST_KEY, last)],
     beside: [{ op: 'put', key: LAST_KEY, value: rollout.plan.id }],

@@ -1,6 +1,6 @@
 import { LatticeError, otherSiteAdvice } from '../../../core/errors/index.ts';
 import { matchesPattern } from '../../../core/history/index.ts';
-import type { RolloutView } from '../../../core/operations/updates.ts';
+import { isApp, plainName, type RolloutView } from '../../../core/operations/updates.ts';
 import type { Finding } from '../../../core/protocol/status/finding.ts';
 import { findingOf } from '../../../core/protocol/wording/problem-text.ts';
 import { delay } from '../../../core/time/index.ts';
@@ -19,7 +19,7 @@ import {
   shuffled,
   waveOf,
 } from './core/index.ts';
-import { createRollout, type Rollout, readRollouts, saveProgress, saveRestart } from './records.ts';
+import { competes, createRollout, type Rollout, readRollouts, saveProgress, saveRestart } from './records.ts';
 import { RolloutRunner, type RolloutRunnerOptions } from './runner.ts';
 
 export interface RolloutsOptions extends Omit<RolloutRunnerOptions, 'sites' | 'addresses'> {
@@ -31,6 +31,8 @@ export interface RolloutsOptions extends Omit<RolloutRunnerOptions, 'sites' | 'a
   ownName: (device: string) => string;
   nameOf: (ownName: string) => string;
   canUpdate: (ownName: string, artifact: string) => boolean;
+  /** Limits the devices that a pattern selects for a program. */
+  mayRunApps?: (ownName: string) => boolean;
 }
 
 export interface RolloutRequest {
@@ -48,7 +50,7 @@ export interface RolloutRequest {
 }
 
 const DEVICES_MAX = 5_000;
-const FAILURES_MAX = 20;
+const LISTED_MAX = 20;
 /** The retry interval while a multi-site change locks the rollout's progress record, which can last some seconds. */
 const HELD_RETRY_MS = 100;
 
@@ -69,7 +71,7 @@ export class Rollouts {
     this.#runner = new RolloutRunner({ ...options, addresses, onRead: (all) => this.#noteHalted(all) });
   }
 
-  /** On the leader, each artifact's latest rollout if it is halted and its release still exists. */
+  /** On the leader, the halted rollouts that no later one competes with, and whose release still exists. */
   findings(): Finding[] {
     return this.#halted.map((rollout) => {
       const { id, waves, reason } = this.#view(rollout);
@@ -80,8 +82,10 @@ export class Rollouts {
   }
 
   async #noteHalted(all: readonly Rollout[]): Promise<void> {
-    const latest = new Map(all.map((one) => [one.plan.name, one]));
-    const stopped = [...latest.values()].filter(({ progress }) => progress.phase === 'halted');
+    const stopped = all.filter(
+      ({ plan, progress }, at) =>
+        progress.phase === 'halted' && !all.slice(at + 1).some((later) => competes(later.plan, plan)),
+    );
     const kept = await Promise.all(stopped.map(({ plan }) => this.#options.artifacts.get(plan.name, plan.version)));
     this.#halted = stopped.filter((_, at) => kept[at] !== undefined);
   }
@@ -116,7 +120,7 @@ export class Rollouts {
       seed: `${name}@${version}`,
     });
     if (devices.length === 0 || devices.length > DEVICES_MAX) {
-      const why = `${devices.length} devices match and accept ${name}; a rollout requires 1 to ${DEVICES_MAX}.`;
+      const why = `${devices.length} devices match and accept ${plainName(name)}; a rollout requires 1 to ${DEVICES_MAX}.`;
       throw new LatticeError('COORDINATION_REJECTED', why);
     }
     await this.#publishElsewhere(artifact.release, devices);
@@ -157,13 +161,14 @@ export class Rollouts {
   }
 
   #chosen(patterns: readonly string[], artifact: string): Set<string> {
-    const { ownName, canUpdate } = this.#options;
+    const { ownName, canUpdate, mayRunApps } = this.#options;
     const chosen = new Set(patterns.filter((pattern) => !pattern.includes('*')).map(ownName));
     const wildcards = patterns.filter((pattern) => pattern.includes('*'));
     if (wildcards.length === 0) return chosen;
     for (const device of this.#options.devices()) {
       const matching = wildcards.filter((pattern) => matchesPattern(pattern, device));
       const own = ownName(device);
+      if (matching.length === 0 || (isApp(artifact) && mayRunApps?.(own) === false)) continue;
       if (matching.some((pattern) => !isWholeSite(pattern) || canUpdate(own, artifact))) chosen.add(own);
     }
     return chosen;
@@ -210,13 +215,21 @@ export class Rollouts {
   }
 
   #view({ plan, progress }: Rollout): RolloutView {
-    const { outcomeOf, nameOf, clock } = this.#options;
+    const { outcomeOf, isOffline, nameOf, clock } = this.#options;
     const outcomeAt = (place: number): Outcome => outcomeOf(plan.devices[place] as string, plan, progress);
     const told = deviceStatuses(plan, progress, outcomeAt, clock.wallMs());
     const { id, name, version, failingMax, by, startedAtMs } = plan;
     const failures = told.flatMap((standing, place) =>
       standing.is === 'failed' ? [{ device: nameOf(plan.devices[place] as string), reason: standing.reason }] : [],
     );
+    const pending = told
+      .flatMap(({ is }, place) => (progress.phase === 'watching' && (is === 'waiting' || is === 'away') ? [place] : []))
+      .slice(0, LISTED_MAX)
+      .map((place) => {
+        const [device, outcome] = [plan.devices[place] as string, outcomeAt(place)];
+        const state = ('state' in outcome && outcome.state) || 'notified';
+        return { device: nameOf(device), state: isOffline(device) ? 'offline' : state };
+      });
     // The reason for a halt names the first failed device, which may have been renamed since.
     const firstFailed = plan.devices[progress.silent[0] ?? -1];
     return {
@@ -235,7 +248,8 @@ export class Rollouts {
         const { from, to } = waveOf(plan, wave);
         return countsOf(to - from, told.slice(from, to));
       }),
-      failures: failures.slice(0, FAILURES_MAX),
+      failures: failures.slice(0, LISTED_MAX),
+      pending,
     };
   }
 }

@@ -1,5 +1,5 @@
 import type { Logger } from 'pino';
-import { encodeWanted, RELEASE_SETTING } from '../../../core/device/updates/index.ts';
+import { encodeWanted, trackOf } from '../../../core/device/updates/index.ts';
 import { codeOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
 import type { FencingToken, Json } from '../../../core/protocol/index.ts';
 import { serial } from '../../../core/structures/index.ts';
@@ -171,7 +171,7 @@ export class RolloutRunner {
       const changes = places.slice(at, at + DEVICES_PER_CHANGE).map((place) => {
         const key = plan.devices[place] as string;
         const site = siteOf(key);
-        return { site, device: key.slice(site.length + 1), settings: { [RELEASE_SETTING]: wanted(site) } };
+        return { site, device: key.slice(site.length + 1), settings: { [trackOf(plan.name).wanted]: wanted(site) } };
       });
       await this.#notifyBatch(rollout, changes);
     }

@@ -5,8 +5,9 @@ import { hostPort } from '../../../core/net/index.ts';
 import type { SnapshotRecord } from '../../admin/index.ts';
 import { router } from '../../api/index.ts';
 import { type Artifact, Artifacts, keepAddressesAnnounced, reachableUrls } from '../../devices/artifacts/index.ts';
-import { canUpdate, type Evidence, outcomeIn, Rollouts } from '../../devices/rollouts/index.ts';
+import { canUpdate, type Evidence, mayRunApps, outcomeIn, Rollouts } from '../../devices/rollouts/index.ts';
 import type { Feature, Running, Site } from '../../wiring/index.ts';
+import { prunePrograms } from './prune-programs.ts';
 import { artifactRoutes, rolloutRoutes } from './routes.ts';
 
 /** Over-the-air updates: the stored releases (artifacts), and their rollouts to devices. */
@@ -54,6 +55,7 @@ async function start({
     return {
       ...devices.entryIn(of, device),
       ...shadows.records.reported(key),
+      desired: shadows.records.agreed(key),
       availabilityChangedMs,
       nowMs: clock.wallMs(),
     };
@@ -69,10 +71,13 @@ async function start({
     outcomeOf: (device, plan, progress) => outcomeIn(evidenceOf(device), plan, progress),
     isOffline: (device) => evidenceOf(device).availability === 'offline',
     canUpdate: (device, artifact) => canUpdate(evidenceOf(device), artifact),
+    mayRunApps: (device) => mayRunApps(evidenceOf(device).meta),
     devices: () => devices.ofAllSites().map((entry) => `${entry.site}/${entry.device}`),
     nameOf,
     ownName: renamed(devices.ownName),
   });
+  const desired = () => [...shadows.records.keys(site)].map((key) => shadows.records.agreed(key)?.settings ?? {});
+  const makeRoom = (): Promise<void> => prunePrograms(artifacts, rollouts, desired);
   artifacts.start();
   rollouts.start();
   const stopped: AbortController = new AbortController();
@@ -87,7 +92,7 @@ async function start({
   };
   return {
     routes(app) {
-      void app.register(artifactRoutes(artifacts, rollouts, config));
+      void app.register(artifactRoutes(artifacts, rollouts, config, makeRoom));
       rolloutRoutes(router(app), rollouts);
       app.addHook('onListen', async () => announce(app.server.address() as AddressInfo));
     },

@@ -1,15 +1,23 @@
 import type { FastifyPluginAsync } from 'fastify';
 import type { SiteKeyRing } from '../../../core/auth/index.ts';
-import { CHUNK_BYTES } from '../../../core/device/artifacts/index.ts';
+import { CHUNK_BYTES, checkedManifest } from '../../../core/device/artifacts/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
-import { ARTIFACTS, ROLLOUTS } from '../../../core/operations/updates.ts';
+import { ARTIFACTS, isApp, ROLLOUTS } from '../../../core/operations/updates.ts';
 import { releaseFor } from '../../admin/index.ts';
 import { type Route, router } from '../../api/router.ts';
 import type { Artifact, Artifacts } from '../../devices/artifacts/index.ts';
 import type { Rollouts } from '../../devices/rollouts/index.ts';
 
-/** The artifact routes, as a plugin so that only they accept a binary body. `keys` re-sign releases after a key rotation. */
-export function artifactRoutes(artifacts: Artifacts, rollouts?: Rollouts, keys?: SiteKeyRing): FastifyPluginAsync {
+/**
+ * The artifact routes, as a plugin so that only they accept a binary body. `keys` re-sign releases after a key rotation.
+ * `makeRoom` runs before a program is published.
+ */
+export function artifactRoutes(
+  artifacts: Artifacts,
+  rollouts?: Rollouts,
+  keys?: SiteKeyRing,
+  makeRoom?: () => Promise<void>,
+): FastifyPluginAsync {
   const found = async ({ name, version }: { name: string; version: number | 'newest' }): Promise<Artifact> => {
     const artifact = await artifacts.get(name, version === 'newest' ? undefined : version);
     if (artifact !== undefined) return artifact;
@@ -37,7 +45,10 @@ export function artifactRoutes(artifacts: Artifacts, rollouts?: Rollouts, keys?:
     });
     route(ARTIFACTS.lacking, async ({ body }) => ({ chunks: await artifacts.lacking(body.chunks) }));
     route(ARTIFACTS.upload, ({ params, body }) => artifacts.put(params.chunk, body as Buffer));
-    route(ARTIFACTS.publish, ({ body }) => artifacts.publish(body));
+    route(ARTIFACTS.publish, async ({ body }) => {
+      if (isApp(checkedManifest(body).name)) await makeRoom?.();
+      await artifacts.publish(body);
+    });
     route(ARTIFACTS.check, async ({ params }) => artifacts.check(await found(params)));
     route(ARTIFACTS.remove, async ({ params }) => {
       const { name, version } = (await found(params)).manifest;

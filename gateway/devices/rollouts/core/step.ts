@@ -41,7 +41,7 @@ export function deviceStatuses(
   return Array.from({ length: phase === 'telling' ? from : to }, (_, place): DeviceStatus => {
     const outcome = outcomeOf(place);
     if (outcome.is === 'failed') return { ...outcome, isSilent: false };
-    const { is, isInstalled, hasMovedOn } = outcome;
+    const { is, isInstalled, hasMovedOn, state } = outcome;
     if (isOver(progress) && hasMovedOn && silent.has(place)) {
       return { is: 'failed', reason: 'The device failed, and has since been sent a later release.', isSilent: true };
     }
@@ -54,7 +54,7 @@ export function deviceStatuses(
     }
     const reason = isInstalled
       ? 'The device installed the release, but did not keep reporting.'
-      : `The device did not report within ${Math.round(plan.patienceMs / 1_000)} s.`;
+      : `The device did not report within ${Math.round(plan.patienceMs / 1_000)} s.${state === undefined ? '' : ` Last state: ${state}`}`;
     return { is: 'failed', reason, isSilent: true };
   });
 }

@@ -1,5 +1,5 @@
 import { useState } from 'preact/hooks';
-import { ROLLOUTS, type RolloutView as Rollout } from '../../../../../core/operations/updates.ts';
+import { plainName, ROLLOUTS, type RolloutView as Rollout } from '../../../../../core/operations/updates.ts';
 import { gateway } from '../../api.ts';
 import { Badge, Card, Empty, FormDialog, Loaded, Table, Time, type Tone } from '../../components/index.ts';
 import { count } from '../../format.ts';
@@ -86,10 +86,10 @@ export function Rollouts() {
 }
 
 function releaseOf({ name, version }: Rollout): string {
-  return `${name} version ${version}`;
+  return `${plainName(name)} version ${version}`;
 }
 
-function Progress({ wave, waves, reason, failures }: Rollout) {
+function Progress({ wave, waves, reason, failures, pending = [] }: Rollout) {
   const sum = (key: keyof Rollout['waves'][number]): string =>
     count(waves.reduce((total, each) => total + each[key], 0));
   return (
@@ -97,7 +97,7 @@ function Progress({ wave, waves, reason, failures }: Rollout) {
       Wave {wave} of {waves.length}: {sum('updated')} of {sum('devices')} updated, {sum('failed')} failed, {sum('away')}{' '}
       offline
       {reason && <p class="hint warning">{reason}</p>}
-      {failures.map((failure) => (
+      {[...failures, ...pending.map(({ device, state }) => ({ device, reason: state }))].map((failure) => (
         <p key={failure.device} class="hint">
           {failure.device}: {failure.reason}
         </p>
