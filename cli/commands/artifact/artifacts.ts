@@ -16,10 +16,10 @@ import { EXIT, LatticeError, messageOf } from '../../../core/errors/index.ts';
 import { callGateways } from '../../../core/gateway-client/index.ts';
 import { type Endpoints, loadEndpoints } from '../../../core/local-mesh/index.ts';
 import { ARTIFACTS } from '../../../core/operations/updates.ts';
-import type { CopiesReport } from '../../../gateway/devices/artifacts/index.ts';
+import { type CopiesReport, newestKey } from '../../../gateway/devices/artifacts/index.ts';
 import { callAudited } from '../../clients/audit-log.ts';
 import { callSite } from '../../clients/gateway-api.ts';
-import { printJson } from '../../clients/site.ts';
+import { openSite, printJson } from '../../clients/site.ts';
 import { siteKeysOf } from '../../clients/site-keys.ts';
 
 interface Options {
@@ -29,10 +29,27 @@ interface Options {
 
 const UPLOADS_MAX = 4;
 
+type PutOptions = Options & { artifact: string; file: string; label?: string; key?: string };
+type Published = Pick<Manifest, 'name' | 'version' | 'root' | 'sizeBytes'> & {
+  publicKey: string;
+  chunks: number;
+  sent: number;
+  copiesMin?: number;
+};
+
+export async function putArtifact(options: PutOptions): Promise<number> {
+  return printResult(
+    options.json,
+    await publishArtifact(options),
+    ({ name, version, sizeBytes, chunks, sent, copiesMin }) => {
+      const fewest = copiesMin === undefined ? '' : `, each to at least ${copiesMin} gateways`;
+      return `Published ${name}@${version}: ${sizeBytes} bytes in ${chunks} chunks, ${sent} uploaded${fewest}.`;
+    },
+  );
+}
+
 /** Signs a file and uploads it. Throws USAGE, UNREACHABLE, ARTIFACT_OUTDATED, ARTIFACT_STORE_FULL and others. */
-export async function putArtifact(
-  options: Options & { artifact: string; file: string; label?: string; key?: string },
-): Promise<number> {
+export async function publishArtifact(options: PutOptions): Promise<Published> {
   const { data, file, label } = options;
   const named = partsOf(options.artifact);
   const { name } = named;
@@ -42,7 +59,7 @@ export async function putArtifact(
   const contents = await openContents(file);
   try {
     const { chunks, sizeBytes } = await hashesOf(contents, file);
-    const version = named.version ?? (await nextVersion(endpoints, name));
+    const version = named.version ?? (await nextVersion(options, endpoints, name));
     const manifest = { name, version, sizeBytes, ...(label === undefined ? {} : { label }) };
     const release =
       key === undefined ? await siteKeysOf(data).signRelease({ manifest, chunks }) : signRelease(manifest, chunks, key);
@@ -50,15 +67,7 @@ export async function putArtifact(
     const { root } = checkedManifest(release);
     const details = { name, version, root, publicKey: release.publicKey };
     await callAudited(options, ARTIFACTS.publish, { body: release }, details);
-    const told = { ...details, sizeBytes, chunks: chunks.length, ...uploaded };
-    if (options.json) printJson(told);
-    else {
-      const fewest = uploaded.copiesMin === undefined ? '' : `, each to at least ${uploaded.copiesMin} gateways`;
-      io().stdout.write(
-        `Published ${name}@${version}: ${sizeBytes} bytes in ${chunks.length} chunks, ${uploaded.sent} uploaded${fewest}.\n`,
-      );
-    }
-    return EXIT.ok;
+    return { ...details, sizeBytes, chunks: chunks.length, ...uploaded };
   } finally {
     await contents.close();
   }
@@ -145,9 +154,10 @@ async function chunkAt(contents: FileHandle, position: number): Promise<Uint8Arr
   }
 }
 
-async function nextVersion(endpoints: Endpoints, name: string): Promise<number> {
-  const listed = await callGateways(endpoints, ARTIFACTS.list);
-  return 1 + Math.max(0, ...listed.filter((one) => one.name === name).map(({ version }) => version));
+/** Counts removed versions too, since their numbers cannot be reused. */
+async function nextVersion(options: Options, { site }: Endpoints, name: string): Promise<number> {
+  const newest = await openSite(options).coordinator.get(newestKey(site, name));
+  return 1 + Number(newest?.value ?? 0);
 }
 
 async function upload(

@@ -15,19 +15,8 @@ function wavesOf(text: string): { share?: number; count?: number }[] {
   });
 }
 
-export function addRolloutCommands(program: Command): void {
-  const rollout = program
-    .command('rollout')
-    .description('manage staged OTA rollouts')
-    .details(`
-Examples:
-  $ lattice rollout start shim --device 'pump-*'
-  $ lattice rollout status
-  $ lattice rollout halt shim-7`);
-  meshOptions(rollout.command('start'))
-    .description('start a rollout that halts if too many devices fail')
-    .argument('<artifact>', 'NAME for the latest version, or NAME@VERSION')
-    .option('--device <pattern>', 'device name or * pattern; repeatable (default: all that can update)', gather)
+function waveOptions(command: Command): Command {
+  return command
     .option('--site <name>', 'site; repeatable (default: from the data folder)', gather)
     .option('--first <device>', 'canary device to update first; repeatable', gather)
     .addOption(
@@ -36,7 +25,48 @@ Examples:
         .default([{ count: 1 }, { share: 0.1 }, { share: 0.5 }], '1,10%,50%'),
     )
     .option('--failing-max <percent>', 'halt if more than this percentage of targeted devices fail', factor(0, 100), 5)
-    .option('--patience-s <n>', 'update timeout per device, in seconds', whole(1, 604_800), 900)
+    .option('--patience-s <n>', 'update timeout per device, in seconds', whole(1, 604_800), 900);
+}
+
+function addDeployCommand(program: Command): void {
+  const deploy = meshOptions(program.command('deploy'))
+    .description('send a device program to Pis in a rollout')
+    .argument('[file]', 'module with `export default defineDevice({ … })`')
+    .requiredOption('--device <pattern>', 'device name or * pattern; repeatable', gather)
+    .option('--include <path>', 'also send this file or folder; repeatable', gather)
+    .option('--name <name>', 'name of the program (default: from the file)')
+    .option('--remove', 'stop the program on the devices, instead of sending one')
+    .option('--no-wait', 'exit once the rollout has started')
+    .option('--key <file>', 'private signing key (default: derived from the site key)');
+  waveOptions(deploy)
+    .details(`
+Sends the file, its local imports and the npm packages that it imports, as they are installed here. A Pi runs one
+program, and rolls back one that is unhealthy. Ctrl-C leaves the rollout running. Recorded in the audit log.
+
+Exit code 1 if the rollout halted or a device failed.
+
+Examples:
+  $ lattice deploy greenhouse.ts --device 'gh-*'
+  $ lattice deploy greenhouse.ts --device gh-1 --include tables --no-wait
+  $ lattice deploy --remove --device gh-1`)
+    .run(async (options, file) => (await import('./deploy.ts')).deploy({ ...options, file }));
+}
+
+export function addRolloutCommands(program: Command): void {
+  addDeployCommand(program);
+  const rollout = program
+    .command('rollout')
+    .description('manage staged OTA rollouts')
+    .details(`
+Examples:
+  $ lattice rollout start shim --device 'pump-*'
+  $ lattice rollout status
+  $ lattice rollout halt shim-7`);
+  const start = meshOptions(rollout.command('start'))
+    .description('start a rollout that halts if too many devices fail')
+    .argument('<artifact>', 'NAME for the latest version, or NAME@VERSION')
+    .option('--device <pattern>', 'device name or * pattern; repeatable (default: all that can update)', gather);
+  waveOptions(start)
     .details(`
 Each device downloads and starts the release, and rolls back if it is unhealthy. The next wave starts when every
 online device so far has failed, or still reports on the release after a restart; offline devices update when they

@@ -1,9 +1,10 @@
 import { resolve } from 'node:path';
 import { io } from '../../../core/command/io.ts';
 import { printResult, table } from '../../../core/command/output.ts';
+import { escapeField } from '../../../core/command/terminal.ts';
 import { EXIT, LatticeError } from '../../../core/errors/index.ts';
 import { loadEndpoints } from '../../../core/local-mesh/index.ts';
-import { ROLLOUTS, type RolloutView } from '../../../core/operations/updates.ts';
+import { plainName, ROLLOUTS, type RolloutView } from '../../../core/operations/updates.ts';
 import { callAudited } from '../../clients/audit-log.ts';
 import { callSite } from '../../clients/gateway-api.ts';
 import { printJson } from '../../clients/site.ts';
@@ -27,19 +28,26 @@ export interface StartOptions extends Options {
 
 /** Throws ARTIFACT_UNKNOWN, ROLLOUT_BUSY, UNREACHABLE and the gateway's errors. */
 export async function startRollout(options: StartOptions): Promise<number> {
-  const { data, json, device = ['*'], first = [], waves, failingMax, patienceS } = options;
-  const sites = options.site ?? [loadEndpoints(resolve(data)).site];
-  const at = (names: string[]): string[] => sites.flatMap((site) => names.map((name) => `${site}/${name}`));
+  print(options.json, await beginRollout(options));
+  return EXIT.ok;
+}
+
+/** The names or patterns as `SITE/NAME`, at each selected site. */
+export function atSites({ data, site }: Pick<StartOptions, 'data' | 'site'>, names: string[]): string[] {
+  return (site ?? [loadEndpoints(resolve(data)).site]).flatMap((each) => names.map((name) => `${each}/${name}`));
+}
+
+export function beginRollout(options: StartOptions): Promise<RolloutView> {
+  const { device = ['*'], first = [], waves, failingMax, patienceS } = options;
   const body = {
     ...partsOf(options.artifact),
-    devices: at(device),
-    first: at(first),
+    devices: atSites(options, device),
+    first: atSites(options, first),
     waves,
     failingMax: failingMax / 100,
     patienceMs: patienceS * 1_000,
   };
-  print(json, await callAudited(options, ROLLOUTS.start, { body }, body));
-  return EXIT.ok;
+  return callAudited(options, ROLLOUTS.start, { body }, body);
 }
 
 /** Exit code 1 if a listed rollout was halted. Throws ROLLOUT_UNKNOWN, UNREACHABLE. */
@@ -72,14 +80,15 @@ const PHASES: Record<RolloutView['phase'], string> = {
   done: 'done',
 };
 
-function textOf({ id, name, version, phase, reason, wave, waves, failures }: RolloutView): string {
+export function textOf({ id, name, version, phase, reason, wave, waves, failures, pending = [] }: RolloutView): string {
   const rows = waves.map((one, at) => [
     `${at + 1}${at + 1 === wave && phase !== 'done' ? ' *' : ''}`,
     ...[one.devices, one.updated, one.failed, one.away, one.waiting].map(String),
   ]);
   return [
-    `${id}: ${name}@${version} ${PHASES[phase]}${reason === undefined ? '.' : `. ${reason}`}`,
+    `${id}: ${plainName(name)}@${version} ${PHASES[phase]}${reason === undefined ? '.' : `. ${escapeField(reason)}`}`,
     table(['WAVE', 'DEVICES', 'UPDATED', 'FAILED', 'OFFLINE', 'WAITING'], rows),
-    ...failures.map(({ device, reason: why }) => `${device}: ${why}`),
+    ...failures.map(({ device, reason: why }) => `${device}: ${escapeField(why)}`),
+    ...pending.map(({ device, state }) => `${device}: ${escapeField(state)}`),
   ].join('\n');
 }

@@ -1,0 +1,131 @@
+import { mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { basename, dirname, join, parse, resolve } from 'node:path';
+import { io } from '../../../core/command/io.ts';
+import { bytes, printResult } from '../../../core/command/output.ts';
+import { escapeField } from '../../../core/command/terminal.ts';
+import { packApp } from '../../../core/device/apps/index.ts';
+import { APP_PREFIX } from '../../../core/device/updates/index.ts';
+import { EXIT, LatticeError, messageOf } from '../../../core/errors/index.ts';
+import { matchesPattern } from '../../../core/history/index.ts';
+import { DEVICES } from '../../../core/operations/devices.ts';
+import { ROLLOUTS, type RolloutView } from '../../../core/operations/updates.ts';
+import { isMeshName } from '../../../core/protocol/index.ts';
+import { delay, systemClock } from '../../../core/time/index.ts';
+import { mayRunApps } from '../../../gateway/devices/rollouts/index.ts';
+import { callSite } from '../../clients/gateway-api.ts';
+import { shutdownSignal } from '../../clients/site.ts';
+import { publishArtifact } from '../artifact/artifacts.ts';
+import { collectProgram } from '../deploy/collect.ts';
+import { atSites, beginRollout, type StartOptions, textOf } from './rollouts.ts';
+
+interface DeployOptions extends Omit<StartOptions, 'artifact'> {
+  file?: string;
+  device: string[];
+  include?: string[];
+  name?: string;
+  remove?: boolean;
+  wait: boolean;
+  key?: string;
+}
+
+const POLL_MS = 1_000;
+const NAME_LENGTH_MAX = 64 - APP_PREFIX.length;
+
+const say = (text: string): void => void io().stderr.write(`${escapeField(text)}\n`);
+
+/** Exit code 1 if the rollout halted or a device failed. Throws USAGE, DEVICE_DEFINITION_INVALID, ROLLOUT_BUSY and others. */
+export async function deploy(options: DeployOptions): Promise<number> {
+  const { file, include = [] } = options;
+  if ((file === undefined) !== (options.remove === true))
+    throw new LatticeError('USAGE', 'Specify either a file or --remove.');
+  const name = options.name ?? (file === undefined ? 'none' : nameOf(file));
+  if (!isMeshName(name) || name.length > NAME_LENGTH_MAX)
+    throw new LatticeError(
+      'USAGE',
+      `--name must be 1 to ${NAME_LENGTH_MAX} letters, digits, dots, dashes or underscores.`,
+    );
+  const platforms = await platformsOf(options);
+  const warn = (text: string): void => say(`Warning: ${text}`);
+  const program = file === undefined ? undefined : collectProgram(file, { include, platforms, warn });
+  const folder = await mkdtemp(join(tmpdir(), 'lattice-deploy-'));
+  let view: RolloutView;
+  try {
+    const archive = join(folder, 'program');
+    await packApp(program?.entry, program?.files ?? [], archive);
+    if (program) say(`Uploading ${name}: ${program.files.length} ${program.files.length === 1 ? 'file' : 'files'}.`);
+    const { version, sizeBytes } = await publishArtifact({ ...options, artifact: APP_PREFIX + name, file: archive });
+    view = await beginRollout({ ...options, artifact: `${APP_PREFIX}${name}@${version}` });
+    say(`Signed ${name}@${version} (${bytes(sizeBytes)}), and started the rollout ${view.id}.`);
+  } finally {
+    await rm(folder, { recursive: true, force: true });
+  }
+  if (options.wait) view = await follow(options, view);
+  printResult(options.json, view, textOf);
+  if (!hasEnded(view)) say(`The rollout continues. See \`lattice rollout status ${view.id}\`.`);
+  const hasFailed = view.phase === 'halted' || view.failures.length > 0;
+  if (hasFailed && file !== undefined) say("`lattice device logs NAME` shows a device's log.");
+  return hasFailed || (options.wait && !hasEnded(view)) ? EXIT.failed : EXIT.ok;
+}
+
+/** The file's name, or its folder's for an index.ts. */
+function nameOf(file: string): string {
+  const { name } = parse(file);
+  const given = name === 'index' ? basename(dirname(resolve(file))) : name;
+  return given.replace(/[^\w.-]+/g, '-').slice(0, NAME_LENGTH_MAX) || name;
+}
+
+/** The platforms of the selected Pis. Throws USAGE if a name or pattern selects none. */
+async function platformsOf(options: DeployOptions): Promise<Map<string, string>> {
+  const platforms = new Map<string, string>();
+  for (const pattern of atSites(options, options.device)) {
+    const listed = await callSite(options, DEVICES.list, {
+      query: pattern.includes('*') ? { all: true } : { only: pattern },
+    });
+    const matching = listed.filter(
+      ({ site, device }) => !pattern.includes('*') || matchesPattern(pattern, `${site}/${device}`),
+    );
+    const pis = matching.filter(({ meta }) => mayRunApps(meta));
+    if (pis.length === 0) {
+      const why =
+        matching.length === 0 ? 'no device that has connected' : 'no device with the shim, which runs programs';
+      throw new LatticeError('USAGE', `${pattern} matches ${why}. See \`lattice device list\`.`);
+    }
+    // A whole site's rollout omits the Pis that would refuse.
+    const omitted = pattern.endsWith('/*') ? pis.filter(({ meta }) => !meta?.runsApps) : [];
+    for (const { device } of omitted) say(`Omitted ${device}: its shim is too old, or has updates off.`);
+    for (const { device, meta } of pis.filter((one) => !omitted.includes(one)))
+      if (/^\w+ \w+$/.test(meta?.model ?? '')) platforms.set(meta?.model as string, device);
+  }
+  return platforms;
+}
+
+const hasEnded = ({ phase }: RolloutView): boolean => phase === 'done' || phase === 'halted';
+
+/** Prints each change until the rollout ends or the user interrupts. */
+async function follow(options: DeployOptions, started: RolloutView): Promise<RolloutView> {
+  const signal = shutdownSignal();
+  let view = started;
+  let shown: string[] = [];
+  while (!hasEnded(view) && !signal.aborted) {
+    await delay(systemClock, POLL_MS, signal);
+    // The rollout outlives a gateway's restart.
+    const all = await callSite(options, ROLLOUTS.list).catch(
+      (error: unknown) => `Waiting for the site: ${messageOf(error)}`,
+    );
+    if (typeof all !== 'string') view = all.find(({ id }) => id === view.id) ?? view;
+    const lines = typeof all === 'string' ? [all] : progressOf(view);
+    if (!hasEnded(view)) for (const line of lines) if (!shown.includes(line)) say(line);
+    shown = lines;
+  }
+  return view;
+}
+
+function progressOf({ wave, waves, pending = [], failures }: RolloutView): string[] {
+  const sum = (key: 'updated' | 'devices'): number => waves.reduce((total, one) => total + one[key], 0);
+  return [
+    `Wave ${wave} of ${waves.length}: ${sum('updated')} of ${sum('devices')} updated.`,
+    ...pending.map(({ device, state }) => `  ${device}: ${state}`),
+    ...failures.map(({ device, reason }) => `  ${device}: failed: ${reason}`),
+  ];
+}
